@@ -1,4 +1,6 @@
-"""Installs the short-lived programs as shell launchers, because pip's `[project.scripts]` wrappers take four times as long to start."""
+"""Installs the short-lived programs as shell launchers, because pip's `[project.scripts]` wrappers take four times as
+long to start.
+"""
 
 from __future__ import annotations
 
@@ -48,8 +50,10 @@ COMPILED = {
         "core": "compiled fair_queue",
         "vswitch/model": "bits bridge changes classifier flow_table frozen_state ofproto port prefixes rule subtable",
         "vswitch/words": "fields index packet",
-        "vswitch/xlate": "actions context fields ingress list_fields loads normal output pipeline prerequisites sampling selection "
-        "shortcuts snooping steps tags tracking translate",
+        "vswitch/xlate": (
+            "actions context fields ingress list_fields loads normal output pipeline prerequisites sampling selection "
+            "shortcuts snooping steps tags tracking translate"
+        ),
         "vswitch/datapath": "counters idle learning megaflow megaflow_cache recirc revalidator upcalls",
         "vswitch/datapath/module": "actions datapath encoding flows key_shapes upcalls",
         "vswitch/datapath/ebpf": "datapath keys tables upcalls",
@@ -57,9 +61,9 @@ COMPILED = {
         "vswitch/conntrack": "entry prediction repetition validation",
         "vswitch/datapath/python": "exact_match headers rewriting",
     },
-}  # fmt: skip
-"""The modules that mypyc compiles if `PYOVN_COMPILED` is set, by library and directory: the daemons' hot paths, and nothing that
-short-lived programs import.
+}
+"""The modules that mypyc compiles if `PYOVN_COMPILED` is set, by library and directory: the daemons' hot paths, and
+nothing that short-lived programs import.
 """
 
 PROGRAMS = {
@@ -84,13 +88,24 @@ PROGRAMS = {
     "ovn-appctl": "pyovn.programs.ovn_appctl:main",
 }
 
-COMPLETED = ("ovn-nbctl", "ovn-sbctl", "ovn-ic-nbctl", "ovn-ic-sbctl", "ovs-vsctl", "vtep-ctl", "ovn-appctl", "ovs-appctl")
+COMPLETED = (
+    "ovn-nbctl",
+    "ovn-sbctl",
+    "ovn-ic-nbctl",
+    "ovn-ic-sbctl",
+    "ovs-vsctl",
+    "vtep-ctl",
+    "ovn-appctl",
+    "ovs-appctl",
+)
 COMPLETIONS = ("share/bash-completion/completions", [f"launchers/completions/{program}" for program in COMPLETED])
 """The bash completion scripts, each named after its program, and the directory in which bash looks for them."""
 
 
 SHARE = {"ovn": "share/ovn", "ovs": "share/openvswitch"}
-"""The directories in which upstream installs its schemas and scripts, and in which installers and systemd units look for them."""
+"""The directories in which upstream installs its schemas and scripts, and in which installers and systemd units look
+for them.
+"""
 SCRIPTS = ("ovn-ctl", "ovs-ctl", "ovs-monitor-ipsec")
 LIBRARIES = [(f"{place}/scripts", [f"launchers/{project}-lib"]) for project, place in SHARE.items()]
 
@@ -117,7 +132,9 @@ class InstallManual(install_data):
     """Generates and installs the man pages, the schemas and the scripts."""
 
     def run(self) -> None:
-        """Generate the files and add them to `data_files`, with the man pages in the directories that `man` searches."""
+        """Generate the files and add them to `data_files`, with the man pages in the directories that `man`
+        searches.
+        """
         from pyovn.programs.manual.__main__ import write
         from pyovn.schemas import FILES, schema_of_file
 
@@ -136,8 +153,10 @@ class InstallManual(install_data):
 
 
 class BuildLaunchers(build_scripts):
-    """Writes a launcher for each program. In an editable installation, the launcher contains the path of the source directory.
-    Otherwise it searches for the package.
+    """Writes a launcher for each program.
+
+    In an editable installation, the launcher contains the path of the source directory. Otherwise it searches for the
+    package.
     """
 
     editable_mode = False
@@ -172,11 +191,14 @@ def extensions() -> list[Extension]:
 
     libraries: list[tuple[list[str], str | None]] = []
     for name, directories in COMPILED.items():
-        files = [f"pyovn/{directory}/{module}.py" for directory, modules in directories.items() for module in modules.split()]
+        files = [
+            f"pyovn/{directory}/{module}.py" for directory, modules in directories.items() for module in modules.split()
+        ]
         libraries.append((files, name))
     # CI sets the level 0, because it only looks for code that mypyc compiles wrongly.
     level = os.environ.get("PYOVN_OPT_LEVEL", "2")
-    # The other modules are not compiled, and `make lint` checks them. A type error that mypy sees in one must not fail an installation.
+    # The other modules are not compiled, and `make lint` checks them. A type error that mypy sees in one must not fail
+    # an installation.
     arguments = ["--follow-imports=silent", *(file for files, _ in libraries for file in files)]
     return mypycify(arguments, separate=libraries, opt_level=level, debug_level="0")
 
@@ -188,5 +210,10 @@ setup(
     options={"build_ext": {"parallel": len(COMPILED)}},
     scripts=[TEMPLATE],
     data_files=[COMPLETIONS, *LIBRARIES],
-    cmdclass={"build_py": BuildPackage, "build_scripts": BuildLaunchers, "install_data": InstallManual, "sdist": BuildSources},
+    cmdclass={
+        "build_py": BuildPackage,
+        "build_scripts": BuildLaunchers,
+        "install_data": InstallManual,
+        "sdist": BuildSources,
+    },
 )

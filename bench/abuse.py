@@ -2,8 +2,8 @@
 
     python bench/abuse.py [MEGABYTES [CONNECTIONS]]
 
-`PYOVN_REFERENCE` names the directory of upstream's programs. For each flood, this prints the well-behaved client's latency
-(median and 99th percentile, in ms) before and during the flood, and the growth of the server's memory.
+`PYOVN_REFERENCE` names the directory of upstream's programs. For each flood, this prints the well-behaved client's
+latency (median and 99th percentile, in ms) before and during the flood, and the growth of the server's memory.
 """
 
 from __future__ import annotations
@@ -29,7 +29,9 @@ SAMPLES = 1500
 ROWS = 20_000
 READERS = 20
 MAX_MEMORY = 4 << 30
-"""The memory limit of a flooded server, so that a server that buffers a whole message cannot exhaust the machine's memory."""
+"""The memory limit of a flooded server, so that a server that buffers a whole message cannot exhaust the machine's
+memory.
+"""
 MEGABYTE = 1 << 20
 
 NUMBERS = iter(range(10**9))
@@ -54,8 +56,9 @@ def format_latencies(latencies: list[float]) -> str:
 
 @contextlib.contextmanager
 def flood_of(action: Callable[[], None]) -> Iterator[Callable[[], bool]]:
-    """Run `action` in a child process, so that it does not slow the measuring client. Yields a function that returns whether the child
-    is still running.
+    """Run `action` in a child process, so that it does not slow the measuring client.
+
+    Yields a function that returns whether the child is still running.
     """
     pid = os.fork()
     if pid == 0:
@@ -95,7 +98,9 @@ def slow_readers(server: Running) -> None:
 
 
 def measure(programs: Path, folder: Path, megabytes: int, connections: int) -> None:
-    """Run each flood against the ovsdb-server in the directory `programs`, and print the latencies and the memory growth."""
+    """Run each flood against the ovsdb-server in the directory `programs`, and print the latencies and the memory
+    growth.
+    """
     folder.mkdir()
     with served(programs, folder) as server:
         resource.prlimit(server.pid, resource.RLIMIT_AS, (MAX_MEMORY, MAX_MEMORY))
@@ -116,7 +121,8 @@ def measure(programs: Path, folder: Path, megabytes: int, connections: int) -> N
                 most = peak(server, going_on)
                 during = measure_latencies(server, SAMPLES, going_on)
             print(
-                f"  {name}: {format_latencies(before)} before, {format_latencies(during)} during; {(most() - memory) / MEGABYTE:.0f} MB",
+                f"  {name}: {format_latencies(before)} before, {format_latencies(during)} during; "
+                f"{(most() - memory) / MEGABYTE:.0f} MB",
                 flush=True,
             )
         before = measure_latencies(server, SAMPLES)
@@ -133,7 +139,10 @@ def measure(programs: Path, folder: Path, megabytes: int, connections: int) -> N
 
 
 def peak(server: Running, going_on: Callable[[], bool]) -> Callable[[], int]:
-    """Sample the server's memory while `going_on` is true. The returned function waits for the end and gives the peak in bytes."""
+    """Sample the server's memory while `going_on` is true.
+
+    The returned function waits for the end and gives the peak in bytes.
+    """
     samples = [server.memory()]
 
     def look() -> None:

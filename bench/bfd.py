@@ -1,9 +1,10 @@
-"""Measure a gateway's BFD sessions at rest: pyovn's switch and, if `PYOVN_REFERENCE` names its directory, upstream's userspace datapath.
+"""Measure a gateway's BFD sessions at rest: pyovn's switch and, if `PYOVN_REFERENCE` names its directory, upstream's
+userspace datapath.
 
     python bench/bfd.py [--of NAME] [--seconds N] [--json] [SESSIONS]
 
-It needs root, and runs in network namespaces of its own. Each session has a Geneve port with ovn-controller's settings, and one process
-answers for all peers. The CPU time includes the switch's child processes.
+It needs root, and runs in network namespaces of its own. Each session has a Geneve port with ovn-controller's settings,
+and one process answers for all peers. The CPU time includes the switch's child processes.
 """
 
 from __future__ import annotations
@@ -38,7 +39,7 @@ WIRE = """
     mount -t tmpfs run /run; mount -t sysfs sys /sys; ip netns add peers; ip link set lo up
     ip link add u0 type veth peer u1 netns peers; ip link set u0 up; ip -n peers link set u1 up; ip -n peers link set lo up
     ip -n peers address add 192.0.2.2/24 dev u1; ip -n peers route add local 198.18.0.0/16 dev lo; ip netns exec peers ethtool -K u1 tx off
-"""
+"""  # noqa: E501
 ROUTE = "ip address add 192.0.2.1/24 dev {0}; ip link set {0} up; ip route add 198.18.0.0/16 via 192.0.2.2"
 
 
@@ -55,7 +56,9 @@ def answer_for_all_peers() -> None:
         if data[start - 6 : start - 4] == bfd.PORT.to_bytes(2):
             state = bfd.INIT if data[start + 1] >> 6 == bfd.DOWN else bfd.UP
             flags = state << 6 | (bfd.FINAL if data[start + 1] & bfd.POLL else 0)
-            reply = struct.pack("!BBBB4s4sIII", 0x20, flags, 3, 24, peer, data[start + 4 : start + 8], 100_000, 1_000_000, 0)
+            reply = struct.pack(
+                "!BBBB4s4sIII", 0x20, flags, 3, 24, peer, data[start + 4 : start + 8], 100_000, 1_000_000, 0
+            )
             sender = (socket.SOL_IP, IP_PKTINFO, bytes(4) + peer + bytes(4))
             sock.sendmsg([data[: start - 2] + b"\0\0" + reply], [sender], 0, (source, GENEVE_PORT))
 
@@ -72,7 +75,19 @@ def start_switch(host: Host) -> None:
     host.vsctl("add-br", "br-int", "--", "set", "Bridge", "br-int", "fail_mode=secure", f"datapath_type={datapath}")
     host.run("ovs-ofctl", "add-flow", "br-int", "actions=drop")
     if datapath == "netdev":
-        host.vsctl("add-br", "br-phy", "--", "set", "Bridge", "br-phy", "datapath_type=netdev", "--", "add-port", "br-phy", "u0")
+        host.vsctl(
+            "add-br",
+            "br-phy",
+            "--",
+            "set",
+            "Bridge",
+            "br-phy",
+            "datapath_type=netdev",
+            "--",
+            "add-port",
+            "br-phy",
+            "u0",
+        )
     subprocess.run(["sh", "-ec", ROUTE.format("br-phy" if datapath == "netdev" else "u0")], check=True)
 
 
@@ -81,13 +96,24 @@ def add_tunnels(host: Host, count: int) -> None:
     for number in range(count):
         options = pairs({"key": "flow", "csum": "true", "local_ip": "192.0.2.1", "remote_ip": encap_ip(number)})
         settings = pairs({"enable": "true", "check_tnl_key": "true"})
-        operations.append(insert("Interface", f"i{number}", name=f"t{number}", type="geneve", options=options, bfd=settings))
+        operations.append(
+            insert("Interface", f"i{number}", name=f"t{number}", type="geneve", options=options, bfd=settings)
+        )
         operations.append(insert("Port", f"p{number}", name=f"t{number}", interfaces=named([f"i{number}"])))
-    transact(host.db, vswitch.SCHEMA, [*operations, add_ports("Bridge", "br-int", named(f"p{number}" for number in range(count)))])
+    transact(
+        host.db,
+        vswitch.SCHEMA,
+        [*operations, add_ports("Bridge", "br-int", named(f"p{number}" for number in range(count)))],
+    )
 
 
 def statuses(host: Host) -> list[dict[str, str]]:
-    query = {"op": "select", "table": "Interface", "where": [["type", "==", "geneve"]], "columns": ["_uuid", "bfd_status"]}
+    query = {
+        "op": "select",
+        "table": "Interface",
+        "where": [["type", "==", "geneve"]],
+        "columns": ["_uuid", "bfd_status"],
+    }
     return [dict(row["bfd_status"][1]) for row in transact(host.db, vswitch.SCHEMA, [query])[0]["rows"]]
 
 
@@ -129,9 +155,15 @@ def main() -> None:
     if asked.inside:
         print(json.dumps(dict(measured(asked.inside, asked))))
         return
-    implementations = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    implementations = {"ours": OURS} | (
+        {"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {}
+    )
     command = ["unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", sys.executable, *sys.argv, "--inside"]
-    results = {name: json.loads(subprocess.check_output([*command, path])) for name, path in implementations.items() if asked.of in name}
+    results = {
+        name: json.loads(subprocess.check_output([*command, path]))
+        for name, path in implementations.items()
+        if asked.of in name
+    }
     if asked.json:
         print(json.dumps(results))
     else:

@@ -1,18 +1,20 @@
-"""Measure a busy hypervisor's slow path, with our ovs-vswitchd and, if `PYOVN_REFERENCE` names its directory, with Open vSwitch's.
+"""Measure a busy hypervisor's slow path, with our ovs-vswitchd and, if `PYOVN_REFERENCE` names its directory, with Open
+vSwitch's.
 
     python bench/busy_host.py [--vms 100] [--clients 10000] [--seconds 30] [--provider-ports 300] [--rounds 1]
                               [--of ours|reference] [--kernel] [--json]
-    python bench/busy_host.py --kernel --vms 240 --connections 2000     # instead: TCP connections that repeat, and idle megaflows
+    python bench/busy_host.py --kernel --vms 240 --connections 2000
+        # instead: TCP connections that repeat, and idle megaflows
 
 `--connections` waits for two and a half minutes with each switch, mostly until megaflows are idle.
 
-The host has VMs of 20 tenants, each with a router, a security group, floating IPs and a load balancer, on one provider network. It is
-the gateway, with BFD to two standby hosts. All other programs are ours in both runs.
+The host has VMs of 20 tenants, each with a router, a security group, floating IPs and a load balancer, on one provider
+network. It is the gateway, with BFD to two standby hosts. All other programs are ours in both runs.
 
-By default the devices are dummies. Then ovs-vswitchd also forwards megaflow hits, which adds to its CPU time. With `--kernel`,
-as root, they are veth pairs in a network namespace of the benchmark, and there are no standby hosts. Both switches then use Linux's
-openvswitch module if it is loaded; `tests/kernels/guest.sh` has a kernel with it. Otherwise ours uses eBPF, and Open vSwitch its
-userspace datapath.
+By default the devices are dummies. Then ovs-vswitchd also forwards megaflow hits, which adds to its CPU time. With
+`--kernel`, as root, they are veth pairs in a network namespace of the benchmark, and there are no standby hosts. Both
+switches then use Linux's openvswitch module if it is loaded; `tests/kernels/guest.sh` has a kernel with it. Otherwise
+ours uses eBPF, and Open vSwitch its userspace datapath.
 """
 
 from __future__ import annotations
@@ -40,7 +42,9 @@ from hypervisor.site import BATCH, Site, running
 from reference import resident_megabytes
 
 CLIENTS_PER_S, PAIRS_PER_S = 100, 100
-"""The rates of the steady state: new external clients of each address family per second, and new exchanges between VMs per second."""
+"""The rates of the steady state: new external clients of each address family per second, and new exchanges between VMs
+per second.
+"""
 SINGLE_CLIENTS = 100
 REPEATS = 3
 """How often the later and the single misses are measured in one round."""
@@ -73,7 +77,9 @@ def masks(megaflows: Iterable[str]) -> int:
 
 
 def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
-    """Measure the cost of a miss: in the first traffic, in the same traffic after all megaflows were deleted, and for single packets."""
+    """Measure the cost of a miss: in the first traffic, in the same traffic after all megaflows were deleted, and for
+    single packets.
+    """
     keys = site.tunnel_keys()
     source_ports = count(40000)
 
@@ -93,12 +99,16 @@ def first_packets(site: Site, asked: argparse.Namespace) -> dict[str, float]:
     cold = send(packets)
     megaflows = site.megaflows()
     delivered = (site.transmitted() - before) / len(packets)
-    assert delivered > 0.99, f"only {delivered:.0%} of the packets were delivered, so the switches would not do the same work"
+    assert delivered > 0.99, (
+        f"only {delivered:.0%} of the packets were delivered, so the switches would not do the same work"
+    )
     # New connections that the megaflows cover show the cost of everything but the misses.
     figures = {
         "packets delivered, %": 100 * delivered,
         "megaflows": len(megaflows),
-        "megaflows with a VLAN or a tunnel, %": 100 * sum(bool(TAGGED_OR_TUNNELLED.search(line)) for line in megaflows) / len(megaflows),
+        "megaflows with a VLAN or a tunnel, %": 100
+        * sum(bool(TAGGED_OR_TUNNELLED.search(line)) for line in megaflows)
+        / len(megaflows),
         "masks": masks(megaflows),
         "misses": cold.misses,
         "CPU for a first miss, µs": microseconds(cold, send(traffic())),
@@ -140,7 +150,9 @@ def _key(megaflow: str) -> str:
 
 
 def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
-    """Measure a constant stream of new connections, with the default megaflow idle time, while a VM starts or stops each second."""
+    """Measure a constant stream of new connections, with the default megaflow idle time, while a VM starts or stops
+    each second.
+    """
     site.host.vsctl("remove", "Open_vSwitch", ".", "other_config", "max-idle")
     site.purge()
     random = Random(1)
@@ -170,7 +182,9 @@ def steady_state(site: Site, asked: argparse.Namespace) -> dict[str, float]:
 
 
 def provider_ports(site: Site, ports: int) -> dict[str, float]:
-    """Measure ovs-vswitchd's CPU time while `ports` ports on the provider network come up at once and ovn-controller sends their GARPs."""
+    """Measure ovs-vswitchd's CPU time while `ports` ports on the provider network come up at once and ovn-controller
+    sends their GARPs.
+    """
     site.nbctl(*map(provider_port, range(ports)))
     site.nbctl()
     with measured(site) as usage:
@@ -181,11 +195,14 @@ def provider_ports(site: Site, ports: int) -> dict[str, float]:
 
 
 def unchanged_flows(site: Site) -> dict[str, float]:
-    """Measure an `ovs-ofctl replace-flows` that changes nothing: the CPU time of ovs-vswitchd plus that of the same implementation's
-    ovs-ofctl.
+    """Measure an `ovs-ofctl replace-flows` that changes nothing: the CPU time of ovs-vswitchd plus that of the same
+    implementation's ovs-ofctl.
     """
     path = site.host.path / "flows"
-    flow = "cookie={0},priority=110,tcp,in_port=1,nw_dst=172.30.{1}.{2},tp_dst=80,actions=ct(commit,zone=9,nat(dst=10.1.{1}.{2}),table=6)\n"
+    flow = (
+        "cookie={0},priority=110,tcp,in_port=1,nw_dst=172.30.{1}.{2},tp_dst=80,actions=ct(commit,zone=9,"
+        "nat(dst=10.1.{1}.{2}),table=6)\n"
+    )
     path.write_text("".join(flow.format(number, *divmod(number, 256)) for number in range(UNCHANGED_FLOWS)))
     site.add_bridge(site.host, "br-flows")
     words = "-O", "OpenFlow13", "--bundle", "replace-flows", "br-flows", path
@@ -201,7 +218,10 @@ def results(programs: Path, asked: argparse.Namespace) -> dict[str, float]:
     """Run every measurement on the ovs-vswitchd in `programs`."""
     if asked.kernel and ctypes.CDLL(None).unshare(CLONE_NEWNET):
         raise SystemExit("--kernel needs root")
-    with TemporaryDirectory(prefix="busy") as work, running(Path(work), programs, asked.vms, is_dummy=not asked.kernel) as site:
+    with (
+        TemporaryDirectory(prefix="busy") as work,
+        running(Path(work), programs, asked.vms, is_dummy=not asked.kernel) as site,
+    ):
         if asked.connections:
             return repeated_connections(site, asked.vms, asked.connections)
         figures = first_packets(site, asked) | unrelated_port(site)
@@ -216,7 +236,10 @@ def table(found: dict[str, list[dict[str, float]]]) -> Iterator[str]:
     for row in next(iter(found.values()))[0]:
         columns = [[each[row] for each in rounds] for rounds in found.values()]
         medians = [median(values) for values in columns]
-        cells = (f"{median(values):,.1f}" + f" ({min(values):,.1f} to {max(values):,.1f})" * (len(values) > 1) for values in columns)
+        cells = (
+            f"{median(values):,.1f}" + f" ({min(values):,.1f} to {max(values):,.1f})" * (len(values) > 1)
+            for values in columns
+        )
         ratio = f"{medians[0] / medians[1]:8.2f}" if len(medians) == 2 and medians[1] else ""
         yield f"{row:40}" + "".join(f"{cell:>32}" for cell in cells) + ratio
 
@@ -224,13 +247,22 @@ def table(found: dict[str, list[dict[str, float]]]) -> Iterator[str]:
 def main() -> None:
     """Measure each ovs-vswitchd, and print a table."""
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
-    for name, default in (("vms", 100), ("clients", 10_000), ("seconds", 30), ("provider-ports", 300), ("rounds", 1), ("connections", 0)):
+    for name, default in (
+        ("vms", 100),
+        ("clients", 10_000),
+        ("seconds", 30),
+        ("provider-ports", 300),
+        ("rounds", 1),
+        ("connections", 0),
+    ):
         parser.add_argument(f"--{name}", type=int, default=default)
     parser.add_argument("--of", choices=("ours", "reference"))
     parser.add_argument("--kernel", action="store_true")
     parser.add_argument("--json", action="store_true")
     options = parser.parse_args()
-    switches = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    switches = {"ours": OURS} | (
+        {"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {}
+    )
     figures: dict[str, list[dict[str, float]]] = {name: [] for name in switches if options.of in (None, name)}
     for _ in range(options.rounds):
         for name, rounds in figures.items():

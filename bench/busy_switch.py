@@ -22,7 +22,10 @@ BURST = 10
 
 
 class BusySwitch:
-    """As in OVN, all packets pass a filter in table 0, and then the tables of one network. Each source address has its own megaflow."""
+    """As in OVN, all packets pass a filter in table 0, and then the tables of one network.
+
+    Each source address has its own megaflow.
+    """
 
     def __init__(self, host: Host, random: Random, megaflows: int, paths: int) -> None:
         self._host = host
@@ -43,9 +46,10 @@ class BusySwitch:
     def mix(self, count: int) -> Iterator[Callable[[], None]]:
         """The set-up, `count` operations that each occur about equally often, and the removal of everything."""
         operations = [
-            self.add_and_delete_filters, self.change_some_paths, self.change_all_paths, self.let_flows_expire, self.dump_flows,
-            self.dump_megaflows, self.show_datapath, self.flush_megaflows, self.flush_flows, self.flush_connections,
-            self.add_and_delete_ports, self.flap_links, self.replace_output_port, self.change_addresses,
+            self.add_and_delete_filters, self.change_some_paths, self.change_all_paths, self.let_flows_expire,
+            self.dump_flows, self.dump_megaflows, self.show_datapath, self.flush_megaflows, self.flush_flows,
+            self.flush_connections, self.add_and_delete_ports, self.flap_links, self.replace_output_port,
+            self.change_addresses,
         ]  # fmt: skip
         yield from (self.add_pipeline, self.create_megaflows)
         for number in range(count):
@@ -63,7 +67,9 @@ class BusySwitch:
     def _keep_sending(self, random: Random) -> None:
         with closing(reached(f"unix:{self._host.path}/switch.ctl")) as control:
             while not self._is_closed.wait(0.05):
-                control.call("netdev-dummy/receive", ["p1", *self._frames(random.choices(range(self._megaflows), k=BURST))])
+                control.call(
+                    "netdev-dummy/receive", ["p1", *self._frames(random.choices(range(self._megaflows), k=BURST))]
+                )
 
     def _appctl(self, *words: str) -> None:
         self._host.run("ovs-appctl", "-t", self._host.path / "switch.ctl", *words)
@@ -80,20 +86,28 @@ class BusySwitch:
 
     def _filters(self, options: str) -> Iterator[str]:
         count = self._random.randrange(MANY_FLOWS // 2, MANY_FLOWS)
-        return (f"{options},priority=9,tcp,nw_src={ip_address('198.18.0.0') + each},tcp_dst=22,actions=drop" for each in range(count))
+        return (
+            f"{options},priority=9,tcp,nw_src={ip_address('198.18.0.0') + each},tcp_dst=22,actions=drop"
+            for each in range(count)
+        )
 
     def add_pipeline(self) -> None:
         paths = range(1, self._paths + 1)
         flows = ["priority=1,ip,actions=move:ip_src->reg1,resubmit(,1)", *self._exits(paths, self._output)]
         for path in paths:
             flows.append(f"table=1,udp,udp_dst={path},actions=load:{path}->metadata,resubmit(,2)")
-            flows += (f"table={table},metadata={path},actions=load:{table}->reg0,resubmit(,{table + 1})" for table in range(2, TABLES))
+            flows += (
+                f"table={table},metadata={path},actions=load:{table}->reg0,resubmit(,{table + 1})"
+                for table in range(2, TABLES)
+            )
         self._add_flows(flows)
 
     def create_megaflows(self) -> None:
         with closing(reached(f"unix:{self._host.path}/switch.ctl")) as control:
             for start in range(0, self._megaflows, BURST):
-                control.call("netdev-dummy/receive", ["p1", *self._frames(range(start, min(start + BURST, self._megaflows)))])
+                control.call(
+                    "netdev-dummy/receive", ["p1", *self._frames(range(start, min(start + BURST, self._megaflows)))]
+                )
 
     def add_and_delete_filters(self) -> None:
         self._add_flows(self._filters("cookie=7"))
@@ -127,7 +141,9 @@ class BusySwitch:
 
     def flush_flows(self) -> None:
         for change in ("set-controller", "del-controller"):
-            self._host.vsctl(change, "br-int", *([f"unix:{self._host.path}/nobody"] if change == "set-controller" else []))
+            self._host.vsctl(
+                change, "br-int", *([f"unix:{self._host.path}/nobody"] if change == "set-controller" else [])
+            )
         self._appctl("revalidator/purge")
         self.add_pipeline()
 
@@ -149,7 +165,9 @@ class BusySwitch:
         self.add_pipeline()
 
     def change_addresses(self) -> None:
-        self._host.vsctl("set", "Bridge", "br-int", f"other_config:hwaddr=02:00:00:00:00:{self._random.randrange(256):02x}")
+        self._host.vsctl(
+            "set", "Bridge", "br-int", f"other_config:hwaddr=02:00:00:00:00:{self._random.randrange(256):02x}"
+        )
         self._appctl("netdev-dummy/ip4addr", "br-int", f"192.0.2.{self._random.randrange(2, 255)}/24")
         self._appctl("fdb/flush")
         self._appctl("revalidator/wait")

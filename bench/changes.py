@@ -59,7 +59,9 @@ def port(shape: Shape, number: int) -> list[Operation]:
 
 def remove_port(shape: Shape, number: int) -> list[Operation]:
     """Remove a pod."""
-    return [Mutate(nb.LogicalSwitch, by_uuid(uuid(SWITCH, number)), [Mutation("ports", "delete", (uuid(POD, number, 3),))])]
+    return [
+        Mutate(nb.LogicalSwitch, by_uuid(uuid(SWITCH, number)), [Mutation("ports", "delete", (uuid(POD, number, 3),))])
+    ]
 
 
 def address(shape: Shape, number: int) -> list[Operation]:
@@ -75,7 +77,12 @@ def security(shape: Shape, number: int) -> list[Operation]:
 
 def acl(shape: Shape, number: int) -> list[Operation]:
     """Add an ACL to a port group."""
-    columns = {"priority": 1002, "direction": "to-lport", "match": f"outport == @pg{number} && udp.dst == 53", "action": "allow-related"}
+    columns = {
+        "priority": 1002,
+        "direction": "to-lport",
+        "match": f"outport == @pg{number} && udp.dst == 53",
+        "action": "allow-related",
+    }
     new = insert(nb.ACL, uuid(NEW, number), **columns)
     return [new, add(nb.PortGroup, uuid(POLICY, number), "acls", str(new.uuid))]
 
@@ -87,7 +94,9 @@ def match(shape: Shape, number: int) -> list[Operation]:
 
 def address_set(shape: Shape, number: int) -> list[Operation]:
     """Add an address to an address set."""
-    return [Mutate(nb.AddressSet, by_uuid(uuid(SET, number)), [Mutation("addresses", "insert", (f"192.0.2.{number}",))])]
+    return [
+        Mutate(nb.AddressSet, by_uuid(uuid(SET, number)), [Mutation("addresses", "insert", (f"192.0.2.{number}",))])
+    ]
 
 
 def port_group(shape: Shape, number: int) -> list[Operation]:
@@ -128,7 +137,12 @@ def static_route(shape: Shape, number: int) -> list[Operation]:
 
 def router_policy(shape: Shape, number: int) -> list[Operation]:
     """Add a routing policy to the cluster's router."""
-    columns = {"priority": 500 + number, "match": f"ip4.src == {pod_ip(number, 8)}", "action": "reroute", "nexthops": [pod_ip(number, 9)]}
+    columns = {
+        "priority": 500 + number,
+        "match": f"ip4.src == {pod_ip(number, 8)}",
+        "action": "reroute",
+        "nexthops": [pod_ip(number, 9)],
+    }
     new = insert(nb.LogicalRouterPolicy, uuid(NEW + 3, number), **columns)
     return [new, add(nb.LogicalRouter, uuid(CLUSTER), "policies", str(new.uuid))]
 
@@ -151,13 +165,16 @@ def router(shape: Shape, number: int) -> list[Operation]:
 
 
 def joining_router(shape: Shape, number: int) -> list[Operation]:
-    """Add a gateway router to the join switch. With 250 routers on that switch, this adds about a thousand logical flows, because each
-    pair of routers has flows.
+    """Add a gateway router to the join switch.
+
+    With 250 routers on that switch, this adds about a thousand logical flows, because each pair of routers has flows.
     """
     new = end(f"joins-{number}", NEW + 8, number, f"100.64.100.{number}/16")
     towards = side(f"join-joins-{number}", uuid(NEW + 9, number), f"joins-{number}")
     options = {"chassis": f"more-{number}"}
-    holder = insert(nb.LogicalRouter, uuid(NEW + 10, number), name=f"joins-{number}", ports=[str(new.uuid)], options=options)
+    holder = insert(
+        nb.LogicalRouter, uuid(NEW + 10, number), name=f"joins-{number}", ports=[str(new.uuid)], options=options
+    )
     return [new, holder, towards, add(nb.LogicalSwitch, uuid(JOIN), "ports", str(towards.uuid))]
 
 
@@ -166,7 +183,12 @@ def router_port(shape: Shape, number: int) -> list[Operation]:
     new = end(f"rtos-more-{number}", NEW + 11, number, subnet(shape.nodes + 256 + number, gateway=True))
     towards = side(f"stor-more-{number}", uuid(NEW + 12, number), f"rtos-more-{number}")
     joined = add(nb.LogicalRouter, uuid(CLUSTER), "ports", str(new.uuid))
-    return [new, joined, towards, insert(nb.LogicalSwitch, uuid(NEW + 13, number), name=f"far-{number}", ports=[str(towards.uuid)])]
+    return [
+        new,
+        joined,
+        towards,
+        insert(nb.LogicalSwitch, uuid(NEW + 13, number), name=f"far-{number}", ports=[str(towards.uuid)]),
+    ]
 
 
 def port_mac(shape: Shape, number: int) -> list[Operation]:
@@ -208,11 +230,12 @@ def remove_switch(shape: Shape, number: int) -> list[Operation]:
 
 
 CHANGES: dict[str, Change] = {
-    "port": port, "port less": remove_port, "port's address": address, "port's security": security, "ACL": acl, "ACL's match": match,
-    "address set": address_set, "port group": port_group, "load balancer": balancer, "load balancer's backends": backends,
-    "load balancer of a switch": switch_balancer,
-    "NAT": translation, "route": static_route, "policy": router_policy, "switch": switch, "switch of a node": node_switch, "router": router,
-    "router among 250": joining_router, "router port": router_port, "router port's MAC": port_mac, "DHCP": dhcp, "DNS": dns,
-    "number of the state": state, "load balancer less": remove_balancer, "policy less": remove_policy, "switch less": remove_switch,
+    "port": port, "port less": remove_port, "port's address": address, "port's security": security, "ACL": acl,
+    "ACL's match": match, "address set": address_set, "port group": port_group, "load balancer": balancer,
+    "load balancer's backends": backends, "load balancer of a switch": switch_balancer,
+    "NAT": translation, "route": static_route, "policy": router_policy, "switch": switch,
+    "switch of a node": node_switch, "router": router, "router among 250": joining_router, "router port": router_port,
+    "router port's MAC": port_mac, "DHCP": dhcp, "DNS": dns, "number of the state": state,
+    "load balancer less": remove_balancer, "policy less": remove_policy, "switch less": remove_switch,
 }  # fmt: skip
 """The changes by name. The first run of each change is not measured, because ovn-northd may build an index for it."""

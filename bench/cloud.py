@@ -1,19 +1,22 @@
 """Measure a cloud of tenants on separate daemons: pyovn's and, if `PYOVN_REFERENCE` names their directory, upstream's.
 
-    python bench/cloud.py [--of NAME] [--only PART,...] [--rounds N] [--hosts N] [--seconds N] [--ports N] [--keep DIR] [TENANTS]
+    python bench/cloud.py [--of NAME] [--only PART,...] [--rounds N] [--hosts N] [--seconds N]
+        [--ports N] [--keep DIR] [TENANTS]
 
-Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host runs ovn-controller and
-ovs-vswitchd with dummy devices, and has one VM from each of five tenants. ovn-northd is measured with any of the first three parts, or
-with none:
+Each tenant has a router, a switch, 20 ports with port security, and a port group with two ACLs. Each host runs
+ovn-controller and ovs-vswitchd with dummy devices, and has one VM from each of five tenants. ovn-northd is measured
+with any of the first three parts, or with none:
 
-    writing   `ovn-nbctl` writes the northbound; without this part, pyovn writes it once and `--keep` saves it for the next run
+    writing   `ovn-nbctl` writes the northbound; without this part, pyovn writes it once and `--keep` saves it for the
+              next run
     central   ovn-northd's start is measured again, for pyovn as `ovn-central` (one process with both database servers)
     hosts     ovn-controller starts on each host, and an unrelated tenant gets ports, without and with `--wait=sb`
-    provider  all routers share a provider network and have a floating IP; for `--seconds`, two hosts get ACLs and ports amid churn
+    provider  all routers share a provider network and have a floating IP; for `--seconds`, two hosts get ACLs and ports
+              amid churn
     turnover  `--ports` ports are added and removed on the host of one tenant
 
-`--of` measures one implementation (`ours` or `reference`). Each figure goes to stderr as soon as it is known. With `--rounds`, the
-implementations take turns, and the table has the medians and the range of the ratios.
+`--of` measures one implementation (`ours` or `reference`). Each figure goes to stderr as soon as it is known. With
+`--rounds`, the implementations take turns, and the table has the medians and the range of the ratios.
 """
 
 from __future__ import annotations
@@ -35,7 +38,19 @@ from tempfile import TemporaryDirectory
 from host import OURS
 from provider import GATEWAYS, Churn, Proxy, floating_operations, gateway_operations, network_commands, turnover
 from reference import print_rounds, resident_megabytes, transact
-from tenants import PORTS, VMS, Central, Figures, Host, await_idle, await_row, balancer_operations, commands, port_operations, vms_of
+from tenants import (
+    PORTS,
+    VMS,
+    Central,
+    Figures,
+    Host,
+    await_idle,
+    await_row,
+    balancer_operations,
+    commands,
+    port_operations,
+    vms_of,
+)
 
 import pyovn
 from pyovn.schemas import nb, sb
@@ -90,7 +105,9 @@ def compiled(central: Central) -> Figures:
 
 
 def balanced(central: Central, tenants: int) -> Figures:
-    """Measure the time until `--wait=sb` returns when a logical switch gets its first load balancer, for the last few tenants."""
+    """Measure the time until `--wait=sb` returns when a logical switch gets its first load balancer, for the last few
+    tenants.
+    """
     spent = []
     for tenant in range(tenants)[-BALANCERS:]:
         start = time.perf_counter()
@@ -115,14 +132,17 @@ def in_one_process(path: Path, northbound: Path) -> tuple[float, float]:
 
 
 def started(central: Central, hosts: Sequence[Host], tenants: int, proxies: Sequence[Proxy] = ()) -> Figures:
-    """Start ovn-controller on all hosts at once, and measure the start. With `proxies`, the hosts connect to the southbound through
-    them and get a bridge mapping for the provider network.
+    """Start ovn-controller on all hosts at once, and measure the start.
+
+    With `proxies`, the hosts connect to the southbound through them and get a bridge mapping for the provider network.
     """
     ports = [[f"p{tenant}-{vm}" for tenant, vm in vms_of(number, tenants)] for number in range(len(hosts))]
     for number, host in enumerate(hosts):
         host.begin(number, proxies[number].remote if proxies else central.remote("sb"), ports[number])
         if proxies:
-            host.vsctl("add-br", "br-ex", "--", "set", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings=phys:br-ex")
+            host.vsctl(
+                "add-br", "br-ex", "--", "set", "Open_vSwitch", ".", "external_ids:ovn-bridge-mappings=phys:br-ex"
+            )
     start = time.perf_counter()
     server = central.cpu_s("sb")
     for host in hosts:
@@ -133,7 +153,10 @@ def started(central: Central, hosts: Sequence[Host], tenants: int, proxies: Sequ
     yield "until all hosts have their ports up, s", time.perf_counter() - start
     yield "  CPU of the southbound server, s", central.cpu_s("sb") - server
     yield "ovn-controller's start, CPU, s", await_idle(lambda: controllers_cpu_s(hosts))
-    yield "ovn-controller's memory, MB", statistics.mean(resident_megabytes(host.running["agent"].pid) for host in hosts)
+    yield (
+        "ovn-controller's memory, MB",
+        statistics.mean(resident_megabytes(host.running["agent"].pid) for host in hosts),
+    )
 
 
 def controllers_cpu_s(hosts: Sequence[Host]) -> float:
@@ -142,7 +165,9 @@ def controllers_cpu_s(hosts: Sequence[Host]) -> float:
 
 
 def elsewhere(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
-    """Measure the CPU time of ovn-controller and of the southbound server for new ports of a tenant that has no VM on any host."""
+    """Measure the CPU time of ovn-controller and of the southbound server for new ports of a tenant that has no VM on
+    any host.
+    """
     await_idle(lambda: central.cpu_s(*central.running))
     for number in range(PORTS, PORTS + MORE_PORTS + 1):
         if number == PORTS + 1:
@@ -152,19 +177,29 @@ def elsewhere(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
         transact(central.nb, nb.SCHEMA, port_operations(tenants - 1, number))
         time.sleep(REST_S)
     await_row(central.sb, sb.SCHEMA, "Port_Binding", [["logical_port", "==", f"p{tenants - 1}-{number}"]])
-    yield "ovn-controller's CPU for a port of another tenant, ms", 1e3 * (controllers_cpu_s(hosts) - agents) / MORE_PORTS
+    yield (
+        "ovn-controller's CPU for a port of another tenant, ms",
+        1e3 * (controllers_cpu_s(hosts) - agents) / MORE_PORTS,
+    )
     yield "the southbound server's CPU for that port, ms", 1e3 * (central.cpu_s("sb") - server) / MORE_PORTS
 
 
 def with_nb_cfg(central: Central, hosts: Sequence[Host], tenants: int) -> Figures:
-    """Like `elsewhere`, but each change raises `nb_cfg` as `ovn-nbctl --wait=sb` does, so that every host acknowledges it."""
+    """Like `elsewhere`, but each change raises `nb_cfg` as `ovn-nbctl --wait=sb` does, so that every host acknowledges
+    it.
+    """
     first = PORTS + MORE_PORTS + 1 + 2 * VMS
     for number in range(first, first + MORE_PORTS + 1):
         if number == first + 1:
             agents = controllers_cpu_s(hosts)
             server = central.cpu_s("sb")
             northd = central.cpu_s("northd")
-        await_row(central.nb, nb.SCHEMA, "NB_Global", [["hv_cfg", ">=", central.count_up(port_operations(tenants - 1, number))]])
+        await_row(
+            central.nb,
+            nb.SCHEMA,
+            "NB_Global",
+            [["hv_cfg", ">=", central.count_up(port_operations(tenants - 1, number))]],
+        )
         time.sleep(REST_S)
     yield "such a port with --wait=sb: ovn-controller's CPU, ms", 1e3 * (controllers_cpu_s(hosts) - agents) / MORE_PORTS
     yield "  CPU of the southbound server, ms", 1e3 * (central.cpu_s("sb") - server) / MORE_PORTS
@@ -190,11 +225,15 @@ def on_provider_network(programs: Path, asked: argparse.Namespace) -> Figures:
         central = nodes.enter_context(closing(Central(Path(work, "central"), programs)))
         central.begin(prepare_provider(asked.keep, asked.tenants))
         for number, name in enumerate(GATEWAYS):
-            central.run("ovn-sbctl", f"--db={central.remote('sb')}", "chassis-add", name, "geneve", f"192.0.2.{201 + number}")
+            central.run(
+                "ovn-sbctl", f"--db={central.remote('sb')}", "chassis-add", name, "geneve", f"192.0.2.{201 + number}"
+            )
         central.compile()
         hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(2)]
         proxies = [Proxy(host.path / "sb.sock", central.remote("sb")) for host in hosts]
-        yield from ((f"provider network: {title}", figure) for title, figure in started(central, hosts, asked.tenants, proxies))
+        yield from (
+            (f"provider network: {title}", figure) for title, figure in started(central, hosts, asked.tenants, proxies)
+        )
         churn = Churn(central, hosts, proxies, asked.tenants)
         yield from churn.costs()
         yield from churn.delays(asked.seconds) if asked.seconds else ()
@@ -231,13 +270,17 @@ def of_separate_tenants(programs: Path, asked: argparse.Namespace) -> Figures:
         yield from (first := list(compiled(central)))
         if "central" in asked.only:
             apart = first[0][1], sum(resident_megabytes(process.pid) for process in central.running.values())
-            spent, held = in_one_process(Path(work, "one"), prepare(asked.keep, asked.tenants)) if programs == OURS else apart
+            spent, held = (
+                in_one_process(Path(work, "one"), prepare(asked.keep, asked.tenants)) if programs == OURS else apart
+            )
             yield "from an empty southbound, ours by ovn-central, s", spent
             yield "  memory of ovn-northd with both databases, MB", held
         yield from balanced(central, asked.tenants)
         if "hosts" not in asked.only or not asked.hosts:
             return
-        hosts = [nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)]
+        hosts = [
+            nodes.enter_context(closing(Host(Path(work, f"host{number}"), programs))) for number in range(asked.hosts)
+        ]
         yield from started(central, hosts, asked.tenants)
         yield from elsewhere(central, hosts, asked.tenants)
         yield from with_nb_cfg(central, hosts, asked.tenants)
@@ -253,7 +296,9 @@ def with_progress(implementation: str, figures: Figures) -> Figures:
 def options(kept: Path) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--of", default="", metavar="NAME")
-    parser.add_argument("--only", type=lambda text: set(filter(None, text.split(","))), default=set(PARTS), metavar="PART,...")
+    parser.add_argument(
+        "--only", type=lambda text: set(filter(None, text.split(","))), default=set(PARTS), metavar="PART,..."
+    )
     parser.add_argument("--rounds", type=int, default=1)
     parser.add_argument("--hosts", type=int, default=10)
     parser.add_argument("--seconds", type=int, default=50)
@@ -273,7 +318,9 @@ def main() -> None:
     # Compile the bytecode first, as an installation does.
     compileall.compile_dir(Path(pyovn.__file__).parent, quiet=1)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    implementations = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    implementations = {"ours": OURS} | (
+        {"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {}
+    )
     with TemporaryDirectory(prefix="northbound") as kept:
         asked = options(Path(kept))
         rounds: dict[str, list[list[tuple[str, float]]]] = {name: [] for name in implementations if asked.of in name}

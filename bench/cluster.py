@@ -1,8 +1,9 @@
 """The northbound database of a container platform's cluster, on which ovn-northd is benchmarked.
 
-Each node has a logical switch with its pods, a gateway router that does SNAT for them, and an external switch. The cluster router
-connects the nodes' switches, and the join switch connects all routers. Services are load balancers in one group, which every node's
-switch and gateway router uses. Network policies are port groups with ACLs that refer to address sets.
+Each node has a logical switch with its pods, a gateway router that does SNAT for them, and an external switch. The
+cluster router connects the nodes' switches, and the join switch connects all routers. Services are load balancers in
+one group, which every node's switch and gateway router uses. Network policies are port groups with ACLs that refer to
+address sets.
 """
 
 from __future__ import annotations
@@ -71,18 +72,30 @@ def mac(kind: int, node: int, pod: int = 0) -> str:
 
 def insert(table: type[Table], ref: str, **columns: Any) -> Insert:
     """An insert operation. Lists are sorted into OVSDB sets."""
-    return Insert(table, {name: tuple(sorted(value)) if type(value) is list else value for name, value in columns.items()}, uuid=ref)
+    return Insert(
+        table,
+        {name: tuple(sorted(value)) if type(value) is list else value for name, value in columns.items()},
+        uuid=ref,
+    )
 
 
 def pod(node: int, number: int) -> Insert:
     """A pod's port."""
     addresses = (f"{mac(POD, node, number)} {pod_ip(node, number)}",)
-    return insert(nb.LogicalSwitchPort, uuid(POD, node, number), name=f"pod-{node}-{number}", addresses=addresses, port_security=addresses)
+    return insert(
+        nb.LogicalSwitchPort,
+        uuid(POD, node, number),
+        name=f"pod-{node}-{number}",
+        addresses=addresses,
+        port_security=addresses,
+    )
 
 
 def side(name: str, ref: str, end: str) -> Insert:
     """A switch port of type `router`, connected to the router port `end`."""
-    return insert(nb.LogicalSwitchPort, ref, name=name, type="router", addresses=["router"], options={"router-port": end})
+    return insert(
+        nb.LogicalSwitchPort, ref, name=name, type="router", addresses=["router"], options={"router-port": end}
+    )
 
 
 def end(name: str, kind: int, node: int, network: str) -> Insert:
@@ -95,17 +108,26 @@ def route(kind: int, node: int, prefix: str, next_hop: str, **columns: Any) -> I
 
 
 def node(shape: Shape, number: int) -> Iterator[Insert]:
-    """The rows of one node: its logical switch with the pods, its port on the cluster router, its gateway router and its external
-    switch.
+    """The rows of one node: its logical switch with the pods, its port on the cluster router, its gateway router and
+    its external switch.
     """
     yield from (pod(number, each) for each in range(shape.pods))
     yield side(f"stor-{number}", uuid(SIDE, number), f"rtos-{number}")
     yield end(f"rtos-{number}", END, number, subnet(number, gateway=True))
     ports = [uuid(SIDE, number), *(uuid(POD, number, each) for each in range(shape.pods))]
-    yield insert(nb.LogicalSwitch, uuid(SWITCH, number), name=f"node-{number}", ports=ports, load_balancer_group=[GROUPED])
+    yield insert(
+        nb.LogicalSwitch, uuid(SWITCH, number), name=f"node-{number}", ports=ports, load_balancer_group=[GROUPED]
+    )
     yield route(BACK, number, subnet(number), join_ip(number), policy="src-ip")
     match = f'inport == "rtos-{number}" && ip4.dst == {outside_ip(number)}'
-    yield insert(nb.LogicalRouterPolicy, uuid(REROUTE, number), priority=1004, match=match, action="reroute", nexthops=[pod_ip(number, 0)])
+    yield insert(
+        nb.LogicalRouterPolicy,
+        uuid(REROUTE, number),
+        priority=1004,
+        match=match,
+        action="reroute",
+        nexthops=[pod_ip(number, 0)],
+    )
     yield from gateway(number)
 
 
@@ -118,16 +140,30 @@ def gateway(number: int) -> Iterator[Insert]:
     yield route(UP, number, "10.128.0.0/14", "100.64.0.1")
     yield route(OUT, number, "0.0.0.0/0", "172.18.255.1", output_port=f"rtoe-{number}")
     yield insert(
-        nb.LogicalRouter, uuid(GATEWAY, number), name=f"gateway-{number}", ports=[uuid(JOIN_END, number), uuid(OUT_END, number)],
-        nat=[uuid(SNAT, number)], static_routes=[uuid(UP, number), uuid(OUT, number)], load_balancer_group=[GROUPED],
+        nb.LogicalRouter,
+        uuid(GATEWAY, number),
+        name=f"gateway-{number}",
+        ports=[uuid(JOIN_END, number), uuid(OUT_END, number)],
+        nat=[uuid(SNAT, number)],
+        static_routes=[uuid(UP, number), uuid(OUT, number)],
+        load_balancer_group=[GROUPED],
         options={"chassis": f"host-{number}", "lb_force_snat_ip": "router_ip"},
-    )  # fmt: skip
+    )
     yield side(f"etor-{number}", uuid(OUT_SIDE, number), f"rtoe-{number}")
     yield insert(
-        nb.LogicalSwitchPort, uuid(LOCALNET, number), name=f"physical-{number}", type="localnet", addresses=["unknown"],
+        nb.LogicalSwitchPort,
+        uuid(LOCALNET, number),
+        name=f"physical-{number}",
+        type="localnet",
+        addresses=["unknown"],
         options={"network_name": "physnet"},
-    )  # fmt: skip
-    yield insert(nb.LogicalSwitch, uuid(OUTSIDE, number), name=f"outside-{number}", ports=[uuid(OUT_SIDE, number), uuid(LOCALNET, number)])
+    )
+    yield insert(
+        nb.LogicalSwitch,
+        uuid(OUTSIDE, number),
+        name=f"outside-{number}",
+        ports=[uuid(OUT_SIDE, number), uuid(LOCALNET, number)],
+    )
 
 
 GROUPED = uuid(GROUP)
@@ -140,11 +176,17 @@ def joining(shape: Shape) -> Iterator[Insert]:
     yield insert(nb.NBGlobal, uuid(BETWEEN, 2), options={"northd_probe_interval": "600000"})
     yield insert(nb.LogicalRouterPort, uuid(BETWEEN, 1), name="rtoj", mac=mac(BETWEEN, 1), networks=["100.64.0.1/16"])
     yield insert(
-        nb.LogicalRouter, uuid(CLUSTER), name="cluster", ports=[uuid(BETWEEN, 1), *(uuid(END, each) for each in nodes)],
-        static_routes=[uuid(BACK, each) for each in nodes], policies=[uuid(REROUTE, each) for each in nodes],
-    )  # fmt: skip
+        nb.LogicalRouter,
+        uuid(CLUSTER),
+        name="cluster",
+        ports=[uuid(BETWEEN, 1), *(uuid(END, each) for each in nodes)],
+        static_routes=[uuid(BACK, each) for each in nodes],
+        policies=[uuid(REROUTE, each) for each in nodes],
+    )
     yield side("jtor", uuid(BETWEEN), "rtoj")
-    yield insert(nb.LogicalSwitch, uuid(JOIN), name="join", ports=[uuid(BETWEEN), *(uuid(JOINED, each) for each in nodes)])
+    yield insert(
+        nb.LogicalSwitch, uuid(JOIN), name="join", ports=[uuid(BETWEEN), *(uuid(JOINED, each) for each in nodes)]
+    )
 
 
 def service(shape: Shape, number: int) -> Insert:
@@ -159,7 +201,11 @@ def service(shape: Shape, number: int) -> Insert:
 def policy(shape: Shape, number: int) -> Iterator[Insert]:
     """The rows of a network policy: an address set, and a port group with four ACLs."""
     total = shape.nodes * shape.pods
-    chosen = [divmod(each, shape.pods) for each in range(total) if number in {each % shape.policies, (each // 7) % shape.policies}]
+    chosen = [
+        divmod(each, shape.pods)
+        for each in range(total)
+        if number in {each % shape.policies, (each // 7) % shape.policies}
+    ]
     yield insert(nb.AddressSet, uuid(SET, number), name=f"as{number}", addresses=[pod_ip(*each) for each in chosen])
     rules = (
         ("to-lport", f"ip4.src == $as{number} && outport == @pg{number}", "allow-related"),
@@ -169,9 +215,13 @@ def policy(shape: Shape, number: int) -> Iterator[Insert]:
     )
     for each, (direction, match, action) in enumerate(rules):
         priority = 1000 if action == "drop" else 1001
-        yield insert(nb.ACL, uuid(ACL, number, each), priority=priority, direction=direction, match=match, action=action)
+        yield insert(
+            nb.ACL, uuid(ACL, number, each), priority=priority, direction=direction, match=match, action=action
+        )
     acls = [uuid(ACL, number, each) for each in range(len(rules))]
-    yield insert(nb.PortGroup, uuid(POLICY, number), name=f"pg{number}", ports=[uuid(POD, *each) for each in chosen], acls=acls)
+    yield insert(
+        nb.PortGroup, uuid(POLICY, number), name=f"pg{number}", ports=[uuid(POD, *each) for each in chosen], acls=acls
+    )
 
 
 def cluster(shape: Shape) -> Iterator[Insert]:
@@ -180,6 +230,11 @@ def cluster(shape: Shape) -> Iterator[Insert]:
     for number in range(shape.nodes):
         yield from node(shape, number)
     yield from (service(shape, number) for number in range(shape.services))
-    yield insert(nb.LoadBalancerGroup, GROUPED, name="services", load_balancer=[uuid(SERVICE, each) for each in range(shape.services)])
+    yield insert(
+        nb.LoadBalancerGroup,
+        GROUPED,
+        name="services",
+        load_balancer=[uuid(SERVICE, each) for each in range(shape.services)],
+    )
     for number in range(shape.policies):
         yield from policy(shape, number)

@@ -1,7 +1,8 @@
-"""Light southbound clients, which replay the requests of a real ovn-controller (`fleet_recording.py`) over TLS and discard the rows.
+"""Light southbound clients, which replay the requests of a real ovn-controller (`fleet_recording.py`) over TLS and
+discard the rows.
 
-They connect, probe, time out, back off and resume their monitors as ovn-controller does with its default settings. They do not parse
-JSON: both servers begin every message with its id, and end a successful reply with its error.
+They connect, probe, time out, back off and resume their monitors as ovn-controller does with its default settings. They
+do not parse JSON: both servers begin every message with its id, and end a successful reply with its error.
 """
 
 from __future__ import annotations
@@ -34,7 +35,9 @@ READS_A_TURN = 64
 HANDSHAKES_A_TURN = 4
 """Real hosts have a processor each. Here, one client's handshake must not make the others miss the server's probes."""
 RECEIVE_BUFFER = 256 * 1024
-"""Real hosts read at once. Here, the kernel would hold many MB for each client, and the server's probe would wait behind them."""
+"""Real hosts read at once. Here, the kernel would hold many MB for each client, and the server's probe would wait
+behind them.
+"""
 WOULD_BLOCK = (ssl.SSLWantReadError, ssl.SSLWantWriteError, BlockingIOError)
 
 
@@ -75,7 +78,10 @@ class Client:
 
 
 class Crowd:
-    """Runs clients in a thread. `counts` has the bytes received, the downloads and resumptions, and the reasons for lost connections."""
+    """Runs clients in a thread.
+
+    `counts` has the bytes received, the downloads and resumptions, and the reasons for lost connections.
+    """
 
     def __init__(self) -> None:
         self.clients: list[Client] = []
@@ -118,7 +124,9 @@ class Crowd:
                 self._calls[0]()
                 self._calls.popleft()
             ready = [key.data for key, _ in self._selector.select(0 if self._dialing else TIMER_S / 10)]
-            connecting = sorted((each for each in ready if not each.reconnect.connected), key=lambda each: each.reconnect.since)
+            connecting = sorted(
+                (each for each in ready if not each.reconnect.connected), key=lambda each: each.reconnect.since
+            )
             for client in (*(each for each in ready if each.reconnect.connected), *connecting[:HANDSHAKES_A_TURN]):
                 self._serve(client)
             for client in list(islice(self._dialing, max(0, HANDSHAKES_A_TURN - len(connecting)))):
@@ -259,7 +267,9 @@ class Crowd:
             pass
         except OSError:
             client.unsent = b""
-        self._selector.modify(client.sock, selectors.EVENT_READ | (selectors.EVENT_WRITE if client.unsent else 0), client)
+        self._selector.modify(
+            client.sock, selectors.EVENT_READ | (selectors.EVENT_WRITE if client.unsent else 0), client
+        )
 
     def _lose(self, client: Client, reason: str) -> None:
         if client.sock is not None:

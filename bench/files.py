@@ -1,9 +1,10 @@
-"""Measure the CPU time and peak memory of `pyovn why`, `preview`, `graph` and `problems` on database files of a cloud with many tenants.
+"""Measure the CPU time and peak memory of `pyovn why`, `preview`, `graph` and `problems` on database files of a cloud
+with many tenants.
 
     python bench/files.py [--ports 1000] [--keep DIRECTORY] [--beside PROGRAM] [--only NAME,...]
 
-Each tenant has ten ports, and all use the same private subnets behind SNAT. `--keep` stores the files and outputs, and reuses the files.
-`--beside` names the `pyovn` of another installation, which runs each command too.
+Each tenant has ten ports, and all use the same private subnets behind SNAT. `--keep` stores the files and outputs, and
+reuses the files. `--beside` names the `pyovn` of another installation, which runs each command too.
 """
 
 from __future__ import annotations

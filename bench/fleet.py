@@ -1,23 +1,26 @@
-"""Measure the southbound server of a cloud with many hosts: pyovn's and, if `PYOVN_REFERENCE` names its directory, upstream's.
+"""Measure the southbound server of a cloud with many hosts: pyovn's and, if `PYOVN_REFERENCE` names its directory,
+upstream's.
 
-    python bench/fleet.py [--of NAME] [--only PART,...] [--clients N] [--real N] [--times N] [--distributed] [--monitor-all]
+    python bench/fleet.py [--of NAME] [--only PART,...] [--clients N] [--real N] [--times N]
+        [--distributed] [--monitor-all]
                           [--keep DIR] [--json] [HOSTS]
 
-The cloud is that of `fleet_network.py`. `--real` hosts run ovn-controller and ovs-vswitchd. The other hosts are light clients (`crowd.py`),
-which replay the requests of the same implementation's ovn-controller. `--clients` sets another number of them, and they repeat if there are
-more than hosts. All use TLS and RBAC. The parts are:
+The cloud is that of `fleet_network.py`. `--real` hosts run ovn-controller and ovs-vswitchd. The other hosts are light
+clients (`crowd.py`), which replay the requests of the same implementation's ovn-controller. `--clients` sets another
+number of them, and they repeat if there are more than hosts. All use TLS and RBAC. The parts are:
 
     one       after a restart of the server, ten hosts connect one after the other
-    changes   single changes while all hosts are connected; the median of `--times` rounds after a first one, which measures the silence
+    changes   single changes while all hosts are connected; the median of `--times` rounds after a first one, which
+              measures the silence
     floods    hosts write MAC bindings and FDB rows, one in each transaction
     start     all hosts start at once
     storm     all hosts reconnect at once after a restart of the server, and again after their connections are cut
     relays    two relays stand in front of upstream's Raft cluster, which loses its leader; then a relay is lost
     gateway   a gateway starts with all routers
 
-Times are CPU time unless a title says otherwise. A silence is the CPU time that the server spends before it answers an echo request.
-Upstream's server needs several GB for `storm` with 200 hosts. `--distributed` makes the floating IPs distributed, so that every host also
-copies the provider network.
+Times are CPU time unless a title says otherwise. A silence is the CPU time that the server spends before it answers an
+echo request. Upstream's server needs several GB for `storm` with 200 hosts. `--distributed` makes the floating IPs
+distributed, so that every host also copies the provider network.
 """
 
 from __future__ import annotations
@@ -75,7 +78,10 @@ def attach(site: Site, asked: argparse.Namespace) -> None:
 
 
 def idle_share(site: Site) -> float:
-    """The share of a core below which the server counts as idle. The probes of 500 hosts alone cost upstream's server half a core."""
+    """The share of a core below which the server counts as idle.
+
+    The probes of 500 hosts alone cost upstream's server half a core.
+    """
     shares = []
     for _ in range(2):
         before = site.server.cpu_s("sb")
@@ -98,7 +104,9 @@ def acknowledge(site: Site, asked: argparse.Namespace) -> None:
     assert wait_until(lambda: select(site.central, "SB_Global", "nb_cfg")[0]["nb_cfg"] == count)
     for number, client in zip(site.light_hosts(asked.real, asked.clients), site.crowd.clients):
         row = {"nb_cfg": count, "nb_cfg_timestamp": int(1e3 * time.time())}
-        site.crowd.write(client, sb.SCHEMA, [network.update("Chassis_Private", "name", network.host_name(number), **row)])
+        site.crowd.write(
+            client, sb.SCHEMA, [network.update("Chassis_Private", "name", network.host_name(number), **row)]
+        )
 
 
 def kinds_of_change(site: Site, asked: argparse.Namespace) -> dict[str, Callable[[int], object]]:
@@ -114,7 +122,9 @@ def kinds_of_change(site: Site, asked: argparse.Namespace) -> dict[str, Callable
     def bind(turn: int, host: int) -> None:
         chassis = find(central.sb, sb.SCHEMA, "Chassis", network.host_name(host))
         port = f"vm-N{last}-{network.VMS + turn}"
-        transact(central.sb, sb.SCHEMA, [network.update("Port_Binding", "logical_port", port, chassis=chassis, up=True)])
+        transact(
+            central.sb, sb.SCHEMA, [network.update("Port_Binding", "logical_port", port, chassis=chassis, up=True)]
+        )
 
     def share(turn: int) -> None:
         port = find(central.nb, nb.SCHEMA, "Logical_Switch_Port", f"vm-N{last}-{network.VMS + turn}")
@@ -160,22 +170,32 @@ def changes(site: Site, asked: argparse.Namespace) -> Figures:
     set_probes(site, 0)
     settle(site.server, site.central)
     for title, change in kinds.items():
-        spent = [spent_on(site, lambda turn=turn, change=change: change(turn), 0.02) for turn in range(1, asked.times + 1)]
+        spent = [
+            spent_on(site, lambda turn=turn, change=change: change(turn), 0.02) for turn in range(1, asked.times + 1)
+        ]
         yield f"{title}, ms", 1e3 * statistics.median(spent)
     set_probes(site, PROBE_INTERVAL_S)
 
 
 def floods(site: Site, asked: argparse.Namespace) -> Figures:
-    """The MAC bindings belong to the routers' gateway ports. The FDB rows belong to one datapath that all hosts copy, if there is one."""
+    """The MAC bindings belong to the routers' gateway ports.
+
+    The FDB rows belong to one datapath that all hosts copy, if there is one.
+    """
     attach(site, asked)
     idle = idle_share(site)
     rows = {
-        dict(row["external_ids"][1])["name"]: row for row in select(site.central, "Datapath_Binding", "_uuid", "tunnel_key", "external_ids")
+        dict(row["external_ids"][1])["name"]: row
+        for row in select(site.central, "Datapath_Binding", "_uuid", "tunnel_key", "external_ids")
     }
 
     def binding(number: int) -> network.Operation:
         tenant = number % site.shape.hosts
-        row = {"logical_port": f"lrp-gw-N{tenant}", "ip": network.address("172.17", number), "mac": network.mac(9, number)}
+        row = {
+            "logical_port": f"lrp-gw-N{tenant}",
+            "ip": network.address("172.17", number),
+            "mac": network.mac(9, number),
+        }
         return network.insert("MAC_Binding", "row", datapath=rows[f"router-N{tenant}"]["_uuid"], **row)
 
     def entry(number: int) -> network.Operation:
@@ -198,7 +218,10 @@ def floods(site: Site, asked: argparse.Namespace) -> Figures:
 
 
 def rush(site: Site, title: str, cause: Callable[[], object], began_with: float | None = None) -> Figures:
-    """The figures until all hosts have caught up after `cause`. `began_with` is the CPU time before it, if the server is a new one."""
+    """The figures until all hosts have caught up after `cause`.
+
+    `began_with` is the CPU time before it, if the server is a new one.
+    """
     began = time.monotonic()
     before = site.server.cpu_s("sb") if began_with is None else began_with
     cause()
@@ -256,7 +279,15 @@ def gateway(site: Site, asked: argparse.Namespace) -> Figures:
     set_probes(site, PROBE_INTERVAL_S)
 
 
-PARTS = {"one": one, "gateway": gateway, "start": start, "storm": storm, "changes": changes, "floods": floods, "relays": behind_relays}
+PARTS = {
+    "one": one,
+    "gateway": gateway,
+    "start": start,
+    "storm": storm,
+    "changes": changes,
+    "floods": floods,
+    "relays": behind_relays,
+}
 
 
 def measured(programs: Path, asked: argparse.Namespace) -> Figures:
@@ -274,7 +305,9 @@ def measured(programs: Path, asked: argparse.Namespace) -> Figures:
 def options(kept: Path) -> argparse.Namespace:
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     parser.add_argument("--of", default="", metavar="NAME")
-    parser.add_argument("--only", type=lambda text: set(text.split(",")), default={"one", "changes", "floods"}, metavar="PART,...")
+    parser.add_argument(
+        "--only", type=lambda text: set(text.split(",")), default={"one", "changes", "floods"}, metavar="PART,..."
+    )
     parser.add_argument("--clients", type=int, default=0)
     parser.add_argument("--real", type=int, default=2)
     parser.add_argument("--times", type=int, default=3)
@@ -297,10 +330,16 @@ def main() -> None:
     # Compile the bytecode first, as an installation does.
     compileall.compile_dir(Path(pyovn.__file__).parent, quiet=1)
     resource.setrlimit(resource.RLIMIT_NOFILE, (resource.getrlimit(resource.RLIMIT_NOFILE)[1],) * 2)
-    implementations = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    implementations = {"ours": OURS} | (
+        {"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {}
+    )
     with TemporaryDirectory(prefix="fleet") as kept:
         asked = options(Path(kept))
-        results = {name: list(with_progress(name, measured(path, asked))) for name, path in implementations.items() if asked.of in name}
+        results = {
+            name: list(with_progress(name, measured(path, asked)))
+            for name, path in implementations.items()
+            if asked.of in name
+        }
     if asked.json:
         print(json.dumps({name: dict(figures) for name, figures in results.items()}))
     else:

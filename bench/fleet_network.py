@@ -1,8 +1,8 @@
 """The rows of a cloud as Neutron builds it, with as many tenants as hosts. `fleet.py` measures it.
 
-Each tenant has a router with three gateway chassis on one provider network, a switch, ten VMs, a security group and a floating IP. All VMs
-are in `neutron_pg_drop`, and half of them in one shared security group. VM v of tenant t runs on host t + v. So the cloud looks the same
-from every host, apart from the numbers that follow an N in the names.
+Each tenant has a router with three gateway chassis on one provider network, a switch, ten VMs, a security group and a
+floating IP. All VMs are in `neutron_pg_drop`, and half of them in one shared security group. VM v of tenant t runs on
+host t + v. So the cloud looks the same from every host, apart from the numbers that follow an N in the names.
 """
 
 from __future__ import annotations
@@ -13,8 +13,9 @@ from typing import Any
 VMS = 10
 GATEWAYS = ("gw-a", "gw-b", "gw-c")
 FEATURES = (
-    "ct-commit-nat-v2", "ct-commit-to-zone", "ct-label-flush", "ct-next-zone", "ct-no-masked-label", "ct-state-save", "fdb-timestamp",
-    "ls-dpg-column", "mac-binding-timestamp", "ovn-ct-lb-related", "ovn-sample-with-registers", "port-up-notif",
+    "ct-commit-nat-v2", "ct-commit-to-zone", "ct-label-flush", "ct-next-zone", "ct-no-masked-label", "ct-state-save",
+    "fdb-timestamp", "ls-dpg-column", "mac-binding-timestamp", "ovn-ct-lb-related", "ovn-sample-with-registers",
+    "port-up-notif",
 )  # fmt: skip
 
 Operation = dict[str, Any]
@@ -65,7 +66,9 @@ def vms_of(host: int, hosts: int) -> list[str]:
 def vm(tenant: int, number: int) -> Operation:
     addresses = f"{mac(1, tenant, number)} {address('10', tenant)}.{number + 10}"
     name = f"vm-N{tenant}-{number}"
-    return insert("Logical_Switch_Port", f"vm{tenant}_{number}", name=name, addresses=addresses, port_security=addresses)
+    return insert(
+        "Logical_Switch_Port", f"vm{tenant}_{number}", name=name, addresses=addresses, port_security=addresses
+    )
 
 
 def later_vm(tenant: int, number: int) -> list[Operation]:
@@ -78,10 +81,20 @@ def port_group(name: str, ports: list[str], matches: tuple[str, str], action: st
     """A port group with one ACL for each direction."""
     priority = 1001 if action == "drop" else 1002
     acls = [
-        insert("ACL", f"{name}_{side}", direction=direction, priority=priority, action=action, match=f"{side} == @{name} && {match}")
+        insert(
+            "ACL",
+            f"{name}_{side}",
+            direction=direction,
+            priority=priority,
+            action=action,
+            match=f"{side} == @{name} && {match}",
+        )
         for (direction, side), match in zip((("from-lport", "inport"), ("to-lport", "outport")), matches)
     ]
-    return [*acls, insert("Port_Group", name, name=name, ports=named(ports), acls=named(acl["uuid-name"] for acl in acls))]
+    return [
+        *acls,
+        insert("Port_Group", name, name=name, ports=named(ports), acls=named(acl["uuid-name"] for acl in acls)),
+    ]
 
 
 def security_group(name: str, ports: list[str]) -> list[Operation]:
@@ -91,26 +104,56 @@ def security_group(name: str, ports: list[str]) -> list[Operation]:
 def router(number: int, *, is_distributed: bool) -> list[Operation]:
     outside = address("172.16", 2 * number + 2)
     subnet = address("10", number)
-    floating = {"external_ip": address("172.16", 2 * number + 3), "logical_ip": f"{subnet}.10", "logical_port": f"vm-N{number}-0"}
+    floating = {
+        "external_ip": address("172.16", 2 * number + 3),
+        "logical_ip": f"{subnet}.10",
+        "logical_port": f"vm-N{number}-0",
+    }
     members = [
         insert("HA_Chassis", f"ha{number}_{rank}", chassis_name=name, priority=(number + rank) % len(GATEWAYS) + 1)
         for rank, name in enumerate(GATEWAYS)
     ]
-    gateway = {"name": f"lrp-gw-N{number}", "mac": mac(2, number), "networks": f"{outside}/16", "ha_chassis_group": named([f"ha{number}"])}
+    gateway = {
+        "name": f"lrp-gw-N{number}",
+        "mac": mac(2, number),
+        "networks": f"{outside}/16",
+        "ha_chassis_group": named([f"ha{number}"]),
+    }
     return [
         *members,
-        insert("HA_Chassis_Group", f"ha{number}", name=f"ha-N{number}", ha_chassis=named(member["uuid-name"] for member in members)),
+        insert(
+            "HA_Chassis_Group",
+            f"ha{number}",
+            name=f"ha-N{number}",
+            ha_chassis=named(member["uuid-name"] for member in members),
+        ),
         insert("Logical_Router_Port", f"gw{number}", **gateway),
-        insert("Logical_Router_Port", f"in{number}", name=f"lrp-in-N{number}", mac=mac(3, number), networks=f"{subnet}.1/24"),
+        insert(
+            "Logical_Router_Port",
+            f"in{number}",
+            name=f"lrp-in-N{number}",
+            mac=mac(3, number),
+            networks=f"{subnet}.1/24",
+        ),
         insert("NAT", f"snat{number}", type="snat", external_ip=outside, logical_ip=f"{subnet}.0/24"),
-        insert("NAT", f"fip{number}", type="dnat_and_snat", **floating, **({"external_mac": mac(4, number)} if is_distributed else {})),
+        insert(
+            "NAT",
+            f"fip{number}",
+            type="dnat_and_snat",
+            **floating,
+            **({"external_mac": mac(4, number)} if is_distributed else {}),
+        ),
         insert("Logical_Router_Static_Route", f"route{number}", ip_prefix="0.0.0.0/0", nexthop="172.16.0.1"),
         insert(
-            "Logical_Router", f"r{number}", name=f"router-N{number}", ports=named([f"gw{number}", f"in{number}"]),
-            nat=named([f"snat{number}", f"fip{number}"]), static_routes=named([f"route{number}"]),
+            "Logical_Router",
+            f"r{number}",
+            name=f"router-N{number}",
+            ports=named([f"gw{number}", f"in{number}"]),
+            nat=named([f"snat{number}", f"fip{number}"]),
+            static_routes=named([f"route{number}"]),
             options=pairs({"always_learn_from_arp_request": "false", "dynamic_neigh_routers": "true"}),
         ),
-    ]  # fmt: skip
+    ]
 
 
 def tenant(number: int, *, is_distributed: bool) -> list[Operation]:
@@ -123,8 +166,22 @@ def tenant(number: int, *, is_distributed: bool) -> list[Operation]:
         *vms,
         *security_group(f"pg_N{number}", labels),
         *router(number, is_distributed=is_distributed),
-        insert("Logical_Switch_Port", f"ext{number}", name=f"ext-N{number}", type="router", addresses="router", options=pairs(outer)),
-        insert("Logical_Switch_Port", f"int{number}", name=f"int-N{number}", type="router", addresses="router", options=pairs(inner)),
+        insert(
+            "Logical_Switch_Port",
+            f"ext{number}",
+            name=f"ext-N{number}",
+            type="router",
+            addresses="router",
+            options=pairs(outer),
+        ),
+        insert(
+            "Logical_Switch_Port",
+            f"int{number}",
+            name=f"int-N{number}",
+            type="router",
+            addresses="router",
+            options=pairs(inner),
+        ),
         insert("Logical_Switch", f"s{number}", name=f"net-N{number}", ports=named([*labels, f"int{number}"])),
         add_ports("Logical_Switch", "public", named([f"ext{number}"])),
     ]
@@ -132,7 +189,12 @@ def tenant(number: int, *, is_distributed: bool) -> list[Operation]:
 
 def northbound(tenants: int, *, is_distributed: bool) -> list[Operation]:
     every = [f"vm{number}_{each}" for number in range(tenants) for each in range(VMS)]
-    uplink = {"name": "provnet", "type": "localnet", "addresses": "unknown", "options": pairs({"network_name": "public"})}
+    uplink = {
+        "name": "provnet",
+        "type": "localnet",
+        "addresses": "unknown",
+        "options": pairs({"network_name": "public"}),
+    }
     return [
         insert("NB_Global", "top"),
         insert("Logical_Switch_Port", "provnet", **uplink),
@@ -147,8 +209,17 @@ def chassis(name: str, number: int) -> list[Operation]:
     """The southbound rows with which a host registers."""
     config = dict.fromkeys(FEATURES, "true") | {"ovn-bridge-mappings": "public:br-ex"}
     return [
-        insert("Encap", f"e{number}", type="geneve", ip=encap_ip(number), chassis_name=name, options=pairs({"csum": "true"})),
-        insert("Chassis", f"c{number}", name=name, hostname=name, encaps=named([f"e{number}"]), other_config=pairs(config)),
+        insert(
+            "Encap",
+            f"e{number}",
+            type="geneve",
+            ip=encap_ip(number),
+            chassis_name=name,
+            options=pairs({"csum": "true"}),
+        ),
+        insert(
+            "Chassis", f"c{number}", name=name, hostname=name, encaps=named([f"e{number}"]), other_config=pairs(config)
+        ),
         insert("Chassis_Private", f"p{number}", name=name, chassis=named([f"c{number}"])),
     ]
 

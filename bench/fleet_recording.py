@@ -1,4 +1,6 @@
-"""Records the southbound requests of one real ovn-controller in the cloud of `fleet.py`, and turns them into those of other hosts."""
+"""Records the southbound requests of one real ovn-controller in the cloud of `fleet.py`, and turns them into those of
+other hosts.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +62,9 @@ class Recorder:
 
 
 class Rotation:
-    """Turns a request of host 0 into that of another host, by adding the host's number to those in names, also behind uuids and keys."""
+    """Turns a request of host 0 into that of another host, by adding the host's number to those in names, also behind
+    uuids and keys.
+    """
 
     def __init__(self, select: Select, hosts: int) -> None:
         self._hosts = hosts

@@ -1,6 +1,8 @@
-"""The part `relays` of `fleet.py`: upstream's Raft cluster behind two relays, while the leader and then a relay are killed.
+"""The part `relays` of `fleet.py`: upstream's Raft cluster behind two relays, while the leader and then a relay are
+killed.
 
-The relays come from the implementation that is measured. Hosts write MAC bindings all the time, and each acknowledged one must survive.
+The relays come from the implementation that is measured. Hosts write MAC bindings all the time, and each acknowledged
+one must survive.
 """
 
 from __future__ import annotations
@@ -35,7 +37,12 @@ def start_cluster(site: Site) -> Node:
     cluster = site.node("cluster", Path(os.environ["PYOVN_REFERENCE"]))
     raft = [f"unix:{cluster.path}/{name}.raft" for name in MEMBERS]
     cluster.run(
-        "ovsdb-tool", f"--election-timer={ELECTION_MS}", "create-cluster", cluster.path / "sb0.db", site.server.path / "sb.db", raft[0]
+        "ovsdb-tool",
+        f"--election-timer={ELECTION_MS}",
+        "create-cluster",
+        cluster.path / "sb0.db",
+        site.server.path / "sb.db",
+        raft[0],
     )
     for name, address in zip(MEMBERS, raft):
         if name != MEMBERS[0]:
@@ -53,7 +60,9 @@ def start_relays(site: Site, sources: str) -> Node:
         remotes = {f"p{front.remote(name)}": {}, f"pssl:{port}:127.0.0.1": {"role": ROLE}}
         databases = {sb.SCHEMA: {"service-model": "relay", "source": {sources: {}}}}
         (front.path / f"{name}.json").write_text(json.dumps({"remotes": remotes, "databases": databases}))
-        front.daemon(name, "ovsdb-server", f"--config-file={front.path}/{name}.json", *site.certificates.options("central"))
+        front.daemon(
+            name, "ovsdb-server", f"--config-file={front.path}/{name}.json", *site.certificates.options("central")
+        )
         front.run("ovsdb-client", "-vconsole:off", "wait", front.remote(name), sb.SCHEMA, "connected")
         site.remotes.append(f"ssl:127.0.0.1:{port}")
     return front
@@ -61,7 +70,13 @@ def start_relays(site: Site, sources: str) -> Node:
 
 def leader_of(cluster: Node) -> str:
     for name in cluster.running:
-        command = [find_program(cluster.programs, "ovs-appctl"), "-t", cluster.path / f"{name}.ctl", "cluster/status", sb.SCHEMA]
+        command = [
+            find_program(cluster.programs, "ovs-appctl"),
+            "-t",
+            cluster.path / f"{name}.ctl",
+            "cluster/status",
+            sb.SCHEMA,
+        ]
         if "Role: leader" in subprocess.run(command, check=True, capture_output=True, text=True).stdout:
             return name
     return ""
@@ -82,14 +97,19 @@ class Writer:
         while not self.is_over.wait(WRITE_S):
             number += 1
             ip = network.address("172.18", number)
-            row = network.insert("MAC_Binding", "row", logical_port="lrp-gw-N0", ip=ip, mac=network.mac(8, number), datapath=datapath)
+            row = network.insert(
+                "MAC_Binding", "row", logical_port="lrp-gw-N0", ip=ip, mac=network.mac(8, number), datapath=datapath
+            )
             with suppress(CallError, AssertionError):
                 transact(client, sb.SCHEMA, [row])
                 self.acknowledged.append(ip)
 
 
 def after_fault(site: Site, title: str, front: Node, fault: Callable[[], None]) -> Figures:
-    """Cause a fault and change the northbound. The time ends when the last relay has the change, and all hosts are up to date."""
+    """Cause a fault and change the northbound.
+
+    The time ends when the last relay has the change, and all hosts are up to date.
+    """
     start = time.monotonic()
     counts = site.crowd.counts.copy()
     with site.probed(front, RELAYS[-1]):

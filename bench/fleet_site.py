@@ -56,7 +56,9 @@ def wait_until(condition: Callable[[], object], seconds: float = PATIENCE_S) -> 
 
 
 def settle(*nodes: Node, share: float = 0.01, names: Sequence[str] = ()) -> None:
-    """Wait until the daemons, or those with these names, have twice in a row used less than `share` of a core, and none is running."""
+    """Wait until the daemons, or those with these names, have twice in a row used less than `share` of a core, and none
+    is running.
+    """
     pids = [process.pid for node in nodes for name, process in node.running.items() if name in names or not names]
 
     def is_calm() -> bool:
@@ -95,13 +97,25 @@ class Certificates:
             subprocess.run(["openssl", "genrsa", "-out", self.key, "2048"], check=True, capture_output=True)
 
     def _request(self, name: str, *words: str | Path) -> None:
-        command = ("openssl", "req", "-x509", "-days", "3650", "-subj", f"/CN={name}", "-out", self.key.with_name(f"{name}.pem"))
+        command = (
+            "openssl",
+            "req",
+            "-x509",
+            "-days",
+            "3650",
+            "-subj",
+            f"/CN={name}",
+            "-out",
+            self.key.with_name(f"{name}.pem"),
+        )
         subprocess.run([*command, *words], check=True, capture_output=True)
 
     def file(self, name: str) -> Path:
         file = self.key.with_name(f"{name}.pem")
         if not file.exists():
-            self._request(name, "-key", self.key, "-CA", self.authority, "-CAkey", self.key.with_name("authority-key.pem"))
+            self._request(
+                name, "-key", self.key, "-CA", self.authority, "-CAkey", self.key.with_name("authority-key.pem")
+            )
         return file
 
     def options(self, name: str) -> list[str]:
@@ -116,9 +130,9 @@ class Certificates:
 
 
 def select(central: Central, table: str, *columns: str) -> list[dict[str, Any]]:
-    rows: list[dict[str, Any]] = transact(central.sb, sb.SCHEMA, [{"op": "select", "table": table, "where": [], "columns": columns}])[0][
-        "rows"
-    ]
+    rows: list[dict[str, Any]] = transact(
+        central.sb, sb.SCHEMA, [{"op": "select", "table": table, "where": [], "columns": columns}]
+    )[0]["rows"]
     return rows
 
 
@@ -138,7 +152,10 @@ def build(shape: Shape) -> None:
         central.compile()
         chassis = uuids(central, "Chassis")
         places = network.placement(shape.hosts)
-        bound = [network.update("Port_Binding", "logical_port", port, chassis=chassis[host], up=True) for port, host in places.items()]
+        bound = [
+            network.update("Port_Binding", "logical_port", port, chassis=chassis[host], up=True)
+            for port, host in places.items()
+        ]
         transact(central.sb, sb.SCHEMA, bound)
         settle(central)
         shape.folder.mkdir(parents=True, exist_ok=True)
@@ -148,7 +165,10 @@ def build(shape: Shape) -> None:
 
 
 class Site(ExitStack):
-    """The cloud with the southbound server and the hosts of one implementation. The northbound server and ovn-northd are pyovn's."""
+    """The cloud with the southbound server and the hosts of one implementation.
+
+    The northbound server and ovn-northd are pyovn's.
+    """
 
     def __init__(self, shape: Shape, programs: Path) -> None:
         super().__init__()
@@ -197,10 +217,21 @@ class Site(ExitStack):
         host = self.enter_context(closing(Host(self.work / f"{name}-{time.monotonic_ns()}", self.programs)))
         host.begin(0, remote, ports)
         settings = {
-            "system-id": name, "hostname": name, "ovn-encap-ip": network.encap_ip(number), "ovn-bridge-mappings": "public:br-ex",
+            "system-id": name,
+            "hostname": name,
+            "ovn-encap-ip": network.encap_ip(number),
+            "ovn-bridge-mappings": "public:br-ex",
             "ovn-monitor-all": str(self.shape.monitors_all).lower(),
-        }  # fmt: skip
-        host.vsctl("add-br", "br-ex", "--", "set", "Open_vSwitch", ".", *(f"external_ids:{key}={value}" for key, value in settings.items()))
+        }
+        host.vsctl(
+            "add-br",
+            "br-ex",
+            "--",
+            "set",
+            "Open_vSwitch",
+            ".",
+            *(f"external_ids:{key}={value}" for key, value in settings.items()),
+        )
         return host
 
     def start_controller(self, host: Host, name: str) -> None:
@@ -219,7 +250,10 @@ class Site(ExitStack):
 
     def record(self) -> None:
         """Read the requests of host 0 at its start and after a lost connection. The first run records them."""
-        file = self.shape.folder / f"{'ours' if self.programs == OURS else 'reference'}{'-all' * self.shape.monitors_all}.json"
+        file = (
+            self.shape.folder
+            / f"{'ours' if self.programs == OURS else 'reference'}{'-all' * self.shape.monitors_all}.json"
+        )
         if not file.exists():
             recorder = Recorder(self.work / "proxy", self.server.path / "sb.sock")
             host = self.compute_host(0, f"unix:{self.work}/proxy")
@@ -229,7 +263,9 @@ class Site(ExitStack):
             host.close()
             file.write_text(json.dumps({"cold": recorder.connections[0], "again": recorder.connections[1]}))
         self._recorded = json.loads(file.read_text())
-        for request in (request for step in self._recorded["again"] for request in step if request["method"] == "monitor_cond_since"):
+        for request in (
+            request for step in self._recorded["again"] for request in step if request["method"] == "monitor_cond_since"
+        ):
             request["params"][3] = NO_TRANSACTION
 
     def light_hosts(self, real: int, count: int) -> list[int]:
@@ -237,7 +273,10 @@ class Site(ExitStack):
         return list(islice(cycle(range(real, self.shape.hosts)), count or self.shape.hosts - real))
 
     def client(self, number: int, kind: str = "again", *, has_rows: bool = True) -> Client:
-        """A light client that begins with the requests `cold` or `again`. Without `has_rows`, it asks only for later changes."""
+        """A light client that begins with the requests `cold` or `again`.
+
+        Without `has_rows`, it asks only for later changes.
+        """
         name = network.host_name(number)
         first = self._steps_of(kind, number, has_rows)
         again = self._steps_of("again", number, has_rows)
@@ -245,7 +284,9 @@ class Site(ExitStack):
 
     def _steps_of(self, kind: str, number: int, has_rows: bool) -> list[list[Asked]]:
         if (kind, number, has_rows) not in self._steps:
-            steps = [[asked(request, self._rotate(request, number)) for request in step] for step in self._recorded[kind]]
+            steps = [
+                [asked(request, self._rotate(request, number)) for request in step] for step in self._recorded[kind]
+            ]
             self._steps[kind, number, has_rows] = steps if has_rows else [[*map(_without_rows, step)] for step in steps]
         return self._steps[kind, number, has_rows]
 
@@ -257,12 +298,18 @@ class Site(ExitStack):
 
     def lost_connections(self) -> int:
         """How often light clients and real hosts have given up on a connection, or were dropped."""
-        real = sum((host.path / "agent.log").read_text(errors="replace").count("no response to inactivity probe") for host in self.hosts)
+        real = sum(
+            (host.path / "agent.log").read_text(errors="replace").count("no response to inactivity probe")
+            for host in self.hosts
+        )
         return real + self.crowd.counts["probe timeout"] + self.crowd.counts["error"]
 
     @contextmanager
     def probed(self, node: Node, name: str) -> Iterator[None]:
-        """Send echo requests to a server during the block. `longest_silence_s` becomes the most CPU time that it spends before a reply."""
+        """Send echo requests to a server during the block.
+
+        `longest_silence_s` becomes the most CPU time that it spends before a reply.
+        """
         pid = node.running[name].pid
         client = node.client(name)
         is_over = threading.Event()

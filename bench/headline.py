@@ -2,8 +2,9 @@
 
     PYOVN_REFERENCE=DIRECTORY python bench/headline.py [--write] [--rounds N] [--small] [TABLE ...]
 
-It needs root. It runs the other benchmarks, and prints each table with its commit and method. `--write` also puts the tables into the
-manual and the README, for which it needs a clean checkout, the compiled modules and an idle machine. `--small` is a quick trial.
+It needs root. It runs the other benchmarks, and prints each table with its commit and method. `--write` also puts the
+tables into the manual and the README, for which it needs a clean checkout, the compiled modules and an idle machine.
+`--small` is a quick trial.
 """
 
 from __future__ import annotations
@@ -47,7 +48,11 @@ class Table(NamedTuple):
 
 
 DAEMONS = {"ours": "pyovn", "reference": "Upstream"}
-TRAFFIC = {"tcp": "One TCP stream (Gbit/s)", "udp": "64-byte UDP packets (thousands/s)", "connect": "New TCP connections a second"}
+TRAFFIC = {
+    "tcp": "One TCP stream (Gbit/s)",
+    "udp": "64-byte UDP packets (thousands/s)",
+    "connect": "New TCP connections a second",
+}
 COMPILATION = "from an empty southbound until --wait=sb returns, s"
 MISS = "CPU for a later miss, µs"
 TABLES = {
@@ -172,7 +177,10 @@ def output_of(*command: str | Path) -> str:
 
 
 def values(table: Table, rounds: list[Any], row: str, column: str) -> list[float]:
-    """The value of one cell in each round. A missing value ends the run, so that no table hides a failed measurement."""
+    """The value of one cell in each round.
+
+    A missing value ends the run, so that no table hides a failed measurement.
+    """
     found = []
     for value in rounds:
         try:
@@ -207,7 +215,9 @@ def readme_table(results: dict[str, list[Any]], commit: str) -> str:
 
 
 def replace_table(page: Path, name: str, text: str) -> None:
-    changed, count = re.subn(rf"(?<=<!--table:{name}-->\n).*?(?=<!--end-->)", lambda _: f"\n{text}\n", page.read_text(), flags=re.DOTALL)
+    changed, count = re.subn(
+        rf"(?<=<!--table:{name}-->\n).*?(?=<!--end-->)", lambda _: f"\n{text}\n", page.read_text(), flags=re.DOTALL
+    )
     if count != 1:
         sys.exit(f"headline: {page} must have exactly one place for the table {name}")
     page.write_text(changed)
@@ -232,8 +242,9 @@ def conditions(reference: Path) -> str:
     kernel = ".".join(platform.release().split(".")[:2])
     module = "with" if Path("/sys/module/openvswitch").exists() else "without"
     return (
-        f"{os.cpu_count()} {platform.machine()} cores, Linux {kernel} {module} the kernel module, Python {platform.python_version()} "
-        f"{'with' if is_compiled() else 'without'} compiled modules, OVN {ovn} and Open vSwitch {ovs}."
+        f"{os.cpu_count()} {platform.machine()} cores, Linux {kernel} {module} the kernel module, Python "
+        f"{platform.python_version()} {'with' if is_compiled() else 'without'} compiled modules, OVN {ovn} and Open "
+        f"vSwitch {ovs}."
     )
 
 

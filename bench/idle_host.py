@@ -1,10 +1,11 @@
-"""Measure a small idle host with our programs and, if `PYOVN_REFERENCE` names its directory, with upstream's. It needs root.
+"""Measure a small idle host with our programs and, if `PYOVN_REFERENCE` names its directory, with upstream's. It needs
+root.
 
     python bench/idle_host.py [--of ours|reference] [--json]
 
-The host has ovsdb-server, ovs-vswitchd and ovn-controller with their monitors, ten VMs, and a tunnel with BFD. Its memory is the
-anonymous PSS of all its processes, plus their mapped files counted once. If valgrind is installed, the benchmark also counts the
-instructions of five common commands, without those of a bare interpreter.
+The host has ovsdb-server, ovs-vswitchd and ovn-controller with their monitors, ten VMs, and a tunnel with BFD. Its
+memory is the anonymous PSS of all its processes, plus their mapped files counted once. If valgrind is installed, the
+benchmark also counts the instructions of five common commands, without those of a bare interpreter.
 """
 
 from __future__ import annotations
@@ -33,7 +34,10 @@ _PREPARE = 'mount -t sysfs sys /sys && ip link set lo up && exec "$@"'
 UNSHARE = "unshare", "--net", "--mount", "--pid", "--fork", "--mount-proc", "sh", "-c", _PREPARE, "sh"
 COMMANDS = {
     "ovs-vsctl get": "ovs-vsctl --timeout=15 --if-exists get Interface vm1 ofport",
-    "ovs-vsctl add-port": "ovs-vsctl --timeout=15 --no-wait --may-exist add-port br-int vm1 -- set Interface vm1 external_ids:iface-id=vm1",
+    "ovs-vsctl add-port": (
+        "ovs-vsctl --timeout=15 --no-wait --may-exist add-port br-int vm1 "
+        "-- set Interface vm1 external_ids:iface-id=vm1"
+    ),
     "ovs-ofctl dump-aggregate": "ovs-ofctl dump-aggregate br-int",
     "ovs-appctl": "ovs-appctl -t ovn-controller connection-status",
     "ovn-nbctl lsp-set-addresses": "ovn-nbctl --timeout=15 lsp-set-addresses vm1 0a:00:00:00:01:01",
@@ -46,7 +50,9 @@ class Machine:
     def __init__(self, programs: Path, work: str) -> None:
         self.programs = programs
         self.work = work
-        os.environ.update({f"{project}_{kind}DIR": work for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")})
+        os.environ.update(
+            {f"{project}_{kind}DIR": work for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")}
+        )
         os.environ.pop("PYTHONDONTWRITEBYTECODE", None)
 
     def words(self, line: str) -> list[str]:
@@ -80,10 +86,16 @@ class Machine:
         self.run("ovs-vsctl --no-wait init -- set Open_vSwitch ." + "".join(f" external_ids:{each}" for each in ids))
         self.start(f"ovs-vswitchd {common}")
         Path("/proc/sys/net/ipv6/conf/default/disable_ipv6").write_text("1")
-        links = "".join(f"link add vm{vm} up type veth peer name vm{vm}-in\nlink set vm{vm}-in up\n" for vm in range(VMS))
+        links = "".join(
+            f"link add vm{vm} up type veth peer name vm{vm}-in\nlink set vm{vm}-in up\n" for vm in range(VMS)
+        )
         subprocess.run(["ip", "-batch", "-"], input=links, text=True, check=True)
-        ports = "".join(f" -- add-port br-int vm{vm} -- set Interface vm{vm} external_ids:iface-id=vm{vm}" for vm in range(VMS))
-        ports += " -- add-port br-int peer -- set Interface peer type=geneve options:remote_ip=192.0.2.2 bfd:enable=true"
+        ports = "".join(
+            f" -- add-port br-int vm{vm} -- set Interface vm{vm} external_ids:iface-id=vm{vm}" for vm in range(VMS)
+        )
+        ports += (
+            " -- add-port br-int peer -- set Interface peer type=geneve options:remote_ip=192.0.2.2 bfd:enable=true"
+        )
         self.run(f"ovs-vsctl add-br br-int -- set Bridge br-int fail_mode=secure datapath_type={kind}{ports}")
         self.start(f"ovn-controller {common}")
         self.run(f"ovs-vsctl --timeout=120 wait-until Interface vm{VMS - 1} external_ids:ovn-installed=true")
@@ -100,10 +112,14 @@ def process_megabytes(some: Iterable[Path]) -> float:
     files = dict[tuple[str, str], int]()
     for process in some:
         anonymous += _kilobytes((process / "smaps_rollup").read_text(), "Pss_Anon")
-        for head, body in re.findall(r"^([0-9a-f]+-.*)\n((?:[A-Z].*\n)+)", (process / "smaps").read_text(), re.MULTILINE):
+        for head, body in re.findall(
+            r"^([0-9a-f]+-.*)\n((?:[A-Z].*\n)+)", (process / "smaps").read_text(), re.MULTILINE
+        ):
             _, _, offset, _, inode, *_ = head.split()
             if inode != "0" and "bpf" not in head:
-                files[inode, offset] = max(files.get((inode, offset), 0), _kilobytes(body, "Rss") - _kilobytes(body, "Anonymous"))
+                files[inode, offset] = max(
+                    files.get((inode, offset), 0), _kilobytes(body, "Rss") - _kilobytes(body, "Anonymous")
+                )
     return (anonymous + sum(files.values())) / 1024
 
 
@@ -142,7 +158,10 @@ def measure(programs: Path) -> dict[str, float]:
         figures = {"processes, MB": process_megabytes(host), "eBPF maps, MB": map_megabytes(host)}
         if shutil.which("valgrind"):
             bare = million_instructions([sys.executable, "-I", "-S", "-c", "pass"]) if programs == OURS else 0
-            figures |= {f"{title}, million": million_instructions(machine.words(line)) - bare for title, line in COMMANDS.items()}
+            figures |= {
+                f"{title}, million": million_instructions(machine.words(line)) - bare
+                for title, line in COMMANDS.items()
+            }
         return figures
 
 
@@ -159,7 +178,9 @@ def main() -> None:
     if options.inside:
         print(json.dumps(measure(options.inside)))
         return
-    folders = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    folders = {"ours": OURS} | (
+        {"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {}
+    )
     figures = {name: [in_namespaces(programs)] for name, programs in folders.items() if options.of in (None, name)}
     print(json.dumps(figures) if options.json else "\n".join(table(figures)))
 

@@ -47,7 +47,10 @@ def build(world: World) -> None:
     for number, name in enumerate(world.zones, 1):
         lines += [
             f"{name}: ovn-nbctl set NB_Global . options:ic-route-adv=true options:ic-route-learn=true",
-            f"{name}: ovn-nbctl lr-add lr{number} -- lrp-add lr{number} up{number} aa:aa:aa:aa:aa:0{number} 10.9.0.{number}/24",
+            (
+                f"{name}: ovn-nbctl lr-add lr{number} -- lrp-add lr{number} up{number} aa:aa:aa:aa:aa:0{number} "
+                f"10.9.0.{number}/24"
+            ),
             f"{name}: ovn-nbctl lsp-add-router-port ts1 to{number} up{number}",
         ]
     for line in lines:
@@ -56,17 +59,21 @@ def build(world: World) -> None:
 
 
 def add(world: World, first: int, last: int) -> None:
-    """Add the static routes numbered from `first` to `last - 1` to the first zone's router, and wait until the other zone's router has
-    learned them.
+    """Add the static routes numbered from `first` to `last - 1` to the first zone's router, and wait until the other
+    zone's router has learned them.
     """
     operations: list[dict[str, Any]] = []
     for number in range(first, last):
         row = {"ip_prefix": f"10.{100 + number // 250}.{number % 250}.0/24", "nexthop": "10.9.0.9"}
-        operations.append({"op": "insert", "table": "Logical_Router_Static_Route", "row": row, "uuid-name": f"r{number}"})
+        operations.append(
+            {"op": "insert", "table": "Logical_Router_Static_Route", "row": row, "uuid-name": f"r{number}"}
+        )
     members = ["set", [["named-uuid", f"r{number}"] for number in range(first, last)]]
     where = [["name", "==", "lr1"]]
     mutations = [["static_routes", "insert", members]]
-    world.zones["az1"].transact([*operations, {"op": "mutate", "table": "Logical_Router", "where": where, "mutations": mutations}])
+    world.zones["az1"].transact(
+        [*operations, {"op": "mutate", "table": "Logical_Router", "where": where, "mutations": mutations}]
+    )
     begun = time.monotonic()
     while len(world.zones["az2"].dump("nb")["Logical_Router_Static_Route"]) < last:
         assert time.monotonic() - begun < TIME_LIMIT_S, "the routes do not arrive"
@@ -88,8 +95,13 @@ def measure(name: str, command: str | None, routes: int) -> None:
         marks.append([cpu_s(pid) for pid in pids])
         memory = [memory_mb(pid) for pid in pids]
     many, more = ([after - before for before, after in zip(*pair)] for pair in pairwise(marks))
-    print(f"{name}: {routes} routes: offering {many[0]:.2f} s, learning {many[1]:.2f} s; {memory[0]} and {memory[1]} MB")
-    print(f"{name}: one more, mean of {MORE}: offering {1000 * more[0] / MORE:.1f} ms, learning {1000 * more[1] / MORE:.1f} ms")
+    print(
+        f"{name}: {routes} routes: offering {many[0]:.2f} s, learning {many[1]:.2f} s; {memory[0]} and {memory[1]} MB"
+    )
+    print(
+        f"{name}: one more, mean of {MORE}: offering {1000 * more[0] / MORE:.1f} ms, learning "
+        f"{1000 * more[1] / MORE:.1f} ms"
+    )
 
 
 if __name__ == "__main__":

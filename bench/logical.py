@@ -55,7 +55,10 @@ def main() -> None:
         print(f"logical: a match {name}: {seconds / len(texts) * 1e6:.1f} us, of {len(texts)}")
     chance = random.Random(1)
     for count in (1, 2):
-        sets = (", ".join(".".join(str(chance.randrange(256)) for _ in range(4)) for _ in range(ADDRESSES)) for _ in range(count))
+        sets = (
+            ", ".join(".".join(str(chance.randrange(256)) for _ in range(4)) for _ in range(ADDRESSES))
+            for _ in range(count)
+        )
         text = " && ".join(f"{field} != {{{some}}}" for field, some in zip(("ip4.src", "ip4.dst"), sets))
         seconds = best(partial(compiled, text), 5)
         rules = len(compile_match(text, Lookups()).rules)

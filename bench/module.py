@@ -1,9 +1,11 @@
-"""Compare pyovn's ovs-vswitchd with upstream's on Linux's openvswitch module, with OVN's flows for a router, ACLs and a load balancer.
+"""Compare pyovn's ovs-vswitchd with upstream's on Linux's openvswitch module, with OVN's flows for a router, ACLs and a
+load balancer.
 
     python bench/module.py [KERNEL]
 
-Without KERNEL, only our daemon's handling of an upcall is measured. With 6.1 or 6.12, each ovs-vswitchd also runs on that Debian kernel in
-QEMU, whose clock counts instructions. `PYOVN_REFERENCE` selects an Open vSwitch other than Debian's, which `make system` unpacks.
+Without KERNEL, only our daemon's handling of an upcall is measured. With 6.1 or 6.12, each ovs-vswitchd also runs on
+that Debian kernel in QEMU, whose clock counts instructions. `PYOVN_REFERENCE` selects an Open vSwitch other than
+Debian's, which `make system` unpacks.
 """
 
 from __future__ import annotations
@@ -50,7 +52,9 @@ def network() -> Network:
         net.acl(switch, "ip", "drop", priority=1000)
         net.acl(switch, "ip4.src == 10.0.1.0/24 && (tcp.dst == 80 || udp.dst == 80)", "allow-related", priority=1001)
     for protocol in ("tcp", "udp"):
-        net.nbctl("lb-add", protocol, f"{VIP}:80", "10.0.2.12:80,10.0.2.13:80", protocol, "--", "ls-lb-add", "web", protocol)
+        net.nbctl(
+            "lb-add", protocol, f"{VIP}:80", "10.0.2.12:80,10.0.2.13:80", protocol, "--", "ls-lb-add", "web", protocol
+        )
     for name in ("vm2", "vm3"):
         net.vms[name].serve(80)
     assert all(net.vms["vm1"].request(address, 80) for address in ("10.0.2.12", VIP))
@@ -59,14 +63,28 @@ def network() -> Network:
 
 def kernel_key(flow: PacketFields) -> bytes:
     """The netlink flow key that the kernel module sends in an upcall for a TCP segment."""
-    kinds = (Key.DP_HASH, Key.SKB_MARK, Key.CT_STATE, Key.CT_ZONE, Key.CT_MARK, Key.CT_LABELS, Key.CT_ORIG_TUPLE_IPV4, Key.ETHERNET)
-    found = (attribute(kind, keys.LAYOUTS[kind].pack(dict(enumerate(flow)))) for kind in (*kinds, Key.IPV4, Key.TCP, Key.TCP_FLAGS))
+    kinds = (
+        Key.DP_HASH,
+        Key.SKB_MARK,
+        Key.CT_STATE,
+        Key.CT_ZONE,
+        Key.CT_MARK,
+        Key.CT_LABELS,
+        Key.CT_ORIG_TUPLE_IPV4,
+        Key.ETHERNET,
+    )
+    found = (
+        attribute(kind, keys.LAYOUTS[kind].pack(dict(enumerate(flow))))
+        for kind in (*kinds, Key.IPV4, Key.TCP, Key.TCP_FLAGS)
+    )
     numbers = (attribute(kind, bytes(4)) for kind in (Key.RECIRC_ID, Key.PRIORITY, Key.IN_PORT))
     return b"".join((*numbers, *found, attribute(Key.ETHERTYPE, b"\x08\x00")))
 
 
 def misses(net: Network) -> list[float]:
-    """For each megaflow of the connections, the seconds to parse the kernel's key, translate it, and encode mask and actions."""
+    """For each megaflow of the connections, the seconds to parse the kernel's key, translate it, and encode mask and
+    actions.
+    """
     ofproto = net.nodes["node1"].switch.ofproto
     kernel = Kernel(lambda port: port.number, lambda meter: 1, lambda zone, flow: None, hash_algorithm=0)
     seconds = []
@@ -77,7 +95,9 @@ def misses(net: Network) -> list[float]:
             flow = key_shapes.ParsedKey(key, 1).flow
             new = translate(ofproto, old.point, flow)[0]
             Encoder(kernel, flow.copy(), 1).encode(new.actions)
-            key_shapes.kernel_mask(key_shapes.shape_of(key, 1), new.mask, is_first_pass=not old.point.recirc_id).apply(key)
+            key_shapes.kernel_mask(key_shapes.shape_of(key, 1), new.mask, is_first_pass=not old.point.recirc_id).apply(
+                key
+            )
         seconds.append((time.process_time() - began) / ROUNDS)
     return seconds
 
@@ -90,7 +110,8 @@ def in_guest(net: Network, kernel: str) -> int:
         Path(folder, "flows").write_text(net.must("node1", f"{ofctl} --no-stats dump-flows br-int"))
         Path(folder, "groups").write_text(net.must("node1", f"{ofctl} dump-groups br-int | grep group_id"))
         ports = [
-            net.must("node1", f"ovs-vsctl --bare --columns=ofport find interface external_ids:iface-id={vm}").strip() for vm in net.vms
+            net.must("node1", f"ovs-vsctl --bare --columns=ofport find interface external_ids:iface-id={vm}").strip()
+            for vm in net.vms
         ]
         subprocess.run([sys.executable, "-m", "compileall", "-q", ROOT / "pyovn"], check=True)
         shared = [
@@ -100,14 +121,20 @@ def in_guest(net: Network, kernel: str) -> int:
             for word in ("-r", each)
         ]
         command = [sys.executable, ROOT / "bench/guest/traffic.py", reference, folder, *ports]
-        return subprocess.run([ROOT / "tests/kernels/guest.sh", "-c", *shared, kernel, *command], check=False).returncode
+        return subprocess.run(
+            [ROOT / "tests/kernels/guest.sh", "-c", *shared, kernel, *command], check=False
+        ).returncode
 
 
 def main() -> int:
     net = network()
     times_ms = [1000 * seconds for seconds in misses(net)]
     summary = f"{statistics.mean(times_ms):.2f} ms on average, {max(times_ms):.2f} ms at most"
-    print(f"a miss parsed, translated and encoded: {summary}, over the {len(times_ms)} of a direct and a balanced connection", flush=True)
+    print(
+        f"a miss parsed, translated and encoded: {summary}, over the {len(times_ms)} of a direct and a "
+        "balanced connection",
+        flush=True,
+    )
     return in_guest(net, sys.argv[1]) if sys.argv[1:] else 0
 
 

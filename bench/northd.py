@@ -2,9 +2,9 @@
 
     python bench/northd.py [--daemons] [--only WORD] [--rounds N] [NODES [PODS [SERVICES [POLICIES]]]]
 
-The databases and ovn-northd run in this process; with `--daemons` they are three processes, as upstream's are. Each line shows the
-median and maximum time, elapsed and CPU, from a northbound change until the southbound has it. `--only` selects the kinds of change
-whose name contains WORD.
+The databases and ovn-northd run in this process; with `--daemons` they are three processes, as upstream's are. Each
+line shows the median and maximum time, elapsed and CPU, from a northbound change until the southbound has it. `--only`
+selects the kinds of change whose name contains WORD.
 """
 
 from __future__ import annotations
@@ -113,7 +113,9 @@ def in_process(shape: Shape, names: list[str], rounds: int) -> dict[str, list[st
     return {"ours": [wall for wall, _ in spent], "of the CPU": [cpu for _, cpu in spent]}
 
 
-def with_daemons(implementation: str, programs: Path, shape: Shape, names: list[str], rounds: int) -> dict[str, list[str]]:
+def with_daemons(
+    implementation: str, programs: Path, shape: Shape, names: list[str], rounds: int
+) -> dict[str, list[str]]:
     """The table column for the daemons in `programs`."""
     with central(programs) as node:
         report_daemons(implementation, node, shape)
@@ -124,7 +126,11 @@ def main() -> None:
     asked = options()
     shape = Shape(*asked.shape)
     names = [name for name in CHANGES if asked.only in name]
-    columns = with_daemons("ours", OURS, shape, names, asked.rounds) if asked.daemons else in_process(shape, names, asked.rounds)
+    columns = (
+        with_daemons("ours", OURS, shape, names, asked.rounds)
+        if asked.daemons
+        else in_process(shape, names, asked.rounds)
+    )
     if "PYOVN_REFERENCE" in os.environ:
         columns |= with_daemons("reference", Path(os.environ["PYOVN_REFERENCE"]), shape, names, asked.rounds)
     print(f"{'milliseconds, median and worst':30}", *(f"{title:>17}" for title in columns))
@@ -140,7 +146,8 @@ def report_daemons(implementation: str, node: Central, shape: Shape) -> None:
     node.follow()
     wall = time.perf_counter() - start
     print(
-        f"{implementation}: {node.flows()} flows from empty in {wall:.2f} s; {node.megabytes()} MB in ovn-northd and the southbound server"
+        f"{implementation}: {node.flows()} flows from empty in {wall:.2f} s; "
+        f"{node.megabytes()} MB in ovn-northd and the southbound server"
     )
 
 

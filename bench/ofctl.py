@@ -1,9 +1,10 @@
-"""`ovs-ofctl` as a whole process: short commands, and `dump-flows` of many flows. Where `PYOVN_REFERENCE` names upstream's programs,
-each ovs-ofctl is run against each ovs-vswitchd.
+"""`ovs-ofctl` as a whole process: short commands, and `dump-flows` of many flows. Where `PYOVN_REFERENCE` names
+upstream's programs, each ovs-ofctl is run against each ovs-vswitchd.
 
     python bench/ofctl.py [FLOWS [ours|reference]]
 
-The flows are like OVN's, and each has its own cookie and address. Each figure is the best elapsed and CPU time of several runs.
+The flows are like OVN's, and each has its own cookie and address. Each figure is the best elapsed and CPU time of
+several runs.
 """
 
 from __future__ import annotations
@@ -26,9 +27,15 @@ SHORT = (["show", "br0"], ["add-flow", "br0", FLOW], ["dump-flows", "br0"])
 KINDS = (
     "table=35,priority=50,metadata={switch},dl_dst={mac} actions=load:{port}->reg15,resubmit(,39)",
     "table=73,priority=90,ip,reg14={port},metadata={switch},dl_src={mac},nw_src={ip} actions=load:0->reg10[12]",
-    "table=17,priority=2002,tcp,reg0=0x80/0x80,metadata={switch},nw_src={ip},tp_dst={port} actions=load:1->xreg4[48],resubmit(,18)",
+    (
+        "table=17,priority=2002,tcp,reg0=0x80/0x80,metadata={switch},nw_src={ip},tp_dst={port} "
+        "actions=load:1->xreg4[48],resubmit(,18)"
+    ),
     "table=66,priority=100,reg0={number},reg15={port},metadata={switch} actions=mod_dl_dst:{mac},load:1->reg10[6]",
-    "table=15,priority=100,ct_state=+new+trk,ip,metadata={switch},nw_dst={ip} actions=ct(commit,table=16,zone=reg11[0..15],nat)",
+    (
+        "table=15,priority=100,ct_state=+new+trk,ip,metadata={switch},nw_dst={ip} "
+        "actions=ct(commit,table=16,zone=reg11[0..15],nat)"
+    ),
 )
 
 
@@ -43,16 +50,30 @@ def flows(count: int) -> Iterator[str]:
 
 @contextmanager
 def bridge(programs: Path) -> Iterator[Path]:
-    """Run ovsdb-server and ovs-vswitchd from `programs`, with an empty bridge br0, during the block. Yields their run directory."""
+    """Run ovsdb-server and ovs-vswitchd from `programs`, with an empty bridge br0, during the block.
+
+    Yields their run directory.
+    """
     with tempfile.TemporaryDirectory() as folder, ExitStack() as running:
         os.environ.update(dict.fromkeys(("OVS_RUNDIR", "OVS_LOGDIR", "OVS_DBDIR"), folder))
         write(Path(folder))
-        subprocess.run([find_program(programs, "ovsdb-tool"), "create", f"{folder}/conf.db", f"{folder}/vswitch.ovsschema"], check=True)
-        for name, *words in (("ovsdb-server", f"--remote=punix:{folder}/db.sock"), ("ovs-vswitchd", "--enable-dummy", "--disable-system")):
-            running.callback(running.enter_context(subprocess.Popen([find_program(programs, name), "-vconsole:off", *words])).terminate)
+        subprocess.run(
+            [find_program(programs, "ovsdb-tool"), "create", f"{folder}/conf.db", f"{folder}/vswitch.ovsschema"],
+            check=True,
+        )
+        for name, *words in (
+            ("ovsdb-server", f"--remote=punix:{folder}/db.sock"),
+            ("ovs-vswitchd", "--enable-dummy", "--disable-system"),
+        ):
+            running.callback(
+                running.enter_context(
+                    subprocess.Popen([find_program(programs, name), "-vconsole:off", *words])
+                ).terminate
+            )
         settings = ["--", "set", "bridge", "br0", "datapath_type=dummy", "fail_mode=secure"]
         subprocess.run(
-            [find_program(programs, "ovs-vsctl"), "--retry", "--timeout=60", "init", "--", "add-br", "br0", *settings], check=True
+            [find_program(programs, "ovs-vsctl"), "--retry", "--timeout=60", "init", "--", "add-br", "br0", *settings],
+            check=True,
         )
         yield Path(folder)
 
@@ -72,7 +93,9 @@ def best_ms(command: list[str | Path], runs: int) -> tuple[float, float]:
 
 def main() -> None:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else 100_000
-    folders = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    folders = {"ours": OURS} | (
+        {"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {}
+    )
     clients = {name: find_program(folder, "ovs-ofctl") for name, folder in folders.items()}
 
     def measure(words: list[str], runs: int) -> None:

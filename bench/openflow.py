@@ -1,4 +1,6 @@
-"""The time to encode an OpenFlow flow and to parse a frame into its fields: `python bench/openflow.py` prints microseconds each."""
+"""The time to encode an OpenFlow flow and to parse a frame into its fields: `python bench/openflow.py` prints
+microseconds each.
+"""
 
 from __future__ import annotations
 
@@ -15,9 +17,13 @@ from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.packet.packet import Packet
 
-RULE = FlowMod(parse_match("udp,reg14=0x1,metadata=0x1,dl_src=50:54:00:00:00:01,tp_src=68"), (set_field("reg15", 5), Resubmit(table=9)))
+RULE = FlowMod(
+    parse_match("udp,reg14=0x1,metadata=0x1,dl_src=50:54:00:00:00:01,tp_src=68"),
+    (set_field("reg15", 5), Resubmit(table=9)),
+)
 FRAME = bytes.fromhex(
-    "50540000000150540000000208004500002c0000000040111ca80a0000010a000002004400430018000000000000000000000000000000000000"
+    "50540000000150540000000208004500002c0000000040111ca80a0000010a0000020044004300180000000000000000"
+    "00000000000000000000"
 )
 PACKET = Packet(FRAME)
 BYTES = encode(RULE, OF15, 1)

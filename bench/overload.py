@@ -1,14 +1,17 @@
-"""Measure a quiet VM's DHCP, DNS, ARP and new connections while another VM overloads the slow path of their host. It needs root.
+"""Measure a quiet VM's DHCP, DNS, ARP and new connections while another VM overloads the slow path of their host. It
+needs root.
 
     sudo .venv/bin/python bench/overload.py [--only NAME ...] [--seconds S] [--rate PACKETS]
 
-The network has two hosts with real daemons and BFD between them, a router whose gateway is the first host, security groups, and an
-external machine. Everything runs in network namespaces that are removed when this program exits. For each overload, the program
-prints the share of the quiet VM's requests that were answered within 100 ms, the number of BFD state changes, and the time that
-`ovn-nbctl --wait=hv sync` takes meanwhile. The conntrack table is made large enough for the flood.
+The network has two hosts with real daemons and BFD between them, a router whose gateway is the first host, security
+groups, and an external machine. Everything runs in network namespaces that are removed when this program exits. For
+each overload, the program prints the share of the quiet VM's requests that were answered within 100 ms, the number of
+BFD state changes, and the time that `ovn-nbctl --wait=hv sync` takes meanwhile. The conntrack table is made large
+enough for the flood.
 
-`--only conntrack` prints the CPU time of ovs-vswitchd's longest event loop iteration while it counts, lists and flushes 1,000,000
-connections. If `PYOVN_REFERENCE` names the directory of upstream's programs, they are measured too, with their userspace datapath.
+`--only conntrack` prints the CPU time of ovs-vswitchd's longest event loop iteration while it counts, lists and flushes
+1,000,000 connections. If `PYOVN_REFERENCE` names the directory of upstream's programs, they are measured too, with
+their userspace datapath.
 """
 
 from __future__ import annotations
@@ -94,7 +97,7 @@ bfd() { for name in hv1 hv2; do on $name ovs-vsctl --bare --columns=bfd_status f
 is_up() { [ "$(bfd | grep -c ' state=up')" = 2 ]; }
 eventually is_up
 reaches vm11 192.0.2.1
-"""
+"""  # noqa: E501
 
 
 def mac(vm: int) -> bytes:
@@ -104,7 +107,9 @@ def mac(vm: int) -> bytes:
 
 def udp(macs: tuple[bytes, bytes], source: int, target: int, ports: tuple[int, int], data: bytes = bytes(18)) -> bytes:
     """An Ethernet frame with a UDP datagram. `macs` and `ports` are (source, destination)."""
-    return ethernet(macs[1], macs[0], IPV4, ipv4(source, target, UDP, struct.pack(">4H", *ports, 8 + len(data), 0) + data))
+    return ethernet(
+        macs[1], macs[0], IPV4, ipv4(source, target, UDP, struct.pack(">4H", *ports, 8 + len(data), 0) + data)
+    )
 
 
 def dhcp_request(vm: int, number: int) -> bytes:
@@ -133,7 +138,10 @@ def to_vm(sender: int, port: int, number: int) -> bytes:
 
 
 def scan(number: int) -> bytes:
-    """The n-th frame of an address scan. Every tenth target is on the provider network, where the router has to resolve it."""
+    """The n-th frame of an address scan.
+
+    Every tenth target is on the provider network, where the router has to resolve it.
+    """
     target = stranger(number) if number % 10 else PUBLIC + 20 + number // 10 % 200
     return udp((mac(NOISY), ROUTER), NET + NOISY, target, (40000, CLOSED))
 
@@ -197,7 +205,10 @@ def receive_until(sock: socket.socket, is_answer: Callable[[bytes], bool]) -> No
 
 @cache
 def quiet_wire(net: Network, eth_type: int) -> socket.socket:
-    """The quiet VM's packet socket. It is cached, because opening and closing a packet socket can take longer than a request."""
+    """The quiet VM's packet socket.
+
+    It is cached, because opening and closing a packet socket can take longer than a request.
+    """
     sock = wire(net, f"vm{QUIET}", eth_type)
     if eth_type == ARP:
         # Accept only ARP replies, so that other VMs' broadcasts do not fill the socket's buffer.
@@ -276,7 +287,11 @@ def flaps(net: Network) -> int:
 def measure(net: Network, name: str, options: argparse.Namespace) -> list[str]:
     """Run the overload `name`, and return the cells of its row in the result table."""
     machine, frame_of = OVERLOADS[name]
-    frames = [] if frame_of is None else [frame_of(number) for number in range(int(options.rate * (options.seconds + 2 * WARM_UP_S)))]
+    frames = (
+        []
+        if frame_of is None
+        else [frame_of(number) for number in range(int(options.rate * (options.seconds + 2 * WARM_UP_S)))]
+    )
     before = flaps(net)
     with working(lambda going: flood(wire(net, machine), frames, options.rate, going) if frames else 0.0) as (sender,):
         time.sleep(WARM_UP_S)
@@ -289,7 +304,12 @@ def measure(net: Network, name: str, options: argparse.Namespace) -> list[str]:
         rate = sender.stop()
     shares = (f"{100 * sum(each) / len(each):.1f} %" for each in answered)
     row = [name, f"{rate:,.0f}", *shares, str(flaps(net) - before), f"{sync_s:.2f} s" if has_synced else "late"]
-    net.run("nb --wait=hv sync", "eventually is_up", "on hv1 ovs-appctl dpctl/flush-conntrack", f"reaches vm{QUIET} 192.0.2.1")
+    net.run(
+        "nb --wait=hv sync",
+        "eventually is_up",
+        "on hv1 ovs-appctl dpctl/flush-conntrack",
+        f"reaches vm{QUIET} 192.0.2.1",
+    )
     return row
 
 
@@ -307,7 +327,9 @@ exec {python} {turns} --watched "$OVS_RUNDIR/turn" ovs-vswitchd "$@"
 
 
 def walks(net: Network) -> Iterator[list[str]]:
-    """Fill the conntrack table, then yield a row of the result table for each command that iterates over all connections."""
+    """Fill the conntrack table, then yield a row of the result table for each command that iterates over all
+    connections.
+    """
     net.run("on hv1 ovs-vsctl -- --id=@d create Datapath datapath_version=0 -- set Open_vSwitch . datapaths:system=@d")
     net.run("on hv1 ovs-vsctl add-zone-tp system zone=999 udp_first=900")
     net.run(f"on hv1 ovs-ofctl add-flow br-int 'priority=999,udp,in_port=vm{NOISY},actions=ct(commit,zone=999)'")
@@ -327,7 +349,10 @@ def walks(net: Network) -> Iterator[list[str]]:
 
 def implementations() -> dict[str, dict[str, str]]:
     """The `hosts.sh` settings of each implementation, by name."""
-    settings = {"ebpf": {"SWITCH_CONFIG": "datapath-provider=ebpf"}, "python": {"SWITCH_CONFIG": "datapath-provider=python"}}
+    settings = {
+        "ebpf": {"SWITCH_CONFIG": "datapath-provider=ebpf"},
+        "python": {"SWITCH_CONFIG": "datapath-provider=python"},
+    }
     if (root := os.environ.get("PYOVN_REFERENCE")) and "conntrack" not in sys.argv:
         programs = "ovs-vswitchd", "ovs-vsctl", "ovsdb-server", "ovn-controller", "ovn-northd", "ovn-nbctl"
         folders = dict.fromkeys(str(find_program(Path(root), name).parent) for name in programs)
@@ -359,7 +384,9 @@ def main() -> None:
     available = implementations()
     parser = argparse.ArgumentParser(description=__doc__, formatter_class=argparse.RawDescriptionHelpFormatter)
     names = [*OVERLOADS, "conntrack", *available]
-    parser.add_argument("--only", nargs="+", default=[], choices=names, metavar="NAME", help=", ".join(names) + "; python only if named")
+    parser.add_argument(
+        "--only", nargs="+", default=[], choices=names, metavar="NAME", help=", ".join(names) + "; python only if named"
+    )
     parser.add_argument("--seconds", type=float, default=10.0, help="how long each overload is measured (default: 10)")
     parser.add_argument("--rate", type=int, default=20_000, help="its packets a second (default: 20000)")
     options = parser.parse_args()
@@ -368,7 +395,9 @@ def main() -> None:
     signal.signal(signal.SIGTERM, lambda number, frame: sys.exit(128 + number))
     put_first()
     overloads = [name for name in OVERLOADS if name in options.only] or list(OVERLOADS)
-    for name in [name for name in available if name in options.only] or [name for name in available if name != "python"]:
+    for name in [name for name in available if name in options.only] or [
+        name for name in available if name != "python"
+    ]:
         print(f"\n{name}")
         for first, *others in rows(available[name], overloads, options):
             print(f"{first:14}" + "".join(f"{cell:>11}" for cell in others), flush=True)

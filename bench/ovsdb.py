@@ -1,9 +1,10 @@
-"""Measure ovsdb-server with a large southbound database: pyovn's and, if `PYOVN_REFERENCE` names its directory, upstream's.
+"""Measure ovsdb-server with a large southbound database: pyovn's and, if `PYOVN_REFERENCE` names its directory,
+upstream's.
 
     python bench/ovsdb.py [--json] [ROWS]
 
-Each server is a separate process, driven over a Unix socket with the same pre-encoded requests. Wall time is the client's wait; CPU time
-is the server's own, which other work on the machine disturbs less.
+Each server is a separate process, driven over a Unix socket with the same pre-encoded requests. Wall time is the
+client's wait; CPU time is the server's own, which other work on the machine disturbs less.
 """
 
 from __future__ import annotations
@@ -149,12 +150,17 @@ def transaction(*operations: Any) -> bytes:
 def small(number: int) -> bytes:
     """A transaction that inserts one row and changes another."""
     return transaction(
-        Insert(sb.MACBinding, {"logical_port": f"lp{number}", "ip": "10.0.0.1", "mac": "0a:00:00:00:00:01", "datapath": DATAPATH}),
+        Insert(
+            sb.MACBinding,
+            {"logical_port": f"lp{number}", "ip": "10.0.0.1", "mac": "0a:00:00:00:00:01", "datapath": DATAPATH},
+        ),
         Update(sb.DatapathBinding, by_uuid(DATAPATH), {"external_ids": {"number": str(number)}}),
     )
 
 
-MONITOR = request("monitor_cond_since", "OVN_Southbound", "bench", {"Logical_Flow": WHOLE}, "00000000-0000-0000-0000-000000000000")
+MONITOR = request(
+    "monitor_cond_since", "OVN_Southbound", "bench", {"Logical_Flow": WHOLE}, "00000000-0000-0000-0000-000000000000"
+)
 ECHO = request("echo")
 
 
@@ -258,7 +264,9 @@ def per(count: int, figure: Figure) -> Figure:
 
 
 def copied(reply: bytes) -> Figure:
-    """The time that a client needs to decode its initial monitor reply, which arrives in pieces, into the rows of its replica."""
+    """The time that a client needs to decode its initial monitor reply, which arrives in pieces, into the rows of its
+    replica.
+    """
     classes = tables_of(sb)
     copy = Copy(sb.SCHEMA, classes, dict.fromkeys(classes, EVERYTHING))
     cpu = time.process_time()
@@ -296,7 +304,9 @@ def format_figure(figure: Figure, unit: str, scale: float) -> str:
 
 def in_units(figures: dict[str, Figure]) -> dict[str, dict[str, float]]:
     """The figures in the units of `LINES`."""
-    return {key: {"wall": figure.wall * LINES[key][2], "cpu": figure.cpu * LINES[key][2]} for key, figure in figures.items()}
+    return {
+        key: {"wall": figure.wall * LINES[key][2], "cpu": figure.cpu * LINES[key][2]} for key, figure in figures.items()
+    }
 
 
 def main() -> None:
@@ -315,7 +325,9 @@ def main() -> None:
     for key, (what, unit, scale) in LINES.items():
         line = f"{what.format(rows=rows)}: {format_figure(ours[key], unit, scale)}"
         if (other := theirs.get(key)) is not None:
-            ratios = [f"{one / two:.2f}" for one, two in ((other.wall, ours[key].wall), (other.cpu, ours[key].cpu)) if two]
+            ratios = [
+                f"{one / two:.2f}" for one, two in ((other.wall, ours[key].wall), (other.cpu, ours[key].cpu)) if two
+            ]
             line += f"; upstream {format_figure(other, unit, scale)}; ratio {', '.join(ratios)}"
         print(line)
 

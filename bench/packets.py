@@ -1,13 +1,15 @@
-"""Measure traffic between two VMs through our ovs-vswitchd, through Open vSwitch's userspace datapath, and through the kernel alone.
+"""Measure traffic between two VMs through our ovs-vswitchd, through Open vSwitch's userspace datapath, and through the
+kernel alone.
 
-    sudo .venv/bin/python bench/packets.py [--only NAME ...] [--seconds S] [--rounds N] [--internal] [--baseline PROGRAM] [--json]
+    sudo .venv/bin/python bench/packets.py [--only NAME ...] [--seconds S] [--rounds N] [--internal]
+        [--baseline PROGRAM] [--json]
 
-The VMs are on two logical switches with stateful ACLs and a router between them. They run first on one host, and then on two hosts
-with a tunnel over a link with an MTU of 1,500. The benchmark needs root and a C compiler. Everything runs in network namespaces that
-are removed when this program exits.
+The VMs are on two logical switches with stateful ACLs and a router between them. They run first on one host, and then
+on two hosts with a tunnel over a link with an MTU of 1,500. The benchmark needs root and a C compiler. Everything runs
+in network namespaces that are removed when this program exits.
 
-`--only` takes names of figures, names of implementations, and `one-host` or `two-hosts`: `--only python tcp one-host` gives one
-figure. `PYOVN_REFERENCE` selects an Open vSwitch other than Debian's, which `make system` unpacks.
+`--only` takes names of figures, names of implementations, and `one-host` or `two-hosts`: `--only python tcp one-host`
+gives one figure. `PYOVN_REFERENCE` selects an Open vSwitch other than Debian's, which `make system` unpacks.
 """
 
 from __future__ import annotations
@@ -45,10 +47,15 @@ def chosen(all_of: dict[str, object], only: list[str]) -> list[str]:
 
 
 def measure(nets: dict[str, Network], figures: list[str], hosts: int, options: argparse.Namespace) -> Measured:
-    """Measure each figure in several rounds. The networks take turns within a round, so that drift affects all alike."""
+    """Measure each figure in several rounds.
+
+    The networks take turns within a round, so that drift affects all alike.
+    """
     measured: Measured = {}
     for figure, turn, (name, network) in itertools.product(figures, range(options.rounds), nets.items()):
-        if (figure == "restart" and not has_switch(network)) or (figure in ("observed", "million") and (name, hosts) != ("ebpf", 1)):
+        if (figure == "restart" and not has_switch(network)) or (
+            figure in ("observed", "million") and (name, hosts) != ("ebpf", 1)
+        ):
             continue
         values = attempt(figure, Way(network, *TARGETS[hosts]), options.seconds)
         summary = ", ".join(f"{row} {value:.4g}" for row, value in values.items())
@@ -74,10 +81,17 @@ def main() -> None:
     parser.add_argument("--only", nargs="+", default=[], choices=names, metavar="NAME", help=", ".join(names))
     parser.add_argument("--seconds", type=float, default=1.0, help="how long each measurement takes (default: 1)")
     parser.add_argument(
-        "--rounds", type=int, default=5, help="how often each measurement is repeated; the table shows the median (default: 5)"
+        "--rounds",
+        type=int,
+        default=5,
+        help="how often each measurement is repeated; the table shows the median (default: 5)",
     )
-    parser.add_argument("--internal", action="store_true", help="attach the VMs through ports of type internal instead of veth pairs")
-    parser.add_argument("--baseline", type=Path, metavar="PROGRAM", help="compare with the ovs-vswitchd of another version of pyovn")
+    parser.add_argument(
+        "--internal", action="store_true", help="attach the VMs through ports of type internal instead of veth pairs"
+    )
+    parser.add_argument(
+        "--baseline", type=Path, metavar="PROGRAM", help="compare with the ovs-vswitchd of another version of pyovn"
+    )
     parser.add_argument("--json", action="store_true", help="print every value of every round")
     options = parser.parse_args()
     if reason := missing("ping", "ethtool", "nft", "cc"):
@@ -95,7 +109,8 @@ def main() -> None:
         print_progress(f"{place}: {', '.join(wanted)}")
         figures = chosen(FIGURES, options.only)
         if options.internal and "restart" not in options.only:
-            figures.remove("restart")  # Skip this figure, because a VM can lose an internal port's device when ovs-vswitchd restarts.
+            # Skip this figure, because a VM can lose an internal port's device when ovs-vswitchd restarts.
+            figures.remove("restart")
         with networks(wanted, hosts, "internal" if options.internal else "veth") as nets:
             results[place] = measure(nets, figures, hosts, options)
         if not options.json:

@@ -2,8 +2,8 @@
 
     python bench/peer.py SOCKET
 
-It stores no flows, and answers only the requests of ovn-controller's start-up. On SIGUSR1 it writes the number of flows received to a
-file next to its socket.
+It stores no flows, and answers only the requests of ovn-controller's start-up. On SIGUSR1 it writes the number of flows
+received to a file next to its socket.
 """
 
 from __future__ import annotations
@@ -102,7 +102,9 @@ def serve(listener: socket.socket, sessions: list[Session]) -> None:
                 turn(selector, key.data, listener, sessions)
 
 
-def turn(selector: selectors.BaseSelector, session: Session | None, listener: socket.socket, sessions: list[Session]) -> None:
+def turn(
+    selector: selectors.BaseSelector, session: Session | None, listener: socket.socket, sessions: list[Session]
+) -> None:
     """Accept a new controller if `session` is None, or else read from that session."""
     if session is None:
         sessions.append(Session(listener.accept()[0]))
@@ -127,7 +129,9 @@ def main() -> None:
     listener.bind(str(path))
     listener.listen()
     sessions: list[Session] = []
-    signal.signal(signal.SIGUSR1, lambda *_: path.with_suffix(".rules").write_text(str(sum(each.rules for each in sessions))))
+    signal.signal(
+        signal.SIGUSR1, lambda *_: path.with_suffix(".rules").write_text(str(sum(each.rules for each in sessions)))
+    )
     serve(listener, sessions)
 
 

@@ -1,9 +1,11 @@
-"""Measure how long ovs-vswitchd takes to add and to delete many veth ports, each in one `ovs-vsctl` command. Needs root.
+"""Measure how long ovs-vswitchd takes to add and to delete many veth ports, each in one `ovs-vsctl` command. Needs
+root.
 
     unshare --net python bench/ports.py [--ports 300] [--rounds 3] [--provider ebpf|python|module] [DIRECTORY...]
 
-Each DIRECTORY has an installation whose ovs-vswitchd is measured; the default is pyovn's and, if set, `PYOVN_REFERENCE`. The server and
-the tool are always those of the last one. Open vSwitch uses its userspace datapath unless the provider is `module`.
+Each DIRECTORY has an installation whose ovs-vswitchd is measured; the default is pyovn's and, if set,
+`PYOVN_REFERENCE`. The server and the tool are always those of the last one. Open vSwitch uses its userspace datapath
+unless the provider is `module`.
 """
 
 from __future__ import annotations
@@ -39,7 +41,9 @@ def measure(programs: Path, tools: Path, provider: str, ports: list[str]) -> Ite
         switch = find_program(programs, "ovs-vswitchd")
         host.start("switch", switch, f"--unixctl={host.path}/switch.ctl", host.remote("db"))
         is_userspace = provider != "module" and Path(switch).read_bytes().startswith(b"\x7fELF")
-        host.vsctl("add-br", "br0", "--", "set", "Bridge", "br0", "fail_mode=secure", *["datapath_type=netdev"] * is_userspace)
+        host.vsctl(
+            "add-br", "br0", "--", "set", "Bridge", "br0", "fail_mode=secure", *["datapath_type=netdev"] * is_userspace
+        )
         for command in ("add-port", "del-port"):
             time.sleep(1)
             began = time.monotonic()
@@ -65,7 +69,9 @@ def main() -> None:
     for _ in range(asked.rounds):
         for programs, rounds in found.items():
             rounds.append(list(measure(programs, list(found)[-1], asked.provider, ports)))
-    print("".join(f"{title:>22}" for title in ("add: elapsed, s", "add: CPU, s", "delete: elapsed, s", "delete: CPU, s")))
+    print(
+        "".join(f"{title:>22}" for title in ("add: elapsed, s", "add: CPU, s", "delete: elapsed, s", "delete: CPU, s"))
+    )
     for programs, rounds in found.items():
         cells = (f"{median(values):.2f} ({min(values):.2f} to {max(values):.2f})" for values in zip(*rounds))
         print("".join(f"{cell:>22}" for cell in cells), programs)

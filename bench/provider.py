@@ -1,4 +1,6 @@
-"""The tenants of `cloud.py`, with floating IPs and with routers on one provider network, measured while other tenants make changes."""
+"""The tenants of `cloud.py`, with floating IPs and with routers on one provider network, measured while other tenants
+make changes.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +48,12 @@ def _insert(table: str, name: str, /, **row: Any) -> dict[str, Any]:
 
 
 def _join(table: str, owner: str, column: str, name: str) -> dict[str, Any]:
-    return {"op": "mutate", "table": table, "where": [["name", "==", owner]], "mutations": [[column, "insert", ["named-uuid", name]]]}
+    return {
+        "op": "mutate",
+        "table": table,
+        "where": [["name", "==", owner]],
+        "mutations": [[column, "insert", ["named-uuid", name]]],
+    }
 
 
 def gateway_operations(tenant: int) -> Json:
@@ -56,18 +63,31 @@ def gateway_operations(tenant: int) -> Json:
     options = ["map", [["always_learn_from_arp_request", "false"], ["dynamic_neigh_routers", "true"]]]
     ranked = GATEWAYS if tenant % 2 else GATEWAYS[::-1]
     hosts = ["set", [["named-uuid", f"{name}_{tenant}"] for name in ranked]]
-    link = {"type": "router", "addresses": "router", "options": ["map", [["router-port", f"{router}-pub"], ["nat-addresses", "router"]]]}
+    link = {
+        "type": "router",
+        "addresses": "router",
+        "options": ["map", [["router-port", f"{router}-pub"], ["nat-addresses", "router"]]],
+    }
     return [
-        *(_insert("Gateway_Chassis", f"{name}_{tenant}", name=f"{router}-{name}", chassis_name=name, priority=rank)
-          for rank, name in enumerate(ranked)),
-        _insert("Logical_Router_Port", f"o{tenant}", name=f"{router}-pub", mac=mac, networks=f"{ip}/16", gateway_chassis=hosts),
+        *(
+            _insert("Gateway_Chassis", f"{name}_{tenant}", name=f"{router}-{name}", chassis_name=name, priority=rank)
+            for rank, name in enumerate(ranked)
+        ),
+        _insert(
+            "Logical_Router_Port",
+            f"o{tenant}",
+            name=f"{router}-pub",
+            mac=mac,
+            networks=f"{ip}/16",
+            gateway_chassis=hosts,
+        ),
         _insert("NAT", f"n{tenant}", type="snat", external_ip=ip, logical_ip=f"{addresses(tenant, -2).split()[1]}/24"),
         _insert("Logical_Switch_Port", f"l{tenant}", name=f"pub-{router}", **link),
         {"op": "update", "table": "Logical_Router", "where": [["name", "==", router]], "row": {"options": options}},
         _join("Logical_Router", router, "ports", f"o{tenant}"),
         _join("Logical_Router", router, "nat", f"n{tenant}"),
         _join("Logical_Switch", "pub", "ports", f"l{tenant}"),
-    ]  # fmt: skip
+    ]
 
 
 def floating_operations(tenant: int, port: int) -> Json:
@@ -83,11 +103,17 @@ def acl_operations(tenant: int, number: int) -> Json:
     name = f"a{tenant}_{number}"
     match = f"outport == @g{tenant} && ip4.src == ${name} && tcp.dst == {1000 + number}"
     acl = _insert("ACL", "a", direction="to-lport", priority=1002, match=match, action="drop")
-    return [_insert("Address_Set", "s", name=name, addresses="192.0.2.0/24"), acl, _join("Port_Group", f"g{tenant}", "acls", "a")]
+    return [
+        _insert("Address_Set", "s", name=name, addresses="192.0.2.0/24"),
+        acl,
+        _join("Port_Group", f"g{tenant}", "acls", "a"),
+    ]
 
 
 def foreign_changes(tenants: int) -> Iterator[Json]:
-    """An endless cycle of changes by the upper half of the tenants: a router on the provider network, a floating IP, an ACL, two ports."""
+    """An endless cycle of changes by the upper half of the tenants: a router on the provider network, a floating IP, an
+    ACL, two ports.
+    """
     half = tenants // 2
     for number in count():
         tenant = half + number % half
@@ -179,7 +205,10 @@ def _acknowledgements(host: Host) -> Arrivals:
 def _installed_at(host: Host, port: str) -> float:
     host.await_installed(port)
     select = {"op": "select", "table": "Interface", "where": [["name", "==", port]], "columns": ["external_ids"]}
-    return int(dict(transact(host.db, vswitch.SCHEMA, [select])[0]["rows"][0]["external_ids"][1])["ovn-installed-ts"]) / 1000
+    return (
+        int(dict(transact(host.db, vswitch.SCHEMA, [select])[0]["rows"][0]["external_ids"][1])["ovn-installed-ts"])
+        / 1000
+    )
 
 
 @dataclass
@@ -192,7 +221,10 @@ class Probe:
 
 
 class Churn:
-    """Measures how other tenants' changes affect two hosts. In `delays`, the second host gets its southbound messages late."""
+    """Measures how other tenants' changes affect two hosts.
+
+    In `delays`, the second host gets its southbound messages late.
+    """
 
     def __init__(self, central: Central, hosts: Sequence[Host], proxies: Sequence[Proxy], tenants: int) -> None:
         self._central = central
@@ -203,7 +235,9 @@ class Churn:
 
     def _rest(self) -> None:
         self._central.nbctl("--wait=sb", "sync")
-        await_idle(lambda: self._central.cpu_s(*self._central.running) + sum(host.cpu_s("agent") for host in self._hosts))
+        await_idle(
+            lambda: self._central.cpu_s(*self._central.running) + sum(host.cpu_s("agent") for host in self._hosts)
+        )
 
     def costs(self) -> Figures:
         """Measure the traffic and CPU time that a change by another tenant causes."""
@@ -220,13 +254,17 @@ class Churn:
         yield "  CPU of ovn-controller, ms", 1e3 * (self._hosts[0].cpu_s("agent") - agent) / QUIET_CHANGES
 
     def delays(self, seconds: int) -> Figures:
-        """Measure how long new ACLs and ports take to be installed: one of each per second and host, while other tenants make changes."""
+        """Measure how long new ACLs and ports take to be installed: one of each per second and host, while other
+        tenants make changes.
+        """
         for host, tenant in zip(self._hosts, self._own):
             host.plug([f"p{tenant}-{PORTS + number}" for number in range(seconds)])
         self._rest()
         first = self._central.count_up([]) + 1
         self._proxies[1].delay_s = DELAY_S
-        southbound = Arrivals(self._central, "sb", sb.SCHEMA, {"table": "SB_Global", "where": [], "columns": ["nb_cfg"]}, int)
+        southbound = Arrivals(
+            self._central, "sb", sb.SCHEMA, {"table": "SB_Global", "where": [], "columns": ["nb_cfg"]}, int
+        )
         acknowledged = list(map(_acknowledgements, self._hosts))
         threads = [Thread(target=each.follow, args=(first + 2 * seconds - 1,)) for each in (southbound, *acknowledged)]
         for thread in threads:
@@ -234,9 +272,17 @@ class Churn:
         probes = list(self._probes(seconds))
         for thread in threads:
             thread.join()
-        commits = {"northbound": [each.committed_at for each in probes], "southbound": [southbound.of(each.cfg) for each in probes]}
-        for title, host, tenant, arrivals in zip(("", f", {1e3 * DELAY_S:.0f} ms delay"), self._hosts, self._own, acknowledged):
-            done = [arrivals.of(each.cfg) if each.port is None else _installed_at(host, f"p{tenant}-{each.port}") for each in probes]
+        commits = {
+            "northbound": [each.committed_at for each in probes],
+            "southbound": [southbound.of(each.cfg) for each in probes],
+        }
+        for title, host, tenant, arrivals in zip(
+            ("", f", {1e3 * DELAY_S:.0f} ms delay"), self._hosts, self._own, acknowledged
+        ):
+            done = [
+                arrivals.of(each.cfg) if each.port is None else _installed_at(host, f"p{tenant}-{each.port}")
+                for each in probes
+            ]
             for since, starts in commits.items():
                 spent = sorted(end - start for start, end in zip(starts, done))
                 yield f"an ACL or port, from the {since}{title}, p50, ms", 1e3 * statistics.median(spent)
@@ -251,22 +297,29 @@ class Churn:
             transact(self._central.nb, nb.SCHEMA, next(self._changes))
             if step % pause == 0:
                 number, is_port = divmod(step // pause, 2)
-                made = [port_operations(tenant, PORTS + number) if is_port else acl_operations(tenant, number) for tenant in self._own]
+                made = [
+                    port_operations(tenant, PORTS + number) if is_port else acl_operations(tenant, number)
+                    for tenant in self._own
+                ]
                 for operations in made[:-1]:
                     transact(self._central.nb, nb.SCHEMA, operations)
                 yield Probe(self._central.count_up(made[-1]), time.time(), PORTS + number if is_port else None)
 
 
 def turnover(central: Central, host: Host, tenant: int, ports: int) -> Figures:
-    """Add and remove `ports` ports with new addresses on a host. Yields ovn-controller's memory after a fifth of the ports and at the
-    end.
+    """Add and remove `ports` ports with new addresses on a host.
+
+    Yields ovn-controller's memory after a fifth of the ports and at the end.
     """
     rounds = max(ports // PORTS_A_ROUND, 5)
     for done in range(1, rounds + 1):
         names = [f"t{done}-{number}" for number in range(PORTS_A_ROUND)]
         commands: list[str] = []
         for number, name in enumerate(names):
-            words = [("lsp-add", f"s{tenant}", name), *((command, name, addresses(done, number)) for command in SETTERS)]
+            words = [
+                ("lsp-add", f"s{tenant}", name),
+                *((command, name, addresses(done, number)) for command in SETTERS),
+            ]
             commands += (word for command in words for word in ("--", *command))
         central.nbctl(*commands)
         host.plug(names)

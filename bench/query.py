@@ -1,4 +1,5 @@
-"""Measure the query engine: the first build with 25,000 rows × 10 generators, and a change of one row. Then repeat with twice the rows.
+"""Measure the query engine: the first build with 25,000 rows × 10 generators, and a change of one row. Then repeat with
+twice the rows.
 
 python bench/query.py
 """
@@ -60,7 +61,9 @@ FLOWS = each(*((Port, generator(number)) for number in range(GENERATORS)))
 
 
 def measure(size: int) -> tuple[float, float, float]:
-    """Returns the seconds of the first build, and the median and maximum ms from a row change until the changed flows are known."""
+    """Returns the seconds of the first build, and the median and maximum ms from a row change until the changed flows
+    are known.
+    """
     rows = [Port(f"{number:036x}", f"port{number}") for number in range(size)]
     start = time.perf_counter()
     db = Engine()
@@ -84,7 +87,10 @@ def main() -> None:
     for size in (ROWS, 2 * ROWS):
         built, median, worst = measure(size)
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss // 1024
-        print(f"{size} rows x {GENERATORS} generators: built in {built:.2f} s, changed {median:.3f} ms (worst {worst:.3f}), peak {peak} MB")
+        print(
+            f"{size} rows x {GENERATORS} generators: built in {built:.2f} s, changed {median:.3f} ms (worst "
+            f"{worst:.3f}), peak {peak} MB"
+        )
         gc.collect()
 
 

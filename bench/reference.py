@@ -43,18 +43,24 @@ class Central:
         folders = ("OVN_RUNDIR", "OVS_RUNDIR", "OVN_LOGDIR", "OVS_LOGDIR", "OVN_DBDIR")
         environment = {**os.environ, **dict.fromkeys(folders, str(self.work))}
         options = (f"--unixctl={self.work}/{name}.ctl", "-vconsole:off", "--no-chdir")
-        self.running[name] = subprocess.Popen([find_program(self.programs, str(command[0])), *options, *command[1:]], env=environment)
+        self.running[name] = subprocess.Popen(
+            [find_program(self.programs, str(command[0])), *options, *command[1:]], env=environment
+        )
 
     def serve(self, name: str, module: ModuleType) -> None:
         """Start a server with an empty database."""
         schema = self.work / f"{name}.schema"
         schema.write_text(json.dumps(schema_of(module).to_json()))
-        subprocess.run([find_program(self.programs, "ovsdb-tool"), "create", self.work / f"{name}.db", schema], check=True)
+        subprocess.run(
+            [find_program(self.programs, "ovsdb-tool"), "create", self.work / f"{name}.db", schema], check=True
+        )
         self.start(name, "ovsdb-server", f"--remote=punix:{self.work}/{name}.sock", self.work / f"{name}.db")
 
     def compile(self) -> None:
         """Start ovn-northd."""
-        self.start("northd", "ovn-northd", f"--ovnnb-db=unix:{self.work}/nb.sock", f"--ovnsb-db=unix:{self.work}/sb.sock")
+        self.start(
+            "northd", "ovn-northd", f"--ovnnb-db=unix:{self.work}/nb.sock", f"--ovnsb-db=unix:{self.work}/sb.sock"
+        )
 
     def describe(self, operations: Sequence[Operation]) -> None:
         """Commit operations to the northbound and increment `nb_cfg`."""
@@ -71,7 +77,14 @@ class Central:
 
     def follow(self) -> None:
         """Wait until `sb_cfg` has caught up with the last change."""
-        row = {"op": "wait", "table": "NB_Global", "where": [], "columns": ["sb_cfg"], "until": "==", "rows": [{"sb_cfg": self.cfg}]}
+        row = {
+            "op": "wait",
+            "table": "NB_Global",
+            "where": [],
+            "columns": ["sb_cfg"],
+            "until": "==",
+            "rows": [{"sb_cfg": self.cfg}],
+        }
         transact(self.nb, "OVN_Northbound", [row | {"timeout": TIMEOUT_MS}])
 
     def flows(self) -> int:
@@ -97,14 +110,19 @@ def transact(client: BlockingClient, database: str, operations: list[dict[str, A
 
 
 def print_rounds(heading: str, rounds: dict[str, list[list[tuple[str, float]]]]) -> None:
-    """Print the median of each figure by implementation. For two, add the median and the range of their ratios in the same round."""
+    """Print the median of each figure by implementation.
+
+    For two, add the median and the range of their ratios in the same round.
+    """
     print(f"{heading:66}" + "".join(f"{name:>11}" for name in rounds))
     for line, (title, _) in enumerate(next(iter(rounds.values()))[0]):
         columns = [[figures[line][1] for figures in results] for results in rounds.values()]
         text = f"{title:66}" + "".join(f"{statistics.median(column):11.2f}" for column in columns)
         if len(columns) == 2 and all(columns[1]):
             ratios = [ours / theirs for ours, theirs in zip(*columns)]
-            text += f"{statistics.median(ratios):9.2f} ×" + (f" ({min(ratios):.2f}-{max(ratios):.2f})" if len(ratios) > 1 else "")
+            text += f"{statistics.median(ratios):9.2f} ×" + (
+                f" ({min(ratios):.2f}-{max(ratios):.2f})" if len(ratios) > 1 else ""
+            )
         print(text)
 
 

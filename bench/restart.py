@@ -1,9 +1,11 @@
-"""How long `ovs-ctl restart` leaves a host without a slow path: pyovn's and, if `PYOVN_REFERENCE` is set, upstream's. Run it as root.
+"""How long `ovs-ctl restart` leaves a host without a slow path: pyovn's and, if `PYOVN_REFERENCE` is set, upstream's.
+Run it as root.
 
     python bench/restart.py [FLOWS [ROUNDS]]
 
-A bridge in a network namespace has flows like OVN's, and forwards between two veth pairs. Every 5 ms, a frame with a new source address
-is sent, which no megaflow matches. The result is the longest time in which none arrived. The implementations take turns.
+A bridge in a network namespace has flows like OVN's, and forwards between two veth pairs. Every 5 ms, a frame with a
+new source address is sent, which no megaflow matches. The result is the longest time in which none arrived. The
+implementations take turns.
 """
 
 from __future__ import annotations
@@ -57,7 +59,17 @@ class Host:
 
     def build(self, flow_count: int, datapath_type: str) -> None:
         bridge = f"br-{self.name}"
-        self.run("ovs-vsctl", "add-br", bridge, "--", "set", "Bridge", bridge, "fail_mode=secure", f'datapath_type="{datapath_type}"')
+        self.run(
+            "ovs-vsctl",
+            "add-br",
+            bridge,
+            "--",
+            "set",
+            "Bridge",
+            bridge,
+            "fail_mode=secure",
+            f'datapath_type="{datapath_type}"',
+        )
         for number in (1, 2):
             port = f"{self.name}{number}"
             self.run("ip", "link", "add", port, "up", "type", "veth", "peer", "name", f"{port}-vm")
@@ -121,7 +133,10 @@ def measure(flow_count: int, rounds: int) -> None:
     with ExitStack() as stack:
         ours = stack.enter_context(started("ours", OURS / "ovs-ctl", str(OURS)))
         ours.build(flow_count, "")
-        print(f"pyovn: {ours.run('ovs-appctl', 'dpif/show-provider').strip()}; {'compiled' if IS_COMPILED else 'not compiled'}")
+        print(
+            f"pyovn: {ours.run('ovs-appctl', 'dpif/show-provider').strip()}; "
+            f"{'compiled' if IS_COMPILED else 'not compiled'}"
+        )
         pauses: dict[Host, list[float]] = {ours: []}
         if reference := os.environ.get("PYOVN_REFERENCE"):
             ctl = Path(reference, "share/openvswitch/scripts/ovs-ctl")
@@ -146,7 +161,11 @@ def main() -> None:
         namespace = f"pyovn-restart-{os.getpid()}"
         subprocess.run(["ip", "netns", "add", namespace], check=True)
         try:
-            subprocess.run(["ip", "netns", "exec", namespace, sys.executable, *sys.argv], env=os.environ | {INSIDE: "1"}, check=True)
+            subprocess.run(
+                ["ip", "netns", "exec", namespace, sys.executable, *sys.argv],
+                env=os.environ | {INSIDE: "1"},
+                check=True,
+            )
         finally:
             subprocess.run(["ip", "netns", "del", namespace], check=True)
 

@@ -1,9 +1,11 @@
-"""Time the command-line tools on an almost empty and on a large database: pyovn's and, if `PYOVN_REFERENCE` is set, upstream's.
+"""Time the command-line tools on an almost empty and on a large database: pyovn's and, if `PYOVN_REFERENCE` is set,
+upstream's.
 
     python bench/startup.py [PORTS]
 
-Each figure is the median of 30 runs through the launcher that `pip install` creates. It gives the elapsed time of the whole process
-and its CPU time, which varies less on a busy machine. `bare` is the start-up time of the interpreter alone.
+Each figure is the median of 30 runs through the launcher that `pip install` creates. It gives the elapsed time of the
+whole process and its CPU time, which varies less on a busy machine. `bare` is the start-up time of the interpreter
+alone.
 """
 
 from __future__ import annotations
@@ -54,7 +56,9 @@ def served(programs: Path, work: Path) -> Iterator[str]:
         subprocess.run([find_program(programs, "ovsdb-tool"), "create", work / f"{name}.db", schema], check=True)
     remote = f"unix:{work}/sock"
     options = [f"--remote=p{remote}", f"--unixctl={work}/ctl", "-vconsole:off", "--no-chdir"]
-    server = subprocess.Popen([find_program(programs, "ovsdb-server"), *options, *(work / f"{name}.db" for name, _ in FILES)])
+    server = subprocess.Popen(
+        [find_program(programs, "ovsdb-server"), *options, *(work / f"{name}.db" for name, _ in FILES)]
+    )
     try:
         yield remote
     finally:
@@ -79,12 +83,16 @@ def transact(client: BlockingClient, database: str, operations: list[dict[str, A
 
 
 def fill(remote: str, ports: int) -> None:
-    """Fill the databases. The northbound gets one switch with `ports` ports, and as many unrelated ACLs, routes and load balancers. The
+    """Fill the databases.
+
+    The northbound gets one switch with `ports` ports, and as many unrelated ACLs, routes and load balancers. The
     southbound gets datapaths of `PORTS_A_SWITCH` ports with their flows.
     """
     client = reached(remote)
     names = [f"lsp{number}" for number in range(ports)]
-    made = [{"op": "insert", "table": "Logical_Switch_Port", "uuid-name": name, "row": {"name": name}} for name in names]
+    made = [
+        {"op": "insert", "table": "Logical_Switch_Port", "uuid-name": name, "row": {"name": name}} for name in names
+    ]
     references = ["set", [["named-uuid", name] for name in names]]
     switch = {"op": "insert", "table": "Logical_Switch", "row": {"name": "sw0", "ports": references}}
     transact(client, "OVN_Northbound", [*made, switch, {"op": "insert", "table": "NB_Global", "row": {}}])
@@ -96,9 +104,14 @@ def fill(remote: str, ports: int) -> None:
 
 
 def crowd(number: int) -> list[dict[str, Any]]:
-    """Insert operations for `number` unrelated ACLs, routes and load balancers, and for the rows that the measured commands refer to."""
+    """Insert operations for `number` unrelated ACLs, routes and load balancers, and for the rows that the measured
+    commands refer to.
+    """
     operations: list[dict[str, Any]] = []
-    holders = {"acl": ("Port_Group", "acls", "ACL"), "route": ("Logical_Router", "static_routes", "Logical_Router_Static_Route")}
+    holders = {
+        "acl": ("Port_Group", "acls", "ACL"),
+        "route": ("Logical_Router", "static_routes", "Logical_Router_Static_Route"),
+    }
     for kind, (table, column, member) in holders.items():
         names = [f"{kind}{at}" for at in range(number)]
         for at, name in enumerate(names):
@@ -110,7 +123,11 @@ def crowd(number: int) -> list[dict[str, Any]]:
         held = ["set", [["named-uuid", name] for name in names]]
         operations.append({"op": "insert", "table": table, "row": {"name": f"crowded_{kind}", column: held}})
     operations += [
-        {"op": "insert", "table": "Load_Balancer", "row": {"name": f"crowded{at}", "vips": ["map", [["10.0.0.1:80", "10.0.0.2:80"]]]}}
+        {
+            "op": "insert",
+            "table": "Load_Balancer",
+            "row": {"name": f"crowded{at}", "vips": ["map", [["10.0.0.1:80", "10.0.0.2:80"]]]},
+        }
         for at in range(number)
     ]
     named = (("Logical_Switch", "sw1"), ("Logical_Router", "r1"), ("Port_Group", "pg1"))
@@ -120,7 +137,10 @@ def crowd(number: int) -> list[dict[str, Any]]:
 def datapath(first: int, ports: int) -> list[dict[str, Any]]:
     """Insert operations for one southbound datapath with its port bindings and flows."""
     name = f"dp{first}"
-    row = {"tunnel_key": first + 1, "external_ids": ["map", [["name", name], ["logical-switch", f"00000000-0000-4000-8000-{first:012x}"]]]}
+    row = {
+        "tunnel_key": first + 1,
+        "external_ids": ["map", [["name", name], ["logical-switch", f"00000000-0000-4000-8000-{first:012x}"]]],
+    }
     operations: list[dict[str, Any]] = [{"op": "insert", "table": "Datapath_Binding", "uuid-name": name, "row": row}]
     for number in range(first, first + ports):
         binding = {"logical_port": f"lsp{number}", "datapath": ["named-uuid", name], "tunnel_key": number - first + 1}
@@ -131,7 +151,9 @@ def datapath(first: int, ports: int) -> list[dict[str, Any]]:
     return [*operations, flow(name, 0, 0, "1", "output;", pipeline="egress")]
 
 
-def flow(name: str, table: int, priority: int, match: str, actions: str, *, pipeline: str = "ingress") -> dict[str, Any]:
+def flow(
+    name: str, table: int, priority: int, match: str, actions: str, *, pipeline: str = "ingress"
+) -> dict[str, Any]:
     row = {"logical_datapath": ["named-uuid", name], "pipeline": pipeline, "table_id": table, "priority": priority}
     return {"op": "insert", "table": "Logical_Flow", "row": {**row, "match": match, "actions": actions}}
 
@@ -197,14 +219,19 @@ def measure(programs: Path, ports: int) -> dict[str, tuple[float, float]]:
 
 def main() -> None:
     large = int(sys.argv[1]) if len(sys.argv) > 1 else PORTS
-    folders = {"ours": OURS} | ({"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {})
+    folders = {"ours": OURS} | (
+        {"reference": Path(os.environ["PYOVN_REFERENCE"])} if "PYOVN_REFERENCE" in os.environ else {}
+    )
     bare = [median_ms([sys.executable, *flags, "-c", "pass"]) for flags in ([], ["-I", "-S"])]
     print(f"bare python -c pass {shown(bare[0])}, -I -S {shown(bare[1])}")
     for name, folder in folders.items():
         small = measure(folder, PORTS_A_SWITCH)
         big = measure(folder, large)
         for command in small:
-            print(f"{name:10} {command:28} {shown(small[command])} with {PORTS_A_SWITCH} ports, {shown(big[command])} with {large}")
+            print(
+                f"{name:10} {command:28} {shown(small[command])} with {PORTS_A_SWITCH} ports, "
+                f"{shown(big[command])} with {large}"
+            )
 
 
 def shown(figure: tuple[float, float]) -> str:

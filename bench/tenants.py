@@ -36,7 +36,9 @@ def addresses(tenant: int, number: int) -> str:
 
 
 def commands(tenant: int) -> Iterator[list[str]]:
-    """The 67 commands of `ovn-nbctl` for a router, a switch, its ports with port security, and a port group with two ACLs."""
+    """The 67 commands of `ovn-nbctl` for a router, a switch, its ports with port security, and a port group with two
+    ACLs.
+    """
     router = f"r{tenant}"
     switch = f"s{tenant}"
     group = f"g{tenant}"
@@ -46,20 +48,29 @@ def commands(tenant: int) -> Iterator[list[str]]:
     ports = [f"p{tenant}-{number}" for number in range(PORTS)]
     for number, port in enumerate(ports):
         yield ["lsp-add", switch, port]
-        yield from ([command, port, addresses(tenant, number)] for command in ("lsp-set-addresses", "lsp-set-port-security"))
+        yield from (
+            [command, port, addresses(tenant, number)] for command in ("lsp-set-addresses", "lsp-set-port-security")
+        )
     yield ["pg-add", group, *ports]
     yield ["acl-add", group, "to-lport", "1001", f"outport == @{group} && ip4.src == ${group}_ip4", "allow-related"]
     yield ["acl-add", group, "to-lport", "1000", f"outport == @{group} && ip", "drop"]
 
 
 def vms_of(host: int, tenants: int) -> list[tuple[int, int]]:
-    """The tenant and port number of each VM on a host. With ten hosts and more than 50 tenants, the last tenant has no VM on any host."""
+    """The tenant and port number of each VM on a host.
+
+    With ten hosts and more than 50 tenants, the last tenant has no VM on any host.
+    """
     return [((host * VMS + vm) % tenants, (host * VMS + vm) // tenants % PORTS) for vm in range(VMS)]
 
 
 def port_operations(tenant: int, number: int) -> list[dict[str, Any]]:
     """The operations that add a port to a tenant's switch and port group."""
-    row = {"name": f"p{tenant}-{number}", "addresses": addresses(tenant, number), "port_security": addresses(tenant, number)}
+    row = {
+        "name": f"p{tenant}-{number}",
+        "addresses": addresses(tenant, number),
+        "port_security": addresses(tenant, number),
+    }
     joins = {"op": "mutate", "mutations": [["ports", "insert", ["named-uuid", "p"]]]}
     return [
         {"op": "insert", "table": "Logical_Switch_Port", "row": row, "uuid-name": "p"},
@@ -80,7 +91,15 @@ def balancer_operations(tenant: int) -> list[dict[str, Any]]:
 
 def await_row(client: BlockingClient, database: str, table: str, where: list[Any]) -> None:
     """Wait until a row matches `where`."""
-    wait = {"op": "wait", "table": table, "where": where, "columns": ["_uuid"], "until": "!=", "rows": [], "timeout": TIMEOUT_MS}
+    wait = {
+        "op": "wait",
+        "table": table,
+        "where": where,
+        "columns": ["_uuid"],
+        "until": "!=",
+        "rows": [],
+        "timeout": TIMEOUT_MS,
+    }
     transact(client, database, [wait])
 
 
@@ -108,7 +127,9 @@ class Node(Folder):
     def run(self, program: str, *words: str | Path) -> None:
         """Run a program to completion and discard its output."""
         environment = {**os.environ, "OVS_RUNDIR": str(self.path), "OVN_RUNDIR": str(self.path)}
-        subprocess.run([find_program(self.programs, program), *words], check=True, env=environment, stdout=subprocess.DEVNULL)
+        subprocess.run(
+            [find_program(self.programs, program), *words], check=True, env=environment, stdout=subprocess.DEVNULL
+        )
 
     def create(self, name: str, module: ModuleType) -> None:
         """Make an empty database."""
@@ -166,7 +187,9 @@ class Central(Node):
 
     def compile(self, southbound: str = "") -> None:
         """Start ovn-northd, and wait until the southbound has everything."""
-        self.daemon("northd", "ovn-northd", f"--ovnnb-db={self.remote('nb')}", f"--ovnsb-db={southbound or self.remote('sb')}")
+        self.daemon(
+            "northd", "ovn-northd", f"--ovnnb-db={self.remote('nb')}", f"--ovnsb-db={southbound or self.remote('sb')}"
+        )
         self.nbctl("--wait=sb", "sync")
 
 
@@ -179,7 +202,15 @@ class Host(Node):
         self.serve("db")
         self.db = self.client("db")
         settings = {"system-id": f"host{number}", "ovn-encap-type": "geneve", "ovn-encap-ip": f"192.0.2.{number + 1}"}
-        self.vsctl("--no-wait", "init", "--", "set", "Open_vSwitch", ".", *(f"external_ids:{key}={settings[key]}" for key in settings))
+        self.vsctl(
+            "--no-wait",
+            "init",
+            "--",
+            "set",
+            "Open_vSwitch",
+            ".",
+            *(f"external_ids:{key}={settings[key]}" for key in settings),
+        )
         self.point_to(southbound)
         self.daemon("switch", "ovs-vswitchd", "--enable-dummy=override", "--disable-system", self.remote("db"))
         self.vsctl("add-br", "br-int", "--", "set", "Bridge", "br-int", "fail_mode=secure")

@@ -2,8 +2,8 @@
 
     python bench/turnover.py [TENANTS]
 
-The host of idle_host.py has ten VMs. In each round they move to ten new tenants with new names and addresses, and the previous tenants
-are deleted, so the network's size stays constant. The VMs send no packets.
+The host of idle_host.py has ten VMs. In each round they move to ten new tenants with new names and addresses, and the
+previous tenants are deleted, so the network's size stays constant. The VMs send no packets.
 """
 
 from __future__ import annotations
@@ -18,7 +18,12 @@ from tempfile import TemporaryDirectory
 from idle_host import UNSHARE, VMS, Machine
 from startup import OURS
 
-DAEMONS = {"ovn-northd": "ovn-northd", "southbound": "ovnsb_db.db", "ovn-controller": "ovn-controller", "ovs-vswitchd": "ovs-vswitchd"}
+DAEMONS = {
+    "ovn-northd": "ovn-northd",
+    "southbound": "ovnsb_db.db",
+    "ovn-controller": "ovn-controller",
+    "ovs-vswitchd": "ovs-vswitchd",
+}
 """For each column, a word of the daemon's command line."""
 SAMPLES = 10
 
@@ -48,7 +53,10 @@ def replace_tenants(machine: Machine, first: int) -> None:
 
 
 def megabytes(word: str) -> float:
-    """The anonymous memory of the largest process with this word in its command line. Monitors and other children are smaller."""
+    """The anonymous memory of the largest process with this word in its command line.
+
+    Monitors and other children are smaller.
+    """
     processes = [each for each in Path("/proc").glob("[0-9]*") if word.encode() in (each / "cmdline").read_bytes()]
     return max(int(re.findall(r"RssAnon:\s*(\d+)", (each / "status").read_text())[0]) for each in processes) / 1000
 
@@ -64,7 +72,10 @@ def measure(tenants: int) -> None:
         for done in range(1, rounds * SAMPLES + 1):
             replace_tenants(machine, (done - 1) * VMS)
             if done % rounds == 0:
-                print(f"| {done * VMS} | {' | '.join(f'{megabytes(word):.1f}' for word in DAEMONS.values())} |", flush=True)
+                print(
+                    f"| {done * VMS} | {' | '.join(f'{megabytes(word):.1f}' for word in DAEMONS.values())} |",
+                    flush=True,
+                )
 
 
 def main() -> None:

@@ -1,14 +1,15 @@
-"""Measure each daemon's longest event loop iteration on a large host, and ovs-vswitchd's CPU time for one more port and when idle.
+"""Measure each daemon's longest event loop iteration on a large host, and ovs-vswitchd's CPU time for one more port and
+when idle.
 
     python bench/turns.py [PORTS [TUNNELS [FLOWS]]]
     python bench/turns.py --megaflows COUNT [--seed 1] [--paths 1000] [--operations 30]
     unshare --net python bench/turns.py --veth [PORTS [TUNNELS [FLOWS]]]
 
-The host has PORTS VMs, 50 on each logical switch, and TUNNELS tunnels. ACLs on a set of 5,000 addresses then add FLOWS OpenFlow
-flows. All times are CPU time. The output calls one iteration of an event loop a "turn". The devices are dummies, or, with `--veth`,
-veth pairs, which needs root.
-With `--megaflows`, the host runs no OVN. Its switch has that many megaflows and steady traffic, and goes through a seeded mix of
-operations. The exit status is 1 if an iteration takes longer than 50 ms.
+The host has PORTS VMs, 50 on each logical switch, and TUNNELS tunnels. ACLs on a set of 5,000 addresses then add FLOWS
+OpenFlow flows. All times are CPU time. The output calls one iteration of an event loop a "turn". The devices are
+dummies, or, with `--veth`, veth pairs, which needs root.
+With `--megaflows`, the host runs no OVN. Its switch has that many megaflows and steady traffic, and goes through a
+seeded mix of operations. The exit status is 1 if an iteration takes longer than 50 ms.
 """
 
 from __future__ import annotations
@@ -102,12 +103,23 @@ class VethHost(DummyHost):
     """A host with veth devices."""
 
     def daemon(self, name: str, program: str, *words: str | Path) -> None:
-        super().daemon(name, program, *(word for word in words if word not in ("--enable-dummy=override", "--disable-system")))
+        super().daemon(
+            name, program, *(word for word in words if word not in ("--enable-dummy=override", "--disable-system"))
+        )
 
     def plug(self, ports: Sequence[str]) -> None:
-        subprocess.run(["ip", "-batch", "-"], input="".join(f"link add {port} type veth\n" for port in ports), text=True, check=True)
+        subprocess.run(
+            ["ip", "-batch", "-"],
+            input="".join(f"link add {port} type veth\n" for port in ports),
+            text=True,
+            check=True,
+        )
         self.vsctl(
-            *(word for port in ports for word in f"-- add-port br-int {port} -- set Interface {port} external_ids:iface-id={port}".split())
+            *(
+                word
+                for port in ports
+                for word in f"-- add-port br-int {port} -- set Interface {port} external_ids:iface-id={port}".split()
+            )
         )
 
 
@@ -118,12 +130,29 @@ def describe(central: Central, ports: int, tunnels: int) -> list[str]:
     for switch, number in places:
         name = f"p{switch}-{number}"
         own = addresses(switch, number)
-        words += ["--", "lsp-add", f"s{switch}", name, "--", "lsp-set-addresses", name, own, "--", "lsp-set-port-security", name, own]
+        words += [
+            "--",
+            "lsp-add",
+            f"s{switch}",
+            name,
+            "--",
+            "lsp-set-addresses",
+            name,
+            own,
+            "--",
+            "lsp-set-port-security",
+            name,
+            own,
+        ]
     members = ",".join(f"172.{16 + number // 250}.{number % 250}.7" for number in range(SET))
     central.nbctl(*words, "--", "create", "Address_Set", "name=many", f"addresses={members}")
     central.compile()
     for number in range(tunnels):
-        encap = Insert(sb.Encap, {"type": "geneve", "ip": f"198.18.{number >> 8}.{number & 255}", "chassis_name": f"far{number}"}, "e")
+        encap = Insert(
+            sb.Encap,
+            {"type": "geneve", "ip": f"198.18.{number >> 8}.{number & 255}", "chassis_name": f"far{number}"},
+            "e",
+        )
         chassis = Insert(sb.Chassis, {"name": f"far{number}", "encaps": (Named("e"),)})
         transact(central.sb, sb.SCHEMA, [operation_to_json(encap), operation_to_json(chassis)])
     return [f"p{switch}-{number}" for switch, number in places]
@@ -137,7 +166,10 @@ def phases(central: Central, host: Host, asked: argparse.Namespace) -> Iterator[
     host.await_installed(ports[0])
     yield "first start"
     # Add half as many ACLs, because an `allow-related` ACL produces two OpenFlow flows for each address.
-    acls = [f"-- acl-add s0 to-lport {n} ip4.src==$many&&tcp.dst=={n} allow-related" for n in range(1, asked.flows // SET // 2 + 1)]
+    acls = [
+        f"-- acl-add s0 to-lport {n} ip4.src==$many&&tcp.dst=={n} allow-related"
+        for n in range(1, asked.flows // SET // 2 + 1)
+    ]
     central.nbctl(*" ".join(acls).split(), "--", "sync")
     yield f"{asked.flows} more flows"
     host.plug(more := ports[-AT_ONCE:] if len(ports) > AT_ONCE else ports[1:])
@@ -158,7 +190,10 @@ def phases(central: Central, host: Host, asked: argparse.Namespace) -> Iterator[
 
 
 def mixed_operations(asked: argparse.Namespace) -> float:
-    """Print ovs-vswitchd's longest event loop iteration in each operation of a seeded mix. Returns the longest of all, in ms."""
+    """Print ovs-vswitchd's longest event loop iteration in each operation of a seeded mix.
+
+    Returns the longest of all, in ms.
+    """
     results = []
     with (
         TemporaryDirectory(prefix="turns") as work,
@@ -173,7 +208,9 @@ def mixed_operations(asked: argparse.Namespace) -> float:
             longest_ms = host.take_turn("switch")
             results.append((longest_ms, name))
             megabytes = resident_megabytes(host.running["switch"].pid)
-            print(f"{name:32} {longest_ms:4.0f} ms  {time.monotonic() - began:5.1f} s in all  {megabytes} MB", flush=True)
+            print(
+                f"{name:32} {longest_ms:4.0f} ms  {time.monotonic() - began:5.1f} s in all  {megabytes} MB", flush=True
+            )
     print("longest: {:.0f} ms, in: {}".format(*max(results)))
     return max(results)[0]
 

@@ -1,4 +1,6 @@
-"""Packets per second through an in-process OpenFlow switch, for megaflow hits and misses, in a pipeline similar to br-int's."""
+"""Packets per second through an in-process OpenFlow switch, for megaflow hits and misses, in a pipeline similar to
+br-int's.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,9 @@ CONNECTIONS = 4_000
 
 
 def pipeline(board: Board, *, tracked: bool) -> None:
-    """Install the flows: table 0 sets registers by port, 29 tables match metadata and resubmit, the last rewrites and outputs."""
+    """Install the flows: table 0 sets registers by port, 29 tables match metadata and resubmit, the last rewrites and
+    outputs.
+    """
     rules = []
     for number, way_out in ((1, 2), (2, 1)):
         start = (set_field("metadata", 1), set_field("reg14", number), set_field("reg15", way_out), Resubmit(table=1))
@@ -59,7 +63,18 @@ def measure(board: Board, frames: list[bytes]) -> float:
 def connect(board: Board, count: int) -> float:
     """TCP connections per second of processor time: each is opened, used for a byte each way, and closed."""
     ends = {1: ("10.0.0.1", "10.1.0.1"), 2: ("10.1.0.1", "10.0.0.1")}
-    exchange = ((1, SYN), (2, SYN | ACK), (1, ACK), (1, ACK), (2, ACK), (2, ACK), (2, FIN | ACK), (1, ACK), (1, FIN | ACK), (2, ACK))
+    exchange = (
+        (1, SYN),
+        (2, SYN | ACK),
+        (1, ACK),
+        (1, ACK),
+        (2, ACK),
+        (2, ACK),
+        (2, FIN | ACK),
+        (1, ACK),
+        (1, FIN | ACK),
+        (2, ACK),
+    )
     packets = [
         (f"p{side}", tcp(*ends[side], *((client, 80) if side == 1 else (80, client)), flags))
         for client in range(1024, 1024 + count)
@@ -86,7 +101,10 @@ def main() -> None:
         hits = measure(board, [flows[n % 256] for n in range(FRAMES)])
         first_us = 1e6 / misses
         tables = len(TABLES) + 2
-        print(f"vswitch {name}: {hits:,.0f} packets/s from the cache; the first packet took {first_us:,.0f} us through {tables} tables")
+        print(
+            f"vswitch {name}: {hits:,.0f} packets/s from the cache; "
+            f"the first packet took {first_us:,.0f} us through {tables} tables"
+        )
     connect(board, 10)
     print(f"vswitch tracked: {connect(board, CONNECTIONS):,.0f} new TCP connections/s")
 

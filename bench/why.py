@@ -1,11 +1,13 @@
-"""Time `pyovn why`, `pyovn check` and `ovn-nbctl --preview` on a cluster, and upstream's `ovn-trace` if `PYOVN_REFERENCE` is set.
+"""Time `pyovn why`, `pyovn check` and `ovn-nbctl --preview` on a cluster, and upstream's `ovn-trace` if
+`PYOVN_REFERENCE` is set.
 
     python bench/why.py [NODES [PODS [SERVICES [POLICIES]]]]
-    python bench/why.py --tenants COUNT    # a question with and without the hosts' pipeline, among tenants on one provider network
+    python bench/why.py --tenants COUNT
+        # a question with and without the hosts' pipeline, among tenants on one provider network
     python bench/why.py --history [TRANSACTIONS]    # `pyovn why --history` on a file with 1,000 pods
 
-The database servers and ovn-northd are separate processes. Each figure is the elapsed time of a whole command, including its waits
-for the servers. `CPU` is the CPU time of the command and the daemons together.
+The database servers and ovn-northd are separate processes. Each figure is the elapsed time of a whole command,
+including its waits for the servers. `CPU` is the CPU time of the command and the daemons together.
 """
 
 from __future__ import annotations
@@ -43,11 +45,13 @@ REPEAT = 9
 
 
 def scattered(operations: list[Any]) -> list[Any]:
-    """Rewrite the operations' UUIDs so that their first eight digits differ, as in real UUIDs, because logical flows refer to rows by
-    that prefix.
+    """Rewrite the operations' UUIDs so that their first eight digits differ, as in real UUIDs, because logical flows
+    refer to rows by that prefix.
     """
     uuid = re.compile(r"[0-9a-f]{8}(-[0-9a-f-]{27})")
-    return json.loads(uuid.sub(lambda found: blake2b(found[0].encode(), digest_size=4).hexdigest() + found[1], json.dumps(operations)))
+    return json.loads(
+        uuid.sub(lambda found: blake2b(found[0].encode(), digest_size=4).hexdigest() + found[1], json.dumps(operations))
+    )
 
 
 def host(shape: Shape, number: int) -> list[dict[str, Any]]:
@@ -56,12 +60,18 @@ def host(shape: Shape, number: int) -> list[dict[str, Any]]:
     config = ["map", [["ovn-bridge-mappings", "physnet:br-ex"]]]
     encap = {"type": "geneve", "ip": f"192.168.{number >> 8}.{number & 255}", "chassis_name": name}
     chassis = {"name": name, "hostname": name, "encaps": ["named-uuid", f"e{number}"], "other_config": config}
-    ports = [*(f"pod-{number}-{each}" for each in range(shape.pods)), *(f"{kind}-{number}" for kind in ("jtor", "rtoj", "rtoe", "etor"))]
+    ports = [
+        *(f"pod-{number}-{each}" for each in range(shape.pods)),
+        *(f"{kind}-{number}" for kind in ("jtor", "rtoj", "rtoe", "etor")),
+    ]
     bound = {"chassis": ["named-uuid", f"c{number}"], "up": True}
     return [
         {"op": "insert", "table": "Encap", "uuid-name": f"e{number}", "row": encap},
         {"op": "insert", "table": "Chassis", "uuid-name": f"c{number}", "row": chassis},
-        *({"op": "update", "table": "Port_Binding", "where": [["logical_port", "==", port]], "row": bound} for port in ports),
+        *(
+            {"op": "update", "table": "Port_Binding", "where": [["logical_port", "==", port]], "row": bound}
+            for port in ports
+        ),
     ]
 
 
@@ -84,10 +94,14 @@ def populate(node: Central, northbound: list[Any], southbound: list[Any]) -> Non
 
 @contextmanager
 def running(fill: Callable[[Central], None]) -> Iterator[Central]:
-    """Run the cluster's central node during the block, and set the environment variables through which child processes find it."""
+    """Run the cluster's central node during the block, and set the environment variables through which child processes
+    find it.
+    """
     with TemporaryDirectory(prefix="bench") as work:
         node = Central(OURS, Path(work))
-        os.environ.update(OVN_RUNDIR=work, OVS_RUNDIR=work, OVN_NB_DB=f"unix:{work}/nb.sock", OVN_SB_DB=f"unix:{work}/sb.sock")
+        os.environ.update(
+            OVN_RUNDIR=work, OVS_RUNDIR=work, OVN_NB_DB=f"unix:{work}/nb.sock", OVN_SB_DB=f"unix:{work}/sb.sock"
+        )
         try:
             fill(node)
             yield node
@@ -96,11 +110,15 @@ def running(fill: Callable[[Central], None]) -> Iterator[Central]:
 
 
 def cpu_seconds(node: Central, *others: subprocess.Popen[str]) -> float:
-    """The CPU seconds of the daemons, of the processes in `others`, and of the commands and ovn-northd child processes that have
-    exited.
+    """The CPU seconds of the daemons, of the processes in `others`, and of the commands and ovn-northd child processes
+    that have exited.
     """
-    daemons = sum(int(Path(f"/proc/{each.pid}/schedstat").read_text().split()[0]) for each in (*node.running.values(), *others))
-    forks = sum(map(int, Path(f"/proc/{node.running['northd'].pid}/stat").read_text().split()[15:17])) / os.sysconf("SC_CLK_TCK")
+    daemons = sum(
+        int(Path(f"/proc/{each.pid}/schedstat").read_text().split()[0]) for each in (*node.running.values(), *others)
+    )
+    forks = sum(map(int, Path(f"/proc/{node.running['northd'].pid}/stat").read_text().split()[15:17])) / os.sysconf(
+        "SC_CLK_TCK"
+    )
     return daemons / 1e9 + forks + sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
 
 
@@ -140,7 +158,10 @@ def questions(node: Central, shape: Shape) -> None:
     timed(node, [*why, "--no-preview", pod_ip(0, 1), "172.30.0.1", "tcp/80"], "path: ")
     timed(node, [*why, "--direct", *ends, f"tcp/{port}"], "yes: ", 3)
     if reference := os.environ.get("PYOVN_REFERENCE"):
-        packet = f'inport == "pod-0-1" && eth.src == {mac(POD, 0, 1)} && eth.dst == {mac(END, 0)} && ip.ttl == 64 && tcp.dst == {port}'
+        packet = (
+            f'inport == "pod-0-1" && eth.src == {mac(POD, 0, 1)} && eth.dst == {mac(END, 0)} && ip.ttl == 64 '
+            f"&& tcp.dst == {port}"
+        )
         packet += f" && ip4.src == {pod_ip(0, 1)} && ip4.dst == {pod_ip(last, 2)}"
         trace = [find_program(Path(reference), "ovn-trace"), "--minimal", "--ct=new", "--ct=new", "node-0", packet]
         timed(node, trace, f'output("{ends[1]}")', 0, "upstream's ovn-trace, the same packet without its reply")
@@ -149,7 +170,9 @@ def questions(node: Central, shape: Shape) -> None:
 
 
 def watching(node: Central, shape: Shape) -> None:
-    """Time `pyovn check --watch` with 100 expectations, from a northbound commit until it has printed the changed results."""
+    """Time `pyovn check --watch` with 100 expectations, from a northbound commit until it has printed the changed
+    results.
+    """
     nodes = [(each % shape.nodes, (each * 7 + 1) % shape.nodes) for each in range(100)]
     lines = [f"must pod-{one}-1 pod-{other}-2 tcp/{open_port(shape, other, 2)}\n" for one, other in nodes]
     (node.work / "expected").write_text("".join(lines))
@@ -160,7 +183,9 @@ def watching(node: Central, shape: Shape) -> None:
     with subprocess.Popen(command, stdout=subprocess.PIPE, text=True) as watcher:
         try:
             assert json.loads(watcher.stdout.readline())["ok"]
-            report([(time.perf_counter() - start, cpu_seconds(node, watcher) - cpu)], f"pyovn check, {len(lines)} lines")
+            report(
+                [(time.perf_counter() - start, cpu_seconds(node, watcher) - cpu)], f"pyovn check, {len(lines)} lines"
+            )
             for turn in range(2 * REPEAT):
                 acl = {"direction": "to-lport", "priority": 2000, "match": "tcp", "action": "drop"}
                 where = [["name", "==", f"node-{nodes[turn // 2][1]}"]]
@@ -189,7 +214,9 @@ def among_tenants(count: int) -> None:
 
 
 def write_log(path: str, shape: Shape, transactions: int, breaking: int) -> None:
-    """Write a file in which pods come and go, as members of their policies, and in which one transaction adds a wrong ACL."""
+    """Write a file in which pods come and go, as members of their policies, and in which one transaction adds a wrong
+    ACL.
+    """
     world = disk_world(classes_for)
     dice = random.Random(0)
     pods = list[tuple[int, int, int]]()
@@ -219,8 +246,16 @@ def write_log(path: str, shape: Shape, transactions: int, breaking: int) -> None
         ]
         commit(operations)
         if number == breaking:
-            acl = insert(nb.ACL, uuid(ACL, shape.policies, 0), direction="to-lport", priority=2000, match="tcp", action="drop")
-            commit([acl, Mutate(nb.LogicalSwitch, by_uuid(uuid(SWITCH, 0)), [Mutation("acls", "insert", (acl.uuid,))]), Comment("mistake")])
+            acl = insert(
+                nb.ACL, uuid(ACL, shape.policies, 0), direction="to-lport", priority=2000, match="tcp", action="drop"
+            )
+            commit(
+                [
+                    acl,
+                    Mutate(nb.LogicalSwitch, by_uuid(uuid(SWITCH, 0)), [Mutation("acls", "insert", (acl.uuid,))]),
+                    Comment("mistake"),
+                ]
+            )
     file.close()
 
 
@@ -229,7 +264,15 @@ def history(transactions: int) -> None:
     breaking = transactions // 7
     with TemporaryDirectory(prefix="bench") as work:
         write_log(f"{work}/nb.db", shape, transactions, breaking)
-        command = [OURS / "pyovn", "why", "--history", f"--nb={work}/nb.db", "pod-24-1", "pod-0-2", f"tcp/{open_port(shape, 0, 2)}"]
+        command = [
+            OURS / "pyovn",
+            "why",
+            "--history",
+            f"--nb={work}/nb.db",
+            "pod-24-1",
+            "pod-0-2",
+            f"tcp/{open_port(shape, 0, 2)}",
+        ]
         cpu = sum(resource.getrusage(resource.RUSAGE_CHILDREN)[:2])
         start = time.perf_counter()
         done = subprocess.run(command, capture_output=True, text=True, check=False)
@@ -251,7 +294,12 @@ def main() -> None:
         print(f"{node.flows()} logical flows; seconds\n median   first     CPU   first")
         questions(node, shape)
         watching(node, shape)
-        timed(node, [OURS / "ovn-nbctl", "--preview", "acl-add", "node-1", "to-lport", "2000", "tcp", "drop"], "lost for", 0)
+        timed(
+            node,
+            [OURS / "ovn-nbctl", "--preview", "acl-add", "node-1", "to-lport", "2000", "tcp", "drop"],
+            "lost for",
+            0,
+        )
 
 
 if __name__ == "__main__":

@@ -1,7 +1,7 @@
 """Open Virtual Network in Python: ovsdb-server, ovn-northd, ovn-controller, ovs-vswitchd and their tools.
 
-docs/api.md lists the interfaces that programs may rely on. This module keeps the import paths of earlier releases working. It loads
-the compatibility code only when such a path is used.
+docs/api.md lists the interfaces that programs may rely on. This module keeps the import paths of earlier releases
+working. It loads the compatibility code only when such a path is used.
 """
 
 import sys
@@ -10,8 +10,10 @@ __version__ = "26.3.10"
 
 
 def forward(module: str, **names: str) -> None:
-    """Keep moved names available in `module`. Each keyword gives a name and its new location, as `name="module:name"`. If `module` is
-    being run by `python -m` and `main` is among the names, call `main`.
+    """Keep moved names available in `module`.
+
+    Each keyword gives a name and its new location, as `name="module:name"`. If `module` is being run by `python -m` and
+    `main` is among the names, call `main`.
     """
 
     def find(name: str) -> object:
@@ -27,7 +29,10 @@ def forward(module: str, **names: str) -> None:
 
 
 class _MovedModules:
-    """The import finder for moved modules. It is last in `sys.meta_path`, so Python asks it only for modules that have no file."""
+    """The import finder for moved modules.
+
+    It is last in `sys.meta_path`, so Python asks it only for modules that have no file.
+    """
 
     @staticmethod
     def find_spec(name: str, path: object = None, target: object = None) -> object:

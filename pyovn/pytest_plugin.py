@@ -1,4 +1,6 @@
-"""The pytest fixture `ovn`, which is available wherever the package is installed: a network of simulated hosts for one test."""
+"""The pytest fixture `ovn`, which is available wherever the package is installed: a network of simulated hosts for one
+test.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,10 @@ _NETWORK: pytest.StashKey[Network] = pytest.StashKey()
 
 
 class _AsInstalled:
-    """An import finder that loads pyovn before pytest's hook can. That hook would recompile the whole package to rewrite assertions."""
+    """An import finder that loads pyovn before pytest's hook can.
+
+    That hook would recompile the whole package to rewrite assertions.
+    """
 
     @staticmethod
     def find_spec(name: str, path: Sequence[str] | None = None, _target: object = None) -> ModuleSpec | None:
@@ -46,14 +51,19 @@ def pytest_runtest_makereport(item: pytest.Item) -> Generator[None, Any, None]:
         return
     from pyovn.lab.recent import recent_transactions, recent_warnings
 
-    sections = {"Last northbound transactions": recent_transactions(network), "Last warnings of the daemons": recent_warnings(network)}
+    sections = {
+        "Last northbound transactions": recent_transactions(network),
+        "Last warnings of the daemons": recent_warnings(network),
+    }
     report.sections += [(title, text) for title, text in sections.items() if text]
 
 
 @pytest.fixture
 def ovn(request: pytest.FixtureRequest) -> Iterator[Network]:
-    """A simulated network. By default it has two hosts, `node1` and `node2`, and no logical switches. `@pytest.mark.ovn(TOPOLOGY)`
-    selects another topology.
+    """A simulated network.
+
+    By default it has two hosts, `node1` and `node2`, and no logical switches. `@pytest.mark.ovn(TOPOLOGY)` selects
+    another topology.
     """
     # Import here, so that tests without this fixture do not spend time loading the lab.
     from pyovn.lab import load
@@ -68,8 +78,9 @@ def ovn(request: pytest.FixtureRequest) -> Iterator[Network]:
 
 @pytest.fixture
 def ovn_sockets(ovn: Network) -> Iterator[Sockets]:
-    """Unix sockets through which programs and libraries outside the lab reach the daemons of the `ovn` fixture. While a client is
-    connected, simulated time passes as fast as real time.
+    """Unix sockets through which programs and libraries outside the lab reach the daemons of the `ovn` fixture.
+
+    While a client is connected, simulated time passes as fast as real time.
     """
     with ovn.sockets() as sockets:
         yield sockets

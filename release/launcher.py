@@ -1,4 +1,5 @@
-"""The main module of the tools as one file. Python cannot load an extension module from an archive, so this unpacks the archive first.
+"""The main module of the tools as one file. Python cannot load an extension module from an archive, so this unpacks the
+archive first.
 
 Old versions of Python must be able to parse this file, so that it can tell their users what it needs.
 """
@@ -25,7 +26,9 @@ def refuse(text):
 
 
 def check_machine(archive):
-    supported = sorted(name.rstrip("/") for name in archive.namelist() if name.startswith("3.") and name.split("/", 1)[1] == "")
+    supported = sorted(
+        name.rstrip("/") for name in archive.namelist() if name.startswith("3.") and name.split("/", 1)[1] == ""
+    )
     if PYTHON not in supported:
         refuse(f"this file needs Python {supported[0]} to {supported[-1]}, and this is {PYTHON}")
     if platform.machine() != "x86_64" or platform.libc_ver()[0] != "glibc":
@@ -38,7 +41,10 @@ def private_cache():
     try:
         # Under sudo, the home directory may be another user's, who could replace the code.
         parent = os.path.dirname(cache)
-        if not os.path.isabs(cache) or os.stat(parent if os.path.exists(parent) else os.path.dirname(parent)).st_uid != os.geteuid():
+        if (
+            not os.path.isabs(cache)
+            or os.stat(parent if os.path.exists(parent) else os.path.dirname(parent)).st_uid != os.geteuid()
+        ):
             return None
         os.makedirs(cache, 0o700, exist_ok=True)
         status = os.lstat(cache)
@@ -54,7 +60,11 @@ def unpack(archive, parent):
     try:
         for member in archive.infolist():
             path = os.path.join(folder, member.filename)
-            if member.filename.startswith(("any/", f"{PYTHON}/")) and not member.is_dir() and not is_intact(path, member):
+            if (
+                member.filename.startswith(("any/", f"{PYTHON}/"))
+                and not member.is_dir()
+                and not is_intact(path, member)
+            ):
                 write(path, archive.read(member))
     except OSError as error:
         refuse(f"cannot unpack itself into {parent} ({error.strerror}); set XDG_CACHE_HOME to another directory")

@@ -1,7 +1,8 @@
-"""`one_file.py WHEEL`: packs the tools' wheel and its dependencies into one executable file beside it, for x86-64 Linux with glibc.
+"""`one_file.py WHEEL`: packs the tools' wheel and its dependencies into one executable file beside it, for x86-64 Linux
+with glibc.
 
-The file is a zip archive with `launcher.py` as its main module, the directory `any`, and a directory such as `3.11` for each version of
-Python that msgspec has a wheel for.
+The file is a zip archive with `launcher.py` as its main module, the directory `any`, and a directory such as `3.11` for
+each version of Python that msgspec has a wheel for.
 """
 
 from __future__ import annotations
@@ -20,9 +21,19 @@ CONSTRAINTS = HERE.parent / "requirements-dev.txt"
 
 
 def install(target: Path, python: str, *packages: str | Path) -> None:
-    options = ["--quiet", "--root-user-action=ignore", "--no-deps", "--no-compile", "--only-binary=:all:", "--constraint", CONSTRAINTS]
+    options = [
+        "--quiet",
+        "--root-user-action=ignore",
+        "--no-deps",
+        "--no-compile",
+        "--only-binary=:all:",
+        "--constraint",
+        CONSTRAINTS,
+    ]
     machine = ["--platform=manylinux2014_x86_64", f"--python-version={python}"]
-    subprocess.run([sys.executable, "-m", "pip", "install", *options, *machine, "--target", target, *packages], check=True)
+    subprocess.run(
+        [sys.executable, "-m", "pip", "install", *options, *machine, "--target", target, *packages], check=True
+    )
 
 
 def digest(root: Path) -> str:

@@ -1,4 +1,7 @@
-"""The tests, in directories that mirror the package. Hypothesis runs without a deadline, because test machines are often busy."""
+"""The tests, in directories that mirror the package.
+
+Hypothesis runs without a deadline, because test machines are often busy.
+"""
 
 from hypothesis import settings
 

@@ -1,5 +1,7 @@
-"""Fixtures and hooks for all tests. They make results independent of randomness, machine speed and test order, and fail a test in which a
-daemon unexpectedly skips a row or packet.
+"""Fixtures and hooks for all tests.
+
+They make results independent of randomness, machine speed and test order, and fail a test in which a daemon
+unexpectedly skips a row or packet.
 """
 
 from __future__ import annotations
@@ -25,16 +27,19 @@ from tests.integration.traffic import inside
 EXPLORES = bool(os.environ.get("PYOVN_EXPLORE"))
 """Whether Hypothesis draws new examples, instead of the same ones in every run."""
 
-settings.register_profile("any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=not EXPLORES)
+settings.register_profile(
+    "any machine", deadline=None, suppress_health_check=[HealthCheck.too_slow], derandomize=not EXPLORES
+)
 settings.load_profile("any machine")
 if not EXPLORES:
-    # Stop Hypothesis from drawing the literals of all loaded modules, because any edit or earlier test would then change the examples.
+    # Stop Hypothesis from drawing the literals of all loaded modules, because any edit or earlier test would then
+    # change the examples.
     providers._get_local_constants = lambda: providers._local_constants
 
 
 def pytest_configure(config):
-    # Keep the order of tests/schedule.py. Otherwise pytest-xdist begins with the files that have the most tests, which are the
-    # quickest.
+    # Keep the order of tests/schedule.py. Otherwise pytest-xdist begins with the files that have the most tests, which
+    # are the quickest.
     config.option.loadscopereorder = False
     # With Python's default of 700 new objects, garbage collection takes about a tenth of the tests' time.
     gc.set_threshold(50_000, 4, 4)
@@ -68,7 +73,10 @@ def pytest_collection_finish():
 
 
 class Ear(logging.Handler):
-    """A handler for the `failure` log, which reports skipped rows and packets. It fails the test unless `expected` is a list."""
+    """A handler for the `failure` log, which reports skipped rows and packets.
+
+    It fails the test unless `expected` is a list.
+    """
 
     def __init__(self):
         super().__init__()
@@ -93,7 +101,9 @@ def ear():
 
 @pytest.fixture(autouse=True)
 def own_log():
-    """Remove the log handlers that an in-process program has installed, because their streams are closed after the test."""
+    """Remove the log handlers that an in-process program has installed, because their streams are closed after the
+    test.
+    """
     before = list(logging.root.handlers)
     level = logging.root.level
     yield
@@ -117,8 +127,10 @@ def own_collector():
 
 @pytest.fixture(autouse=True, scope="module")
 def thawed():
-    """Free the garbage that a test file has frozen. Daemons and the loading of large databases freeze all objects of the process, and
-    Python never frees a frozen cycle, such as a simulated network.
+    """Free the garbage that a test file has frozen.
+
+    Daemons and the loading of large databases freeze all objects of the process, and Python never frees a frozen cycle,
+    such as a simulated network.
     """
     before = gc.get_freeze_count()
     yield
@@ -144,7 +156,9 @@ def left_out(ear):
 
 @pytest.fixture
 def own_namespace():
-    """Run the test and its child processes in an empty network namespace, where no other test changes devices or routes."""
+    """Run the test and its child processes in an empty network namespace, where no other test changes devices or
+    routes.
+    """
     if reason := missing("ip"):
         pytest.skip(reason)
     name = f"pyovnown{os.getpid()}"
@@ -156,7 +170,10 @@ def own_namespace():
 
 @pytest.fixture
 def reserved_port():
-    """A TCP port of 127.0.0.1 on which nothing listens. A server can bind it, but the kernel does not hand it out as an ephemeral port."""
+    """A TCP port of 127.0.0.1 on which nothing listens.
+
+    A server can bind it, but the kernel does not hand it out as an ephemeral port.
+    """
     with socket.socket() as holder:
         holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
         holder.bind(("127.0.0.1", 0))
@@ -164,12 +181,16 @@ def reserved_port():
 
 
 def pytest_terminal_summary(terminalreporter, config):
-    """Record the durations for `make quick` and `make test-long`, and print why tests were skipped, the commonest reason first."""
+    """Record the durations for `make quick` and `make test-long`, and print why tests were skipped, the commonest
+    reason first.
+    """
     reports = [*terminalreporter.stats.get("", ()), *terminalreporter.stats.get("passed", ())]
     schedule.record_durations(reports, config.cache)
     if not hasattr(config, "workerinput"):
         durations.record(report for report in reports if "long" in report.keywords)
-    reasons = Counter(str(report.longrepr[2]).removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ()))
+    reasons = Counter(
+        str(report.longrepr[2]).removeprefix("Skipped: ") for report in terminalreporter.stats.get("skipped", ())
+    )
     if reasons:
         named = "; ".join(f"{reason} ({count})" for reason, count in reasons.most_common(4))
         terminalreporter.write_line(f"{reasons.total()} tests were skipped, because this machine lacks what they need:")

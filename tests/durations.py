@@ -1,8 +1,8 @@
 """The durations of the long tests, and their division into parts for `make test-long PART=N`.
 
-Every run records the durations of its long tests in `build/durations.json`. `python -m tests.durations` prints the parts with their
-slowest files, and `--write` first copies the new durations to `tests/durations.json`. The parts depend only on that file, so they stay
-the same from one run to the next.
+Every run records the durations of its long tests in `build/durations.json`. `python -m tests.durations` prints the
+parts with their slowest files, and `--write` first copies the new durations to `tests/durations.json`. The parts depend
+only on that file, so they stay the same from one run to the next.
 """
 
 import json
@@ -49,7 +49,10 @@ def record(reports):
 
 
 def divide(test_ids, case_seconds):
-    """Divide the files of these tests into parts of about the same duration. Each part maps its files to their seconds."""
+    """Divide the files of these tests into parts of about the same duration.
+
+    Each part maps its files to their seconds.
+    """
     file_seconds = Counter()
     for test_id in sorted(test_ids):
         file = file_of(test_id)
@@ -96,7 +99,10 @@ def main(arguments):
     parts = divide(long_tests.ids, case_seconds)
     for number, part in enumerate(parts, 1):
         unknown = sum(file not in case_seconds for file in part)
-        print(f"PART={number}: {len(part)} files ({unknown} never measured), {part.total() / 2 / 60:.0f} minutes with two workers")
+        print(
+            f"PART={number}: {len(part)} files ({unknown} never measured), {part.total() / 2 / 60:.0f} minutes "
+            "with two workers"
+        )
     print("\nThe slowest files:")
     for file, seconds in sum(parts, Counter()).most_common(FILES_SHOWN):
         print(f"{seconds:6.0f} s  {file}")

@@ -33,7 +33,10 @@ def children(pid):
 
 
 def daemons(folder):
-    """The processes whose run directory is inside `folder`. This finds detached daemons, which are no longer descendants."""
+    """The processes whose run directory is inside `folder`.
+
+    This finds detached daemons, which are no longer descendants.
+    """
     setting = re.compile(rb"(^|\0)OV[NS]_RUNDIR=" + re.escape(os.fsencode(folder)) + rb"[/\0]")
     for name in filter(str.isdigit, os.listdir("/proc")):
         with suppress(*GONE, PermissionError):
@@ -42,7 +45,9 @@ def daemons(folder):
 
 
 class Processes(ExitStack):
-    """Holds a pidfd for each of the processes that is still running, so that a reused pid cannot be signaled by mistake."""
+    """Holds a pidfd for each of the processes that is still running, so that a reused pid cannot be signaled by
+    mistake.
+    """
 
     def __init__(self, pids):
         super().__init__()
@@ -54,8 +59,8 @@ class Processes(ExitStack):
 
     def send(self, number):
         for process in self.held:
-            # Use the raw system call, because not every build of Python has signal.pidfd_send_signal. It fails only for a process that
-            # has ended.
+            # Use the raw system call, because not every build of Python has signal.pidfd_send_signal. It fails only for
+            # a process that has ended.
             ctypes.CDLL(None).syscall(*map(ctypes.c_long, (SYS_PIDFD_SEND_SIGNAL, process, number, 0, 0)))
 
     def end_by_themselves(self):
@@ -70,7 +75,9 @@ class Processes(ExitStack):
 
 
 def namespaces():
-    """The network namespaces that this process has created, recognized by a name that starts with `py` and contains its pid."""
+    """The network namespaces that this process has created, recognized by a name that starts with `py` and contains its
+    pid.
+    """
     names = os.listdir("/run/netns") if os.path.isdir("/run/netns") else []
     return [name for name in names if re.match(rf"py\D*{os.getpid()}(\D|$)", name)]
 

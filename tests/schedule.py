@@ -1,4 +1,5 @@
-"""Assigns tests to `make quick`, `test`, `test-long` and `check-compiled` by their markers, and orders the files for the workers.
+"""Assigns tests to `make quick`, `test`, `test-long` and `check-compiled` by their markers, and orders the files for
+the workers.
 
 pyproject.toml describes the markers.
 """
@@ -12,16 +13,17 @@ SAMPLE_STEP = 4
 """CI runs one in this many seeds of a function that is marked `sampled`."""
 
 HEAVY = (
-    "tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/", "tests/lab/",
-    "tests/programs/", "tests/vswitch/datapath/", "tests/vswitch/",
+    "tests/integration/", "tests/histories/", "tests/diagnostics/", "tests/cli/", "tests/api/", "tests/northd/",
+    "tests/lab/", "tests/programs/", "tests/vswitch/datapath/", "tests/vswitch/",
 )  # fmt: skip
-"""The directories with long-running test files. They run first, so that both pytest-xdist workers finish at about the same time, on
-short files.
+"""The directories with long-running test files. They run first, so that both pytest-xdist workers finish at about the
+same time, on short files.
 """
 
 OF_COMPILED_MODULES = (
-    "tests/ovsdb/", "tests/query/", "tests/northd/", "tests/runtime/", "tests/vswitch/", "tests/controller/test_lookahead.py",
-    "tests/controller/test_sequence_numbers.py", "tests/api/test_stored.py", "tests/histories/",
+    "tests/ovsdb/", "tests/query/", "tests/northd/", "tests/runtime/", "tests/vswitch/",
+    "tests/controller/test_lookahead.py", "tests/controller/test_sequence_numbers.py", "tests/api/test_stored.py",
+    "tests/histories/",
 )  # fmt: skip
 """The tests of the modules that mypyc compiles."""
 

@@ -1,8 +1,8 @@
 """Runs the suites that CI leaves out, one after the other, and prints a table of their results: `make release-check`.
 
-A suite that has passed on this commit does not run again, so the command resumes an interrupted run. The exit status is 0 only if all
-suites, or all that --only names, have passed on this commit. Some suites need root, PYOVN_REFERENCE, or OVS_TREE and OVN_TREE.
-UPSTREAM, SOAK and OVNKUBE are passed on.
+A suite that has passed on this commit does not run again, so the command resumes an interrupted run. The exit status is
+0 only if all suites, or all that --only names, have passed on this commit. Some suites need root, PYOVN_REFERENCE, or
+OVS_TREE and OVN_TREE. UPSTREAM, SOAK and OVNKUBE are passed on.
 """
 
 import argparse
@@ -71,7 +71,11 @@ def all_suites(options, commit):
         # Only the newest kernel has the timeouts that the oracle needs.
         scripts = ("module", "ebpf", "oracle") if kernel == options.kernels[-1] else ("module", "ebpf")
         for script in scripts:
-            yield Suite(f"kernel-{kernel}-{script}", ("system-kernels", f"test-kernel-{kernel}", f"KERNEL_SCRIPTS={script}"), modules)
+            yield Suite(
+                f"kernel-{kernel}-{script}",
+                ("system-kernels", f"test-kernel-{kernel}", f"KERNEL_SCRIPTS={script}"),
+                modules,
+            )
     yield Suite("test-migration", ("system-kernels", "test-migration"), modules)
     yield Suite("test-uplinks", ("test-uplinks",), modules)
     yield Suite("test-purge", ("test-purge",), modules)
@@ -81,7 +85,13 @@ def all_suites(options, commit):
     # That suite resumes by itself, so each commit needs its own directory.
     chosen = os.environ.get("UPSTREAM", "")
     directory = shlex.quote(str(options.records / f"upstream-{commit}-{modules}"))
-    yield Suite("test-upstream", ("test-upstream", f"UPSTREAM=--results {directory} {chosen}"), modules, ("OVS_TREE", "OVN_TREE"), chosen)
+    yield Suite(
+        "test-upstream",
+        ("test-upstream", f"UPSTREAM=--results {directory} {chosen}"),
+        modules,
+        ("OVS_TREE", "OVN_TREE"),
+        chosen,
+    )
     yield Suite("fuzz-compiled", ("fuzz-compiled",), OWN_BUILD)
     yield Suite("test-clients", ("test-clients",), OWN_BUILD, (ROOT,), os.environ.get("CLIENTS", ""))
     yield Suite("test-dist", ("test-dist",), OWN_BUILD)
@@ -130,7 +140,9 @@ def is_given(need):
 
 
 def outcome_in(output):
-    """The outcome of a suite that has ended with the status 0, and a note with its counts and the reasons for any skips."""
+    """The outcome of a suite that has ended with the status 0, and a note with its counts and the reasons for any
+    skips.
+    """
     if skipped := _SKIPPED_COMMAND.search(output):
         return SKIPPED, skipped[1]
     reasons = [f"{count} skipped: {why}" for count, why in _SKIPPED_TESTS.findall(output)]
@@ -159,7 +171,12 @@ def run(suite, commit, log):
     with log.open("w") as file:
 
         def make(*words):
-            return subprocess.run(["make", *words], env=environment, stdin=subprocess.DEVNULL, stdout=file, stderr=file).returncode == 0
+            return (
+                subprocess.run(
+                    ["make", *words], env=environment, stdin=subprocess.DEVNULL, stdout=file, stderr=file
+                ).returncode
+                == 0
+            )
 
         is_prepared = make("compiled" if suite.modules == COMPILED else "pure")
         began = time.monotonic()
@@ -177,14 +194,22 @@ def table(results):
         minutes, seconds = divmod(result.seconds, 60)
         duration = f"{minutes}:{seconds:02}" if result.outcome in (PASSED, FAILED) else ""
         name = f"{result.suite} {result.settings}".strip()
-        lines.append(f"| {name} | {result.commit} | {result.modules} | {result.outcome} | {duration} | {result.note.replace('|', '/')} |")
+        lines.append(
+            f"| {name} | {result.commit} | {result.modules} | {result.outcome} | {duration} | "
+            f"{result.note.replace('|', '/')} |"
+        )
     return "\n".join(lines)
 
 
 def parse(arguments):
     parser = argparse.ArgumentParser(prog="python -m tests.suites", description=__doc__)
     add = parser.add_argument
-    add("--only", nargs="+", metavar="SUITE", help="run only these suites, such as soak or 'cloud-*'; the table still has all")
+    add(
+        "--only",
+        nargs="+",
+        metavar="SUITE",
+        help="run only these suites, such as soak or 'cloud-*'; the table still has all",
+    )
     add("--again", action="store_true", help="also run the suites that have passed on this commit")
     add("--uncompiled", action="store_true", help="test the sources instead of the compiled modules")
     add("--report", action="store_true", help="run nothing, and only print the table")
@@ -222,7 +247,9 @@ def main(arguments):
     records = Records(options.records)
     chosen = chosen_from(suites, options.only or ["*"])
     if not options.report:
-        run_in_turn([suite for suite in chosen if options.again or not records.has_passed(suite, commit)], commit, records)
+        run_in_turn(
+            [suite for suite in chosen if options.again or not records.has_passed(suite, commit)], commit, records
+        )
     passed = [suite for suite in suites if records.has_passed(suite, commit)]
     print(f"\n{table(map(records.latest, suites))}\n\n{len(passed)} of {len(suites)} suites have passed on {commit}")
     return 0 if set(chosen) <= set(passed) else 1

@@ -19,7 +19,9 @@ def test_yaml_alias_bomb_is_refused():
         load(f"a: &a [{'x,' * 400}]\nb: &b [{'*a,' * 400}]\nc: [{'*b,' * 400}]\n")
 
 
-@pytest.mark.parametrize("form", ['[switch.s]\nsubnet = "10.0.0.0/8"\nvms = [{}]\n', "switch:\n  s: {{subnet: 10.0.0.0/8, vms: [{}]}}\n"])
+@pytest.mark.parametrize(
+    "form", ['[switch.s]\nsubnet = "10.0.0.0/8"\nvms = [{}]\n', "switch:\n  s: {{subnet: 10.0.0.0/8, vms: [{}]}}\n"]
+)
 def test_topology_file_with_more_than_1000_vms_is_refused(form):
     with pytest.raises(TopologyFileError, match="line 1: a network has at most 1,000 VMs, not 1,001"):
         load(form.format(", ".join(f'"v{number}"' for number in range(1001))))
@@ -40,7 +42,10 @@ def clones(depth):
 def test_deeply_nested_actions_are_refused():
     with pytest.raises(OpenFlowError, match="nested more than 100 deep"):
         decode_actions(clones(MAX_NESTING + 1), OF15)
-    assert format_actions(decode_actions(clones(MAX_NESTING), OF15)) == "clone(" * MAX_NESTING + "output:2" + ")" * MAX_NESTING
+    assert (
+        format_actions(decode_actions(clones(MAX_NESTING), OF15))
+        == "clone(" * MAX_NESTING + "output:2" + ")" * MAX_NESTING
+    )
 
 
 def test_full_disk_does_not_break_logging(tmp_path):

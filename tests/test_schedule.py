@@ -32,9 +32,17 @@ def test_seeds_that_a_sample_leaves_out_are_long(marker, short):
 
 
 def test_sample_keeps_every_combination_of_the_other_parameters():
-    items = [Item(f"file::test[{name}-{seed}]", pytest.mark.sampled, name=name, seed=seed) for name in "abc" for seed in range(3)]
+    items = [
+        Item(f"file::test[{name}-{seed}]", pytest.mark.sampled, name=name, seed=seed)
+        for name in "abc"
+        for seed in range(3)
+    ]
     schedule.add_markers(items, Cache())
-    assert [item.nodeid for item in items if "long" not in item.markers] == ["file::test[a-0]", "file::test[b-0]", "file::test[c-0]"]
+    assert [item.nodeid for item in items if "long" not in item.markers] == [
+        "file::test[a-0]",
+        "file::test[b-0]",
+        "file::test[c-0]",
+    ]
 
 
 def test_function_without_seeds_cannot_be_sampled():
@@ -62,7 +70,9 @@ def test_parts_of_the_long_tests_cover_each_file_once_and_take_about_the_same_ti
 def test_function_is_quick_unless_its_last_run_was_slow():
     cache = Cache()
     for measured in ({"slow": 1, "improved": 1}, {"improved": 0.001}):
-        schedule.record_durations([SimpleNamespace(nodeid=f"{name}[0]", duration=seconds) for name, seconds in measured.items()], cache)
+        schedule.record_durations(
+            [SimpleNamespace(nodeid=f"{name}[0]", duration=seconds) for name, seconds in measured.items()], cache
+        )
     items = [Item("slow[1]"), Item("improved[1]"), Item("new"), Item("marked", pytest.mark.long)]
     schedule.add_markers(items, cache)
     assert [item.nodeid for item in items if "quick" in item.markers] == ["improved[1]", "new"]

@@ -20,7 +20,10 @@ LACKING = "2 tests were skipped, because this machine lacks what they need:\n  n
 
 
 def commit():
-    subprocess.run(["git", "-c", "user.name=a", "-c", "user.email=a@example.org", "commit", "-qam", "a", "--allow-empty"], check=True)
+    subprocess.run(
+        ["git", "-c", "user.name=a", "-c", "user.email=a@example.org", "commit", "-qam", "a", "--allow-empty"],
+        check=True,
+    )
     return suites.present_commit()
 
 
@@ -77,7 +80,10 @@ def test_a_suite_during_which_the_checkout_changes_has_not_passed(check):
 
 @pytest.mark.long
 def test_modules_are_compiled_again_after_a_suite_that_removes_them(check):
-    assert check("--pythons", "3.12", "--only", "python-*", "test-uplinks")[1] == ["test-python-3.12 sources", "test-uplinks compiled"]
+    assert check("--pythons", "3.12", "--only", "python-*", "test-uplinks")[1] == [
+        "test-python-3.12 sources",
+        "test-uplinks compiled",
+    ]
     assert Path("modules").read_text() == "sources\n"
 
 
@@ -86,14 +92,20 @@ def test_suite_without_its_input_is_skipped_until_it_has_it_and_only_it_gets_the
     status, ran, table = check("--only", "test-reference", "test-upstream")
     assert (status, ran, table["test-upstream"][2:]) == (1, [], ["skipped", "", "needs OVS_TREE and OVN_TREE"])
     monkeypatch.setenv("PYOVN_REFERENCE", "there")
-    assert check("--only", "test-reference", "test-long")[:2] == (0, ["test-long compiled", "test-reference compiled there"])
+    assert check("--only", "test-reference", "test-long")[:2] == (
+        0,
+        ["test-long compiled", "test-reference compiled there"],
+    )
 
 
 @pytest.mark.parametrize(
     ("output", "expected"),
     [
         (f"{LACKING}2 skipped in 0.02s\n", ("skipped", "2 skipped: needs ovnkube (2)")),
-        (f"{LACKING}7 passed, 2 skipped, 1 xfailed in 61.02s (0:01:01)\n", ("passed", "7 passed; 2 skipped: needs ovnkube (2)")),
+        (
+            f"{LACKING}7 passed, 2 skipped, 1 xfailed in 61.02s (0:01:01)\n",
+            ("passed", "7 passed; 2 skipped: needs ovnkube (2)"),
+        ),
         ("bash module.sh is skipped: it needs the module or QEMU\n", ("skipped", "it needs the module or QEMU")),
         ("a.at: skipped, because no tree\nb.at: skipped, because no tree\n", ("skipped", "skipped: no tree")),
         ("a.at: skipped, because no root\n| All | 5 / 6 | 1 |\n", ("passed", "5 passed; skipped: no root")),

@@ -1,4 +1,6 @@
-"""The style rules that a program can check: layering of imports, no system calls in state machines, docstrings and names."""
+"""The style rules that a program can check: layering of imports, no system calls in state machines, docstrings and
+names.
+"""
 
 from __future__ import annotations
 
@@ -20,37 +22,56 @@ MAX_POSITIONAL = 5
 MAX_FOLDERS = 4
 
 LAYERS = (
-    ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",), ("query",),
-    ("query.edits",), ("openflow",), ("logical",), ("catalogue",),
+    ("core",), ("packet", "ebpf"), ("vswitch.datapath.ebpf.program",), ("ovsdb",), ("runtime",), ("schemas",),
+    ("query",), ("query.edits",), ("openflow",), ("logical",), ("catalogue",),
     ("northd", "controller", "vswitch", "vswitch.ipsec", "interconnect", "vtep", "diagnostics.database"),
     ("diagnostics.network", "diagnostics.trace"), ("diagnostics.clouds",), ("diagnostics.endpoints",),
     ("diagnostics.outside", "diagnostics.zones"), ("diagnostics.reach",),
     ("diagnostics.twin", "diagnostics.comparison"),
-    ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"), ("diagnostics.policy", "diagnostics.probe"),
+    ("diagnostics.checks",), ("diagnostics.explain", "diagnostics.picture"),
+    ("diagnostics.policy", "diagnostics.probe"),
     ("diagnostics.map", "diagnostics.observe", "diagnostics.doctor", "diagnostics.history"),
     ("cli", "diagnostics.monitoring"), ("daemons", "cli.containers"), ("lab", "vswitch.host"), ("programs",),
     ("forwards", "programs.manual", "pytest_plugin"),
 )  # fmt: skip
-"""The import layers, lowest first. A package may import itself and the packages of earlier rows, but no other package of its own row. A
-subpackage that is not listed belongs to its parent. The one exception: `pyovn.forward` and `forwards/modules.py` import moved
-modules from any row.
+"""The import layers, lowest first. A package may import itself and the packages of earlier rows, but no other package
+of its own row. A subpackage that is not listed belongs to its parent. The one exception: `pyovn.forward` and
+`forwards/modules.py` import moved modules from any row.
 """
 PART_OF = {"vswitch.datapath.ebpf": "vswitch.host", "vswitch.datapath.module": "vswitch.host"}
-"""The userspace parts of the eBPF and kernel module datapaths use the operating system, so they belong to the layer of `vswitch.host`."""
+"""The userspace parts of the eBPF and kernel module datapaths use the operating system, so they belong to the layer of
+`vswitch.host`.
+"""
 KERNEL_CODE = "pyovn/vswitch/datapath/ebpf/program/"
 
 LEVEL = {package: level for level, row in enumerate(LAYERS) for package in row}
-RUNTIME_ONLY = {"socket", "_socket", "ssl", "asyncio", "select", "selectors", "time", "random", "subprocess", "secrets", "signal", "fcntl"}
+RUNTIME_ONLY = {
+    "socket",
+    "_socket",
+    "ssl",
+    "asyncio",
+    "select",
+    "selectors",
+    "time",
+    "random",
+    "subprocess",
+    "secrets",
+    "signal",
+    "fcntl",
+}
 ON_THE_SYSTEM = (
     "runtime/", "controller/kernel/", "daemons/real/", "lab/real/", "programs/client/", "programs/services/",
     "vswitch/host/", "vswitch/datapath/ebpf/", "vswitch/datapath/module/",
 )  # fmt: skip
 """The only directories whose modules may import the modules in `RUNTIME_ONLY`."""
 SYSTEM = re.compile(
-    r"(os|posix|shutil|tempfile|glob|mmap|ctypes|resource|platform|getpass|multiprocessing|urllib\.request|http\.client)(\..*)?"
-    r"|pathlib(\.Path)?|(io\.)?open|input|sys\.std(in|out|err)|inspect\.getsource|(.*\.)?(uuid[14]|datetime\.(utc)?now|date(time)?\.today)"
+    r"(os|posix|shutil|tempfile|glob|mmap|ctypes|resource|platform|getpass|multiprocessing|urllib\.request|"
+    r"http\.client)(\..*)?|pathlib(\.Path)?|(io\.)?open|input|sys\.std(in|out|err)|inspect\.getsource|(.*\.)?(uuid[14]|"
+    r"datetime\.(utc)?now|date(time)?\.today)"
 )
-"""Further names that reach files, clocks, random numbers and processes. `logging` is allowed, because the program configures it."""
+"""Further names that reach files, clocks, random numbers and processes. `logging` is allowed, because the program
+configures it.
+"""
 AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "pytest_plugin.py")
 """The directories that may use the names in `SYSTEM` and import each other. A package's `__main__` and the modules in
 `USES_OF_THE_SYSTEM` may use those names too.
@@ -58,7 +79,9 @@ AROUND_THE_MACHINES = (*ON_THE_SYSTEM, "programs/", "pytest_plugin.py")
 USES_OF_THE_SYSTEM = {
     "pyovn/cli/ctl/session.py": "the time of day, for log lines and the times that `--wait` measures",
     "pyovn/cli/ctl/vlog.py": "the host's name and the process id, for log lines",
-    "pyovn/ebpf/compiler.py": "ctypes, for the layout of structures; reads the source of the functions that it compiles",
+    "pyovn/ebpf/compiler.py": (
+        "ctypes, for the layout of structures; reads the source of the functions that it compiles"
+    ),
     "pyovn/ebpf/language.py": "ctypes, for the layout of structures",
     "pyovn/lab/lab_file.py": "reads and writes the files that `load` and `save` are given",
     "pyovn/lab/network.py": "the path of the package's tutorials",
@@ -83,8 +106,8 @@ def parsed(path: Path) -> ast.Module:
 
 @pytest.fixture(autouse=True, scope="module")
 def trees() -> Iterator[None]:
-    """Turn the garbage collector off during these tests, because it would scan the millions of syntax tree nodes again and again. Drop
-    the trees afterwards.
+    """Turn the garbage collector off during these tests, because it would scan the millions of syntax tree nodes again
+    and again. Drop the trees afterwards.
     """
     gc.disable()
     yield
@@ -116,7 +139,11 @@ def package_of(module: str) -> str:
     """The innermost package of `LAYERS` that contains a module, or the empty string."""
     top, *parts = module.split(".")
     prefixes = (".".join(parts[:length]) for length in range(len(parts), 0, -1))
-    return next((PART_OF.get(name, name) for name in prefixes if name in LEVEL or name in PART_OF), "") if top == "pyovn" else ""
+    return (
+        next((PART_OF.get(name, name) for name in prefixes if name in LEVEL or name in PART_OF), "")
+        if top == "pyovn"
+        else ""
+    )
 
 
 def test_every_module_belongs_to_an_import_layer() -> None:
@@ -170,7 +197,15 @@ def uses_of_the_system(tree: ast.Module) -> set[str]:
 
 
 @pytest.mark.parametrize(
-    "line", ["import os", "from os import urandom", "from pathlib import Path", "open('x')", "datetime.now(UTC)", "from uuid import uuid4"]
+    "line",
+    [
+        "import os",
+        "from os import urandom",
+        "from pathlib import Path",
+        "open('x')",
+        "datetime.now(UTC)",
+        "from uuid import uuid4",
+    ],
 )
 def test_use_of_the_operating_system_is_detected(line: str) -> None:
     assert uses_of_the_system(ast.parse(line))
@@ -178,7 +213,9 @@ def test_use_of_the_operating_system_is_detected(line: str) -> None:
 
 def test_only_the_listed_modules_use_the_operating_system() -> None:
     inner = (path for path in SOURCES if not is_within(name_of(path), AROUND_THE_MACHINES))
-    found = {name_of(path): uses for path in inner if path.stem != "__main__" and (uses := uses_of_the_system(parsed(path)))}
+    found = {
+        name_of(path): uses for path in inner if path.stem != "__main__" and (uses := uses_of_the_system(parsed(path)))
+    }
     assert found.keys() == USES_OF_THE_SYSTEM.keys(), found
 
 
@@ -208,7 +245,9 @@ def test_compiled_extensions_are_not_older_than_their_sources() -> None:
     made = max((path.stat().st_mtime for path in (ROOT / "pyovn").glob("compiled*__mypyc.*.so")), default=0.0)
     sources = [path.with_name(f"{path.name.partition('.')[0]}.py") for path in (ROOT / "pyovn").rglob("*/*.so")]
     stale = [name_of(path) for path in sources if not path.exists() or path.stat().st_mtime > made]
-    assert not stale, "the compiled modules are stale; run `make compiled` to rebuild them or `make pure` to remove them"
+    assert not stale, (
+        "the compiled modules are stale; run `make compiled` to rebuild them or `make pure` to remove them"
+    )
 
 
 def imported(path: Path, modules: Mapping[str, Path]) -> set[str]:
@@ -224,7 +263,9 @@ def imported(path: Path, modules: Mapping[str, Path]) -> set[str]:
 
 
 def test_modules_do_not_import_each_other_in_a_circle() -> None:
-    modules = {".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path for path in SOURCES}
+    modules = {
+        ".".join(path.relative_to(ROOT).with_suffix("").parts).removesuffix(".__init__"): path for path in SOURCES
+    }
     sorter = TopologicalSorter({name: imported(path, modules) - {name} for name, path in modules.items()})
     sorter.prepare()
 
@@ -253,5 +294,9 @@ def test_python_files_named_in_the_manual_and_in_package_docstrings_exist() -> N
     texts = {path: path.read_text() for path in (ROOT / "README.md", *(ROOT / "docs").rglob("*.md"))}
     texts |= {path: ast.get_docstring(parsed(path)) or "" for path in SOURCES if path.stem == "__init__"}
     files = "".join(f"/{name_of(path)}\n" for path in (*EVERYTHING, ROOT / "setup.py"))
-    named = ((path, name) for path, text in texts.items() for name in re.findall(r"(?:`|^    )([\w/]+\.py)\b", text, re.MULTILINE))
+    named = (
+        (path, name)
+        for path, text in texts.items()
+        for name in re.findall(r"(?:`|^    )([\w/]+\.py)\b", text, re.MULTILINE)
+    )
     assert not [f"{name_of(path)}: {name}" for path, name in named if f"/{name}\n" not in files and name.islower()]

@@ -3,8 +3,8 @@
 import time
 
 PATIENCE_S = 120
-"""The timeout for anything that must happen. A passing test never waits this long, so the value can be large enough for the busiest
-machine.
+"""The timeout for anything that must happen. A passing test never waits this long, so the value can be large enough for
+the busiest machine.
 """
 
 

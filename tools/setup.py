@@ -1,6 +1,8 @@
-"""Builds the tools-only installation from the package, dependencies and data files of the project in the parent directory.
+"""Builds the tools-only installation from the package, dependencies and data files of the project in the parent
+directory.
 
-An sdist has no such parent, so it gets copies of the package and of that project's `pyproject.toml` in its directory `project`.
+An sdist has no such parent, so it gets copies of the package and of that project's `pyproject.toml` in its directory
+`project`.
 """
 
 from __future__ import annotations

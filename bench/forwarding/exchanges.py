@@ -1,5 +1,6 @@
-"""Measures short TCP and UDP exchanges with `exchanges.c`, which is compiled at first use. A client and server in Python would be the
-bottleneck.
+"""Measures short TCP and UDP exchanges with `exchanges.c`, which is compiled at first use.
+
+A client and server in Python would be the bottleneck.
 """
 
 from __future__ import annotations
@@ -17,7 +18,9 @@ from tests.integration.traffic import inside
 PORTS = "8000", "4"
 """The first server port and the number of ports: enough that no two queries in one second have the same port pair."""
 WARM_S, WARM_EXCHANGES, MAX_WARM_UPS = 0.1, 5000, 50
-"""The limits of the warm-up, in which ovs-vswitchd installs a few dozen megaflows, because OVN's flows match parts of both L4 ports."""
+"""The limits of the warm-up, in which ovs-vswitchd installs a few dozen megaflows, because OVN's flows match parts of
+both L4 ports.
+"""
 _FOLDER = TemporaryDirectory(prefix="exchanges")
 
 
@@ -41,14 +44,22 @@ def serving(namespace: str) -> Iterator[None]:
             server.kill()
 
 
-def rate(namespace: str, protocol: str, address: str, size: int, seconds: float, *, forget: Callable[[], None]) -> tuple[float, int]:
-    """Returns the answered exchanges per second and the number of failed exchanges. `forget` is called between the warm-up and the
-    measurement, to flush the conntrack tables.
+def rate(
+    namespace: str, protocol: str, address: str, size: int, seconds: float, *, forget: Callable[[], None]
+) -> tuple[float, int]:
+    """Returns the answered exchanges per second and the number of failed exchanges.
+
+    `forget` is called between the warm-up and the measurement, to flush the conntrack tables.
     """
 
     def run(duration: float) -> list[int]:
         with inside(namespace):
-            return [*map(int, subprocess.check_output([_program(), protocol, address, *PORTS, str(size), str(duration)]).split())]
+            return [
+                *map(
+                    int,
+                    subprocess.check_output([_program(), protocol, address, *PORTS, str(size), str(duration)]).split(),
+                )
+            ]
 
     warm = 0
     for _ in range(MAX_WARM_UPS):

@@ -102,7 +102,9 @@ def tcp4(way: Way, seconds: float) -> Found:
 
 
 def udp(way: Way, seconds: float, port: int = 0) -> Found:
-    """Thousands of small datagrams received per second under overload, and the CPU µs per datagram of the first host's ovs-vswitchd."""
+    """Thousands of small datagrams received per second under overload, and the CPU µs per datagram of the first host's
+    ovs-vswitchd.
+    """
     with traffic.datagrams(*way.ends, port) as (near, far), working(partial(traffic.shoot, near, SMALL)):
         traffic.catch(far, during(WARM_S))
         began = time.monotonic()
@@ -121,7 +123,10 @@ def ping(way: Way, seconds: float) -> Found:
 
 def metered(name: str, port: int) -> Callable[[Way, float], Found]:
     """A measurement of TCP throughput and of the UDP packet rate to one L4 port."""
-    return lambda way, seconds: {f"tcp-{name}": bulk(way, seconds, 1, port)[0], f"udp-{name}": udp(way, seconds, port)["udp"]}
+    return lambda way, seconds: {
+        f"tcp-{name}": bulk(way, seconds, 1, port)[0],
+        f"udp-{name}": udp(way, seconds, port)["udp"],
+    }
 
 
 def forget_connections(network: Network) -> None:
@@ -135,7 +140,10 @@ def forget_connections(network: Network) -> None:
 
 
 def short(name: str, protocol: str, target: str = "", size: int = 1) -> Callable[[Way, float], Found]:
-    """A measurement of new TCP connections or UDP queries per second. If `name` ends in `beside`, a TCP stream runs meanwhile."""
+    """A measurement of new TCP connections or UDP queries per second.
+
+    If `name` ends in `beside`, a TCP stream runs meanwhile.
+    """
 
     def measure(way: Way, seconds: float) -> Found:
         network = way.network
@@ -145,7 +153,9 @@ def short(name: str, protocol: str, target: str = "", size: int = 1) -> Callable
             if name.endswith("beside"):
                 ((near, far),) = stack.enter_context(traffic.connections(*way.ends))
                 stack.enter_context(working(partial(traffic.pour, [near]), partial(traffic.drain, [far])))
-            rate, failed = exchanges.rate(network.namespace("vm4"), protocol, target or way.address, size, seconds, forget=forget)
+            rate, failed = exchanges.rate(
+                network.namespace("vm4"), protocol, target or way.address, size, seconds, forget=forget
+            )
         return {name: rate, "failed": failed}
 
     return measure
@@ -165,7 +175,9 @@ def observed(way: Way, seconds: float) -> Found:
     before = measure()
     network.run('on hv1 sh -c \'echo $$ >"$OVS_RUNDIR/observe.pid"; exec pyovn observe\' >"$DIR/observed" 2>&1 &')
     try:
-        network.run(f"""eventually sh -c "ip netns exec $ID-vm4 ping -c 1 {way.address}; grep -q vm4 '$DIR/observed'" """)
+        network.run(
+            f"""eventually sh -c "ip netns exec $ID-vm4 ping -c 1 {way.address}; grep -q vm4 '$DIR/observed'" """
+        )
         watched = measure()
     finally:
         network.run(f'kill {network.pid("hv1", "observe")}; wait; rm "$DIR/hv1/observe.pid"')
@@ -174,7 +186,9 @@ def observed(way: Way, seconds: float) -> Found:
 
 
 def million(way: Way, seconds: float) -> Found:
-    """With a million conntrack entries: the query rate relative to an empty table, kernel memory per entry, and the daemon's CPU share."""
+    """With a million conntrack entries: the query rate relative to an empty table, kernel memory per entry, and the
+    daemon's CPU share.
+    """
     network = way.network
     client, _, address = way.ends
     network.run(f"on hv1 ovs-appctl dpctl/ct-set-maxconns {SLOTS}")
@@ -183,10 +197,15 @@ def million(way: Way, seconds: float) -> Found:
     # Each datagram creates a connection in two zones. The first, sparse pass installs the megaflows.
     with inside(client), socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_UDP) as sender:
         for step in (2000, 1):
-            for target, source in itertools.product(range(9000, 9000 + MANY // 2 // 50_000), range(10_000, 60_000, step)):
+            for target, source in itertools.product(
+                range(9000, 9000 + MANY // 2 // 50_000), range(10_000, 60_000, step)
+            ):
                 sender.sendto(struct.pack(">4H", source, target, 8, 0), (address, 0))
             time.sleep(1)
-    assert sum(map(int, re.findall(r"count=(\d+)", network.run(f"on hv1 ovs-appctl dpctl/ct-get-limits zone={ZONES}")))) > 0.99 * MANY
+    assert (
+        sum(map(int, re.findall(r"count=(\d+)", network.run(f"on hv1 ovs-appctl dpctl/ct-get-limits zone={ZONES}"))))
+        > 0.99 * MANY
+    )
     began = time.monotonic()
     worked = switch_s(network)
     time.sleep(3 * seconds)
@@ -200,10 +219,12 @@ def million(way: Way, seconds: float) -> Found:
 
 
 def overflow(address: str, going: Going, *, count: int = 0) -> None:
-    """Send UDP datagrams that get no reply, each with a different port pair: `count` of them as fast as possible, or, without `count`,
-    `OVERFLOW` per second.
+    """Send UDP datagrams that get no reply, each with a different port pair: `count` of them as fast as possible, or,
+    without `count`, `OVERFLOW` per second.
     """
-    ports = itertools.cycle(itertools.product(range(9000 + 20 * bool(count), 9020 + 20 * bool(count)), range(10_000, 60_000)))
+    ports = itertools.cycle(
+        itertools.product(range(9000 + 20 * bool(count), 9020 + 20 * bool(count)), range(10_000, 60_000))
+    )
     began = time.monotonic()
     sent = 0
     with socket.socket(type=socket.SOCK_RAW, proto=socket.IPPROTO_UDP) as sender:
@@ -253,8 +274,8 @@ def restart(way: Way, _: float) -> Found:
 
 
 def beside(addresses: list[str], name: str) -> Callable[[Way, float], Found]:
-    """A measurement of the percentage of a TCP stream's throughput that remains, and of ovs-vswitchd's memory growth, while another VM
-    opens thousands of connections a second.
+    """A measurement of the percentage of a TCP stream's throughput that remains, and of ovs-vswitchd's memory growth,
+    while another VM opens thousands of connections a second.
     """
 
     def measure(way: Way, seconds: float) -> Found:

@@ -69,7 +69,9 @@ def with_baselines(wanted: dict[str, Peer], program: Path) -> dict[str, Peer]:
 
 
 def put_first(network: Network | None = None) -> None:
-    """Give this process, or the daemons of `network`, the highest scheduling priority, by setting the nice value of their autogroups."""
+    """Give this process, or the daemons of `network`, the highest scheduling priority, by setting the nice value of
+    their autogroups.
+    """
     pids = [file.read_text().strip() for file in network.folder.glob("run/*/*.pid")] if network else ["self"]
     for pid in pids:
         with suppress(OSError):
@@ -86,7 +88,9 @@ def networks(wanted: dict[str, Peer], hosts: int, devices: str) -> Iterator[dict
         started = {}
         for name, peer in wanted.items():
             folder = Path(stack.enter_context(TemporaryDirectory(prefix="packets")))
-            started[name] = stack.enter_context(network(folder, BENCH=str(BENCH), DEVICES=devices, HOSTS=str(hosts), **peer.settings))
+            started[name] = stack.enter_context(
+                network(folder, BENCH=str(BENCH), DEVICES=devices, HOSTS=str(hosts), **peer.settings)
+            )
             started[name].run(f'. "$BENCH/{peer.script}"')
             put_first(started[name])
         yield started

@@ -83,9 +83,15 @@ class Target:
         return f"{text}: {'yes' if good else 'no'}"
 
 
-PYTHON = dict.fromkeys(("tcp", "tcp4"), Target(min_value=1, beside="ovs")) | {"udp": Target(min_value=0.5, beside="ovs")}
+PYTHON = dict.fromkeys(("tcp", "tcp4"), Target(min_value=1, beside="ovs")) | {
+    "udp": Target(min_value=0.5, beside="ovs")
+}
 EBPF = {
-    **{row: Target(min_value=0.9, beside="kernel") for row in ROWS if row.startswith(("tcp", "udp", "connect", "query"))},
+    **{
+        row: Target(min_value=0.9, beside="kernel")
+        for row in ROWS
+        if row.startswith(("tcp", "udp", "connect", "query"))
+    },
     "fragments": Target(min_value=0.25, beside="kernel"),
     "ping": Target(max_value=1.2, beside="kernel"),
     **dict.fromkeys(("observed-tcp", "observed-connect"), Target(min_value=95)),
@@ -115,8 +121,12 @@ def standing(row: str, peer: str, values: dict[str, float]) -> str:
 
 
 def change(found: dict[str, list[float]], peer: str) -> str:
-    """Text that compares one of pyovn's figures with its baseline: the median and the quartiles of the rounds' ratios."""
-    ratios = [value / baseline for value, baseline in zip(found.get(peer, []), found.get(BASELINE + peer, [])) if baseline]
+    """Text that compares one of pyovn's figures with its baseline: the median and the quartiles of the
+    rounds' ratios.
+    """
+    ratios = [
+        value / baseline for value, baseline in zip(found.get(peer, []), found.get(BASELINE + peer, [])) if baseline
+    ]
     if len(ratios) < 2:
         return ""
     low, median, high = statistics.quantiles(ratios, method="inclusive")
@@ -136,7 +146,11 @@ def number(value: float) -> str:
 def table(measured: Measured, hosts: int, titles: dict[str, str]) -> Iterator[str]:
     """Lines of Markdown, one for each figure."""
     ours = [name for name in titles if name in OURS]
-    heads = ["on one host" if hosts == 1 else "between two hosts", *titles.values(), *(f"{titles[name]}, beside others" for name in ours)]
+    heads = [
+        "on one host" if hosts == 1 else "between two hosts",
+        *titles.values(),
+        *(f"{titles[name]}, beside others" for name in ours),
+    ]
     lines = [heads, ["---"] * len(heads)]
     for row in ROWS:
         if row in measured:
@@ -146,4 +160,8 @@ def table(measured: Measured, hosts: int, titles: dict[str, str]) -> Iterator[st
             lines.append([ROWS[row].title, *(cell(measured[row].get(name)) for name in titles), *comparisons])
     widths = [max(map(len, column)) for column in zip(*lines)]
     for line in lines:
-        yield "| " + " | ".join(text.ljust(width, "-" if text == "---" else " ") for text, width in zip(line, widths)) + " |"
+        yield (
+            "| "
+            + " | ".join(text.ljust(width, "-" if text == "---" else " ") for text, width in zip(line, widths))
+            + " |"
+        )

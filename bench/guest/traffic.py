@@ -43,8 +43,9 @@ def inside(vm: str) -> Iterator[None]:
 
 
 class Traffic:
-    """Runs the client and the server of each exchange in one thread, so that the CPU is never idle. Client sockets are created in the
-    current network namespace.
+    """Runs the client and the server of each exchange in one thread, so that the CPU is never idle.
+
+    Client sockets are created in the current network namespace.
     """
 
     def __init__(self) -> None:
@@ -98,12 +99,16 @@ def cost(exchange: Callable[[], None], seconds: float) -> float:
 
 
 def observed(kinds: dict[str, Callable[[], None]]) -> dict[str, float]:
-    """The instructions per exchange for two kinds of exchange while `pyovn observe` runs. The guest has no ovn-controller, so the
-    result omits ovn-controller's work.
+    """The instructions per exchange for two kinds of exchange while `pyovn observe` runs.
+
+    The guest has no ovn-controller, so the result omits ovn-controller's work.
     """
     command = [sys.executable, "-m", "pyovn.programs.pyovn", "observe"]
     env = {"OVS_RUNDIR": "/run", "OVN_RUNDIR": "/run"}
-    with subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as observer, inside("vm1"):
+    with (
+        subprocess.Popen(command, env=env, stdout=subprocess.DEVNULL, stderr=subprocess.PIPE) as observer,
+        inside("vm1"),
+    ):
         observer.stderr.readline()
         found = {}
         for name in ("a balanced TCP connection", "16 MB by TCP"):
@@ -134,25 +139,31 @@ def measure(switch: str, traffic: Traffic) -> dict[str, float]:
     figures["megaflows for all this"] = sh("ovs-dpctl dump-flows").count("eth_type(0x0800)")
     if switch == SWITCHES["ours"]:
         figures |= observed(kinds)
-    sh("ovs-appctl dpctl/flush-conntrack; ovs-appctl exit --cleanup; while [ -e /run/ovs-vswitchd.pid ]; do sleep 0.1; done")
+    sh(
+        "ovs-appctl dpctl/flush-conntrack; ovs-appctl exit --cleanup; while [ -e /run/ovs-vswitchd.pid ]; "
+        "do sleep 0.1; done"
+    )
     return figures
 
 
 def main() -> None:
     sh("""modprobe -a openvswitch veth nf_conntrack_netlink; ovsdb-tool create
         ovsdb-server --remote=punix:/run/db.sock --detach -vconsole:off
-        ovs-vsctl --no-wait init -- set open_vswitch . other_config:max-idle=600000 -- add-br br-int -- set-fail-mode br-int secure""")
+        ovs-vsctl --no-wait init -- set open_vswitch . other_config:max-idle=600000 -- add-br br-int -- set-fail-mode br-int secure""")  # noqa: E501
     for (vm, address), port in zip(ADDRESSES.items(), PORTS):
         sh(f"""ip netns add {vm}; ip link add {vm} up type veth peer name eth0 address 02:00:00:00:00:0{vm[-1]} netns {vm}
             ip -n {vm} addr add {address}/24 dev eth0; ip -n {vm} link set eth0 up; ip -n {vm} route add default via {address[:7]}1
             ip netns exec {vm} sysctl -qw net.ipv4.tcp_max_tw_buckets=0
-            ovs-vsctl --no-wait add-port br-int {vm} -- set interface {vm} ofport_request={port}""")
+            ovs-vsctl --no-wait add-port br-int {vm} -- set interface {vm} ofport_request={port}""")  # noqa: E501
     traffic = Traffic()
     ours, theirs = (measure(switch, traffic) for switch in SWITCHES.values())
     print(f"Linux {os.uname().release}, {sh('ovs-vswitchd --version').splitlines()[0]}")
     print(f"{'instructions of all processes for':45}{'ours':>14}{'Open vSwitch':>14}")
     for name, value in ours.items():
-        print(f"{name:45}{value:14,.0f}" + (f"{theirs[name]:14,.0f}{value / theirs[name]:8.2f} x" if name in theirs else ""))
+        print(
+            f"{name:45}{value:14,.0f}"
+            + (f"{theirs[name]:14,.0f}{value / theirs[name]:8.2f} x" if name in theirs else "")
+        )
 
 
 if __name__ == "__main__":

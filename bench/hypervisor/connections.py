@@ -75,7 +75,9 @@ class Caller:
 
 
 def repeated_connections(site: Site, vms: int, count: int) -> dict[str, float]:
-    """Measure connections that repeat with the default `max-idle`, changes while their megaflows are idle, and first handshakes."""
+    """Measure connections that repeat with the default `max-idle`, changes while their megaflows are idle, and first
+    handshakes.
+    """
     caller = Caller(site)
     possible = [(vm, peer) for vm in range(vms) for peer in range(vm % TENANTS, vms, TENANTS) if vm != peer]
     pairs = Random(1).sample([pair for pair in possible if not all(map(is_remote, pair))], count)
@@ -88,7 +90,8 @@ def repeated_connections(site: Site, vms: int, count: int) -> dict[str, float]:
     caller.connect_all(pairs)
     print(f"waiting for {PAUSE_S} s, and then repeating the connections for {PERIOD_S} s", file=sys.stderr, flush=True)
     time.sleep(PAUSE_S)
-    # One period gives both figures: with its defaults, neither switch tells a pause of `PERIOD_S` from one of `PAUSE_S`.
+    # One period gives both figures: with its defaults, neither switch tells a pause of `PERIOD_S` from one of
+    # `PAUSE_S`.
     misses = site.misses()
     began = site.cpu_s()
     caller.connect_all(pairs, PERIOD_S)
@@ -112,8 +115,12 @@ def _changes(site: Site, vms: int, fill: Callable[[], None]) -> dict[str, float]
     tenants = range(TENANTS)
     changes = {
         "a VM joins each group": [command for tenant in tenants for command in vm_commands(vms + tenant, joins=True)],
-        "a rule for another port": [f"acl-add group{each} to-lport 1003 outport==@group{each}&&tcp.dst==999 drop" for each in tenants],
-        "a rule for all traffic": [f"acl-add group{each} from-lport 1003 inport==@group{each}&&ip4 allow-related" for each in tenants],
+        "a rule for another port": [
+            f"acl-add group{each} to-lport 1003 outport==@group{each}&&tcp.dst==999 drop" for each in tenants
+        ],
+        "a rule for all traffic": [
+            f"acl-add group{each} from-lport 1003 inport==@group{each}&&ip4 allow-related" for each in tenants
+        ],
     }
     figures = {}
     for title, commands in changes.items():

@@ -1,10 +1,11 @@
 """The logical network of a busy host, and its traffic.
 
-VM number n belongs to tenant n % TENANTS. A tenant's VMs alternate between its two networks. Each VM has a floating IPv4 address and
-a routed IPv6 address. Its security group admits port 80 from everywhere, and everything from the tenant's other VMs.
+VM number n belongs to tenant n % TENANTS. A tenant's VMs alternate between its two networks. Each VM has a floating
+IPv4 address and a routed IPv6 address. Its security group admits port 80 from everywhere, and everything from the
+tenant's other VMs.
 
-The provider network is a VLAN, and about a third of the VMs are on a remote host. That host does not exist: the benchmark binds its ports,
-and sends the Geneve packets that it would send.
+The provider network is a VLAN, and about a third of the VMs are on a remote host. That host does not exist: the
+benchmark binds its ports, and sends the Geneve packets that it would send.
 """
 
 from __future__ import annotations
@@ -41,7 +42,11 @@ def is_remote(vm: int) -> bool:
 
 
 def _addresses(tenant: int, network: int, host: int) -> tuple[str, str, str]:
-    return f"0a:00:00:{tenant:02x}:{network:02x}:{host:02x}", f"10.{tenant}.{network}.{host}", f"2001:db8:{tenant + 1}:{network}::{host}"
+    return (
+        f"0a:00:00:{tenant:02x}:{network:02x}:{host:02x}",
+        f"10.{tenant}.{network}.{host}",
+        f"2001:db8:{tenant + 1}:{network}::{host}",
+    )
 
 
 def _floating_ip(vm: int) -> str:
@@ -53,13 +58,26 @@ def _gateway_mac(tenant: int) -> str:
 
 
 def vm_commands(vm: int, *, joins: bool = False) -> list[str]:
-    """The `ovn-nbctl` commands that add a VM, with ~ for a space within an argument. `joins` also adds it to its security group."""
+    """The `ovn-nbctl` commands that add a VM, with ~ for a space within an argument.
+
+    `joins` also adds it to its security group.
+    """
     tenant, network, host = _place(vm)
     addresses = "~".join(_addresses(tenant, network, host))
     if joins:
-        port = f'--id=@vm{vm} create Logical_Switch_Port name=vm{vm} addresses="{addresses}" port_security="{addresses}"'
-        return [port, f"add Logical_Switch net{tenant}-{network} ports @vm{vm}", f"add Port_Group group{tenant} ports @vm{vm}"]
-    port = [f"lsp-add net{tenant}-{network} vm{vm}", f"lsp-set-addresses vm{vm} {addresses}", f"lsp-set-port-security vm{vm} {addresses}"]
+        port = (
+            f'--id=@vm{vm} create Logical_Switch_Port name=vm{vm} addresses="{addresses}" port_security="{addresses}"'
+        )
+        return [
+            port,
+            f"add Logical_Switch net{tenant}-{network} ports @vm{vm}",
+            f"add Port_Group group{tenant} ports @vm{vm}",
+        ]
+    port = [
+        f"lsp-add net{tenant}-{network} vm{vm}",
+        f"lsp-set-addresses vm{vm} {addresses}",
+        f"lsp-set-port-security vm{vm} {addresses}",
+    ]
     return [*port, f"lr-nat-add router{tenant} dnat_and_snat {_floating_ip(vm)} {addresses.split('~')[1]}"]
 
 
@@ -67,7 +85,8 @@ def provider_port(number: int) -> str:
     """The commands for a VM on the provider network."""
     high, low = divmod(number, 250)
     return (
-        f"lsp-add public public{number} -- lsp-set-addresses public{number} 0a:fd:00:00:{high:02x}:{low:02x}~198.18.{100 + high}.{low + 1}"
+        f"lsp-add public public{number} "
+        f"-- lsp-set-addresses public{number} 0a:fd:00:00:{high:02x}:{low:02x}~198.18.{100 + high}.{low + 1}"
     )
 
 
@@ -81,7 +100,10 @@ def network_commands(vms: int, gateways: list[str]) -> Iterator[str]:
         yield from (command for vm in members for command in vm_commands(vm))
         group = f"group{tenant}"
         yield f"pg-add {group} " + " ".join(f"vm{vm}" for vm in members)
-        yield from (f"acl-add {group} {way}-lport 1001 {port}==@{group}&&ip drop" for way, port in (("from", "inport"), ("to", "outport")))
+        yield from (
+            f"acl-add {group} {way}-lport 1001 {port}==@{group}&&ip drop"
+            for way, port in (("from", "inport"), ("to", "outport"))
+        )
         yield f"acl-add {group} from-lport 1002 inport==@{group}&&ip allow-related"
         for match in ("udp.dst==80", "tcp.dst=={22,80,443}", f"ip4.src==${group}_ip4", f"ip6.src==${group}_ip6"):
             yield f"acl-add {group} to-lport 1002 outport==@{group}&&{match} allow-related"
@@ -110,8 +132,9 @@ def _router_commands(tenant: int, gateways: list[str]) -> Iterator[str]:
 
 
 def between_vms(vms: int, port: int, keys: TunnelKeys) -> Packets:
-    """One packet from each VM to each other VM of its tenant over both IPv4 and IPv6, unless both are remote. Each local VM also sends one
-    to the tenant's load balancer.
+    """One packet from each VM to each other VM of its tenant over both IPv4 and IPv6, unless both are remote.
+
+    Each local VM also sends one to the tenant's load balancer.
     """
     packets = []
     for vm in range(vms):
@@ -127,11 +150,16 @@ def between_vms(vms: int, port: int, keys: TunnelKeys) -> Packets:
 
 
 def segment_to_vm(vm: int, peer: int, header: tuple[int, int, int, int, int], keys: TunnelKeys) -> tuple[str, bytes]:
-    """An empty TCP segment over IPv4. `header` has its ports, its sequence and acknowledgment numbers, and its flags."""
+    """An empty TCP segment over IPv4.
+
+    `header` has its ports, its sequence and acknowledgment numbers, and its flags.
+    """
     return _to_vm(vm, peer, 1, partial(_segment, header=header), keys)
 
 
-def _to_vm(vm: int, peer: int, family: int, frame: Callable[[str, str, tuple[str, str]], bytes], keys: TunnelKeys) -> tuple[str, bytes]:
+def _to_vm(
+    vm: int, peer: int, family: int, frame: Callable[[str, str, tuple[str, str]], bytes], keys: TunnelKeys
+) -> tuple[str, bytes]:
     """`frame` makes a frame from its source and destination MAC addresses and its IP addresses."""
     tenant, network, _ = _place(vm)
     peer_network = _place(peer)[1]
@@ -139,7 +167,9 @@ def _to_vm(vm: int, peer: int, family: int, frame: Callable[[str, str, tuple[str
     other = _addresses(*_place(peer))
     ends = own[family], other[family]
     if not is_remote(vm):
-        return f"vm{vm}", frame(own[0], other[0] if peer_network == network else _addresses(tenant, network, 1)[0], ends)
+        return f"vm{vm}", frame(
+            own[0], other[0] if peer_network == network else _addresses(tenant, network, 1)[0], ends
+        )
     if peer_network == network:
         return _tunnelled(keys[f"vm{vm}"], keys[f"vm{peer}"], frame(own[0], other[0], ends))
     routed = frame(_addresses(tenant, peer_network, 1)[0], other[0], ends)
@@ -152,8 +182,9 @@ def _tunnelled(inport: tuple[int, int], outport: tuple[int, int], frame: bytes) 
 
 
 def from_clients(vms: int, clients: Iterable[int], port: int, keys: TunnelKeys) -> Packets:
-    """For each external client, an IPv4 and an IPv6 request to a VM; then all replies. The clients' addresses are random, like those on
-    the internet.
+    """For each external client, an IPv4 and an IPv6 request to a VM; then all replies.
+
+    The clients' addresses are random, like those on the internet.
     """
     requests = []
     replies = []
@@ -179,7 +210,9 @@ def from_clients(vms: int, clients: Iterable[int], port: int, keys: TunnelKeys) 
 _FIRST_BYTES = [byte for byte in range(1, 224) if byte not in (10, 127, 172, 198)]
 
 
-def datagram(source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int], payload: bytes = bytes(18)) -> bytes:
+def datagram(
+    source_mac: str, target_mac: str, ends: tuple[str, str], ports: tuple[int, int], payload: bytes = bytes(18)
+) -> bytes:
     """An Ethernet frame with a UDP datagram over IPv4 or IPv6."""
     macs = bytes.fromhex((target_mac + source_mac).replace(":", ""))
     addresses = b"".join(ip_address(end).packed for end in ends)

@@ -62,7 +62,8 @@ class Site:
             assert time.monotonic() < deadline, "BFD does not come up"
             time.sleep(0.5)
         self.nbctl()
-        # Wait out the GARPs that are sent for the routers during the first 15 seconds, so that they do not affect the measurements.
+        # Wait out the GARPs that are sent for the routers during the first 15 seconds, so that they do not affect the
+        # measurements.
         time.sleep(16)
         self._flaps = self._all_flaps()
 
@@ -74,7 +75,9 @@ class Site:
         ids["ovn-bridge-mappings"] = "physnet:br-ex"
         ids |= {"ovn-bridge-datapath-type": "netdev"} if self._is_userspace else {}
         settings = [*(f"external_ids:{key}={value}" for key, value in ids.items()), "other_config:max-idle=3600000"]
-        host.vsctl("--no-wait", "init", "--", "set", "Open_vSwitch", ".", *settings, "other_config:min-revalidate-pps=0")
+        host.vsctl(
+            "--no-wait", "init", "--", "set", "Open_vSwitch", ".", *settings, "other_config:min-revalidate-pps=0"
+        )
         host.point_to(self.central.remote("sb"))
         options = [*QUIET, f"--unixctl={host.path}/switch.ctl", f"--log-file={host.path}/switch.log", host.remote("db")]
         options += ["--enable-dummy=system", "--disable-system"] * self._is_dummy
@@ -87,7 +90,16 @@ class Site:
         host.daemon("controller", "ovn-controller", host.remote("db"))
 
     def add_bridge(self, host: Host, name: str, *settings: str) -> None:
-        host.vsctl("add-br", name, "--", "set", "Bridge", name, f"datapath_type={'netdev' if self._is_userspace else 'system'}", *settings)
+        host.vsctl(
+            "add-br",
+            name,
+            "--",
+            "set",
+            "Bridge",
+            name,
+            f"datapath_type={'netdev' if self._is_userspace else 'system'}",
+            *settings,
+        )
 
     def _connect_remote_host(self) -> None:
         """Add the port `under`, behind which the remote end of the tunnel seems to be."""
@@ -105,7 +117,9 @@ class Site:
         if not self._is_dummy:
             device = "br-phys" if self._is_userspace else "under"
             _ip(
-                f"link set {device} up", f"address add {address}/24 dev {device}", f"neighbor add {remote} lladdr {remote_mac} dev {device}"
+                f"link set {device} up",
+                f"address add {address}/24 dev {device}",
+                f"neighbor add {remote} lladdr {remote_mac} dev {device}",
             )
         if self._is_dummy or self._is_userspace:
             self.appctl("tnl/neigh/aging", "3600")
@@ -117,8 +131,20 @@ class Site:
         # Without the chassis's features, ovn-northd would write flows for old hosts.
         words = [find_program(OURS, "ovn-sbctl"), f"--db={self.central.remote('sb')}"]
         subprocess.run([*words, "wait-until", "Chassis", self.host.path.name], check=True)
-        features = subprocess.check_output([*words, "get", "Chassis", self.host.path.name, "other_config"], text=True).strip()
-        remote = ["chassis-add", "remote", "geneve", REMOTE_END[1], "--", "set", "Chassis", "remote", f"other_config={features}"]
+        features = subprocess.check_output(
+            [*words, "get", "Chassis", self.host.path.name, "other_config"], text=True
+        ).strip()
+        remote = [
+            "chassis-add",
+            "remote",
+            "geneve",
+            REMOTE_END[1],
+            "--",
+            "set",
+            "Chassis",
+            "remote",
+            f"other_config={features}",
+        ]
         subprocess.run([*words, *remote, *binds], check=True)
 
     def tunnel_keys(self) -> TunnelKeys:
@@ -133,8 +159,20 @@ class Site:
         host.vsctl("add-br", "br-phys")
         for cable in range(1, len(self.hosts)) if not number else (number,):
             end = f"stream=unix:{self.host.path}/cable{cable}" if number else f"pstream=punix:{host.path}/cable{cable}"
-            host.vsctl("add-port", "br-phys", f"cable{cable}", "--", "set", "Interface", f"cable{cable}", "type=dummy", f"options:{end}")
-        host.run("ovs-appctl", "-t", host.path / "switch.ctl", "netdev-dummy/ip4addr", "br-phys", f"192.0.2.{number + 1}/24")
+            host.vsctl(
+                "add-port",
+                "br-phys",
+                f"cable{cable}",
+                "--",
+                "set",
+                "Interface",
+                f"cable{cable}",
+                "type=dummy",
+                f"options:{end}",
+            )
+        host.run(
+            "ovs-appctl", "-t", host.path / "switch.ctl", "netdev-dummy/ip4addr", "br-phys", f"192.0.2.{number + 1}/24"
+        )
 
     def nbctl(self, *commands: str) -> None:
         """Run `ovn-nbctl` commands in which ~ is a space within an argument. Without commands, wait for the hosts."""
@@ -143,7 +181,9 @@ class Site:
 
     def ofctl(self, *words: str | Path) -> None:
         """Run the `ovs-ofctl` of the same implementation as the measured ovs-vswitchd."""
-        subprocess.run([find_program(self._programs, "ovs-ofctl"), *words], check=True, env={"OVS_RUNDIR": str(self.host.path)})
+        subprocess.run(
+            [find_program(self._programs, "ovs-ofctl"), *words], check=True, env={"OVS_RUNDIR": str(self.host.path)}
+        )
 
     def appctl(self, command: str, *words: str) -> str:
         """Run an ovs-appctl command over the open control socket, which avoids starting a process."""
@@ -172,7 +212,10 @@ class Site:
     def _add_devices(self, bridge: str, ports: Sequence[str]) -> None:
         if not self._is_dummy:
             self._add_veths(ports)
-        each = f"-- add-port {bridge} {{0}} -- set Interface {{0}} external_ids:iface-id={{0}}" + " type=dummy" * self._is_dummy
+        each = (
+            f"-- add-port {bridge} {{0}} -- set Interface {{0}} external_ids:iface-id={{0}}"
+            + " type=dummy" * self._is_dummy
+        )
         self.host.vsctl(*(word for port in ports for word in each.format(port).split()))
 
     def _add_veths(self, ports: Sequence[str]) -> None:
@@ -183,7 +226,10 @@ class Site:
             self._sockets[port].bind((f"{port}-in", 0))
 
     def send(self, packets: Packets, batch: int = BATCH) -> None:
-        """Inject frames into ports, no faster than ovs-vswitchd processes them. Frames from the external port go first."""
+        """Inject frames into ports, no faster than ovs-vswitchd processes them.
+
+        Frames from the external port go first.
+        """
         for port, group in groupby(sorted(packets, key=lambda packet: packet[0]), key=lambda packet: packet[0]):
             frames = [frame for _, frame in group]
             for start in range(0, len(frames), batch):
@@ -200,8 +246,8 @@ class Site:
             self.await_idle(0.003)
             return
         self.appctl("netdev-dummy/receive", port, *(frame.hex() for frame in frames))
-        # Wait until ovs-vswitchd sleeps, so that the dummy device's queue cannot overflow. Open vSwitch may accept many commands
-        # before it empties the queue, but it always empties the queue before it sleeps.
+        # Wait until ovs-vswitchd sleeps, so that the dummy device's queue cannot overflow. Open vSwitch may accept many
+        # commands before it empties the queue, but it always empties the queue before it sleeps.
         while _is_running(Path(f"/proc/{self.pid}/stat").read_text()):
             time.sleep(0.0005)
 
@@ -209,7 +255,9 @@ class Site:
         """The number of frames that ovs-vswitchd has sent to the VMs, to the external port and to the remote host."""
         words = [find_program(OURS, "ovs-ofctl"), "--names", "dump-ports"]
         bridges = ("br-int", "br-ex", "br-phys") if self._is_dummy else ("br-int", "br-ex")
-        text = "".join(subprocess.check_output([*words, f"unix:{self.host.path}/{name}.mgmt"], text=True) for name in bridges)
+        text = "".join(
+            subprocess.check_output([*words, f"unix:{self.host.path}/{name}.mgmt"], text=True) for name in bridges
+        )
         sent = sum(map(int, re.findall(r'port +"?(?:vm\d+|out|under)"?:.*\n +tx pkts=(\d+)', text)))
         if self._is_dummy:
             return sent
@@ -233,7 +281,13 @@ class Site:
         return self._all_flaps() - self._flaps
 
     def _all_flaps(self) -> int:
-        words = [find_program(OURS, "ovs-vsctl"), f"--db={self.host.remote('db')}", "--columns=bfd_status", "list", "Interface"]
+        words = [
+            find_program(OURS, "ovs-vsctl"),
+            f"--db={self.host.remote('db')}",
+            "--columns=bfd_status",
+            "list",
+            "Interface",
+        ]
         return sum(map(int, re.findall(r'flap_count="(\d+)"', subprocess.check_output(words, text=True))))
 
     def cpu_s(self) -> float:

@@ -21,7 +21,10 @@ def sender_groups(acl: nb.ACL) -> list[str]:
 
 
 def paired_groups(acl: nb.ACL) -> tuple[list[str], list[str]]:
-    """The port groups of an ACL's senders, and of its receivers. `inport == @g || outport == @g`, as in LXD's default rule, has neither."""
+    """The port groups of an ACL's senders, and of its receivers.
+
+    `inport == @g || outport == @g`, as in LXD's default rule, has neither.
+    """
     comparisons = list(_paired(match_uses(acl.match).conditions))
     return _groups("inport", comparisons), _groups("outport", comparisons)
 
@@ -31,13 +34,15 @@ def _groups(field: str, parts: Iterable[Expression]) -> list[str]:
 
 
 def _paired(parts: Iterable[Expression]) -> Iterator[Expression]:
-    """The comparisons in some expressions, except that `inport == @a || outport == @b` loses its receivers, and the senders that are
-    also receivers.
+    """The comparisons in some expressions, except that `inport == @a || outport == @b` loses its receivers, and the
+    senders that are also receivers.
     """
     for part in parts:
         if isinstance(part, Or) and _groups("inport", part.parts):
             receivers = set(_groups("outport", part.parts))
-            others = [each for each in part.parts if not isinstance(each, Compare) or receivers.isdisjoint(sets_in([each]))]
+            others = [
+                each for each in part.parts if not isinstance(each, Compare) or receivers.isdisjoint(sets_in([each]))
+            ]
             yield from _paired(others)
         elif isinstance(part, And | Or):
             yield from _paired(part.parts)
@@ -46,7 +51,10 @@ def _paired(parts: Iterable[Expression]) -> Iterator[Expression]:
 
 
 def _by_address(match: str) -> str:
-    """A valid match, with the addresses of the port groups in each comparison of `inport`. The rest keeps the user's spelling."""
+    """A valid match, with the addresses of the port groups in each comparison of `inport`.
+
+    The rest keeps the user's spelling.
+    """
     located = list(spans(match))
     tokens = [token for token, _, _ in located]
     # From the end, so that the positions of the earlier comparisons stay valid.
@@ -83,8 +91,13 @@ def _sent_by(member: Token) -> str:
 
 
 def only_local_senders(acl: nb.ACL, group: str, need: Need | None = None) -> Evidence:
-    """The fault of an ACL whose `group` of senders has a member on another host than a receiver. `need` is the alternative for a cloud."""
+    """The fault of an ACL whose `group` of senders has a member on another host than a receiver.
+
+    `need` is the alternative for a cloud.
+    """
     sentence = f"inport == @{group} in the to-lport ACL {acl.priority} matches only senders on the receiver's host"
     by_address = _by_address(acl.match)
     fix = nbctl("set", "ACL", acl.uuid, f"match={atom(by_address)}", advice="this relies on port security", need=need)
-    return evidence_of(Kind.SENDER_GROUP, sentence, Row("ACL", acl.name or f"to-lport {acl.priority}", "match", acl.uuid), fix)
+    return evidence_of(
+        Kind.SENDER_GROUP, sentence, Row("ACL", acl.name or f"to-lport {acl.priority}", "match", acl.uuid), fix
+    )

@@ -1,7 +1,7 @@
 """Decides who answers for an address on a physical network or a logical switch.
 
-If two owners answer ARP for an IP address, each neighbor keeps one of the replies. If two hosts send from a MAC address, a physical
-switch sends its frames to the one that used it last.
+If two owners answer ARP for an IP address, each neighbor keeps one of the replies. If two hosts send from a MAC
+address, a physical switch sends its frames to the one that used it last.
 """
 
 from __future__ import annotations
@@ -17,7 +17,9 @@ from pyovn.packet.address import parse_mac
 from pyovn.schemas.nb_settings import SwitchPortOptions
 
 SHARED = ""
-"""The `place` of the IP addresses of routers without a distributed gateway port. Those of ovn-kubernetes share addresses on purpose."""
+"""The `place` of the IP addresses of routers without a distributed gateway port. Those of ovn-kubernetes share
+addresses on purpose.
+"""
 
 
 class Owner(NamedTuple):
@@ -25,9 +27,13 @@ class Owner(NamedTuple):
 
     name: str
     place: str
-    """The port, router or chassis that decides from which host it answers. Owners with the same place can share an address."""
+    """The port, router or chassis that decides from which host it answers. Owners with the same place can share an
+    address.
+    """
     switch: str = ""
-    """The logical switch, if the address is that of a port. Two ports of one switch conflict in its flows; see `duplicate_fault`."""
+    """The logical switch, if the address is that of a port. Two ports of one switch conflict in its flows; see
+    `duplicate_fault`.
+    """
 
 
 def rivals(owners: Iterable[Owner]) -> tuple[Owner, Owner] | None:

@@ -1,4 +1,6 @@
-"""The one type in which the checks, the engine, the model of the outside and the twin report a finding about packets."""
+"""The one type in which the checks, the engine, the model of the outside and the twin report a finding
+about packets.
+"""
 
 from __future__ import annotations
 
@@ -44,15 +46,21 @@ class Evidence(Value, frozen=True):
     """The command lines of the needed change."""
     fate: Fate = Fate.LOST
     packets: tuple[Any, ...] = ()
-    """The packets concerned, as `Box`es of `diagnostics/reach/space.py`. Empty means all those that were asked about."""
+    """The packets concerned, as `Box`es of `diagnostics/reach/space.py`. Empty means all those that were
+    asked about.
+    """
     missing: str = ""
     """The fact about the outside that would decide their fate."""
     kind: Kind | None = None
     """The entry of pyovn-checks(7), if a check of the catalogue has found it."""
     is_fault: bool = False
-    """Whether the row is wrong whatever the packet. The end of a trace may instead be the consequence of another fault."""
+    """Whether the row is wrong whatever the packet. The end of a trace may instead be the consequence of
+    another fault.
+    """
     alternatives: tuple[Evidence, ...] = ()
-    """Other explanations of the same loss. If there are any, this one is among them, and a test tries their fixes in this order."""
+    """Other explanations of the same loss. If there are any, this one is among them, and a test tries their fixes in
+    this order.
+    """
 
     @property
     def is_lost(self) -> bool:
@@ -63,7 +71,9 @@ def lost_if(is_certain: object) -> Fate:
     return Fate.LOST if is_certain else Fate.PERHAPS_LOST
 
 
-def doubt(sentence: str, packets: Iterable[Any], *, fate: Fate = Fate.UNKNOWN, missing: str = "", row: Row | None = None) -> Evidence:
+def doubt(
+    sentence: str, packets: Iterable[Any], *, fate: Fate = Fate.UNKNOWN, missing: str = "", row: Row | None = None
+) -> Evidence:
     """The evidence that the logical flows do not decide the fate of some packets."""
     return Evidence(sentence, row, fate=fate, packets=tuple(packets), missing=missing)
 

@@ -28,7 +28,9 @@ class Kind(Enum):
     BFD_WITHOUT_HOST = "A BFD session is on a router port that has no gateway chassis."
     FORBIDDEN_VIRTUAL_IP = "The port security of a virtual port's parents does not allow its address."
     SENDER_GROUP = "A to-lport ACL selects senders by a port group, which has only the members on the receiver's host."
-    UNMAPPED_BACKEND = "A backend of a VIP with a health check has no entry in ip_port_mappings, or one for another port."
+    UNMAPPED_BACKEND = (
+        "A backend of a VIP with a health check has no entry in ip_port_mappings, or one for another port."
+    )
     PROBE_SOURCE = "The source of a backend's health checks is not a free address of its subnet."
     MISSING_TYPE = "A port has the options of a localnet or router port, but not its type."
     OUTPUT_PORT = "The output_port of a static route is not a port of its router."

@@ -1,10 +1,13 @@
-"""A fix is a command whose words may be blanks or guesses. `why`, `problems` and `doctor` all print fixes by the rules of this module:
+"""A fix is a command whose words may be blanks or guesses. `why`, `problems` and `doctor` all print fixes by the rules
+of this module:
 
 - A guess is printed with its reason (`guesses_of`).
-- A fix that joins tenants or networks has no guess. Its guessed words become blanks, and its comment names the likely values.
+- A fix that joins tenants or networks has no guess. Its guessed words become blanks, and its comment names the likely
+  values.
 - A fix is not printed if no value can work for one of its blanks (`offered`).
 
-Words and fixes are strings, so that they can be printed and compared. Join words with `+`, because an f-string loses their kind.
+Words and fixes are strings, so that they can be printed and compared. Join words with `+`, because an f-string loses
+their kind.
 """
 
 from __future__ import annotations
@@ -36,7 +39,10 @@ class Word(str):
 
 
 class Blank(Word):
-    """A placeholder for a value that only the user knows, such as `MAC`. `choices` has all values that can work, if they are known."""
+    """A placeholder for a value that only the user knows, such as `MAC`.
+
+    `choices` has all values that can work, if they are known.
+    """
 
     choices: tuple[str, ...] | None
 
@@ -47,7 +53,10 @@ class Blank(Word):
 
 
 class Guess(Word):
-    """A value that no row states. `blank` is its placeholder, and `reason` completes the sentence "VALUE is a guess: …"."""
+    """A value that no row states.
+
+    `blank` is its placeholder, and `reason` completes the sentence "VALUE is a guess: …".
+    """
 
     blank: str
     reason: str
@@ -133,7 +142,9 @@ class Details(NamedTuple):
     need: Need | None = None
     """The command's purpose, for a cloud that has its own commands."""
     is_northbound: bool = False
-    """Whether the command, or the alternative in its advice, changes the northbound database. A cloud may revert such a change."""
+    """Whether the command, or the alternative in its advice, changes the northbound database. A cloud may revert such a
+    change.
+    """
     change: tuple[str, ...] | None = None
     """The arguments of `ovn-nbctl` that have the same effect, if they differ from the command's own."""
     shell: str = ""
@@ -178,7 +189,10 @@ class Fix(Word):
 
     @property
     def change(self) -> tuple[str, ...] | None:
-        """The arguments of `ovn-nbctl` that have the effect of this command. None if there are none, or if they are not known."""
+        """The arguments of `ovn-nbctl` that have the effect of this command.
+
+        None if there are none, or if they are not known.
+        """
         if self.details.change is None and self.is_nbctl and self.details.is_northbound:
             return self.words[1:]
         return self.details.change
@@ -245,7 +259,9 @@ def offered(fixes: Sequence[str]) -> tuple[str, ...]:
 
 
 def labelled(fix: str) -> str:
-    """A fix for an output that has only one line for it: with its guesses as a comment, or empty if it may not be printed."""
+    """A fix for an output that has only one line for it: with its guesses as a comment, or empty if it may not be
+    printed.
+    """
     if not offered([fix]):
         return ""
     return "  # ".join([fix, *guesses_of([fix])])
@@ -257,8 +273,9 @@ def is_testable(fixes: Sequence[str]) -> bool:
 
 
 def is_certain(fixes: Sequence[str]) -> bool:
-    """Whether there are commands, and none needs a value from the user or rests on a guess. A cloud's command may still have a blank
-    that its note explains.
+    """Whether there are commands, and none needs a value from the user or rests on a guess.
+
+    A cloud's command may still have a blank that its note explains.
     """
     has_blanks = any(blanks_of([fix]) and not is_testable([fix]) for fix in fixes)
     return bool(fixes) and not has_blanks and not guesses_of(fixes)

@@ -28,7 +28,10 @@ class Backend(NamedTuple):
 
 def unmapped_backend(backend: Backend) -> Evidence:
     """The fault of a backend without an entry."""
-    sentence = f"the backend {backend.address} gets no traffic, because its VIP has a health check and ip_port_mappings has no entry for it"
+    sentence = (
+        f"the backend {backend.address} gets no traffic, because its VIP has a health check and ip_port_mappings has "
+        "no entry for it"
+    )
     return evidence_of(Kind.UNMAPPED_BACKEND, sentence, backend.balancer, _mapping_fix(backend))
 
 
@@ -39,7 +42,10 @@ def mapped_to_other_port(backend: Backend, named: str) -> Evidence:
 
 
 def unusable_source(backend: Backend, source: str, rival: str) -> Evidence | None:
-    """The fault if the probes' `source` is not free. `rival` is a port that needs this address, and loses it to the ARP responder."""
+    """The fault if the probes' `source` is not free.
+
+    `rival` is a port that needs this address, and loses it to the ARP responder.
+    """
     reason = unanswerable(source, [backend.address], backend.routers)
     if not reason and not rival:
         return None

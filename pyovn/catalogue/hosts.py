@@ -73,8 +73,9 @@ def as_similar_name(name: str, blank: str) -> Guess:
 
 
 def similar_network(network: str, known: Iterable[str]) -> str:
-    """The known physical network whose name differs from this one as by a typo, or "". Names that differ only in a number, such as
-    physnet1 and physnet2, belong to different networks.
+    """The known physical network whose name differs from this one as by a typo, or "".
+
+    Names that differ only in a number, such as physnet1 and physnet2, belong to different networks.
     """
     others = [name for name in known if _NUMBER.sub("0", name) != _NUMBER.sub("0", network)]
     return next(iter(get_close_matches(network, others, 1, 0.75)), "")
@@ -83,8 +84,10 @@ def similar_network(network: str, known: Iterable[str]) -> str:
 def unmapped(
     host: Host, localnets: Mapping[str, str], hosts: Sequence[Host], unused: Sequence[str] = (), stated: str = ""
 ) -> Evidence | None:
-    """The fault if a host maps none of a switch's physical networks. `localnets` has the localnet port of each. `unused` are the networks
-    that the host maps, but that no localnet port names. `stated` is the network that the switch's subnet is known to be on.
+    """The fault if a host maps none of a switch's physical networks.
+
+    `localnets` has the localnet port of each. `unused` are the networks that the host maps, but that no localnet port
+    names. `stated` is the network that the switch's subnet is known to be on.
     """
     mapped = host.mappings
     column = host.column("other_config")
@@ -97,7 +100,9 @@ def unmapped(
     if len(localnets) > 1:
         sentence = f"{host.title} maps no bridge to any of the physical networks {some_of(sorted(localnets))}"
         sentence += f"; it maps {some_of(unused)}, for which no switch has a localnet port" if unused else ""
-        fix = mapping_fix(host.title, mapped | {Blank("NETWORK"): Blank("BRIDGE")}, "with the one that this host is attached to")
+        fix = mapping_fix(
+            host.title, mapped | {Blank("NETWORK"): Blank("BRIDGE")}, "with the one that this host is attached to"
+        )
         return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, fix)
     ((network, port),) = localnets.items()
     sentence = f"{host.title} maps no bridge to the physical network {network or '(none is named)'} of {port}"
@@ -113,25 +118,35 @@ def unmapped(
             meant = as_similar_name(close, "NETWORK")
         else:
             meant = Blank("NETWORK", mapped or None)
-        return evidence_of(Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), network_fix(port, meant))
+        return evidence_of(
+            Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), network_fix(port, meant)
+        )
     if similar_network(network, unused):
         return _misspelled_mapping(host, network, port, unused)
     # A bridge that is already mapped would join two physical networks.
     bridge = Guess(usual, "BRIDGE", "other hosts use it") if usual and usual not in mapped.values() else Blank("BRIDGE")
     advice = "" if usual or not mapped else f"or correct options:network_name of {port}"
-    return evidence_of(Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice))
+    return evidence_of(
+        Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice)
+    )
 
 
 def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[str]) -> Evidence:
     misspelled = similar_network(network, unused)
     bridge = Guess(host.mappings[misspelled], "BRIDGE", f"it is mapped to {misspelled}")
     renamed = {name: own for name, own in host.mappings.items() if name != misspelled} | {network: bridge}
-    sentence = f"{host.title} maps no bridge to the physical network {network} of {port}, but one to {misspelled}, which no port names"
+    sentence = (
+        f"{host.title} maps no bridge to the physical network {network} of {port}, but one to {misspelled}, "
+        "which no port names"
+    )
     return evidence_of(Kind.BRIDGE_MAPPING, sentence, host.column("other_config"), mapping_fix(host.title, renamed))
 
 
 def missing_bridge(host: Host, network: str, existing: Iterable[str] = ()) -> Evidence:
-    """The fault of a mapping to a bridge that does not exist. It may be a misspelling of one of the `existing` names."""
+    """The fault of a mapping to a bridge that does not exist.
+
+    It may be a misspelling of one of the `existing` names.
+    """
     bridge = host.mappings[network]
     fix = command("ovs-vsctl", "add-br", bridge, "--", "add-port", bridge, Blank("DEVICE"), host=host.title)
     for meant in get_close_matches(bridge, set(existing) - set(host.mappings.values()), 1, 0.8):

@@ -13,7 +13,10 @@ _TYPE_OF_OPTION = {SwitchPortOptions.network_name: "localnet", SwitchPortOptions
 
 
 def missing_type(row: nb.LogicalSwitchPort, title: str = "") -> Evidence | None:
-    """The fault of a port that has the options of a localnet or router port, but not its type. It must not be bound to a host."""
+    """The fault of a port that has the options of a localnet or router port, but not its type.
+
+    It must not be bound to a host.
+    """
     for option, kind in _TYPE_OF_OPTION.items():
         if option in row.options and row.type not in (kind, "l2gateway", "switch", "remote"):
             sentence = f"{title or row.name} has options:{option}, but not the type {kind}"
@@ -33,8 +36,10 @@ def route_options(table: str, policy: str | None = None) -> list[str]:
 
 
 def foreign_output_port(route: nb.LogicalRouterStaticRoute, router: str, record: str, *, is_shared: bool) -> Evidence:
-    """The fault of a route whose `output_port` is not a port of its router. `record` is the router as ovn-nbctl accepts it. If another
-    router has the same row (`is_shared`), this one gets a route of its own.
+    """The fault of a route whose `output_port` is not a port of its router.
+
+    `record` is the router as ovn-nbctl accepts it. If another router has the same row (`is_shared`), this one gets a
+    route of its own.
     """
     if is_shared:
         removal = "remove", "Logical_Router", record, "static_routes", route.uuid
@@ -43,4 +48,6 @@ def foreign_output_port(route: nb.LogicalRouterStaticRoute, router: str, record:
     else:
         fix = nbctl("clear", ROUTE, route.uuid, "output_port")
     column = Row(ROUTE, f"{router} {route.ip_prefix}", "output_port", route.uuid)
-    return evidence_of(Kind.OUTPUT_PORT, f"its output_port {route.output_port} is not a port of this router", column, fix)
+    return evidence_of(
+        Kind.OUTPUT_PORT, f"its output_port {route.output_port} is not a port of this router", column, fix
+    )

@@ -28,8 +28,11 @@ def lacks_host(options: Mapping[str, str], hosts: Sequence[Host]) -> bool:
     return not is_registered(PortOptions.requested_chassis(options).split(","), hosts)
 
 
-def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, column: Row, fix: Fix, was_up: bool) -> Evidence:
-    """The fault of a port that none of the `wanted` hosts has bound. `subject` is the sentence up to their names, and `fix` corrects them.
+def unclaimed(
+    subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, column: Row, fix: Fix, was_up: bool
+) -> Evidence:
+    """The fault of a port that none of the `wanted` hosts has bound. `subject` is the sentence up to their names, and
+    `fix` corrects them.
 
     A stopped ovn-controller removes its chassis. The only trace of it is that its ports stay `up`.
     """
@@ -41,7 +44,10 @@ def unclaimed(subject: str, wanted: Sequence[str], hosts: Sequence[Host], *, col
         reason = f"which does not exist, or whose ovn-controller has been stopped; {known}"
         if was_up:
             fix = command(
-                *START_CONTROLLER.split(), host=" or ".join(wanted), advice=f"only if that host is gone: {fix}", is_northbound=True
+                *START_CONTROLLER.split(),
+                host=" or ".join(wanted),
+                advice=f"only if that host is gone: {fix}",
+                is_northbound=True,
             )
         else:
             fix = fix.but(advice=f"only if the name is wrong; otherwise run {START_CONTROLLER} there")
@@ -72,7 +78,9 @@ def without_host(gateways: Sequence[Gateway], wanted: Sequence[str], hosts: Sequ
     else:
         fix = nbctl("lrp-set-gateway-chassis", record, other)
     if len(gateways) > 1:
-        subject = f"no host is the gateway of {some_of([gateway.column.name for gateway in gateways])}: they are assigned to"
+        subject = (
+            f"no host is the gateway of {some_of([gateway.column.name for gateway in gateways])}: they are assigned to"
+        )
     return unclaimed(subject, wanted, hosts, column=column, fix=fix, was_up=any(gateway.was_up for gateway in gateways))
 
 
@@ -88,31 +96,50 @@ def _closest(names: Sequence[str], wanted: Sequence[str]) -> str:
 
 
 def half_claimed(router_port: str, unbound: str, host: Host) -> Evidence:
-    """The fault if a host has claimed the chassisredirect port of a router port, but not that of its peer on the switch."""
-    sentence = f"{host.title} is the gateway of {router_port}, but has not claimed {unbound}, so its switch cannot send to the router"
+    """The fault if a host has claimed the chassisredirect port of a router port, but not that of its peer on the
+    switch.
+    """
+    sentence = (
+        f"{host.title} is the gateway of {router_port}, but has not claimed {unbound}, so its switch cannot "
+        "send to the router"
+    )
     fix = command("pyovn", "doctor", host=host.title)
     return evidence_of(Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), fix)
 
 
 def not_claimed(router_port: str, unbound: str, hosts: Sequence[Host]) -> Evidence:
-    """The fault if none of a router port's registered gateway chassis, the preferred one first, has claimed its chassisredirect port."""
+    """The fault if none of a router port's registered gateway chassis, the preferred one first, has claimed its
+    chassisredirect port.
+    """
     names = some_of([host.title for host in hosts])
-    sentence = f"no host is the gateway of {router_port}: it is assigned to {names}, whose ovn-controller has not claimed it"
+    sentence = (
+        f"no host is the gateway of {router_port}: it is assigned to {names}, whose ovn-controller has not claimed it"
+    )
     return evidence_of(
-        Kind.UNCLAIMED_PORT, sentence, Row("Port_Binding", unbound, "chassis"), command("pyovn", "doctor", host=hosts[0].title)
+        Kind.UNCLAIMED_PORT,
+        sentence,
+        Row("Port_Binding", unbound, "chassis"),
+        command("pyovn", "doctor", host=hosts[0].title),
     )
 
 
 def changed_hostname(wanted: str, hosts: Sequence[Host], requests: Mapping[str, int]) -> Evidence | None:
-    """The fault if exactly one host has the `wanted` name, but with or without a domain. `requests` counts the ports that request each
-    name.
+    """The fault if exactly one host has the `wanted` name, but with or without a domain.
+
+    `requests` counts the ports that request each name.
     """
-    similar = [host for host in hosts if wanted.startswith(f"{host.hostname}.") or host.hostname.startswith(f"{wanted}.")]
+    similar = [
+        host for host in hosts if wanted.startswith(f"{host.hostname}.") or host.hostname.startswith(f"{wanted}.")
+    ]
     if len(similar) != 1 or "," in wanted or is_registered([wanted], hosts):
         return None
     (host,) = similar
     if requests.get(host.hostname):
         # The fix would disconnect the ports that use the present name.
         return None
-    sentence = f"host {wanted} now calls itself {host.hostname}, which disconnects {counted(requests.get(wanted, 0), 'port')}"
-    return evidence_of(Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.title, HostIds.hostname, wanted))
+    sentence = (
+        f"host {wanted} now calls itself {host.hostname}, which disconnects {counted(requests.get(wanted, 0), 'port')}"
+    )
+    return evidence_of(
+        Kind.CHANGED_HOSTNAME, sentence, host.column("hostname"), setting_fix(host.title, HostIds.hostname, wanted)
+    )

@@ -37,7 +37,9 @@ class Port(NamedTuple):
     """The UUID of the chassis that has bound it."""
 
     def fault(self, kind: Kind, predicate: str, column: str, fix: Fix) -> Evidence:
-        return evidence_of(kind, f"{self.title or self.name} {predicate}", Row(TABLE, self.name, column, self.uuid), fix)
+        return evidence_of(
+            kind, f"{self.title or self.name} {predicate}", Row(TABLE, self.name, column, self.uuid), fix
+        )
 
 
 def request_fix(port: str, chassis: str) -> Fix:
@@ -45,17 +47,25 @@ def request_fix(port: str, chassis: str) -> Fix:
 
 
 def migration_fix(port: str, wanted: str, target: str) -> Fix:
-    """The command that adds a host to those that a bound port requests. The `target` alone would cut off the running VM."""
+    """The command that adds a host to those that a bound port requests.
+
+    The `target` alone would cut off the running VM.
+    """
     advice = f"if its VM migrates to {target}; otherwise delete the interface there"
     return request_fix(port, f"{wanted},{target}").but(advice=advice)
 
 
 def interface_fix(device: str, ids: Mapping[str, str]) -> Fix:
-    return command("ovs-vsctl", "set", "Interface", device, *(f"external_ids:{key}=" + atom(value) for key, value in ids.items()))
+    return command(
+        "ovs-vsctl", "set", "Interface", device, *(f"external_ids:{key}=" + atom(value) for key, value in ids.items())
+    )
 
 
 def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], parent: str = "") -> Evidence | None:
-    """The fault if `requested-chassis` excludes the `host` with a port's interface or `parent`. None stands for some excluded host."""
+    """The fault if `requested-chassis` excludes the `host` with a port's interface or `parent`.
+
+    None stands for some excluded host.
+    """
     wanted = REQUESTED(port.options)
     if not wanted or (host and is_registered(wanted.split(","), [host])):
         return None
@@ -74,13 +84,18 @@ def requested_elsewhere(port: Port, host: Host | None, hosts: Sequence[Host], pa
 
 
 def unplugged(port: Port, device: str = "", iface_id: str = "") -> Evidence:
-    """The fault of a port that no host has claimed. The databases do not show whether it has an interface. `device` is a local
-    interface that seems meant for it, but has another `iface_id`.
+    """The fault of a port that no host has claimed.
+
+    The databases do not show whether it has an interface. `device` is a local interface that seems meant for it, but
+    has another `iface_id`.
     """
     wanted = REQUESTED(port.options)
     ids = _interface_ids(port)
     if device:
-        predicate = f"{_unclaimed(port)}; its interface needs {_as_settings(ids)}, and interface {device} has {iface_id or 'no iface-id'}"
+        predicate = (
+            f"{_unclaimed(port)}; its interface needs {_as_settings(ids)}, and interface {device} has "
+            f"{iface_id or 'no iface-id'}"
+        )
         return port.fault(Kind.MISSING_INTERFACE, predicate, "name", interface_fix(device, ids))
     predicate = f"{_unclaimed(port)}; its interface needs {_as_settings(ids)}"
     if wanted:
@@ -102,12 +117,16 @@ def on_lagging_host(port: Port, lagging: Iterable[Lagging]) -> Evidence | None:
     """The fault of a port that no host has claimed, if it may be on a host that is cut off or behind."""
     wanted = REQUESTED(port.options)
     possible = sorted(
-        (each for each in lagging if not wanted or is_registered(wanted.split(","), [each.host])), key=lambda each: each.host.title
+        (each for each in lagging if not wanted or is_registered(wanted.split(","), [each.host])),
+        key=lambda each: each.host.title,
     )
     if not possible:
         return None
     states = []
-    for is_cut_off, state in ((True, "no session with the southbound database"), (False, "not applied the latest changes")):
+    for is_cut_off, state in (
+        (True, "no session with the southbound database"),
+        (False, "not applied the latest changes"),
+    ):
         if names := [each.host.title for each in possible if each.is_cut_off is is_cut_off]:
             states.append(f"{some_of(names)} {'has' if len(names) == 1 else 'have'} {state}")
     predicate = f"{_unclaimed(port)}, and {' and '.join(states)}"
@@ -145,7 +164,9 @@ def stranded(port: Port, *, is_lost: bool = True) -> Evidence:
     """The fault of a port that was in use when its chassis was removed."""
     predicate = "is not bound to a host: its last host has been removed, or the ovn-controller there has been stopped"
     fix = command(*START_CONTROLLER.split(), host="its host")
-    return Evidence(f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "up", port.uuid), (fix,), lost_if(is_lost))
+    return Evidence(
+        f"{port.title or port.name} {predicate}", Row(TABLE, port.name, "up", port.uuid), (fix,), lost_if(is_lost)
+    )
 
 
 def wrong_version(port: Port, device: str, ids: Mapping[str, str]) -> Evidence | None:
@@ -163,16 +184,32 @@ def without_remote_host(port: Port) -> Evidence:
     reason = "it has no requested-chassis, and ovn-ic has given it no gateway"
     fix = request_fix(port.name, Blank("HOST"))
     if name := REQUESTED(port.options):
-        words = "--may-exist", "chassis-add", name, "geneve", Blank("IP"), "--", "set", "Chassis", name, "other_config:is-remote=true"
+        words = (
+            "--may-exist",
+            "chassis-add",
+            name,
+            "geneve",
+            Blank("IP"),
+            "--",
+            "set",
+            "Chassis",
+            name,
+            "other_config:is-remote=true",
+        )
         reason = f"the southbound database has no remote chassis {name}"
         fix = command("ovn-sbctl", *words, advice="or restart the program that adds it")
     else:
         fix = fix.but(advice="with ovn-ic, give its router port a gateway chassis in the other zone instead")
-    return port.fault(Kind.REMOTE_PORT, f"leads to another availability zone, but has no host: {reason}", "options", fix)
+    return port.fault(
+        Kind.REMOTE_PORT, f"leads to another availability zone, but has no host: {reason}", "options", fix
+    )
 
 
 def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> Evidence | None:
-    """The fault if no parent of a virtual port may use its address. `parents` has the `port_security` of each that exists."""
+    """The fault if no parent of a virtual port may use its address.
+
+    `parents` has the `port_security` of each that exists.
+    """
     try:
         address = ip_address(SwitchPortOptions.virtual_ip(port.options))
     except ValueError:
@@ -181,17 +218,26 @@ def forbidden_virtual_ip(port: Port, parents: Mapping[str, tuple[str, ...]]) -> 
     for name, security in parents.items():
         entries = entries_in_effect(security)
         # A VRRP entry has rules of its own.
-        if not entries or any(entry.is_virtual or allows_source(entry, entry.mac, address.version, int(address)) for entry in entries):
+        if not entries or any(
+            entry.is_virtual or allows_source(entry, entry.mac, address.version, int(address)) for entry in entries
+        ):
             return None
         words += "--", "lsp-set-port-security", name, *security, f"{format_mac(entries[0].mac)} {address}"
     if not words:
         return None
-    sentence = f"the virtual port {port.title or port.name} is unusable: port_security of {', '.join(parents)} does not allow {address}"
-    return evidence_of(Kind.FORBIDDEN_VIRTUAL_IP, sentence, Row(TABLE, next(iter(parents)), "port_security"), nbctl(*words[1:]))
+    sentence = (
+        f"the virtual port {port.title or port.name} is unusable: port_security of {', '.join(parents)} does not "
+        f"allow {address}"
+    )
+    return evidence_of(
+        Kind.FORBIDDEN_VIRTUAL_IP, sentence, Row(TABLE, next(iter(parents)), "port_security"), nbctl(*words[1:])
+    )
 
 
 def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], mac: int | None) -> Evidence | None:
-    """The fault if a VM's `mac` is not in the `addresses` of its port, unless `port_security` allows it for other IP addresses."""
+    """The fault if a VM's `mac` is not in the `addresses` of its port, unless `port_security` allows it for other IP
+    addresses.
+    """
     listed = [parsed.mac for parsed in parse_address_lists(addresses)]
     # An entry without a MAC address, such as `unknown` or `dynamic`, may stand for any.
     if not mac or not listed or len(listed) < len(addresses):
@@ -211,7 +257,9 @@ def wrong_mac(port: Port, addresses: tuple[str, ...], security: Sequence[str], m
 def _has_same_ips(addresses: tuple[str, ...], security: Sequence[str], mac: int) -> bool:
     """Whether `port_security` gives `mac` exactly the IP addresses that `addresses` gives to another MAC address."""
     own = {frozenset(entry.split()[1:]) for entry in addresses}
-    return any(parse_mac(words[0]) == mac and frozenset(words[1:]) in own for words in map(str.split, security) if words[1:])
+    return any(
+        parse_mac(words[0]) == mac and frozenset(words[1:]) in own for words in map(str.split, security) if words[1:]
+    )
 
 
 def port_with_mac(bindings: Iterable[sb.PortBinding], mac: int | None) -> str:
@@ -223,8 +271,9 @@ def port_with_mac(bindings: Iterable[sb.PortBinding], mac: int | None) -> str:
 
 
 def foreign_interface(port: str, device: str, owner: str) -> Evidence:
-    """The fault of an interface that names one port, but has the MAC address of the unbound port `owner`. To change the port's
-    address instead would cut off its real VM.
+    """The fault of an interface that names one port, but has the MAC address of the unbound port `owner`.
+
+    To change the port's address instead would cut off its real VM.
     """
     sentence = f"interface {device} has the iface-id {port}, but its VM has the MAC address of {owner}"
     fix = interface_fix(device, {InterfaceIds.iface_id: owner})

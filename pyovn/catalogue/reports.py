@@ -16,7 +16,9 @@ KEYS = ChassisReports.ovn_problems, ChassisReports.ovn_remedies, ChassisReports.
 """The key for each field of `Report`. Each has one line for each problem."""
 _BEFORE_26_3_8 = {"port": r"\blport ([^, ]+)", "network": r"not found for network '(.*)'$"}
 """Earlier releases publish no subjects. Their messages, which cannot change any more, have them at these places."""
-_BLANK = re.compile(r"(?:(?<=[=:,])(?:ADDRESS(?:ES)?|(?:NETWORK:)?BRIDGE|CHASSIS|DEVICE|FILE|NETWORK|PORTS|TABLE|TYPE|VNI)|^ROUTER)$")
+_BLANK = re.compile(
+    r"(?:(?<=[=:,])(?:ADDRESS(?:ES)?|(?:NETWORK:)?BRIDGE|CHASSIS|DEVICE|FILE|NETWORK|PORTS|TABLE|TYPE|VNI)|^ROUTER)$"
+)
 """The placeholders that hosts write at the end of a word. The column holds only text."""
 
 
@@ -24,8 +26,8 @@ class Report(NamedTuple):
     text: str
     remedy: str
     subject: str
-    """`port:NAME` for a port that the host cannot bind, `network:NAME` for a physical network without its bridge, `uplink:PORT`
-    for a port whose physical network has no bridge, or else `host`.
+    """`port:NAME` for a port that the host cannot bind, `network:NAME` for a physical network without its bridge,
+    `uplink:PORT` for a port whose physical network has no bridge, or else `host`.
     """
 
 

@@ -34,7 +34,10 @@ def obstacles(near: Host, far: Host) -> list[Kind]:
 
 
 def tunnel_fault(kind: Kind, near: Host, far: Host, hosts: Sequence[Host]) -> Evidence:
-    """The fault for one of the `obstacles`. Its fix changes the host that has fewer peers to lose among `hosts`, or else `far`."""
+    """The fault for one of the `obstacles`.
+
+    Its fix changes the host that has fewer peers to lose among `hosts`, or else `far`.
+    """
     odd, usual = sorted((far, near), key=lambda host: sum(_REQUIREMENTS[kind](host, other) for other in hosts))
     column = "encaps"
     if kind is Kind.TUNNEL_TYPE:
@@ -61,14 +64,21 @@ def loopback_endpoint(host: Host, other: Host) -> Evidence | None:
     """The fault if only `host` has a loopback address as its tunnel endpoint. If both have, they share a machine."""
     if not host.ips or not all(map(is_loopback, host.ips)) or any(map(is_loopback, other.ips)):
         return None
-    sentence = f"{other.title} cannot reach the tunnel endpoint of {host.title}, which is the loopback address {min(host.ips)}"
+    sentence = (
+        f"{other.title} cannot reach the tunnel endpoint of {host.title}, which is the loopback address {min(host.ips)}"
+    )
     return evidence_of(
-        Kind.LOOPBACK_ENDPOINT, sentence, host.column("encaps"), setting_fix(host.title, HostIds.ovn_encap_ip, Blank("ADDRESS"))
+        Kind.LOOPBACK_ENDPOINT,
+        sentence,
+        host.column("encaps"),
+        setting_fix(host.title, HostIds.ovn_encap_ip, Blank("ADDRESS")),
     )
 
 
 def large_datapath_key(datapath: sb.DatapathBinding) -> Evidence | None:
-    """The fault if VXLAN cannot carry the key of a switch or router. ovn-northd keeps the keys that it has assigned for Geneve."""
+    """The fault if VXLAN cannot carry the key of a switch or router. ovn-northd keeps the keys that it has assigned for
+    Geneve.
+    """
     if datapath.tunnel_key <= MAX_VXLAN_DATAPATH_KEY:
         return None
     ids = datapath.external_ids
@@ -77,23 +87,36 @@ def large_datapath_key(datapath: sb.DatapathBinding) -> Evidence | None:
     else:
         column = Row("Logical_Switch", DatapathIds.name(ids), "other_config", DatapathIds.logical_switch(ids))
     fix = nbctl("set", column.table, column.uuid, f"{column.name}:requested-tnl-key=" + Blank("KEY"))
-    return _too_large(f"{'router' if router else 'switch'} {DatapathIds.name2(ids) or column.name}", datapath.tunnel_key, column, fix)
+    return _too_large(
+        f"{'router' if router else 'switch'} {DatapathIds.name2(ids) or column.name}", datapath.tunnel_key, column, fix
+    )
 
 
 def large_port_key(port: sb.PortBinding, datapath: sb.DatapathBinding) -> Evidence | None:
-    """Like `large_datapath_key`, for a port to which tunnels lead. For a gateway port, that is its chassisredirect port."""
+    """Like `large_datapath_key`, for a port to which tunnels lead.
+
+    For a gateway port, that is its chassisredirect port.
+    """
     if port.tunnel_key <= VXLAN_FLOOD_KEY:
         return None
     table = "Logical_Router_Port" if DatapathIds.logical_router(datapath.external_ids) else "Logical_Switch_Port"
     fix = nbctl("set", table, port.logical_port, "options:requested-tnl-key=" + Blank("KEY"))
     if port.type == "chassisredirect":
-        fix = command("ovn-sbctl", "destroy", "Port_Binding", port.logical_port, advice="ovn-northd creates it again, with a new key")
+        fix = command(
+            "ovn-sbctl",
+            "destroy",
+            "Port_Binding",
+            port.logical_port,
+            advice="ovn-northd creates it again, with a new key",
+        )
     column = Row(table, PortOptions.distributed_port(port.options) or port.logical_port, "options")
     return _too_large(port.logical_port, port.tunnel_key, column, fix)
 
 
 def _too_large(subject: str, key: int, column: Row, fix: Fix) -> Evidence:
-    return evidence_of(Kind.TUNNEL_KEY, f"{subject} has the tunnel key {key}, which is too large for the VXLAN tunnels", column, fix)
+    return evidence_of(
+        Kind.TUNNEL_KEY, f"{subject} has the tunnel key {key}, which is too large for the VXLAN tunnels", column, fix
+    )
 
 
 def tunnel_overhead(kind: str, endpoint: str) -> int:
@@ -105,4 +128,8 @@ def small_mtu(path: str, device: str, mtu: int, overhead: int = 0) -> tuple[str,
     """The sentence, the evidence and the advice if the MTU of a device on a path is too small for the VMs."""
     fits = mtu - overhead
     added = f"the tunnel adds {overhead} bytes, and " if overhead else ""
-    return f"packets above {fits} bytes do not fit through {path}", f"{added}{device} has the MTU {mtu}", f"set the MTU {fits} in the VMs"
+    return (
+        f"packets above {fits} bytes do not fit through {path}",
+        f"{added}{device} has the MTU {mtu}",
+        f"set the MTU {fits} in the VMs",
+    )

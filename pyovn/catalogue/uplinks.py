@@ -10,8 +10,10 @@ ANY_HOST = Blank("HOST")
 
 
 def missing_localnet(switch: Row, record: str) -> Evidence:
-    """The fault of a switch that a gateway uses as its uplink. The rows show neither the physical network nor its VLAN, and the next hop
-    may also have been a VM. `record` is the switch as ovn-nbctl accepts it.
+    """The fault of a switch that a gateway uses as its uplink.
+
+    The rows show neither the physical network nor its VLAN, and the next hop may also have been a VM. `record` is the
+    switch as ovn-nbctl accepts it.
     """
     words = ("lsp-add-localnet-port", record, f"{switch.name}-physical", Blank("NETWORK"))
     fix = nbctl(*words, joins=True, advice="with tag_request for a VLAN; if the next hop is a VM, add its port instead")
@@ -19,7 +21,9 @@ def missing_localnet(switch: Row, record: str) -> Evidence:
 
 
 def without_transit_gateway(port: str, host: str = ANY_HOST) -> Evidence:
-    """The fault of a distributed router's port on a transit switch of ovn-ic, which can announce only a gateway's host."""
+    """The fault of a distributed router's port on a transit switch of ovn-ic, which can announce only a
+    gateway's host.
+    """
     sentence = f"{port} has no gateway chassis, so other availability zones cannot send to it"
     return _needing_gateway(Kind.TRANSIT_GATEWAY, sentence, port, host)
 

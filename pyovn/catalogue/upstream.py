@@ -1,4 +1,6 @@
-"""The deliberate differences from upstream's daemons that change an answer, and the tests that tell which daemon runs."""
+"""The deliberate differences from upstream's daemons that change an answer, and the tests that tell which
+daemon runs.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +19,9 @@ NORTHD = "ovn-northd"
 
 
 class Difference(Enum):
-    """Upstream's program, its behavior, and the stage and priority of each logical flow that only pyovn's ovn-northd makes."""
+    """Upstream's program, its behavior, and the stage and priority of each logical flow that only pyovn's ovn-northd
+    makes.
+    """
 
     EMPTY_PORT_GROUP = CONTROLLER, "ignores a whole ACL if one of its port groups has no member on the switch"
     INTERCONNECTION = CONTROLLER, "makes no tunnels to other availability zones without ovn-is-interconn"
@@ -25,18 +29,39 @@ class Difference(Enum):
     COMMA = NORTHD, "ignores the addresses after a comma"
     FUNCTION_GROUP = NORTHD, "ignores a drop or reject ACL that names a network function group"
     VIP_ON_SNAT = NORTHD, "loses the replies to outgoing connections if the SNAT address is also a VIP without a port"
-    OWN_ADDRESS = NORTHD, "lets the router answer a VM's probe for an address that NAT maps to itself, so the VM may see a conflict"
-    ARP_PROXY = NORTHD, "lets every host answer for an arp_proxy, so physical switches may learn the wrong host", ("ls_in_arp_rsp", 31)
-    FRAGMENTED_REPLY = NORTHD, "leaves the backend's address in a fragmented reply through a gateway port", ("lr_out_undnat", 119)
-    LOCALNET_STATE = NORTHD, "26.03 applies to-lport ACLs at a localnet port with the sender's conntrack state", ("ls_out_pre_acl", 111)
+    OWN_ADDRESS = (
+        NORTHD,
+        "lets the router answer a VM's probe for an address that NAT maps to itself, so the VM may see a conflict",
+    )
+    ARP_PROXY = (
+        NORTHD,
+        "lets every host answer for an arp_proxy, so physical switches may learn the wrong host",
+        ("ls_in_arp_rsp", 31),
+    )
+    FRAGMENTED_REPLY = (
+        NORTHD,
+        "leaves the backend's address in a fragmented reply through a gateway port",
+        ("lr_out_undnat", 119),
+    )
+    LOCALNET_STATE = (
+        NORTHD,
+        "26.03 applies to-lport ACLs at a localnet port with the sender's conntrack state",
+        ("ls_out_pre_acl", 111),
+    )
     FLOATING_BACKEND = (
-        NORTHD, "does not serve a distributed floating IP on a port on which its VM is a backend",
-        ("lr_in_gw_redirect", 210), ("lr_out_post_undnat", 210),
-    )  # fmt: skip
+        NORTHD,
+        "does not serve a distributed floating IP on a port on which its VM is a backend",
+        ("lr_in_gw_redirect", 210),
+        ("lr_out_post_undnat", 210),
+    )
     BRIDGED_HAIRPIN = (
-        NORTHD, "does not translate the source of a connection to the router's own NAT address with redirect-type=bridged",
-        ("lr_in_unsnat", 34000), ("lr_in_dnat", 34000), ("lr_in_arp_resolve", 34000), ("lr_in_arp_request", 210),
-    )  # fmt: skip
+        NORTHD,
+        "does not translate the source of a connection to the router's own NAT address with redirect-type=bridged",
+        ("lr_in_unsnat", 34000),
+        ("lr_in_dnat", 34000),
+        ("lr_in_arp_resolve", 34000),
+        ("lr_in_arp_request", 210),
+    )
 
     def __init__(self, program: str, behavior: str, *own_flows: tuple[str, int]) -> None:
         self.sentence = f"upstream's {program} {behavior}"
@@ -49,13 +74,19 @@ def runs_upstream(chassis: Host | sb.Chassis) -> bool:
 
 
 def has_upstream_northd(root: nb.NBGlobal) -> bool:
-    """Whether upstream's ovn-northd compiles a network that has hosts. One of its releases has pyovn's version, but records no key."""
+    """Whether upstream's ovn-northd compiles a network that has hosts.
+
+    One of its releases has pyovn's version, but records no key.
+    """
     version = GlobalOptions.northd_internal_version(root.options)
     return bool(version) and (version != INTERNAL_VERSION or GlobalIds.ovn_last_tunnel_key not in root.external_ids)
 
 
 def optional_groups(match: str) -> list[str]:
-    """The port groups of a match, if it may select packets although one of them is empty. See `Difference.EMPTY_PORT_GROUP`."""
+    """The port groups of a match, if it may select packets although one of them is empty.
+
+    See `Difference.EMPTY_PORT_GROUP`.
+    """
     # Without these characters, a match has no alternatives.
     if "@" not in match or not ("||" in match or "{" in match or "!(" in match.replace(" ", "")):
         return []

@@ -1,4 +1,5 @@
-"""The interface between a command line and a database. Any `Client` can run the ctl programs: over a socket, or within a lab.
+"""The interface between a command line and a database. Any `Client` can run the ctl programs: over a socket, or within
+a lab.
 
 This module and those below `ctl/` import nothing that slows start-up (no typing, dataclasses, re, argparse).
 """
@@ -22,11 +23,13 @@ if TYPE_CHECKING:
         """A session with an OVSDB server (RFC 7047 section 4), in JSON values."""
 
         def call(self, method: str, params: list[Any], /) -> Any:
-            """The result of a request. Raises `ServerError` for an error reply and `Unreachable` if the connection ended."""
+            """The result of a request. Raises `ServerError` for an error reply and `Unreachable` if the connection
+            ended.
+            """
 
         def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
-            """The notifications received since the last call, as (method, parameters) pairs. If there are none, waits up to `seconds` for
-            one.
+            """The notifications received since the last call, as (method, parameters) pairs. If there are none, waits
+            up to `seconds` for one.
             """
 
         def close(self) -> None:
@@ -69,14 +72,18 @@ class Target:
         self.database = database
         self.leader_only = leader_only
         self.must_be_current = must_be_current
-        """Refuse a server that is cut off from its cluster even if it is the only remote, because its data may be old."""
+        """Refuse a server that is cut off from its cluster even if it is the only remote, because its data
+        may be old.
+        """
         self.shuffle = shuffle
         self.retry = retry
         """Retry until the server is reachable."""
         self.timeout_s = timeout_s
         """The time limit for the whole command in seconds; 0 for none."""
         self.tls = tls or {}
-        """The TLS options by name (private-key, certificate, ca-cert, bootstrap-ca-cert, ssl-protocols …), as given on the command line."""
+        """The TLS options by name (private-key, certificate, ca-cert, bootstrap-ca-cert, ssl-protocols …), as given on
+        the command line.
+        """
 
 
 class CommandError(Exception):
@@ -106,12 +113,15 @@ class Unreachable(Exception):
 
 
 NAME_THE_DATABASES = (
-    "if OVN runs elsewhere, as on another host or in a container, name its databases with --nb and --sb; `pyovn lab` needs no OVN"
+    "if OVN runs elsewhere, as on another host or in a container, name its databases with --nb and --sb; "
+    "`pyovn lab` needs no OVN"
 )
 
 
 def advice_for(remote: str) -> str:
-    """Text for the end of a message of `pyovn` that a database cannot be reached; empty unless that is a local OVN database."""
+    """Text for the end of a message of `pyovn` that a database cannot be reached; empty unless that is a local OVN
+    database.
+    """
     if not (remote.startswith("unix:") and remote.endswith(("/ovnnb_db.sock", "/ovnsb_db.sock"))):
         return ""
     return f"; {NAME_THE_DATABASES}"
@@ -122,7 +132,9 @@ class TimedOut(Exception):
 
 
 class TryAgain(Exception):
-    """Raised by a command such as wait-until whose condition is not met yet. The command line runs again when the database changes."""
+    """Raised by a command such as wait-until whose condition is not met yet. The command line runs again when the
+    database changes.
+    """
 
 
 class Exit(Exception):

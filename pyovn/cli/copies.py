@@ -1,5 +1,6 @@
-"""Copies a server's databases into this process and runs ovn-northd on the copies. Commands that need ovn-northd's internal state can
-then also work where upstream's ovn-northd is deployed.
+"""Copies a server's databases into this process and runs ovn-northd on the copies.
+
+Commands that need ovn-northd's internal state can then also work where upstream's ovn-northd is deployed.
 """
 
 from __future__ import annotations
@@ -30,14 +31,22 @@ if TYPE_CHECKING:
     from pyovn.cli.selections import Selection
     from pyovn.ovsdb.store import Store
 
-NUMBERED = (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP, Stage.LR_IN_POLICY, Stage.LR_IN_POLICY_ECMP)
-"""The stages whose southbound flows must be copied, because `ovn-northd` recovers the ids of route tables, ECMP groups and policy
-chains from them.
+NUMBERED = (
+    Stage.LR_IN_IP_ROUTING_PRE,
+    Stage.LR_IN_IP_ROUTING,
+    Stage.LR_IN_IP_ROUTING_ECMP,
+    Stage.LR_IN_POLICY,
+    Stage.LR_IN_POLICY_ECMP,
+)
+"""The stages whose southbound flows must be copied, because `ovn-northd` recovers the ids of route tables, ECMP groups
+and policy chains from them.
 """
 
 
 class ReadOnlyClient:
-    """A `Client` of a database in this process; `name` is its file. `add_flows` is called before logical flows are selected."""
+    """A `Client` of a database in this process; `name` is its file. `add_flows` is called before logical flows are
+    selected.
+    """
 
     def __init__(self, database: Database, name: str, add_flows: Callable[[], None] | None = None) -> None:
         self._database = database
@@ -51,7 +60,9 @@ class ReadOnlyClient:
             # A file has no sessions. Upstream's server, which does not tell them, replies in the same way.
             raise ServerError("unknown method")
         if method != "transact" or any(operation["op"] != "select" for operation in params[1:]):
-            raise CommandError(f"{self._name} is a file, which is only read; to change or watch a database, name its server")
+            raise CommandError(
+                f"{self._name} is a file, which is only read; to change or watch a database, name its server"
+            )
         if self._add_flows and any(operation.get("table") == "Logical_Flow" for operation in params[1:]):
             self._add_flows()
         return transact_json(self._database, params[1:])
@@ -85,8 +96,8 @@ def rows_without_flows(store: Local) -> list[Change]:
 
 
 def as_insertions(module: ModuleType, tables: dict[str, list[Any]], schema_version: str = "") -> list[Change]:
-    """Convert the result of `selections.select` to insertions of rows in this release's schema. For a newer release, they include the
-    record of the contents that do not fit.
+    """Convert the result of `selections.select` to insertions of rows in this release's schema. For a newer release,
+    they include the record of the contents that do not fit.
     """
     roots = tables.get(root_of(module.SCHEMA).__table__, ())
     if origin := recorded(module.SCHEMA, origin_of(schema_version, (plain(row["options"]) for row in roots))):
@@ -96,7 +107,11 @@ def as_insertions(module: ModuleType, tables: dict[str, list[Any]], schema_versi
 
 
 def _empty(module: ModuleType) -> Database:
-    return Database(schema_of(module), {**tables_of(module), **RECORD}, map("{:08x}-0000-4000-8000-c0b1e5000000".format, count(1)).__next__)
+    return Database(
+        schema_of(module),
+        {**tables_of(module), **RECORD},
+        map("{:08x}-0000-4000-8000-c0b1e5000000".format, count(1)).__next__,
+    )
 
 
 def scratch(module: ModuleType, rows: Iterable[Change] = ()) -> Local:
@@ -119,13 +134,17 @@ def unchecked(module: ModuleType, rows: Iterable[Change]) -> Local:
 
 def rows_of(module: ModuleType, store: Store) -> list[Change]:
     """All rows of a store, as insertions."""
-    rows = [Change(table, row.uuid, None, row) for table in tables_of(module).values() for row in store.rows(table).values()]
+    rows = [
+        Change(table, row.uuid, None, row) for table in tables_of(module).values() for row in store.rows(table).values()
+    ]
     rows += [Change(Misfit, row.uuid, None, row) for row in record_in(store, Misfit)]
     return rows + [change for origin in record_in(store, Origin) for change in recorded(module.SCHEMA, origin)]
 
 
 def copy_of(module: ModuleType, store: Store) -> Local:
-    """An in-memory database with all rows of a store. The rows are copied without constraint checks and without change notifications."""
+    """An in-memory database with all rows of a store. The rows are copied without constraint checks and without change
+    notifications.
+    """
     copy = Local(_empty(module))
     for name, table in tables_of(module).items():
         copy.database.tables[name].add(dict(store.rows(table).items()))
@@ -133,12 +152,17 @@ def copy_of(module: ModuleType, store: Store) -> Local:
 
 
 def compiler_beside(northbound: Client, southbound: Client) -> Northd:
-    """A paused in-process ovn-northd on copies of these two databases. It computes the same flows as the deployed ovn-northd. Of the
-    logical flows, only those of the `NUMBERED` stages are copied.
+    """A paused in-process ovn-northd on copies of these two databases. It computes the same flows as the deployed
+    ovn-northd. Of the logical flows, only those of the `NUMBERED` stages are copied.
     """
     some = [selection for selection in whole_tables(southbound, sb) if selection[0] != "Logical_Flow"]
-    some += [("Logical_Flow", [["external_ids", "includes", ["map", [["stage-name", stage.stage_name]]]]]) for stage in NUMBERED]
-    compiler = Northd(scratch(nb, selected(northbound, nb, whole_tables(northbound, nb))), scratch(sb, selected(southbound, sb, some)))
+    some += [
+        ("Logical_Flow", [["external_ids", "includes", ["map", [["stage-name", stage.stage_name]]]]])
+        for stage in NUMBERED
+    ]
+    compiler = Northd(
+        scratch(nb, selected(northbound, nb, whole_tables(northbound, nb))), scratch(sb, selected(southbound, sb, some))
+    )
     compiler.paused = True
     compiler.tick(0.0)
     compiler.compile()

@@ -1,4 +1,6 @@
-"""`ovn-detrace`: prints the logical flow, port or northbound row behind each cookie of an `ofproto/trace` (ovn-detrace(1))."""
+"""`ovn-detrace`: prints the logical flow, port or northbound row behind each cookie of an `ofproto/trace`
+(ovn-detrace(1)).
+"""
 
 from __future__ import annotations
 
@@ -43,16 +45,27 @@ Options:
 NORTHBOUND = {
     "ACL": "ACL: {direction}, priority={priority}, match=({match}), {action}{logged}",
     "DHCP_Options": "DHCP Options: cidr {cidr} options ({options})",
-    "Forwarding_Group": "Forwarding Group: name {name} vip {vip} vmac {vmac} liveness {liveness} child ports ({child_port})",
-    "Logical_Switch_Port":
-        "Logical Switch Port: {name} type {type} (addresses {addresses}, dynamic addresses {dynamic_addresses}, security {port_security})",
-    "Logical_Router_Port": "Logical Router Port: {name} mac {mac} networks {networks} ipv6_ra_configs {ipv6_ra_configs}",
-    "Logical_Router_Policy": "Logical Router Policy: priority {priority} match {match} action {action} nexthops {nexthops}",
+    "Forwarding_Group": (
+        "Forwarding Group: name {name} vip {vip} vmac {vmac} liveness {liveness} child ports ({child_port})"
+    ),
+    "Logical_Switch_Port": (
+        "Logical Switch Port: {name} type {type} (addresses {addresses}, dynamic addresses {dynamic_addresses}, "
+        "security {port_security})"
+    ),
+    "Logical_Router_Port": (
+        "Logical Router Port: {name} mac {mac} networks {networks} ipv6_ra_configs {ipv6_ra_configs}"
+    ),
+    "Logical_Router_Policy": (
+        "Logical Router Policy: priority {priority} match {match} action {action} nexthops {nexthops}"
+    ),
     "Load_Balancer": "Load Balancer: {name} protocol {protocol} vips {vips} ip_port_mappings {ip_port_mappings}",
-    "NAT": "NAT: external IP {external_ip} external_mac {external_mac} logical_ip {logical_ip} logical_port {logical_port} type {type}",
+    "NAT": (
+        "NAT: external IP {external_ip} external_mac {external_mac} logical_ip {logical_ip} logical_port "
+        "{logical_port} type {type}"
+    ),
     "Logical_Router_Static_Route": "Route: {ip_prefix} via {nexthop} (port {output_port}), policy={policy}",
     "QoS": "QoS: priority {priority} direction {direction} match {match} action {action} bandwidth {bandwidth}",
-}  # fmt: skip
+}
 """The output format for a row of each northbound table that a logical flow can come from."""
 
 SOUTHBOUND = {
@@ -120,9 +133,13 @@ class Store:
 
 
 class Explainer:
-    """Looks up the rows behind OpenFlow cookies and port numbers. If a database is None, its part of the explanation is omitted."""
+    """Looks up the rows behind OpenFlow cookies and port numbers. If a database is None, its part of the explanation is
+    omitted.
+    """
 
-    def __init__(self, northbound: Store | None, southbound: Store | None, host: Store | None, *, all_rows: bool = False) -> None:
+    def __init__(
+        self, northbound: Store | None, southbound: Store | None, host: Store | None, *, all_rows: bool = False
+    ) -> None:
         self.northbound = northbound
         self.southbound = southbound
         self.host = host
@@ -139,7 +156,9 @@ class Explainer:
             return
         for table, form in SOUTHBOUND.items():
             for row in self.southbound.starting(table, cookie):
-                yield from self._logical_flow(row) if table == "Logical_Flow" else self._other(self.southbound, form, row)
+                yield from (
+                    self._logical_flow(row) if table == "Logical_Flow" else self._other(self.southbound, form, row)
+                )
 
     def _datapaths(self, southbound: Store, uuids: list[str]) -> Iterator[str]:
         known = southbound.rows("Datapath_Binding")
@@ -165,7 +184,10 @@ class Explainer:
             for table, form in NORTHBOUND.items():
                 for row in self.northbound.starting(table, hint):
                     logged = " (log)" if row.get("log") is True else ""
-                    yield f"   * {form.format_map({**{name: text(value) for name, value in row.items()}, 'logged': logged})}"
+                    yield (
+                        "   * "
+                        f"{form.format_map({**{name: text(value) for name, value in row.items()}, 'logged': logged})}"
+                    )
 
     def _other(self, southbound: Store, form: str, row: Row) -> Iterator[str]:
         words = {name: text(value) for name, value in row.items()}
@@ -176,7 +198,9 @@ class Explainer:
             words["ports"] = ", ".join(ports[uuid]["logical_port"] for uuid in _members(row["ports"]) if uuid in ports)
         if "chassis" in row:
             hosts = [southbound.rows("Chassis").get(uuid) for uuid in _members(row["chassis"])]
-            words["chassis"] = ", ".join(f'chassis-name "{host["name"]}", chassis-str "{host["hostname"]}"' for host in hosts if host)
+            words["chassis"] = ", ".join(
+                f'chassis-name "{host["name"]}", chassis-str "{host["hostname"]}"' for host in hosts if host
+            )
         yield f"  * {form.format_map(words)}".rstrip(", ")
 
     def port(self, number: str) -> Iterator[str]:
@@ -205,7 +229,9 @@ def explained(lines: Iterable[str], explainer: Explainer) -> Iterator[str]:
     yield from pending
 
 
-def run(argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: Writer, err: Writer, connect: Connect) -> int:
+def run(
+    argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: Writer, err: Writer, connect: Connect
+) -> int:
     """Run the command line; returns the exit status."""
     try:
         options = parse(argv)
@@ -228,7 +254,9 @@ def run(argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: W
     stores = (
         store("OVN_Northbound", options.get("ovnnb") or default_remote(env, "nb")),
         store("OVN_Southbound", options.get("ovnsb") or default_remote(env)),
-        store("Open_vSwitch", options.get("ovsdb") or f"unix:{ovs}/db.sock") if options.keys() & {"ovs", "ovsdb"} else None,
+        store("Open_vSwitch", options.get("ovsdb") or f"unix:{ovs}/db.sock")
+        if options.keys() & {"ovs", "ovsdb"}
+        else None,
     )
     try:
         for line in explained(lines, Explainer(*stores, all_rows="rows" in options)):
@@ -242,5 +270,7 @@ def run(argv: list[str], env: Mapping[str, str], lines: Iterable[str], *, out: W
 def parse(argv: list[str]) -> dict[str, str]:
     given, operands = options_in_order(argv, OPTIONS)
     if operands:
-        raise CommandError(f"{operands[0]}: unexpected argument; the trace is read from standard input (use --help for help)")
+        raise CommandError(
+            f"{operands[0]}: unexpected argument; the trace is read from standard input (use --help for help)"
+        )
     return dict(given)

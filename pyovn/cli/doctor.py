@@ -54,13 +54,21 @@ TIMEOUT_S = 2
 MAX_TIMEOUT_S = 3600
 
 
-def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int], System], out: TextIO, err: TextIO) -> int:
-    """Run a command line; returns the exit status. `system_with` opens access to the host, given the time-out in seconds."""
+def run(
+    words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int], System], out: TextIO, err: TextIO
+) -> int:
+    """Run a command line; returns the exit status. `system_with` opens access to the host, given the time-out in
+    seconds.
+    """
     try:
         options = parse_options(words, OPTIONS)
         timeout_s = whole_number(options.last("timeout", str(TIMEOUT_S)))
         if options.operands or not 0 < timeout_s <= MAX_TIMEOUT_S:
-            raise OptionError(f"unexpected argument {options.operands[0]}" if options.operands else "the timeout must be 1 to 3600 seconds")
+            raise OptionError(
+                f"unexpected argument {options.operands[0]}"
+                if options.operands
+                else "the timeout must be 1 to 3600 seconds"
+            )
     except OptionError as error:
         err.write(f"pyovn doctor: {printable(str(error))}\n")
         return INCOMPLETE
@@ -78,7 +86,9 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
             err.write(printable(f"pyovn doctor: note: {note_on(release)}") + "\n")
         if "json" not in options:
             results = [
-                each._replace(findings=with_readable_names(node, each.findings), notes=with_readable_names(node, each.notes))
+                each._replace(
+                    findings=with_readable_names(node, each.findings), notes=with_readable_names(node, each.notes)
+                )
                 for each in results
             ]
     if not results:
@@ -89,12 +99,18 @@ def run(words: Sequence[str], env: Mapping[str, str], system_with: Callable[[int
         out.write(json.dumps({"checks": [_as_json(result) for result in results]}, indent=2) + "\n")
     else:
         out.write("".join(f"{printable(line)}\n" for line in _lines(results, has_probed="probe" in options)))
-    return FAULTY if any(each.findings for each in results) else INCOMPLETE if any(each.not_checked for each in results) else HEALTHY
+    return (
+        FAULTY
+        if any(each.findings for each in results)
+        else INCOMPLETE
+        if any(each.not_checked for each in results)
+        else HEALTHY
+    )
 
 
 def _mismatch(node: Node) -> str:
-    """The reason why a file cannot be read, or why the databases do not belong together. A check reports a server that does not
-    answer.
+    """The reason why a file cannot be read, or why the databases do not belong together. A check reports a server that
+    does not answer.
     """
     try:
         if node.is_central:
@@ -147,5 +163,10 @@ def _lines(results: list[Result], *, has_probed: bool) -> Iterator[str]:
         yield f"passed: {', '.join(passed)}"
     summary = f"{counted(len(findings), 'fault') if findings else 'No fault'} found."
     if reasons and not findings:
-        summary = f"Incomplete: {counted(sum(map(len, reasons.values())), 'check')} could not run or finish, and may hide a fault."
-    yield summary + ("" if has_probed else " No packets were sent; --probe also tests tunnels, path MTUs and next hops.")
+        summary = (
+            f"Incomplete: {counted(sum(map(len, reasons.values())), 'check')} could not run or finish, and "
+            "may hide a fault."
+        )
+    yield summary + (
+        "" if has_probed else " No packets were sent; --probe also tests tunnels, path MTUs and next hops."
+    )

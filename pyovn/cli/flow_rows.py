@@ -1,4 +1,6 @@
-"""`--rows` of `ovn-trace` and `ovn-detrace`: the northbound rows behind a logical flow, and the commands that remove them."""
+"""`--rows` of `ovn-trace` and `ovn-detrace`: the northbound rows behind a logical flow, and the commands that remove
+them.
+"""
 
 from __future__ import annotations
 
@@ -26,15 +28,19 @@ class RowsBehind:
         self._rows = FlowRows(compiler_beside(northbound, southbound))
 
     def lines(self, uuid: str, datapath: str | None = None) -> Iterator[str]:
-        """Describe the northbound rows from which the logical flow with this uuid was generated, for one datapath or for all datapaths
-        that have the flow.
+        """Describe the northbound rows from which the logical flow with this uuid was generated, for one datapath or
+        for all datapaths that have the flow.
         """
-        flows = (row.new for row in selected(self._southbound, sb, [("Logical_Flow", [["_uuid", "==", ["uuid", uuid]]])]))
+        flows = (
+            row.new for row in selected(self._southbound, sb, [("Logical_Flow", [["_uuid", "==", ["uuid", uuid]]])])
+        )
         rows = [row for flow in flows if isinstance(flow, sb.LogicalFlow) for row in self._rows.behind(flow, datapath)]
         if not rows:
             yield "no northbound row was found: ovn-northd is behind, or makes this flow differently"
         for row in sorted(rows, key=row_title)[:MAX_SHOWN]:
             yield f"for {row_title(row)}" + (f": {row_values(row)}" if type(row) in HOLDERS else "")
-            yield from (f"  to remove it: {printable(command)}" for command in islice(self._rows.removals(row), MAX_SHOWN))
+            yield from (
+                f"  to remove it: {printable(command)}" for command in islice(self._rows.removals(row), MAX_SHOWN)
+            )
         if len(rows) > MAX_SHOWN:
             yield f"and for {len(rows) - MAX_SHOWN} more rows"

@@ -12,8 +12,8 @@ if TYPE_CHECKING:
     """Options by name, and whether each takes a value; None means an optional value after `=`."""
 
 SHORT = {
-    "h": "help", "V": "version", "t": "timeout", "u": "unixctl", "v": "verbose", "p": "private-key", "c": "certificate", "C": "ca-cert",
-    "f": "format", "d": "data",
+    "h": "help", "V": "version", "t": "timeout", "u": "unixctl", "v": "verbose", "p": "private-key", "c": "certificate",
+    "C": "ca-cert", "f": "format", "d": "data",
 }  # fmt: skip
 """The short options that most programs share, and their long names."""
 
@@ -21,8 +21,9 @@ SHORT = {
 def next_option(
     known: Known, argv: list[str], at: int, short: Mapping[str, str] = SHORT, additions: Container[str] = ()
 ) -> tuple[str, str | bool, int]:
-    """Parse the option at index `at`; returns its full name, its value (True for a flag), and the next index. An abbreviation matches one
-    of `additions` only if it matches no other option, so that added options never make an abbreviation ambiguous.
+    """Parse the option at index `at`; returns its full name, its value (True for a flag), and the next index. An
+    abbreviation matches one of `additions` only if it matches no other option, so that added options never make an
+    abbreviation ambiguous.
     """
     given = argv[at]
     if not given.startswith("--"):
@@ -103,13 +104,17 @@ def require_one_pair(given: Sequence[str]) -> None:
     """Raise `OptionError` if the names of the given options have `nb` or `sb` twice."""
     for name in ("nb", "sb"):
         if given.count(name) > 1:
-            raise OptionError(f"--{name} is given more than once; this command examines only one node or availability zone")
+            raise OptionError(
+                f"--{name} is given more than once; this command examines only one node or availability zone"
+            )
 
 
 def getopt(
     known: Known, short: Mapping[str, str], arguments: Sequence[str], *, stop_at_operand: bool = False
 ) -> tuple[list[tuple[str, str]], list[str]]:
-    """Parse a command line into (option, value) pairs in order, and operands. Flags have the value "". Options may follow operands."""
+    """Parse a command line into (option, value) pairs in order, and operands. Flags have the value "". Options may
+    follow operands.
+    """
     argv = list(arguments)
     at = 0
     given = []

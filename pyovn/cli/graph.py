@@ -31,7 +31,12 @@ if TYPE_CHECKING:
 NAME = "pyovn graph"
 PARTS = ("network", "hosts", "all")
 OPTIONS = (
-    Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, its file, a directory or an archive"),
+    Option(
+        "nb",
+        "required",
+        metavar="REMOTE|FILE",
+        help="remotes of the northbound database, its file, a directory or an archive",
+    ),
     Option(
         "sb",
         "required",
@@ -51,7 +56,9 @@ def wanted_part(options: Options) -> str:
 
 
 def examined(program: str, stores: Sequence[Store], err: Writer) -> str:
-    """Note and return the release of the databases if it is newer. Raises `OptionError` if they do not belong together."""
+    """Note and return the release of the databases if it is newer. Raises `OptionError` if they do not
+    belong together.
+    """
     fetches = list(map(fetch_in, stores))
     try:
         if len(fetches) > 1:
@@ -64,7 +71,9 @@ def examined(program: str, stores: Sequence[Store], err: Writer) -> str:
 
 
 def drawn(stores: Sequence[Store], options: Options, err: Writer, *, color: bool = False) -> str:
-    """Draw the northbound database and, if there is a second store, the southbound one. Returns SVG with `--output`, else text."""
+    """Draw the northbound database and, if there is a second store, the southbound one. Returns SVG with `--output`,
+    else text.
+    """
     problems = Finder(*stores).find(examined(NAME, stores, err))
     return rendered(picture(stores[0], stores[1] if stores[1:] else None, problems), options, color=color)
 

@@ -1,5 +1,7 @@
-"""`pyovn problems` and `pyovn preview`. They run `ovn-nbctl problems` and `ovn-nbctl --preview`, which only pyovn has, so that these
-work on machines where `ovn-nbctl` is upstream's.
+"""`pyovn problems` and `pyovn preview`.
+
+They run `ovn-nbctl problems` and `ovn-nbctl --preview`, which only pyovn has, so that these work on machines where
+`ovn-nbctl` is upstream's.
 """
 
 from __future__ import annotations
@@ -64,7 +66,13 @@ The exit status is 1 if the commands would fail or would break a line of the fil
 
 
 def problems(
-    words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl, *, call: QuestionRun | None = None
+    words: Sequence[str],
+    env: Mapping[str, str],
+    out: Writer,
+    err: Writer,
+    run_ctl: RunCtl,
+    *,
+    call: QuestionRun | None = None,
 ) -> int:
     """Run `pyovn problems`; returns the exit status. `call` gives access to directories, archives and several zones."""
     try:
@@ -101,7 +109,13 @@ def _names_two_files(given: Sequence[tuple[str, str]]) -> bool:
 
 
 def preview(
-    words: Sequence[str], env: Mapping[str, str], out: Writer, err: Writer, run_ctl: RunCtl, *, host: HostAccess | None = None
+    words: Sequence[str],
+    env: Mapping[str, str],
+    out: Writer,
+    err: Writer,
+    run_ctl: RunCtl,
+    *,
+    host: HostAccess | None = None,
 ) -> int:
     """Run `pyovn preview`; returns the exit status. `host` recognizes directories and archives."""
     try:
@@ -127,7 +141,9 @@ def _given(words: Sequence[str]) -> tuple[list[tuple[str, str]], list[str]]:
 
 
 def _parse(words: Sequence[str]) -> tuple[list[str], dict[str, str], list[str]]:
-    """Split the command line into options for `ovn-nbctl`, the environment variable that replaces --sb, and the commands."""
+    """Split the command line into options for `ovn-nbctl`, the environment variable that replaces --sb, and the
+    commands.
+    """
     known = _known()
     given, operands = _given(words)
     require_one_pair([name for name, _ in given])

@@ -1,5 +1,7 @@
-"""The options of `pyovn metrics`. They have their own module because the man pages are built from them before the metrics server's
-dependencies are installed.
+"""The options of `pyovn metrics`.
+
+They have their own module because the man pages are built from them before the metrics server's dependencies are
+installed.
 """
 
 from __future__ import annotations

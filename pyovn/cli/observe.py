@@ -1,4 +1,6 @@
-"""`pyovn observe`: reads packet samples from the local ovs-vswitchd, has ovn-controller describe them, and prints the selected ones."""
+"""`pyovn observe`: reads packet samples from the local ovs-vswitchd, has ovn-controller describe them, and prints the
+selected ones.
+"""
 
 from __future__ import annotations
 
@@ -37,11 +39,16 @@ OPTIONS
 The switch takes at most 50 samples of drops a second from each sender, and 200 in all,
 and the same number for new connections. An extra line counts the packets that were not shown.
 """
-OPTIONS = (*map(Option, ("dropped", "new", "json")), Option("from", "required"), Option("to", "required"), Option("help", short="h"))
+OPTIONS = (
+    *map(Option, ("dropped", "new", "json")),
+    Option("from", "required"),
+    Option("to", "required"),
+    Option("help", short="h"),
+)
 INTERVAL_S = 0.5
 SAME_CONNECTION_S = 30.0
-"""Packets with the same ports, addresses and protocol within this many seconds are reported as one new connection. This hides repeated
-SYNs, unanswered datagrams and further pings.
+"""Packets with the same ports, addresses and protocol within this many seconds are reported as one new connection. This
+hides repeated SYNs, unanswered datagrams and further pings.
 """
 WRONG = 2
 """The exit status for an invalid command line."""
@@ -62,7 +69,9 @@ class ObserveHost(NamedTuple):
 
 
 class Observation:
-    """A running `pyovn observe`. Call `poll` immediately and then every `INTERVAL_S`. The constructor and `poll` raise `CommandError`."""
+    """A running `pyovn observe`. Call `poll` immediately and then every `INTERVAL_S`. The constructor and `poll` raise
+    `CommandError`.
+    """
 
     def __init__(self, words: Sequence[str], around: ObserveHost) -> None:
         try:
@@ -70,7 +79,8 @@ class Observation:
             rest = list(options.operands)
             is_named = "from" in options or "to" in options
             senders, receivers = (
-                options.last(side, rest.pop(0) if rest and not (is_named or _is_traffic(rest)) else ANY) for side in ("from", "to")
+                options.last(side, rest.pop(0) if rest and not (is_named or _is_traffic(rest)) else ANY)
+                for side in ("from", "to")
             )
             self._selection = Selection(senders, receivers, rest)
         except (OptionError, BadTraffic) as error:
@@ -87,11 +97,16 @@ class Observation:
         as_json = "json" in self.options
         names = [] if self._has_begun else [*self._selection.names()]
         if names and (unknown := self._describe([], names).unknown):
-            raise CommandError(f"this host knows no port, switch or port group called {unknown[0]}; use an IP address instead", WRONG)
+            raise CommandError(
+                f"this host knows no port, switch or port group called {unknown[0]}; use an IP address instead", WRONG
+            )
         if (batch := self._read()) is None:
             return
         if batch.began and self._has_begun:
-            around.err.write("pyovn observe: the switch has restarted, or this command has paused; packets from that time are missing\n")
+            around.err.write(
+                "pyovn observe: the switch has restarted, or this command has paused; "
+                "packets from that time are missing\n"
+            )
         self._has_begun = True
         lines = [*text.lines(self._wanted(batch.events), around.clock, as_json=as_json)]
         lines += [text.left_out(batch.left_out, around.now(), around.clock, as_json=as_json)] if batch.left_out else []
@@ -99,7 +114,9 @@ class Observation:
         around.out.flush()
 
     def _read(self) -> Batch | None:
-        """Fetch new samples from ovs-vswitchd. If it is unreachable, return None, or raise `CommandError` if it has never answered."""
+        """Fetch new samples from ovs-vswitchd. If it is unreachable, return None, or raise `CommandError` if it has
+        never answered.
+        """
         try:
             reply = self._around.ask("ovs-vswitchd", ["observe/read", self._around.name])
         except CommandError as error:
@@ -119,7 +136,11 @@ class Observation:
 
     def _wanted(self, events: Sequence[Sampled]) -> Iterator[tuple[Sampled, Described]]:
         kinds = {kind for kind in ("dropped", "new") if kind in self.options} or {"dropped", "new"}
-        packets = [each for each in events if ("new" if each.fate == "new" else "dropped") in kinds and not self._is_known(each)]
+        packets = [
+            each
+            for each in events
+            if ("new" if each.fate == "new" else "dropped") in kinds and not self._is_known(each)
+        ]
         oldest = self._around.now() - SAME_CONNECTION_S
         self._connections = {key: last for key, last in self._connections.items() if last > oldest}
         for packet, described in zip(packets, self._describe(packets, []).packets if packets else ()):
@@ -127,20 +148,35 @@ class Observation:
                 yield packet, described
 
     def _is_known(self, packet: Sampled) -> bool:
-        """Whether a sample belongs to a connection that was already reported. Also records when the connection was last seen."""
+        """Whether a sample belongs to a connection that was already reported. Also records when the connection was last
+        seen.
+        """
         if packet.fate != "new":
             return False
-        key = packet.in_port, packet.out_port, packet.src, packet.dst, packet.protocol, packet.src_port, packet.dst_port, packet.icmp_id
+        key = (
+            packet.in_port,
+            packet.out_port,
+            packet.src,
+            packet.dst,
+            packet.protocol,
+            packet.src_port,
+            packet.dst_port,
+            packet.icmp_id,
+        )
         is_known = key in self._connections
         self._connections[key] = packet.time
         return is_known
 
     def _describe(self, packets: list[Sampled], names: list[str]) -> DescribeReply:
         try:
-            reply = self._around.ask("ovn-controller", ["pyovn/observe", json.encode(DescribeRequest(packets, names)).decode()])
+            reply = self._around.ask(
+                "ovn-controller", ["pyovn/observe", json.encode(DescribeRequest(packets, names)).decode()]
+            )
         except CommandError:
             if self._has_agent:
-                self._around.err.write("pyovn observe: pyovn's ovn-controller does not answer here, so names and causes are not shown\n")
+                self._around.err.write(
+                    "pyovn observe: pyovn's ovn-controller does not answer here, so names and causes are not shown\n"
+                )
             self._has_agent = False
             return DescribeReply([*map(without_agent, packets)], names)
         self._has_agent = True
@@ -148,7 +184,9 @@ class Observation:
 
 
 def _is_traffic(words: Sequence[str]) -> bool:
-    """Whether the arguments are a TRAFFIC description. A leading `any` is taken as SRC or DST, although it is also valid TRAFFIC."""
+    """Whether the arguments are a TRAFFIC description. A leading `any` is taken as SRC or DST, although it is also
+    valid TRAFFIC.
+    """
     if words[0] == ANY:
         return False
     try:

@@ -1,7 +1,7 @@
 """OVSDB operations as JSON values (RFC 7047, section 5.2), for command-line tools.
 
-Daemons use the typed operations of `pyovn.ovsdb.operation`. The tools use JSON instead, because they must work with any schema and
-start without importing the table classes.
+Daemons use the typed operations of `pyovn.ovsdb.operation`. The tools use JSON instead, because they must work with any
+schema and start without importing the table classes.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ def select(table: str, where: Where = (), columns: Iterable[str] | None = None) 
 
 
 def insert(table: str, row: Json, *, name: str = "", uuid: str = "") -> Json:
-    """An `insert` operation. The transaction can refer to the row as `["named-uuid", name]`. Without a name, `uuid` becomes the
-    row's uuid.
+    """An `insert` operation. The transaction can refer to the row as `["named-uuid", name]`. Without a name, `uuid`
+    becomes the row's uuid.
     """
     return {"op": "insert", "table": table, **({"uuid-name": name} if name else {"uuid": uuid}), "row": row}
 
@@ -44,4 +44,12 @@ def delete(table: str, where: Where = ()) -> Json:
 
 def wait(table: str, where: Where, columns: list[str], rows: list[Any], timeout_ms: int = 0) -> Json:
     """A `wait` operation: the transaction blocks until the selected rows equal `rows`, and fails after the timeout."""
-    return {"op": "wait", "table": table, "where": list(where), "columns": columns, "rows": rows, "until": "==", "timeout": timeout_ms}
+    return {
+        "op": "wait",
+        "table": table,
+        "where": list(where),
+        "columns": columns,
+        "rows": rows,
+        "until": "==",
+        "timeout": timeout_ms,
+    }

@@ -12,7 +12,9 @@ if TYPE_CHECKING:
 
 
 class Option(Value, frozen=True):
-    """The declaration of an option: long and short name, whether it takes an argument, and its help text and argument name for `--help`."""
+    """The declaration of an option: long and short name, whether it takes an argument, and its help text and argument
+    name for `--help`.
+    """
 
     name: str
     argument: Literal["no", "required", "optional"] = "no"
@@ -43,15 +45,26 @@ class Options(Value, frozen=True):
         return next((value for value in reversed(self.all(name)) if value), default)
 
 
-COMMON = (Option("help", short="h", help="display this help message"), Option("version", short="V", help="display version information"))
+COMMON = (
+    Option("help", short="h", help="display this help message"),
+    Option("version", short="V", help="display version information"),
+)
 DAEMON = (
     Option("detach", help="run in the background; the command returns when the daemon is ready"),
     Option("no-chdir", help="do not change the working directory to /"),
-    Option("pidfile", "optional", metavar="FILE", help="write the process id to a file, which also prevents a second instance"),
+    Option(
+        "pidfile",
+        "optional",
+        metavar="FILE",
+        help="write the process id to a file, which also prevents a second instance",
+    ),
     Option("overwrite-pidfile", help="start even if the pid file is in use"),
     Option("monitor", help="restart the daemon if it crashes"),
     Option("user", "required", metavar="USER", help="run as USER[:GROUP]"),
-    Option("no-self-confinement", help="has no effect, except that ovs-vswitchd allows controllers' sockets in any directory"),
+    Option(
+        "no-self-confinement",
+        help="has no effect, except that ovs-vswitchd allows controllers' sockets in any directory",
+    ),
     Option("unixctl", "required", metavar="SOCKET", help="name of the control socket, for ovs-appctl and ovn-appctl"),
 )
 LOGGING = (
@@ -63,14 +76,26 @@ LOGGING = (
         help="set log levels: [MODULE][:DESTINATION][:LEVEL], or PATTERN:DESTINATION:FORMAT",
     ),
     Option("log-file", "optional", metavar="FILE", help="log to a file, too"),
-    Option("rotate", "optional", help="SIZE[,FILES]: begin a new log file at this size, and keep this many old ones (default: 10M,5)"),
-    Option("syslog-method", "required", metavar="METHOD", help="how to reach syslog: libc, unix:FILE, udp:IP:PORT or null"),
+    Option(
+        "rotate",
+        "optional",
+        help="SIZE[,FILES]: begin a new log file at this size, and keep this many old ones (default: 10M,5)",
+    ),
+    Option(
+        "syslog-method", "required", metavar="METHOD", help="how to reach syslog: libc, unix:FILE, udp:IP:PORT or null"
+    ),
     Option("syslog-target", "required", metavar="IP:PORT", help="send log messages to IP:PORT by UDP, too"),
 )
 TLS = (
     Option("private-key", "required", metavar="FILE", short="p", help="file with the private key"),
     Option("certificate", "required", metavar="FILE", short="c", help="file with the certificate"),
-    Option("ca-cert", "required", metavar="FILE", short="C", help="file with the certificate of the CA that signs the peers' certificates"),
+    Option(
+        "ca-cert",
+        "required",
+        metavar="FILE",
+        short="C",
+        help="file with the certificate of the CA that signs the peers' certificates",
+    ),
     Option(
         "bootstrap-ca-cert",
         "required",
@@ -108,10 +133,14 @@ def options_in_order(
     return getopt(takes, {option.short: option.name for option in known}, arguments, stop_at_operand=stop_at_operand)
 
 
-def parse_options(arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False, zones: bool = False) -> Options:
-    """Parse a command line without the program's name; options and operands can be mixed unless `stop_at_operand`. Only with
-    `zones` may `--nb` and `--sb` be repeated.
+def parse_options(
+    arguments: Sequence[str], known: Sequence[Option], *, stop_at_operand: bool = False, zones: bool = False
+) -> Options:
+    """Parse a command line without the program's name; options and operands can be mixed unless `stop_at_operand`. Only
+    with `zones` may `--nb` and `--sb` be repeated.
     """
     given, operands = options_in_order(arguments, known, stop_at_operand=stop_at_operand)
     require_one_pair([] if zones else [name for name, _ in given])
-    return Options({name: tuple(value for other, value in given if other == name) for name, _ in given}, tuple(operands))
+    return Options(
+        {name: tuple(value for other, value in given if other == name) for name, _ in given}, tuple(operands)
+    )

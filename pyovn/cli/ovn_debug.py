@@ -49,8 +49,10 @@ def cookie(text: str) -> str:
 
 
 COMMANDS: Mapping[str, Callable[[str], object]] = {
-    "lflow-stage-to-ltable": logical_table, "lflow-stage-to-oftable": openflow_table, "uuid-to-cookie": cookie,
-}  # fmt: skip
+    "lflow-stage-to-ltable": logical_table,
+    "lflow-stage-to-oftable": openflow_table,
+    "uuid-to-cookie": cookie,
+}
 
 
 def run(words: Sequence[str], out: TextIO, err: TextIO) -> int:

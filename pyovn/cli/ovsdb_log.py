@@ -42,12 +42,17 @@ def cluster_log_lines(records: Iterable[Mapping[str, Any]], more: int = 0) -> It
     names: Names = {}
     for number, record in enumerate(records):
         yield f"record {number}:"
-        yield from (f" {label}: {show(record[member])}" for member, (label, show) in RAFT_MEMBERS.items() if member in record)
+        yield from (
+            f" {label}: {show(record[member])}" for member, (label, show) in RAFT_MEMBERS.items() if member in record
+        )
         new_schema, transaction = record.get("prev_data") or record.get("data") or (None, None)
         if new_schema is not None:
             schema = schema_from_json(new_schema)
             names = names if transaction is None else {}
-            yield f' {"schema" if number else "prev_schema"}: "{schema.name}", version="{schema.version}", cksum="{schema.cksum}"'
+            yield (
+                f' {"schema" if number else "prev_schema"}: "{schema.name}", version="{schema.version}", '
+                f'cksum="{schema.cksum}"'
+            )
         if transaction:
             yield f"{_date(transaction)}{_comment(transaction)}"
             yield from _tables(schema, transaction, names, more) if more and schema is not None else ()

@@ -1,5 +1,7 @@
-"""`ovsdb-tool`: create, inspect, change, compact and convert database files (ovsdb-tool(1)). It works on files without a server; files in
-use by a server can be read but not written."""
+"""`ovsdb-tool`: create, inspect, change, compact and convert database files (ovsdb-tool(1)).
+
+It works on files without a server; files in use by a server can be read but not written.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,14 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Operation
 from pyovn.ovsdb.protocol.wire import operation_from_json, outcome_to_json
 from pyovn.ovsdb.serving.rbac import Actor, check_allowed
-from pyovn.ovsdb.storage.cluster_file import check_address, create_cluster, database_in, join_cluster, read_header, standalone_file
+from pyovn.ovsdb.storage.cluster_file import (
+    check_address,
+    create_cluster,
+    database_in,
+    join_cluster,
+    read_header,
+    standalone_file,
+)
 from pyovn.ovsdb.storage.cluster_log import ClusterLog, cluster_records, contradictions
 from pyovn.ovsdb.storage.database_file import (
     World,
@@ -60,8 +69,9 @@ class _NotKnownYet(Exception):
 
 @dataclass(frozen=True, slots=True)
 class Invocation:
-    """The context of a command: storage, output, default files and options (detail of `show-log`, cluster id, RBAC role, election
-    timer)."""
+    """The context of a command: storage, output, default files and options (detail of `show-log`, cluster id, RBAC
+    role, election timer).
+    """
 
     world: World
     out: TextIO
@@ -119,7 +129,9 @@ def _read_schema(invocation: Invocation, path: str) -> DatabaseSchema:
         known = invocation.schemas(path)
         if isinstance(error, FileNotFoundError) and known is not None:
             return known
-        raise UsageError(f'failed to read schema: "{path}" could not be read as JSON (error opening "{path}": {error.strerror})') from None
+        raise UsageError(
+            f'failed to read schema: "{path}" could not be read as JSON (error opening "{path}": {error.strerror})'
+        ) from None
     try:
         given = json.loads(text)
     except (ValueError, RecursionError) as error:
@@ -127,7 +139,9 @@ def _read_schema(invocation: Invocation, path: str) -> DatabaseSchema:
     try:
         return schema_from_json(given)
     except OvsdbError as error:
-        raise OvsdbError(error.tag, f'failed to parse "{path}" as ovsdb schema: {error.details}', syntax=error.syntax) from None
+        raise OvsdbError(
+            error.tag, f'failed to parse "{path}" as ovsdb schema: {error.details}', syntax=error.syntax
+        ) from None
 
 
 def _schema_at(invocation: Invocation, operands: Sequence[str], position: int) -> DatabaseSchema:
@@ -146,7 +160,9 @@ def _loaded(invocation: Invocation, path: str) -> Database:
 
 
 def _warn(warning: str | None) -> None:
-    """Log the warning, if any, that an incomplete record at the end of the file is ignored. No server can have acknowledged that record."""
+    """Log the warning, if any, that an incomplete record at the end of the file is ignored. No server can have
+    acknowledged that record.
+    """
     if warning:
         log.warning("%s", warning)
 
@@ -171,11 +187,16 @@ def convert(invocation: Invocation, operands: Sequence[str]) -> int:
     """Convert a database to another schema, in place or to another file."""
     schema = _schema_at(invocation, operands, 1)
     return _rewrite(
-        invocation, _db(invocation, operands), operands[2:], lambda database: (converted(database, schema, invocation.world), "converted")
+        invocation,
+        _db(invocation, operands),
+        operands[2:],
+        lambda database: (converted(database, schema, invocation.world), "converted"),
     )
 
 
-def _rewrite(invocation: Invocation, path: str, target: Sequence[str], change: Callable[[Database], tuple[Database, str]]) -> int:
+def _rewrite(
+    invocation: Invocation, path: str, target: Sequence[str], change: Callable[[Database], tuple[Database, str]]
+) -> int:
     world = invocation.world
     with contextlib.ExitStack() as stack:
         file = open_file(world, path)
@@ -206,7 +227,9 @@ def _about_schema(what: Callable[[DatabaseSchema], str]) -> Callable[[Invocation
 
 
 def _is(magic: bytes) -> Callable[[Invocation, Sequence[str]], int]:
-    """Build a command that exits with status 0 if the file begins with `magic`, and with 2 if it has the other database format."""
+    """Build a command that exits with status 0 if the file begins with `magic`, and with 2 if it has the other database
+    format.
+    """
 
     def check(invocation: Invocation, operands: Sequence[str]) -> int:
         data = _first_bytes(invocation, operands[0])
@@ -234,7 +257,9 @@ def db_name(invocation: Invocation, operands: Sequence[str]) -> int:
 
 
 def _about_cluster(member: str) -> Callable[[Invocation, Sequence[str]], int]:
-    """Build a command that prints a field of a clustered database's header, and exits with status 2 if the field is not known yet."""
+    """Build a command that prints a field of a clustered database's header, and exits with status 2 if the field is not
+    known yet.
+    """
 
     def show(invocation: Invocation, operands: Sequence[str]) -> int:
         (path,) = operands
@@ -329,8 +354,13 @@ def check_cluster(invocation: Invocation, operands: Sequence[str]) -> int:
 
 
 OPERATORS: dict[str, Callable[[Any, Any], bool]] = {
-    "<": operator.lt, "<=": operator.le, "==": operator.eq, ">=": operator.ge, ">": operator.gt, "!=": operator.ne,
-}  # fmt: skip
+    "<": operator.lt,
+    "<=": operator.le,
+    "==": operator.eq,
+    ">=": operator.ge,
+    ">": operator.gt,
+    "!=": operator.ne,
+}
 
 
 def compare_versions(invocation: Invocation, operands: Sequence[str]) -> int:
@@ -415,10 +445,14 @@ def list_commands(invocation: Invocation, operands: Sequence[str]) -> int:
 
 def usage(invocation: Invocation, operands: Sequence[str]) -> int:
     """Print the help text."""
-    invocation.out.write(f"{PROGRAM}: Open vSwitch database management utility\nusage: {PROGRAM} [OPTIONS] COMMAND [ARG...]\n")
+    invocation.out.write(
+        f"{PROGRAM}: Open vSwitch database management utility\nusage: {PROGRAM} [OPTIONS] COMMAND [ARG...]\n"
+    )
     for name, command in COMMANDS.items():
         _print(invocation, f"  {name} {command.usage.upper()}".ljust(46) + f" {command.help}")
-    _print(invocation, f"The default DB is {invocation.default_db}.\nThe default SCHEMA is {invocation.default_schema}.")
+    _print(
+        invocation, f"The default DB is {invocation.default_db}.\nThe default SCHEMA is {invocation.default_schema}."
+    )
     _print(invocation, "\nOptions:\n  -m, --more     with show-log, print rows; given twice, also print columns")
     _print(invocation, "  -h, --help     display this help message")
     return _print(invocation, "  -V, --version  display version information")
@@ -426,36 +460,56 @@ def usage(invocation: Invocation, operands: Sequence[str]) -> int:
 
 COMMANDS: Mapping[str, Command] = {
     "create": Command(create, "[db [schema]]", 0, 2, "create an empty database"),
-    "create-cluster": Command(create_first, "db contents local", 3, 3, "create the database file of a cluster's first server"),
-    "join-cluster": Command(join, "db name local remote...", 4, 1000, "create the database file of a server that joins a cluster"),
+    "create-cluster": Command(
+        create_first, "db contents local", 3, 3, "create the database file of a cluster's first server"
+    ),
+    "join-cluster": Command(
+        join, "db name local remote...", 4, 1000, "create the database file of a server that joins a cluster"
+    ),
     "compact": Command(compact, "[db [dst]]", 0, 2, "rewrite a database without its history"),
     "convert": Command(convert, "[db [schema [dst]]]", 0, 3, "convert a database to another schema"),
-    "needs-conversion": Command(needs_conversion, "", 0, 2, "print yes if a database's schema differs from a schema file"),
+    "needs-conversion": Command(
+        needs_conversion, "", 0, 2, "print yes if a database's schema differs from a schema file"
+    ),
     "db-name": Command(db_name, "[db]", 0, 1, "print a database's name"),
     "db-version": Command(_about_db(lambda schema: schema.version), "[db]", 0, 1, "print a database's schema version"),
     "db-cksum": Command(_about_db(lambda schema: schema.cksum), "[db]", 0, 1, "print a database's schema checksum"),
     "db-cid": Command(_about_cluster("cluster_id"), "db", 1, 1, "print a clustered database's cluster id"),
     "db-sid": Command(_about_cluster("server_id"), "db", 1, 1, "print a clustered database's server id"),
-    "db-local-address": Command(_about_cluster("local_address"), "db", 1, 1, "print this server's address in the cluster"),
+    "db-local-address": Command(
+        _about_cluster("local_address"), "db", 1, 1, "print this server's address in the cluster"
+    ),
     "db-is-clustered": Command(_is(CLUSTER_MAGIC), "db", 1, 1, "exit with 0 if the database is clustered, else with 2"),
     "db-is-standalone": Command(_is(MAGIC), "db", 1, 1, "exit with 0 if the database is standalone, else with 2"),
     "schema-name": Command(_about_schema(lambda schema: schema.name), "[schema]", 0, 1, "print a schema's name"),
-    "schema-version": Command(_about_schema(lambda schema: schema.version), "[schema]", 0, 1, "print a schema's version"),
+    "schema-version": Command(
+        _about_schema(lambda schema: schema.version), "[schema]", 0, 1, "print a schema's version"
+    ),
     "schema-cksum": Command(_about_schema(lambda schema: schema.cksum), "[schema]", 0, 1, "print a schema's checksum"),
     "query": Command(query, "[db] trns", 1, 2, "run a transaction given as JSON on a file, without saving its changes"),
     "transact": Command(transact, "[db] trns", 1, 2, "run a transaction given as JSON on a file, and save its changes"),
     "show-log": Command(show_log, "[db]", 0, 1, "print the transactions in the file"),
-    "check-cluster": Command(check_cluster, "db...", 1, 1000, "check that the files of a cluster's servers are consistent"),
-    "compare-versions": Command(compare_versions, "a op b", 3, 3, "exit with 0 if version A is OP (such as <=) B, else with 2"),
+    "check-cluster": Command(
+        check_cluster, "db...", 1, 1000, "check that the files of a cluster's servers are consistent"
+    ),
+    "compare-versions": Command(
+        compare_versions, "a op b", 3, 3, "exit with 0 if version A is OP (such as <=) B, else with 2"
+    ),
     "help": Command(usage, "", 0, 1000, "display this help message"),
     "list-commands": Command(list_commands, "", 0, 1000, "list the commands and their arguments"),
-    "cluster-to-standalone": Command(to_standalone, "db clusterdb", 2, 2, "convert a clustered database file to a standalone one"),
+    "cluster-to-standalone": Command(
+        to_standalone, "db clusterdb", 2, 2, "convert a clustered database file to a standalone one"
+    ),
 }
 
 OPTIONS = (
-    Option("more", short="m"), *(Option(name, "required") for name in ("rbac-role", "cid", "election-timer")), *LOGGING[:1],
-    Option("help", short="h"), Option("option", short="o"), Option("version", short="V"),
-)  # fmt: skip
+    Option("more", short="m"),
+    *(Option(name, "required") for name in ("rbac-role", "cid", "election-timer")),
+    *LOGGING[:1],
+    Option("help", short="h"),
+    Option("option", short="o"),
+    Option("version", short="V"),
+)
 
 
 forward(__name__, main="pyovn.programs.ovsdb_tool:main")

@@ -1,5 +1,6 @@
-"""Adds site-packages to the import path on demand. The launchers start Python without it, because scanning it takes longer than a short
-command.
+"""Adds site-packages to the import path on demand.
+
+The launchers start Python without it, because scanning it takes longer than a short command.
 """
 
 from __future__ import annotations

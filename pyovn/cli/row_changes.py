@@ -1,4 +1,6 @@
-"""Formats changes of rows for people: `+` for a new row, `-` for a deleted one, `~` for the differences in a changed one."""
+"""Formats changes of rows for people: `+` for a new row, `-` for a deleted one, `~` for the differences in a changed
+one.
+"""
 
 from __future__ import annotations
 
@@ -49,6 +51,10 @@ def _columns(change: Change) -> Iterator[str]:
             yield f"{name}={format_text(kind, new)} (was {format_text(kind, old)})"
             continue
         for sign, more, fewer in (("-", old, new), ("+", new, old)):
-            only = dict(sorted(more.items() - fewer.items())) if isinstance(more, dict) else tuple(sorted({*more} - {*fewer}))
+            only = (
+                dict(sorted(more.items() - fewer.items()))
+                if isinstance(more, dict)
+                else tuple(sorted({*more} - {*fewer}))
+            )
             if only:
                 yield f"{name}{sign}={format_text(kind, only)}"

@@ -16,7 +16,9 @@ if TYPE_CHECKING:
     """A table, and the conditions that its rows must meet."""
 
 
-def select(client: Client, database: str, selections: Sequence[Selection], columns: list[str] | None = None) -> dict[str, list[Any]]:
+def select(
+    client: Client, database: str, selections: Sequence[Selection], columns: list[str] | None = None
+) -> dict[str, list[Any]]:
     """The rows by table, as the server sends them."""
     answers = client.call("transact", [database, *(ops.select(table, where, columns) for table, where in selections)])
     found: dict[str, list[Any]] = {}

@@ -1,4 +1,6 @@
-"""Prints tables in the five formats of `--format` and the three cell formats of `--data` (ovs-vsctl(8), "Table Formatting")."""
+"""Prints tables in the five formats of `--format` and the three cell formats of `--data` (ovs-vsctl(8), "Table
+Formatting").
+"""
 
 from __future__ import annotations
 
@@ -46,7 +48,9 @@ class Style:
 
 
 class Cell:
-    """One value in the three formats of --data: string, bare and JSON. A `plain` cell is printed as text even with --data=json."""
+    """One value in the three formats of --data: string, bare and JSON. A `plain` cell is printed as text even with
+    --data=json.
+    """
 
     __slots__ = ("bare", "json", "plain", "string")
 
@@ -122,11 +126,19 @@ def as_list(headings: list[str], rows: list[list[str]], style: Style) -> str:
 
 def as_table(headings: list[str], rows: list[list[str]], style: Style) -> str:
     """Columns below headings and dashes."""
-    limits = [max(style.max_column_width, len(heading) * style.headings) if style.max_column_width else None for heading in headings]
+    limits = [
+        max(style.max_column_width, len(heading) * style.headings) if style.max_column_width else None
+        for heading in headings
+    ]
     shown = [[cell[:limit] for cell, limit in zip(row, limits)] for row in rows]
-    widths = [max((len(row[i]) for row in ([headings, *shown] if style.headings else shown)), default=0) for i in range(len(headings))]
+    widths = [
+        max((len(row[i]) for row in ([headings, *shown] if style.headings else shown)), default=0)
+        for i in range(len(headings))
+    ]
     lines = [headings, ["-" * width for width in widths]] if style.headings else []
-    return "".join(" ".join(f"{cell:<{width}}" for cell, width in zip(line, widths)).rstrip() + "\n" for line in [*lines, *shown])
+    return "".join(
+        " ".join(f"{cell:<{width}}" for cell, width in zip(line, widths)).rstrip() + "\n" for line in [*lines, *shown]
+    )
 
 
 def as_csv(headings: list[str], rows: list[list[str]], style: Style) -> str:

@@ -96,7 +96,9 @@ def _destination(text: str) -> Endpoint:
 
 
 def make_request(line: Options, words: Options) -> Request:
-    """Build the trace request. `words` has the microflow and output options: the command line itself, or a request sent to the daemon."""
+    """Build the trace request. `words` has the microflow and output options: the command line itself, or a request sent
+    to the daemon.
+    """
     from pyovn.diagnostics.trace.engine import Assumptions
     from pyovn.diagnostics.trace.request import Request
 
@@ -142,7 +144,13 @@ def tls_of(line: Options) -> dict[str, str]:
 
 
 def answer(
-    request: Request, line: Options, env: Mapping[str, str], *, err: Writer, connect: Connect, open_switch: OpenSwitch | None
+    request: Request,
+    line: Options,
+    env: Mapping[str, str],
+    *,
+    err: Writer,
+    connect: Connect,
+    open_switch: OpenSwitch | None,
 ) -> str:
     """The output for a request."""
     from pyovn.cli.why.servers import fetch_through
@@ -183,8 +191,8 @@ def answer(
 
 
 def rules_through(switch: Switch) -> Callable[[str], list[str]]:
-    """A function that returns the OpenFlow flows of a southbound row, for --ovs. The flows' cookie is the first 32 bits of the row's
-    uuid.
+    """A function that returns the OpenFlow flows of a southbound row, for --ovs. The flows' cookie is the first 32 bits
+    of the row's uuid.
     """
     from pyovn.openflow.messages.flow_stats import format_flow_stats
 
@@ -198,7 +206,13 @@ def rules_through(switch: Switch) -> Callable[[str], list[str]]:
 
 
 def run(
-    argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, open_switch: OpenSwitch | None = None
+    argv: Sequence[str],
+    env: Mapping[str, str],
+    *,
+    out: Writer,
+    err: Writer,
+    connect: Connect,
+    open_switch: OpenSwitch | None = None,
 ) -> int:
     """The whole program without its daemon mode; returns the exit status.
 

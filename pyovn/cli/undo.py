@@ -19,7 +19,14 @@ from pyovn.ovsdb.operation import Comment, Commit, Operation, Wait, by_uuid
 from pyovn.ovsdb.protocol.wire import operations_to_json
 from pyovn.ovsdb.row import Table, replaced
 from pyovn.ovsdb.storage.log import Contents
-from pyovn.ovsdb.storage.undo import PastCommit, UndoConflict, configured_columns, guarded_operations, past_commits, reverted
+from pyovn.ovsdb.storage.undo import (
+    PastCommit,
+    UndoConflict,
+    configured_columns,
+    guarded_operations,
+    past_commits,
+    reverted,
+)
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Client, Connect
@@ -44,8 +51,8 @@ TRANSACTION is an id from the list, ID.. for that transaction and all later ones
 
 
 def carry_out(options: Options, copy: Database, contents: Contents, connect: Connect, default_remote: str) -> list[str]:
-    """Run `pyovn undo`; returns the lines to print. `copy` is the database loaded from the file, and `contents` holds the file's
-    records.
+    """Run `pyovn undo`; returns the lines to print. `copy` is the database loaded from the file, and `contents` holds
+    the file's records.
     """
     commits = configuring(past_commits(copy, contents))
     if not options.operands:
@@ -72,8 +79,8 @@ def _listing(commits: Sequence[PastCommit], *, as_json: bool) -> list[str]:
 
 
 def configuring(commits: Sequence[PastCommit]) -> list[PastCommit]:
-    """The commits that changed the configuration. ovn-northd's commits are dropped, and so are changes of `nb_cfg`, which must never
-    decrease.
+    """The commits that changed the configuration. ovn-northd's commits are dropped, and so are changes of `nb_cfg`,
+    which must never decrease.
     """
     found = (commit._replace(changes=tuple(_without_counter(commit))) for commit in commits)
     return [commit for commit in found if commit.changes and not _is_of_northd(commit)]
@@ -90,7 +97,9 @@ def _without_counter(commit: PastCommit) -> Iterator[Change]:
 
 
 def _is_of_northd(commit: PastCommit) -> bool:
-    configured = (configured_columns(change, STATUS_COLUMNS.get(change.table.__table__, ())) for change in commit.changes)
+    configured = (
+        configured_columns(change, STATUS_COLUMNS.get(change.table.__table__, ())) for change in commit.changes
+    )
     return commit.comment in ("", "ovn-northd") and not any(configured)
 
 
@@ -98,7 +107,10 @@ def summary(commit: PastCommit) -> str:
     """Describe a commit in one line: its id, local time, and its comment (the command line) or else its rows."""
     text = printable(commit.comment.replace("\n", "; ")) or ", ".join(map(change_title, commit.changes[:MAX_SUMMARY]))
     shortened = text if len(text) <= MAX_SUMMARY else f"{text[:MAX_SUMMARY]}…"
-    return f"{commit.name}  {datetime.fromtimestamp(commit.date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}  {shortened}"
+    return (
+        f"{commit.name}  {datetime.fromtimestamp(commit.date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}  "
+        f"{shortened}"
+    )
 
 
 def named(commits: Sequence[PastCommit], words: Sequence[str]) -> list[PastCommit]:
@@ -109,15 +121,19 @@ def named(commits: Sequence[PastCommit], words: Sequence[str]) -> list[PastCommi
         fitting = [at for at, commit in enumerate(commits) if len(name) >= MIN_NAME and commit.name.startswith(name)]
         fitting = [len(commits) - 1] if name == LAST and commits else fitting
         if len(fitting) != 1:
-            fact = "matches several transactions" if fitting else "is not a transaction since the file was last compacted"
+            fact = (
+                "matches several transactions" if fitting else "is not a transaction since the file was last compacted"
+            )
             raise CommandError(f"'{printable(name)}' {fact}; `{NAME}` lists them")
         chosen.update(fitting if name == word else range(fitting[0], len(commits)))
     return [commits[at] for at in sorted(chosen)]
 
 
-def plan(copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> tuple[list[Operation], Sequence[Change]]:
-    """The transaction that reverts the chosen commits, and the changes that it makes. It is first tried on `copy`, which has the file's
-    rows.
+def plan(
+    copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]
+) -> tuple[list[Operation], Sequence[Change]]:
+    """The transaction that reverts the chosen commits, and the changes that it makes. It is first tried on `copy`,
+    which has the file's rows.
     """
     try:
         operations = list(guarded_operations(reverted(copy, chosen, STATUS_COLUMNS), STATUS_COLUMNS))
@@ -138,8 +154,8 @@ def plan(copy: Database, commits: Sequence[PastCommit], chosen: Sequence[PastCom
 
 
 def _identifiers(row: Table | None) -> set[str]:
-    """A row's name or addresses that should be unique although the schema does not enforce it. A name should be unique in its table,
-    and a port's address on its logical switch.
+    """A row's name or addresses that should be unique although the schema does not enforce it. A name should be unique
+    in its table, and a port's address on its logical switch.
     """
     if row is None or row.__table__ not in (*NAMED, "Logical_Switch_Port"):
         return set()
@@ -160,7 +176,10 @@ def _reused_identifiers(copy: Database, changes: Sequence[Change], chosen: Seque
             ports = (getattr(switch, "ports", ()) for switch in copy.tables["Logical_Switch"].rows.values())
             candidates = next((some for some in ports if change.uuid in some), ())
         for other in (rows[uuid] for uuid in candidates if uuid not in restored):
-            yield from (f"{row_title(other)} ({other.uuid[:8]}) has the {each}" for each in sorted(regained & _identifiers(other)))
+            yield from (
+                f"{row_title(other)} ({other.uuid[:8]}) has the {each}"
+                for each in sorted(regained & _identifiers(other))
+            )
 
 
 def _explained(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Sequence[PastCommit]) -> str:
@@ -168,21 +187,30 @@ def _explained(conflict: UndoConflict, commits: Sequence[PastCommit], chosen: Se
     assert row is not None
 
     def is_in_the_way(change: Change) -> bool:
-        return change.uuid == row.uuid and (change.old is None or change.new is None or conflict.column in changed_columns(change))
+        return change.uuid == row.uuid and (
+            change.old is None or change.new is None or conflict.column in changed_columns(change)
+        )
 
     later = commits[commits.index(conflict.commit) + 1 :]
     others = [commit for commit in later if commit not in chosen and any(map(is_in_the_way, commit.changes))]
-    fact = f"{f'{conflict.column} of ' if conflict.column else ''}{row_title(row)} has changed since {conflict.commit.name}"
+    fact = (
+        f"{f'{conflict.column} of ' if conflict.column else ''}{row_title(row)} has changed since "
+        f"{conflict.commit.name}"
+    )
     if not others:
         return fact
     together = " ".join(commit.name for commit in (*chosen, *others))
-    return "\n".join((f"{fact}, by", *(f"  {summary(commit)}" for commit in others), f"To revert that too: {NAME} {together}"))
+    return "\n".join(
+        (f"{fact}, by", *(f"  {summary(commit)}" for commit in others), f"To revert that too: {NAME} {together}")
+    )
 
 
 def send(client: Client, database: str, operations: Sequence[Operation]) -> None:
     """Commit the transaction; `CommandError` if the server refuses it."""
     for result in client.call("transact", [database, *operations_to_json(operations)]):
         if result and result.get("error") == "timed out":
-            raise CommandError("the server's rows differ from the file's: the server uses another file, or the rows have just changed")
+            raise CommandError(
+                "the server's rows differ from the file's: the server uses another file, or the rows have just changed"
+            )
         if result and "error" in result:
             raise CommandError(printable(f"the server refuses: {result.get('details') or result['error']}"))

@@ -64,7 +64,9 @@ def _of_zone(rows: ZoneRows, notes: list[str], *, is_json: bool) -> list[Finding
 
 
 def problems_of_zones(call: QuestionRun) -> int:
-    """Examine one zone after the other, and keep only the rows that are compared between them. Returns the exit status."""
+    """Examine one zone after the other, and keep only the rows that are compared between them. Returns the
+    exit status.
+    """
     zones = call.zones()
     is_json = "json" in call.options
     found = list[Finding]()
@@ -78,8 +80,8 @@ def problems_of_zones(call: QuestionRun) -> int:
         own = _of_zone(rows, notes, is_json=is_json)
         found += (each.in_zone(zone.name) if several else each for each in own)
         compared.append(kept.of(rows))
-        # A zone's databases and its ovn-northd have reference cycles, and the command runs without automatic collections. Only young
-        # objects are examined, so that the work does not grow with the rows that are kept.
+        # A zone's databases and its ovn-northd have reference cycles, and the command runs without automatic
+        # collections. Only young objects are examined, so that the work does not grow with the rows that are kept.
         del rows
         gc.collect(1)
     call.host.progress("")
@@ -88,7 +90,11 @@ def problems_of_zones(call: QuestionRun) -> int:
         found.append(Finding(problem.text, problem).in_zone(each.zone))
     missing = missing_zones(compared)
     if missing:
-        others = f"; {len(missing) - 1:,} more ports lead to missing zones, and --json lists them" if len(missing) > 2 else ""
+        others = (
+            f"; {len(missing) - 1:,} more ports lead to missing zones, and --json lists them"
+            if len(missing) > 2
+            else ""
+        )
         notes += [f"not examined: {gap}{others}" for gap in (missing[:1] if others else missing)]
     for note in dict.fromkeys(notes):
         call.note(note)

@@ -79,12 +79,18 @@ class ZoneNetwork(ReadNetwork):
         uuids = [hop.uuid for hop in reversed((*answer.way, *answer.back))]
         if answer.row:
             table = tables_of(nb).get(answer.row.table)
-            named = self.northbound.where(table, "name", answer.row.name, columns="") if table and "name" in table.__columns__ else []
+            named = (
+                self.northbound.where(table, "name", answer.row.name, columns="")
+                if table and "name" in table.__columns__
+                else []
+            )
             uuids = [answer.row.uuid, *(row.uuid for row in named if len(named) == 1), *uuids]
         return next(filter(None, map(self.joined.zone_of, uuids)), self.zones[0])
 
     def localized(self, answer: Answer) -> Answer:
-        """An answer that names the zones of its path and its row, with the zones' disagreements. Its fix has the names of its zone."""
+        """An answer that names the zones of its path and its row, with the zones' disagreements. Its fix has the names
+        of its zone.
+        """
         if self.joined is None:
             return answer
         zone_of = self.joined.zone_of
@@ -95,11 +101,17 @@ class ZoneNetwork(ReadNetwork):
         answer = replace(answer, way=placed(answer.way), back=placed(answer.back))
         if answer.row or answer.remedy:
             zone = self.zone_of(answer)
-            answer = replace(answer, zone=zone.name, remedy=tuple(self.joined.in_zone(zone, each) for each in answer.remedy))
+            answer = replace(
+                answer, zone=zone.name, remedy=tuple(self.joined.in_zone(zone, each) for each in answer.remedy)
+            )
         if answer.verdict is not Verdict.NO:
             return answer
         row = answer.row
-        route = self.northbound.row(nb.LogicalRouterStaticRoute, row.uuid) if row and row.uuid and row.column == "nexthop" else None
+        route = (
+            self.northbound.row(nb.LogicalRouterStaticRoute, row.uuid)
+            if row and row.uuid and row.column == "nexthop"
+            else None
+        )
         return with_disagreements(answer, self._disagreements, route.nexthop if route else "")
 
     @cached_property
@@ -110,7 +122,9 @@ class ZoneNetwork(ReadNetwork):
         """The picture of all zones, and the box of each switch that shares one with its copies."""
         southbound = self.stores[1] if self.on_hosts else None
         if self.joined is None:
-            return picture(self.stores[0], southbound, Finder(*self.stores[: 1 + self.on_hosts]).find(self.newer_release)), {}
+            return picture(
+                self.stores[0], southbound, Finder(*self.stores[: 1 + self.on_hosts]).find(self.newer_release)
+            ), {}
         drawing = Drawing(self.joined, self.newer_release)
         return without_marks(picture(unchecked(nb, drawing.northbound), southbound, drawing.problems)), drawing.boxes
 
@@ -127,7 +141,11 @@ class ZoneNetwork(ReadNetwork):
 
 
 def _all_rows(module: ModuleType, fetch: Fetch) -> list[Change]:
-    return insertions(row for table in (*tables_of(module).values(), *RECORD.values()) for row in fetch(table, [[]], table.__columns__)[0])
+    return insertions(
+        row
+        for table in (*tables_of(module).values(), *RECORD.values())
+        for row in fetch(table, [[]], table.__columns__)[0]
+    )
 
 
 class Zones:
@@ -155,7 +173,9 @@ class Zones:
             provenance = Provenance(origin, southbound_origin)
             return ZoneRows(zone.name, northbound, southbound.take_changes(), has_hosts=True, provenance=provenance)
         compiled = Preview(scratch(nb, northbound), scratch(sb))
-        return ZoneRows(zone.name, *map(_all_rows, (nb, sb), compiled.fetches), has_hosts=False, provenance=Provenance(origin, None))
+        return ZoneRows(
+            zone.name, *map(_all_rows, (nb, sb), compiled.fetches), has_hosts=False, provenance=Provenance(origin, None)
+        )
 
     def network(self, zones: Iterable[Zone] = (), *, on_hosts: bool = True, outside: Outside = DEFAULTS) -> ZoneNetwork:
         """The network of some zones, or else of all."""
@@ -163,22 +183,32 @@ class Zones:
         chosen = [zone for zone in self.catalog.zones if zone.name in names or not names]
         return ZoneNetwork(self.load(chosen), is_joined=len(self.catalog.zones) > 1, on_hosts=on_hosts, outside=outside)
 
-    def network_for(self, ends: Sequence[str], ask: Callable[[ZoneNetwork], object], *, on_hosts: bool, outside: Outside) -> ZoneNetwork:
-        """The network of the zones that some questions need: those of their ends, and those to which `ask` sends packets. `ends` has
-        the source and the destination of each. A question about a group needs all zones, and one with a mistyped name needs none.
+    def network_for(
+        self, ends: Sequence[str], ask: Callable[[ZoneNetwork], object], *, on_hosts: bool, outside: Outside
+    ) -> ZoneNetwork:
+        """The network of the zones that some questions need: those of their ends, and those to which `ask` sends
+        packets. `ends` has the source and the destination of each. A question about a group needs all zones, and one
+        with a mistyped name needs none.
         """
         catalog = self.catalog
         mistyped = {end for end in ends if self._is_mistyped(end)}
         zones: list[Zone] = []
         for pair in zip(ends[::2], ends[1::2]):
-            own = [zone for end in pair for word in {end, *end.removeprefix(ADDRESS).split("@")} for zone in catalog.naming(word)]
+            own = [
+                zone
+                for end in pair
+                for word in {end, *end.removeprefix(ADDRESS).split("@")}
+                for zone in catalog.naming(word)
+            ]
             zones += own or (catalog.zones[:1] if mistyped.intersection(pair) else catalog.zones)
         network = self.network(zones, on_hosts=on_hosts, outside=outside)
         while len(network.zones) < len(catalog.zones):
             network.names_elsewhere = catalog.names
             if all(end in mistyped or end in _WITHOUT_ZONE or _is_single(network, end) for end in ends):
                 ask(network)
-                reached = catalog.homes(map(unmarked, network.remote_exits)) + catalog.serving(network.physical_exits, zones)
+                reached = catalog.homes(map(unmarked, network.remote_exits)) + catalog.serving(
+                    network.physical_exits, zones
+                )
                 more = [zone for zone in reached if zone not in zones]
                 if not more:
                     break

@@ -18,6 +18,8 @@ def ip_number(text: str) -> tuple[int, int] | None:
 
 
 def first_mac(addresses: Sequence[str]) -> int | None:
-    """The Ethernet address in the first of `addresses`, each of which has the form `MAC [IP…]`; None if there is no valid one."""
+    """The Ethernet address in the first of `addresses`, each of which has the form `MAC [IP…]`; None if there is no
+    valid one.
+    """
     parsed = parse_address_list(addresses[0]) if addresses else None
     return None if parsed is None else parsed.mac

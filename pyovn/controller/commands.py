@@ -36,7 +36,9 @@ DUMPS: dict[str, Callable[[Engine], str]] = {
 }
 
 
-def register(commands: Commands, machine: Controller, is_connected: Callable[[], bool], stop: Callable[[], None]) -> None:
+def register(
+    commands: Commands, machine: Controller, is_connected: Callable[[], bool], stop: Callable[[], None]
+) -> None:
     """Register all commands; `stop` ends the program."""
     offer = commands.register
     offer("exit", lambda words: _exit(machine, stop, words), usage="[--restart]", max_args=1)
@@ -45,7 +47,10 @@ def register(commands: Commands, machine: Controller, is_connected: Callable[[],
     offer(FLOWS_STATUS, lambda _: f"{FLOWS_INSTALLED if machine.has_installed_flows else 'waiting'}\n")
     offer(FLOW_COUNTS, lambda _: _flow_counts(machine))
     offer("ct-zone-list", lambda _: "".join(f"{name} {zone}\n" for name, zone in machine.zones.of.items()))
-    offer("group-table-list", lambda _: _numbers({group_text(spec): number for spec, number in machine.allocators.groups.of.items()}))
+    offer(
+        "group-table-list",
+        lambda _: _numbers({group_text(spec): number for spec, number in machine.allocators.groups.of.items()}),
+    )
     offer("meter-table-list", lambda _: _numbers(machine.allocators.meters.of))
     for name in ("recompute", "inc-engine/recompute"):
         offer(name, lambda _: _recompute(machine))

@@ -1,11 +1,11 @@
 """The main loop of ovn-controller, as one `Machine`.
 
-It turns database changes into flows and rows, and packet-ins into replies and rows. Each tick reads the changes, updates the queries, and
-sends at most one transaction to each database and one bundle to ovs-vswitchd. Large numbers of flows are computed and sent over several
-ticks, and packets are answered in each of them.
+It turns database changes into flows and rows, and packet-ins into replies and rows. Each tick reads the changes,
+updates the queries, and sends at most one transaction to each database and one bundle to ovs-vswitchd. Large numbers of
+flows are computed and sent over several ticks, and packets are answered in each of them.
 
-After a tick that had nothing to do, the controller *rests*. Until an input changes or a timer expires, a tick then only acknowledges
-`nb_cfg`, which other tenants raise all the time.
+After a tick that had nothing to do, the controller *rests*. Until an input changes or a timer expires, a tick then only
+acknowledges `nb_cfg`, which other tenants raise all the time.
 """
 
 from __future__ import annotations
@@ -40,7 +40,13 @@ from pyovn.controller.host.ownership import Ownership
 from pyovn.controller.host.patch import MISSING as MISSING_PATCHES
 from pyovn.controller.host.patch import patch_operations
 from pyovn.controller.host.qos import qos_operations
-from pyovn.controller.host.settings import bridge_name, integration_bridge, missing_settings, open_vswitch, settings_to_keep
+from pyovn.controller.host.settings import (
+    bridge_name,
+    integration_bridge,
+    missing_settings,
+    open_vswitch,
+    settings_to_keep,
+)
 from pyovn.controller.lflow.groups import METERS, group_mod, meter_mod
 from pyovn.controller.lflow.names import PORTS_BY_KEY
 from pyovn.controller.lflow.numbers import take_back
@@ -76,29 +82,52 @@ MAX_ROUNDS = 100
 UNITS_A_TURN = 100
 """How many rows are compiled to flows in one tick."""
 
-LARGE: tuple[Declared, ...] = (TUNNEL_PORTS, UNNUMBERED, *TUNNEL_CHANGES, UNBOUND, UNMARKED, CLAIMED, USERS, PORTS_BY_KEY, ANNOUNCED)
-"""Query collections with an entry for each port or tunnel. They are computed over several ticks, so that the first tick stays short."""
+LARGE: tuple[Declared, ...] = (
+    TUNNEL_PORTS,
+    UNNUMBERED,
+    *TUNNEL_CHANGES,
+    UNBOUND,
+    UNMARKED,
+    CLAIMED,
+    USERS,
+    PORTS_BY_KEY,
+    ANNOUNCED,
+)
+"""Query collections with an entry for each port or tunnel. They are computed over several ticks, so that the first tick
+stays short.
+"""
 CHANGES_A_TURN = 500
-"""The number of collection entries, other than flows, that one tick computes. A larger batch of changed rows is spread over several ticks.
+"""The number of collection entries, other than flows, that one tick computes. A larger batch of changed rows is spread
+over several ticks.
 """
 MAX_CATCH_UPS = 3
 """The maximum number of consecutive large batches that ovn-controller reads before it acts on them."""
 
 MAX_REST_S = 5.0
-"""A tick this long after the last complete one is complete again, so that state without a timer of its own can expire."""
+"""A tick this long after the last complete one is complete again, so that state without a timer of its own
+can expire.
+"""
 
 HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
-    flow_table_operations, tunnel_operations, evpn_tunnel_operations, mirror_operations, qos_operations, limit_operations,
-)  # fmt: skip
+    flow_table_operations,
+    tunnel_operations,
+    evpn_tunnel_operations,
+    mirror_operations,
+    qos_operations,
+    limit_operations,
+)
 """The queries that write to the host's database, apart from those for the bridge, its patch ports and BFD."""
 
 
 class Controller:
-    """The state machine of ovn-controller. Call `tick` whenever a database or the OpenFlow channel has input. `wall_ms` returns the
-    time of day for timestamps.
+    """The state machine of ovn-controller.
+
+    Call `tick` whenever a database or the OpenFlow channel has input. `wall_ms` returns the time of day for timestamps.
     """
 
-    def __init__(self, sb_store: Store, ovs_store: Store, switch: Channel, process: Process, wall_ms: Callable[[], int]) -> None:
+    def __init__(
+        self, sb_store: Store, ovs_store: Store, switch: Channel, process: Process, wall_ms: Callable[[], int]
+    ) -> None:
         self.db = Engine()
         self.sb = Writer("OVNSB", sb_store, OPERATIONS, log)
         self.ovs = Writer("OVS", ovs_store, OPERATIONS, log)
@@ -112,8 +141,8 @@ class Controller:
         self.paused = False
         self.progress = Progress(self.db, self.switch, wall_ms)
         self._whole = False
-        """Whether the initial southbound rows have arrived, and the host has had its name and tunnel endpoint. Only then may unknown flows
-        and ports be removed from the bridge.
+        """Whether the initial southbound rows have arrived, and the host has had its name and tunnel endpoint. Only
+        then may unknown flows and ports be removed from the bridge.
         """
         self._claims = Claims(self.db, self.switch)
         self._outages = Outages(self.db)
@@ -122,8 +151,8 @@ class Controller:
         self._bridge = ""
         """The name of the integration bridge."""
         self._was_open = False
-        """Whether the bridge had a fail mode other than `secure`, in which case ovs-vswitchd may have installed a flow with the action
-        NORMAL.
+        """Whether the bridge had a fail mode other than `secure`, in which case ovs-vswitchd may have installed a flow
+        with the action NORMAL.
         """
         self._host_schema: DatabaseSchema | None = None
         self._nameless = False
@@ -150,7 +179,8 @@ class Controller:
         for _ in range(MAX_ROUNDS):
             before = self.written
             self._round(now)
-            # An in-process database replies immediately, so a transaction may already have caused new changes. Stop if none did.
+            # An in-process database replies immediately, so a transaction may already have caused new changes. Stop if
+            # none did.
             if self._is_computing or self.written == before or not (self.sb.answered or self.ovs.answered):
                 return
 
@@ -176,13 +206,16 @@ class Controller:
         switch = self.switch
         interest = self.interest
         return (
-            self.db.revision, switch.events, switch.sent, switch.phase, interest.asked, interest.met, self.ovs.store.connected,
-            self.sb.has_failed, self.ovs.has_failed, self.paused, self._leaving, self.progress.delay_s,
+            self.db.revision, switch.events, switch.sent, switch.phase, interest.asked, interest.met,
+            self.ovs.store.connected, self.sb.has_failed, self.ovs.has_failed, self.paused, self._leaving,
+            self.progress.delay_s,
         )  # fmt: skip
 
     def _is_up_to_date(self, now: float) -> bool:
         """Whether all flows and rows are in place, so that a new `nb_cfg` can be acknowledged at once."""
-        is_written = all(writer.store.connected and not writer.has_failed and writer.ready(now) for writer in (self.sb, self.ovs))
+        is_written = all(
+            writer.store.connected and not writer.has_failed and writer.ready(now) for writer in (self.sb, self.ovs)
+        )
         is_installed = self.interest.met and self.has_installed_flows and not self._awaits_ports()
         return is_written and is_installed and bool(chassis_ref(self.db)) and not self.progress.delay_s
 
@@ -190,13 +223,16 @@ class Controller:
         progress = self.progress
         progress.confirm(self.interest.nb_cfg, now)
         for writer, report in ((self.sb, southbound_report), (self.ovs, bridge_report)):
-            if writer.ready(now) and (operations := report(self.db, writer.store, progress.applied_cfg, progress.at_ms)):
+            if writer.ready(now) and (
+                operations := report(self.db, writer.store, progress.applied_cfg, progress.at_ms)
+            ):
                 writer.send([operations], now)
 
     def _work(self, now: float) -> bool:
         """Do all steps of a tick; returns whether the controller follows the databases."""
         is_following = not self.paused and self._follow(now)
-        # Answer packets even while paused or out of sync: the bridge keeps its flows, and VMs still need services such as DHCP.
+        # Answer packets even while paused or out of sync: the bridge keeps its flows, and VMs still need services such
+        # as DHCP.
         self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
         self.desk.count(self.switch.take_counts())
         if is_following:
@@ -219,7 +255,9 @@ class Controller:
         self._log_problems()
         if self.ownership.rival or foreign_version(self.db) is not None:
             if self._may_write_network(now):
-                self.sb.send([self.ownership.operations(), () if self.ownership.rival else problem_operations(self.db)], now)
+                self.sb.send(
+                    [self.ownership.operations(), () if self.ownership.rival else problem_operations(self.db)], now
+                )
             return False
         if self.ovs.store.synced and self._write_host(now):
             self._feed()
@@ -252,8 +290,9 @@ class Controller:
 
     @property
     def is_catching_up(self) -> bool:
-        """Whether a large batch of database changes is being processed over several ticks. Running a query now would block until the
-        whole batch is done.
+        """Whether a large batch of database changes is being processed over several ticks.
+
+        Running a query now would block until the whole batch is done.
         """
         return self._catching_up is not None
 
@@ -291,8 +330,9 @@ class Controller:
         return self.idle and knows_rows and not self._cleanup_operations() and not self._take_down()
 
     def know(self, table: type, name: str, fact: object) -> None:
-        """Store a fact, or remove it if `fact` is None. Facts are values that queries read like rows, but that are in no database; see
-        `facts`.
+        """Store a fact, or remove it if `fact` is None.
+
+        Facts are values that queries read like rows, but that are in no database; see `facts`.
         """
         before = self.db.get(table, name)
         if before != fact:
@@ -306,7 +346,9 @@ class Controller:
 
     def _feed(self) -> None:
         host_changes = self._take_host_changes()
-        self._apply([*self.interest.take_changes(host_changes, self._now), *host_changes], is_complete=self.interest.is_complete)
+        self._apply(
+            [*self.interest.take_changes(host_changes, self._now), *host_changes], is_complete=self.interest.is_complete
+        )
 
     def _apply(self, changes: list[Change], *, is_complete: bool) -> None:
         if changes:
@@ -323,7 +365,10 @@ class Controller:
         return not self.is_catching_up
 
     def _catch_up(self) -> Iterator[None]:
-        """Process up to `MAX_CATCH_UPS` large batches of changes, yielding between slices. `_feed` later takes any changes that remain."""
+        """Process up to `MAX_CATCH_UPS` large batches of changes, yielding between slices.
+
+        `_feed` later takes any changes that remain.
+        """
         for _ in range(MAX_CATCH_UPS):
             steps = self._take_in()
             if next(steps, "done"):
@@ -347,7 +392,9 @@ class Controller:
                 yield
 
     def _follow_bridge(self) -> None:
-        """Handle a new integration bridge, whose port numbers differ, and a changed fail mode, after which the flows must be replaced."""
+        """Handle a new integration bridge, whose port numbers differ, and a changed fail mode, after which the flows
+        must be replaced.
+        """
         if self._bridge != (name := bridge_name(self.db)):
             if self._bridge:
                 self.switch.abandon()
@@ -359,8 +406,8 @@ class Controller:
         if bridge and bridge.fail_mode != SECURE:
             self._was_open = True
         elif self._was_open and bridge and switch and switch.cur_cfg >= switch.next_cfg:
-            # ovs-vswitchd has applied the fail mode `secure` and adds no more flows of its own. Replace all flows, to remove any that
-            # it added.
+            # ovs-vswitchd has applied the fail mode `secure` and adds no more flows of its own. Replace all flows, to
+            # remove any that it added.
             self._was_open = False
             self.switch.resend_all()
 
@@ -401,10 +448,17 @@ class Controller:
         name = row.external_ids.get(InterfaceIds.iface_id)
         if marked.since_ms is not None:
             binding_log.info("Setting lport %s ovn-installed in OVS", name)
-            keys: dict[str, str] = {InterfaceIds.ovn_installed: "true", InterfaceIds.ovn_installed_ts: str(marked.since_ms)}
+            keys: dict[str, str] = {
+                InterfaceIds.ovn_installed: "true",
+                InterfaceIds.ovn_installed_ts: str(marked.since_ms),
+            }
             return set_keys(vswitch.Interface, row.uuid, "external_ids", row.external_ids, keys)
         binding_log.info("Removing iface %s ovn-installed in OVS", row.name)
-        old = {key: value for key, value in row.external_ids.items() if key in (InterfaceIds.ovn_installed, InterfaceIds.ovn_installed_ts)}
+        old = {
+            key: value
+            for key, value in row.external_ids.items()
+            if key in (InterfaceIds.ovn_installed, InterfaceIds.ovn_installed_ts)
+        }
         return Mutate(vswitch.Interface, by_uuid(row.uuid), [Mutation("external_ids", "delete", old)])
 
     def _remember(self) -> list[Operation]:
@@ -422,7 +476,9 @@ class Controller:
             ref = integration_bridge(self.db)
             bridge = self.db.get(vswitch.Bridge, ref) if ref else None
             self.zones.restore(bridge.external_ids if bridge else {})
-        self.switch.empty(self.zones.follow(self._now, self.interest.reconnections, is_loading=self.interest.is_loading))
+        self.switch.empty(
+            self.zones.follow(self._now, self.interest.reconnections, is_loading=self.interest.is_loading)
+        )
         self._vteps.follow()
 
     def _program(self, now: float) -> None:
@@ -437,8 +493,8 @@ class Controller:
             with stopwatches.INSTALLATION:
                 self.switch.flush(now)
             self._take_back_numbers()
-            # Tick again at once if there is more to send, or to compute the changes that arrived while the previous update was being
-            # sent.
+            # Tick again at once if there is more to send, or to compute the changes that arrived while the previous
+            # update was being sent.
             self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
             if not was_busy:
                 with stopwatches.PORT_PROGRESS:
@@ -449,11 +505,17 @@ class Controller:
                 self.progress.confirm(wanted, now)
 
     def _is_current(self, datapath: str) -> bool:
-        """Whether the computed flows are those of the datapath's newest rows. A tunnel needs those of all the gateway's routers."""
+        """Whether the computed flows are those of the datapath's newest rows.
+
+        A tunnel needs those of all the gateway's routers.
+        """
         return self.interest.is_current(datapath) and not (datapath == NO_PORT[0] and self.interest.is_joining)
 
     def _awaits_ports(self) -> bool:
-        """Whether ovs-vswitchd has yet to add some tunnel or patch ports. Flows for these ports need their OpenFlow port numbers."""
+        """Whether ovs-vswitchd has yet to add some tunnel or patch ports.
+
+        Flows for these ports need their OpenFlow port numbers.
+        """
         is_adding = not self.ovs.idle and any(self.db.items(missing) for missing in (MISSING_TUNNELS, MISSING_PATCHES))
         return is_adding or bool(self.db.items(UNNUMBERED))
 
@@ -490,13 +552,14 @@ class Controller:
         for ended in self.zones.grace.flushes(let_through.gained, lost):
             self.switch.end([ended] if isinstance(ended, CtFlush) else udp_backends.flushes(self.db, ended))
         if not self.zones.grace.zones:
-            # Do not flush the connections of removed next hops during a conntrack zone's grace period: when this host loses a gateway,
-            # its next hops leave the replica one round trip after that period begins.
+            # Do not flush the connections of removed next hops during a conntrack zone's grace period: when this host
+            # loses a gateway, its next hops leave the replica one round trip after that period begins.
             self.switch.end(self.db.take(BY_NEXT_HOP).lost)
 
     def _serve(self, now: float) -> None:
-        """Run the timers of the packet-in services and send their queued messages. Called after the flow update, because the messages
-        may rely on new flows.
+        """Run the timers of the packet-in services and send their queued messages.
+
+        Called after the flow update, because the messages may rely on new flows.
         """
         if self.switch.connected:
             self.desk.tick(now)
@@ -512,7 +575,9 @@ class Controller:
         return self.sb.ready(now) and self.interest.is_complete
 
     def _write_network(self, now: float) -> None:
-        """Write this host's southbound rows, unless a database replica is out of date: a port may have left the host meanwhile."""
+        """Write this host's southbound rows, unless a database replica is out of date: a port may have left the host
+        meanwhile.
+        """
         if not (self._may_write_network(now) and self.sb.store.connected and self.ovs.store.connected):
             return
         units: list[Unit] = [self._unit(chassis_operations), self.ownership.operations()]
@@ -547,7 +612,9 @@ class Controller:
         elif row.chassis != binding.chassis:
             holder, ours = (self.db.get(sb.Chassis, ref) if ref else None for ref in (row.chassis, binding.chassis))
             if holder and ours:
-                binding_log.info("Changing chassis for lport %s from %s to %s.", row.logical_port, holder.name, ours.name)
+                binding_log.info(
+                    "Changing chassis for lport %s from %s to %s.", row.logical_port, holder.name, ours.name
+                )
             else:
                 binding_log.info("Claiming lport %s for this chassis.", row.logical_port)
             for mac in row.mac:
@@ -567,12 +634,17 @@ class Controller:
         return [] if self.ownership.rival else list(cleanup_operations(self.db))
 
     def _take_down(self) -> list[Operation]:
-        """The operations that remove the tunnels and the chassis index. Patch ports stay, because physical networks do not depend on
-        ovn-controller.
+        """The operations that remove the tunnels and the chassis index.
+
+        Patch ports stay, because physical networks do not depend on ovn-controller.
         """
         bridge = integration_bridge(self.db)
         tunnels = tuple(sorted({*(port for _, port in self.db.items(HELD)), *held_tunnels(self.db)}))
-        removal = [Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", tunnels)])] if bridge and tunnels else []
+        removal = (
+            [Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", tunnels)])]
+            if bridge and tunnels
+            else []
+        )
         return [*removal, *release_index(self.db)]
 
 

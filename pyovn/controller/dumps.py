@@ -5,7 +5,14 @@ from __future__ import annotations
 from collections.abc import Iterable, Iterator
 
 from pyovn.controller.addresses import ip_number
-from pyovn.controller.binding.local_datapaths import datapath_key, datapath_name, is_local, local_datapaths, peer_of, port_ref
+from pyovn.controller.binding.local_datapaths import (
+    datapath_key,
+    datapath_name,
+    is_local,
+    local_datapaths,
+    peer_of,
+    port_ref,
+)
 from pyovn.controller.host.interfaces import INTERFACES, interface_of
 from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.lflow.names import concerns, is_switch
@@ -21,7 +28,9 @@ def local_bindings(db: Engine) -> str:
         interface = interface_of(db, name)
         row = db.get(vswitch.Interface, interface or INTERFACES(db, name)[0])
         bound = list(_bound(db, name)) if interface else []
-        lines.append(f"name: [{name}], OVS interface name : [{row.name if row else 'NULL'}], num binding lports : [{len(bound)}]")
+        lines.append(
+            f"name: [{name}], OVS interface name : [{row.name if row else 'NULL'}], num binding lports : [{len(bound)}]"
+        )
         lines += [*bound, "-" * 40]
     return "\n".join(lines) + "\n"
 
@@ -34,14 +43,18 @@ def _bound(db: Engine, name: str) -> Iterator[str]:
     yield f"{row.type or 'primary'} lport : [{name}]"
     virtual = [(ref, "VIRTUAL") for ref in db.find(sb.PortBinding, "virtual_parent", name)]
     nested = [(ref, "CONTAINER") for ref in db.find(sb.PortBinding, "parent_port", name)]
-    rows = sorted((child.logical_port, kind) for ref, kind in (*virtual, *nested) if (child := db.get(sb.PortBinding, ref)))
+    rows = sorted(
+        (child.logical_port, kind) for ref, kind in (*virtual, *nested) if (child := db.get(sb.PortBinding, ref))
+    )
     for number, (child_name, kind) in enumerate(rows, 1):
         yield f"child lport[{number}] : [{child_name}], type : [{kind}]"
 
 
 def datapaths(db: Engine) -> str:
     """`debug/dump-local-datapaths`: the name and type of each local datapath."""
-    entries = sorted((datapath_name(db, ref), "switch" if is_switch(db, ref) else "router") for ref in local_datapaths(db))
+    entries = sorted(
+        (datapath_name(db, ref), "switch" if is_switch(db, ref) else "router") for ref in local_datapaths(db)
+    )
     return "".join(["Local datapaths:\n", *(f"Datapath: {name}, type: {kind}\n" for name, kind in entries)])
 
 
@@ -64,16 +77,21 @@ def peer_ports(db: Engine) -> str:
 
 def template_variables(db: Engine) -> str:
     """The values of template variables on this chassis."""
-    rows = (db.get(sb.ChassisTemplateVar, ref) for ref in db.find(sb.ChassisTemplateVar, "chassis", chassis_name(db) or ""))
+    rows = (
+        db.get(sb.ChassisTemplateVar, ref) for ref in db.find(sb.ChassisTemplateVar, "chassis", chassis_name(db) or "")
+    )
     values = {name: value for row in rows if row for name, value in row.variables.items()}
-    return "".join(["Local template vars:\n", *(f"name: '{name}' value: '{values[name]}'\n" for name in sorted(values))])
+    return "".join(
+        ["Local template vars:\n", *(f"name: '{name}' value: '{values[name]}'\n" for name in sorted(values))]
+    )
 
 
 def mac_bindings(db: Engine) -> str:
     """The MAC bindings of local routers. The port key is always printed as 0."""
     rows = (db.get(sb.MACBinding, ref) for ref in db.every(sb.MACBinding))
     lines = [
-        f"cookie: 0x{row.uuid[:8]}, datapath-key: {datapath_key(db, row.datapath)}, port-key: 0, ip: {row.ip}, mac: {row.mac}\n"
+        f"cookie: 0x{row.uuid[:8]}, datapath-key: {datapath_key(db, row.datapath)}, port-key: 0, ip: {row.ip}, "
+        f"mac: {row.mac}\n"
         for row in rows
         if row and is_local(db, row.datapath) and port_ref(db, row.logical_port) and ip_number(row.ip)
     ]
@@ -91,6 +109,9 @@ def conjunctions(db: Engine, rules: Iterable[Rule]) -> str:
     lines = []
     for (cookie, key), conj_ids in sorted(numbers.items()):
         datapath = next(iter(db.find(sb.DatapathBinding, "tunnel_key", key)), key)
-        lines.append(f"lflow: {flows.get(cookie, f'{cookie:08x}')}, dp: {datapath}, start: {min(conj_ids)}, n: {len(set(conj_ids))}\n")
+        lines.append(
+            f"lflow: {flows.get(cookie, f'{cookie:08x}')}, dp: {datapath}, start: {min(conj_ids)}, n: "
+            f"{len(set(conj_ids))}\n"
+        )
     total = len({number for conj_ids in numbers.values() for number in conj_ids})
     return "".join(["Conjunction IDs allocations:\n", *lines, f"---\nTotal {total} IDs used.\n"])

@@ -56,7 +56,10 @@ LAST_SETTINGS = "settings"
 
 
 class Conditional(NamedTuple):
-    """This fact exists while conditional monitoring is on. The southbound replica then has only the datapaths that have a `Copied` fact."""
+    """This fact exists while conditional monitoring is on.
+
+    The southbound replica then has only the datapaths that have a `Copied` fact.
+    """
 
     is_on: bool = True
 
@@ -65,8 +68,8 @@ CONDITIONAL = "conditional"
 
 
 class Copied(NamedTuple):
-    """Records that the southbound replica has a datapath's ports and flows, and the address sets and port groups that the flows name.
-    Keyed by the datapath's uuid.
+    """Records that the southbound replica has a datapath's ports and flows, and the address sets and port groups that
+    the flows name. Keyed by the datapath's uuid.
     """
 
     datapath: str
@@ -100,8 +103,9 @@ ALLOCATORS = "allocators"
 
 
 class Ready(NamedTuple):
-    """Records that ovs-vswitchd has confirmed the flows of a local interface or a nested port. Keyed by the uuid of the Interface or
-    Port_Binding.
+    """Records that ovs-vswitchd has confirmed the flows of a local interface or a nested port.
+
+    Keyed by the uuid of the Interface or Port_Binding.
     """
 
     since_ms: int

@@ -1,17 +1,19 @@
-"""Holds back the southbound changes of datapaths that wait for rows, so that each datapath keeps its last complete state.
+"""Holds back the southbound changes of datapaths that wait for rows, so that each datapath keeps its last complete
+state.
 
-Datapaths share rows: one transaction may replace a flow of one logical switch by a flow that is shared with a waiting switch. So a
-change is also held if it has a subject in common with a held change. The subjects of a change are the objects that it concerns: the
-uuids of datapaths and groups, the tunnel keys of datapaths, and the names of ports, address sets and port groups.
+Datapaths share rows: one transaction may replace a flow of one logical switch by a flow that is shared with a waiting
+switch. So a change is also held if it has a subject in common with a held change. The subjects of a change are the
+objects that it concerns: the uuids of datapaths and groups, the tunnel keys of datapaths, and the names of ports,
+address sets and port groups.
 
-A packet crosses linked datapaths, and a transaction may move a filter from one to another. So linked datapaths wait together.
-Provider networks link all tenants, so less is held across them: only the changes that came in the same update as a held change. The
-server never splits a transaction, so each transaction takes effect as a whole.
+A packet crosses linked datapaths, and a transaction may move a filter from one to another. So linked datapaths wait
+together. Provider networks link all tenants, so less is held across them: only the changes that came in the same update
+as a held change. The server never splits a transaction, so each transaction takes effect as a whole.
 
-Rows that describe the state of hosts have no subjects and are never held: chassis, HA chassis groups, BFD, MAC bindings, health
-checks, and the claims of existing ports. There are two exceptions. The deletion of an HA chassis group is held while a change to a
-port that used the group is held. And a VM's port that arrives on a waiting datapath is postponed, because its ACLs may be among the
-held changes.
+Rows that describe the state of hosts have no subjects and are never held: chassis, HA chassis groups, BFD, MAC
+bindings, health checks, and the claims of existing ports. There are two exceptions. The deletion of an HA chassis group
+is held while a change to a port that used the group is held. And a VM's port that arrives on a waiting datapath is
+postponed, because its ACLs may be among the held changes.
 """
 
 from __future__ import annotations
@@ -88,16 +90,21 @@ def _joined_to_providers(db: Engine) -> frozenset[str]:
 
 
 class HeldChanges:
-    """The southbound changes that are withheld from flow computation. `db` has the newest rows, including these changes."""
+    """The southbound changes that are withheld from flow computation.
+
+    `db` has the newest rows, including these changes.
+    """
 
     def __init__(self, db: Engine) -> None:
         self.subjects: set[str] = set()
-        """The uuids, keys and names of the objects whose changes are held. The module's docstring calls them subjects."""
+        """The uuids, keys and names of the objects whose changes are held. The module's docstring calls
+        them subjects.
+        """
         self._db = db
         self._held: NetChanges = {}
         self._updates: dict[Key, list[str]] = {}
-        """For each held row, the monitor updates that changed it. Rows that one update changed are held together across provider
-        networks.
+        """For each held row, the monitor updates that changed it. Rows that one update changed are held together across
+        provider networks.
         """
         self._numbers = count()
         self._postponed: dict[str, Postponed] = {}
@@ -107,7 +114,9 @@ class HeldChanges:
         add_to(self._held, changes)
 
     def release(self, changes: list[Change], waiting: set[str]) -> list[Change]:
-        """Take new changes and the datapaths that still wait for rows; return all new and held changes that can be applied now."""
+        """Take new changes and the datapaths that still wait for rows; return all new and held changes that can be
+        applied now.
+        """
         self.subjects = set(waiting)
         if not waiting and not self._held:
             return changes
@@ -123,8 +132,8 @@ class HeldChanges:
         return list(free.values())
 
     def postpone_ports(self) -> list[Fact]:
-        """Postpone the binding of VM ports that arrive on a datapath with held changes, until those changes are released. Returns the
-        changes to the `Postponed` facts.
+        """Postpone the binding of VM ports that arrive on a datapath with held changes, until those changes are
+        released. Returns the changes to the `Postponed` facts.
         """
         ended = [ref for ref, fact in self._postponed.items() if fact.datapath not in self.subjects]
         facts = [Fact(Postponed, ref, self._postponed.pop(ref), None) for ref in ended]
@@ -136,8 +145,8 @@ class HeldChanges:
         return facts
 
     def _entangled(self, changes: NetChanges) -> dict[Key, None]:
-        """The changes that must be held: those that share a subject with `self.subjects`, directly or through other changes. Adds their
-        subjects to `self.subjects`.
+        """The changes that must be held: those that share a subject with `self.subjects`, directly or through other
+        changes. Adds their subjects to `self.subjects`.
         """
         subjects = {key: tuple(_subjects(self._db, change)) for key, change in changes.items()}
         by_subject: dict[str, list[Key]] = {}
@@ -185,10 +194,18 @@ def _subjects(db: Engine, change: Change) -> Iterable[str]:
         return ()
     if table is sb.LogicalDPGroup:
         before, after = (set(row.datapaths) if isinstance(row, sb.LogicalDPGroup) else set() for row in (old, new))
-        # If a datapath leaves the group, add the address sets and port groups of the group's flows here: the index no longer links
-        # them to that datapath.
-        flows = (db.get(sb.LogicalFlow, ref) for ref in db.find(sb.LogicalFlow, "logical_dp_group", uuid)) if before - after else ()
-        return (uuid, *sorted(before ^ after), *(name for flow in flows if flow for name in _names(expanded(db, flow.match))))
+        # If a datapath leaves the group, add the address sets and port groups of the group's flows here: the index no
+        # longer links them to that datapath.
+        flows = (
+            (db.get(sb.LogicalFlow, ref) for ref in db.find(sb.LogicalFlow, "logical_dp_group", uuid))
+            if before - after
+            else ()
+        )
+        return (
+            uuid,
+            *sorted(before ^ after),
+            *(name for flow in flows if flow for name in _names(expanded(db, flow.match))),
+        )
     if new is None and isinstance(old, (sb.HAChassisGroup, sb.HAChassis)):
         return (uuid, *old.ha_chassis) if isinstance(old, sb.HAChassisGroup) else (uuid,)
     if table in (sb.ACLID, sb.Meter, sb.MeterBand):

@@ -17,8 +17,9 @@ INPORT = slot.REG0 + 14
 
 
 def injected(db: Engine, microflow: str) -> PacketOut:
-    """The packet-out message that injects `microflow`. Raises `LogicalError` if the expression describes no packet, or if its input
-    port is not on this host.
+    """The packet-out message that injects `microflow`.
+
+    Raises `LogicalError` if the expression describes no packet, or if its input port is not on this host.
     """
 
     def number_of(port: str) -> int | None:

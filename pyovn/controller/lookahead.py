@@ -1,10 +1,12 @@
-"""Asks the southbound server which datapaths and datapath groups a new port leads to, so that their rows can be requested together.
+"""Asks the southbound server which datapaths and datapath groups a new port leads to, so that their rows can be
+requested together.
 
-A new network then takes three round trips: one for the port and this search, one for the datapaths' rows, and one for the address sets
-and port groups that their flows name. A server that lacks the extension needs about two more for each router on the way.
+A new network then takes three round trips: one for the port and this search, one for the datapaths' rows, and one for
+the address sets and port groups that their flows name. A server that lacks the extension needs about two more for each
+router on the way.
 
-The rows that the search returns are *hints*. Only the engine that computes the monitor conditions sees them, and only until the next
-change of conditions is answered. So a wrong or missing hint costs time, but changes no flow.
+The rows that the search returns are *hints*. Only the engine that computes the monitor conditions sees them, and only
+until the next change of conditions is answered. So a wrong or missing hint costs time, but changes no flow.
 """
 
 from __future__ import annotations
@@ -32,10 +34,14 @@ PORTS = sb.PortBinding.__table__
 GROUPS = sb.LogicalDPGroup.__table__
 
 GATEWAY_OPTIONS = (str(PortOptions.chassis_redirect_port), str(PortOptions.l3gateway_chassis))
-"""The search does not enter a datapath through a port with one of these options, because other tenants' routers are behind them."""
+"""The search does not enter a datapath through a port with one of these options, because other tenants' routers are
+behind them.
+"""
 
 _DATAPATH = Source(PORTS, "datapath", unless=tuple(("options", option) for option in GATEWAY_OPTIONS))
-_NAMES = tuple(Source(PORTS, "options", str(option)) for option in (PortOptions.peer, PortOptions.chassis_redirect_port))
+_NAMES = tuple(
+    Source(PORTS, "options", str(option)) for option in (PortOptions.peer, PortOptions.chassis_redirect_port)
+)
 LOOKUPS = (
     Lookup(PORTS, "logical_port", _NAMES),
     Lookup(PORTS, "parent_port"),
@@ -71,10 +77,16 @@ class Lookahead:
         store = self._store
         if not isinstance(store, Replica) or not store.connected or store.epoch == self._refused_in:
             return
-        starts = sorted((_NUMBERS[each.table.__table__, each.column], str(each.value)) for each in clauses if self._is_unexplored(each))
+        starts = sorted(
+            (_NUMBERS[each.table.__table__, each.column], str(each.value))
+            for each in clauses
+            if self._is_unexplored(each)
+        )
         if starts:
             search = Search(LOOKUPS, tuple(starts), {table.__table__: names for table, names in COLUMNS.items()}, MANY)
-            store.forward(METHOD, [store.name, msgspec.to_builtins(search)], lambda reply: self._receive(reply, store.epoch))
+            store.forward(
+                METHOD, [store.name, msgspec.to_builtins(search)], lambda reply: self._receive(reply, store.epoch)
+            )
 
     def _is_unexplored(self, clause: Clause) -> bool:
         if (clause.table.__table__, clause.column) not in _NUMBERS or clause.value in self._explored:
@@ -104,7 +116,9 @@ class Lookahead:
     def supersede(self, changes: list[Change]) -> None:
         """Remove the hints for rows that have arrived, so that a port that was created again never exists twice."""
         if self._hints:
-            arrived = (_identity(change.new) for change in changes if change.new is not None and change.table in COLUMNS)
+            arrived = (
+                _identity(change.new) for change in changes if change.new is not None and change.table in COLUMNS
+            )
             self._remove([self._hints.pop(identity) for identity in arrived if identity in self._hints])
 
     def drop_hints(self) -> bool:

@@ -1,18 +1,19 @@
-"""Conditional monitoring of the southbound database: a host copies the rows that it needs (`needs.py`), or all with `ovn-monitor-all`.
+"""Conditional monitoring of the southbound database: a host copies the rows that it needs (`needs.py`), or all with
+`ovn-monitor-all`.
 
-A row arrives some round trips before the rows that it refers to. The monitor conditions are computed from the newest rows, in a
-separate query engine. The other queries get the rows with these invariants:
+A row arrives some round trips before the rows that it refers to. The monitor conditions are computed from the newest
+rows, in a separate query engine. The other queries get the rows with these invariants:
 
-- A datapath is in use only when the replica has its ports and flows, and the address sets and port groups that the flows name (the
-  fact `Copied`). So no port is claimed, forwards packets or is reported as installed before its ACLs. Nothing else waits for a new
-  datapath.
-- A datapath in use always has a state that the database once had. If a change makes it need further rows, its changes are held until
-  these have arrived (`held_changes.py`). Linked datapaths and the ports that arrive on them wait too. Other claims, failover, BFD,
-  MAC bindings and health checks continue.
-- Every wait ends after a bounded number of round trips, however fast the database changes. If each reply from the server only
-  reveals more missing rows, the host temporarily requests all rows of that kind, such as all address sets or all patch ports, so
-  that none can be missing. A new datapath waits only briefly for the new datapaths linked to it. Startup and `nb_cfg` wait only as
-  long as it can take to get the rows that existed at the time.
+- A datapath is in use only when the replica has its ports and flows, and the address sets and port groups that the
+  flows name (the fact `Copied`). So no port is claimed, forwards packets or is reported as installed before its ACLs.
+  Nothing else waits for a new datapath.
+- A datapath in use always has a state that the database once had. If a change makes it need further rows, its changes
+  are held until these have arrived (`held_changes.py`). Linked datapaths and the ports that arrive on them wait too.
+  Other claims, failover, BFD, MAC bindings and health checks continue.
+- Every wait ends after a bounded number of round trips, however fast the database changes. If each reply from the
+  server only reveals more missing rows, the host temporarily requests all rows of that kind, such as all address sets
+  or all patch ports, so that none can be missing. A new datapath waits only briefly for the new datapaths linked to it.
+  Startup and `nb_cfg` wait only as long as it can take to get the rows that existed at the time.
 
 Without a connection no wait ends, and the datapaths keep their flows.
 """
@@ -54,28 +55,30 @@ from pyovn.schemas import sb
 from pyovn.schemas.vswitch_settings import HostIds
 
 NARROW_ANSWERS = 2
-"""If a datapath still lacks rows after this many replies to condition changes, the host widens its conditions, for example to all
-address sets. Fetching a datapath group's flows and then their address sets takes two replies.
+"""If a datapath still lacks rows after this many replies to condition changes, the host widens its conditions, for
+example to all address sets. Fetching a datapath group's flows and then their address sets takes two replies.
 """
 WIDE_S = 300.0
 """The number of seconds for which a widened condition, such as a request for all address sets, stays in effect."""
 NEIGHBOR_ANSWERS = 8
-"""A new datapath that has its own rows waits at most this many server replies for the rows of the datapaths linked to it."""
+"""A new datapath that has its own rows waits at most this many server replies for the rows of the datapaths linked to
+it.
+"""
 ANSWERS_A_LINK = 3
-"""The server replies needed to get from one datapath to a linked one: for the peer port, its gateway port, and the next datapath's
-ports.
+"""The server replies needed to get from one datapath to a linked one: for the peer port, its gateway port, and the next
+datapath's ports.
 """
 OTHER_ANSWERS = 12 + NEIGHBOR_ANSWERS
-"""The server replies needed to load all rows, besides `ANSWERS_A_LINK` for each link: from the chassis to its ports, and from the last
-datapath to its address sets.
+"""The server replies needed to load all rows, besides `ANSWERS_A_LINK` for each link: from the chassis to its ports,
+and from the last datapath to its address sets.
 """
 
 EVERYTHING = tuple((HOST, all_rows(table)) for table in PARTICULAR)
 
 
 class MonitorConditions:
-    """Keeps the southbound monitor conditions up to date, and passes on the southbound changes once the rows that they refer to have
-    arrived.
+    """Keeps the southbound monitor conditions up to date, and passes on the southbound changes once the rows that they
+    refer to have arrived.
     """
 
     def __init__(self, store: Store, process: Process) -> None:
@@ -94,19 +97,25 @@ class MonitorConditions:
         self._facts = [Fact(InParts, IN_PARTS, None, InParts())] if self._has_parts else []
         self._copied: set[str] = set()
         self._loading: dict[str, int | None] = {}
-        """The datapaths that are needed but not in use yet, each with the reply count at which its own rows were complete, or None."""
+        """The datapaths that are needed but not in use yet, each with the reply count at which its own rows were
+        complete, or None.
+        """
         self._waiting_since: dict[str, int] = {}
-        """The datapaths whose changes are held, or that lack rows for which there is a wider condition (`wider`). The value is the
-        number of server replies when the wait began.
+        """The datapaths whose changes are held, or that lack rows for which there is a wider condition (`wider`). The
+        value is the number of server replies when the wait began.
         """
         self._exploring_since: dict[str, int] = {}
-        """The datapaths that lack the peers of their patch ports, each with the number of server replies when its wait began."""
+        """The datapaths that lack the peers of their patch ports, each with the number of server replies when its wait
+        began.
+        """
         self._configurations: deque[tuple[int, int]] = deque()
         """The values of `nb_cfg` for which rows may be missing, each with the reply count when it arrived."""
         self._nb_cfg: int | None = None
         self._is_gateway = False
         self._joining: list[str] = []
-        """Those of the host's first HA chassis groups whose rows have not arrived yet. Later groups do not prolong the wait."""
+        """Those of the host's first HA chassis groups whose rows have not arrived yet. Later groups do not prolong the
+        wait.
+        """
         self.reconnections = 0
         """The number of times that the replica has resynchronized with a server."""
         self._is_cut_off = False
@@ -131,11 +140,15 @@ class MonitorConditions:
     @property
     def is_loading(self) -> bool:
         """Whether southbound rows are still awaited that may make more ports or datapaths local."""
-        return bool(self._loading or self._held.subjects) or any(reason == NOBODY for reason, _ in self._subscription.missing)
+        return bool(self._loading or self._held.subjects) or any(
+            reason == NOBODY for reason, _ in self._subscription.missing
+        )
 
     @property
     def is_joining(self) -> bool:
-        """Whether the host has become a gateway, as after a clean restart, and still lacks the rows of some of its routers."""
+        """Whether the host has become a gateway, as after a clean restart, and still lacks the rows of some of its
+        routers.
+        """
         return bool(self._joining) and not self._everything
 
     @property
@@ -148,24 +161,32 @@ class MonitorConditions:
         return self._store.connected and self.is_complete and datapath not in self._held.subjects
 
     def take_changes(self, host_changes: list[AnyChange], now: float) -> list[AnyChange]:
-        """Given the changes of the host's database, request the missing rows. Returns the changes of rows and facts to pass on."""
+        """Given the changes of the host's database, request the missing rows.
+
+        Returns the changes of rows and facts to pass on.
+        """
         arrived = self._store.take_changes()
         is_answered = self._subscription.take_answer()
         changes = without_sequence_numbers(arrived)
         is_connected = self._store.connected
         self.reconnections += self._is_cut_off and is_connected
         self._is_cut_off = self._store.synced and not is_connected
-        is_quiet = is_connected and not (changes or host_changes or is_answered or self._subscription.can_ask or (arrived and not self.met))
+        is_quiet = is_connected and not (
+            changes or host_changes or is_answered or self._subscription.can_ask or (arrived and not self.met)
+        )
         if is_quiet and now < self._quiet_until:
             if arrived:
                 self._follow_configuration(is_consistent=True)
             return []
-        # The parts of `ref_chassis` are never held. They have the table name and uuid of their group, which identify a held row.
+        # The parts of `ref_chassis` are never held. They have the table name and uuid of their group, which identify a
+        # held row.
         parts = [change for change in changes if change.table in PARTS]
         others = [change for change in changes if change.table not in PARTS] if parts else changes
         released = [*parts, *self._follow(others, host_changes, now, is_answered=is_answered, has_update=bool(arrived))]
         restless = self._db.get(Restless, RESTLESS)
-        self._quiet_until = min([restless.until if restless else NEVER, *self._wide_until.values()]) if is_quiet else 0.0
+        self._quiet_until = (
+            min([restless.until if restless else NEVER, *self._wide_until.values()]) if is_quiet else 0.0
+        )
         return released
 
     def _follow(
@@ -207,14 +228,18 @@ class MonitorConditions:
 
     def _lacks_rows(self, group: str) -> bool:
         ports = (self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "ha_chassis_group", group))
-        return ports_of_group(group) in self._subscription.missing or any(port and port.datapath in self._loading for port in ports)
+        return ports_of_group(group) in self._subscription.missing or any(
+            port and port.datapath in self._loading for port in ports
+        )
 
     def _follow_links(self, now: float) -> bool:
-        """Temporarily monitor all ports that link datapaths, if a datapath has waited more than `ANSWERS_A_LINK` replies for its peer
-        ports. Returns whether this mode was switched on or off.
+        """Temporarily monitor all ports that link datapaths, if a datapath has waited more than `ANSWERS_A_LINK`
+        replies for its peer ports. Returns whether this mode was switched on or off.
         """
         answers = self._subscription.answers
-        exploring = {reason.datapath for reason, _ in self._subscription.missing if reason.datapath and not reason.is_essential}
+        exploring = {
+            reason.datapath for reason, _ in self._subscription.missing if reason.datapath and not reason.is_essential
+        }
         self._exploring_since = {datapath: self._exploring_since.get(datapath, answers) for datapath in exploring}
         old = self._db.get(Restless, RESTLESS)
         is_late = any(answers > since + ANSWERS_A_LINK for since in self._exploring_since.values())
@@ -246,16 +271,20 @@ class MonitorConditions:
         return is_news or any(needs)
 
     def _follow_waits(self, now: float) -> None:
-        """Request all rows of the missing kinds if a wait has lasted too long, and narrow the conditions again later."""
+        """Request all rows of the missing kinds if a wait has lasted too long, and narrow the conditions
+        again later.
+        """
         for clause in [clause for clause, until in self._wide_until.items() if until <= now]:
             del self._wide_until[clause]
             self._subscription.note((), [(NOBODY, clause)])
         answers = self._subscription.answers
         missing = self._subscription.missing
-        kinds = [(reason.datapath, wide) for reason, clause in missing if reason.is_essential and (wide := wider(clause))]
+        kinds = [
+            (reason.datapath, wide) for reason, clause in missing if reason.is_essential and (wide := wider(clause))
+        ]
         waiting = {datapath for datapath, _ in kinds} | (self._held.subjects if kinds else set())
-        # Do not count the reply to the outstanding request: the new rows came after that request was sent, so its reply cannot bring
-        # the rows that they refer to.
+        # Do not count the reply to the outstanding request: the new rows came after that request was sent, so its reply
+        # cannot bring the rows that they refer to.
         since = self._subscription.answers_before_next_request
         self._waiting_since = {datapath: self._waiting_since.get(datapath, since) for datapath in waiting}
         if kinds and (answers >= min(self._waiting_since.values()) + NARROW_ANSWERS or self._is_overdue()):
@@ -264,14 +293,17 @@ class MonitorConditions:
                 self._subscription.note([(NOBODY, clause)], ())
 
     def _release(self, changes: list[Change]) -> list[Change]:
-        """The southbound changes that flow computation may see now. Also marks new datapaths as `Copied` when their rows are complete."""
+        """The southbound changes that flow computation may see now.
+
+        Also marks new datapaths as `Copied` when their rows are complete.
+        """
         reasons = {reason for reason, _ in self._subscription.missing}
         lacking = {reason.datapath for reason in reasons if reason.is_essential}
         self._has_host_rows = HOST not in reasons
         self._follow_configuration(is_consistent=self._has_host_rows and lacking.isdisjoint(self._copied))
         if self._nb_cfg is None or not self._has_host_rows:
-            # Hold all changes during startup, and whenever rows that this host needs for itself are missing. They are missing for a
-            # while after the chassis name changes, and after the host starts to monitor all rows.
+            # Hold all changes during startup, and whenever rows that this host needs for itself are missing. They are
+            # missing for a while after the chassis name changes, and after the host starts to monitor all rows.
             self._held.hold(changes)
             released = []
         else:
@@ -284,7 +316,9 @@ class MonitorConditions:
     def _log_mode(self) -> None:
         if self._is_conditional is self._everything:
             self._is_conditional, fact = not self._everything, Conditional()
-            self._facts.append(Fact(Conditional, CONDITIONAL, *((None, fact) if self._is_conditional else (fact, None))))
+            self._facts.append(
+                Fact(Conditional, CONDITIONAL, *((None, fact) if self._is_conditional else (fact, None)))
+            )
 
     def _admit(self, incomplete: set[str], unexplored: set[str]) -> None:
         """Mark new datapaths as `Copied` once their own rows are complete.
@@ -305,7 +339,11 @@ class MonitorConditions:
             delayed.add(datapath := unvisited.pop())
             unvisited += before.pop(datapath, ())
         for datapath, since in list(self._loading.items()):
-            if since is not None and datapath not in incomplete and (datapath not in delayed or answers >= since + NEIGHBOR_ANSWERS):
+            if (
+                since is not None
+                and datapath not in incomplete
+                and (datapath not in delayed or answers >= since + NEIGHBOR_ANSWERS)
+            ):
                 del self._loading[datapath]
                 self._copied.add(datapath)
                 self._facts.append(Fact(Copied, datapath, None, Copied(datapath)))
@@ -325,8 +363,8 @@ class MonitorConditions:
             self._nb_cfg, _ = queue.popleft()
 
     def _is_overdue(self) -> bool:
-        """Whether enough replies have arrived to fetch all rows of the oldest awaited `nb_cfg`, so that any missing rows belong to later
-        changes.
+        """Whether enough replies have arrived to fetch all rows of the oldest awaited `nb_cfg`, so that any missing
+        rows belong to later changes.
         """
         spare = self._subscription.answers - self._configurations[0][1] - OTHER_ANSWERS if self._configurations else 0
         return spare > 0 and spare > ANSWERS_A_LINK * sum(1 for _ in local_levels(self._db))

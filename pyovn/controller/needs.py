@@ -1,7 +1,7 @@
 """Computes the monitor conditions for the southbound rows that a host needs, from the rows that it already has.
 
-Each row leads to others: an interface to its port, a port to the other ports of its datapath, patch ports to their peers and to further
-datapaths, datapaths to logical flows, and flows to address sets and port groups.
+Each row leads to others: an interface to its port, a port to the other ports of its datapath, patch ports to their
+peers and to further datapaths, datapaths to logical flows, and flows to address sets and port groups.
 """
 
 from __future__ import annotations
@@ -10,7 +10,15 @@ from collections.abc import Hashable, Iterator
 from functools import cache
 from typing import NamedTuple
 
-from pyovn.controller.binding.local_datapaths import LINKS, LOCAL, PEERED, datapath_key, is_local, local_members, peer_of
+from pyovn.controller.binding.local_datapaths import (
+    LINKS,
+    LOCAL,
+    PEERED,
+    datapath_key,
+    is_local,
+    local_members,
+    peer_of,
+)
 from pyovn.controller.binding.ports import PINNED, VIF, is_here
 from pyovn.controller.facts import Process
 from pyovn.controller.host.chassis import chassis_ref
@@ -27,8 +35,8 @@ from pyovn.schemas.sb_settings import PortOptions
 
 
 class Reason(NamedTuple):
-    """Why a monitor clause is required: the datapath that needs its rows, and whether that datapath's flows would be wrong without
-    them.
+    """Why a monitor clause is required: the datapath that needs its rows, and whether that datapath's flows would be
+    wrong without them.
     """
 
     datapath: str
@@ -54,8 +62,8 @@ Need = tuple[Reason, Clause]
 """A monitor clause that the host requires, and the reason for it."""
 
 OF_DATAPATH = (
-    sb.MACBinding, sb.StaticMACBinding, sb.MulticastGroup, sb.IGMPGroup, sb.IPMulticast, sb.ECMPNexthop, sb.AdvertisedRoute,
-    sb.LearnedRoute, sb.AdvertisedMACBinding,
+    sb.MACBinding, sb.StaticMACBinding, sb.MulticastGroup, sb.IGMPGroup, sb.IPMulticast, sb.ECMPNexthop,
+    sb.AdvertisedRoute, sb.LearnedRoute, sb.AdvertisedMACBinding,
 )  # fmt: skip
 """Tables whose rows belong to the datapath in their column `datapath`."""
 
@@ -63,25 +71,25 @@ SMALL_ROWS = (sb.AddressSet, sb.PortGroup, sb.DatapathBinding)
 """Tables that need one condition per row, and whose rows cost little more to monitor than their conditions."""
 
 WHOLE = (
-    sb.SBGlobal, sb.Chassis, sb.Encap, sb.Meter, sb.MeterBand, sb.Mirror, sb.BFD, sb.ACLID, sb.DHCPOptions, sb.DHCPv6Options,
-    sb.HAChassis, sb.HAChassisGroup,
+    sb.SBGlobal, sb.Chassis, sb.Encap, sb.Meter, sb.MeterBand, sb.Mirror, sb.BFD, sb.ACLID, sb.DHCPOptions,
+    sb.DHCPv6Options, sb.HAChassis, sb.HAChassisGroup,
 )  # fmt: skip
-"""The tables that every host monitors completely. They include all HA chassis groups, so that a failover never waits for a row.
-The groups' `ref_chassis` is monitored separately.
+"""The tables that every host monitors completely. They include all HA chassis groups, so that a failover never waits
+for a row. The groups' `ref_chassis` is monitored separately.
 """
 
 PARTICULAR = tuple(table for table in tables_of(sb).values() if table not in WHOLE)
 """The tables from which a host monitors only the rows that it needs, possibly none."""
 
 READ: frozenset[type] = frozenset((
-    sb.Chassis, sb.ChassisTemplateVar, sb.DatapathBinding, sb.PortBinding, sb.LogicalDPGroup, sb.LogicalFlow, sb.HAChassis,
-    sb.HAChassisGroup, sb.AdvertisedRoute,
+    sb.Chassis, sb.ChassisTemplateVar, sb.DatapathBinding, sb.PortBinding, sb.LogicalDPGroup, sb.LogicalFlow,
+    sb.HAChassis, sb.HAChassisGroup, sb.AdvertisedRoute,
 ))  # fmt: skip
 """The southbound tables that are read to compute `NEEDS`."""
 
 MANY = 32
-"""A datapath with more patch ports or datapath groups than this gets one broad monitor condition instead of a condition for each. An
-example is a provider network with the routers of all tenants.
+"""A datapath with more patch ports or datapath groups than this gets one broad monitor condition instead of a condition
+for each. An example is a provider network with the routers of all tenants.
 """
 
 LINK_TYPES = (*PEERED, "chassisredirect", "remote")
@@ -99,8 +107,9 @@ def all_rows(table: type[Table]) -> Clause:
 
 
 def wider(clause: Clause) -> Clause | None:
-    """A broader clause that replaces all clauses like this one, such as all address sets instead of one. None if a datapath needs only
-    a fixed number of such clauses.
+    """A broader clause that replaces all clauses like this one, such as all address sets instead of one.
+
+    None if a datapath needs only a fixed number of such clauses.
     """
     if clause.table in (sb.AddressSet, sb.PortGroup) or clause.column in BALANCER_GROUPS:
         return all_rows(clause.table)
@@ -118,7 +127,8 @@ def _including(reason: Reason, table: type[Table], column: str, element: Hashabl
 def _of_host(db: Engine, _: str) -> Iterator[Need]:
     name = chassis_name(db)
     ours = chassis_ref(db)
-    # A mirror port is on the mirrored port's switch but is bound to the host of its target, so every host must see all mirror ports.
+    # A mirror port is on the mirrored port's switch but is bound to the host of its target, so every host must see all
+    # mirror ports.
     yield _equal(HOST, sb.PortBinding, "type", "mirror")
     yield _equal(HOST, sb.ServiceMonitor, "chassis_name", "")
     if name:
@@ -127,7 +137,9 @@ def _of_host(db: Engine, _: str) -> Iterator[Need]:
         yield _equal(HOST, sb.ServiceMonitor, "chassis_name", name)
         yield from (_including(HOST, sb.PortBinding, "options", (str(option), name)) for option in PINNED.values())
     if ours:
-        yield from (_equal(NOBODY, table, "chassis", ours) for table in (sb.PortBinding, sb.ControllerEvent, sb.IGMPGroup))
+        yield from (
+            _equal(NOBODY, table, "chassis", ours) for table in (sb.PortBinding, sb.ControllerEvent, sb.IGMPGroup)
+        )
         yield _including(NOBODY, sb.PortBinding, "additional_chassis", ours)
 
 
@@ -160,14 +172,15 @@ def _has_many_links(db: Engine, datapath: str) -> Iterator[tuple[str, bool]]:
 
 
 HAS_MANY_LINKS = index((LOCAL, _has_many_links))
-"""Under the key "", whether any local datapath has more than `MANY` ports that link it to others. The host then monitors such ports on
-all datapaths.
+"""Under the key "", whether any local datapath has more than `MANY` ports that link it to others. The host then
+monitors such ports on all datapaths.
 """
 
 
 class Restless(NamedTuple):
-    """Records that patch ports are added faster than their peers can be fetched. The host monitors all ports that link datapaths until
-    the time `until`.
+    """Records that patch ports are added faster than their peers can be fetched.
+
+    The host monitors all ports that link datapaths until the time `until`.
     """
 
     until: float
@@ -177,8 +190,9 @@ RESTLESS = "restless"
 
 
 def _of_links(db: Engine, datapath: str) -> Iterator[Need]:
-    """The monitor clauses for the peers of a datapath's patch and l3gateway ports. For a peer on a non-local datapath, they also cover
-    its Datapath_Binding and its gateway port.
+    """The monitor clauses for the peers of a datapath's patch and l3gateway ports.
+
+    For a peer on a non-local datapath, they also cover its Datapath_Binding and its gateway port.
     """
     reason = Reason(datapath, False)
     if HAS_MANY_LINKS(db, "") or db.get(Restless, RESTLESS) is not None:
@@ -247,7 +261,9 @@ def _mentions(db: Engine, ref: str) -> Iterator[Mention]:
     if row := db.get(sb.LogicalFlow, ref):
         match = expanded(db, row.match)
         for table, names in ((sb.AddressSet, SET_NAMES), (sb.PortGroup, PORT_GROUP_NAMES)):
-            yield from (Mention(table, name, row.logical_datapath, row.logical_dp_group) for name in names.findall(match))
+            yield from (
+                Mention(table, name, row.logical_datapath, row.logical_dp_group) for name in names.findall(match)
+            )
 
 
 def _users(db: Engine, mention: Mention) -> Iterator[tuple[Clause, str]]:
@@ -259,7 +275,9 @@ def _users(db: Engine, mention: Mention) -> Iterator[tuple[Clause, str]]:
 
 
 SET_USERS = index((each((some(sb.LogicalFlow, names_sets), _mentions)), _users))
-"""Maps the monitor clause of each address set and port group to the local datapaths whose flows name that set or group."""
+"""Maps the monitor clause of each address set and port group to the local datapaths whose flows name that
+set or group.
+"""
 
 
 def _of_set(db: Engine, clause: Clause) -> Iterator[Need]:

@@ -44,7 +44,9 @@ def is_encrypted(db: Engine) -> bool:
 
 @query
 def foreign_version(db: Engine) -> str | None:
-    """The version of ovn-northd if it differs from ovn-controller's and `ovn-match-northd-version` is set; else None."""
+    """The version of ovn-northd if it differs from ovn-controller's and `ovn-match-northd-version` is set;
+    else None.
+    """
     if not is_on(db, HostIds.ovn_match_northd_version) or not db.every(sb.SBGlobal):
         return None
     version = network_option(db, GlobalOptions.northd_internal_version) or ""

@@ -45,8 +45,8 @@ from pyovn.schemas.setting import fault
 from pyovn.schemas.vswitch_settings import HostIds, InterfaceIds
 
 BFD_KEYS = ChassisReports.ovn_tunnels_down, ChassisReports.ovn_tunnels_newly_down
-"""The keys in `Chassis_Private.external_ids` that list, for `pyovn why`, the chassis to which BFD is down, separated by commas. They
-are not listed as problems, because BFD is normally down during startup.
+"""The keys in `Chassis_Private.external_ids` that list, for `pyovn why`, the chassis to which BFD is down, separated by
+commas. They are not listed as problems, because BFD is normally down during startup.
 """
 
 
@@ -78,10 +78,14 @@ def tunnel_problems(db: Engine, _: str = "") -> Iterator[Problem]:
     ips = listed(setting(db, HostIds.ovn_encap_ip))
     types = listed(setting(db, HostIds.ovn_encap_type))
     if {HostIds.ovn_encap_ip, HostIds.ovn_encap_type} & set(missing_settings(db)):
-        yield Problem("chassis", logging.INFO, "Need to specify an encap type and ip", "ovn-ctl join --encap-ip=ADDRESS")
+        yield Problem(
+            "chassis", logging.INFO, "Need to specify an encap type and ip", "ovn-ctl join --encap-ip=ADDRESS"
+        )
     for kind in types:
         if kind not in TUNNEL_TYPES:
-            yield Problem("chassis", logging.INFO, f"Unknown tunnel type: {kind}", _setting(HostIds.ovn_encap_type, "geneve"))
+            yield Problem(
+                "chassis", logging.INFO, f"Unknown tunnel type: {kind}", _setting(HostIds.ovn_encap_type, "geneve")
+            )
     default = setting(db, HostIds.ovn_encap_ip_default)
     if default and default not in ips:
         fact = f"ovn-encap-ip-default ({default}) must be one of the IPs in ovn-encap-ip."
@@ -89,7 +93,10 @@ def tunnel_problems(db: Engine, _: str = "") -> Iterator[Problem]:
     for encap in encapsulations(db):
         holder = holder_of(db, encap)
         if holder is not None:
-            fact = f"'{holder}' already has encap ip '{encap.ip}' and type '{encap.type}', cannot duplicate on '{chassis_name(db)}'"
+            fact = (
+                f"'{holder}' already has encap ip '{encap.ip}' and type '{encap.type}', cannot duplicate on "
+                f"'{chassis_name(db)}'"
+            )
             yield Problem("chassis", logging.WARNING, fact, _setting(HostIds.ovn_encap_ip, "ADDRESS"))
 
 
@@ -98,7 +105,12 @@ def _of_setting(db: Engine, key: str) -> Iterator[Problem]:
     bare = key.removesuffix(f"-{chassis_name(db)}")
     wrong = fault(HostIds, bare, raw_setting(db, key) or "") if bare != HostIds.ovn_encap_type else ""
     if wrong:
-        yield Problem("main", logging.WARNING, f"Open_vSwitch: {wrong}", f"ovs-vsctl remove Open_vSwitch . external_ids {quote(key)}")
+        yield Problem(
+            "main",
+            logging.WARNING,
+            f"Open_vSwitch: {wrong}",
+            f"ovs-vsctl remove Open_vSwitch . external_ids {quote(key)}",
+        )
 
 
 def _of_version(db: Engine, _: str) -> Iterator[Problem]:
@@ -122,11 +134,19 @@ def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
     clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
     missing = [key for key in IDENTITY if not row.other_config.get(key)]
     if missing:
-        fact = f"tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no {', '.join(missing)}"
+        fact = (
+            "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no "
+            f"{', '.join(missing)}"
+        )
         remedy = "ovs-vsctl set Open_vSwitch . " + " ".join(f"other_config:{key}=FILE" for key in missing)
         yield Problem("encaps", logging.ERROR, fact, remedy)
     if monitor is not None and not monitor.is_running:
-        yield Problem("encaps", logging.ERROR, f"{clear}: ovs-monitor-ipsec does not run on this host", "systemctl start openvswitch-ipsec")
+        yield Problem(
+            "encaps",
+            logging.ERROR,
+            f"{clear}: ovs-monitor-ipsec does not run on this host",
+            "systemctl start openvswitch-ipsec",
+        )
 
 
 def _of_certificates(db: Engine, ref: str) -> Iterator[Problem]:
@@ -140,7 +160,12 @@ def _of_evpn(db: Engine, _: str) -> Iterator[Problem]:
     """Problems with this host's settings for Ethernet VPNs."""
     for text in listed(setting(db, HostIds.ovn_evpn_vxlan_ports)):
         if udp_port(text) is None:
-            yield Problem("encaps", logging.WARNING, f"Invalid VXLAN port number '{text}'", _setting(HostIds.ovn_evpn_vxlan_ports, "PORTS"))
+            yield Problem(
+                "encaps",
+                logging.WARNING,
+                f"Invalid VXLAN port number '{text}'",
+                _setting(HostIds.ovn_evpn_vxlan_ports, "PORTS"),
+            )
     for text in listed(setting(db, HostIds.ovn_evpn_local_ip)):
         if parse_local_address(text) is None:
             fact = f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP"
@@ -154,11 +179,19 @@ def _of_vni(db: Engine, vni: int) -> Iterator[Problem]:
         fact = f"Switch {other} has the same dynamic-routing-vni as {first}: {vni}"
         remedy = f"ovn-nbctl set Logical_Switch {quote(other)} other_config:dynamic-routing-vni=VNI"
         yield Problem("evpn_binding", logging.WARNING, fact, remedy)
-    for option in (SwitchConfig.dynamic_routing_bridge_ifname, SwitchConfig.dynamic_routing_vxlan_ifname,
-                   SwitchConfig.dynamic_routing_advertise_ifname):  # fmt: skip
+    for option in (
+        SwitchConfig.dynamic_routing_bridge_ifname,
+        SwitchConfig.dynamic_routing_vxlan_ifname,
+        SwitchConfig.dynamic_routing_advertise_ifname,
+    ):
         if not option(config_of(db, vni)):
             fact = f"Switch {first} has a dynamic-routing-vni, but no {option}"
-            yield Problem("neighbor", logging.WARNING, fact, f"ovn-nbctl set Logical_Switch {quote(first)} other_config:{option}=DEVICE")
+            yield Problem(
+                "neighbor",
+                logging.WARNING,
+                fact,
+                f"ovn-nbctl set Logical_Switch {quote(first)} other_config:{option}=DEVICE",
+            )
 
 
 def _of_vtep(db: Engine, vtep: Vtep) -> Iterator[Problem]:
@@ -187,7 +220,11 @@ def _of_mappings(db: Engine, _: str) -> Iterator[Problem]:
 def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
     """A localnet or l2gateway port whose physical network has no bridge on this host, or that names no network."""
     row = db.get(sb.PortBinding, ref)
-    if row is None or row.type not in KEYS or not (is_local(db, row.datapath) if row.type == "localnet" else is_here(db, ref)):
+    if (
+        row is None
+        or row.type not in KEYS
+        or not (is_local(db, row.datapath) if row.type == "localnet" else is_here(db, ref))
+    ):
         return
     network = row.options.get(PortOptions.network_name)
     if not network:
@@ -195,18 +232,23 @@ def _of_port(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem("patch", logging.ERROR, fact, _port_option(row.logical_port, "network_name=NETWORK"))
     elif bridge_of(db, network) is None and not (row.type == "localnet" and localnet_of(db, row.datapath)):
         # A host needs only one segment of a switch that has several.
-        # Report only an l2gateway port as an error, because it is assigned to this host. A localnet port need not be mapped on every
-        # host.
+        # Report only an l2gateway port as an error, because it is assigned to this host. A localnet port need not be
+        # mapped on every host.
         level = logging.INFO if row.type == "localnet" else logging.ERROR
         mapped = dict(bridge_mappings(db)).get(network)
         fact = f"bridge not found for {row.type} port '{row.logical_port}' with network name '{network}'"
-        remedy = f"ovs-vsctl add-br {quote(mapped)}" if mapped else _one_more(db, HostIds.ovn_bridge_mappings, f"{network}:BRIDGE")
+        remedy = (
+            f"ovs-vsctl add-br {quote(mapped)}"
+            if mapped
+            else _one_more(db, HostIds.ovn_bridge_mappings, f"{network}:BRIDGE")
+        )
         yield Problem("patch", level, fact, remedy, f"uplink:{row.logical_port}")
 
 
 def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
-    """An interface with the wrong `iface-id-ver`, or whose port is requested on another chassis. Interfaces without an OpenFlow port
-    are skipped.
+    """An interface with the wrong `iface-id-ver`, or whose port is requested on another chassis.
+
+    Interfaces without an OpenFlow port are skipped.
     """
     row = db.get(vswitch.Interface, ref) if ofport(db, ref) else None
     name = row.external_ids.get(InterfaceIds.iface_id) if row else None
@@ -215,7 +257,11 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
     if wanted is not None and found != wanted:
         fact = f"Mismatch iface-id-ver for lport {name}, expected {wanted}, found {found or '<empty>'}"
         yield Problem(
-            "binding", logging.INFO, fact, f"ovs-vsctl set Interface {ref} external_ids:iface-id-ver={quote(wanted)}", f"port:{name}"
+            "binding",
+            logging.INFO,
+            fact,
+            f"ovs-vsctl set Interface {ref} external_ids:iface-id-ver={quote(wanted)}",
+            f"port:{name}",
         )
     port = port_ref(db, name) if name and interface_of(db, name) == ref else None
     binding = db.get(sb.PortBinding, port) if port else None
@@ -224,7 +270,11 @@ def _of_interface(db: Engine, ref: str) -> Iterator[Problem]:
         fact = f"Not claiming lport {name}, chassis {chassis_name(db)} requested-chassis {asked}"
         own = chassis_name(db) or ""
         is_running = binding.chassis and binding.chassis == binding.requested_chassis
-        fix = migration_fix(binding.logical_port, asked, own) if asked and is_running else request_fix(binding.logical_port, own)
+        fix = (
+            migration_fix(binding.logical_port, asked, own)
+            if asked and is_running
+            else request_fix(binding.logical_port, own)
+        )
         yield Problem("binding", logging.INFO, fact, fix, f"port:{name}")
 
 
@@ -239,7 +289,10 @@ def _of_chassis(db: Engine, ref: str) -> Iterator[Problem]:
 def _of_group(db: Engine, ref: str) -> Iterator[Problem]:
     """An HA chassis group that needs BFD, which does not work with flow-based tunnels."""
     if shares_tunnels(db) and any(sessions_of(db, ref)):
-        fact = "Flow-based tunnels are enabled but BFD is required for HA chassis groups. BFD will not function with flow-based tunnels."
+        fact = (
+            "Flow-based tunnels are enabled but BFD is required for HA chassis groups. "
+            "BFD will not function with flow-based tunnels."
+        )
         yield Problem("bfd", logging.WARNING, fact, _setting(HostIds.ovn_enable_flow_based_tunnels, "false"))
 
 
@@ -248,7 +301,13 @@ def _of_claim(db: Engine, ref: str) -> Iterator[Problem]:
     contested = db.get(Contested, ref)
     if contested:
         fact = f"lport {contested.port} is plugged in here and on chassis {contested.chassis} at once"
-        yield Problem("binding", logging.INFO, fact, _port_option(contested.port, "requested-chassis=CHASSIS"), f"port:{contested.port}")
+        yield Problem(
+            "binding",
+            logging.INFO,
+            fact,
+            _port_option(contested.port, "requested-chassis=CHASSIS"),
+            f"port:{contested.port}",
+        )
 
 
 def _of_namesake(db: Engine, ref: str) -> Iterator[Problem]:
@@ -268,7 +327,12 @@ def _of_table(db: Engine, number: int) -> Iterator[Problem]:
     """Routing tables that several routers would write to."""
     if is_contested(db, number):
         fact = f"Multiple datapaths are distributing routes on routing table {number}"
-        yield Problem("exchange", logging.WARNING, fact, "ovn-nbctl set Logical_Router ROUTER options:dynamic-routing-vrf-id=TABLE")
+        yield Problem(
+            "exchange",
+            logging.WARNING,
+            fact,
+            "ovn-nbctl set Logical_Router ROUTER options:dynamic-routing-vrf-id=TABLE",
+        )
 
 
 PROBLEMS = each(
@@ -306,7 +370,9 @@ def log_new_problems(db: Engine) -> None:
 
 @query
 def problem_operations(db: Engine) -> tuple[Operation, ...]:
-    """The operations that publish the current problems, and the tunnels and switch that are down, in `Chassis_Private.external_ids`."""
+    """The operations that publish the current problems, and the tunnels and switch that are down, in
+    `Chassis_Private.external_ids`.
+    """
     ref = private_ref(db)
     row = db.get(sb.ChassisPrivate, ref) if ref else None
     wanted = encode(_TEXTS(db, ""))
@@ -317,6 +383,13 @@ def problem_operations(db: Engine) -> tuple[Operation, ...]:
         return ()
     held = row.external_ids
     new = {key: text for key, text in wanted.items() if held.get(key) != text}
-    resolved = {key: held[key] for key in (*REPORT_KEYS, *BFD_KEYS, ChassisReports.ovn_switch_down) if key in held and key not in wanted}
+    resolved = {
+        key: held[key]
+        for key in (*REPORT_KEYS, *BFD_KEYS, ChassisReports.ovn_switch_down)
+        if key in held and key not in wanted
+    }
     deletion = Mutate(sb.ChassisPrivate, by_uuid(row.uuid), [Mutation("external_ids", "delete", resolved)])
-    return (*([set_keys(sb.ChassisPrivate, row.uuid, "external_ids", held, new)] if new else ()), *([deletion] if resolved else ()))
+    return (
+        *([set_keys(sb.ChassisPrivate, row.uuid, "external_ids", held, new)] if new else ()),
+        *([deletion] if resolved else ()),
+    )

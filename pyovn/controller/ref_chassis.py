@@ -1,11 +1,12 @@
 """Gives a host only the part of `HA_Chassis_Group.ref_chassis` that it needs.
 
-On a provider network, every group lists every host, so the column has routers × hosts elements. A member of a group needs the group's
-whole list. Any other host needs to know only whether it is in that list. A monitor cannot have different columns for different rows, nor
-gain columns later. So the main monitor leaves out the column, and two further monitors of the table deliver the classes below.
+On a provider network, every group lists every host, so the column has routers × hosts elements. A member of a group
+needs the group's whole list. Any other host needs to know only whether it is in that list. A monitor cannot have
+different columns for different rows, nor gain columns later. So the main monitor leaves out the column, and two further
+monitors of the table deliver the classes below.
 
-The three monitors are updated in separate messages, and a new member gets the list a round trip after the group. `binding/ha.py` keeps
-BFD sessions and gateway ports as they are until the rows agree.
+The three monitors are updated in separate messages, and a new member gets the list a round trip after the group.
+`binding/ha.py` keeps BFD sessions and gateway ports as they are until the rows agree.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ from pyovn.schemas import sb
 
 
 class ListingGroup(Table, table="HA_Chassis_Group"):
-    """A group that has this host in `ref_chassis`. The column serves only for the monitor's condition, and is empty here."""
+    """A group that has this host in `ref_chassis`.
+
+    The column serves only for the monitor's condition, and is empty here.
+    """
 
     ref_chassis: tuple[Ref[Any], ...]
 
@@ -42,7 +46,10 @@ INTERESTS: dict[type[Table], Interest] = {
 
 
 class InParts(NamedTuple):
-    """This fact exists if the southbound store has the monitors of `INTERESTS`. Otherwise the groups' own rows have the column."""
+    """This fact exists if the southbound store has the monitors of `INTERESTS`.
+
+    Otherwise the groups' own rows have the column.
+    """
 
     is_on: bool = True
 

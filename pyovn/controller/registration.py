@@ -1,4 +1,7 @@
-"""The command `chassis-status`, which says whether this host is a usable chassis. `ovn-ctl join` waits for its reply."""
+"""The command `chassis-status`, which says whether this host is a usable chassis.
+
+`ovn-ctl join` waits for its reply.
+"""
 
 from __future__ import annotations
 
@@ -16,10 +19,15 @@ from pyovn.schemas.vswitch_settings import HostIds
 
 
 def chassis_status(machine: Controller, *, is_connected: bool) -> str:
-    """`ready`; or `waiting: REASON` for a state that may pass by itself, and `failed: REASON` for one that needs the operator."""
+    """`ready`; or `waiting: REASON` for a state that may pass by itself, and `failed: REASON` for one that needs the
+    operator.
+    """
     db = machine.db
     if not is_connected:
-        return f"waiting: no connection to the southbound database at {setting(db, HostIds.ovn_remote) or '(ovn-remote is not set)'}"
+        return (
+            "waiting: no connection to the southbound database at "
+            f"{setting(db, HostIds.ovn_remote) or '(ovn-remote is not set)'}"
+        )
     if machine.is_catching_up or not machine.interest.is_complete:
         return "waiting: the southbound database is being read"
     if machine.ownership.rival:
@@ -32,7 +40,9 @@ def chassis_status(machine: Controller, *, is_connected: bool) -> str:
 
 
 def _failure(db: Engine) -> str:
-    """A description of the setting that keeps this host from registering, or other hosts from reaching it; empty if there is none."""
+    """A description of the setting that keeps this host from registering, or other hosts from reaching it; empty if
+    there is none.
+    """
     if HostIds.system_id in missing_settings(db):
         return "external_ids:system-id is not set"
     if (version := foreign_version(db)) is not None:

@@ -1,8 +1,8 @@
-"""Dynamic routing (`dynamic-routing` of a logical router): exchanges routes with a routing daemon, such as FRR, through a routing table of
-the kernel.
+"""Dynamic routing (`dynamic-routing` of a logical router): exchanges routes with a routing daemon, such as FRR, through
+a routing table of the kernel.
 
-For each router with a gateway port on this chassis, the routes to announce are written to a table. Routes that the routing daemon adds
-to the same table become `Learned_Route` rows.
+For each router with a gateway port on this chassis, the routes to announce are written to a table. Routes that the
+routing daemon adds to the same table become `Learned_Route` rows.
 """
 
 from __future__ import annotations
@@ -26,7 +26,9 @@ from pyovn.schemas.sb_settings import PortOptions
 from pyovn.schemas.vswitch_settings import HostIds
 
 METRIC, LOCAL_METRIC = 1000, 100
-"""The metric of announced routes, and the lower metric of routes to ports on this host, which external routers then prefer."""
+"""The metric of announced routes, and the lower metric of routes to ports on this host, which external routers then
+prefer.
+"""
 RESERVED = frozenset((0, 252, 253, 254, 255, 0xFFFFFFFF))
 """Tables that the host itself uses (rt_tables, linux/rtnetlink.h)."""
 MAX_NAME = 15
@@ -41,7 +43,10 @@ class Route(NamedTuple):
 
 
 class Table(NamedTuple):
-    """A routing table, and the name of the VRF device to create for it. The name is empty if another program creates the device."""
+    """A routing table, and the name of the VRF device to create for it.
+
+    The name is empty if another program creates the device.
+    """
 
     number: int
     vrf: str
@@ -57,8 +62,10 @@ class KernelRoute(NamedTuple):
 
 
 class KernelTable(NamedTuple):
-    """Some routes of other programs in a table, stored as a fact. Its key is the table's number, a space, and any text that tells the
-    parts of the table apart. The fact under the number alone shows that the table has been read.
+    """Some routes of other programs in a table, stored as a fact.
+
+    Its key is the table's number, a space, and any text that tells the parts of the table apart. The fact under the
+    number alone shows that the table has been read.
     """
 
     routes: tuple[KernelRoute, ...]
@@ -84,9 +91,13 @@ def _speaker(db: Engine, ref: str) -> Iterator[tuple[str, Speaker]]:
     row = db.get(sb.PortBinding, ref)
     gateway_ref = gateway_of(db, row) if row and is_local(db, row.datapath) and peer_of(db, ref) else None
     gateway = db.get(sb.PortBinding, gateway_ref) if gateway_ref else None
-    # While the gateway port is unbound, use `is_here`: it is unbound for a moment when the Chassis row is replaced, and its VRF with
-    # the routing daemon's sessions must stay.
-    if row is None or gateway is None or not (gateway.chassis == chassis_ref(db) if gateway.chassis else is_here(db, gateway.uuid)):
+    # While the gateway port is unbound, use `is_here`: it is unbound for a moment when the Chassis row is replaced, and
+    # its VRF with the routing daemon's sessions must stay.
+    if (
+        row is None
+        or gateway is None
+        or not (gateway.chassis == chassis_ref(db) if gateway.chassis else is_here(db, gateway.uuid))
+    ):
         return
     if RouterOptions.dynamic_routing(gateway.options):
         options = gateway.options
@@ -103,13 +114,17 @@ SPEAKERS = index((some(sb.PortBinding, _may_speak), _speaker))
 def table_number(db: Engine, datapath: str) -> int:
     """The number of a router's kernel routing table: `dynamic-routing-vrf-id`, or else the router's tunnel key."""
     row = db.get(sb.DatapathBinding, datapath)
-    return whole_number(row.external_ids.get(RouterOptions.dynamic_routing_vrf_id, ""), row.tunnel_key) or row.tunnel_key if row else 0
+    return (
+        whole_number(row.external_ids.get(RouterOptions.dynamic_routing_vrf_id, ""), row.tunnel_key) or row.tunnel_key
+        if row
+        else 0
+    )
 
 
 @query
 def device_of(db: Engine, name: str) -> str | None:
-    """The network device for a `dynamic-routing-port-name`: from `dynamic-routing-port-mapping`, or else the interface of the logical
-    port with this name.
+    """The network device for a `dynamic-routing-port-name`: from `dynamic-routing-port-mapping`, or else the interface
+    of the logical port with this name.
     """
     mapping = setting(db, HostIds.dynamic_routing_port_mapping) or ""
     pairs = (pair.replace("=", ":").partition(":") for pair in mapping.split(","))
@@ -122,7 +137,10 @@ def device_of(db: Engine, name: str) -> str | None:
 
 @query
 def is_near(db: Engine, ref: str) -> bool:
-    """Whether the port or its chassisredirect port is bound to this chassis. A patch port without a gateway is on every chassis."""
+    """Whether the port or its chassisredirect port is bound to this chassis.
+
+    A patch port without a gateway is on every chassis.
+    """
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return False
@@ -141,7 +159,11 @@ def _announced(db: Engine, ref: str) -> Iterator[tuple[str, Route]]:
     if row is None or port is None or datapath is None or not prefix or not is_near(db, port.uuid):
         return
     is_short = row.tracked_port is not None and is_near(db, row.tracked_port)
-    if row.tracked_port is not None and not is_short and PortOptions.dynamic_routing_redistribute_local_only(port.options):
+    if (
+        row.tracked_port is not None
+        and not is_short
+        and PortOptions.dynamic_routing_redistribute_local_only(port.options)
+    ):
         return
     version = 6 if ":" in prefix else 4
     hop = datapath.external_ids.get(f"dynamic-routing-v{version}-prefix-nexthop", "")
@@ -157,8 +179,9 @@ def _network(text: str) -> str:
 
 
 def _next_hop(text: str, version: int) -> str:
-    """The next hop for prefixes of an IP version, in canonical form; empty if it is invalid. An IPv4 prefix may have an IPv6 next hop,
-    but Linux refuses the reverse.
+    """The next hop for prefixes of an IP version, in canonical form; empty if it is invalid.
+
+    An IPv4 prefix may have an IPv6 next hop, but Linux refuses the reverse.
     """
     try:
         return str(IPv6Address(text) if version == 6 else ip_address(text))
@@ -171,7 +194,10 @@ ANNOUNCED = index((sb.AdvertisedRoute, _announced))
 
 
 def _part(db: Engine, datapath: str) -> Iterator[tuple[int, Table]]:
-    """A router's contribution to a routing table. Two routers may share a table, but only one of them may announce routes there."""
+    """A router's contribution to a routing table.
+
+    Two routers may share a table, but only one of them may announce routes there.
+    """
     speakers = SPEAKERS(db, datapath)
     number = table_number(db, datapath)
     vrf = next((speaker.vrf for speaker in speakers if speaker.vrf), "") or f"ovnvrf{number}"
@@ -224,7 +250,11 @@ def _learning_ports(db: Engine, datapath: str) -> tuple[tuple[str, str | None], 
     speakers = SPEAKERS(db, datapath)
     if not any(speaker.listens_to for speaker in speakers):
         return tuple((speaker.port, None) for speaker in speakers if speaker.learns)
-    devices = [(speaker.port, device_of(db, speaker.listens_to)) for speaker in speakers if speaker.listens_to and speaker.learns]
+    devices = [
+        (speaker.port, device_of(db, speaker.listens_to))
+        for speaker in speakers
+        if speaker.listens_to and speaker.learns
+    ]
     return tuple((port, device) for port, device in devices if device is not None)
 
 
@@ -264,7 +294,10 @@ MISSING = each((LEARNED, _missing))
 
 
 def _surplus(db: Engine, route: Learned) -> Iterator[str]:
-    """The Learned_Route rows of this host's ports whose routes have left the kernel's table. Rows of other ports belong to other hosts."""
+    """The Learned_Route rows of this host's ports whose routes have left the kernel's table.
+
+    Rows of other ports belong to other hosts.
+    """
     is_ours = any(speaker.port == route.port for speaker in SPEAKERS(db, route.datapath))
     is_known = db.get(KernelTable, str(table_number(db, route.datapath))) is not None
     if is_ours and is_known and not _WANTED(db, route):

@@ -1,7 +1,7 @@
 """The columns that carry `nb_cfg` to a host, and the host's acknowledgment back.
 
-Every `ovn-nbctl --wait` of any tenant changes them on all hosts, and no flow depends on them. So their changes are kept from the query
-engines, whose rows have outdated values in these columns. The current values are in the stores.
+Every `ovn-nbctl --wait` of any tenant changes them on all hosts, and no flow depends on them. So their changes are kept
+from the query engines, whose rows have outdated values in these columns. The current values are in the stores.
 """
 
 from __future__ import annotations
@@ -38,9 +38,16 @@ def _is_only_counting(change: Change) -> bool:
 
 
 def southbound_report(db: Engine, store: Store, nb_cfg: int, at_ms: int) -> list[Operation]:
-    """The update of `nb_cfg` in Chassis_Private; none if `enable_chassis_nb_cfg_update` is off, as in very large networks."""
+    """The update of `nb_cfg` in Chassis_Private; none if `enable_chassis_nb_cfg_update` is off, as in very large
+    networks.
+    """
     row = store.rows(sb.ChassisPrivate).get(Ref(private_ref(db) or ""))
-    if row is None or nb_cfg <= 0 or row.nb_cfg == nb_cfg or not is_enabled(db, GlobalOptions.enable_chassis_nb_cfg_update):
+    if (
+        row is None
+        or nb_cfg <= 0
+        or row.nb_cfg == nb_cfg
+        or not is_enabled(db, GlobalOptions.enable_chassis_nb_cfg_update)
+    ):
         return []
     return [acknowledge(row, nb_cfg, at_ms)]
 

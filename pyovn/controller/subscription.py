@@ -1,4 +1,6 @@
-"""Tracks the monitor conditions sent to the southbound server, and the required clauses whose rows have not arrived yet."""
+"""Tracks the monitor conditions sent to the southbound server, and the required clauses whose rows have not arrived
+yet.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +12,8 @@ from pyovn.ovsdb.row import Table, table_schema
 from pyovn.ovsdb.store import Store
 
 MAX_CLAUSES = 500
-"""A host that needs more rows than this from a table in `SMALL_ROWS` monitors the whole table, because every condition change resends all
-conditions.
+"""A host that needs more rows than this from a table in `SMALL_ROWS` monitors the whole table, because every condition
+change resends all conditions.
 """
 
 
@@ -53,7 +55,9 @@ class Subscription:
         return bool(self._changed) and not (self._is_asking and self._store.connected)
 
     def note(self, gained: Iterable[Need], lost: Iterable[Need]) -> None:
-        """Record the monitor clauses that are now required (`gained`) and those no longer required (`lost`), each with its reason."""
+        """Record the monitor clauses that are now required (`gained`) and those no longer required (`lost`), each with
+        its reason.
+        """
         for need in gained:
             clause = need[1]
             counts = self._needed[clause.table]
@@ -76,14 +80,16 @@ class Subscription:
         asked = self._asked[clause.table]
         if not asked:
             return False
-        for covering in (clause, all_rows(clause.table), wider(clause)):  # noqa: SIM110 - a generator takes twice as long
+        # A generator would take twice as long.
+        for covering in (clause, all_rows(clause.table), wider(clause)):
             if covering in asked and covering not in self._awaited:
                 return True
         return False
 
     def take_answer(self) -> bool:
-        """Whether the server has replied to a condition change since the last call. If so, the requested clauses are no longer
-        `missing`.
+        """Whether the server has replied to a condition change since the last call.
+
+        If so, the requested clauses are no longer `missing`.
         """
         if not (self._is_asking and self._store.conditions_applied):
             return False
@@ -94,16 +100,23 @@ class Subscription:
         return True
 
     def ask(self) -> bool:
-        """Send the changed conditions, unless a request is in progress. Without a connection, they go with the next monitor request."""
+        """Send the changed conditions, unless a request is in progress.
+
+        Without a connection, they go with the next monitor request.
+        """
         if not self.can_ask:
             return False
         changed, self._changed = self._changed, {}
         for table in changed:
             clauses = self._clauses(table)
             if clauses.keys() != self._asked[table].keys():
-                self._awaited.update([clause for clause in clauses if clause not in self._asked[table] and not self.has(clause)])
+                self._awaited.update(
+                    [clause for clause in clauses if clause not in self._asked[table] and not self.has(clause)]
+                )
                 self._asked[table] = clauses
-                self._store.set_conditions(table, None if all_rows(table) in clauses else tuple(map(_condition, clauses)))
+                self._store.set_conditions(
+                    table, None if all_rows(table) in clauses else tuple(map(_condition, clauses))
+                )
                 self._is_asking = True
                 self.requests += 1
         return self._is_asking

@@ -42,7 +42,21 @@ LOGICAL_REGISTERS = tuple(f"reg{n}" for n in range(10))
 
 GENEVE_CLASS = 0x0102
 GENEVE_TYPE = 0x80
-"""The Geneve option with the logical ports: input port in bits 16 to 30, output port in the lowest 16 (ovn-architecture(7))."""
+"""The Geneve option with the logical ports: input port in bits 16 to 30, output port in the lowest 16
+(ovn-architecture(7)).
+"""
 
-__all__ = ["DNAT_ZONE", "FLAGS", "GENEVE_CLASS", "GENEVE_TYPE", "INPORT", "LOGICAL_REGISTERS", "OUTPORT", "PORT_ZONE", "SNAT_ZONE",
-           "TUNNEL_PORT", "LogicalFlag", "OFTable"]  # fmt: skip
+__all__ = [
+    "DNAT_ZONE",
+    "FLAGS",
+    "GENEVE_CLASS",
+    "GENEVE_TYPE",
+    "INPORT",
+    "LOGICAL_REGISTERS",
+    "OUTPORT",
+    "PORT_ZONE",
+    "SNAT_ZONE",
+    "TUNNEL_PORT",
+    "LogicalFlag",
+    "OFTable",
+]

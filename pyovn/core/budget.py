@@ -1,10 +1,10 @@
 """Bounds long work by the clock, so that an event loop iteration stays short.
 
-Long work is a generator whose steps each take at most a few milliseconds, however large the whole is. In each iteration, every such job
-runs for one *share* of time.
+Long work is a generator whose steps each take at most a few milliseconds, however large the whole is. In each
+iteration, every such job runs for one *share* of time.
 
-State machines read no clock of their own, so a real daemon sets `Budget.clock`. The default clock advances by a fixed time at each
-reading, which keeps the lab, tests and replays deterministic.
+State machines read no clock of their own, so a real daemon sets `Budget.clock`. The default clock advances by a fixed
+time at each reading, which keeps the lab, tests and replays deterministic.
 """
 
 from __future__ import annotations

@@ -1,7 +1,7 @@
 """Caches for pure functions of addresses and names.
 
-Each cache holds a bounded number of entries. A daemon also clears all of them when the network has changed so much that most entries
-are of no more use, or when they have taken in many long texts. So their size follows the network's.
+Each cache holds a bounded number of entries. A daemon also clears all of them when the network has changed so much that
+most entries are of no more use, or when they have taken in many long texts. So their size follows the network's.
 """
 
 from __future__ import annotations
@@ -18,8 +18,8 @@ if TYPE_CHECKING:
 MIN_REMOVED = 5000
 LONG_TEXT = 512
 MAX_LONG_TEXT = 500_000
-"""The caches are cleared once their new texts of `LONG_TEXT` or more characters have this total length. A parsed text takes about
-fifty times its own size.
+"""The caches are cleared once their new texts of `LONG_TEXT` or more characters have this total length. A parsed text
+takes about fifty times its own size.
 """
 
 _clearers: list[Callable[[], None]] = []
@@ -46,8 +46,10 @@ def clearable_cache(size: int) -> Callable[[F], F]:
 
 
 def text_cache(size: int) -> Callable[[F], F]:
-    """Like `clearable_cache`, for a function of one text that command-line tools use too. They run without `site`, and importing
-    `functools` would add a quarter to their run time. So they get a dictionary, which lasts only as long as the command.
+    """Like `clearable_cache`, for a function of one text that command-line tools use too.
+
+    They run without `site`, and importing `functools` would add a quarter to their run time. So they get a dictionary,
+    which lasts only as long as the command.
     """
 
     def decorate(function: F) -> F:
@@ -83,14 +85,20 @@ def clear_caches() -> None:
 
 
 class Turnover:
-    """How much has changed since the caches were cleared. Like the caches, it belongs to the process, and outlives any connection."""
+    """How much has changed since the caches were cleared.
+
+    Like the caches, it belongs to the process, and outlives any connection.
+    """
 
     def __init__(self) -> None:
         self.removed = 0
         self.long_text = 0
 
     def note(self, removed: int, current: Callable[[], int]) -> None:
-        """Count removed flows. Clear the caches if these outnumber the current flows by `MIN_REMOVED`, or hold too much long text."""
+        """Count removed flows.
+
+        Clear the caches if these outnumber the current flows by `MIN_REMOVED`, or hold too much long text.
+        """
         if not removed:
             return
         self.removed += removed

@@ -1,14 +1,16 @@
 """Event counters for `coverage/show` (ovs-appctl(8)). Each is declared in the module that increments it.
 
-A counter has the name of an upstream counter only if it counts the same event. pyovn-counters(7) lists the counters that
-metrics exporters read.
+A counter has the name of an upstream counter only if it counts the same event. pyovn-counters(7) lists the counters
+that metrics exporters read.
 
 Translation runs once for each megaflow, so packets are counted in the datapaths, below `vswitch/datapath/`:
 
-- For Python, in `python/forward.py`, and also in `forward` and `forward_alike` of `exact_match.py`, whose cache bypasses that file.
+- For Python, in `python/forward.py`, and also in `forward` and `forward_alike` of `exact_match.py`, whose cache
+  bypasses that file.
 - For eBPF, by a `Reason` in `ebpf/program/counters.py`, whose counter is named `ebpf_REASON`.
 
-The lab has no `coverage/show`. Tests use `counting()` of `tests/vswitch/test_coverage.py`, and `board.switch.receive_alike` for a batch.
+The lab has no `coverage/show`. Tests use `counting()` of `tests/vswitch/test_coverage.py`, and
+`board.switch.receive_alike` for a batch.
 """
 
 from __future__ import annotations
@@ -23,7 +25,8 @@ class Counter:
         self.name = name
         self.count = 0
         self.parts: list[Counter] = []
-        """Counters whose events also count toward this counter. Their totals are added on reading, so an event increments only one counter.
+        """Counters whose events also count toward this counter. Their totals are added on reading, so an event
+        increments only one counter.
         """
 
     @property

@@ -1,4 +1,5 @@
-"""Isolates exceptions: if processing a row or a packet fails, it is skipped and logged, and the rest is still processed.
+"""Isolates exceptions: if processing a row or a packet fails, it is skipped and logged, and the rest is still
+processed.
 
 A bug or an unexpected value never ends a daemon. A test fails if this module logs an error during it.
 """
@@ -21,7 +22,9 @@ _logged: dict[str, None] = {}
 def place_of(error: BaseException) -> str:
     """The source location where an exception was raised."""
     # Do not use `extract_tb`, which reads the source files from the disk.
-    places = [f"{frame.f_code.co_filename.rpartition('pyovn/')[2]}:{line}" for frame, line in walk_tb(error.__traceback__)]
+    places = [
+        f"{frame.f_code.co_filename.rpartition('pyovn/')[2]}:{line}" for frame, line in walk_tb(error.__traceback__)
+    ]
     return places[-1] if places else "?"
 
 
@@ -42,7 +45,9 @@ def forget_logged() -> None:
 
 
 class LeftOut:
-    """`with LeftOut(lambda: "the answer to …"):` suppresses an exception in the block, and logs it under that description."""
+    """`with LeftOut(lambda: "the answer to …"):` suppresses an exception in the block, and logs it under that
+    description.
+    """
 
     __slots__ = ("_what",)
 

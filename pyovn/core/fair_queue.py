@@ -1,4 +1,6 @@
-"""Queues that serve their senders round-robin, so that a flood from one sender neither delays nor displaces the items of the others."""
+"""Queues that serve their senders round-robin, so that a flood from one sender neither delays nor displaces the items
+of the others.
+"""
 
 from __future__ import annotations
 
@@ -71,7 +73,10 @@ class FairQueue(Generic[Item]):
         return self._length
 
     def append(self, port: Hashable, destination: Hashable, item: Item) -> Item | None:
-        """Add an item. If the queue was full, drop and return the oldest item for the busiest destination of the busiest port."""
+        """Add an item.
+
+        If the queue was full, drop and return the oldest item for the busiest destination of the busiest port.
+        """
         if port not in self._ports:
             self._ports[port] = RoundRobin()
         self._ports[port].append(destination, item)

@@ -1,5 +1,5 @@
-"""Fast JSON for command lines: uses the C scanner and encoder of the standard library without importing `json`, whose regular expressions
-would take a third of a short command's time.
+"""Fast JSON for command lines: uses the C scanner and encoder of the standard library without importing `json`, whose
+regular expressions would take a third of a short command's time.
 
 They are private to CPython; if one is missing or different, the public module is used.
 """
@@ -43,7 +43,9 @@ def _encoder(separators: tuple[str, str], sort_keys: bool) -> Callable[[Any, int
     try:
         from _json import encode_basestring, make_encoder
 
-        encode: Callable[[Any, int], Any] = make_encoder(None, _refuse, encode_basestring, None, *separators, sort_keys, False, True)
+        encode: Callable[[Any, int], Any] = make_encoder(
+            None, _refuse, encode_basestring, None, *separators, sort_keys, False, True
+        )
         encode([0], 0)
     except (ImportError, TypeError):
         from json import JSONEncoder
@@ -68,8 +70,9 @@ def text_of(value: Any, *, spaced: bool = False, sort_keys: bool = False) -> str
 
 
 def value_at(text: str, start: int = 0) -> tuple[Any, int]:
-    """Parse the JSON value that begins exactly at `start`. Returns the value and its end offset; `ValueError` if it is missing or
-    incomplete.
+    """Parse the JSON value that begins exactly at `start`.
+
+    Returns the value and its end offset; `ValueError` if it is missing or incomplete.
     """
     try:
         return _scan(text, start)

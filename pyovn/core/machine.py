@@ -1,7 +1,7 @@
 """The interface of all state machines: `receive`, `tick`, `due` and `take`.
 
-A machine never blocks, reads no clock, opens no socket and has no source of randomness of its own. The caller (the runtime, the lab or a
-test) passes in time and bytes, and carries out the effects that the machine returns.
+A machine never blocks, reads no clock, opens no socket and has no source of randomness of its own. The caller (the
+runtime, the lab or a test) passes in time and bytes, and carries out the effects that the machine returns.
 """
 
 from __future__ import annotations
@@ -41,13 +41,18 @@ class Opened(Value, frozen=True):
 
 
 class Closed(Value, frozen=True):
-    """An event for `receive`: the byte stream has closed or could not be opened. `reason` is empty if the peer closed it normally."""
+    """An event for `receive`: the byte stream has closed or could not be opened.
+
+    `reason` is empty if the peer closed it normally.
+    """
 
     reason: str
 
 
 class Open(Value, frozen=True):
-    """An effect: open a stream to `remote` (`unix:FILE`, `tcp:HOST:PORT`, `ssl:HOST:PORT`), answered by `Opened` or `Closed`."""
+    """An effect: open a stream to `remote` (`unix:FILE`, `tcp:HOST:PORT`, `ssl:HOST:PORT`), answered by `Opened` or
+    `Closed`.
+    """
 
     remote: str
 

@@ -13,20 +13,24 @@ MANY = 1000
 LEFT_OUT, REMOTE_ERRORS = "debug/left-out", "ovsdb-server/remote-errors"
 """The commands by which `ovn-ctl status_…` reads a daemon's refused rows and failing remotes."""
 IPSEC_PROBLEMS = "tunnels/problems"
-"""The command that prints a line for each reason why ovs-monitor-ipsec cannot have the tunnels encrypted as configured."""
+"""The command that prints a line for each reason why ovs-monitor-ipsec cannot have the tunnels encrypted as
+configured.
+"""
 EXPIRING = "list-expiring-certificates"
 """The command that prints a line for each of a daemon's certificates that expires within 30 days."""
 REVOCATION_FILE = "ovsdb-server/get-revocation-file"
 """The command by which `ovn-ctl remove-host` learns whether a server refuses revoked certificates."""
 CHASSIS_STATUS, CHASSIS_READY, CHASSIS_FAILED = "chassis-status", "ready", "failed: "
-"""The command that reports whether ovn-controller's host is a usable chassis, the reply if the host is usable, and the prefix of the reply
-after a persistent failure.
+"""The command that reports whether ovn-controller's host is a usable chassis, the reply if the host is usable, and the
+prefix of the reply after a persistent failure.
 """
 CHASSIS_UNREGISTERED = f"{CHASSIS_FAILED}not registered: "
 FLOW_COUNTS = "debug/flow-counts"
 UNUSABLE_FLOWS = "debug/unusable-flows"
 COMPARE_FLOWS, FLOW_DIFFERENCES, COMPARISON_S = "debug/compare-flows", "debug/flow-differences", 60
-"""The commands that begin a comparison of ovn-controller's flows with the switch's and print its result, and its time limit."""
+"""The commands that begin a comparison of ovn-controller's flows with the switch's and print its result, and its time
+limit.
+"""
 FLOWS_STATUS, FLOWS_INSTALLED = "flows-status", "installed"
 """The command that reports whether the switch has all flows that ovn-controller wants, and the reply if it has."""
 STANDBY, NOT_ON_STANDBY = "bfd/standby", "not on standby"
@@ -39,7 +43,9 @@ class CommandError(Exception):
 
 @dataclass(slots=True, eq=False)
 class Later:
-    """The deferred result of a management command that is still running: `text` is its output, `problem` its error message."""
+    """The deferred result of a management command that is still running: `text` is its output, `problem` its error
+    message.
+    """
 
     done: bool = False
     text: str = ""
@@ -86,7 +92,10 @@ class Commands:
         self.by_name[name] = Command(name, usage, min_args, max_args, handler)
 
     def call(self, name: str, arguments: list[str]) -> str | Later:
-        """Run a command. An unknown name or a wrong argument count raises `CommandError` with Open vSwitch's wording."""
+        """Run a command.
+
+        An unknown name or a wrong argument count raises `CommandError` with Open vSwitch's wording.
+        """
         command = self.by_name.get(name)
         if command is None:
             raise CommandError(f'"{name}" is not a valid command (use "list-commands" to see a list of valid commands)')

@@ -1,4 +1,6 @@
-"""The locations of databases, sockets, pid files and logs, from the environment or the defaults of OVN and Open vSwitch."""
+"""The locations of databases, sockets, pid files and logs, from the environment or the defaults of OVN and Open
+vSwitch.
+"""
 
 from __future__ import annotations
 

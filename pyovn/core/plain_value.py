@@ -1,5 +1,6 @@
-"""Replacements for msgspec's `Struct` and for `enum` that are quick to import and to declare. `value.py` exports them in command-line
-tools.
+"""Replacements for msgspec's `Struct` and for `enum` that are quick to import and to declare.
+
+`value.py` exports them in command-line tools.
 """
 
 from __future__ import annotations
@@ -16,7 +17,9 @@ FEW = 20
 
 
 class ValueKind(type):
-    """The metaclass of value classes: the annotated names are the fields, in the order of the constructor's parameters."""
+    """The metaclass of value classes: the annotated names are the fields, in the order of the constructor's
+    parameters.
+    """
 
     __struct_fields__: tuple[str, ...]
     __struct_defaults__: dict[str, Any]
@@ -52,7 +55,10 @@ class Value(metaclass=ValueKind):
     __contents__: Any
 
     def __init__(self, *values: Any, **named: Any) -> None:
-        """Set the fields. After `FEW` instances, a class gets a generated constructor, which is faster but takes time to compile."""
+        """Set the fields.
+
+        After `FEW` instances, a class gets a generated constructor, which is faster but takes time to compile.
+        """
         cls = type(self)
         cls.__made__ += 1
         if cls.__made__ > FEW:
@@ -86,7 +92,9 @@ class Value(metaclass=ValueKind):
 def constructor(cls: type[Value]) -> Any:
     """Generate the `__init__` for a class's fields."""
     defaults = cls.__struct_defaults__
-    parameters = "".join(f", {field}=defaults[{field!r}]" if field in defaults else f", {field}" for field in cls.__struct_fields__)
+    parameters = "".join(
+        f", {field}=defaults[{field!r}]" if field in defaults else f", {field}" for field in cls.__struct_fields__
+    )
     body = "; ".join(f"self.{field} = {field}" for field in cls.__struct_fields__) or "pass"
     made: dict[str, Any] = {}
     exec(f"def __init__(self{parameters}): {body}", {"defaults": defaults}, made)

@@ -1,5 +1,6 @@
-"""Parses connection methods (ovsdb(7)): `unix:FILE tcp:HOST:PORT ssl:HOST:PORT` to connect, `punix:FILE ptcp:PORT[:IP] pssl:PORT[:IP]` to
-listen."""
+"""Parses connection methods (ovsdb(7)): `unix:FILE tcp:HOST:PORT ssl:HOST:PORT` to connect,
+`punix:FILE ptcp:PORT[:IP] pssl:PORT[:IP]` to listen.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +63,9 @@ def format_address(host: str, port: int) -> str:
 
 
 def with_port(text: str, default_port: int) -> str:
-    """The remote with an explicit port number, which is `default_port` if `text` has none; `RemoteError` if `text` is invalid."""
+    """The remote with an explicit port number, which is `default_port` if `text` has none; `RemoteError` if `text` is
+    invalid.
+    """
     remote = parse_remote(text, default_port=default_port)
     if remote.file:
         return text

@@ -1,7 +1,7 @@
 """Stopwatches for `stopwatch/show`. Each is declared in the module whose work it measures.
 
-A stopwatch measures nothing until the daemon's process sets its `clock`. State machines never read a stopwatch, so their results do not
-depend on the measured times.
+A stopwatch measures nothing until the daemon's process sets its `clock`. State machines never read a stopwatch, so
+their results do not depend on the measured times.
 """
 
 from __future__ import annotations
@@ -17,7 +17,10 @@ SHORT, LONG = 0.5, 0.01
 
 
 class Stopwatch:
-    """The durations of one activity, in milliseconds. Each `with` block is a sample; the blocks of one stopwatch must not nest."""
+    """The durations of one activity, in milliseconds.
+
+    Each `with` block is a sample; the blocks of one stopwatch must not nest.
+    """
 
     def __init__(self, name: str) -> None:
         self.name = name
@@ -57,8 +60,12 @@ class Stopwatch:
         ranked = sorted(self.samples)
         percentile = ranked[min(len(ranked) - 1, int(0.95 * len(ranked)))] if ranked else 0.0
         lines = (
-            f"Statistics for '{self.name}'", f"Total samples: {self.total}", f"Maximum: {self.maximum:.0f} msec",
-            f"Minimum: {self.minimum:.0f} msec", f"95th percentile: {percentile:.6f} msec",
-            f"Short term average: {self.short:.6f} msec", f"Long term average: {self.long:.6f} msec",
-        )  # fmt: skip
+            f"Statistics for '{self.name}'",
+            f"Total samples: {self.total}",
+            f"Maximum: {self.maximum:.0f} msec",
+            f"Minimum: {self.minimum:.0f} msec",
+            f"95th percentile: {percentile:.6f} msec",
+            f"Short term average: {self.short:.6f} msec",
+            f"Long term average: {self.long:.6f} msec",
+        )
         return "\n  ".join(lines) + "\n"

@@ -75,10 +75,16 @@ class Identity:
     def expiring(self, wall_s: float) -> tuple[str, ...]:
         """A message for each certificate that has expired, or expires within 30 days."""
         soon = sorted((file, end) for file, end in self.expiry_times().items() if end < wall_s + EXPIRY_WARNING_S)
-        return tuple(f"the certificate {file} {'expired' if end < wall_s else 'expires'} at {format_time(end)}" for file, end in soon)
+        return tuple(
+            f"the certificate {file} {'expired' if end < wall_s else 'expires'} at {format_time(end)}"
+            for file, end in soon
+        )
 
     def withdraw_deleted(self, now: float) -> None:
-        """Stop using a key or certificate whose file has been missing for some seconds. Must be called periodically to detect this."""
+        """Stop using a key or certificate whose file has been missing for some seconds.
+
+        Must be called periodically to detect this.
+        """
 
 
 def revocation_file(ca_cert: str) -> str:

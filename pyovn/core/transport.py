@@ -24,8 +24,8 @@ class ByteStream(Protocol):
     on_progress: Callable[[], None] | None
     """Called when the peer has read some of the buffered output."""
     expects_output: Callable[[], bool] | None
-    """If set, a stream whose peer has stopped sending stays open until this returns false and the buffered output is sent. A client
-    may close its half of the connection after its request, and still read the reply.
+    """If set, a stream whose peer has stopped sending stays open until this returns false and the buffered output is
+    sent. A client may close its half of the connection after its request, and still read the reply.
     """
 
     def begin(self) -> None:

@@ -4,9 +4,10 @@
         port: int
         max_len: int = 0
 
-Daemons create hundreds of thousands of instances, so there `Value` is msgspec's `Struct` and the enumerations come from `enum`.
-Importing those two modules takes longer than running a command-line tool. The tools' launcher therefore starts Python without `site`,
-and this module then exports the equivalent classes of `plain_value`, unless the tool has loaded `site` for longer work.
+Daemons create hundreds of thousands of instances, so there `Value` is msgspec's `Struct` and the enumerations come from
+`enum`. Importing those two modules takes longer than running a command-line tool. The tools' launcher therefore starts
+Python without `site`, and this module then exports the equivalent classes of `plain_value`, unless the tool has loaded
+`site` for longer work.
 """
 
 from __future__ import annotations

@@ -1,5 +1,5 @@
-"""The core of ovsdb-server and ovn-central: serves databases from files or from other servers, manages the remotes, and compacts the
-files automatically.
+"""The core of ovsdb-server and ovn-central: serves databases from files or from other servers, manages the remotes, and
+compacts the files automatically.
 """
 
 from __future__ import annotations
@@ -37,8 +37,10 @@ SOURCE_READ_SIZE = 64 * 1024
 
 @dataclass(slots=True)
 class Offer:
-    """A served database. It has a file, a source server from which it is replicated, or both. `key` identifies it in the configuration:
-    the file's path, or a relay's database name.
+    """A served database.
+
+    It has a file, a source server from which it is replicated, or both. `key` identifies it in the configuration: the
+    file's path, or a relay's database name.
     """
 
     key: str
@@ -65,9 +67,12 @@ class Offer:
 class DatabaseServer:
     """A task that serves the configured databases and compacts their files."""
 
-    def __init__(self, network: Transport, world: World, *, remembers: bool = False, trim: Callable[[], None] = lambda: None) -> None:
-        """With `remembers`, the server keeps recent transactions for clients that reconnect (--keep-history). `trim` returns free
-        memory to the system, and is called after bulk work.
+    def __init__(
+        self, network: Transport, world: World, *, remembers: bool = False, trim: Callable[[], None] = lambda: None
+    ) -> None:
+        """With `remembers`, the server keeps recent transactions for clients that reconnect (--keep-history).
+
+        `trim` returns free memory to the system, and is called after bulk work.
         """
         self.world = world
         self._trim = trim
@@ -81,8 +86,8 @@ class DatabaseServer:
         self._has_named_identity = bool(_texts(self._tls))
         self._compactions: list[tuple[Iterator[None], Callable[[str], None]]] = []
         self._next_compaction = network.loop.now() + COMPACT_INTERVAL_S
-        # Add `endpoints` before its `service`, so that remotes are updated before replies are sent. A client that adds a remote can
-        # then use it as soon as it gets the reply.
+        # Add `endpoints` before its `service`, so that remotes are updated before replies are sent. A client that adds
+        # a remote can then use it as soon as it gets the reply.
         network.loop.add(self)
         network.loop.add(self.endpoints)
         network.loop.add(self.endpoints.service)
@@ -175,7 +180,9 @@ class DatabaseServer:
         if name != schema.name or _numbers(stored.version) > _numbers(schema.version):
             self.remove(name)
             wanted = f"{schema.name} {schema.version}"
-            raise OvsdbError("ovsdb error", f"{path}: {name} {stored.version} is not {wanted} nor an older version of it")
+            raise OvsdbError(
+                "ovsdb error", f"{path}: {name} {stored.version} is not {wanted} nor an older version of it"
+            )
         if canonical(stored) != canonical(schema):
             log.info("%s: converting from schema version %s to %s", path, stored.version, schema.version)
             self._convert(self.databases()[name], schema.to_json())
@@ -231,7 +238,9 @@ class DatabaseServer:
         world = self.world
         remotes = remotes_of(config.source, self.server.server_id)
         if config.model == RELAY:
-            return Relay(self.server, name, remotes, lambda schema: Database(schema, world.classes(schema), world.new_uuid))
+            return Relay(
+                self.server, name, remotes, lambda schema: Database(schema, world.classes(schema), world.new_uuid)
+            )
         return Backup(self.server, name, remotes, config.exclude) if config.backup else None
 
     # TLS settings from database rows
@@ -252,7 +261,10 @@ class DatabaseServer:
     # Compaction and conversion
 
     def compact(self, name: str, done: Callable[[str], None]) -> None:
-        """Start to compact a database's file, one step per loop iteration. `done` is called with the error, or "" on success."""
+        """Start to compact a database's file, one step per loop iteration.
+
+        `done` is called with the error, or "" on success.
+        """
         self._compactions.append((self.files[name].compaction("compacting database online"), done))
 
     def _convert(self, database: Database, schema: object) -> None:
@@ -267,8 +279,8 @@ class DatabaseServer:
         try:
             file.convert(wanted)
         finally:
-            # Switch to the converted database even after an error. The new file may be in place although syncing it failed, and
-            # commits to the old database would then be lost.
+            # Switch to the converted database even after an error. The new file may be in place although syncing it
+            # failed, and commits to the old database would then be lost.
             if file.database is not database:
                 self.server.replace_database(file.database)
                 self.endpoints.update()
@@ -311,7 +323,8 @@ class DatabaseServer:
         if now >= self._next_compaction:
             self._next_compaction = now + COMPACT_INTERVAL_S
             self._compact_large()
-        # Ask for another iteration when a compaction ends, because `ovsdb-server/compact` may be waiting to send its reply.
+        # Ask for another iteration when a compaction ends, because `ovsdb-server/compact` may be waiting to send its
+        # reply.
         return has_ended
 
     def due(self) -> float:
@@ -330,7 +343,11 @@ def exists(world: World, path: str) -> bool:
 
 def _texts(settings: object) -> list[str]:
     """The TLS settings that refer to a database column (`db:...`) instead of a file."""
-    return [text for name in getattr(settings, "__dataclass_fields__", ()) if (text := getattr(settings, name)).startswith("db:")]
+    return [
+        text
+        for name in getattr(settings, "__dataclass_fields__", ())
+        if (text := getattr(settings, name)).startswith("db:")
+    ]
 
 
 def _numbers(version: str) -> list[int]:

@@ -1,5 +1,6 @@
-"""The remotes of a database server: listens and connects as the configuration and the databases specify. Failures are retried, and the
-status is written to the remotes' rows (ovsdb-server(1), --remote).
+"""The remotes of a database server: listens and connects as the configuration and the databases specify.
+
+Failures are retried, and the status is written to the remotes' rows (ovsdb-server(1), --remote).
 """
 
 from __future__ import annotations
@@ -27,8 +28,10 @@ STATUS_INTERVAL_S = 2.5
 
 @dataclass(slots=True)
 class Endpoint:
-    """A remote in use, with its listener or outgoing connection, its retry state and its sessions. `error` is the last listen or
-    connect error. `since` maps each session's number to its start time, and `lost` is the time of the last disconnection.
+    """A remote in use, with its listener or outgoing connection, its retry state and its sessions.
+
+    `error` is the last listen or connect error. `since` maps each session's number to its start time, and `lost` is the
+    time of the last disconnection.
     """
 
     remote: str
@@ -58,7 +61,9 @@ class Endpoints:
         self._server = server
         self._databases = databases
         self._read: dict[str, str | None] = {}
-        """For each database that lists remotes, the id of its last transaction when the list was read. A different id triggers `update`."""
+        """For each database that lists remotes, the id of its last transaction when the list was read. A different id
+        triggers `update`.
+        """
         self._unreported = True
         """Whether connections have changed since their status was last written to the database."""
         self._next_report = NEVER
@@ -77,10 +82,17 @@ class Endpoints:
                 self._change(self.open[remote], options)
 
     def _change(self, endpoint: Endpoint, options: RemoteOptions) -> None:
-        """Apply a remote's changed options. New probe and backoff times apply to existing sessions. Any other change, such as of
-        permissions, disconnects them.
+        """Apply a remote's changed options.
+
+        New probe and backoff times apply to existing sessions. Any other change, such as of permissions, disconnects
+        them.
         """
-        if with_fields(endpoint.options, probe_interval_ms=options.probe_interval_ms, max_backoff_ms=options.max_backoff_ms) != options:
+        if (
+            with_fields(
+                endpoint.options, probe_interval_ms=options.probe_interval_ms, max_backoff_ms=options.max_backoff_ms
+            )
+            != options
+        ):
             self._end_sessions(endpoint, "the remote's rights have changed")
         endpoint.options = options
         endpoint.reconnect.max_backoff_s = options.max_backoff_s(MAX_BACKOFF_S)
@@ -122,10 +134,17 @@ class Endpoints:
         return earliest
 
     def _report(self, now: float) -> None:
-        """Write each remote's status to its row. Backups and relays are skipped, because their rows belong to the source server."""
+        """Write each remote's status to its row.
+
+        Backups and relays are skipped, because their rows belong to the source server.
+        """
         self._unreported = False
         connected = {remote: _status(endpoint, self._server, now) for remote, endpoint in self.open.items()}
-        own = {name: served.database for name, served in self._server.databases.items() if not served.read_only and not served.forward}
+        own = {
+            name: served.database
+            for name, served in self._server.databases.items()
+            if not served.read_only and not served.forward
+        }
         for database, update in list(status_updates(self.remotes, own, connected)):
             database.transact([update])
         self._next_report = now + STATUS_INTERVAL_S if databases_of(self.remotes) and any(self._sessions()) else NEVER
@@ -147,13 +166,20 @@ class Endpoints:
             return
         try:
             if is_passive(endpoint.remote):
-                endpoint.listener = listen_on(self._network, endpoint.remote, lambda stream: self._accept(endpoint, stream))
+                endpoint.listener = listen_on(
+                    self._network, endpoint.remote, lambda stream: self._accept(endpoint, stream)
+                )
             else:
                 self._adopt(endpoint, self.service.connect(endpoint.remote))
                 endpoint.reconnect.opened(now)
         except RemoteError as error:
             endpoint.error = str(error)
-            log.error("%s: %s failed: %s", endpoint.remote, "listen" if is_passive(endpoint.remote) else "connection attempt", error)
+            log.error(
+                "%s: %s failed: %s",
+                endpoint.remote,
+                "listen" if is_passive(endpoint.remote) else "connection attempt",
+                error,
+            )
             endpoint.reconnect.closed(now)
         else:
             endpoint.error = ""
@@ -173,7 +199,9 @@ class Endpoints:
             self._server.plan(session)
 
     def _admit(self, session: Session) -> None:
-        """Apply the remote's options to a session whose stream took time to open (TLS handshake or outgoing connection)."""
+        """Apply the remote's options to a session whose stream took time to open (TLS handshake or outgoing
+        connection).
+        """
         for endpoint in self.open.values():
             if session.port in endpoint.since:
                 _settle(session, endpoint.options)
@@ -195,8 +223,8 @@ class Endpoints:
     def _end_sessions(self, endpoint: Endpoint, reason: str) -> None:
         for number in endpoint.sessions:
             if (session := self._server.sessions.get(number)) is not None:
-                # Disconnect through the server, which first sends pending replies: this session may have made the transaction that
-                # changed the remote.
+                # Disconnect through the server, which first sends pending replies: this session may have made the
+                # transaction that changed the remote.
                 self._server.disconnect(session, reason)
             else:
                 self.service.drop(number)
@@ -214,7 +242,9 @@ def _status(endpoint: Endpoint, server: Server, now: float) -> tuple[bool, dict[
     """Whether a remote is connected, and its status for the row (ovs-vswitchd.conf.db(5), Manager:status)."""
     status: dict[str, str] = {}
     if not is_passive(endpoint.remote):
-        status["state"] = "ACTIVE" if endpoint.since else "BACKOFF" if endpoint.reconnect.state is State.BACKOFF else "CONNECTING"
+        status["state"] = (
+            "ACTIVE" if endpoint.since else "BACKOFF" if endpoint.reconnect.state is State.BACKOFF else "CONNECTING"
+        )
     if endpoint.error:
         status["last_error"] = endpoint.error
     if endpoint.since or endpoint.listener is not None:

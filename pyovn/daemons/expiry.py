@@ -14,7 +14,10 @@ log = logging.getLogger("stream_ssl")
 
 
 class ExpiryWatch:
-    """A task that logs expiring certificates when TLS is set up and then daily. It also registers the unixctl command that lists them."""
+    """A task that logs expiring certificates when TLS is set up and then daily.
+
+    It also registers the unixctl command that lists them.
+    """
 
     def __init__(self, process: DaemonProcess) -> None:
         self._process = process

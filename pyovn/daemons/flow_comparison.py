@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 class FlowComparer:
-    """Runs one comparison at a time. It is a task of the loop, and has a connection to the bridge at `remote()`, only meanwhile."""
+    """Runs one comparison at a time.
+
+    It is a task of the loop, and has a connection to the bridge at `remote()`, only meanwhile.
+    """
 
     def __init__(self, process: DaemonProcess, switch: Switch, remote: Callable[[], str]) -> None:
         self._process = process
@@ -39,7 +42,10 @@ class FlowComparer:
 
         if self._comparison is None or self._comparison.result is not None:
             self._session.set_remotes([self._remote()] if self._remote() else [])
-            self._comparison, self._deadline = Comparison(self._switch, self._session.channel), self._process.loop.now() + COMPARISON_S
+            self._comparison, self._deadline = (
+                Comparison(self._switch, self._session.channel),
+                self._process.loop.now() + COMPARISON_S,
+            )
             self._process.loop.add(self)
         return ""
 

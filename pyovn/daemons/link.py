@@ -1,7 +1,8 @@
-"""Runs state machines on byte streams: carries out their `Open` and `Close` effects, sends their bytes, and delivers the streams' events.
+"""Runs state machines on byte streams: carries out their `Open` and `Close` effects, sends their bytes, and delivers
+the streams' events.
 
-When too many bytes wait to be sent, the machine receives `Slow`. A server then reads no more requests until its peer has caught up. A
-client keeps reading, because both would otherwise wait for each other.
+When too many bytes wait to be sent, the machine receives `Slow`. A server then reads no more requests until its peer
+has caught up. A client keeps reading, because both would otherwise wait for each other.
 """
 
 from __future__ import annotations
@@ -18,9 +19,10 @@ from pyovn.ovsdb.protocol.reconnect import shuffled
 
 
 class Link:
-    """A task that connects a state machine to one stream. The machine either opens the stream with the `Open` effect, or is given an
-    accepted stream through `serve`. `on_end` is called when the stream ends. Effects other than `Open`, `Close`, `Reading` and
-    bytes go to `carry`.
+    """A task that connects a state machine to one stream.
+
+    The machine either opens the stream with the `Open` effect, or is given an accepted stream through `serve`. `on_end`
+    is called when the stream ends. Effects other than `Open`, `Close`, `Reading` and bytes go to `carry`.
     """
 
     def __init__(self, network: Transport, machine: Machine, carry: Callable[[Any], None] | None = None) -> None:
@@ -49,12 +51,15 @@ class Link:
         self._disconnect()
 
     def turn(self, now: float) -> bool:
-        """Run the machine's timers and carry out its effects. Returns whether the machine received input during this call, and so needs
-        another loop iteration. Input from before this call needs none, because the other tasks also run in the current iteration.
+        """Run the machine's timers and carry out its effects.
+
+        Returns whether the machine received input during this call, and so needs another loop iteration. Input from
+        before this call needs none, because the other tasks also run in the current iteration.
         """
         self._has_input = False
         if self.machine.due() <= now:
-            # Read the clock again: earlier tasks may have taken long, and a probe's timeout must start when it is really sent.
+            # Read the clock again: earlier tasks may have taken long, and a probe's timeout must start when it is
+            # really sent.
             self.machine.tick(max(now, self._network.loop.now()))
         self._watch_backlog(now)
         effects = self.machine.take()
@@ -128,7 +133,10 @@ class Link:
 
 
 class Sessions(Protocol):
-    """A state machine with many streams. `port` is a session's number, and effects are `(port, bytes | Close | Reading)`."""
+    """A state machine with many streams.
+
+    `port` is a session's number, and effects are `(port, bytes | Close | Reading)`.
+    """
 
     def receive(self, port: Any, data: Any, now: float) -> None: ...
 
@@ -156,7 +164,9 @@ class Service:
         self.on_closed: Callable[[int], None] | None = None
         """Called with the number of a session that ended because of its peer or an error."""
         self.is_answering: Callable[[int], bool] = lambda number: False
-        """Tells whether the machine still owes a session output for its requests. Such a session outlasts the end of its input."""
+        """Tells whether the machine still owes a session output for its requests. Such a session outlasts the end of
+        its input.
+        """
 
     def accept(self, stream: ByteStream) -> int:
         """Start a session on an accepted stream; returns its number."""
@@ -195,7 +205,8 @@ class Service:
         """Run the machine's timers and carry out its effects. The result is as for `Link.turn`."""
         self._has_input = False
         if self.machine.due() <= now:
-            # Read the clock again: earlier tasks may have taken long, and a probe's timeout must start when it is really sent.
+            # Read the clock again: earlier tasks may have taken long, and a probe's timeout must start when it is
+            # really sent.
             self.machine.tick(max(now, self._network.loop.now()))
         touched: dict[int, None] = {}
         for number, effect in self.machine.take():
@@ -212,7 +223,8 @@ class Service:
                 touched[number] = None
         for number in touched:
             if (stream := self._streams.get(number)) is not None:
-                # Add the session to `_watched` before flushing, because a flush that finds the peer gone removes it from that set.
+                # Add the session to `_watched` before flushing, because a flush that finds the peer gone removes it
+                # from that set.
                 self._watched.add(number)
                 stream.flush()
         self._watch_backlogs(now)
@@ -250,7 +262,10 @@ class Service:
         stream.want_reading(number not in self._slow and number not in self._held)
 
     def _watch_backlogs(self, now: float) -> None:
-        """Update which sessions are slow. Only streams with new output or a backlog can have changed, so only these are checked."""
+        """Update which sessions are slow.
+
+        Only streams with new output or a backlog can have changed, so only these are checked.
+        """
         for number in tuple(self._watched):
             stream = self._streams[number]
             slow = stream.is_slow(was_slow=number in self._slow)
@@ -282,8 +297,9 @@ def _locate(network: Transport, remote: Remote) -> Remote:
 
 
 def remotes_of(text: str, salt: str) -> Sequence[str]:
-    """The remotes in a comma-separated list, in an order that `salt` determines. Clients with random salts thus spread over the
-    servers.
+    """The remotes in a comma-separated list, in an order that `salt` determines.
+
+    Clients with random salts thus spread over the servers.
     """
     remotes = [part for part in text.split(",") if part]
     return tuple(shuffled(remotes, salt) if len(remotes) > 1 else remotes)

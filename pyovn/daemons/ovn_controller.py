@@ -35,17 +35,27 @@ from pyovn.schemas import sb, vswitch
 from pyovn.schemas.vswitch_settings import HostIds
 
 OPTIONS = (
-    Option("chassis", "required", "n", help="the chassis name, overriding system-id-override and external_ids:system-id", metavar="NAME"),
+    Option(
+        "chassis",
+        "required",
+        "n",
+        help="the chassis name, overriding system-id-override and external_ids:system-id",
+        metavar="NAME",
+    ),
 )
 LOOK_AGAIN_S = 5.0
 MOVING = frozenset({"statistics", "rstp_statistics", "rstp_status", "duplex"})
-"""Columns of the Open_vSwitch database that ovn-controller does not monitor, because they change often and it does not need them."""
+"""Columns of the Open_vSwitch database that ovn-controller does not monitor, because they change often and it does not
+need them.
+"""
 
 log = logging.getLogger("main")
 
 
 class Agent:
-    """The task that runs the ovn-controller state machine in each loop iteration, and applies its connection settings."""
+    """The task that runs the ovn-controller state machine in each loop iteration, and applies its
+    connection settings.
+    """
 
     def __init__(self, process: DaemonProcess, machine: Controller, southbound: Replica, switch: SwitchSession) -> None:
         self.machine = machine
@@ -80,7 +90,12 @@ class Agent:
             self._process.exit()
         after = self.machine.activity_count, self._southbound.reconnect.remotes, self.bridge_remote
         links = self._process.replica_links
-        if self.machine.is_resting and before != after and before[1:] == after[1:] and min(link.due() for link in links) > now:
+        if (
+            self.machine.is_resting
+            and before != after
+            and before[1:] == after[1:]
+            and min(link.due() for link in links) > now
+        ):
             # Send the acknowledgments of `nb_cfg` now, which saves an iteration of the loop.
             return any(link.turn(now) for link in links)
         return before != after
@@ -112,8 +127,10 @@ class Agent:
             self._tls_version = tls.version
 
     def _follow_bridge(self) -> None:
-        """Point the OpenFlow session at the integration bridge. The bridge's management socket is named after the bridge, and exists
-        once it has a datapath id. A restart of the host's database erases that id for a moment, so an existing session does not need it.
+        """Point the OpenFlow session at the integration bridge.
+
+        The bridge's management socket is named after the bridge, and exists once it has a datapath id. A restart of the
+        host's database erases that id for a moment, so an existing session does not need it.
         """
         db = self.machine.db
         ref = integration_bridge(db)
@@ -121,7 +138,9 @@ class Agent:
         before = self.bridge_remote
         self.bridge_remote = ""
         if bridge is not None and not is_on(db, HostIds.ovs_ctl_restores_flows):
-            remote = setting(db, HostIds.ovn_bridge_remote) or f"unix:{self._process.network.rundir}/{bridge_name(db)}.mgmt"
+            remote = (
+                setting(db, HostIds.ovn_bridge_remote) or f"unix:{self._process.network.rundir}/{bridge_name(db)}.mgmt"
+            )
             if bridge.datapath_id or (remote == before and self.machine.switch.channel.connected):
                 self.bridge_remote = remote
         if self.bridge_remote not in ("", before):
@@ -130,18 +149,26 @@ class Agent:
 
 
 def identity(db: Engine, given: TlsSettings, current: TlsSettings) -> TlsSettings:
-    """The TLS settings from the host's database (`ovs-vsctl set-ssl`), else those of the command line, else the current ones."""
+    """The TLS settings from the host's database (`ovs-vsctl set-ssl`), else those of the command line, else the current
+    ones.
+    """
     for row in (db.get(vswitch.SSL, ref) for ref in db.every(vswitch.SSL)):
         if row is not None:
             ca_cert, bootstrap = ("", row.ca_cert) if row.bootstrap_ca_cert else (row.ca_cert, "")
-            files = {"private_key": row.private_key, "certificate": row.certificate, "ca_cert": ca_cert, "bootstrap_ca_cert": bootstrap}
+            files = {
+                "private_key": row.private_key,
+                "certificate": row.certificate,
+                "ca_cert": ca_cert,
+                "bootstrap_ca_cert": bootstrap,
+            }
             return with_fields(given, **files)
     return given if given.files else current
 
 
 def southbound_interests() -> dict[type, Interest]:
-    """Upstream's ovsdb-server gives clients with the same columns one monitor, and crashes if a condition adds `_uuid` to a monitor that
-    is in use. So every host names `_uuid` from the start, and leaves out an unused column in order to share its monitor only with hosts.
+    """Upstream's ovsdb-server gives clients with the same columns one monitor, and crashes if a condition adds `_uuid`
+    to a monitor that is in use. So every host names `_uuid` from the start, and leaves out an unused column in order to
+    share its monitor only with hosts.
     """
     wanted: dict[type, Interest] = dict.fromkeys(tables_of(sb).values(), Interest())
     wanted |= dict.fromkeys((sb.DatapathBinding, sb.PortBinding), Interest(by_uuid=True))
@@ -151,10 +178,12 @@ def southbound_interests() -> dict[type, Interest]:
 def interests() -> dict[type, Interest]:
     """The tables and columns of the host's database that ovn-controller monitors."""
     tables = (
-        vswitch.OpenvSwitch, vswitch.Bridge, vswitch.Port, vswitch.Interface, vswitch.Mirror, vswitch.QoS, vswitch.Queue,
-        vswitch.FlowTable, vswitch.Datapath, vswitch.CTZone, vswitch.FlowSampleCollectorSet, vswitch.SSL,
+        vswitch.OpenvSwitch, vswitch.Bridge, vswitch.Port, vswitch.Interface, vswitch.Mirror, vswitch.QoS,
+        vswitch.Queue, vswitch.FlowTable, vswitch.Datapath, vswitch.CTZone, vswitch.FlowSampleCollectorSet, vswitch.SSL,
     )  # fmt: skip
-    return {table: Interest(columns=tuple(name for name in table.__columns__ if name not in MOVING)) for table in tables}
+    return {
+        table: Interest(columns=tuple(name for name in table.__columns__ if name not in MOVING)) for table in tables
+    }
 
 
 def setup(process: DaemonProcess) -> Controller:
@@ -174,7 +203,9 @@ def setup(process: DaemonProcess) -> Controller:
     register(process.commands, machine, lambda: southbound.connected, process.exit)
     offer_cluster_reset(process.commands, {"sb": southbound})
     offer_left_out(process.commands, lambda: (*machine.sb.left_out, *machine.ovs.left_out))
-    process.commands.register("inject-pkt", lambda words: _inject(machine, words[0]), min_args=1, max_args=1, usage="MICROFLOW")
+    process.commands.register(
+        "inject-pkt", lambda words: _inject(machine, words[0]), min_args=1, max_args=1, usage="MICROFLOW"
+    )
     process.commands.register(UNUSABLE_FLOWS, lambda _: "".join(f"{line}\n" for line in unusable_flows(machine.db)))
     offer_observe(process, machine)
     FlowComparer(process, machine.switch, lambda: agent.bridge_remote).register()
@@ -182,7 +213,10 @@ def setup(process: DaemonProcess) -> Controller:
 
 
 def offer_observe(process: DaemonProcess, machine: Controller) -> None:
-    """Register the command that describes packets for `pyovn observe`. Its modules are imported on the first request."""
+    """Register the command that describes packets for `pyovn observe`.
+
+    Its modules are imported on the first request.
+    """
     flows: dict[int, str] = {}
 
     def answer(words: list[str]) -> str:

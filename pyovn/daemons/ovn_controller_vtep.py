@@ -25,8 +25,9 @@ log = logging.getLogger("main")
 
 
 class GatewayTask:
-    """Runs the state machine of ovn-controller-vtep in each loop iteration, and logs warnings about unusable rows. After the `exit`
-    command, it ends the process once the gateway's rows are removed.
+    """Runs the state machine of ovn-controller-vtep in each loop iteration, and logs warnings about unusable rows.
+
+    After the `exit` command, it ends the process once the gateway's rows are removed.
     """
 
     def __init__(self, process: DaemonProcess, machine: Gateway, southbound: Replica) -> None:

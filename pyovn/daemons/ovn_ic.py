@@ -1,5 +1,6 @@
-"""The setup of `ovn-ic`: the interconnection daemon of an availability zone, between the zone's two databases and the two that all
-zones share (ovn-ic(8))."""
+"""The setup of `ovn-ic`: the interconnection daemon of an availability zone, between the zone's two databases and the
+two that all zones share (ovn-ic(8)).
+"""
 
 from __future__ import annotations
 
@@ -19,7 +20,13 @@ from pyovn.ovsdb.client.replica import Replica
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 OPTIONS = (
-    Option("ovnnb-db", "required", "D", help="remotes of the zone's northbound database, separated by commas", metavar="REMOTES"),
+    Option(
+        "ovnnb-db",
+        "required",
+        "D",
+        help="remotes of the zone's northbound database, separated by commas",
+        metavar="REMOTES",
+    ),
     Option("ovnsb-db", "required", "d", help="remotes of the zone's southbound database", metavar="REMOTES"),
     Option("ic-nb-db", "required", "I", help="remotes of the interconnection's northbound database", metavar="REMOTES"),
     Option("ic-sb-db", "required", "i", help="remotes of the interconnection's southbound database", metavar="REMOTES"),
@@ -35,8 +42,10 @@ LOOP = "ovn-ic-loop"
 
 
 class InterconnectTask:
-    """Runs the ovn-ic state machine in each loop iteration, logs status changes, and applies the probe interval. `replicas` maps
-    NB_Global and IC_NB_Global, which each hold a probe interval, to the northbound and southbound connections that use it.
+    """Runs the ovn-ic state machine in each loop iteration, logs status changes, and applies the probe interval.
+
+    `replicas` maps NB_Global and IC_NB_Global, which each hold a probe interval, to the northbound and southbound
+    connections that use it.
     """
 
     def __init__(self, machine: Interconnect, replicas: Mapping[GlobalTable, Sequence[Replica]]) -> None:
@@ -77,7 +86,9 @@ class InterconnectTask:
 def setup(process: DaemonProcess) -> Interconnect:
     """Connect to the four databases and start."""
 
-    def replica(schema: ModuleType, option: str, default: Callable[[Mapping[str, str]], str], lock: str | None = None) -> Replica:
+    def replica(
+        schema: ModuleType, option: str, default: Callable[[Mapping[str, str]], str], lock: str | None = None
+    ) -> Replica:
         remotes = process.options.last(option, default(process.env))
         tables = dict.fromkeys(TABLES[schema.__name__], EVERYTHING)
         return process.replica(schema, remotes, tables=tables, leader_only=True, lock=lock)
@@ -86,13 +97,17 @@ def setup(process: DaemonProcess) -> Interconnect:
     southbound = replica(sb, "ovnsb-db", default_sb_db, LOCK)
     shared = replica(ic_nb, "ic-nb-db", default_ic_nb_db), replica(ic_sb, "ic-sb-db", default_ic_sb_db)
     machine = Interconnect(northbound, southbound, *shared)
-    process.add_timed(LOOP, InterconnectTask(machine, {nb.NBGlobal: (northbound, southbound), ic_nb.ICNBGlobal: shared}))
+    process.add_timed(
+        LOOP, InterconnectTask(machine, {nb.NBGlobal: (northbound, southbound), ic_nb.ICNBGlobal: shared})
+    )
     register(process, machine, southbound.want_lock)
     return machine
 
 
 def register(process: DaemonProcess, machine: Interconnect, want_lock: Callable[[str | None], None]) -> None:
-    """Register the daemon's own commands; `want_lock` requests the southbound database's lock, or (None) releases it."""
+    """Register the daemon's own commands; `want_lock` requests the southbound database's lock, or (None)
+    releases it.
+    """
     stores = {"nb": machine.nb, "sb": machine.sb, "ic-nb": machine.ic_nb, "ic-sb": machine.ic_sb}
     offer_standby(process.commands, machine, LOCK, want_lock, stores)
     offer_left_out(process.commands, lambda: machine.left_out)

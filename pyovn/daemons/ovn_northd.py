@@ -37,24 +37,32 @@ LOOP = "ovn-northd-loop"
 """The name of the stopwatch for one iteration."""
 
 MAX_PREVIEWS = 2
-"""The maximum number of forked processes for previews at a time. Each copies the memory pages that it touches, which may be most of the
-daemon's memory.
+"""The maximum number of forked processes for previews at a time. Each copies the memory pages that it touches, which
+may be most of the daemon's memory.
 """
 
 log = logging.getLogger("ovn_northd")
 
 
 class NorthdTask:
-    """Runs the ovn-northd state machine in each loop iteration, logs status changes, and applies the probe interval to `replicas`.
+    """Runs the ovn-northd state machine in each loop iteration, logs status changes, and applies the probe interval to
+    `replicas`.
 
-    `replicas` holds the northbound and the southbound replica, or is empty if the databases are in this process. `trim` returns free
-    memory to the system after bulk work.
+    `replicas` holds the northbound and the southbound replica, or is empty if the databases are in this process. `trim`
+    returns free memory to the system after bulk work.
     """
 
     def __init__(
-        self, machine: Northd, replicas: Sequence[Replica], trim: Callable[[], None] = lambda: None, *, is_guarded: bool = False
+        self,
+        machine: Northd,
+        replicas: Sequence[Replica],
+        trim: Callable[[], None] = lambda: None,
+        *,
+        is_guarded: bool = False,
     ) -> None:
-        """With `is_guarded`, the instance pauses instead of compiling a newer release's database with features that it lacks."""
+        """With `is_guarded`, the instance pauses instead of compiling a newer release's database with features that it
+        lacks.
+        """
         self._is_guarded = is_guarded
         self._examination: Examination | None = None
         """The examination of the northbound database while this instance is active."""
@@ -68,8 +76,10 @@ class NorthdTask:
         """Whether the configuration problems have been logged since the last recomputation (`Northd.rounds`)."""
 
     def turn(self, now: float) -> bool:
-        """Run ovn-northd. Configuration problems are computed while the database servers process the last transactions, so that they
-        are known before the next recomputation reports its progress.
+        """Run ovn-northd.
+
+        Configuration problems are computed while the database servers process the last transactions, so that they are
+        known before the next recomputation reports its progress.
         """
         machine = self._machine
         is_new = self._examine()
@@ -85,15 +95,16 @@ class NorthdTask:
         if machine.rounds != rounds or machine.is_active is not self._was_active:
             self._log_status()
             self._is_checked &= machine.rounds == rounds
-        # Do not use a query, which would do all the work that `work_ahead` has begun, before the transaction has been sent.
+        # Do not use a query, which would do all the work that `work_ahead` has begun, before the transaction has been
+        # sent.
         options = next((row.options for row in machine.nb.rows(nb.NBGlobal).values()), {})
         for replica in self._replicas:
             replica.reconnect.probe_every(options.get(GlobalOptions.northd_probe_interval, ""))
         return machine.transactions != transactions or asks or has_more or not self._is_checked
 
     def _examine(self) -> bool:
-        """Keep the northbound database under examination while this instance is active, and pause if the database is refused. Returns
-        whether an examination has begun.
+        """Keep the northbound database under examination while this instance is active, and pause if the database is
+        refused. Returns whether an examination has begun.
         """
         machine = self._machine
         is_wanted = self._is_guarded and machine.is_active and not machine.paused
@@ -138,8 +149,9 @@ class NorthdTask:
             machine.count_problems(reported_mistakes(machine.nb.rows(nb.NBGlobal).values()))
 
     def _tidy_up(self, now: float) -> None:
-        """Log configuration problems and trim memory. This is deferred until the transactions of a recomputation have been sent, so
-        that it does not delay them.
+        """Log configuration problems and trim memory.
+
+        This is deferred until the transactions of a recomputation have been sent, so that it does not delay them.
         """
         machine = self._machine
         if not self._is_checked and self._was_active:
@@ -160,7 +172,10 @@ def setup(process: DaemonProcess) -> Northd:
     """Connect to both databases and start compiling."""
     northbound = process.options.last("ovnnb-db", default_nb_db(process.env))
     southbound = process.options.last("ovnsb-db", default_sb_db(process.env))
-    replicas = process.replica(nb, northbound, leader_only=True), process.replica(sb, southbound, leader_only=True, lock=LOCK)
+    replicas = (
+        process.replica(nb, northbound, leader_only=True),
+        process.replica(sb, southbound, leader_only=True, lock=LOCK),
+    )
     machine = drive(process, *replicas, replicas[1].want_lock)
     process.loop.add(ExpiryWatch(process))
     offer_why(process, machine, (northbound, southbound))
@@ -169,21 +184,27 @@ def setup(process: DaemonProcess) -> Northd:
 
 
 def offer_why(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -> None:
-    """Register the command that answers `pyovn why` about the databases at these remotes. Its modules are imported on the first request."""
+    """Register the command that answers `pyovn why` about the databases at these remotes.
+
+    Its modules are imported on the first request.
+    """
 
     def answer(words: Sequence[str]) -> str:
         with LeftOut(lambda: "the answer to pyovn why"):
             from pyovn.cli.why.resident import reply
 
-            return reply(machine.nb, machine.sb, remotes, words[0], is_compiled=machine.has_compiled and not machine.is_waiting)
+            return reply(
+                machine.nb, machine.sb, remotes, words[0], is_compiled=machine.has_compiled and not machine.is_waiting
+            )
         return ""
 
     process.commands.register("pyovn/why", answer, min_args=1, max_args=1, usage="REQUEST")
 
 
 def offer_previews(process: DaemonProcess, machine: Northd, remotes: Sequence[str]) -> None:
-    """Register `pyovn/preview`, which serves `ovn-nbctl --preview` and `--check` in a forked process, and `pyovn/test-fix`, which does
-    so for the fix of `pyovn why`. An empty reply tells the client to compute the result itself.
+    """Register `pyovn/preview`, which serves `ovn-nbctl --preview` and `--check` in a forked process, and
+    `pyovn/test-fix`, which does so for the fix of `pyovn why`. An empty reply tells the client to compute the result
+    itself.
     """
     forks: list[Later] = []
 
@@ -199,7 +220,11 @@ def offer_previews(process: DaemonProcess, machine: Northd, remotes: Sequence[st
 
     def answer(work: Callable[[str], str], words: Sequence[str]) -> str | Later:
         forks[:] = [each for each in forks if not each.done]
-        later = process.fork("ovn-preview", partial(work, words[0])) if machine.has_compiled and len(forks) < MAX_PREVIEWS else None
+        later = (
+            process.fork("ovn-preview", partial(work, words[0]))
+            if machine.has_compiled and len(forks) < MAX_PREVIEWS
+            else None
+        )
         forks.extend(filter(None, [later]))
         return later or ""
 
@@ -208,11 +233,16 @@ def offer_previews(process: DaemonProcess, machine: Northd, remotes: Sequence[st
 
 
 def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: Callable[[str | None], None]) -> Northd:
-    """Create the ovn-northd state machine on these stores, and add it to the loop with its commands. For `want_lock`, see `register`."""
+    """Create the ovn-northd state machine on these stores, and add it to the loop with its commands.
+
+    For `want_lock`, see `register`.
+    """
     machine = Northd(nb_store, sb_store, process.world.now_ms)
     machine.paused = "dry-run" in process.options
     replicas = [store for store in (nb_store, sb_store) if isinstance(store, Replica)]
-    process.add_timed(LOOP, NorthdTask(machine, replicas, process.trim, is_guarded=OVERRIDE not in process.options), *stopwatches.ALL)
+    process.add_timed(
+        LOOP, NorthdTask(machine, replicas, process.trim, is_guarded=OVERRIDE not in process.options), *stopwatches.ALL
+    )
     # Log this only once the loop runs, because callers treat console output during start-up as an error.
     process.loop.post(lambda: log.info("OVN internal version is : [%s]", INTERNAL_VERSION))
     register(process, machine, want_lock)
@@ -220,7 +250,9 @@ def drive(process: DaemonProcess, nb_store: Store, sb_store: Store, want_lock: C
 
 
 def register(process: DaemonProcess, machine: Northd, want_lock: Callable[[str | None], None]) -> None:
-    """Register the daemon's own commands; `want_lock` requests the southbound database's lock, or (None) releases it."""
+    """Register the daemon's own commands; `want_lock` requests the southbound database's lock, or (None)
+    releases it.
+    """
     statistics = Statistics(machine.db)
     machine.on_round = statistics.close_round
     offer = process.commands.register

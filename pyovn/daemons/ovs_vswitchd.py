@@ -1,5 +1,6 @@
-"""The setup of `ovs-vswitchd`, which is configured by an Open_vSwitch database. The caller supplies the network devices, real or
-simulated.
+"""The setup of `ovs-vswitchd`, which is configured by an Open_vSwitch database.
+
+The caller supplies the network devices, real or simulated.
 """
 
 from __future__ import annotations
@@ -25,19 +26,23 @@ LOCK = "ovs_vswitchd"
 """The name of the database lock that the host's active ovs-vswitchd holds."""
 
 PATIENCE_S = 30.0
-"""The maximum time that `--detach` waits for the bridges to be configured. Upstream waits without a limit if the database is
-unreachable.
+"""The maximum time that `--detach` waits for the bridges to be configured. Upstream waits without a limit if the
+database is unreachable.
 """
 
 log = logging.getLogger("bridge")
 
 
 def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
-    """Connect to the Open_vSwitch database. `attach` returns the task that runs the `Switch` state machine and carries out its effects."""
+    """Connect to the Open_vSwitch database.
+
+    `attach` returns the task that runs the `Switch` state machine and carries out its effects.
+    """
     remote = process.options.operands[0] if process.options.operands else f"unix:{process.paths.rundir}/db.sock"
     replica = process.replica(vswitch, remote, lock=LOCK)
     replica.reconnect.probe_every("")
-    # A restarted database lacks the ephemeral columns. ovn-controller needs `datapath_id` and `bfd_status`, so do not back off.
+    # A restarted database lacks the ephemeral columns. ovn-controller needs `datapath_id` and `bfd_status`, so do not
+    # back off.
     replica.reconnect.max_backoff_s = replica.reconnect.min_backoff_s
     switch = Switch(replica)
     switch.ofproto.read_epoch_s = lambda: process.world.now_ms() / 1000 - process.loop.now()
@@ -46,13 +51,15 @@ def setup(process: DaemonProcess, attach: Callable[[Switch], Task]) -> Switch:
     process.loop.add(answers := Answers(process, switch))
     for command in COMMANDS:
         run = partial(answers.begin, command)
-        process.commands.register(command.name, run, usage=command.usage, min_args=command.min_args, max_args=command.max_args)
+        process.commands.register(
+            command.name, run, usage=command.usage, min_args=command.min_args, max_args=command.max_args
+        )
     return switch
 
 
 class Starting:
-    """A task that reports the daemon as ready once the bridges are configured, and logs an error if another ovs-vswitchd holds the
-    database lock.
+    """A task that reports the daemon as ready once the bridges are configured, and logs an error if another
+    ovs-vswitchd holds the database lock.
     """
 
     def __init__(self, process: DaemonProcess, switch: Switch) -> None:
@@ -65,11 +72,16 @@ class Starting:
         store = self._switch.store
         is_locked_out = store.connected and not (store.has_lock and self._switch.may_lead)
         if is_locked_out and not self._is_locked_out:
-            log.error("another ovs-vswitchd process is running, disabling this process (pid %d) until it goes away", self._process.pid)
+            log.error(
+                "another ovs-vswitchd process is running, disabling this process (pid %d) until it goes away",
+                self._process.pid,
+            )
         self._is_locked_out = is_locked_out
         if self._ends is not NEVER and (is_locked_out or self._switch.is_settled or now >= self._ends):
             if now >= self._ends:
-                log.warning("the configuration is not fully applied after %g s; continuing in the background", PATIENCE_S)
+                log.warning(
+                    "the configuration is not fully applied after %g s; continuing in the background", PATIENCE_S
+                )
             self._ends = NEVER
             self._process.ready()
         return False
@@ -99,8 +111,9 @@ class Answers:
         return later
 
     def turn(self, now: float) -> bool:
-        """Continue one long-running command. It runs to the end even if its client has disconnected, because it may change state, as a
-        flush does.
+        """Continue one long-running command.
+
+        It runs to the end even if its client has disconnected, because it may change state, as a flush does.
         """
         if not self._running:
             return False
@@ -138,4 +151,6 @@ class Answers:
             raise CommandError(f"{speaker}{error}") from None
         except Exception as error:
             log_skipped(f"the command {command.name}", error)
-            raise CommandError(f"{command.name} failed because of a bug in ovs-vswitchd; its log has the details") from None
+            raise CommandError(
+                f"{command.name} failed because of a bug in ovs-vswitchd; its log has the details"
+            ) from None

@@ -13,21 +13,41 @@ from pyovn.ovsdb.serving.configuration import Configuration, DatabaseConfig, exc
 from pyovn.ovsdb.serving.remotes import PLAIN, RemoteSpecError
 
 OPTIONS = (
-    Option("remote", "required", metavar="REMOTE", help="serve clients at this remote, or at those in the column db:DATABASE,TABLE,COLUMN"),
+    Option(
+        "remote",
+        "required",
+        metavar="REMOTE",
+        help="serve clients at this remote, or at those in the column db:DATABASE,TABLE,COLUMN",
+    ),
     Option("no-dbs", help="start without a database; databases can be added later"),
-    Option("config-file", "required", metavar="FILE", help="read databases and remotes from a JSON file, again on ovsdb-server/reload"),
+    Option(
+        "config-file",
+        "required",
+        metavar="FILE",
+        help="read databases and remotes from a JSON file, again on ovsdb-server/reload",
+    ),
     Option("sync-from", "required", metavar="REMOTE", help="be a backup of the server at this remote"),
-    Option("sync-exclude-tables", "required", metavar="LIST", help="tables that a backup server does not replicate, as DATABASE:TABLE,..."),
+    Option(
+        "sync-exclude-tables",
+        "required",
+        metavar="LIST",
+        help="tables that a backup server does not replicate, as DATABASE:TABLE,...",
+    ),
     Option("active", help="start as the active server despite --sync-from"),
-    Option("keep-history", help="keep recent changes, so that reconnecting clients receive only those that they missed"),
+    Option(
+        "keep-history", help="keep recent changes, so that reconnecting clients receive only those that they missed"
+    ),
 )
 
 
 def setup(process: DaemonProcess, memory: RestartState | None = None) -> DatabaseServer:
-    """Open the databases and remotes that the command line or configuration file names. After a crash, `memory` supplies those that the
-    previous process was using.
+    """Open the databases and remotes that the command line or configuration file names.
+
+    After a crash, `memory` supplies those that the previous process was using.
     """
-    databases = DatabaseServer(process.network, process.world, remembers="keep-history" in process.options, trim=process.trim)
+    databases = DatabaseServer(
+        process.network, process.world, remembers="keep-history" in process.options, trim=process.trim
+    )
     process.time_budget(databases.server.budget)
     process.at_exit.append(databases.close)
     file = process.options.last("config-file", "")
@@ -46,7 +66,9 @@ def setup(process: DaemonProcess, memory: RestartState | None = None) -> Databas
 def _read_file(process: DaemonProcess, server_commands: ServerCommands) -> None:
     operands = (process.options.operands, process.options.all("remote"), process.options.all("sync-from"))
     if any(operands):
-        raise ProgramError("--config-file is mutually exclusive with --remote, --sync-from and databases on the command line")
+        raise ProgramError(
+            "--config-file is mutually exclusive with --remote, --sync-from and databases on the command line"
+        )
     if server_commands.reload():
         raise ProgramError("server configuration failed")
 
@@ -66,7 +88,9 @@ def _read_command_line(process: DaemonProcess, server_commands: ServerCommands) 
         for word in words:
             server_commands.databases.add(*(relay_operand(word) or (word, DatabaseConfig())))
         server_commands.follow()
-        for problem in server_commands.databases.configure(_with_remotes(server_commands.databases.configuration, options.all("remote"))):
+        for problem in server_commands.databases.configure(
+            _with_remotes(server_commands.databases.configuration, options.all("remote"))
+        ):
             raise ProgramError(problem)
     except (OvsdbError, RemoteSpecError, ValueError) as error:
         raise ProgramError(str(error)) from None

@@ -48,8 +48,9 @@ class RestartState(Protocol):
 
 @dataclass(slots=True)
 class Sync:
-    """The replication settings (--sync-from and its management commands). `source` is the active server; `backup` is whether replication is
-    on.
+    """The replication settings (--sync-from and its management commands).
+
+    `source` is the active server; `backup` is whether replication is on.
     """
 
     source: str = ""
@@ -69,8 +70,9 @@ class Sync:
 
 @dataclass(slots=True)
 class ServerCommands:
-    """The handlers and state of ovsdb-server's unixctl commands. `file` is the configuration file, or "" if the server is configured by
-    its command line.
+    """The handlers and state of ovsdb-server's unixctl commands.
+
+    `file` is the configuration file, or "" if the server is configured by its command line.
     """
 
     process: DaemonProcess
@@ -100,7 +102,9 @@ class ServerCommands:
     def follow(self) -> list[str]:
         """Apply the replication settings in `sync` to all databases that have a file; returns the errors."""
         now = self.databases.configuration
-        wanted = {offer.key: offer.config if offer.file is None else self.sync.config(offer.name) for offer in self._offers()}
+        wanted = {
+            offer.key: offer.config if offer.file is None else self.sync.config(offer.name) for offer in self._offers()
+        }
         return self.databases.configure(Configuration(wanted, now.remotes))
 
     def remember(self) -> None:
@@ -164,7 +168,11 @@ class ServerCommands:
 
     def remote_errors(self, words: list[str]) -> str:
         """List the remotes that do not work, with their errors."""
-        return _lines(f"{remote}: {endpoint.error}" for remote, endpoint in self.databases.endpoints.open.items() if endpoint.error)
+        return _lines(
+            f"{remote}: {endpoint.error}"
+            for remote, endpoint in self.databases.endpoints.open.items()
+            if endpoint.error
+        )
 
     def reconnect(self, words: list[str]) -> str:
         """Disconnect all clients."""
@@ -332,7 +340,10 @@ class ServerCommands:
         lines = [f"{'database':<16}{'table':<28}logging", f"{'--------':<16}{'-----':<28}-------"]
         for name, database in sorted(self.databases.databases().items()):
             lines.append(f"{name:<16} ")
-            lines += [f"{'':<16}{table:<28}{'ON' if (name, table) in self.logged else 'OFF'}" for table in sorted(database.tables)]
+            lines += [
+                f"{'':<16}{table:<28}{'ON' if (name, table) in self.logged else 'OFF'}"
+                for table in sorted(database.tables)
+            ]
         return "\n".join(lines) + "\n"
 
 
@@ -366,14 +377,19 @@ def _register_changes(commands: Commands, server_commands: ServerCommands) -> No
     offer("ovsdb-server/get-active-ovsdb-server", server_commands.get_active)
     offer("ovsdb-server/connect-active-ovsdb-server", server_commands.connect_active)
     offer("ovsdb-server/disconnect-active-ovsdb-server", server_commands.disconnect_active)
-    offer("ovsdb-server/set-active-ovsdb-server-probe-interval", server_commands.set_active_probe, min_args=1, max_args=1)
+    offer(
+        "ovsdb-server/set-active-ovsdb-server-probe-interval", server_commands.set_active_probe, min_args=1, max_args=1
+    )
     offer("ovsdb-server/set-relay-source-probe-interval", server_commands.set_relay_probe, min_args=1, max_args=1)
     offer("ovsdb-server/set-sync-exclude-tables", server_commands.set_excluded, min_args=1, max_args=1)
     offer("ovsdb-server/get-sync-exclude-tables", server_commands.get_excluded)
 
 
 def _atoms(data: TableData) -> tuple[int, int]:
-    """Count the atoms and the weak references in a table's rows. Weak references are counted only in non-scalar columns."""
+    """Count the atoms and the weak references in a table's rows.
+
+    Weak references are counted only in non-scalar columns.
+    """
     several = [column for column in data.schema.columns.values() if not column.type.is_scalar]
     atoms = len(data.rows) * (len(data.schema.columns) - len(several) + HIDDEN_COLUMNS)
     weak_references = 0
@@ -381,7 +397,9 @@ def _atoms(data: TableData) -> tuple[int, int]:
         get = attrgetter(ATTRIBUTE.get(column.name, column.name))
         count = sum(_size(get(row)) for row in data.rows.values())
         atoms += count
-        weak_references += count if any(base is not None and base.weak for base in (column.type.key, column.type.value)) else 0
+        weak_references += (
+            count if any(base is not None and base.weak for base in (column.type.key, column.type.value)) else 0
+        )
     return atoms, weak_references
 
 
@@ -397,7 +415,9 @@ def _sync_status(offer: Offer) -> str:
         return f"database: {offer.name}\nstate: active\n"
     state = "replicating" if offer.connected else "connecting"
     excluded = ",".join(f"{offer.name}:{table}" for table in sorted(config.exclude))
-    return f"database: {offer.name}\nstate: backup\n{state}: {config.source}\n" + (f"exclude: {excluded}\n" if excluded else "")
+    return f"database: {offer.name}\nstate: backup\n{state}: {config.source}\n" + (
+        f"exclude: {excluded}\n" if excluded else ""
+    )
 
 
 def _milliseconds(word: str) -> int:

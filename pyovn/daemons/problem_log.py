@@ -10,7 +10,9 @@ from pyovn.core.machine import NEVER
 from pyovn.northd.flow import Problem
 
 GRACE_S = 5.0
-"""A cloud system often completes a row in a later transaction, so a problem is not worth a warning before it has lasted this long."""
+"""A cloud system often completes a row in a later transaction, so a problem is not worth a warning before it has lasted
+this long.
+"""
 
 log = logging.getLogger("ovn_northd")
 

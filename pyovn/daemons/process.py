@@ -42,7 +42,10 @@ class SwitchSession(Protocol):
 
 
 class DaemonProcess(ABC):
-    """A running daemon, as its `setup` sees it. The attribute `world` provides file storage, new uuids and the time of day."""
+    """A running daemon, as its `setup` sees it.
+
+    The attribute `world` provides file storage, new uuids and the time of day.
+    """
 
     hostname: str
     pid: int
@@ -73,8 +76,12 @@ class DaemonProcess(ABC):
         return link
 
     def remotes(self, text: str) -> Sequence[str]:
-        """The remotes in a comma-separated list, shuffled. The order is random, but stays the same for the life of the process."""
-        # Take the randomness from a uuid, because the replay of a recording generates the same uuids and so gets the same order.
+        """The remotes in a comma-separated list, shuffled.
+
+        The order is random, but stays the same for the life of the process.
+        """
+        # Take the randomness from a uuid, because the replay of a recording generates the same uuids and so gets the
+        # same order.
         if "," in text and not self._salt:
             self._salt = self.world.new_uuid()
         return remotes_of(text, self._salt)
@@ -94,14 +101,18 @@ class DaemonProcess(ABC):
         """Give a budget the clock of the process."""
 
     def fork(self, title: str, work: Callable[[], str]) -> Later | None:
-        """Run `work` in a forked copy of this process, so that its changes do not affect the daemon. Returns the pending result, or
-        None if forking is not possible.
+        """Run `work` in a forked copy of this process, so that its changes do not affect the daemon.
+
+        Returns the pending result, or None if forking is not possible.
         """
         return None
 
     @abstractmethod
     def add_timed(self, name: str, task: Task, *parts: Stopwatch) -> None:
-        """Add a task that `stopwatch/show` reports under this name. `parts` are further stopwatches, which time parts of the task."""
+        """Add a task that `stopwatch/show` reports under this name.
+
+        `parts` are further stopwatches, which time parts of the task.
+        """
 
     @abstractmethod
     def switch_session(self) -> SwitchSession:

@@ -1,4 +1,6 @@
-"""Management commands that report a daemon's database connections, and those for active and standby instances: pause, resume, status."""
+"""Management commands that report a daemon's database connections, and those for active and standby instances: pause,
+resume, status.
+"""
 
 from __future__ import annotations
 
@@ -23,8 +25,10 @@ class Daemon(Protocol):
 def offer_standby(
     commands: Commands, machine: Daemon, lock: str, want_lock: Callable[[str | None], None], stores: Mapping[str, Store]
 ) -> None:
-    """Register the commands `pause`, `resume`, `is-paused` and `status`, and those for each database connection. `want_lock` requests
-    the southbound lock, or releases it if given None. `stores` maps short names such as "nb" to the databases.
+    """Register the commands `pause`, `resume`, `is-paused` and `status`, and those for each database connection.
+
+    `want_lock` requests the southbound lock, or releases it if given None. `stores` maps short names such as "nb" to
+    the databases.
     """
 
     def pause(paused: bool) -> str:
@@ -43,15 +47,15 @@ def offer_standby(
 
 
 def _status(machine: Daemon, southbound: Store) -> str:
-    # A replica that has requested no lock reports that it holds the lock. That is the case after another database reconnects, until
-    # `follow_lock` requests the lock again. Report "standby" during that time.
+    # A replica that has requested no lock reports that it holds the lock. That is the case after another database
+    # reconnects, until `follow_lock` requests the lock again. Report "standby" during that time.
     is_asking = not isinstance(southbound, Replica) or southbound.lock is not None
     return "paused" if machine.paused else "active" if machine.is_active and is_asking else "standby"
 
 
 def follow_lock(machine: Daemon, lock: str, southbound: Replica, others: Iterable[Store]) -> bool:
-    """Request the southbound lock only while the daemon is unpaused and connected to its `others` databases, so that a standby instance
-    can take over otherwise. Returns whether a lock request or release must be sent.
+    """Request the southbound lock only while the daemon is unpaused and connected to its `others` databases, so that a
+    standby instance can take over otherwise. Returns whether a lock request or release must be sent.
     """
     before = southbound.lock
     southbound.want_lock(lock if not machine.paused and all(store.connected for store in others) else None)
@@ -59,14 +63,18 @@ def follow_lock(machine: Daemon, lock: str, southbound: Replica, others: Iterabl
 
 
 def offer_left_out(commands: Commands, lines: Callable[[], Iterable[str]]) -> None:
-    """Register the unixctl command that lists the rows that the daemon could not write because a database refused them. `ovn-ctl
-    status_…` prints this list.
+    """Register the unixctl command that lists the rows that the daemon could not write because a database refused them.
+
+    `ovn-ctl status_…` prints this list.
     """
     commands.register(LEFT_OUT, lambda _: "".join(f"{line}\n" for line in lines()))
 
 
 def offer_cluster_reset(commands: Commands, stores: Mapping[str, object]) -> None:
-    """Register `NAME-cluster-state-reset` for each database. After it, the daemon accepts a cluster that was re-created or restored."""
+    """Register `NAME-cluster-state-reset` for each database.
+
+    After it, the daemon accepts a cluster that was re-created or restored.
+    """
     for name, store in stores.items():
         commands.register(f"{name}-cluster-state-reset", partial(_reset, store))
 

@@ -34,8 +34,8 @@ def _foreign(schema: DatabaseSchema) -> dict[str, list[str]]:
 class Examination:
     """Looks for unknown features in a northbound database: first in all rows, and then in each change.
 
-    The result therefore depends only on the rows, and not on the time of the last connection. A replica lacks the unknown tables and
-    columns, so they get a monitor of their own.
+    The result therefore depends only on the rows, and not on the time of the last connection. A replica lacks the
+    unknown tables and columns, so they get a monitor of their own.
     """
 
     def __init__(self, northbound: Store) -> None:
@@ -90,9 +90,13 @@ class Examination:
             uses.update(f"{row.__table__} {phrase}" for phrase in unknown_contents(fetch, row))
         for change in rows_in_json(known, foreign):
             if isinstance(misfit := change.new, Misfit):
-                uses.update(f"{misfit.table} {phrase}" if misfit.table in known else phrase for phrase in misfit.phrases)
+                uses.update(
+                    f"{misfit.table} {phrase}" if misfit.table in known else phrase for phrase in misfit.phrases
+                )
         if uses:
-            self._refuse(f"uses features that this ovn-northd lacks: {some_of(sorted(uses), MAX_NAMED)}", "Remove them and run")
+            self._refuse(
+                f"uses features that this ovn-northd lacks: {some_of(sorted(uses), MAX_NAMED)}", "Remove them and run"
+            )
         else:
             self.refusal = ""
 

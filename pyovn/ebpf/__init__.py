@@ -1,8 +1,10 @@
-"""A compiler from a typed subset of Python to eBPF (RFC 9669), so that hosts need no C compiler. It knows nothing of networks.
+"""A compiler from a typed subset of Python to eBPF (RFC 9669), so that hosts need no C compiler. It knows nothing of
+networks.
 
-A program is an ordinary function, which mypy checks and, if it uses no maps or helpers, CPython can run. The compiler reads its source, and
-treats every value other than a number or a Struct as a constant: modules, enumerations, maps. Calls are inlined, except those of
-`@separate` functions, which the kernel's verifier checks once each. There is no optimizer.
+A program is an ordinary function, which mypy checks and, if it uses no maps or helpers, CPython can run. The compiler
+reads its source, and treats every value other than a number or a Struct as a constant: modules, enumerations, maps.
+Calls are inlined, except those of `@separate` functions, which the kernel's verifier checks once each. There is no
+optimizer.
 
     language     what programs may contain: structures, maps, atomics, helpers
     compiler     from the syntax tree to operations on any number of variables

@@ -29,13 +29,20 @@ _ARITHMETIC: dict[type, tuple[int, Callable[[int, int], int]]] = {
     ast.LShift: (o.LSH, operator.lshift), ast.RShift: (o.ARSH, operator.rshift),
 }  # fmt: skip
 _COMPARISONS: dict[type, tuple[int, int, Callable[[int, int], bool]]] = {
-    ast.Eq: (o.JEQ, o.JNE, operator.eq), ast.NotEq: (o.JNE, o.JEQ, operator.ne),
-    ast.Lt: (o.JSLT, o.JSGE, operator.lt), ast.GtE: (o.JSGE, o.JSLT, operator.ge),
-    ast.Gt: (o.JSGT, o.JSLE, operator.gt), ast.LtE: (o.JSLE, o.JSGT, operator.le),
-}  # fmt: skip
+    ast.Eq: (o.JEQ, o.JNE, operator.eq),
+    ast.NotEq: (o.JNE, o.JEQ, operator.ne),
+    ast.Lt: (o.JSLT, o.JSGE, operator.lt),
+    ast.GtE: (o.JSGE, o.JSLT, operator.ge),
+    ast.Gt: (o.JSGT, o.JSLE, operator.gt),
+    ast.LtE: (o.JSLE, o.JSGT, operator.le),
+}
 """For each comparison operator: the jump opcodes for true and for false, and the Python function."""
 _BIG_ENDIAN = ctypes.c_uint16.__ctype_be__, ctypes.c_uint32.__ctype_be__
-_ATOMICS: dict[object, int] = {Atomic.add: o.ATOMIC_ADD, Atomic.fetch_add: o.FETCH_ADD, Atomic.compare_exchange: o.COMPARE_EXCHANGE}
+_ATOMICS: dict[object, int] = {
+    Atomic.add: o.ATOMIC_ADD,
+    Atomic.fetch_add: o.FETCH_ADD,
+    Atomic.compare_exchange: o.COMPARE_EXCHANGE,
+}
 
 
 class CompileError(Exception):
@@ -75,7 +82,10 @@ class _Scope:
 
 
 def compile_program(main: Callable[[Any], int], on_failure: int) -> Image:
-    """Compile a function that takes a `Context`. The compiled program returns `on_failure` where CPython would raise IndexError."""
+    """Compile a function that takes a `Context`.
+
+    The compiled program returns `on_failure` where CPython would raise IndexError.
+    """
     return link(_translate(main, on_failure))
 
 
@@ -126,7 +136,9 @@ class _Translator:
         """The variables that back Python names which are reassigned later."""
         self.limits: dict[Var, int] = {}
         """The exclusive upper bound of each loop counter."""
-        arguments = [self.parameter(each.annotation) for each in inspect.signature(source, eval_str=True).parameters.values()]
+        arguments = [
+            self.parameter(each.annotation) for each in inspect.signature(source, eval_str=True).parameters.values()
+        ]
         result = self.expand(source, arguments, {})
         self.emit("return", 0 if result is None else self.number(result))
         self.emit("label", label=self.failure)
@@ -144,7 +156,15 @@ class _Translator:
     def error(self, text: str) -> CompileError:
         return CompileError(f"{self.place}: {text}")
 
-    def emit(self, kind: Kind, *ins: Operand, out: Var | None = None, code: int = 0, offset: int = 0, label: Label | None = None) -> None:
+    def emit(
+        self,
+        kind: Kind,
+        *ins: Operand,
+        out: Var | None = None,
+        code: int = 0,
+        offset: int = 0,
+        label: Label | None = None,
+    ) -> None:
         self.function.ops.append(Op(kind, out, ins, code, offset, label, self.place, self.loops))
 
     def compute(self, kind: Kind, *ins: Operand, code: int = 0, offset: int = 0, label: Label | None = None) -> Var:
@@ -220,8 +240,10 @@ class _Translator:
         self.emit("label", label=end)
 
     def bind(self, name: str, value: Any) -> None:
-        """Bind a Python name to a value. A name with a single assignment becomes an alias of the value. The value is copied if the name
-        or the value can change later.
+        """Bind a Python name to a value.
+
+        A name with a single assignment becomes an alias of the value. The value is copied if the name or the value can
+        change later.
         """
         scope = self.scope
         again = self.scope.assignments[name] > 1
@@ -254,14 +276,20 @@ class _Translator:
                 self.branch(last, when, label)
                 self.emit("label", label=end)
             case ast.Compare(left, [ast.Is() | ast.IsNot() as test], [ast.Constant(None)]):
-                self.compare(ast.Eq, self.operand(self.memory(self.value(left))), 0, when == isinstance(test, ast.Is), label)
+                self.compare(
+                    ast.Eq, self.operand(self.memory(self.value(left))), 0, when == isinstance(test, ast.Is), label
+                )
             case ast.Compare(left, [test], [right]) if type(test) in _COMPARISONS:
                 self.compare(type(test), self.value(left), self.value(right), when, label)
-            case ast.Compare(ast.Name() | ast.Attribute() as left, [ast.In() | ast.NotIn() as test], [ast.Tuple(choices)]):
+            case ast.Compare(
+                ast.Name() | ast.Attribute() as left, [ast.In() | ast.NotIn() as test], [ast.Tuple(choices)]
+            ):
                 is_in = ast.BoolOp(ast.Or(), [ast.Compare(left, [ast.Eq()], [operand]) for operand in choices])
                 self.branch(is_in, when == isinstance(test, ast.In), label)
             case ast.Compare(left, [first, second], [ast.Name() | ast.Attribute() as middle, right]):
-                both = ast.BoolOp(ast.And(), [ast.Compare(left, [first], [middle]), ast.Compare(middle, [second], [right])])
+                both = ast.BoolOp(
+                    ast.And(), [ast.Compare(left, [first], [middle]), ast.Compare(middle, [second], [right])]
+                )
                 self.branch(both, when, label)
             case ast.Compare():
                 raise self.error(f"this comparison cannot be compiled to eBPF: {ast.unparse(node)}")
@@ -396,7 +424,9 @@ class _Translator:
         return Ref(kind, FRAME, -self.stack)
 
     def on_stack(self, value: Any) -> Any:
-        """Copy a Struct to the stack, because Linux 6.1 rejects an argument of a `@separate` function as a map's key or value."""
+        """Copy a Struct to the stack, because Linux 6.1 rejects an argument of a `@separate` function as a map's key or
+        value.
+        """
         if not isinstance(value, Ref) or value.base is FRAME:
             return value
         self.store(copy := self.reserve(value.kind), value)
@@ -405,7 +435,9 @@ class _Translator:
     def load(self, where: Any) -> Any:
         if not isinstance(where, Ref) or not where.is_number:
             return where
-        return self.in_order(where, self.compute("load", where.base, code=ctypes.sizeof(where.kind), offset=where.offset))
+        return self.in_order(
+            where, self.compute("load", where.base, code=ctypes.sizeof(where.kind), offset=where.offset)
+        )
 
     def store(self, where: Any, value: Any) -> None:
         if self.memory(where).is_number and getattr(value, "kind", None) is not where.kind:

@@ -32,7 +32,9 @@ class Encoded(NamedTuple):
     places: list[str]
     """Each instruction's file and line."""
     relocations: dict[int, Function | Map[Any]]
-    """The function or map that an instruction refers to, by instruction index. The linker and the loader fill in the operand."""
+    """The function or map that an instruction refers to, by instruction index. The linker and the loader fill in the
+    operand.
+    """
 
 
 @cache
@@ -127,7 +129,9 @@ class _Encoder:
             self.emit(opcode | _BY_REGISTER, left, self.register(right, 1), offset)
 
     def register(self, operand: Operand, spare: int) -> int:
-        return self.homes[operand] if isinstance(operand, Var) and self.homes[operand] >= 0 else self.fetch(spare, operand)
+        return (
+            self.homes[operand] if isinstance(operand, Var) and self.homes[operand] >= 0 else self.fetch(spare, operand)
+        )
 
     def fetch(self, register: int, operand: Operand) -> int:
         if isinstance(operand, Var):
@@ -147,5 +151,7 @@ class _Encoder:
         elif target != source:
             self.emit(MOV | _BY_REGISTER, target, source)
 
-    def emit(self, opcode: int, target: int = 0, source: int = 0, offset: int | Label = 0, value: Immediate = 0) -> None:
+    def emit(
+        self, opcode: int, target: int = 0, source: int = 0, offset: int | Label = 0, value: Immediate = 0
+    ) -> None:
         self.instructions.append((opcode, target | source << 4, offset, value))

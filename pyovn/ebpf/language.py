@@ -1,12 +1,14 @@
 """The language of eBPF programs. A function that uses neither maps nor helpers gives the same result under CPython.
 
-- Numbers have 64 bits and a sign. `wrap` marks where they may overflow. `//` and `%` are for numbers that are not negative.
-- A `Struct` is passed by reference, and copied when it is assigned to a field. Calling its class creates a Struct on the stack, in
-  the same memory in each iteration.
+- Numbers have 64 bits and a sign. `wrap` marks where they may overflow. `//` and `%` are for numbers that are not
+  negative.
+- A `Struct` is passed by reference, and copied when it is assigned to a field. Calling its class creates a Struct on
+  the stack, in the same memory in each iteration.
 - Any other object is a constant, with its attributes: maps, modules, enumerations.
 - There are assignments, `if`, `for … in range(constant)`, `break`, `continue`, `return`, calls, `min` and `max`.
 - A call is inlined, unless the function is `@separate`.
-- Where CPython raises IndexError, a `@separate` function returns 0, and a program returns the `on_failure` of `compile_program`.
+- Where CPython raises IndexError, a `@separate` function returns 0, and a program returns the `on_failure` of
+  `compile_program`.
 """
 
 from __future__ import annotations
@@ -68,8 +70,9 @@ HELPERS: dict[object, int] = {}
 def separate(function: Function) -> Function:
     """Compile the function as a BPF subprogram instead of inlining it, so that the verifier checks it only once.
 
-    It takes up to five numbers or Structs, and returns a number. Such calls nest at most eight deep, and share 512 bytes of stack.
-    A call is costly on CPUs with mitigations for return prediction, so code that runs for every packet should make few.
+    It takes up to five numbers or Structs, and returns a number. Such calls nest at most eight deep, and share 512
+    bytes of stack. A call is costly on CPUs with mitigations for return prediction, so code that runs for every packet
+    should make few.
     """
     SEPARATE.add(function)
     return function
@@ -98,8 +101,8 @@ def offsetof(kind: type[Struct], name: str) -> int:
 def as_dataclass(kind: type[Value]) -> type[Value]:
     """A dataclass with the fields of a Struct, which CPython reads faster. eBPF programs cannot call this.
 
-    The fields must be numbers or arrays of Structs. Unlike a Struct, the dataclass does not truncate numbers to the size of their
-    fields.
+    The fields must be numbers or arrays of Structs. Unlike a Struct, the dataclass does not truncate numbers to the
+    size of their fields.
     """
     return make_dataclass(kind.__name__, [(name, Any, _zero(each)) for name, each, *_ in kind._fields_], slots=True)
 
@@ -123,7 +126,10 @@ def swap16(number: int) -> int:
 
 
 def below(number: int, limit: int) -> int:
-    """Return `number` after a bounds check that proves to the verifier that it is in `range(limit)`. Raises IndexError otherwise."""
+    """Return `number` after a bounds check that proves to the verifier that it is in `range(limit)`.
+
+    Raises IndexError otherwise.
+    """
     if not 0 <= number < limit:
         raise IndexError(number)
     return number
@@ -164,7 +170,9 @@ def cpu() -> int:
 
 
 KEEPS_ORDER = platform.machine() == "x86_64"
-"""Whether the CPU never reorders loads with loads, or stores with stores. Arm orders only loads with an address dependency."""
+"""Whether the CPU never reorders loads with loads, or stores with stores. Arm orders only loads with an address
+dependency.
+"""
 
 
 class Atomic(Struct):
@@ -184,11 +192,15 @@ class Atomic(Struct):
         return self.value - amount
 
     def acquire(self) -> int:
-        """Load the number with acquire semantics: later loads see every store made before the `change` that set this value."""
+        """Load the number with acquire semantics: later loads see every store made before the `change` that set this
+        value.
+        """
         return self.value if KEEPS_ORDER else self.fetch_add(0)
 
     def release(self) -> None:
-        """Change the number from 1 to 0 with release semantics: the CPU that changes it next sees all earlier stores."""
+        """Change the number from 1 to 0 with release semantics: the CPU that changes it next sees all
+        earlier stores.
+        """
         if KEEPS_ORDER:
             self.value = 0
         else:
@@ -227,7 +239,10 @@ class PerCpu(Array[Value]):
 
 
 class Hash(Map[Value], Generic[Key, Value]):
-    """A hash map, filled from user space. The kernel reuses a removed value's memory at once, even while an eBPF program reads it."""
+    """A hash map, filled from user space.
+
+    The kernel reuses a removed value's memory at once, even while an eBPF program reads it.
+    """
 
     def __init__(self, name: str, key: type[Key], value: type[Value], length: int) -> None:
         super().__init__(name, value, length)

@@ -55,7 +55,14 @@ def link(main: Function) -> Image:
             else:
                 _set_immediate(code, start + at, starts[target] - start - at - 1)
     table = b"".join(struct.pack("<II", start, signatures.function(function)) for function, start in starts.items())
-    return Image(main.name, bytes(code), maps, signatures.encode(), table, [place for each in functions for place in encode(each).places])
+    return Image(
+        main.name,
+        bytes(code),
+        maps,
+        signatures.encode(),
+        table,
+        [place for each in functions for place in encode(each).places],
+    )
 
 
 def _set_immediate(code: bytearray, at: int, value: int) -> None:
@@ -63,7 +70,10 @@ def _set_immediate(code: bytearray, at: int, value: int) -> None:
 
 
 class _Signatures:
-    """Builds the minimal BTF that lets the verifier check each function separately. A Struct is described only by its size."""
+    """Builds the minimal BTF that lets the verifier check each function separately.
+
+    A Struct is described only by its size.
+    """
 
     INTEGER = 1
     POINTER = 2
@@ -92,7 +102,9 @@ class _Signatures:
         return self.add("", self.POINTER, 0, self.add(name, self.STRUCT, 0, sizeof(kind)))
 
     def function(self, function: Function) -> int:
-        parameters = [number for kind in function.parameters.values() for number in (self.name("x"), self.parameter(kind))]
+        parameters = [
+            number for kind in function.parameters.values() for number in (self.name("x"), self.parameter(kind))
+        ]
         prototype = self.add("", self.PROTOTYPE, len(function.parameters), self.integer, *parameters)
         return self.add(function.name, self.FUNCTION, self.GLOBAL, prototype)
 

@@ -1,4 +1,6 @@
-"""The intermediate representation (operations on any number of variables), with liveness analysis and register allocation."""
+"""The intermediate representation (operations on any number of variables), with liveness analysis and register
+allocation.
+"""
 
 from __future__ import annotations
 
@@ -48,9 +50,24 @@ class Label:
 FRAME = Var()
 Operand: TypeAlias = Var | int
 Kind: TypeAlias = Literal[
-    "move", "alu", "swap", "map", "value", "load", "store", "label", "jump", "branch", "bound", "call", "atomic", "return"
+    "move",
+    "alu",
+    "swap",
+    "map",
+    "value",
+    "load",
+    "store",
+    "label",
+    "jump",
+    "branch",
+    "bound",
+    "call",
+    "atomic",
+    "return",
 ]
-"""The kinds of operation. "value" yields the address of the element of a one-element array, which needs no map lookup."""
+"""The kinds of operation. "value" yields the address of the element of a one-element array, which needs no
+map lookup.
+"""
 
 
 @dataclass(slots=True)
@@ -59,7 +76,9 @@ class Op:
     out: Var | None
     ins: tuple[Operand, ...]
     code: int
-    """The opcode, size, limit or helper number, depending on `kind`. For the kinds "map" and "value", the index in `Function.maps`."""
+    """The opcode, size, limit or helper number, depending on `kind`. For the kinds "map" and "value", the index in
+    `Function.maps`.
+    """
     offset: int
     label: Label | None
     place: str
@@ -83,7 +102,8 @@ class Function(Label):
 def _successors(ops: list[Op]) -> list[list[int]]:
     at = {op.label: index for index, op in enumerate(ops) if op.kind == "label"}
     return [
-        ([] if op.kind in ("jump", "return") else [index + 1]) + ([at[op.label]] if op.kind in ("jump", "branch", "bound") else [])
+        ([] if op.kind in ("jump", "return") else [index + 1])
+        + ([at[op.label]] if op.kind in ("jump", "branch", "bound") else [])
         for index, op in enumerate(ops)
     ]
 
@@ -127,8 +147,9 @@ def _live_after(ops: list[Op], bits: dict[Var, int]) -> list[int]:
 
 
 def allocate(function: Function) -> dict[Var, int]:
-    """Assign each variable a register, or a stack slot (a negative number). The most used variables get registers first. Sets of variables
-    are bit masks.
+    """Assign each variable a register, or a stack slot (a negative number).
+
+    The most used variables get registers first. Sets of variables are bit masks.
     """
     uses = dict.fromkeys(function.parameters, 1)
     for op in function.ops:
@@ -156,7 +177,9 @@ def allocate(function: Function) -> dict[Var, int]:
         groups = (_CALLEE_SAVED,) if bits[var] & outlive_calls else (_CALLER_SAVED, _CALLEE_SAVED)
         choices = chain((home for group in groups for home in (*preferred, *group) if home in group), stack)
         home = homes[var] = next(
-            candidate for candidate in choices if not (residents[candidate] & conflicts[var] or home_conflicts[candidate] & bits[var])
+            candidate
+            for candidate in choices
+            if not (residents[candidate] & conflicts[var] or home_conflicts[candidate] & bits[var])
         )
         residents[home] |= bits[var]
         home_conflicts[home] |= conflicts[var]

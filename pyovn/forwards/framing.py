@@ -1,4 +1,7 @@
-"""Lets a library user register custom OpenFlow encoders and decoders. Message types use OpenFlow 1.3's numbers, even for 1.0."""
+"""Lets a library user register custom OpenFlow encoders and decoders.
+
+Message types use OpenFlow 1.3's numbers, even for 1.0.
+"""
 
 from __future__ import annotations
 
@@ -71,7 +74,9 @@ class _Decoder(WireForm):
         try:
             return self._decoder(data[start:], data[0], *([self.has_more(data)] if self.direction else []))
         except (error, IndexError, UnicodeDecodeError) as problem:
-            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"malformed message of type {data[1]}, {len(data)} bytes: {problem}") from None
+            raise OpenFlowError(
+                Fault.OFPBRC_BAD_LEN, f"malformed message of type {data[1]}, {len(data)} bytes: {problem}"
+            ) from None
 
 
 def _decodes(direction: str, vendor: int, numbers: dict[str, int]) -> Callable[[F], F]:

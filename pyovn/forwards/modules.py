@@ -1,4 +1,7 @@
-"""Modules of earlier releases that no longer have a file. The tables give the source code that is run in place of each."""
+"""Modules of earlier releases that no longer have a file.
+
+The tables give the source code that is run in place of each.
+"""
 
 from __future__ import annotations
 
@@ -8,9 +11,13 @@ from importlib.machinery import ModuleSpec
 
 _RUN = "\nif __name__ == '__main__': raise SystemExit(main())"
 _DAEMONS = {
-    "central": "ovn_central", "controller": "ovn_controller", "ic": "ovn_ic", "northd": "ovn_northd", "ovsdb_server": "ovsdb_server",
+    "central": "ovn_central",
+    "controller": "ovn_controller",
+    "ic": "ovn_ic",
+    "northd": "ovn_northd",
+    "ovsdb_server": "ovsdb_server",
     "vswitchd": "ovs_vswitchd",
-}  # fmt: skip
+}
 _PACKAGES = ("icnbctl", "icsbctl", "nbctl", "ovsdb_client", "sbctl", "vsctl", "vtepctl")
 _MESSAGES = "from pyovn.openflow.message import *"
 _CODEC = f"{_MESSAGES}; from pyovn.forwards.openflow import"
@@ -18,12 +25,18 @@ _CODEC = f"{_MESSAGES}; from pyovn.forwards.openflow import"
 MODULES = {
     **{f"pyovn.cli.{name}": f"from pyovn.programs.{program} import main{_RUN}" for name, program in _DAEMONS.items()},
     **{f"pyovn.cli.{name}.__main__": f"from pyovn.cli.{name} import main{_RUN}" for name in _PACKAGES},
-    "pyovn.cli.appctl": f"from pyovn.programs.ovs_appctl import main; from pyovn.programs.ovn_appctl import main as main_ovn{_RUN}",
+    "pyovn.cli.appctl": (
+        f"from pyovn.programs.ovs_appctl import main; from pyovn.programs.ovn_appctl import main as main_ovn{_RUN}"
+    ),
     "pyovn.lab.tutorial": "from pyovn.forwards.tutorial import Played, Step, matches, parse, play",
     "pyovn.logical.actions.neighbours": "from pyovn.logical.actions.neighbors import *",
-    "pyovn.openflow.action_parse": f"from pyovn.openflow.text.action_text import parse_actions; {_CODEC} parse_action, split_list",
+    "pyovn.openflow.action_parse": (
+        f"from pyovn.openflow.text.action_text import parse_actions; {_CODEC} parse_action, split_list"
+    ),
     "pyovn.openflow.commands": _MESSAGES,
-    "pyovn.openflow.flow_codec": f"{_CODEC} counters_size, decode_counters, encode_counters, encode_flow_mod, encode_stats",
+    "pyovn.openflow.flow_codec": (
+        f"{_CODEC} counters_size, decode_counters, encode_counters, encode_flow_mod, encode_stats"
+    ),
     "pyovn.openflow.flow_text": (
         "from pyovn.openflow.text.message_text import format_duration;"
         "from pyovn.openflow.messages.flow_stats import format_flow_stats, format_rule"
@@ -31,7 +44,9 @@ MODULES = {
     "pyovn.openflow.group_codec": f"{_CODEC} sized_entries",
     "pyovn.openflow.match10": f"{_CODEC} can_encode, decode_match10 as decode, encode_match10 as encode; SIZE = 40",
     "pyovn.openflow.packet_codec": f"{_CODEC} decode_packet_in2, encode_packet_in, encode_packet_in2",
-    "pyovn.openflow.port_codec": f"from pyovn.openflow.wire.layout import narrow; {_CODEC} decode_ports, encode_port, encode_ports, wide",
+    "pyovn.openflow.port_codec": (
+        f"from pyovn.openflow.wire.layout import narrow; {_CODEC} decode_ports, encode_port, encode_ports, wide"
+    ),
     "pyovn.openflow.session": f"{_MESSAGES}; from pyovn.openflow.message import Experimenter, Port",
     "pyovn.openflow.statistics": _MESSAGES,
     "pyovn.runtime.blocking": "from pyovn.programs.client.blocking import *",
@@ -49,12 +64,15 @@ _INTO_FOLDERS = {
     (
         "pyovn.ovsdb",
         "serving",
-    ): "audience clauses configuration guards monitor rbac remotes request rights served server serverdb session source",
+    ): (
+        "audience clauses configuration guards monitor rbac remotes request rights served server serverdb "
+        "session source"
+    ),
     ("pyovn.ovsdb", "storage"): "cluster_file cluster_log database_file log record undo",
     ("pyovn.openflow", "actions"): "field_actions instruction standard_actions",
     ("pyovn.openflow", "text"): (
-        "action_text flow_colors flow_dump flow_formats flow_parse flush_text frame_text group_parse match_text message_text meter_parse "
-        "table_text tokens value_text wire_text"
+        "action_text flow_colors flow_dump flow_formats flow_parse flush_text frame_text group_parse match_text "
+        "message_text meter_parse table_text tokens value_text wire_text"
     ),
     ("pyovn.openflow", "wire"): "error_numbers fixed_match layout oxm properties",
     ("pyovn.programs", "client"): "appctl_complete",
@@ -68,7 +86,8 @@ _WITHIN_DIAGNOSTICS = {
     ("why", "endpoints"): "groups",
     ("reach", "outside"): ("inward leases"),
     ("why", "policy"): (
-        "consequences dependencies difference expectations exposure gate gateways leases preview unusual upstream watched witness"
+        "consequences dependencies difference expectations exposure gate gateways leases preview unusual upstream "
+        "watched witness"
     ),
     ("why", "checks"): ("contested duplicates health_checks"),
     ("why", "network"): "stages words",
@@ -94,7 +113,11 @@ MOVED = {
     "pyovn.diagnostics.why.entry": "pyovn.diagnostics.outside.machines",
     "pyovn.diagnostics.why.inner_networks": "pyovn.diagnostics.outside.places",
     "pyovn.diagnostics.why.next_hops": "pyovn.diagnostics.endpoints.routes",
-    **{f"{top}.{name}": f"{top}.{folder}.{name}" for (top, folder), names in _INTO_FOLDERS.items() for name in names.split()},
+    **{
+        f"{top}.{name}": f"{top}.{folder}.{name}"
+        for (top, folder), names in _INTO_FOLDERS.items()
+        for name in names.split()
+    },
     "pyovn.logical.alike": "pyovn.logical.match_cache",
     "pyovn.logical.stand_ins": "pyovn.logical.placeholders",
     "pyovn.openflow.action_bits": "pyovn.openflow.actions.bitmap",
@@ -133,8 +156,8 @@ MOVED_PACKAGES = {
 def _moved_with_package(name: str) -> str | None:
     """The source code that stands in for a module of a moved package, or None if `name` is no such module.
 
-    An old package becomes a stub with an empty `__path__`. If it had the new package's `__path__`, Python would load the modules a
-    second time under their old names.
+    An old package becomes a stub with an empty `__path__`. If it had the new package's `__path__`, Python would load
+    the modules a second time under their old names.
     """
     old = next((old for old in MOVED_PACKAGES if f"{name}.".startswith(f"{old}.")), None)
     if old is None or (spec := util.find_spec(new := MOVED_PACKAGES[old] + name.removeprefix(old))) is None:

@@ -26,8 +26,8 @@ if TYPE_CHECKING:
 
 
 class Layout(NamedTuple):
-    """The position of a field in the list of a packet's field values: the first index, the bit offset there, and the number of list
-    items.
+    """The position of a field in the list of a packet's field values: the first index, the bit offset there, and the
+    number of list items.
     """
 
     slot: int
@@ -88,9 +88,17 @@ def encode_stats(flow: FlowStats, version: int) -> bytes:
 
 
 def encode_counters(
-    *, duration: tuple[int, int] | None = None, idle: tuple[int, int] | None = None, flows: int | None = None, packets: int, size: int
+    *,
+    duration: tuple[int, int] | None = None,
+    idle: tuple[int, int] | None = None,
+    flows: int | None = None,
+    packets: int,
+    size: int,
 ) -> bytes:
-    """Encode OpenFlow 1.5's `ofp_stats`. Times are (seconds, nanoseconds); the idle time is truncated to whole seconds."""
+    """Encode OpenFlow 1.5's `ofp_stats`.
+
+    Times are (seconds, nanoseconds); the idle time is truncated to whole seconds.
+    """
     times = dict(zip(("duration_s", "duration_ns"), duration or ()), idle_s=idle and idle[0])
     return COUNTERS.write({**times, "flows": flows, "packets": packets, "bytes": size, "length": 0}, OF15)
 

@@ -1,5 +1,5 @@
-"""`pyovn.lab.tutorial` of earlier releases: runs the `console` blocks of a Markdown page, in which each line `HOST# command` is
-followed by its expected output.
+"""`pyovn.lab.tutorial` of earlier releases: runs the `console` blocks of a Markdown page, in which each line
+`HOST# command` is followed by its expected output.
 """
 
 from __future__ import annotations
@@ -40,11 +40,18 @@ def parse(page: str) -> list[Step]:
     """The steps of a Markdown page, in order."""
     blocks = [block for block in find_blocks(page_lines(page), set()) if block.language == OWN]
     steps = read_steps(blocks, set(), set(re.findall(r"^([A-Za-z][\w-]*)# ", page, re.MULTILINE)))
-    return [Step(step.host, re.sub(r"\\\n\s*", "", step.command), step.expected, step.line) for step in steps if step.host]
+    return [
+        Step(step.host, re.sub(r"\\\n\s*", "", step.command), step.expected, step.line) for step in steps if step.host
+    ]
 
 
 def play(steps: list[Step], run: Callable[[str, str], Outcome]) -> Iterator[Played]:
-    """Run the steps with `run(host, command)`. A step that fails counts as matching only if the page shows its error message."""
+    """Run the steps with `run(host, command)`.
+
+    A step that fails counts as matching only if the page shows its error message.
+    """
     for step in steps:
         outcome = run(step.host, step.command)
-        yield Played(step, outcome, matches(step.expected, outcome.out + outcome.err) if step.expected else outcome.status == 0)
+        yield Played(
+            step, outcome, matches(step.expected, outcome.out + outcome.err) if step.expected else outcome.status == 0
+        )

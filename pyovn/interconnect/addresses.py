@@ -1,5 +1,6 @@
-"""Parses the addresses and prefixes in database rows into numbers. A prefix keeps its host bits, because availability zones compare
-prefixes as text.
+"""Parses the addresses and prefixes in database rows into numbers.
+
+A prefix keeps its host bits, because availability zones compare prefixes as text.
 """
 
 from __future__ import annotations
@@ -74,7 +75,10 @@ class PortAddresses(NamedTuple):
 
 
 def parse_port_addresses(text: str) -> PortAddresses | None:
-    """Parse `MAC [IP[/LENGTH]…]`; None unless the text begins with a MAC address. The IPv6 address defaults to the link-local one."""
+    """Parse `MAC [IP[/LENGTH]…]`; None unless the text begins with a MAC address.
+
+    The IPv6 address defaults to the link-local one.
+    """
     if (parsed := parse_address_list(text)) is None:
         return None
     first = {ip.version: Prefix(ip.version, ip.number, ip.length).address for ip in reversed(parsed.ips)}

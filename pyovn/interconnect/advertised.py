@@ -48,7 +48,8 @@ class Offer(NamedTuple):
 
 
 def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tuple[str, str, str]) -> Iterator[Offer]:
-    """Yields a candidate advertisement of `prefix` for each of the router's transit switch ports that uses route table `table` (None: any).
+    """Yields a candidate advertisement of `prefix` for each of the router's transit switch ports that uses route table
+    `table` (None: any).
 
     `what` is (the route's origin, the UUID of the source row, the word for that row's type in log messages).
     """
@@ -59,7 +60,11 @@ def offers(db: Engine, router: str, prefix: Prefix, table: str | None, what: tup
     for attachment in OF_ROUTER(db, router):
         settings = port_settings(db, attachment.lrp)
         next_hop = next_hop_of(attachment, prefix)
-        if next_hop and table in (None, settings.table) and route_filter(db, router, attachment.lrp, "adv").passes(prefix):
+        if (
+            next_hop
+            and table in (None, settings.table)
+            and route_filter(db, router, attachment.lrp, "adv").passes(prefix)
+        ):
             key = RouteKey(attachment.transit, table or "", prefix, next_hop)
             yield Offer(RANK.index(origin), source, key, router, settings.tag, noun)
 
@@ -83,7 +88,10 @@ def _static(db: Engine, ref: str) -> Iterator[Offer]:
 @query
 def leads_away(db: Engine, name: str) -> bool:
     """Whether the router port with this name is connected to a transit switch."""
-    return any(transit_of(db, port)[0] for port in db.find(nb.LogicalSwitchPort, "options", (SwitchPortOptions.router_port, name)))
+    return any(
+        transit_of(db, port)[0]
+        for port in db.find(nb.LogicalSwitchPort, "options", (SwitchPortOptions.router_port, name))
+    )
 
 
 def _connected(db: Engine, ref: str) -> Iterator[Offer]:
@@ -146,7 +154,11 @@ def key_of(row: ic_sb.Route) -> RouteKey | None:
     """The key of a Route row; None if its prefix or next hop is invalid."""
     prefix = parse_prefix(row.ip_prefix)
     next_hop = parse_prefix(row.nexthop)
-    return RouteKey(row.transit_switch, row.route_table, prefix, next_hop.address) if prefix is not None and next_hop is not None else None
+    return (
+        RouteKey(row.transit_switch, row.route_table, prefix, next_hop.address)
+        if prefix is not None and next_hop is not None
+        else None
+    )
 
 
 def _there(db: Engine, ref: str) -> Iterator[tuple[RouteKey, str]]:
@@ -176,9 +188,15 @@ def route(db: Engine, offer: Offer) -> Iterator[Edit]:
     }
     if row is None:
         yield new(
-            ic_sb.Route, transit_switch=key.transit, availability_zone=zone, route_table=key.table, ip_prefix=str(key.prefix),
-            nexthop=key.next_hop, origin=offer.origin, external_ids=ids,
-        )  # fmt: skip
+            ic_sb.Route,
+            transit_switch=key.transit,
+            availability_zone=zone,
+            route_table=key.table,
+            ip_prefix=str(key.prefix),
+            nexthop=key.next_hop,
+            origin=offer.origin,
+            external_ids=ids,
+        )
         return
     yield from differing(row, origin=offer.origin)
     for name in (AdvertisedIds.nb_id, AdvertisedIds.lr_id, AdvertisedIds.ic_route_tag):

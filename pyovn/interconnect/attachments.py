@@ -89,7 +89,9 @@ def zone_settings(db: Engine) -> GlobalRouteOptions:
     denied = parse_prefixes(options.get(GlobalOptions.ic_route_denylist) or GlobalOptions.ic_route_blacklist(options))
     advertised = GlobalOptions.ic_route_adv, GlobalOptions.ic_route_adv_default, GlobalOptions.ic_route_adv_lb
     learned = GlobalOptions.ic_route_learn, GlobalOptions.ic_route_learn_default, GlobalOptions.ic_route_learn_lb
-    return GlobalRouteOptions(Traffic(*(flag(options) for flag in advertised)), Traffic(*(flag(options) for flag in learned)), denied)
+    return GlobalRouteOptions(
+        Traffic(*(flag(options) for flag in advertised)), Traffic(*(flag(options) for flag in learned)), denied
+    )
 
 
 class PortRouteOptions(NamedTuple):
@@ -108,7 +110,11 @@ def port_settings(db: Engine, ref: str) -> PortRouteOptions:
     networks = (parse_prefix(network) for network in (row.networks if row else ()))
     table, tag, filter_tag = (
         options.get(name, "")
-        for name in (RouterPortOptions.route_table, RouterPortOptions.ic_route_tag, RouterPortOptions.ic_route_filter_tag)
+        for name in (
+            RouterPortOptions.route_table,
+            RouterPortOptions.ic_route_tag,
+            RouterPortOptions.ic_route_filter_tag,
+        )
     )
     return PortRouteOptions(table, tag, filter_tag, tuple(network for network in networks if network is not None))
 
@@ -127,7 +133,9 @@ class RouteFilter(NamedTuple):
 
 
 @projection
-def listed(db: Engine, table: type[nb.LogicalRouter] | type[nb.LogicalRouterPort], ref: str, option: str) -> tuple[Prefix, ...] | None:
+def listed(
+    db: Engine, table: type[nb.LogicalRouter] | type[nb.LogicalRouterPort], ref: str, option: str
+) -> tuple[Prefix, ...] | None:
     """The prefixes in an option; None if it is not set."""
     row = db.get(table, ref)
     text = row.options.get(option, "") if row else ""
@@ -139,7 +147,11 @@ def route_filter(db: Engine, router: str, lrp: str, direction: str) -> RouteFilt
     """The combined filters of the router, the port and the zone for `direction`, which is `adv` or `learn`."""
     sources: tuple[tuple[type[nb.LogicalRouter] | type[nb.LogicalRouterPort], str], ...]
     sources = ((nb.LogicalRouterPort, lrp), (nb.LogicalRouter, router))
-    allowed = [found for table, ref in sources if (found := listed(db, table, ref, f"ic-route-filter-{direction}")) is not None]
+    allowed = [
+        found for table, ref in sources if (found := listed(db, table, ref, f"ic-route-filter-{direction}")) is not None
+    ]
     denied = [listed(db, table, ref, f"ic-route-deny-{direction}") or () for table, ref in sources]
     together = tuple(prefix for found in allowed for prefix in found)
-    return RouteFilter(together if allowed else None, (*(prefix for found in denied for prefix in found), *zone_settings(db).denied))
+    return RouteFilter(
+        together if allowed else None, (*(prefix for found in denied for prefix in found), *zone_settings(db).denied)
+    )

@@ -49,14 +49,34 @@ PROGRESS = each((ic_nb.ICNBGlobal, zone.progress))
 
 TABLES: dict[str, tuple[type, ...]] = {
     nb.__name__: (
-        nb.NBGlobal, nb.LogicalSwitch, nb.LogicalSwitchPort, nb.LogicalRouter, nb.LogicalRouterPort, nb.LogicalRouterStaticRoute,
-        nb.LoadBalancer, nb.LoadBalancerGroup,
+        nb.NBGlobal,
+        nb.LogicalSwitch,
+        nb.LogicalSwitchPort,
+        nb.LogicalRouter,
+        nb.LogicalRouterPort,
+        nb.LogicalRouterStaticRoute,
+        nb.LoadBalancer,
+        nb.LoadBalancerGroup,
     ),
-    sb.__name__: (sb.SBGlobal, sb.Chassis, sb.Encap, sb.DatapathBinding, sb.PortBinding, sb.LearnedRoute, sb.ServiceMonitor),
+    sb.__name__: (
+        sb.SBGlobal,
+        sb.Chassis,
+        sb.Encap,
+        sb.DatapathBinding,
+        sb.PortBinding,
+        sb.LearnedRoute,
+        sb.ServiceMonitor,
+    ),
     ic_nb.__name__: (ic_nb.ICNBGlobal, ic_nb.TransitSwitch, ic_nb.TransitRouter, ic_nb.TransitRouterPort),
     ic_sb.__name__: (
-        ic_sb.ICSBGlobal, ic_sb.AvailabilityZone, ic_sb.Gateway, ic_sb.Encap, ic_sb.DatapathBinding, ic_sb.PortBinding, ic_sb.Route,
+        ic_sb.ICSBGlobal,
+        ic_sb.AvailabilityZone,
+        ic_sb.Gateway,
+        ic_sb.Encap,
+        ic_sb.DatapathBinding,
+        ic_sb.PortBinding,
+        ic_sb.Route,
         ic_sb.ServiceMonitor,
     ),
-}  # fmt: skip
+}
 """Tables that queries read, by the module of their schema."""

@@ -1,5 +1,6 @@
-"""Gateways between availability zones (ovn-ic-sb(5), Gateway). Advertises this zone's gateways, and creates a remote chassis for each
-gateway of another zone.
+"""Gateways between availability zones (ovn-ic-sb(5), Gateway).
+
+Advertises this zone's gateways, and creates a remote chassis for each gateway of another zone.
 """
 
 from __future__ import annotations
@@ -74,7 +75,9 @@ def advertised_gateway(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def remote_chassis(db: Engine, ref: str) -> Iterator[Edit]:
-    """Makes a remote chassis for another zone's gateway; removes this zone's Gateway rows whose chassis is no longer a gateway."""
+    """Makes a remote chassis for another zone's gateway; removes this zone's Gateway rows whose chassis is no longer a
+    gateway.
+    """
     gateway = db.get(ic_sb.Gateway, ref)
     zone = my_zone(db)
     if gateway is None or zone is None:
@@ -87,7 +90,11 @@ def remote_chassis(db: Engine, ref: str) -> Iterator[Edit]:
     elif chassis is None and encaps:
         endpoints = remote_encaps(encaps, gateway.name)
         yield new(
-            sb.Chassis, name=gateway.name, hostname=gateway.hostname, other_config={ChassisConfig.is_remote: "true"}, encaps=endpoints
+            sb.Chassis,
+            name=gateway.name,
+            hostname=gateway.hostname,
+            other_config={ChassisConfig.is_remote: "true"},
+            encaps=endpoints,
         )
     elif chassis is not None and encaps and is_remote(chassis):
         yield from differing(chassis, hostname=gateway.hostname)

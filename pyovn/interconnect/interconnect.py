@@ -1,4 +1,7 @@
-"""The state machine of `ovn-ic`. It edits one availability zone's two databases and the two IC databases that all zones share."""
+"""The state machine of `ovn-ic`.
+
+It edits one availability zone's two databases and the two IC databases that all zones share.
+"""
 
 from __future__ import annotations
 
@@ -25,16 +28,25 @@ class Interconnect(Editor):
         self.sb = sb_store
         self.ic_nb = ic_nb_store
         self.ic_sb = ic_sb_store
-        stores = {nb.__name__: nb_store, sb.__name__: sb_store, ic_nb.__name__: ic_nb_store, ic_sb.__name__: ic_sb_store}
+        stores = {
+            nb.__name__: nb_store,
+            sb.__name__: sb_store,
+            ic_nb.__name__: ic_nb_store,
+            ic_sb.__name__: ic_sb_store,
+        }
         super().__init__(stores, TABLES, EDITS, PROGRESS, log=log)
 
     @property
     def complaints(self) -> list[str]:
-        """Log messages about a name that another zone has, and about duplicate route advertisements that were suppressed."""
+        """Log messages about a name that another zone has, and about duplicate route advertisements that were
+        suppressed.
+        """
         row = self.db.get(ic_sb.AvailabilityZone, my_zone(self.db) or "")
         name = zone_name(self.db)
         taken = (
-            [f"NB_Global has the name of the availability zone {name}, so this one stays {row.name}"] if row and row.name != name else []
+            [f"NB_Global has the name of the availability zone {name}, so this one stays {row.name}"]
+            if row and row.name != name
+            else []
         )
         return [*taken, *sorted(self.db.items(SUPPRESSED))]
 
@@ -44,5 +56,9 @@ class Interconnect(Editor):
         registered = self.db.get(Registered, REGISTERED)
         if zone is not None and (registered is None or registered.zone != zone):
             self.db.feed([Fed(Registered, REGISTERED, registered, Registered(REGISTERED, zone))])
-        elif registered is not None and not zone_name(self.db) and self.db.get(ic_sb.AvailabilityZone, registered.zone) is None:
+        elif (
+            registered is not None
+            and not zone_name(self.db)
+            and self.db.get(ic_sb.AvailabilityZone, registered.zone) is None
+        ):
             self.db.feed([Fed(Registered, REGISTERED, registered, None)])

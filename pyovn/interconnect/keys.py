@@ -1,4 +1,6 @@
-"""Tunnel keys that all availability zones agree on: of transit switches and routers, and of their ports (ovn-ic-sb(5), tunnel_key)."""
+"""Tunnel keys that all availability zones agree on: of transit switches and routers, and of their ports (ovn-ic-sb(5),
+tunnel_key).
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,9 @@ from pyovn.schemas import ic_nb, ic_sb
 from pyovn.schemas.ic_nb_settings import InterconnectOptions
 
 DATAPATHS = range(0xFF0002, 0xFFFFFF + 1)
-"""The tunnel keys reserved for transit switches and routers. Like upstream OVN, this skips the first key of the reserved range."""
+"""The tunnel keys reserved for transit switches and routers. Like upstream OVN, this skips the first key of the
+reserved range.
+"""
 VXLAN_DATAPATHS = range(0x401, 0xFFF + 1)
 """The smaller range of keys used with VXLAN, whose header has fewer bits for them."""
 PORTS = range(1, 0x7FFF + 1)
@@ -18,7 +22,9 @@ PORTS = range(1, 0x7FFF + 1)
 
 @query
 def in_vxlan(db: Engine) -> bool:
-    """Whether transit switches need tunnel keys that fit VXLAN: `vxlan_mode` is set, and a gateway has a VXLAN encapsulation."""
+    """Whether transit switches need tunnel keys that fit VXLAN: `vxlan_mode` is set, and a gateway has a VXLAN
+    encapsulation.
+    """
     rows = [db.get(ic_nb.ICNBGlobal, ref) for ref in db.every(ic_nb.ICNBGlobal)]
     asked = any(row is not None and InterconnectOptions.vxlan_mode(row.options) for row in rows)
     return asked and bool(db.find(ic_sb.Encap, "type", "vxlan"))

@@ -1,5 +1,6 @@
-"""Routes that this availability zone learns from other zones. Each becomes a static route that names its source row (ovn-nb(5),
-ic-learned-route).
+"""Routes that this availability zone learns from other zones.
+
+Each becomes a static route that names its source row (ovn-nb(5), ic-learned-route).
 """
 
 from __future__ import annotations
@@ -75,7 +76,10 @@ def balancers_of(db: Engine, router: str) -> tuple[str, ...]:
     """The UUIDs of a router's load balancers, including those in its load balancer groups."""
     row = db.get(nb.LogicalRouter, router)
     groups = [db.get(nb.LoadBalancerGroup, ref) for ref in row.load_balancer_group] if row else []
-    return (*(row.load_balancer if row else ()), *(balancer for group in groups if group for balancer in group.load_balancer))
+    return (
+        *(row.load_balancer if row else ()),
+        *(balancer for group in groups if group for balancer in group.load_balancer),
+    )
 
 
 @query
@@ -88,7 +92,10 @@ def has_own(db: Engine, router: str, route: ic_sb.Route, prefix: Prefix) -> bool
     """Whether a router has its own route to a prefix: configured, from a protocol, or a VIP."""
     if CONFIGURED(db, (router, route.route_table, route.ip_prefix)) or FROM_PROTOCOLS(db, (router, route.ip_prefix)):
         return True
-    whole = Prefix(prefix.version, prefix.network << (128 if prefix.version == 6 else 32) - prefix.length, prefix.length) == prefix
+    whole = (
+        Prefix(prefix.version, prefix.network << (128 if prefix.version == 6 else 32) - prefix.length, prefix.length)
+        == prefix
+    )
     return whole and any(prefix.holds(vip) for vip in vips_of(db, router))
 
 
@@ -110,7 +117,10 @@ def _routes_to_learn(db: Engine, ref: str) -> Iterator[RouteToLearn]:
 
 
 def is_of_another(route: ic_sb.Route, router: str, zone: str) -> bool:
-    """Whether a route was advertised by a router other than `router`. For rows of older releases, only the zone is compared."""
+    """Whether a route was advertised by a router other than `router`.
+
+    For rows of older releases, only the zone is compared.
+    """
     owner = route.external_ids.get(AdvertisedIds.lr_id)
     if owner is None:
         return route.availability_zone != zone
@@ -118,11 +128,17 @@ def is_of_another(route: ic_sb.Route, router: str, zone: str) -> bool:
 
 
 def is_learned(db: Engine, attachment: Attachment, route: ic_sb.Route, parsed: tuple[Prefix, Prefix]) -> bool:
-    """Whether the attached router should learn `route` from this transit switch. `parsed` is the route's (prefix, next hop)."""
+    """Whether the attached router should learn `route` from this transit switch.
+
+    `parsed` is the route's (prefix, next hop).
+    """
     prefix, next_hop = parsed
     router = attachment.router
     settings = port_settings(db, attachment.lrp)
-    if route.external_ids.get(AdvertisedIds.ic_route_tag) == settings.filter_tag or route.route_table not in ("", settings.table):
+    if route.external_ids.get(AdvertisedIds.ic_route_tag) == settings.filter_tag or route.route_table not in (
+        "",
+        settings.table,
+    ):
         return False
     # The next hop must be on the transit switch.
     if not any(network.holds(next_hop) for network in settings.networks):
@@ -149,7 +165,12 @@ def _notes(db: Engine, ref: str) -> Iterator[tuple[RouteToLearn, str]]:
     source = source_of(row) if row else ""
     if row is not None and source:
         for router in db.referrers(nb.LogicalRouter, "static_routes", ref):
-            yield RouteToLearn(router, source, row.ip_prefix, row.nexthop, row.route_table, RouteOptions.origin(row.options)), ref
+            yield (
+                RouteToLearn(
+                    router, source, row.ip_prefix, row.nexthop, row.route_table, RouteOptions.origin(row.options)
+                ),
+                ref,
+            )
 
 
 NOTES = index((nb.LogicalRouterStaticRoute, _notes))
@@ -160,9 +181,13 @@ def learn(db: Engine, to_learn: RouteToLearn) -> Iterator[Edit]:
     """Adds a static route to the router, unless the route has been learned already."""
     if not NOTES(db, to_learn):
         made = new(
-            nb.LogicalRouterStaticRoute, ip_prefix=to_learn.prefix, nexthop=to_learn.next_hop, route_table=to_learn.table,
-            external_ids={MARK: to_learn.source}, options={RouteOptions.origin: to_learn.origin},
-        )  # fmt: skip
+            nb.LogicalRouterStaticRoute,
+            ip_prefix=to_learn.prefix,
+            nexthop=to_learn.next_hop,
+            route_table=to_learn.table,
+            external_ids={MARK: to_learn.source},
+            options={RouteOptions.origin: to_learn.origin},
+        )
         yield Join(nb.LogicalRouter, to_learn.router, "static_routes", made)
 
 

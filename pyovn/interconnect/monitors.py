@@ -84,10 +84,18 @@ def elsewhere(db: Engine, ref: str) -> Iterator[Edit]:
     asked = db.get(ic_sb.ServiceMonitor, found[0]) if found else None
     if asked is None:
         yield new(
-            ic_sb.ServiceMonitor, type=row.type, ip=row.ip, port=row.port, src_ip=row.src_ip, src_mac=monitor_mac(db),
-            protocol=row.protocol, logical_port=row.logical_port, target_availability_zone=row.options[TARGET],
-            source_availability_zone=zone_name(db), options=row.options,
-        )  # fmt: skip
+            ic_sb.ServiceMonitor,
+            type=row.type,
+            ip=row.ip,
+            port=row.port,
+            src_ip=row.src_ip,
+            src_mac=monitor_mac(db),
+            protocol=row.protocol,
+            logical_port=row.logical_port,
+            target_availability_zone=row.options[TARGET],
+            source_availability_zone=zone_name(db),
+            options=row.options,
+        )
         return
     yield from differing(row, status=asked.status)
     # Of several zones that request the same probe, the first one's options apply.
@@ -96,7 +104,9 @@ def elsewhere(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def asked_for(db: Engine, ref: str) -> Iterator[Edit]:
-    """Creates local monitors for the probes that other zones request and reports their status; removes this zone's obsolete requests."""
+    """Creates local monitors for the probes that other zones request and reports their status; removes this zone's
+    obsolete requests.
+    """
     row = db.get(ic_sb.ServiceMonitor, ref)
     if row is None or not takes_part(db):
         return
@@ -128,9 +138,19 @@ def probed(db: Engine, asked: ic_sb.ServiceMonitor) -> Iterator[Edit]:
     where = {"chassis_name": host} if host else {}
     if row is None:
         yield new(
-            sb.ServiceMonitor, type=asked.type, ip=asked.ip, port=asked.port, src_ip=asked.src_ip, src_mac=monitor_mac(db),
-            protocol=asked.protocol, logical_port=asked.logical_port, remote=False, ic_learned=True, options=asked.options, **where,
-        )  # fmt: skip
+            sb.ServiceMonitor,
+            type=asked.type,
+            ip=asked.ip,
+            port=asked.port,
+            src_ip=asked.src_ip,
+            src_mac=monitor_mac(db),
+            protocol=asked.protocol,
+            logical_port=asked.logical_port,
+            remote=False,
+            ic_learned=True,
+            options=asked.options,
+            **where,
+        )
         return
     yield from differing(asked, status=row.status)
     if row.ic_learned:

@@ -1,6 +1,7 @@
 """Ports of transit routers (ovn-ic-nb(5), Transit_Router_Port).
 
-Every availability zone has a Logical_Router_Port for each of these ports. A port on another zone's chassis is a remote port.
+Every availability zone has a Logical_Router_Port for each of these ports. A port on another zone's chassis is a remote
+port.
 """
 
 from __future__ import annotations
@@ -50,7 +51,12 @@ def is_here(db: Engine, name: str, router: str) -> bool:
 def _wants_key(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     row = db.get(ic_nb.TransitRouterPort, ref)
     router = router_of(db, ref)
-    if row is not None and my_zone(db) is not None and is_here(db, row.name, router) and shared_binding(db, row.name) is None:
+    if (
+        row is not None
+        and my_zone(db) is not None
+        and is_here(db, row.name, router)
+        and shared_binding(db, row.name) is None
+    ):
         yield router, row.name
 
 
@@ -64,7 +70,9 @@ def lrp_named(db: Engine, name: str) -> nb.LogicalRouterPort | None:
 
 
 def port(db: Engine, ref: str) -> Iterator[Edit]:
-    """Advertises a transit router port if its chassis is in this zone, and creates or updates the local Logical_Router_Port for it."""
+    """Advertises a transit router port if its chassis is in this zone, and creates or updates the local
+    Logical_Router_Port for it.
+    """
     row = db.get(ic_nb.TransitRouterPort, ref)
     zone = my_zone(db)
     name = router_of(db, ref)
@@ -78,9 +86,15 @@ def port(db: Engine, ref: str) -> Iterator[Edit]:
         if key is not None:
             origin = db.referrers(ic_nb.TransitRouter, "ports", ref)[0]
             yield new(
-                ic_sb.PortBinding, logical_port=row.name, transit_switch=name, availability_zone=zone, tunnel_key=key, type=KIND,
-                nb_ic_uuid=origin, address=row.mac,
-            )  # fmt: skip
+                ic_sb.PortBinding,
+                logical_port=row.name,
+                transit_switch=name,
+                availability_zone=zone,
+                tunnel_key=key,
+                type=KIND,
+                nb_ic_uuid=origin,
+                address=row.mac,
+            )
     elif shared.transit_switch == name and (shared.availability_zone == zone or not here):
         yield from part(db, row, router, str(shared.tunnel_key))
 

@@ -1,5 +1,6 @@
-"""Ports of transit switches (ovn-ic-sb(5), Port_Binding). Each availability zone advertises its own ports, and creates a remote port for
-each port of another zone.
+"""Ports of transit switches (ovn-ic-sb(5), Port_Binding).
+
+Each availability zone advertises its own ports, and creates a remote port for each port of another zone.
 """
 
 from __future__ import annotations
@@ -74,7 +75,9 @@ def advertisement(db: Engine, name: str, kind: str) -> Advertisement | None:
     # A port that connects to another switch has no fixed addresses, so it advertises "unknown".
     address = "unknown" if kind == "switch" else next(iter(peer.mac), "") if peer else ""
     datapath = db.get(sb.DatapathBinding, peer.datapath) if peer else None
-    return Advertisement(address, chassis_name(db, chassis) if chassis else "", (datapath.nb_uuid or "") if datapath else "")
+    return Advertisement(
+        address, chassis_name(db, chassis) if chassis else "", (datapath.nb_uuid or "") if datapath else ""
+    )
 
 
 @query
@@ -125,9 +128,17 @@ def local_port(db: Engine, row: nb.LogicalSwitchPort, transit: str, zone: str) -
         key = port_key(db, WANTING, transit, row.name)
         if key is not None:
             yield new(
-                ic_sb.PortBinding, logical_port=row.name, transit_switch=transit, availability_zone=zone, tunnel_key=key, type=KIND,
-                nb_ic_uuid=origin, address=advertised.address, gateway=advertised.gateway, external_ids=router,
-            )  # fmt: skip
+                ic_sb.PortBinding,
+                logical_port=row.name,
+                transit_switch=transit,
+                availability_zone=zone,
+                tunnel_key=key,
+                type=KIND,
+                nb_ic_uuid=origin,
+                address=advertised.address,
+                gateway=advertised.gateway,
+                external_ids=router,
+            )
     elif shared.availability_zone == zone and shared.transit_switch == transit:
         yield from differing(shared, address=advertised.address, gateway=advertised.gateway)
         if advertised.router:
@@ -138,7 +149,9 @@ def local_port(db: Engine, row: nb.LogicalSwitchPort, transit: str, zone: str) -
 
 
 def remote_port(db: Engine, row: nb.LogicalSwitchPort, place: tuple[str, str], zone: str) -> Iterator[Edit]:
-    """Updates a remote port from its zone's advertisement and binds it to that zone's gateway; removes the port if it is not advertised."""
+    """Updates a remote port from its zone's advertisement and binds it to that zone's gateway; removes the port if it
+    is not advertised.
+    """
     shared = shared_binding(db, row.name)
     transit, switch = place
     if shared is None or shared.availability_zone == zone or shared.transit_switch != transit:
@@ -156,7 +169,9 @@ def remote_port(db: Engine, row: nb.LogicalSwitchPort, place: tuple[str, str], z
 
 
 def binding(db: Engine, ref: str) -> Iterator[Edit]:
-    """Removes this zone's advertisement of a port that is gone; creates the remote port for another zone's advertisement."""
+    """Removes this zone's advertisement of a port that is gone; creates the remote port for another zone's
+    advertisement.
+    """
     shared = db.get(ic_sb.PortBinding, ref)
     zone = my_zone(db)
     if shared is None or zone is None or shared.type == OTHER_KIND:
@@ -168,7 +183,11 @@ def binding(db: Engine, ref: str) -> Iterator[Edit]:
     switch = SWITCHES.logical(db, shared.transit_switch) if SWITCHES.named(db, shared.transit_switch) else None
     if switch is not None and lsp_named(db, shared.logical_port) is None:
         made = new(
-            nb.LogicalSwitchPort, name=shared.logical_port, type="remote", up=True, addresses=(shared.address,) if shared.address else (),
+            nb.LogicalSwitchPort,
+            name=shared.logical_port,
+            type="remote",
+            up=True,
+            addresses=(shared.address,) if shared.address else (),
             options={SwitchPortOptions.requested_tnl_key: str(shared.tunnel_key)},
-        )  # fmt: skip
+        )
         yield Join(nb.LogicalSwitch, switch.uuid, "ports", made)

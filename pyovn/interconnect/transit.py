@@ -1,4 +1,6 @@
-"""Transit switches and routers: a logical switch or router in every availability zone, with one tunnel key (ovn-ic-nb(5))."""
+"""Transit switches and routers: a logical switch or router in every availability zone, with one tunnel key
+(ovn-ic-nb(5)).
+"""
 
 from __future__ import annotations
 
@@ -61,7 +63,9 @@ def transit_name(db: Engine, switch: str) -> str:
 
 @query
 def transit_of(db: Engine, port: str) -> tuple[str, str]:
-    """The (transit switch name, logical switch UUID) of a switch port; two empty strings if it is not on a transit switch."""
+    """The (transit switch name, logical switch UUID) of a switch port; two empty strings if it is not on a transit
+    switch.
+    """
     for switch in db.referrers(nb.LogicalSwitch, "ports", port):
         name = transit_name(db, switch)
         if name and SWITCHES.named(db, name):
@@ -94,7 +98,9 @@ def own_switch(db: Engine, ref: str) -> Iterator[Edit]:
 
 
 def shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
-    """Creates or updates a transit switch's IC southbound Datapath_Binding, with a tunnel key that fits the encapsulation in use."""
+    """Creates or updates a transit switch's IC southbound Datapath_Binding, with a tunnel key that fits the
+    encapsulation in use.
+    """
     switch = db.get(ic_nb.TransitSwitch, ref)
     if switch is None or my_zone(db) is None:
         return
@@ -102,9 +108,13 @@ def shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
     key = datapath_key(db, ref)
     if row is None and key is not None:
         yield new(
-            ic_sb.DatapathBinding, ("tunnel_key", "nb_ic_uuid"),
-            transit_switch=switch.name, tunnel_key=key, type="transit-switch", nb_ic_uuid=ref,
-        )  # fmt: skip
+            ic_sb.DatapathBinding,
+            ("tunnel_key", "nb_ic_uuid"),
+            transit_switch=switch.name,
+            tunnel_key=key,
+            type="transit-switch",
+            nb_ic_uuid=ref,
+        )
     elif row is not None:
         if key is not None:
             yield from differing(row, tunnel_key=key)
@@ -117,7 +127,12 @@ def shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
 def leftover_shared_switch(db: Engine, ref: str) -> Iterator[Edit]:
     """Removes the IC southbound Datapath_Binding of a deleted transit switch."""
     row = db.get(ic_sb.DatapathBinding, ref)
-    if row is not None and row.type != "transit-router" and my_zone(db) is not None and SWITCHES.named(db, row.transit_switch) is None:
+    if (
+        row is not None
+        and row.type != "transit-router"
+        and my_zone(db) is not None
+        and SWITCHES.named(db, row.transit_switch) is None
+    ):
         yield Remove(ic_sb.DatapathBinding, ref)
 
 
@@ -143,7 +158,9 @@ def shared_router(db: Engine, ref: str) -> Iterator[Edit]:
     """Creates the transit router's Datapath_Binding in the IC southbound database."""
     key = datapath_key(db, ref)
     if key is not None and my_zone(db) is not None and binding_of(db, ref) is None:
-        yield new(ic_sb.DatapathBinding, ("tunnel_key", "nb_ic_uuid"), tunnel_key=key, type="transit-router", nb_ic_uuid=ref)
+        yield new(
+            ic_sb.DatapathBinding, ("tunnel_key", "nb_ic_uuid"), tunnel_key=key, type="transit-router", nb_ic_uuid=ref
+        )
 
 
 def leftover_shared_router(db: Engine, ref: str) -> Iterator[Edit]:

@@ -1,4 +1,6 @@
-"""Maintains this zone's row in the Availability_Zone table, and the row's `nb_ic_cfg` sequence number (ovn-ic-sb(5))."""
+"""Maintains this zone's row in the Availability_Zone table, and the row's `nb_ic_cfg` sequence number
+(ovn-ic-sb(5)).
+"""
 
 from __future__ import annotations
 
@@ -10,8 +12,14 @@ from pyovn.query.edits.values import Edit, Remove, differing, new
 from pyovn.schemas import ic_nb, ic_sb, nb
 from pyovn.schemas.ic_nb_settings import InterconnectOptions
 
-ADVERTISING_TABLES = ((ic_sb.Gateway, "availability_zone"), (ic_sb.PortBinding, "availability_zone"), (ic_sb.Route, "availability_zone"))
-"""The IC southbound tables that hold the zones' advertisements, each with the column that names the advertising zone."""
+ADVERTISING_TABLES = (
+    (ic_sb.Gateway, "availability_zone"),
+    (ic_sb.PortBinding, "availability_zone"),
+    (ic_sb.Route, "availability_zone"),
+)
+"""The IC southbound tables that hold the zones' advertisements, each with the column that names the
+advertising zone.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -44,7 +52,8 @@ def probe_interval(db: Engine, table: type[nb.NBGlobal] | type[ic_nb.ICNBGlobal]
 def my_zone(db: Engine) -> str | None:
     """The UUID of this zone's Availability_Zone row. None until the row exists; nothing is advertised before then.
 
-    A zone that is given the name of another one keeps its own row, because both would undo each other's advertisements without end.
+    A zone that is given the name of another one keeps its own row, because both would undo each other's advertisements
+    without end.
     """
     name = zone_name(db)
     registered = db.get(Registered, REGISTERED)

@@ -1,16 +1,19 @@
 """A whole network in one process, in simulated time, without root.
 
-The daemons are those of real hosts (`pyovn.daemons`), and the commands are those of `pyovn.cli`. Only their environment is simulated:
+The daemons are those of real hosts (`pyovn.daemons`), and the commands are those of `pyovn.cli`. Only their environment
+is simulated:
 
 - `world.py`: the simulated clock and scheduler; time jumps to the next event. The same seed gives the same run.
 - `daemons/`: processes and their streams. `disk.py` has their files, and loses unsynced data in a power cut.
 - `underlay.py`: the network between hosts, with the faults of `link.py`.
 - `guest/`: the network stack of a VM.
-- `shell/`: the hosts' shell interpreter, with the commands of `ovn_tools/`, `net_tools/`, `text_tools/` and `system_tools/`.
+- `shell/`: the hosts' shell interpreter, with the commands of `ovn_tools/`, `net_tools/`, `text_tools/` and
+  `system_tools/`.
 
-A `LabSite` (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with command lines only, so
-topology files, the `pyovn lab` prompt and tutorials (`page/`) also work on real daemons in namespaces (`real/`). The northbound database is
-the only list of switches and ports, so `saved/` and `cloud_copy/` can start a lab from databases. Read `network.py`, then `node.py`.
+A `LabSite` (`site.py`) is a set of hosts that run command lines. `cloud.py` builds switches, routers and VMs with
+command lines only, so topology files, the `pyovn lab` prompt and tutorials (`page/`) also work on real daemons in
+namespaces (`real/`). The northbound database is the only list of switches and ports, so `saved/` and `cloud_copy/` can
+start a lab from databases. Read `network.py`, then `node.py`.
 """
 
 from pyovn.lab.lab_file import load, save

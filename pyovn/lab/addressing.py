@@ -35,14 +35,17 @@ def parse_address(text: str) -> Address:
 
 
 def parse_mac(text: str) -> str:
-    """Parse and normalize a unicast MAC address. Raises `Mistake`, with an example of the expected form, if the text is invalid."""
+    """Parse and normalize a unicast MAC address.
+
+    Raises `Mistake`, with an example of the expected form, if the text is invalid.
+    """
     if not re.fullmatch(r"[0-9a-f][02468ace](:[0-9a-f]{2}){5}", text.lower()):
         raise Mistake(f'"{text}" is not a unicast MAC address such as 02:00:00:00:00:05')
     return text.lower()
 
 
 def mac_for(addresses: Sequence[Address], number: int = 0) -> str:
-    """A locally administered MAC address that ends in the last four bytes of the first IP address, or in `number` if there is no IP
-    address.
+    """A locally administered MAC address that ends in the last four bytes of the first IP address, or in `number` if
+    there is no IP address.
     """
     return format_mac(LOCAL | (int(addresses[0]) & 0xFFFFFFFF if addresses else 0xFF000000 | number))

@@ -1,5 +1,5 @@
-"""The central services of a simulated network: northbound and southbound databases, ovn-northd, and optionally the interconnection
-databases.
+"""The central services of a simulated network: northbound and southbound databases, ovn-northd, and optionally the
+interconnection databases.
 """
 
 from __future__ import annotations
@@ -15,12 +15,17 @@ from pyovn.ovsdb.engine.database import Committed, Database
 from pyovn.schemas import ic_nb, ic_sb, nb, sb
 
 KEPT_TRANSACTIONS = 10
-BOOKKEEPING = frozenset(("nb_cfg", "sb_cfg", "hv_cfg", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp", "status"))
+BOOKKEEPING = frozenset(
+    ("nb_cfg", "sb_cfg", "hv_cfg", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp", "status")
+)
 """The northbound columns that change whenever somebody waits for the hosts, or stays connected."""
 
 
 class Central:
-    """The northbound and southbound databases on one server, and ovn-northd. `shared` adds the interconnection databases."""
+    """The northbound and southbound databases on one server, and ovn-northd.
+
+    `shared` adds the interconnection databases.
+    """
 
     def __init__(self, host: Host, *, shared: bool = False) -> None:
         self.databases = Databases(host, nb, sb)

@@ -1,7 +1,8 @@
-"""Logical switches, routers and VMs. They are created with the command lines that an administrator would type, so simulated and real hosts
-get the same configuration.
+"""Logical switches, routers and VMs. They are created with the command lines that an administrator would type, so
+simulated and real hosts get the same configuration.
 
-The northbound database is the only list of switches, routers and ports. So the builders work alike on the rows of any other program.
+The northbound database is the only list of switches, routers and ports. So the builders work alike on the rows of any
+other program.
 """
 
 from __future__ import annotations
@@ -56,7 +57,9 @@ def listed(names: Iterable[str]) -> str:
 def binding(device: str, port: str, *settings: str) -> str:
     """The command line that adds a device with these column settings to the integration bridge, as a logical port."""
     iface_id = f"external_ids:iface-id={json.dumps(port, ensure_ascii=False)}"
-    return shlex.join(["ovs-vsctl", "add-port", "br-int", device, "--", "set", "interface", device, *settings, iface_id])
+    return shlex.join(
+        ["ovs-vsctl", "add-port", "br-int", device, "--", "set", "interface", device, *settings, iface_id]
+    )
 
 
 class Cloud(LabSite):
@@ -81,13 +84,17 @@ class Cloud(LabSite):
     @locked
     def switches(self) -> dict[str, LabSwitch]:
         """The logical switches by name."""
-        return {row.name or row.uuid: self._switch_of(row) for row in rows_of(self.northbound(), nb.LogicalSwitch).values()}
+        return {
+            row.name or row.uuid: self._switch_of(row) for row in rows_of(self.northbound(), nb.LogicalSwitch).values()
+        }
 
     @property
     @locked
     def routers(self) -> dict[str, str]:
         """For each logical router, the name of its preferred gateway host, or "" if it has none."""
-        return {row.name or row.uuid: self._gateway_of(row) for row in rows_of(self.northbound(), nb.LogicalRouter).values()}
+        return {
+            row.name or row.uuid: self._gateway_of(row) for row in rows_of(self.northbound(), nb.LogicalRouter).values()
+        }
 
     def _switch_of(self, row: nb.LogicalSwitch) -> LabSwitch:
         return LabSwitch(self.northbound, row.name or row.uuid, row.uuid)
@@ -116,7 +123,10 @@ class Cloud(LabSite):
         rows = [every[name]] if name in every else rows_with(northbound, nb.LogicalSwitch, "name", name)
         rows = rows or [row for row in every.values() if label(nb.LogicalSwitch, row.external_ids) == name]
         if len(rows) > 1:
-            raise Mistake(f"{len(rows)} switches have the name {name}; name one by its UUID: {some_of([row.uuid for row in rows])}")
+            raise Mistake(
+                f"{len(rows)} switches have the name {name}; "
+                f"name one by its UUID: {some_of([row.uuid for row in rows])}"
+            )
         if not rows:
             shown = switch if isinstance(switch, str) else switch.name
             raise Mistake(f"there is no switch {shown}; the switches are {listed(self.switches) or 'none yet'}")
@@ -176,7 +186,10 @@ class Cloud(LabSite):
         return vm.host, f"ip netns exec {shlex.quote(vm.namespace)} sh -c {shlex.quote(line)}"
 
     def prepare(self, sender: str, text: str) -> None:
-        """Start the hosts and VMs that a command needs, where they start on demand. `text` has the addresses that it sends to."""
+        """Start the hosts and VMs that a command needs, where they start on demand.
+
+        `text` has the addresses that it sends to.
+        """
 
     def dormant_vms(self) -> list[tuple[str, str, LabSwitch]]:
         """The name, host and switch of each VM that starts on demand, and has not yet."""
@@ -203,8 +216,8 @@ class Cloud(LabSite):
 
     @locked
     def why_not(self, source: str, destination: str, traffic: str = "icmp") -> str:
-        """Explain why traffic from a VM to a VM or an address is blocked: a stopped host, a faulty cable, or the answer of `pyovn why`.
-        Returns "" if no reason is found.
+        """Explain why traffic from a VM to a VM or an address is blocked: a stopped host, a faulty cable, or the answer
+        of `pyovn why`. Returns "" if no reason is found.
         """
         ends = [self.find(source)]
         if self.has(destination):
@@ -220,7 +233,9 @@ class Cloud(LabSite):
                 return f"no port of switch {switch.name} has the address {destination}"
         cable_names = [vm.name for vm in ends] + (hosts if len(hosts) > 1 else [])
         cables = {name: self.cable(name) for name in cable_names}
-        reasons = [f"the cable of {name} is {describe(cable)}" for name, cable in cables.items() if not cable.up or cable.loss]
+        reasons = [
+            f"the cable of {name} is {describe(cable)}" for name, cable in cables.items() if not cable.up or cable.loss
+        ]
         question = ["pyovn", "why", "--json", self.word_for_why(source), self.word_for_why(destination), traffic]
         asked = self.sh(self.hosts()[0], shlex.join(question))
         if asked.status and asked.out:
@@ -252,7 +267,10 @@ class Cloud(LabSite):
 
     @locked
     def switch(self, name: str, *subnets: str, dhcp: bool = False) -> LabSwitch:
-        """Add a logical switch. Routers and VMs get addresses from its subnets. With `dhcp`, VMs obtain their IPv4 addresses by DHCP."""
+        """Add a logical switch.
+
+        Routers and VMs get addresses from its subnets. With `dhcp`, VMs obtain their IPv4 addresses by DHCP.
+        """
         self._check_new_name(name)
         planned = LabSwitch(self.northbound, name, planned=tuple(map(parse_subnet, subnets)))
         return self._add_switch(planned, self._offer_dhcp(planned) if dhcp else "")
@@ -269,14 +287,21 @@ class Cloud(LabSite):
         if subnet is None:
             raise Mistake(f"switch {switch.name}: DHCP needs an IPv4 subnet; add one such as 10.0.0.0/24")
         options = {"server_id": subnet[1], "server_mac": mac_for([subnet[1]]), "router": subnet[1], "lease_time": 3600}
-        return self.nbctl("create", "DHCP_Options", f"cidr={subnet}", *(f'options:{key}="{value}"' for key, value in options.items()))
+        return self.nbctl(
+            "create", "DHCP_Options", f"cidr={subnet}", *(f'options:{key}="{value}"' for key, value in options.items())
+        )
 
-    def acl(self, switch: LabSwitch | str, match: str, action: str, *, priority: int = 1000, direction: str = "to-lport") -> None:
+    def acl(
+        self, switch: LabSwitch | str, match: str, action: str, *, priority: int = 1000, direction: str = "to-lport"
+    ) -> None:
         """Add an ACL to a switch."""
         self.nbctl("acl-add", self.find_switch(switch).name, direction, str(priority), match, action)
 
     def load_balancer(self, switch: LabSwitch | str, address: str, port: int, *backends: Vm) -> None:
-        """Add a TCP load balancer to a switch. Connections to `address` and `port` go to the same port of the backend VMs."""
+        """Add a TCP load balancer to a switch.
+
+        Connections to `address` and `port` go to the same port of the backend VMs.
+        """
         version = parse_address(address).version
         name = self.find_switch(switch).name
         own = (each for vm in backends for each in vm.addresses if each.version == version)
@@ -304,12 +329,14 @@ class Cloud(LabSite):
     ) -> Vm:
         """Start a VM, either on a new port of `switch` that has the VM's name, or on the existing `port`.
 
-        A new port gets `address`, by default the next free address of each subnet. On an existing port, the VM takes its addresses from
-        the port or by DHCP, unless `address` is given. `host` defaults to the port's requested chassis, or else to the host with the
-        fewest VMs. With an `image`, a real network starts a container.
+        A new port gets `address`, by default the next free address of each subnet. On an existing port, the VM takes
+        its addresses from the port or by DHCP, unless `address` is given. `host` defaults to the port's requested
+        chassis, or else to the host with the fewest VMs. With an `image`, a real network starts a container.
         """
         if port:
-            return self._vm_on_port(name, self._port_for_vm(port, switch), host=host, address=address, mac=mac, image=image)
+            return self._vm_on_port(
+                name, self._port_for_vm(port, switch), host=host, address=address, mac=mac, image=image
+            )
         if not switch:
             raise Mistake(f"VM {name} needs a switch, or an existing port")
         logical_switch = self.find_switch(switch)
@@ -331,13 +358,17 @@ class Cloud(LabSite):
         if dhcp:
             commands += ["--", "lsp-set-dhcpv4-options", name, dhcp]
         self.nbctl(*commands)
-        vm = Vm(self, name, host, logical_switch, mac, addresses, port=name, device=device_name(name), uses_dhcp=bool(dhcp))
+        vm = Vm(
+            self, name, host, logical_switch, mac, addresses, port=name, device=device_name(name), uses_dhcp=bool(dhcp)
+        )
         return self._boot(vm, interfaces, image)
 
     def run_vm_command(self, words: Sequence[str]) -> Vm:
         """Carry out the command `vm WORD…`."""
         request = parse_vm_command(words)
-        return self.vm(request.name, request.switch, host=request.host, address=request.address, mac=request.mac, port=request.port)
+        return self.vm(
+            request.name, request.switch, host=request.host, address=request.address, mac=request.mac, port=request.port
+        )
 
     def _is_ambiguous(self, switch: LabSwitch) -> bool:
         return len(rows_with(self.northbound(), nb.LogicalSwitch, "name", switch.name)) != 1
@@ -367,7 +398,9 @@ class Cloud(LabSite):
                 raise Mistake(f"port {name} has the VM {other.name} already")
         return port
 
-    def _vm_on_port(self, name: str, port: nb.LogicalSwitchPort, *, host: str, address: str, mac: str, image: str) -> Vm:
+    def _vm_on_port(
+        self, name: str, port: nb.LogicalSwitchPort, *, host: str, address: str, mac: str, image: str
+    ) -> Vm:
         self._check_machine_name(name)
         switch = self.switch_with(port.name)
         own_mac, addresses = addresses_of(port)
@@ -388,14 +421,20 @@ class Cloud(LabSite):
         if port.parent_name:
             parent = self._parent_of(port)
             if host not in ("", parent.host):
-                raise Mistake(f"port {port.name} is nested in the VM {parent.name}, which is on {parent.host}; leave the host out")
+                raise Mistake(
+                    f"port {port.name} is nested in the VM {parent.name}, which is on {parent.host}; leave the host out"
+                )
             return parent.host
-        requested = [self.host_of_chassis(chassis) for chassis in port.options.get("requested-chassis", "").split(",") if chassis]
+        requested = [
+            self.host_of_chassis(chassis) for chassis in port.options.get("requested-chassis", "").split(",") if chassis
+        ]
         if not requested:
             return self._choose_host(host)
         host = host or requested[0]
         if host not in requested or not self.is_host(host):
-            remedy = f"set its options:requested-chassis to one of {listed(self.hosts_for_vms())}, and start the VM there"
+            remedy = (
+                f"set its options:requested-chassis to one of {listed(self.hosts_for_vms())}, and start the VM there"
+            )
             raise Mistake(f"port {port.name} can be bound only on {' or '.join(requested)}; {remedy}")
         return self._choose_host(host)
 
@@ -406,7 +445,10 @@ class Cloud(LabSite):
         raise Mistake(f"port {port.name} is nested in port {port.parent_name}; start a VM on that port first")
 
     def _boot(self, vm: Vm, interfaces: Sequence[str], image: str) -> Vm:
-        """Create a VM's namespace and device, and configure its addresses and routes. DHCP replaces the IPv4 `interfaces`."""
+        """Create a VM's namespace and device, and configure its addresses and routes.
+
+        DHCP replaces the IPv4 `interfaces`.
+        """
         static = [interface for interface in interfaces if ":" in interface or not vm.uses_dhcp]
         self.add_namespace(vm.host, vm.namespace, image)
         for line in self._device_for(vm, self.find_port(vm.port)):
@@ -429,7 +471,11 @@ class Cloud(LabSite):
             return [adding, f"{within} set dev {vm.device} netns {vm.namespace}"]
         lines = [*self.new_device(vm.device, port.name)]
         if version := port.options.get("iface-id-ver"):
-            lines.append(shlex.join(["ovs-vsctl", "set", "interface", vm.device, f"external_ids:iface-id-ver={json.dumps(version)}"]))
+            lines.append(
+                shlex.join(
+                    ["ovs-vsctl", "set", "interface", vm.device, f"external_ids:iface-id-ver={json.dumps(version)}"]
+                )
+            )
         return lines
 
     def _obtain_lease(self, vm: Vm) -> None:
@@ -475,8 +521,8 @@ class Cloud(LabSite):
     def router(self, name: str, *switches: LabSwitch | str, outside: str = "", gateway: str = "") -> None:
         """Add a router between switches.
 
-        With an `outside` address, such as 172.16.0.10/24, the router also connects to the physical network `outside` through the host
-        `gateway`, with SNAT. An external machine there has the network's first address.
+        With an `outside` address, such as 172.16.0.10/24, the router also connects to the physical network `outside`
+        through the host `gateway`, with SNAT. An external machine there has the network's first address.
         """
         self._check_new_name(name)
         connected = [self.find_switch(switch) for switch in switches]
@@ -487,12 +533,16 @@ class Cloud(LabSite):
                 raise Mistake(f"switch {switch.name} has no subnet, so router {name} has no address there; give it one")
         for one, other in combinations([*connected, *beyond], 2):
             if any(a.version == b.version and (a[0] in b or b[0] in a) for a in one.subnets for b in other.subnets):
-                raise Mistake(f"router {name} cannot tell {one.name} from {other.name}, whose subnets overlap; change one of them")
+                raise Mistake(
+                    f"router {name} cannot tell {one.name} from {other.name}, whose subnets overlap; change one of them"
+                )
         self.nbctl("lr-add", name)
         for switch in connected:
             self._connect(name, switch, switch.free_addresses() if switch.gateways else switch.numbered(1))
         for physical in beyond:
-            self._leave(name, connected, physical, parse_address(outside.partition("/")[0]), gateway or self.hosts()[-1])
+            self._leave(
+                name, connected, physical, parse_address(outside.partition("/")[0]), gateway or self.hosts()[-1]
+            )
 
     def _connect(self, router: str, switch: LabSwitch, addresses: tuple[Address, ...]) -> None:
         """Connect a switch to a router. The first router of a switch becomes the gateway of its VMs."""
@@ -501,28 +551,46 @@ class Cloud(LabSite):
         switch.check_free(router, *addresses, mac)
         is_first = not switch.gateways
         self.nbctl(
-            "lrp-add", router, port, mac, *switch.with_length(addresses), "--", "lsp-add-router-port", switch.name,
-            f"{switch.name}-{router}", port,
-        )  # fmt: skip
+            "lrp-add",
+            router,
+            port,
+            mac,
+            *switch.with_length(addresses),
+            "--",
+            "lsp-add-router-port",
+            switch.name,
+            f"{switch.name}-{router}",
+            port,
+        )
         if is_first:
             for vm in self.vms.values():
                 if vm.switch == switch and vm.is_routed_by_lab:
                     self._route(vm)
 
     def _outside(self, router: str, address: str) -> LabSwitch:
-        """The logical switch for the physical network `outside`: the existing one, or a new `LabSwitch` that is not in the northbound
-        yet.
+        """The logical switch for the physical network `outside`: the existing one, or a new `LabSwitch` that is not in
+        the northbound yet.
         """
-        switch = self.switches.get(OUTSIDE) or LabSwitch(self.northbound, OUTSIDE, planned=(parse_subnet(address, strict=False),))
+        switch = self.switches.get(OUTSIDE) or LabSwitch(
+            self.northbound, OUTSIDE, planned=(parse_subnet(address, strict=False),)
+        )
         if parse_address(address.partition("/")[0]) in switch.numbered(1):
-            raise Mistake(f"{switch.numbered(1)[0]} is the address of the external machine; give router {router} another one")
+            raise Mistake(
+                f"{switch.numbered(1)[0]} is the address of the external machine; give router {router} another one"
+            )
         return switch
 
-    def _leave(self, router: str, switches: Sequence[LabSwitch], physical: LabSwitch, own: Address, gateway: str) -> None:
-        """Connect a router to the physical network, with a gateway chassis, a default route and SNAT for its switches."""
+    def _leave(
+        self, router: str, switches: Sequence[LabSwitch], physical: LabSwitch, own: Address, gateway: str
+    ) -> None:
+        """Connect a router to the physical network, with a gateway chassis, a default route and SNAT for
+        its switches.
+        """
         if not physical.uuid:
             self.connect_outside(physical.with_length(physical.numbered(1))[0])
-            physical = self._add_switch(physical, "", "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE)
+            physical = self._add_switch(
+                physical, "", "--", "lsp-add-localnet-port", OUTSIDE, f"{OUTSIDE}-wire", OUTSIDE
+            )
         self._connect(router, physical, (own,))
         self.nbctl("lrp-set-gateway-chassis", f"{router}-{OUTSIDE}", gateway)
         self.nbctl("lr-route-add", router, str(EVERYWHERE[own.version]), str(physical.numbered(1)[0]))
@@ -530,8 +598,8 @@ class Cloud(LabSite):
             self.nbctl("lr-nat-add", router, "snat", str(own), str(subnet))
 
     def connect_outside(self, address: str) -> None:
-        """Connect every node to the physical network `outside` through a bridge br-ex, and add an external machine with `address` to
-        that network.
+        """Connect every node to the physical network `outside` through a bridge br-ex, and add an external machine with
+        `address` to that network.
         """
         self.machine(OUTSIDE)
         self.lan(OUTSIDE, (OUTSIDE, "eth0"), *((node, "eth1") for node in self.addresses))

@@ -82,7 +82,10 @@ class Databases(LabDaemon[DatabaseServer]):
             self.world.announce_sockets()
 
     def named(self, name: str) -> Database:
-        """The database with this schema name. After changing it directly, call `ring()`, so that the server notifies its clients."""
+        """The database with this schema name.
+
+        After changing it directly, call `ring()`, so that the server notifies its clients.
+        """
         return self.server.databases[name].database
 
     @property
@@ -94,7 +97,9 @@ class Databases(LabDaemon[DatabaseServer]):
         """The name of the database whose Connection or Manager table has a passive target with this TCP port."""
         for name, served in self.server.databases.items():
             table = served.database.tables.get("Connection") or served.database.tables.get("Manager")
-            targets = (_PASSIVE.match(getattr(row, "target", "")) for row in (table.rows.values() if table is not None else ()))
+            targets = (
+                _PASSIVE.match(getattr(row, "target", "")) for row in (table.rows.values() if table is not None else ())
+            )
             if any(passive and int(passive[1] or OVSDB_PORT) == port for passive in targets):
                 return name
         return None
@@ -105,7 +110,10 @@ class Databases(LabDaemon[DatabaseServer]):
 
 
 class Session:
-    """A connection to the server's first socket from outside any simulated process. Its callbacks run at once, without an event loop."""
+    """A connection to the server's first socket from outside any simulated process.
+
+    Its callbacks run at once, without an event loop.
+    """
 
     def __init__(self, databases: Databases, peer: str) -> None:
         self.streams: dict[LabStream, None] = {}
@@ -138,7 +146,10 @@ class Session:
 
 
 class LabClient(Session):
-    """A command-line tool's JSON-RPC session with a database server. Simulated time passes while it waits for a reply."""
+    """A command-line tool's JSON-RPC session with a database server.
+
+    Simulated time passes while it waits for a reply.
+    """
 
     def __init__(self, databases: Databases, peer: str) -> None:
         super().__init__(databases, peer)
@@ -159,7 +170,10 @@ class LabClient(Session):
                 self._replies[message["id"]] = message
 
     def call(self, method: str, params: list[Any], /) -> Any:
-        """The result of a request. `get_schema` bypasses the server, because decoding the schema would dominate every command's time."""
+        """The result of a request.
+
+        `get_schema` bypasses the server, because decoding the schema would dominate every command's time.
+        """
         if method == "get_schema" and params[0] in self._databases.server.databases:
             self._databases.world.run(0)
             return _schema_json(self._databases.named(params[0]).schema.text)
@@ -185,7 +199,9 @@ class LabClient(Session):
     def wait(self, seconds: float | None, /) -> list[tuple[str, Any]]:
         """Let time pass until the server has sent a notification, or for `seconds`."""
         world = self._databases.world
-        received = world.run_until(lambda: bool(self.notifications), world.now + (PATIENCE_S if seconds is None else seconds))
+        received = world.run_until(
+            lambda: bool(self.notifications), world.now + (PATIENCE_S if seconds is None else seconds)
+        )
         if seconds is None and not received:
             raise TimedOut
         taken, self.notifications = self.notifications, []

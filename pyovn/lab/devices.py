@@ -24,7 +24,9 @@ class Devices:
         self.world = world
         self.host = host
         self.guests: dict[str, Guest] = {}
-        """The devices by original name. If another device already had that name, the key is the name followed by `#` and the ifindex."""
+        """The devices by original name. If another device already had that name, the key is the name followed by `#`
+        and the ifindex.
+        """
         self.cards: set[str] = set()
         """The names of the devices on physical networks."""
         self.settings: dict[tuple[str, str], str] = {}
@@ -41,12 +43,17 @@ class Devices:
         guest = self.guests[key] = Guest(name, mac or physical_mac(self.host, key), self.world, far, host=self.host)
         guest.index = index
         guest.namespace = namespace
-        guest.stack.send_elsewhere, guest.stack.pass_on = partial(self._send_elsewhere, guest), partial(self._pass_on, guest)
+        guest.stack.send_elsewhere, guest.stack.pass_on = (
+            partial(self._send_elsewhere, guest),
+            partial(self._pass_on, guest),
+        )
         return guest
 
     def plug(self, name: str, lan: Lan) -> Guest:
         """Add a device on a physical network, and set it up."""
-        device = self.add(name, physical_mac(self.host, name), lan.plug((self.host, name), lambda frame: device.hear(frame)))
+        device = self.add(
+            name, physical_mac(self.host, name), lan.plug((self.host, name), lambda frame: device.hear(frame))
+        )
         device.up = True
         self.cards.add(name)
         return device
@@ -77,7 +84,9 @@ class Devices:
 
     def find(self, name: str, namespace: str = "") -> Guest | None:
         """The device of a namespace that has this name now."""
-        return next((guest for guest in self.guests.values() if (guest.name, guest.namespace) == (name, namespace)), None)
+        return next(
+            (guest for guest in self.guests.values() if (guest.name, guest.namespace) == (name, namespace)), None
+        )
 
     def wake(self, name: str) -> None:
         """Schedule the stack of the device `name` to run, so that it sends its queued frames."""
@@ -96,12 +105,18 @@ class Devices:
     def towards(self, destination: Address, namespace: str) -> Guest | None:
         """The device of the namespace that owns `destination`, or else the device with the best route to it."""
         able = [guest for guest in self.within(namespace) if guest.reaches(destination)]
-        return self.owner(destination, namespace) or max(able, key=lambda guest: _rank(guest, destination), default=None)
+        return self.owner(destination, namespace) or max(
+            able, key=lambda guest: _rank(guest, destination), default=None
+        )
 
     def _send_elsewhere(self, sender: Guest, packet: Packet) -> bool:
-        """If another device of the namespace has a better route than `sender`, send the packet through that device and return True."""
+        """If another device of the namespace has a better route than `sender`, send the packet through that device and
+        return True.
+        """
         better = [
-            guest for guest in self.within(sender.namespace) if guest is not sender and _rank(guest, packet.dst) > _rank(sender, packet.dst)
+            guest
+            for guest in self.within(sender.namespace)
+            if guest is not sender and _rank(guest, packet.dst) > _rank(sender, packet.dst)
         ]
         if better:
             better[0].stack.send(packet, self.world.now)
@@ -109,7 +124,9 @@ class Devices:
         return bool(better)
 
     def _pass_on(self, receiver: Guest, packet: Packet) -> None:
-        """Deliver a packet to the device of the namespace that owns its destination address, or else forward it if IP forwarding is on."""
+        """Deliver a packet to the device of the namespace that owns its destination address, or else forward it if IP
+        forwarding is on.
+        """
         now = self.world.now
         owner = self.owner(packet.dst, receiver.namespace)
         if owner is not None:

@@ -1,4 +1,7 @@
-"""A simulated host's disk (`pyovn.ovsdb.storage.log.Storage`). It can be full, and a power cut can lose unsynced data."""
+"""A simulated host's disk (`pyovn.ovsdb.storage.log.Storage`).
+
+It can be full, and a power cut can lose unsynced data.
+"""
 
 from __future__ import annotations
 
@@ -70,8 +73,10 @@ class Disk:
         self.files.pop(path, None)
 
     def cut_power(self, choose: Callable[[int, int], int]) -> None:
-        """Simulate a power cut. The directory keeps either its last synced entries or its current ones. Each file keeps a prefix of its
-        unsynced data, and may be padded with zeros to its length. `choose` returns a number in an inclusive range.
+        """Simulate a power cut.
+
+        The directory keeps either its last synced entries or its current ones. Each file keeps a prefix of its unsynced
+        data, and may be padded with zeros to its length. `choose` returns a number in an inclusive range.
         """
         files = {}
         for path, file in (self._synced_names, self.files)[choose(0, 1)].items():

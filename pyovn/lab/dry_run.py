@@ -67,7 +67,9 @@ class DryRun(Cloud):
         super().nbctl(*words)
         out = StringIO()
         err = StringIO()
-        if session.run(nbctl.PROGRAM, list(words), {}, out=out, err=err, connect=lambda target: _Client(self._northbound)):
+        if session.run(
+            nbctl.PROGRAM, list(words), {}, out=out, err=err, connect=lambda target: _Client(self._northbound)
+        ):
             raise Failed(err.getvalue())
         return out.getvalue().strip()
 

@@ -1,4 +1,7 @@
-"""The files that command lines read and write on a simulated host. They are in memory; the real file system is never touched."""
+"""The files that command lines read and write on a simulated host.
+
+They are in memory; the real file system is never touched.
+"""
 
 from __future__ import annotations
 
@@ -10,11 +13,12 @@ from posixpath import basename, dirname, join, normpath
 MAX_CHARACTERS = 16_000_000
 """The maximum total size of a host's files."""
 _DEEPEST = (
-    "/bin", "/etc/apt/sources.list.d", "/etc/default", "/etc/modules-load.d", "/etc/netns", "/etc/netplan", "/etc/network/interfaces.d",
-    "/etc/openvswitch", "/etc/ovn", "/etc/selinux", "/etc/sysconfig/network-scripts", "/etc/sysctl.d", "/etc/systemd/network",
-    "/etc/systemd/system", "/etc/yum.repos.d", "/home", "/opt", "/root", "/run", "/tmp", "/usr/bin", "/usr/lib/systemd/system",
-    "/usr/local/bin", "/usr/share/openvswitch", "/usr/share/ovn", "/usr/src", "/var/lib/openvswitch", "/var/lib/ovn",
-    "/var/log/openvswitch", "/var/log/ovn", "/var/run/openvswitch", "/var/run/ovn", "/proc/sys/net/ipv4", "/proc/sys/net/ipv6/conf/all",
+    "/bin", "/etc/apt/sources.list.d", "/etc/default", "/etc/modules-load.d", "/etc/netns", "/etc/netplan",
+    "/etc/network/interfaces.d", "/etc/openvswitch", "/etc/ovn", "/etc/selinux", "/etc/sysconfig/network-scripts",
+    "/etc/sysctl.d", "/etc/systemd/network", "/etc/systemd/system", "/etc/yum.repos.d", "/home", "/opt", "/root",
+    "/run", "/tmp", "/usr/bin", "/usr/lib/systemd/system", "/usr/local/bin", "/usr/share/openvswitch", "/usr/share/ovn",
+    "/usr/src", "/var/lib/openvswitch", "/var/lib/ovn", "/var/log/openvswitch", "/var/log/ovn", "/var/run/openvswitch",
+    "/var/run/ovn", "/proc/sys/net/ipv4", "/proc/sys/net/ipv6/conf/all",
 )  # fmt: skip
 FOLDERS = frozenset({*_DEEPEST, *(str(above) for folder in _DEEPEST for above in PurePosixPath(folder).parents)})
 
@@ -74,7 +78,9 @@ class Files:
 
     def inside(self, folder: str) -> list[str]:
         """The names in a directory, in order."""
-        return sorted({basename(path) for path in (*self.texts, *self.folders) if dirname(path) == folder and path != "/"})
+        return sorted(
+            {basename(path) for path in (*self.texts, *self.folders) if dirname(path) == folder and path != "/"}
+        )
 
     def matching(self, pattern: re.Pattern[str]) -> list[str]:
         """The names in the current directory that match `pattern`. If none match, the absolute paths that match it."""

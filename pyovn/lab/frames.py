@@ -84,7 +84,9 @@ class CapturedFrame:
         packet = packets.parse(frame.type, frame.payload)
         if packet.part is None and packet.proto in (tcp.PROTOCOL, udp.PROTOCOL):
             return (tcp.parse(packet.payload) if packet.proto == tcp.PROTOCOL else udp.parse(packet.payload)).payload
-        return packet.payload[ICMP_HEADER if packet.part is None and packet.proto in (packets.ICMP, packets.ICMP6) else 0 :]
+        return packet.payload[
+            ICMP_HEADER if packet.part is None and packet.proto in (packets.ICMP, packets.ICMP6) else 0 :
+        ]
 
 
 class CapturedFrames(list[CapturedFrame]):

@@ -14,12 +14,13 @@ if TYPE_CHECKING:
 
 SUFFIX = ".lab"
 
-# The functions below import the modules for saved labs and for copies of clouds only when they need them, because most labs do not.
+# The functions below import the modules for saved labs and for copies of clouds only when they need them, because most
+# labs do not.
 
 
 def load(topology: str | Path) -> Network:
-    """Build the simulated network of a topology file, given as its text or path, or start a saved lab, given as a path that ends in
-    `.lab`. Raises `Mistake` if the file is invalid.
+    """Build the simulated network of a topology file, given as its text or path, or start a saved lab, given as a path
+    that ends in `.lab`. Raises `Mistake` if the file is invalid.
     """
     if is_saved_lab(str(topology)):
         from pyovn.lab.saved.file import decode
@@ -44,7 +45,10 @@ def resume(lab: SavedLab, progress: Callable[[str], None] = lambda text: None) -
 
 
 def save(network: Network, path: str | Path) -> list[str]:
-    """Write a network to a file whose name ends in `.lab`. Returns a phrase for each part that the file lacks, such as a running server."""
+    """Write a network to a file whose name ends in `.lab`.
+
+    Returns a phrase for each part that the file lacks, such as a running server.
+    """
     data, lost = saved(network)
     Path(path).write_bytes(data)
     return lost

@@ -1,4 +1,6 @@
-"""A simulated physical Ethernet segment: a frame that one attached device sends reaches the other devices after a delay."""
+"""A simulated physical Ethernet segment: a frame that one attached device sends reaches the other devices after a
+delay.
+"""
 
 from __future__ import annotations
 
@@ -18,11 +20,14 @@ class Lan:
     world: World
     ends: dict[tuple[str, str], Hear] = field(default_factory=dict)
     learned: dict[bytes, tuple[str, str]] | None = None
-    """If None, the segment is a hub. Otherwise it is a learning switch, and this is its MAC table, whose entries never expire."""
+    """If None, the segment is a hub. Otherwise it is a learning switch, and this is its MAC table, whose entries never
+    expire.
+    """
 
     def plug(self, end: tuple[str, str], hear: Hear) -> Hear:
-        """Attach a device, given as (host, device), with its receive callback `hear`. Returns the function with which the device sends
-        frames.
+        """Attach a device, given as (host, device), with its receive callback `hear`.
+
+        Returns the function with which the device sends frames.
         """
         self.ends[end] = hear
         return lambda frame: self._send(end, frame)

@@ -18,7 +18,10 @@ Hear = Callable[[bytes], None]
 
 @dataclass(slots=True, eq=False)
 class Link:
-    """The cable of a device; without faults, frames arrive at once. All settings apply to each direction and may change at any time."""
+    """The cable of a device; without faults, frames arrive at once.
+
+    All settings apply to each direction and may change at any time.
+    """
 
     world: World
     name: str
@@ -66,14 +69,20 @@ class Link:
 
 
 UNITS = {
-    "loss": {"%": 0.01, "": 1.0}, "delay": {"ms": 0.001, "s": 1.0}, "jitter": {"ms": 0.001, "s": 1.0},
-    "rate": {"kbit": 1e3, "mbit": 1e6, "gbit": 1e9}, "mtu": {"": 1.0},
-}  # fmt: skip
+    "loss": {"%": 0.01, "": 1.0},
+    "delay": {"ms": 0.001, "s": 1.0},
+    "jitter": {"ms": 0.001, "s": 1.0},
+    "rate": {"kbit": 1e3, "mbit": 1e6, "gbit": 1e9},
+    "mtu": {"": 1.0},
+}
 """The settings of a cable, with the units that each accepts."""
 
 
 def change(link: Link, words: Sequence[str]) -> Link:
-    """Apply settings such as loss=5%, delay=20ms or down to a cable. If one is invalid, raise `Mistake` and change nothing."""
+    """Apply settings such as loss=5%, delay=20ms or down to a cable.
+
+    If one is invalid, raise `Mistake` and change nothing.
+    """
     for name, value in [_setting(word) for word in words]:
         setattr(link, name, value)
     return link
@@ -88,7 +97,9 @@ def _setting(word: str) -> tuple[str, float | bool]:
     found = re.fullmatch(r"(\d+(?:\.\d+)?)([a-z%]*)", text.lower())
     unit = UNITS.get(name, {}).get(found[2]) if found else None
     if found is None or unit is None or (name == "loss" and float(found[1]) * unit > 1):
-        raise Mistake(f"{word}: not a valid cable setting; use loss=5%, delay=20ms, jitter=5ms, rate=10mbit, mtu=1400, up or down")
+        raise Mistake(
+            f"{word}: not a valid cable setting; use loss=5%, delay=20ms, jitter=5ms, rate=10mbit, mtu=1400, up or down"
+        )
     return name, int(found[1]) if name == "mtu" else float(found[1]) * unit
 
 

@@ -1,4 +1,7 @@
-"""A simulated physical machine outside the overlay. It has network devices, addresses and a shell, but no Open vSwitch."""
+"""A simulated physical machine outside the overlay.
+
+It has network devices, addresses and a shell, but no Open vSwitch.
+"""
 
 from __future__ import annotations
 
@@ -22,10 +25,16 @@ class Machine:
         self.guests = self.devices.guests
         self.shell = host_shell(name, world.run, lambda: world.now)
         self.namespaces = Namespaces(self.devices, self.shell.call)
-        self.shell.programs |= {**net_tools(Names(self.devices, self.shell, self.tcp_ports)), "ip": self.namespaces.program}
+        self.shell.programs |= {
+            **net_tools(Names(self.devices, self.shell, self.tcp_ports)),
+            "ip": self.namespaces.program,
+        }
 
     def wall_ms(self) -> int:
-        """The machine's time of day in milliseconds. It is the simulated time, unless the machine's clock has been set."""
+        """The machine's time of day in milliseconds.
+
+        It is the simulated time, unless the machine's clock has been set.
+        """
         return int((self.world.now + self.shell.clock_offset_s) * 1000)
 
     def tcp_ports(self) -> list[int]:

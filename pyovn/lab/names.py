@@ -10,7 +10,9 @@ from pyovn.lab.mistake import Mistake
 SHORT_NAME = re.compile(r"[A-Za-z][A-Za-z0-9_-]{0,12}")
 """The names that also serve for a network device, which Linux limits to 15 characters."""
 OUTSIDE = "outside"
-"""The name of the physical network that routers with an `outside` address connect to, and of the external machine on it."""
+"""The name of the physical network that routers with an `outside` address connect to, and of the external machine on
+it.
+"""
 RESERVED = ("all", "default", "lo", "ens3", "eth0", "eth1", "br-int", "br-ex", "br-phy", OUTSIDE)
 """Names that the lab or the kernel reserves."""
 
@@ -31,7 +33,9 @@ def check_name(name: str) -> None:
 
 
 def device_name(name: str) -> str:
-    """The name of a VM's network device and namespace: the VM's own if Linux allows it, or else one that is derived from it."""
+    """The name of a VM's network device and namespace: the VM's own if Linux allows it, or else one that is derived
+    from it.
+    """
     if SHORT_NAME.fullmatch(name):
         return name
     return f"vm-{blake2b(name.encode(), digest_size=5).hexdigest()}"

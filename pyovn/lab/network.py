@@ -52,8 +52,12 @@ class Network(Cloud):
         """The simulated seconds since the network was created."""
         return self.world.now
 
-    def node(self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK) -> Node:
-        """Add a node. With `central`, it runs the OVN databases and ovn-northd of its availability zone. With `shared`, a central node
+    def node(
+        self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK
+    ) -> Node:
+        """Add a node.
+
+        With `central`, it runs the OVN databases and ovn-northd of its availability zone. With `shared`, a central node
         also serves the interconnection databases. `uplink` names the underlay device, which gets `address`.
         """
         node = self.nodes[name] = Node(name, address, self.underlay, uplink=uplink)
@@ -182,25 +186,36 @@ class Network(Cloud):
         return chassis
 
     def cable(self, name: str, *settings: str) -> Link:
-        """The cable of a node, physical machine or VM. `settings` such as `loss=5%` or `down` are applied to it first."""
+        """The cable of a node, physical machine or VM.
+
+        `settings` such as `loss=5%` or `down` are applied to it first.
+        """
         return change(self.device(name).link, settings)
 
     def capture(self, name: str, match: str = "1") -> CapturedFrames:
-        """Start capturing on the device of a node, physical machine or VM. Only frames that satisfy the OVN match are recorded."""
+        """Start capturing on the device of a node, physical machine or VM.
+
+        Only frames that satisfy the OVN match are recorded.
+        """
         return CapturedFrames(self.device(name), match)
 
     def rows(self, table: type[T]) -> list[T]:
         """The rows of a table of `pyovn.schemas`, in the databases of the central node."""
         with self.lock:
-            databases = [served.database for each in self.nodes[self.hosts()[0]].servers for served in each.server.databases.values()]
+            databases = [
+                served.database
+                for each in self.nodes[self.hosts()[0]].servers
+                for served in each.server.databases.values()
+            ]
             found = (database.tables[table.__table__] for database in databases if table.__table__ in database.tables)
             return [row for data in found for row in data.rows.values() if isinstance(row, table)]
 
     def sockets(self, directory: str | Path | None = None, *, tcp: bool = False) -> AbstractContextManager[Sockets]:
-        """A context manager that opens real sockets, through which any program reaches the databases, bridges and daemons.
+        """A context manager that opens real sockets, through which any program reaches the databases, bridges and
+        daemons.
 
-        `directory` must be new or empty, and is a temporary one by default. With `tcp`, the databases also listen on free ports of the
-        loopback address. While a client is connected, simulated time passes as fast as real time.
+        `directory` must be new or empty, and is a temporary one by default. With `tcp`, the databases also listen on
+        free ports of the loopback address. While a client is connected, simulated time passes as fast as real time.
         """
         from pyovn.lab.real.lab_sockets import open_sockets
 
@@ -211,8 +226,8 @@ class Network(Cloud):
         self.nodes[host].central = self.nodes[self.hosts()[0]].central
 
     def guest(self, node: str, name: str, mac: str, address: str, *, port: str) -> Guest:
-        """Start a VM with a device, a namespace and an address of the caller's choice, on a port that need not exist yet. Returns its
-        device; `vms[name]` has the VM.
+        """Start a VM with a device, a namespace and an address of the caller's choice, on a port that need not exist
+        yet. Returns its device; `vms[name]` has the VM.
         """
         self.add_namespace(node, name)
         self.plug(node, name, mac, [address], port=port)
@@ -222,5 +237,7 @@ class Network(Cloud):
             switch = self.switch_with(port) if has_northbound else LabSwitch(self.northbound, "")
             given = guest.stack.routing.addresses
             addresses = tuple(each.ip for each in given if not each.ip.is_link_local and not each.ip.is_unspecified)
-            self.vms[name] = Vm(self, name, node, switch, guest.mac, addresses, port=port, device=name, is_routed_by_lab=False)
+            self.vms[name] = Vm(
+                self, name, node, switch, guest.mac, addresses, port=port, device=name, is_routed_by_lab=False
+            )
         return guest

@@ -39,8 +39,8 @@ from pyovn.vswitch.switch import Switch
 
 IPV4 = 4
 SYSTEM_ID = 5
-"""Which of the UUIDs derived from the host's name is the system id. It must not change, because tutorials show tunnel ports that are
-named after the system id.
+"""Which of the UUIDs derived from the host's name is the system id. It must not change, because tutorials show tunnel
+ports that are named after the system id.
 """
 REFUSED = "Connection refused"
 MISSING = "No such file or directory"
@@ -50,7 +50,9 @@ NO_ROUTE = "No route to host"
 class Node(Machine):
     """A simulated hypervisor. With `central`, it also runs the OVN databases and ovn-northd."""
 
-    def __init__(self, name: str, address: str, underlay: Underlay, central: Central | None = None, *, uplink: str = UPLINK) -> None:
+    def __init__(
+        self, name: str, address: str, underlay: Underlay, central: Central | None = None, *, uplink: str = UPLINK
+    ) -> None:
         super().__init__(name, underlay.world)
         self.address = int(IPv4Address(address))
         self.underlay = underlay
@@ -121,7 +123,10 @@ class Node(Machine):
         return {**northd, "ovs-vswitchd": self.vswitchd, "ovn-controller": self.ovn_controller, **self.other_daemons}
 
     def stop(self, daemon: str = "") -> None:
-        """Stop the whole host, as by a power cut, or kill one of its daemons. Files and the guests' settings are kept."""
+        """Stop the whole host, as by a power cut, or kill one of its daemons.
+
+        Files and the guests' settings are kept.
+        """
         for each in reversed(self._chosen(daemon)):
             each.stop(abruptly=not daemon)
         if not daemon:
@@ -147,10 +152,17 @@ class Node(Machine):
     def _chosen(self, name: str) -> list[LabDaemon[Any]]:
         if name and name not in self.daemons:
             raise Mistake(f"{name}: not a daemon of {self.name}; its daemons are {', '.join(self.daemons)}")
-        return [self.daemons[name]] if name else [each for each in (*self.servers, *self.daemons.values()) if each.host is self]
+        return (
+            [self.daemons[name]]
+            if name
+            else [each for each in (*self.servers, *self.daemons.values()) if each.host is self]
+        )
 
     def dial(self, process: LabLoop, remote: Remote, name: str, user: StreamUser) -> LabStream:
-        """Open a stream for one of this host's daemons. Over SSL, the server sees the chassis name as the certificate's name."""
+        """Open a stream for one of this host's daemons.
+
+        Over SSL, the server sees the chassis name as the certificate's name.
+        """
         server, way = self._find(remote)
         stream = LabStream(process, way, name, user)
         peer = "unix" if remote.file else f"{remote.scheme}:{IPv4Address(self.address)}"
@@ -163,7 +175,9 @@ class Node(Machine):
         return BridgeSession(process, self.vswitchd)
 
     def announce_listener(self) -> None:
-        """Make the daemons of all hosts retry their database connections at once, because a server has begun to listen."""
+        """Make the daemons of all hosts retry their database connections at once, because a server has
+        begun to listen.
+        """
         for _, node in self.underlay.hosts:
             node.connect_southbound()
 
@@ -174,7 +188,10 @@ class Node(Machine):
                 daemon.process.retry()
 
     def server(self, remotes: str) -> Databases | None:
-        """The first reachable server in a list of `unix:FILE` or `tcp:HOST:PORT` remotes. Certificates are not checked."""
+        """The first reachable server in a list of `unix:FILE` or `tcp:HOST:PORT` remotes.
+
+        Certificates are not checked.
+        """
         for remote in remotes.replace(" ", "").split(","):
             with suppress(RemoteError):
                 return self._find(parse_remote(remote))[0]
@@ -201,7 +218,11 @@ class Node(Machine):
 
     def _resolve(self, host: str) -> IPv4Address:
         try:
-            return IPv4Address(next(iter(hosts(self.shell.files.texts.get("/etc/hosts", ""), host)), host) if host[:1].isalpha() else host)
+            return IPv4Address(
+                next(iter(hosts(self.shell.files.texts.get("/etc/hosts", ""), host)), host)
+                if host[:1].isalpha()
+                else host
+            )
         except ValueError:
             raise RemoteError(NO_ROUTE) from None
 

@@ -1,4 +1,7 @@
-"""The interactive prompt of `pyovn lab`. A line begins with the name of a host, the name of a VM, or one of the `COMMANDS`."""
+"""The interactive prompt of `pyovn lab`.
+
+A line begins with the name of a host, the name of a VM, or one of the `COMMANDS`.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +35,10 @@ IPERF_PORT = 5299
 
 @dataclass(slots=True)
 class Watched:
-    """A running tcpdump that writes a capture file on a host. The prompt shows the file's new packets after each command line."""
+    """A running tcpdump that writes a capture file on a host.
+
+    The prompt shows the file's new packets after each command line.
+    """
 
     host: str
     pid: str
@@ -66,7 +72,10 @@ class Prompt:
         """The greeting for a new user."""
         vms = list(self.cloud.vms) or [name for name, _, _ in self.cloud.dormant_vms()[:2]]
         ideas = [f"{vms[0]} ping -c 3 {vms[-1]}", "pingall"] if vms else []
-        return f"{show(self, []).out}\nTry:  {'    '.join([*ideas, f'{self.cloud.hosts()[-1]} ovs-vsctl show', 'graph', 'help'])}\n"
+        return (
+            f"{show(self, []).out}\n"
+            f"Try:  {'    '.join([*ideas, f'{self.cloud.hosts()[-1]} ovs-vsctl show', 'graph', 'help'])}\n"
+        )
 
     def run(self, line: str) -> Outcome:
         first, rest = [*line.split(None, 1), "", ""][:2]
@@ -91,7 +100,10 @@ class Prompt:
             return COMMANDS[first].run(self, _words(rest))
         if is_ovn_program(first):
             return self._run_on(self.cloud.hosts()[0], f"{first} {rest}")
-        fact = f"{first}: not a host, VM or command; the hosts and VMs are {listed(self.cloud.names())}; `help` lists the commands"
+        fact = (
+            f"{first}: not a host, VM or command; the hosts and VMs are {listed(self.cloud.names())}; "
+            "`help` lists the commands"
+        )
         return Outcome(err=f"{fact}\n", status=NO_SUCH_PROGRAM)
 
     def _run_on(self, name: str, command: str) -> Outcome:
@@ -113,7 +125,9 @@ class Prompt:
         return run(name, command)
 
     def _run_on_northbound(self, name: str, command: str) -> Outcome:
-        """Run a line, and note it for the topology file if it has changed the northbound database, even if it has failed afterwards."""
+        """Run a line, and note it for the topology file if it has changed the northbound database, even if it has
+        failed afterwards.
+        """
         from pyovn.lab.saved.topology import configuration_of, without_uuids
 
         try:
@@ -170,7 +184,9 @@ def show(prompt: Prompt, words: list[str]) -> Outcome:
         names = [f"the machine {name} ({switch.numbered(1)[0]})"] if name == OUTSIDE and switch.subnets else []
         names += (vm.name for vm in cloud.vms.values() if vm.switch == switch)
         waiting = [name for name, _, its_switch in dormant if its_switch == switch]
-        lines.append(f"switch {' '.join([cloud.shown_name(name), *map(str, switch.subnets)])}: {_vms_text(names, waiting)}")
+        lines.append(
+            f"switch {' '.join([cloud.shown_name(name), *map(str, switch.subnets)])}: {_vms_text(names, waiting)}"
+        )
     for name, gateway in cloud.routers.items():
         lines.append(f"router {cloud.shown_name(name)}" + (f", with its gateway on {gateway}" if gateway else ""))
     return _printed(lines)
@@ -200,11 +216,15 @@ def add_vm(prompt: Prompt, words: list[str]) -> Outcome:
 
 
 def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
-    """Ping every VM from every other, or only the named ones; prints a table of the results, and the reasons for the first failures."""
+    """Ping every VM from every other, or only the named ones; prints a table of the results, and the reasons for the
+    first failures.
+    """
     chosen = [prompt.cloud.find(name) for name in words] or prompt.cloud.vms.values()
     vms = [vm for vm in chosen if vm.address]
     if not vms:
-        raise Mistake("there are no VMs with addresses" + ("; name some, and they start" if prompt.cloud.dormant_vms() else ""))
+        raise Mistake(
+            "there are no VMs with addresses" + ("; name some, and they start" if prompt.cloud.dormant_vms() else "")
+        )
     prompt.cloud.sync()
     pings = {(vm, other): _ping(prompt.cloud, vm, other) for vm in vms for other in vms if vm is not other}
     rows = [["", *(vm.name for vm in vms)]]
@@ -215,7 +235,9 @@ def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
         if not ping and len(reasons) < MAX_REASONS:
             reasons.setdefault(ping.why, f"{vm.name} to {other.name}: {ping.why}")
     result = f"{sum(map(bool, pings.values()))} of {len(pings)} pairs reach each other"
-    return _printed([*("  ".join(cell.ljust(width) for cell in row) for row in rows), *reasons.values(), result], int(bool(reasons)))
+    return _printed(
+        [*("  ".join(cell.ljust(width) for cell in row) for row in rows), *reasons.values(), result], int(bool(reasons))
+    )
 
 
 def _ping(cloud: Cloud, source: Vm, target: Vm) -> Pinged:
@@ -268,14 +290,18 @@ def tcpdump(prompt: Prompt, words: list[str]) -> Outcome:
     within = f"ip netns exec {machine.namespace} " if machine.namespace else ""
     device = machine.device
     file = f"/run/{machine.namespace or name}.pcap"
-    pid = cloud.must(host, f"{within}tcpdump -U --immediate-mode -Z root -i {device} -w {file} 2> /dev/null & echo $!").strip()
+    pid = cloud.must(
+        host, f"{within}tcpdump -U --immediate-mode -Z root -i {device} -w {file} 2> /dev/null & echo $!"
+    ).strip()
     cloud.wait(STARTING_S)
     capture = Watched(host, pid, shlex.join(["tcpdump", "-n", "-r", file, *rest]))
     if (trial := cloud.sh(host, capture.reading)).status:
         cloud.sh(host, f"kill {pid}")
         return trial
     prompt.captures[name] = capture
-    return Outcome(f"The packets of {name} are shown after each line, until `tcpdump off`. `copy {host}:{file}` saves them.\n")
+    return Outcome(
+        f"The packets of {name} are shown after each line, until `tcpdump off`. `copy {host}:{file}` saves them.\n"
+    )
 
 
 def copy(prompt: Prompt, words: list[str]) -> Outcome:
@@ -329,12 +355,18 @@ def links(prompt: Prompt, words: list[str]) -> Outcome:
     if words and not prompt.cloud.has(words[0]):
         raise Mistake(f"{words[0]}: no such cable; the names are {listed(prompt.cloud.names())}")
     cables = {name: prompt.cloud.cable(name, *words[1:]) for name in words[:1] or names}
-    return _printed([f"{name}: {describe(each)}" + f" ({each.dropped} frames lost)" * bool(each.dropped) for name, each in cables.items()])
+    return _printed(
+        [
+            f"{name}: {describe(each)}" + f" ({each.dropped} frames lost)" * bool(each.dropped)
+            for name, each in cables.items()
+        ]
+    )
 
 
 def save(prompt: Prompt, words: list[str]) -> Outcome:
-    """Write the whole lab to FILE.lab, or an editable topology to FILE.toml or FILE.yaml. A name without these endings gets each file
-    that is possible, and without a name the topology is printed.
+    """Write the whole lab to FILE.lab, or an editable topology to FILE.toml or FILE.yaml.
+
+    A name without these endings gets each file that is possible, and without a name the topology is printed.
     """
     file = " ".join(words)
     if file.lower().endswith(SAVED_SUFFIX):
@@ -391,7 +423,10 @@ def _topology_content(prompt: Prompt) -> dict[str, Any] | None:
 
 def usage(prompt: Prompt, words: list[str]) -> Outcome:
     own = [
-        ("HOST COMMAND", "run a command line on a host: `node2 ovs-vsctl show`; `ovn-nbctl` and similar commands need no host"),
+        (
+            "HOST COMMAND",
+            "run a command line on a host: `node2 ovs-vsctl show`; `ovn-nbctl` and similar commands need no host",
+        ),
         ("VM COMMAND", "run it in a VM, where names stand for addresses: `vm1 ping vm2`"),
         ("VM iperf VM", "measure the rate between two VMs"),
         *((f"{name} {command.usage}", command.help) for name, command in COMMANDS.items()),
@@ -412,13 +447,19 @@ class PromptCommand:
 
 COMMANDS = {
     "show": PromptCommand("", "hosts, switches, routers and VMs", show),
-    "vm": PromptCommand(vm_command.USAGE, "start a VM: `vm a port=p1` on an existing port, or `vm b switch=web host=node2`", add_vm),
+    "vm": PromptCommand(
+        vm_command.USAGE, "start a VM: `vm a port=p1` on an existing port, or `vm b switch=web host=node2`", add_vm
+    ),
     "graph": PromptCommand("[network|hosts]", "draw the network", on_central_node("graph")),
     "map": PromptCommand("", "show the network in a browser, until the lab ends", show_map),
     "pingall": PromptCommand("[VM...]", "ping between all VMs, or between these", ping_all),
     "why": PromptCommand("VM VM [tcp/PORT]", "show the path between two VMs, or the row that blocks it", why),
-    "tcpdump": PromptCommand("NAME [FILTER]", "show the packets of a VM or host after each line, until `tcpdump off`", tcpdump),
-    "links": PromptCommand("[NAME SETTING...]", "the cables of hosts and VMs, and their faults: `links vm1 loss=5%`", links),
+    "tcpdump": PromptCommand(
+        "NAME [FILTER]", "show the packets of a VM or host after each line, until `tcpdump off`", tcpdump
+    ),
+    "links": PromptCommand(
+        "[NAME SETTING...]", "the cables of hosts and VMs, and their faults: `links vm1 loss=5%`", links
+    ),
     "stop": PromptCommand("HOST [DAEMON]", "power a host off, or stop one of its daemons", stop),
     "start": PromptCommand("HOST [DAEMON]", "start it again", start),
     "wait": PromptCommand("SECONDS", "let time pass; in a simulated network that takes no time", wait),

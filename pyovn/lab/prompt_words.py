@@ -1,4 +1,6 @@
-"""Analyzes lines typed at the prompt: replaces names by addresses, detects configuration changes, and offers Tab completions."""
+"""Analyzes lines typed at the prompt: replaces names by addresses, detects configuration changes, and offers Tab
+completions.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +33,10 @@ def may_change_northbound(command: str) -> bool:
 
 
 def changes(command: str) -> bool:
-    """Whether a command line changes the configuration of a host or VM, by its words. `save` writes such lines to a topology file."""
+    """Whether a command line changes the configuration of a host or VM, by its words.
+
+    `save` writes such lines to a topology file.
+    """
     return _CHANGING.search(command) is not None
 
 
@@ -74,7 +79,9 @@ def completions(cloud: Cloud, commands: Iterable[str], line: str) -> list[str]:
         case ["links", _, *_]:
             words = ["up", "down", *(f"{setting}=" for setting in UNITS)]
         case [*_, program] if program.endswith(("bctl", "vsctl")) and program in MAINS:
-            words = re.findall(r"^[^,]*,([^,]+),", cloud.sh(cloud.hosts()[0], f"{program} --commands").out, re.MULTILINE)
+            words = re.findall(
+                r"^[^,]*,([^,]+),", cloud.sh(cloud.hosts()[0], f"{program} --commands").out, re.MULTILINE
+            )
         case _:
             words = [*names, *cloud.switches, *cloud.routers] if "ovn-" in line else names
     return sorted({word for word in words if word.startswith(begun)})

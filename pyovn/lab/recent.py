@@ -40,4 +40,6 @@ def recent_warnings(network: Network) -> str:
     with network.lock:
         found = [(warned, node.name) for node in network.nodes.values() for warned in node.warnings]
     found.sort(key=lambda each: each[0].wall_ms)
-    return "\n".join(f"{timestamp(warned.wall_ms)} {host} {warned.daemon}: {warned.text}" for warned, host in found[-KEPT_WARNINGS:])
+    return "\n".join(
+        f"{timestamp(warned.wall_ms)} {host} {warned.daemon}: {warned.text}" for warned, host in found[-KEPT_WARNINGS:]
+    )

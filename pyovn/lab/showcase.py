@@ -1,4 +1,6 @@
-"""The end of `pyovn demo`: a small network at the lab's prompt, in which a connection is dropped, explained and repaired."""
+"""The end of `pyovn demo`: a small network at the lab's prompt, in which a connection is dropped, explained and
+repaired.
+"""
 
 from __future__ import annotations
 

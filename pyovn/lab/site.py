@@ -24,7 +24,9 @@ R = TypeVar("R")
 
 
 def locked(method: Callable[Concatenate[S, P], R]) -> Callable[Concatenate[S, P], R]:
-    """Hold the site's lock during a method that reads the databases, which the clients of its sockets change in another thread."""
+    """Hold the site's lock during a method that reads the databases, which the clients of its sockets change in another
+    thread.
+    """
 
     @wraps(method)
     def holding(self: S, /, *args: P.args, **kwargs: P.kwargs) -> R:
@@ -35,8 +37,9 @@ def locked(method: Callable[Concatenate[S, P], R]) -> Callable[Concatenate[S, P]
 
 
 class LabSite(ABC):
-    """A set of hosts that run command lines. A node runs ovs-vswitchd and ovn-controller; a machine is outside the overlay and runs
-    neither.
+    """A set of hosts that run command lines.
+
+    A node runs ovs-vswitchd and ovn-controller; a machine is outside the overlay and runs neither.
     """
 
     def __init__(self) -> None:
@@ -49,7 +52,10 @@ class LabSite(ABC):
 
     @abstractmethod
     def node(self, name: str, address: str, *, central: bool = False, uplink: str = UPLINK) -> object:
-        """Add a node, with `address` on its underlay device `uplink`. With `central`, it also runs the OVN databases and ovn-northd."""
+        """Add a node, with `address` on its underlay device `uplink`.
+
+        With `central`, it also runs the OVN databases and ovn-northd.
+        """
 
     @abstractmethod
     def machine(self, name: str) -> object:
@@ -96,7 +102,10 @@ class LabSite(ABC):
         """Make commands such as `ovn-nbctl` on this node use the central node's databases."""
 
     def show(self, host: str, line: str) -> Outcome:
-        """Run a command line interactively. A real network writes the output directly to the terminal, and leaves it out of the result."""
+        """Run a command line interactively.
+
+        A real network writes the output directly to the terminal, and leaves it out of the result.
+        """
         return self.sh(host, line)
 
     def play(self, host: str, line: str) -> Outcome:
@@ -115,7 +124,10 @@ class LabSite(ABC):
         return self.must(self.hosts()[0], shlex.join(["ovn-nbctl", *words])).strip()
 
     def sync(self) -> bool:
-        """Wait until every host has applied the latest northbound change. Returns False if that takes longer than `SYNC_S`."""
+        """Wait until every host has applied the latest northbound change.
+
+        Returns False if that takes longer than `SYNC_S`.
+        """
         return self.sh(self.hosts()[0], f"ovn-nbctl --timeout={SYNC_S} --wait=hv sync").status == 0
 
     def overlay(self) -> None:
@@ -127,7 +139,13 @@ class LabSite(ABC):
     def join(self, host: str, chassis: str = "") -> None:
         """Make a node a chassis. Without `chassis`, the node keeps its initial system-id."""
         settings = {
-            "ovn-remote": f"tcp:{self.addresses[self.hosts()[0]]}:{SOUTHBOUND_PORT}", "ovn-encap-type": "geneve",
-            "ovn-encap-ip": self.addresses[host], **({"system-id": chassis} if chassis else {}),
-        }  # fmt: skip
-        self.must(host, "ovs-vsctl set open_vswitch . " + shlex.join(f"external_ids:{key}={value}" for key, value in settings.items()))
+            "ovn-remote": f"tcp:{self.addresses[self.hosts()[0]]}:{SOUTHBOUND_PORT}",
+            "ovn-encap-type": "geneve",
+            "ovn-encap-ip": self.addresses[host],
+            **({"system-id": chassis} if chassis else {}),
+        }
+        self.must(
+            host,
+            "ovs-vsctl set open_vswitch . "
+            + shlex.join(f"external_ids:{key}={value}" for key, value in settings.items()),
+        )

@@ -1,4 +1,7 @@
-"""The lab's view of logical switches and their ports. It keeps no list of its own, and reads everything from the northbound database."""
+"""The lab's view of logical switches and their ports.
+
+It keeps no list of its own, and reads everything from the northbound database.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +24,9 @@ T = TypeVar("T", bound=Table)
 
 SUBNETS_KEY = "lab-subnets"
 DHCP_KEY = "lab-dhcp"
-"""The keys of a switch's `external_ids` in which the lab's builders note its subnets, and the DHCP options for new ports."""
+"""The keys of a switch's `external_ids` in which the lab's builders note its subnets, and the DHCP options for new
+ports.
+"""
 USUAL_LENGTH = {4: 24, 6: 64}
 """The prefix length that a VM assumes if no row names its subnet."""
 
@@ -45,7 +50,10 @@ def owners_of_port(database: Database, table: type[T], port: str) -> list[T]:
 
 @lru_cache(maxsize=4096)
 def parse_entry(entry: str) -> tuple[str, tuple[Address, ...]]:
-    """The MAC address and the IP addresses in one entry of a port's `addresses`. The MAC address is empty for a keyword."""
+    """The MAC address and the IP addresses in one entry of a port's `addresses`.
+
+    The MAC address is empty for a keyword.
+    """
     words = entry.lower().replace(",", " ").split()
     mac = words[0] if words and _MAC.fullmatch(words[0]) else ""
     addresses = []
@@ -140,7 +148,9 @@ class LabSwitch:
     A switch that has no row, because it is not created yet or no longer exists, has only the `planned` subnets.
     """
 
-    def __init__(self, northbound: Callable[[], Database], name: str, uuid: str = "", planned: tuple[Subnet, ...] = ()) -> None:
+    def __init__(
+        self, northbound: Callable[[], Database], name: str, uuid: str = "", planned: tuple[Subnet, ...] = ()
+    ) -> None:
         self.name = name
         self.uuid = uuid
         self._northbound = northbound
@@ -159,7 +169,11 @@ class LabSwitch:
 
     def _now(self) -> _Facts:
         northbound = self._northbound()
-        if self._read_at is None or self._read_at[0] is not northbound or self._read_at[1] != northbound.last_transaction_id:
+        if (
+            self._read_at is None
+            or self._read_at[0] is not northbound
+            or self._read_at[1] != northbound.last_transaction_id
+        ):
             self._read_at = northbound, northbound.last_transaction_id
             row = rows_of(northbound, nb.LogicalSwitch).get(self.uuid)
             self._facts = _Facts(self._planned) if row is None else _read_facts(northbound, row)
@@ -167,7 +181,9 @@ class LabSwitch:
 
     @property
     def subnets(self) -> tuple[Subnet, ...]:
-        """The subnets that the switch was created with, or else those of its routers, its DHCP options and its `other_config`."""
+        """The subnets that the switch was created with, or else those of its routers, its DHCP options and its
+        `other_config`.
+        """
         return self._now().subnets
 
     @property
@@ -234,23 +250,33 @@ class LabSwitch:
                 raise conflict(address, owner, name)
 
     def subnet_of(self, address: Address) -> Subnet:
-        """The subnet of an existing port's address. If the switch has none that contains it, the subnet has the usual length."""
+        """The subnet of an existing port's address.
+
+        If the switch has none that contains it, the subnet has the usual length.
+        """
         for subnet in self.subnets:
             if address in subnet:
                 return subnet
         return ip_network((address, USUAL_LENGTH[address.version]), strict=False)
 
     def with_length(self, addresses: Iterable[Address]) -> list[str]:
-        """Addresses for a new port, with the prefix length of their subnet. Raises `Mistake` if the port cannot have one of them."""
+        """Addresses for a new port, with the prefix length of their subnet.
+
+        Raises `Mistake` if the port cannot have one of them.
+        """
         return [f"{address}/{self._subnet_for_new(address).prefixlen}" for address in addresses]
 
     def _subnet_for_new(self, address: Address) -> Subnet:
         containing = next((subnet for subnet in self.subnets if address in subnet), None)
         if containing is None:
-            remedy = f"choose one in {' or '.join(map(str, self.subnets))}" if self.subnets else "give the switch a subnet"
+            remedy = (
+                f"choose one in {' or '.join(map(str, self.subnets))}" if self.subnets else "give the switch a subnet"
+            )
             raise Mistake(f"{address} is not in a subnet of switch {self.name}; {remedy}")
         if address in (containing[0], containing[-1]) and containing.num_addresses > 2:
-            raise Mistake(f"{address} stands for all of {containing}; choose an address from {containing[2]} to {containing[-2]}")
+            raise Mistake(
+                f"{address} stands for all of {containing}; choose an address from {containing[2]} to {containing[-2]}"
+            )
         return containing
 
 

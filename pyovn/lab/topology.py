@@ -1,10 +1,9 @@
 """Builds the network of a tutorial from the page's `topology` block.
 
 node node1 192.168.209.110 central           a chassis, here with the central databases
-node node2 192.168.209.111
-node node4 192.168.209.120 central shared    the central node of another availability zone, with the interconnection databases
-machine client                               a physical machine without a switch
-lan outside node1:ens9 client:eth0           a physical network that connects these devices
+node node2 192.168.209.111 node node4 192.168.209.120 central shared the central node of another availability zone, with
+the interconnection databases machine client a physical machine without a switch lan outside node1:ens9 client:eth0 a
+physical network that connects these devices
 """
 
 from __future__ import annotations
@@ -39,7 +38,9 @@ def described(page: str) -> str | None:
 
 def names(text: str) -> set[str]:
     """The names of all hosts and machines."""
-    return {words[1] for line in text.splitlines() if len(words := line.split()) > 1 and words[0] in ("node", "machine")}
+    return {
+        words[1] for line in text.splitlines() if len(words := line.split()) > 1 and words[0] in ("node", "machine")
+    }
 
 
 def build(text: str) -> Network:

@@ -84,14 +84,23 @@ class Topology(Struct):
 
 Progress = Callable[[str], None]
 Part = TypeVar("Part", SwitchPart, RouterPart, VmPart)
-WORDS = {"`": "", "str": "text", "int": "a number", "bool": "true or false", "array": "a list", "object": "a table", " | ": " or "}
+WORDS = {
+    "`": "",
+    "str": "text",
+    "int": "a number",
+    "bool": "true or false",
+    "array": "a list",
+    "object": "a table",
+    " | ": " or ",
+}
 """Replacements that turn msgspec's type names into plain words in error messages."""
 KINDS: dict[str, type[Struct]] = {"switch": SwitchPart, "router": RouterPart, "vm": VmPart}
 
 
 def load(topology: str | Path) -> Network:
-    """Build the simulated network of a topology file, given as its text or path. Raises `TopologyFileError`, with the line number, if
-    the file is invalid.
+    """Build the simulated network of a topology file, given as its text or path.
+
+    Raises `TopologyFileError`, with the line number, if the file is invalid.
     """
     if isinstance(topology, Path) or ("\n" not in topology and topology.lower().endswith(SUFFIXES)):
         topology = decode(Path(topology).read_bytes())
@@ -106,11 +115,14 @@ def simulated(topology: Topology) -> Network:
 
 
 def read(text: str) -> Topology:
-    """Parse a topology file, and check with a dry run that the network can be built. Raises `TopologyFileError` with the line number
-    and a remedy.
+    """Parse a topology file, and check with a dry run that the network can be built.
+
+    Raises `TopologyFileError` with the line number and a remedy.
     """
     content, lines = parse(text)
-    _check_keys(lines, (), _typed(lines, ("the file",), content, dict[str, Any]), ["hosts", "commands", "cable", *KINDS])
+    _check_keys(
+        lines, (), _typed(lines, ("the file",), content, dict[str, Any]), ["hosts", "commands", "cable", *KINDS]
+    )
     topology = Topology(
         content,
         lines,
@@ -143,7 +155,9 @@ def _hosts(lines: KeyLines, value: Any) -> list[str]:
             raise Mistake(f"a network has 1 to {MAX_HOSTS} hosts")
         for name in names:
             if not SHORT_NAME.fullmatch(name) or name == OUTSIDE or names.count(name) > 1:
-                raise Mistake(f'"{name}" cannot be a name here; each host needs its own, of up to 13 letters, digits, "-" and "_"')
+                raise Mistake(
+                    f'"{name}" cannot be a name here; each host needs its own, of up to 13 letters, digits, "-" and "_"'
+                )
     return names
 
 
@@ -161,7 +175,10 @@ def _check_keys(lines: KeyLines, path: tuple[str, ...], values: dict[str, Any], 
         if key not in known:
             near = get_close_matches(key, known, 1)
             with _at(lines, *path, key):
-                raise Mistake(f'"{key}" is not known here; ' + (f"did you mean {near[0]}?" if near else f"there are {', '.join(known)}"))
+                raise Mistake(
+                    f'"{key}" is not known here; '
+                    + (f"did you mean {near[0]}?" if near else f"there are {', '.join(known)}")
+                )
 
 
 def _typed(lines: KeyLines, path: tuple[str, ...], value: Any, form: Any) -> Any:
@@ -186,7 +203,10 @@ def build(topology: Topology, cloud: Cloud, progress: Progress = lambda text: No
     cloud.overlay()
     for name, switch in topology.switches.items():
         with _at(lines, "switch", name, "subnet"):
-            subnets = [str(parse_subnet(text)) for text in ([switch.subnet] if isinstance(switch.subnet, str) else switch.subnet)]
+            subnets = [
+                str(parse_subnet(text))
+                for text in ([switch.subnet] if isinstance(switch.subnet, str) else switch.subnet)
+            ]
         with _at(lines, "switch", name):
             cloud.switch(name, *subnets, dhcp=switch.dhcp)
     _add_vms(topology, cloud, progress)
@@ -239,7 +259,9 @@ def _switch_of_each_vm(topology: Topology) -> dict[str, str]:
             if not switch_of.setdefault(name, on):
                 raise Mistake(f'VM {name} is on no switch; add switch = "NAME"')
             if on not in ("", switch_of[name]):
-                raise Mistake(f"VM {name} is on switch {switch_of[name]} already; a VM has one port, so choose another name")
+                raise Mistake(
+                    f"VM {name} is on switch {switch_of[name]} already; a VM has one port, so choose another name"
+                )
     return switch_of
 
 

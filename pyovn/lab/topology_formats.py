@@ -28,11 +28,16 @@ class TopologyFileError(Mistake):
 
 
 def parse(text: str) -> tuple[Any, KeyLines]:
-    """Parse TOML or YAML, whichever the first significant line looks like. Returns the content and the line of each key."""
+    """Parse TOML or YAML, whichever the first significant line looks like.
+
+    Returns the content and the line of each key.
+    """
     try:
         return _yaml(text) if _YAML.match(text) else _toml(text)
     except RecursionError:
-        raise TopologyFileError("line 1: lists or tables are nested too deeply; `pyovn lab --example` prints a file") from None
+        raise TopologyFileError(
+            "line 1: lists or tables are nested too deeply; `pyovn lab --example` prints a file"
+        ) from None
 
 
 def _toml(text: str) -> tuple[Any, KeyLines]:
@@ -42,7 +47,9 @@ def _toml(text: str) -> tuple[Any, KeyLines]:
         fact, _, place = str(error).partition(" (at ")
         at = re.match(r"line (\d+)", place)
         remedy = 'each key is set once, as key = "text" or key = ["a", "b"]'
-        raise TopologyFileError(f"line {at[1] if at else len(text.splitlines())}: {fact[:1].lower()}{fact[1:]}; {remedy}") from None
+        raise TopologyFileError(
+            f"line {at[1] if at else len(text.splitlines())}: {fact[:1].lower()}{fact[1:]}; {remedy}"
+        ) from None
     lines: KeyLines = {}
     heading: tuple[str, ...] = ()
     for number, line in enumerate(text.split("\n"), 1):
@@ -67,17 +74,23 @@ def _yaml(text: str) -> tuple[Any, KeyLines]:
     except yaml.YAMLError as error:
         mark = getattr(error, "problem_mark", None)
         fact = getattr(error, "problem", "a character is not allowed")
-        raise TopologyFileError(f"line {mark.line + 1 if mark else 1}: {fact}; write `key: value`, and indent with spaces") from None
+        raise TopologyFileError(
+            f"line {mark.line + 1 if mark else 1}: {fact}; write `key: value`, and indent with spaces"
+        ) from None
 
 
 def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int]) -> Any:
-    """Convert a YAML node. PyYAML's own loader is not used, because it would read a MAC address such as 52:54:00:12:34:56 as a number,
-    and accept duplicate keys.
+    """Convert a YAML node.
+
+    PyYAML's own loader is not used, because it would read a MAC address such as 52:54:00:12:34:56 as a number, and
+    accept duplicate keys.
     """
     if len(path) > DEPTH + 1:
         raise RecursionError
     if next(made) >= MAX_VALUES:
-        raise TopologyFileError(f"line {node.start_mark.line + 1}: the file has more than {MAX_VALUES:,} values, with those of its aliases")
+        raise TopologyFileError(
+            f"line {node.start_mark.line + 1}: the file has more than {MAX_VALUES:,} values, with those of its aliases"
+        )
     if node.id == "sequence":
         return [_value(child, (*path, ""), {}, made) for child in node.value]
     if node.id == "scalar":
@@ -91,7 +104,9 @@ def _value(node: Any, path: tuple[str, ...], lines: KeyLines, made: Iterator[int
             merged = _merged(child, path, made) | merged
             continue
         if name in table:
-            raise TopologyFileError(f"line {line}: {name} is set in line {lines[*path, name]} already; keep one of them")
+            raise TopologyFileError(
+                f"line {line}: {name} is set in line {lines[*path, name]} already; keep one of them"
+            )
         lines[*path, name] = line
         table[name] = _value(child, (*path, name), lines, made)
     for name in merged.keys() - table.keys():
@@ -103,12 +118,17 @@ def _merged(node: Any, path: tuple[str, ...], made: Iterator[int]) -> dict[str, 
     """Apply YAML's merge key `<<`. If several tables have a key, the first wins."""
     tables = node.value if node.id == "sequence" else [node]
     if any(table.id != "mapping" for table in tables):
-        raise TopologyFileError(f"line {node.start_mark.line + 1}: << needs tables; write `<<: *name` for one that has `&name`")
+        raise TopologyFileError(
+            f"line {node.start_mark.line + 1}: << needs tables; write `<<: *name` for one that has `&name`"
+        )
     return {name: value for table in reversed(tables) for name, value in _value(table, path, {}, made).items()}
 
 
 def _plain(text: str, path: tuple[str, ...]) -> Any:
-    """Convert an unquoted scalar. `null`, `on` and `off` are valid names, so they are YAML keywords only where a name is not allowed."""
+    """Convert an unquoted scalar.
+
+    `null`, `on` and `off` are valid names, so they are YAML keywords only where a name is not allowed.
+    """
     known: dict[str, Any] = {"true": True, "yes": True, "false": False, "no": False, "": ""}
     if path[-1:] == ("dhcp",) and len(path) == DEPTH:
         known |= {"on": True, "off": False}

@@ -1,4 +1,7 @@
-"""The simulated physical network between nodes. It carries Ethernet frames, tunnel datagrams and database connections."""
+"""The simulated physical network between nodes.
+
+It carries Ethernet frames, tunnel datagrams and database connections.
+"""
 
 from __future__ import annotations
 
@@ -56,8 +59,18 @@ class Parcel:
 
     def frame(self, macs: tuple[int, int]) -> bytes:
         """The datagram as a frame for captures, with the MAC addresses of receiver and sender."""
-        body = udp.build(udp.Udp(self.source_port, self.port, self.payload), self.source, self.destination) if self.port else self.payload
-        packet = Ipv4(self.source, self.destination, ipv4.UDP if self.port else GRE, body, fragment=0 if self.may_fragment else 0x4000)
+        body = (
+            udp.build(udp.Udp(self.source_port, self.port, self.payload), self.source, self.destination)
+            if self.port
+            else self.payload
+        )
+        packet = Ipv4(
+            self.source,
+            self.destination,
+            ipv4.UDP if self.port else GRE,
+            body,
+            fragment=0 if self.may_fragment else 0x4000,
+        )
         return ethernet.build(Ethernet(*macs, ethernet.TYPE_IPV4, ipv4.build(packet)))
 
 
@@ -76,7 +89,9 @@ class Underlay:
     filtered: set[tuple[int, int]] = field(default_factory=set)
     """Blocked TCP connections, as (source address, destination port)."""
     latency: Callable[[], float] = lambda: 0.0
-    """Returns the delay of a TCP segment between two daemons, in seconds. Replacing the function does not affect open connections."""
+    """Returns the delay of a TCP segment between two daemons, in seconds. Replacing the function does not affect open
+    connections.
+    """
     packets: int = 0
     """The number of datagrams delivered."""
     lan: Lan = field(init=False)
@@ -103,7 +118,9 @@ class Underlay:
     def reaches(self, source: int, destination: int) -> bool:
         """Whether packets can get from one address to another."""
         ends = self.uplink(source), self.uplink(destination)
-        return frozenset((source, destination)) not in self.cut and all(end is None or (end.up and end.link.up) for end in ends)
+        return frozenset((source, destination)) not in self.cut and all(
+            end is None or (end.up and end.link.up) for end in ends
+        )
 
     def send(self, parcel: Parcel) -> None:
         """Send a datagram, which arrives after the latency unless a device or cable prevents it."""
@@ -131,8 +148,13 @@ class Underlay:
         return (source, port) not in self.filtered and self.reaches(source, destination)
 
 
-def _pass(device: Device | None, size: int, frame: Callable[[], bytes], then: Callable[[], None], *, outwards: bool) -> None:
-    """Pass a datagram through a device and its cable, and then call `then`. Captures on the device record it as an Ethernet frame."""
+def _pass(
+    device: Device | None, size: int, frame: Callable[[], bytes], then: Callable[[], None], *, outwards: bool
+) -> None:
+    """Pass a datagram through a device and its cable, and then call `then`.
+
+    Captures on the device record it as an Ethernet frame.
+    """
     if device is None:
         then()
     elif device.up:

@@ -72,8 +72,9 @@ class Exchanged:
 
 @dataclass(slots=True, eq=False)
 class Vm:
-    """A VM in a network namespace of its host, or a physical machine. Before sending, it waits until every host has applied the latest
-    change.
+    """A VM in a network namespace of its host, or a physical machine.
+
+    Before sending, it waits until every host has applied the latest change.
     """
 
     cloud: VmSurroundings = field(repr=False)
@@ -122,8 +123,9 @@ class Vm:
         return Pinged(int(counted[1]), int(counted[2]), why, outcome.out)
 
     def serve(self, port: int, reply: bytes | None = None, *, udp: bool = False, http: bool = False) -> None:
-        """Answer every request on a TCP port, or with `udp` on a UDP port. The answer is `reply`, by default the VM's name. With
-        `http`, an HTTP request gets it as a page.
+        """Answer every request on a TCP port, or with `udp` on a UDP port.
+
+        The answer is `reply`, by default the VM's name. With `http`, an HTTP request gets it as a page.
         """
         data = self.name.encode() if reply is None else reply
 
@@ -140,7 +142,9 @@ class Vm:
             else:
                 guest.serve_tcp(port, answer)
 
-    def request(self, to: Vm | str, port: int, data: bytes = b"\n", *, udp: bool = False, wait_s: float = 2.0) -> Exchanged:
+    def request(
+        self, to: Vm | str, port: int, data: bytes = b"\n", *, udp: bool = False, wait_s: float = 2.0
+    ) -> Exchanged:
         """Send data over TCP or UDP, and wait for the reply."""
         address = str(parse_address(_address_of(to)))
         self.cloud.prepare(self.name, address)
@@ -156,13 +160,19 @@ class Vm:
         return Exchanged(bytes(socket.received), "" if socket.connected else self._why(to, f"tcp/{port}", seen))
 
     def send(self, packet: str | bytes, *, to: Vm | None = None, payload: bytes = b"") -> None:
-        """Send one frame, given as bytes or as an OVN match such as `udp.dst == 53`. If the match omits them, the source addresses are
-        this VM's, the destination IP address is that of `to`, and the destination MAC address is the next hop's.
+        """Send one frame, given as bytes or as an OVN match such as `udp.dst == 53`.
+
+        If the match omits them, the source addresses are this VM's, the destination IP address is that of `to`, and the
+        destination MAC address is the next hop's.
         """
         if isinstance(packet, str):
             self.cloud.prepare(self.name, packet)
             family = "ip6" if "ip6" in packet or "icmp6" in packet or ":" in self.address else "ip4"
-            packet = composed(packet if re.search(r"arp|eth\.type|ip4", packet) else f"{family} && {packet}", self._defaults(to), payload)
+            packet = composed(
+                packet if re.search(r"arp|eth\.type|ip4", packet) else f"{family} && {packet}",
+                self._defaults(to),
+                payload,
+            )
         with self._acting() as guest:
             guest.send(packet)
             guest.world.run(TRAVEL_S)
@@ -174,10 +184,14 @@ class Vm:
     def _defaults(self, to: Vm | None) -> dict[str, int]:
         next_hop = to.mac if to and to.switch == self.switch else self.switch.gateway_mac
         return {
-            "eth.src": mac_from_text(self.mac), "eth.dst": mac_from_text(next_hop) if next_hop else BROADCAST, "ip.ttl": TTL,
-            "udp.src": SOURCE_PORT, "tcp.src": SOURCE_PORT, **{f"ip{own.version}.src": int(own) for own in self.addresses},
+            "eth.src": mac_from_text(self.mac),
+            "eth.dst": mac_from_text(next_hop) if next_hop else BROADCAST,
+            "ip.ttl": TTL,
+            "udp.src": SOURCE_PORT,
+            "tcp.src": SOURCE_PORT,
+            **{f"ip{own.version}.src": int(own) for own in self.addresses},
             **{f"ip{other.version}.dst": int(other) for other in (to.addresses if to else ())},
-        }  # fmt: skip
+        }
 
     @contextmanager
     def _acting(self) -> Iterator[Guest]:
@@ -188,7 +202,11 @@ class Vm:
     def _why(self, to: Vm | str, traffic: str, seen: str) -> str:
         """The network's explanation for traffic that got no answer, or else the VM's own observation, `seen`."""
         name = to if isinstance(to, str) else to.name
-        return self.cloud.why_not(self.name, name, traffic) or seen or f"{name} does not answer, and no cause was found in the databases"
+        return (
+            self.cloud.why_not(self.name, name, traffic)
+            or seen
+            or f"{name} does not answer, and no cause was found in the databases"
+        )
 
 
 def _address_of(to: Vm | str) -> str:

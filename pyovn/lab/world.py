@@ -1,5 +1,6 @@
-"""The simulated clock and scheduler. It runs state machines when they are due, and delivers their output. The same seed gives the same
-run.
+"""The simulated clock and scheduler.
+
+It runs state machines when they are due, and delivers their output. The same seed gives the same run.
 """
 
 from __future__ import annotations
@@ -17,8 +18,8 @@ Carry = Callable[[list[object]], None]
 """A function that performs the effects that a state machine has produced, such as sending frames."""
 
 MAX_STEPS_AT_ONCE = 1_000_000
-"""The maximum number of events at one instant of simulated time. More than this means that state machines are waking each other in a
-loop.
+"""The maximum number of events at one instant of simulated time. More than this means that state machines are waking
+each other in a loop.
 """
 
 
@@ -34,7 +35,10 @@ class Resident:
 
 
 def uuid_source(seed: str, first: int = 0) -> Callable[[], str]:
-    """Return a function that generates UUIDs which depend only on the seed. The first `first` UUIDs of the sequence are skipped."""
+    """Return a function that generates UUIDs which depend only on the seed.
+
+    The first `first` UUIDs of the sequence are skipped.
+    """
     numbers = count(first)
 
     def draw() -> str:
@@ -78,7 +82,10 @@ class World:
         self.at(self.now + delay, act)
 
     def join(self, machine: Machine, carry: Carry) -> Callable[[], None]:
-        """Add a state machine. Returns a callback that schedules it to run, to be called whenever it has received input."""
+        """Add a state machine.
+
+        Returns a callback that schedules it to run, to be called whenever it has received input.
+        """
         resident = self._residents[id(machine)] = Resident(machine, carry)
 
         def bell() -> None:
@@ -106,8 +113,9 @@ class World:
         self._plan(resident)
 
     def _plan(self, resident: Resident) -> None:
-        """Schedule the state machine's next deadline. The event for a previous deadline stays in the queue, and is ignored when it
-        fires.
+        """Schedule the state machine's next deadline.
+
+        The event for a previous deadline stays in the queue, and is ignored when it fires.
         """
         due = resident.machine.due()
         if due == resident.due and due > self.now:

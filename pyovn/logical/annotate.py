@@ -1,4 +1,6 @@
-"""Expands symbols: replaces predicates by their expressions and subfields by bits of their base field, and adds prerequisites."""
+"""Expands symbols: replaces predicates by their expressions and subfields by bits of their base field, and adds
+prerequisites.
+"""
 
 from __future__ import annotations
 
@@ -65,7 +67,9 @@ def _expand(symbol: Symbol, expression: Expression, scope: Scope, nested: tuple[
 
 
 def _only_symbol(expression: Expression) -> Symbol | None:
-    """The symbol that all comparisons test; None if they test several symbols, or if several comparisons test a predicate."""
+    """The symbol that all comparisons test; None if they test several symbols, or if several comparisons test a
+    predicate.
+    """
     if type(expression) is Compare:
         return expression.symbol
     if not isinstance(expression, JOINTS):
@@ -97,7 +101,10 @@ def _annotate(expression: Expression, scope: Scope, nested: tuple[str, ...]) -> 
 
 
 def annotate(expression: Expression, scope: Scope = NO_SCOPE) -> Expression:
-    """Expand all predicates and subfields, and add prerequisites. Several comparisons of one symbol get its prerequisites once."""
+    """Expand all predicates and subfields, and add prerequisites.
+
+    Several comparisons of one symbol get its prerequisites once.
+    """
     return _annotate(expression, scope, ())
 
 

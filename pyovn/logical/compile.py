@@ -26,7 +26,10 @@ Term: TypeAlias = tuple[int, int, int]
 
 
 class Part(NamedTuple):
-    """One dimension of a conjunctive match. Within a logical flow, conjunctions are numbered from 1 and dimensions from 0."""
+    """One dimension of a conjunctive match.
+
+    Within a logical flow, conjunctions are numbered from 1 and dimensions from 0.
+    """
 
     conjunction: int
     dimension: int
@@ -36,8 +39,8 @@ class Part(NamedTuple):
 class Rule(NamedTuple):
     """One OpenFlow match of a logical flow.
 
-    If `parts` is set, the OpenFlow flow's actions must be `conjunction(…)`. If `conjunction` is nonzero, the flow also matches that
-    `conj_id`.
+    If `parts` is set, the OpenFlow flow's actions must be `conjunction(…)`. If `conjunction` is nonzero, the flow also
+    matches that `conj_id`.
     """
 
     match: Match
@@ -48,7 +51,9 @@ class Rule(NamedTuple):
 class Compiled(NamedTuple):
     rules: tuple[Rule, ...]
     conjunctions: int
-    """The number of conjunction ids in use. They are numbered from 1; `number_rule` shifts them to the ids allocated to the flow."""
+    """The number of conjunction ids in use. They are numbered from 1; `number_rule` shifts them to the ids allocated to
+    the flow.
+    """
 
 
 class Lookups(Value, frozen=True):
@@ -67,7 +72,9 @@ _SHARED_SLOTS = (slot.TP_SRC, slot.TP_DST, slot.VLAN_TCI)
 
 @clearable_cache(1 << 14)
 def _spread(source: Field, cube: Cube) -> tuple[Term, ...]:
-    """The match terms for a field that shares its position in the flow key with other fields, or occupies several positions."""
+    """The match terms for a field that shares its position in the flow key with other fields, or occupies several
+    positions.
+    """
     return Match.of({source: cube}).terms
 
 
@@ -127,7 +134,8 @@ def _plain(factors: list[list[tuple[Term, ...]]]) -> Iterator[Rule]:
 
 
 def _conjunctive(factors: list[list[tuple[Term, ...]]], number: int) -> Iterator[Rule]:
-    """The conjunctive match for a clause in which several symbols have several values each (ovs-fields(7), Conjunctive Match).
+    """The conjunctive match for a clause in which several symbols have several values each (ovs-fields(7), Conjunctive
+    Match).
 
     It needs one OpenFlow flow for each value, instead of one for each combination of values.
     """
@@ -145,7 +153,10 @@ def _conjunctive(factors: list[list[tuple[Term, ...]]], number: int) -> Iterator
 
 
 def _add(rules: dict[tuple[Match, int], Rule], rule: Rule) -> None:
-    """Add a match to `rules`. An ordinary match takes precedence over an equal conjunction part, and equal parts are merged."""
+    """Add a match to `rules`.
+
+    An ordinary match takes precedence over an equal conjunction part, and equal parts are merged.
+    """
     key = (rule.match, rule.conjunction)
     known = rules.get(key)
     if known is None or not rule.parts:
@@ -188,10 +199,11 @@ _DEPENDENT = re.compile(r"[$@]|is_chassis_resident")
 
 @clearable_cache(1 << 14)
 def _everywhere(text: str) -> tuple[list[Clause], Compiled | None]:
-    """Compile a match that uses no address set, port group or `is_chassis_resident`. Cached, because many datapaths share such matches.
+    """Compile a match that uses no address set, port group or `is_chassis_resident`. Cached, because many datapaths
+    share such matches.
 
-    Returns the normalized clauses and the OpenFlow matches. The latter are None if the match names a port, whose tunnel key depends on
-    the datapath.
+    Returns the normalized clauses and the OpenFlow matches. The latter are None if the match names a port, whose tunnel
+    key depends on the datapath.
     """
     clauses = normalize(simplify(parse_match(text, NO_SCOPE), lambda port: False))
     names_port = any(not symbol.bits for clause in clauses for symbol in clause)
@@ -199,8 +211,10 @@ def _everywhere(text: str) -> tuple[list[Clause], Compiled | None]:
 
 
 def compile_match(match: str | Expression, lookups: Lookups) -> Compiled:
-    """The OpenFlow matches of a logical flow's match, given as text or as an annotated expression. Raises LogicalError for a syntax
-    error."""
+    """The OpenFlow matches of a logical flow's match, given as text or as an annotated expression.
+
+    Raises LogicalError for a syntax error.
+    """
     if isinstance(match, str) and lookups.scope.symbols is NO_SCOPE.symbols and not _DEPENDENT.search(match):
         clauses, compiled = _everywhere(match)
         return compiled or compile_clauses(clauses, lookups.port_key)
@@ -209,6 +223,8 @@ def compile_match(match: str | Expression, lookups: Lookups) -> Compiled:
 
 
 def number_rule(rule: Rule, base: int) -> tuple[Match, tuple[Part, ...]]:
-    """The rule's match and conjunction parts, with `base` added to each conjunction id, so that the ids are unique to the logical flow."""
+    """The rule's match and conjunction parts, with `base` added to each conjunction id, so that the ids are unique to
+    the logical flow.
+    """
     match = rule.match.with_fields({FIELDS["conj_id"]: rule.conjunction + base}) if rule.conjunction else rule.match
     return match, tuple(part._replace(conjunction=part.conjunction + base) for part in rule.parts)

@@ -70,7 +70,10 @@ def _prefix_mask(length: int, bits: int) -> int:
 
 
 def parse_constant(text: str) -> Constant:
-    """Parse a number with or without `/mask`; bits outside the mask are cleared. Raises BadConstant with the message for the user."""
+    """Parse a number with or without `/mask`; bits outside the mask are cleared.
+
+    Raises BadConstant with the message for the user.
+    """
     head, slash, tail = text.partition("/")
     value, form = _parse_value(head)
     if not slash:
@@ -103,7 +106,10 @@ def format_number(value: int, form: Format) -> str:
 
 
 def format_constant(constant: Constant) -> str:
-    """Format a constant so that `parse_constant` reads it back. An IP address's mask is written as a prefix length if possible."""
+    """Format a constant so that `parse_constant` reads it back.
+
+    An IP address's mask is written as a prefix length if possible.
+    """
     value, mask, form = constant
     text = format_number(value, form)
     if mask is None:

@@ -27,7 +27,8 @@ class TooComplex(Exception):
 def boxes_of(expression: Expression) -> list[Box]:
     """The boxes of the packets that match an annotated expression. Raises `TooComplex`.
 
-    A comparison whose mask is not a prefix is treated as a separate one-bit field. This may miss a cover, but never reports a false one.
+    A comparison whose mask is not a prefix is treated as a separate one-bit field. This may miss a cover, but never
+    reports a false one.
     """
     if isinstance(expression, Truth):
         return [{}] if expression.value else []
@@ -92,8 +93,9 @@ def _both(one: Box, other: Box) -> Box | None:
 
 
 def has_gap(boxes: list[Box], others: Iterable[Box]) -> bool:
-    """A cheap test for incomplete coverage. Returns True if, for some box, the packet with the highest value in every field is in none of
-    `others`.
+    """A cheap test for incomplete coverage.
+
+    Returns True if, for some box, the packet with the highest value in every field is in none of `others`.
     """
     for other in others:
         boxes = [box for box in boxes if not _has_highest(other, box)]
@@ -101,7 +103,9 @@ def has_gap(boxes: list[Box], others: Iterable[Box]) -> bool:
 
 
 def _has_highest(other: Box, box: Box) -> bool:
-    return all(contains(ranges, box[field][-1][1] if field in box else (1 << field[1]) - 1) for field, ranges in other.items())
+    return all(
+        contains(ranges, box[field][-1][1] if field in box else (1 << field[1]) - 1) for field, ranges in other.items()
+    )
 
 
 def uncovered(boxes: list[Box], others: Iterable[Box]) -> list[Box]:

@@ -12,8 +12,13 @@ from pyovn.openflow.fields import read
 from pyovn.packet.flow import PacketFields
 
 _ORDERS: Mapping[str, Callable[[int, int], bool]] = {
-    "==": operator.eq, "!=": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge,
-}  # fmt: skip
+    "==": operator.eq,
+    "!=": operator.ne,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+}
 
 
 def evaluate(
@@ -24,7 +29,8 @@ def evaluate(
 ) -> bool:
     """Whether an annotated expression matches the packet.
 
-    `port_key` returns a port's tunnel key by name, or None for an unknown port. Any comparison with an unknown port is false.
+    `port_key` returns a port's tunnel key by name, or None for an unknown port. Any comparison with an unknown port is
+    false.
     """
     if isinstance(expression, Compare):
         symbol, relation, value, mask = expression

@@ -1,4 +1,7 @@
-"""The expression of a match: comparisons joined by && and ||. Negation is applied to the comparisons, so there is no `not`."""
+"""The expression of a match: comparisons joined by && and ||.
+
+Negation is applied to the comparisons, so there is no `not`.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,8 @@ from pyovn.logical.symbols import Symbol
 class Compare(NamedTuple):
     """A comparison of a symbol, or some of its bits, with a constant.
 
-    `mask` selects the bits that are compared. They must be contiguous for ordering operators such as `<`. A string has mask 0.
+    `mask` selects the bits that are compared. They must be contiguous for ordering operators such as `<`. A string has
+    mask 0.
     """
 
     symbol: Symbol
@@ -124,7 +128,8 @@ def format_expression(expression: Expression) -> str:
     if isinstance(expression, And | Or):
         joint = " && " if isinstance(expression, And) else " || "
         return joint.join(
-            f"({format_expression(part)})" if isinstance(part, And | Or) else format_expression(part) for part in expression.parts
+            f"({format_expression(part)})" if isinstance(part, And | Or) else format_expression(part)
+            for part in expression.parts
         )
     if isinstance(expression, Resident):
         return f"{'!' * expression.negated}is_chassis_resident({quote(expression.port)})"

@@ -1,4 +1,7 @@
-"""The rules by which the daemons connect and use hosts. The diagnostics call them too, so this module imports nothing of a daemon."""
+"""The rules by which the daemons connect and use hosts.
+
+The diagnostics call them too, so this module imports nothing of a daemon.
+"""
 
 from __future__ import annotations
 
@@ -37,19 +40,24 @@ def best_type(ours: Collection[str], theirs: Collection[str]) -> str | None:
 
 
 def needs_tunnel(port: sb.PortBinding, *, always_tunnel: bool) -> bool:
-    """Whether packets for a port on another host take a tunnel even if its switch has a localnet port. If a port is on several hosts,
-    the physical network would deliver a frame to only one of them.
+    """Whether packets for a port on another host take a tunnel even if its switch has a localnet port.
+
+    If a port is on several hosts, the physical network would deliver a frame to only one of them.
     """
     return always_tunnel or bool(port.additional_chassis) or SwitchPortOptions.is_nf(port.options)
 
 
 def is_bridged(redirect: sb.PortBinding) -> bool:
-    """Whether packets for a chassisredirect port on another host take the gateway's physical network instead of a tunnel."""
+    """Whether packets for a chassisredirect port on another host take the gateway's physical network instead of a
+    tunnel.
+    """
     return redirect.options.get(PortOptions.redirect_type) == "bridged"
 
 
 def gateway_between(port: sb.PortBinding, peer: sb.PortBinding) -> str:
-    """The name of the chassisredirect port whose host passes packets from a patch port to its peer; empty if every host does."""
+    """The name of the chassisredirect port whose host passes packets from a patch port to its peer; empty if every host
+    does.
+    """
     return PortOptions.chassis_redirect_port(peer.options) or PortOptions.chassis_redirect_port(port.options)
 
 
@@ -62,7 +70,10 @@ class Member(NamedTuple):
 
 
 def by_preference(members: Iterable[Member]) -> tuple[Member, ...]:
-    """The order in which members become active. Among those of equal priority, the one whose name sorts last is preferred."""
+    """The order in which members become active.
+
+    Among those of equal priority, the one whose name sorts last is preferred.
+    """
     return tuple(sorted(members, reverse=True))
 
 

@@ -18,9 +18,9 @@ class LogicalError(Exception):
 class Token(NamedTuple):
     """One lexical element.
 
-    `kind` is the text itself for punctuation. Otherwise it is `id`, `string`, `int`, `$` (address set), `@` (port group), `^`
-    (template), `error`, or "" at the end of the input. `name` is the token's value: the identifier, the contents of the string, the name
-    of the set, or the error message.
+    `kind` is the text itself for punctuation. Otherwise it is `id`, `string`, `int`, `$` (address set), `@` (port
+    group), `^` (template), `error`, or "" at the end of the input. `name` is the token's value: the identifier, the
+    contents of the string, the name of the set, or the error message.
     """
 
     kind: str
@@ -47,7 +47,31 @@ _PATTERN = re.compile(
 )
 
 _PUNCTUATION = frozenset(
-    ("(", ")", "{", "}", "[", "]", "==", "!=", "<", "<=", ">", ">=", "!", "&&", "||", "..", ",", ";", "=", "<->", "--", "-", ":")
+    (
+        "(",
+        ")",
+        "{",
+        "}",
+        "[",
+        "]",
+        "==",
+        "!=",
+        "<",
+        "<=",
+        ">",
+        ">=",
+        "!",
+        "&&",
+        "||",
+        "..",
+        ",",
+        ";",
+        "=",
+        "<->",
+        "--",
+        "-",
+        ":",
+    )
 )
 _MESSAGES = {
     "&": "`&' is only valid as part of `&&'.",
@@ -191,7 +215,11 @@ class Cursor:
 
 def quote(text: str) -> str:
     """Write a string as a quoted literal, with JSON escapes where needed."""
-    return f'"{text}"' if text.isprintable() and '"' not in text and "\\" not in text else json.dumps(text, ensure_ascii=False)
+    return (
+        f'"{text}"'
+        if text.isprintable() and '"' not in text and "\\" not in text
+        else json.dumps(text, ensure_ascii=False)
+    )
 
 
 def format_token(token: Token) -> str:

@@ -1,8 +1,9 @@
-"""A cache that compiles a match once for all matches that differ only in addresses, numbers and port names, and fills in these constants.
+"""A cache that compiles a match once for all matches that differ only in addresses, numbers and port names, and fills
+in these constants.
 
-A network has hundreds of thousands of matches, but only about a hundred *kinds*: the forms that remain when the constants are removed.
-Most matches contain `FIELD == CONSTANT` for fields that occur nowhere else in the match. All other matches are compiled one by one (see
-`compile`), with the same result.
+A network has hundreds of thousands of matches, but only about a hundred *kinds*: the forms that remain when the
+constants are removed. Most matches contain `FIELD == CONSTANT` for fields that occur nowhere else in the match. All
+other matches are compiled one by one (see `compile`), with the same result.
 """
 
 from __future__ import annotations
@@ -39,10 +40,11 @@ _MAX_KINDS = 1 << 13
 
 
 class FilledPart(Value, frozen=True, gc=False):
-    """A `FIELD == CONSTANT` or `is_chassis_resident` part of a match, whose constant is filled into the cached OpenFlow matches.
+    """A `FIELD == CONSTANT` or `is_chassis_resident` part of a match, whose constant is filled into the cached OpenFlow
+    matches.
 
-    `about` is the field's name, "resident" or "!resident". A numeric constant is in `terms`. A port name is in `port`, and `slot` is the
-    flow key position for that port's tunnel key (-1 for `is_chassis_resident`).
+    `about` is the field's name, "resident" or "!resident". A numeric constant is in `terms`. A port name is in `port`,
+    and `slot` is the flow key position for that port's tunnel key (-1 for `is_chassis_resident`).
     """
 
     about: str
@@ -55,7 +57,9 @@ Said = FilledPart  # An alias for the name that earlier releases used.
 
 
 class _Kind(NamedTuple):
-    """The cached OpenFlow matches for all logical matches of one form, without the constants (`FilledPart`) in which these differ."""
+    """The cached OpenFlow matches for all logical matches of one form, without the constants (`FilledPart`) in which
+    these differ.
+    """
 
     rules: tuple[tuple[tuple[Term, ...], int, tuple[Part, ...]], ...]
     conjunctions: int
@@ -86,8 +90,9 @@ def _prefix(length: str | None, symbol: Symbol, bits: int) -> int:
 
 @cache
 def _layout(symbol: Symbol) -> tuple[tuple[int, int, int, int], ...]:
-    """Where the flow key stores a symbol's value, as (position, right shift, left shift, mask) tuples. Empty if the symbol's constants
-    cannot be filled into a cached match.
+    """Where the flow key stores a symbol's value, as (position, right shift, left shift, mask) tuples.
+
+    Empty if the symbol's constants cannot be filled into a cached match.
     """
     source = symbol.source
     if source is None or symbol.crossed or symbol.base.crossed or source.slot == slot.VLAN_TCI:
@@ -131,7 +136,8 @@ def read_part(text: str) -> FilledPart | None:
 def parts_of(text: str) -> list[str]:
     """Split a match at each `&&` outside parentheses.
 
-    Unbalanced parentheses in a port name can join several parts. That is harmless, because `read_part` rejects the result.
+    Unbalanced parentheses in a port name can join several parts. That is harmless, because `read_part` rejects the
+    result.
     """
     parts = text.split(" && ")
     if "(" not in text:
@@ -148,7 +154,9 @@ def parts_of(text: str) -> list[str]:
 
 
 def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
-    """Whether `part` of the parsed match corresponds to one of `filled`, and so must be left out of the cached OpenFlow matches."""
+    """Whether `part` of the parsed match corresponds to one of `filled`, and so must be left out of the cached OpenFlow
+    matches.
+    """
     if isinstance(part, Resident):
         return any(each.port == part.port and each.about == _RESIDENT["!" * part.negated] for each in filled)
     if not isinstance(part, Compare) or part.operator != "==":
@@ -159,7 +167,10 @@ def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
 
 
 def _kind_of(match: str, filled: Sequence[FilledPart], needs: Expression | None) -> _Kind | None:
-    """Compile `match` without the parts in `filled`, for the cache. None if matches of this form must be compiled one by one."""
+    """Compile `match` without the parts in `filled`, for the cache.
+
+    None if matches of this form must be compiled one by one.
+    """
     expression = parse(match)
     parts = expression.parts if isinstance(expression, And) else (expression,)
     rest = [part for part in parts if not _is_filled_in(part, filled)]
@@ -168,25 +179,34 @@ def _kind_of(match: str, filled: Sequence[FilledPart], needs: Expression | None)
     ]
     if len(rest) + len(filled) != len(parts) or len(set(slots)) < len(slots):
         return None
-    needed = [found for each in filled if each.about in SYMBOLS and (found := field_needs(SYMBOLS[each.about])) is not None]
+    needed = [
+        found for each in filled if each.about in SYMBOLS and (found := field_needs(SYMBOLS[each.about])) is not None
+    ]
     if needs is not None:
         needed.append(annotate(needs))
     common = compile_match(conjoin([annotate(conjoin(rest)), *needed]), Lookups())
     overlaps = {tuple(term for term in rule.match.terms if term[0] in slots) for rule in common.rules}
     if len(overlaps) > 1 or (any(overlaps) and common.conjunctions):
         return None
-    return _Kind(tuple((rule.match.terms, rule.conjunction, rule.parts) for rule in common.rules), common.conjunctions, any(overlaps))
+    return _Kind(
+        tuple((rule.match.terms, rule.conjunction, rule.parts) for rule in common.rules),
+        common.conjunctions,
+        any(overlaps),
+    )
 
 
 _kinds: dict[tuple[object, ...], tuple[_Kind | None, Expression | None]] = clearable_dict()
 """The cache of compiled matches, keyed by the match's form and the actions' prerequisites."""
 
 
-def compile_alike(match: str, needs: Expression | None, lookups: Lookups, besides: tuple[Term, ...] = ()) -> Compiled | None:
-    """Compile a match through the cache, adding the actions' prerequisites `needs` (not yet annotated) and the terms `besides`.
+def compile_alike(
+    match: str, needs: Expression | None, lookups: Lookups, besides: tuple[Term, ...] = ()
+) -> Compiled | None:
+    """Compile a match through the cache, adding the actions' prerequisites `needs` (not yet annotated) and the terms
+    `besides`.
 
-    Returns None if the match cannot use the cache, as when it names an address set or port group. Raises LogicalError for a syntax
-    error.
+    Returns None if the match cannot use the cache, as when it names an address set or port group. Raises LogicalError
+    for a syntax error.
     """
     filled: list[FilledPart] = []
     key: list[object] = [id(needs)]
@@ -207,7 +227,8 @@ def compile_alike(match: str, needs: Expression | None, lookups: Lookups, beside
     if known is None:
         if len(_kinds) >= _MAX_KINDS:
             _kinds.clear()
-        # Store `needs` with the entry to keep it alive, so that Python does not reuse its `id`, which is part of the key.
+        # Store `needs` with the entry to keep it alive, so that Python does not reuse its `id`, which is part of the
+        # key.
         known = _kinds[name] = _kind_of(match, filled, needs), needs
     kind = known[0]
     return None if kind is None else _fill(kind, filled, lookups, besides)
@@ -227,6 +248,12 @@ def _fill(kind: _Kind, filled: list[FilledPart], lookups: Lookups, terms: tuple[
                 return NOTHING
             terms += ((part.slot, number, _PORT),)
     if kind.overlaps:
-        return Compiled(tuple([Rule(match) for common, _, _ in kind.rules if (match := combine_terms(common, terms)) is not None]), 0)
-    rules = [Rule(Match(tuple(sorted(common + terms)) if terms else common), number, parts) for common, number, parts in kind.rules]
+        return Compiled(
+            tuple([Rule(match) for common, _, _ in kind.rules if (match := combine_terms(common, terms)) is not None]),
+            0,
+        )
+    rules = [
+        Rule(Match(tuple(sorted(common + terms)) if terms else common), number, parts)
+        for common, number, parts in kind.rules
+    ]
     return Compiled(tuple(rules), kind.conjunctions)

@@ -42,7 +42,10 @@ class _Known:
         return operator == "==" if settled == mask else None
 
     def assume(self, compare: Compare) -> bool:
-        """Set the bits that make an undecided comparison true. Returns False if the comparison does not determine them."""
+        """Set the bits that make an undecided comparison true.
+
+        Returns False if the comparison does not determine them.
+        """
         symbol, operator, value, mask = compare
         source = symbol.source
         assert source is not None
@@ -74,7 +77,10 @@ def _status(expression: Expression, known: _Known) -> bool | None:
 
 
 def _demand(expression: Expression, known: _Known) -> bool:
-    """Set the packet bits that the expression requires. Returns whether any bit was set; raises LogicalError on a contradiction."""
+    """Set the packet bits that the expression requires.
+
+    Returns whether any bit was set; raises LogicalError on a contradiction.
+    """
     status = _status(expression, known)
     if status is False:
         raise LogicalError(CONTRADICTORY)

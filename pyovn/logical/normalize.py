@@ -65,7 +65,10 @@ def _factor(expression: Expression) -> tuple[Symbol, Values] | None:
 
 
 def _of_and(expression: And) -> list[Clause]:
-    """The clauses of a conjunction. Parts that test a single symbol are combined first, which keeps the product with the others small."""
+    """The clauses of a conjunction.
+
+    Parts that test a single symbol are combined first, which keeps the product with the others small.
+    """
     single: dict[Symbol, Values] = {}
     rest: list[Expression] = []
     for part in expression.parts:
@@ -95,7 +98,9 @@ def _clauses(expression: Expression) -> list[Clause]:
 
 
 def _split(clause: Clause) -> Iterator[Clause]:
-    """Split a clause so that each symbol with `Symbol.crossed`, such as `eth.type`, has one value in each resulting clause."""
+    """Split a clause so that each symbol with `Symbol.crossed`, such as `eth.type`, has one value in each resulting
+    clause.
+    """
     for symbol, values in clause.items():
         if symbol.crossed and len(values) > 1:
             for value in values:
@@ -105,7 +110,10 @@ def _split(clause: Clause) -> Iterator[Clause]:
 
 
 def normalize(expression: Expression) -> list[Clause]:
-    """The clauses of a simplified expression. There are none if it never matches, and an empty clause matches every packet."""
+    """The clauses of a simplified expression.
+
+    There are none if it never matches, and an empty clause matches every packet.
+    """
     return [part for clause in _clauses(expression) for part in _split(clause)]
 
 

@@ -39,7 +39,9 @@ class Scope(Value, frozen=True):
     """The port names in each port group (`@name`)."""
     symbols: Mapping[str, Symbol] = MappingProxyType(SYMBOLS)
     keeps_names: bool = False
-    """Whether each set, and each template variable for a number, becomes a `Name`. The result can be examined, but not compiled."""
+    """Whether each set, and each template variable for a number, becomes a `Name`. The result can be examined, but not
+    compiled.
+    """
 
 
 class Name(str):
@@ -178,7 +180,9 @@ def parse_constants(cursor: Cursor, scope: Scope) -> ConstantSet:
 
 
 def check_type(symbol: Symbol, constants: ConstantSet) -> None:
-    """Raise LogicalError unless the symbol and the constants are both strings, or are numbers and each constant fits the symbol."""
+    """Raise LogicalError unless the symbol and the constants are both strings, or are numbers and each constant fits
+    the symbol.
+    """
     if constants.is_string:
         if symbol.bits:
             raise LogicalError(f"Integer field {symbol.name} is not compatible with string constant.")
@@ -187,7 +191,9 @@ def check_type(symbol: Symbol, constants: ConstantSet) -> None:
         raise LogicalError(f"String field {symbol.name} is not compatible with integer constant.")
     for constant in constants.values:
         if isinstance(constant, Constant) and constant.width > symbol.bits:
-            raise LogicalError(f"{constant.width}-bit constant is not compatible with {symbol.bits}-bit field {symbol.name}.")
+            raise LogicalError(
+                f"{constant.width}-bit constant is not compatible with {symbol.bits}-bit field {symbol.name}."
+            )
 
 
 def _check_operator(symbol: Symbol, operator: str, constants: ConstantSet) -> None:
@@ -202,8 +208,8 @@ def _check_operator(symbol: Symbol, operator: str, constants: ConstantSet) -> No
         raise LogicalError("Only == and != operators may be used with value sets.")
     if any(isinstance(constant, Constant) and constant.mask is not None for constant in constants.values):
         raise LogicalError(
-            "Only == and != operators may be used with masked constants.  Consider using subfields instead (e.g. eth.src[0..15] > "
-            "0x1111 in place of eth.src > 00:00:00:00:11:11/00:00:00:00:ff:ff)."
+            "Only == and != operators may be used with masked constants.  Consider using subfields instead (e.g. "
+            "eth.src[0..15] > 0x1111 in place of eth.src > 00:00:00:00:11:11/00:00:00:00:ff:ff)."
         )
 
 
@@ -217,7 +223,10 @@ def _check_nominal(symbol: Symbol, operator: str, value: int | str) -> None:
                 f"e.g. `{name}' or `{name} == 1' but not `!{name}' or `{name} == 0'."
             )
     elif operator != "==":
-        raise LogicalError(f"Nominal field {symbol.name} may only be tested for equality (taking enclosing `!' operators into account).")
+        raise LogicalError(
+            f"Nominal field {symbol.name} may only be tested for equality (taking enclosing "
+            "`!' operators into account)."
+        )
 
 
 def _compare(ref: FieldRef, operator: str, constant: Constant | str) -> Compare:
@@ -235,7 +244,9 @@ def _compare(ref: FieldRef, operator: str, constant: Constant | str) -> Compare:
 
 
 def make_comparison(ref: FieldRef, operator: str, constants: ConstantSet, negated: bool) -> Expression:
-    """The comparison of a field with a set of constants: `==` must hold for any of the constants, other operators for all of them."""
+    """The comparison of a field with a set of constants: `==` must hold for any of the constants, other operators for
+    all of them.
+    """
     check_type(ref.symbol, constants)
     _check_operator(ref.symbol, operator, constants)
     join = conjoin if (operator == "==") == negated else disjoin
@@ -248,14 +259,18 @@ def make_comparison(ref: FieldRef, operator: str, constants: ConstantSet, negate
 
 @clearable_cache(1 << 15)
 def _common(name: str, operator: str, text: str) -> Compare | None:
-    """A comparison `FIELD == CONSTANT` of a standard symbol, cached because many flows contain it; None for anything else."""
+    """A comparison `FIELD == CONSTANT` of a standard symbol, cached because many flows contain it; None for anything
+    else.
+    """
     symbol = SYMBOLS.get(name)
     constant = classify(text) if text else END
     values = (constant.constant or constant.name,)
     if symbol is None or constant.kind not in ("int", "string"):
         return None
     try:
-        found = make_comparison(FieldRef(symbol, 0, symbol.bits), operator, ConstantSet(values, constant.kind == "string", False), False)
+        found = make_comparison(
+            FieldRef(symbol, 0, symbol.bits), operator, ConstantSet(values, constant.kind == "string", False), False
+        )
     except LogicalError:
         return None
     return found if isinstance(found, Compare) else None

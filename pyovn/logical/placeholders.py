@@ -1,8 +1,9 @@
-"""Compiles a match without the members of its address sets, so that adding a member costs one OpenFlow match and no compilation.
+"""Compiles a match without the members of its address sets, so that adding a member costs one OpenFlow match and no
+compilation.
 
-Two placeholder addresses replace the members of each set. With two, the compiler produces the same conjunctions as with many. A compiled
-match that contains the first placeholder is a pattern, into which each member is filled. This is correct only if the match uses the set
-just to test whether a field is in it.
+Two placeholder addresses replace the members of each set. With two, the compiler produces the same conjunctions as with
+many. A compiled match that contains the first placeholder is a pattern, into which each member is filled. This is
+correct only if the match uses the set just to test whether a field is in it.
 """
 
 from __future__ import annotations
@@ -37,7 +38,9 @@ class StandIn(NamedTuple):
 
 
 class Gap(NamedTuple):
-    """A field that is compared with the address set `name`, and the match terms of the set's two placeholder addresses."""
+    """A field that is compared with the address set `name`, and the match terms of the set's two
+    placeholder addresses.
+    """
 
     name: str
     symbol: Symbol
@@ -58,7 +61,10 @@ def _width(text: str) -> int:
 
 
 def common_format(members: Collection[str]) -> Format | None:
-    """The address format that all members of a set share. None if formats differ or a member is not suitable for placeholders."""
+    """The address format that all members of a set share.
+
+    None if formats differ or a member is not suitable for placeholders.
+    """
     widths = set(map(_width, members))
     return Format(widths.pop()) if len(widths) == 1 and 0 not in widths else None
 
@@ -80,7 +86,8 @@ def _is_narrowed(expression: Expression, symbol: Symbol) -> bool:
 
 
 def gaps_of(expression: Expression, given: StandIn, uses: int) -> list[Gap] | None:
-    """Find the fields that an annotated expression compares with a set's placeholders. The match names the set `uses` times.
+    """Find the fields that an annotated expression compares with a set's placeholders. The match names the set `uses`
+    times.
 
     Returns None if the match must be compiled with the real members.
     """
@@ -100,7 +107,9 @@ def gaps_of(expression: Expression, given: StandIn, uses: int) -> list[Gap] | No
             return None
     if any(_is_narrowed(expression, symbol) for symbol in symbols) or len(slots) < len(symbols):
         return None
-    return [Gap(given.name, symbol, *(terms_of(symbol, (value, symbol.full))[0] for value in values)) for symbol in symbols]
+    return [
+        Gap(given.name, symbol, *(terms_of(symbol, (value, symbol.full))[0] for value in values)) for symbol in symbols
+    ]
 
 
 def are_apart(compiled: Compiled, gaps: Collection[Gap]) -> bool:

@@ -1,4 +1,5 @@
-"""Port security (`port_security` in ovn-nb(5)): the packets that a port may send and receive, expressed as conditions in three tables.
+"""Port security (`port_security` in ovn-nb(5)): the packets that a port may send and receive, expressed as conditions
+in three tables.
 
 ovn-controller compiles the conditions to OpenFlow and ovn-trace evaluates them, so both agree on every packet.
 """
@@ -51,7 +52,10 @@ class Outcome(Enum):
 
 
 class Condition(NamedTuple):
-    """A match and its outcome. The matching condition with the highest priority in a table decides; if none matches, the packet passes."""
+    """A match and its outcome.
+
+    The matching condition with the highest priority in a table decides; if none matches, the packet passes.
+    """
 
     table: Table
     priority: int
@@ -60,13 +64,18 @@ class Condition(NamedTuple):
 
 
 class Entry(Value, frozen=True):
-    """One entry of `port_security`: a MAC address and the IP addresses that it may use. Without any, all IP addresses are allowed."""
+    """One entry of `port_security`: a MAC address and the IP addresses that it may use.
+
+    Without any, all IP addresses are allowed.
+    """
 
     mac: int
     ip4: tuple[IPv4Interface, ...] = ()
     ip6: tuple[IPv6Interface, ...] = ()
     routers4: tuple[Span, ...] = ()
-    """The IPv4 VRRP MAC addresses that the port may use. A VRRP entry allows the port's own MAC address only in ARP and ND."""
+    """The IPv4 VRRP MAC addresses that the port may use. A VRRP entry allows the port's own MAC address only in ARP and
+    ND.
+    """
     routers6: tuple[Span, ...] = ()
 
     @property
@@ -102,7 +111,10 @@ def parse_entry(text: str) -> Entry | None:
 
 
 def entries_in_effect(security: Iterable[str]) -> list[Entry]:
-    """Parse the valid entries. As upstream, one bad address invalidates its entry, and a port without valid entries is unrestricted."""
+    """Parse the valid entries.
+
+    As upstream, one bad address invalidates its entry, and a port without valid entries is unrestricted.
+    """
     return [entry for entry in map(parse_entry, security) if entry]
 
 
@@ -140,15 +152,24 @@ def _link_locals(mac: Span) -> Span:
 
 
 def _span(address: Interface) -> Asked:
-    """The addresses that `ADDRESS/PREFIX` allows: the single host if any host bits are set, otherwise the whole network."""
+    """The addresses that `ADDRESS/PREFIX` allows: the single host if any host bits are set, otherwise the whole
+    network.
+    """
     if address.ip != address.network.network_address or address.network.prefixlen == address.max_prefixlen:
         return int(address.ip)
     return int(address.ip), int(address.network.netmask)
 
 
 def _broadcasts(address: IPv4Interface) -> tuple[Asked, ...]:
-    """The subnet's broadcast address, if `address` is a host with a prefix length. A network entry includes it already."""
-    return (int(address.network.broadcast_address),) if isinstance(_span(address), int) and address.network.prefixlen < 32 else ()
+    """The subnet's broadcast address, if `address` is a host with a prefix length.
+
+    A network entry includes it already.
+    """
+    return (
+        (int(address.network.broadcast_address),)
+        if isinstance(_span(address), int) and address.network.prefixlen < 32
+        else ()
+    )
 
 
 def conditions(security: Iterable[str]) -> Iterator[Condition]:
@@ -194,10 +215,17 @@ def _sent6(entry: Entry) -> Iterator[Condition]:
         base: dict[str, Asked] = {"eth_src": mac, "eth_type": ETH_IPV6}
         for source in (_link_locals(mac), *map(_span, entry.ip6)):
             yield Condition(Table.SEND, 90, {**base, "ipv6_src": source}, Outcome.NEXT)
-        unspecified = {**base, "nw_proto": ICMPV6, "ipv6_src": 0, "ipv6_dst": (0xFF02 << 112, 0xFFFF << 112), "icmpv6_code": 0}
+        unspecified = {
+            **base,
+            "nw_proto": ICMPV6,
+            "ipv6_src": 0,
+            "ipv6_dst": (0xFF02 << 112, 0xFFFF << 112),
+            "icmpv6_code": 0,
+        }
         for kind in MLD:
             yield Condition(Table.SEND, 90, {**unspecified, "icmpv6_type": kind}, Outcome.PASS)
-        # Allow solicitations from the unspecified address, which a host uses for duplicate address detection (RFC 4862 5.4).
+        # Allow solicitations from the unspecified address, which a host uses for duplicate address detection (RFC 4862
+        # 5.4).
         yield Condition(Table.SEND, 90, {**unspecified, "icmpv6_type": SOLICIT}, Outcome.NEXT)
 
 
@@ -208,8 +236,11 @@ def _claimed(entry: Entry) -> Iterator[Condition]:
         sources: list[dict[str, Asked]] = [{"arp_spa": _span(address)} for address in entry.ip4] or [{}]
         for sender in _macs_of(entry, entry.routers4):
             for source in sources:
-                yield Condition(Table.CLAIM, 90, {**base, "eth_type": ETH_ARP, "arp_sha": sender, **source}, Outcome.PASS)
-    # An entry without IPv6 addresses allows any ND target. The SEND table has already decided whether it may send IPv6 at all.
+                yield Condition(
+                    Table.CLAIM, 90, {**base, "eth_type": ETH_ARP, "arp_sha": sender, **source}, Outcome.PASS
+                )
+    # An entry without IPv6 addresses allows any ND target. The SEND table has already decided whether it may send IPv6
+    # at all.
     given = (link_local(entry.mac), *map(_span, entry.ip6)) if entry.ip6 else ()
     targets: list[dict[str, Asked]] = [{"nd_target": target} for target in given] or [{}]
     message = {**base, **_ICMP6, "nw_ttl": 255, "icmpv6_code": 0}

@@ -1,7 +1,8 @@
 """Operations on sets of numbers, represented as cubes or as ranges.
 
-A cube is a (value, mask) pair whose value has no bits outside its mask. Ranges are (first, last) pairs, ascending, disjoint and not
-adjacent. Cubes with prefix masks can be converted to ranges, which are intersected in linear time instead of pair by pair.
+A cube is a (value, mask) pair whose value has no bits outside its mask. Ranges are (first, last) pairs, ascending,
+disjoint and not adjacent. Cubes with prefix masks can be converted to ranges, which are intersected in linear time
+instead of pair by pair.
 """
 
 from __future__ import annotations
@@ -93,7 +94,10 @@ def to_ranges(cubes: Iterable[Cube], bits: int) -> tuple[Range, ...]:
 
 
 def _within(cubes: Iterable[Cube], bits: int) -> set[Cube]:
-    """The cubes that are contained in another cube. All masks must be prefixes, so that two cubes are either disjoint or nested."""
+    """The cubes that are contained in another cube.
+
+    All masks must be prefixes, so that two cubes are either disjoint or nested.
+    """
     ones = (1 << bits) - 1
     nested: set[Cube] = set()
     last = -1
@@ -117,7 +121,11 @@ def absorb(cubes: Iterable[Cube]) -> tuple[Cube, ...]:
         inner = _within(distinct, tops.pop())
         return tuple(cube for cube in distinct if cube not in inner) if inner else tuple(distinct)
     wider = {mask: [other for other in masks if other != mask and other & mask == other] for mask in masks}
-    return tuple((value, mask) for value, mask in distinct if not any((value & other, other) in distinct for other in wider[mask]))
+    return tuple(
+        (value, mask)
+        for value, mask in distinct
+        if not any((value & other, other) in distinct for other in wider[mask])
+    )
 
 
 def _cross(left: Sequence[Cube], right: Sequence[Cube]) -> tuple[Cube, ...]:

@@ -35,8 +35,9 @@ def _ranges(compare: Compare, top: int) -> tuple[Range, ...]:
 
 
 def _all_of(compares: list[Compare], top: int) -> tuple[Cube, ...]:
-    """The (value, mask) pairs that satisfy all comparisons of one symbol. The `!=` comparisons are merged first, so that thousands of them
-    stay fast.
+    """The (value, mask) pairs that satisfy all comparisons of one symbol.
+
+    The `!=` comparisons are merged first, so that thousands of them stay fast.
     """
     excluded = merge(r for c in compares if c.operator == "!=" for r in _ranges(c._replace(operator="=="), top))
     left = complement(excluded, top)
@@ -80,7 +81,8 @@ def _gather(expression: And | Or) -> tuple[list[Expression], dict[tuple[Symbol, 
 def simplify(expression: Expression, is_resident: Callable[[str], bool]) -> Expression:
     """Rewrite an expression to use only `==`. `TRUE` and `FALSE` are folded away unless they are the whole result.
 
-    `is_resident` returns whether a port is bound to this chassis. The expression must be annotated, so that every symbol is a field.
+    `is_resident` returns whether a port is bound to this chassis. The expression must be annotated, so that every
+    symbol is a field.
     """
     if isinstance(expression, Compare):
         return expression if expression.operator == "==" and expression.mask else _one(expression)

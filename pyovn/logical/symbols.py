@@ -1,4 +1,6 @@
-"""The table of symbols in matches and actions: packet fields, registers and their parts, predicates (ovn-sb(5), Logical_Flow)."""
+"""The table of symbols in matches and actions: packet fields, registers and their parts, predicates (ovn-sb(5),
+Logical_Flow).
+"""
 
 from __future__ import annotations
 
@@ -37,8 +39,8 @@ class Symbol(Value, frozen=True, eq=False):
     needs: str = ""
     """Prerequisites: an expression added to each match that uses the field."""
     crossed: bool = False
-    """Whether each value of the field needs separate OpenFlow matches, because the value determines which other fields a packet has. Such a
-    field cannot be a dimension of a conjunctive match.
+    """Whether each value of the field needs separate OpenFlow matches, because the value determines which other fields
+    a packet has. Such a field cannot be a dimension of a conjunctive match.
     """
     modifiable: bool = True
     full: int = 0
@@ -58,7 +60,9 @@ class Symbol(Value, frozen=True, eq=False):
         return Subfield(self.source, self.offset, self.bits or self.source.bits)
 
 
-def _field(name: str, source: str, needs: str = "", *, nominal: bool = False, crossed: bool = False, fixed: bool = False) -> Symbol:
+def _field(
+    name: str, source: str, needs: str = "", *, nominal: bool = False, crossed: bool = False, fixed: bool = False
+) -> Symbol:
     """A field of a packet or its metadata."""
     found = FIELDS[source]
     level = Level.NOMINAL if nominal else Level.ORDINAL
@@ -75,9 +79,16 @@ def _bits(name: str, parent: Symbol, first: int, last: int | None = None, needs:
     """A subfield: bits `first` to `last` of `parent`."""
     bits = (first if last is None else last) - first + 1
     return Symbol(
-        name, bits, Level.ORDINAL, parent.source, parent, parent.offset + first, needs=needs or parent.needs,
-        modifiable=parent.modifiable, full=(1 << bits) - 1,
-    )  # fmt: skip
+        name,
+        bits,
+        Level.ORDINAL,
+        parent.source,
+        parent,
+        parent.offset + first,
+        needs=needs or parent.needs,
+        modifiable=parent.modifiable,
+        full=(1 << bits) - 1,
+    )
 
 
 def _predicate(name: str, text: str, *, nominal: bool = False) -> Symbol:
@@ -105,17 +116,24 @@ def _registers() -> Iterator[Symbol]:
 
 
 _FLAG_BITS = {
-    "loopback": 0, "force_snat_for_dnat": 2, "force_snat_for_lb": 3, "skip_snat_for_lb": 9, "use_snat_zone": 11, "localnet": 15,
-    "tunnel_rx": 16, "icmp_snat": 17, "from_ctrl": 19, "unsnat_new": 20, "unsnat_not_tracked": 21, "igmp_loopback": 22, "pkt_sampled": 23,
+    "loopback": 0, "force_snat_for_dnat": 2, "force_snat_for_lb": 3, "skip_snat_for_lb": 9, "use_snat_zone": 11,
+    "localnet": 15, "tunnel_rx": 16, "icmp_snat": 17, "from_ctrl": 19, "unsnat_new": 20, "unsnat_not_tracked": 21,
+    "igmp_loopback": 22, "pkt_sampled": 23,
 }  # fmt: skip
 _CT_STATE_BITS = {"new": 0, "est": 1, "rel": 2, "rpl": 3, "inv": 4, "trk": 5, "snat": 6, "dnat": 7}
 _CT_MARK_BITS = {
-    "blocked": (0, 0), "natted": (1, 1), "skip_snat": (2, 2), "force_snat": (3, 3), "obs_stage": (4, 5), "allow_established": (6, 6),
-    "ecmp_reply_port": (16, 31), "obs_collector_id": (16, 23),
-}  # fmt: skip
+    "blocked": (0, 0),
+    "natted": (1, 1),
+    "skip_snat": (2, 2),
+    "force_snat": (3, 3),
+    "obs_stage": (4, 5),
+    "allow_established": (6, 6),
+    "ecmp_reply_port": (16, 31),
+    "obs_collector_id": (16, 23),
+}
 CT_LABEL_BITS = {
-    "ecmp_reply_eth": (32, 79), "label": (96, 127), "obs_point_id": (96, 127), "obs_unused": (0, 95), "acl_id": (80, 95), "nf": (7, 7),
-    "nf_id": (17, 24), "tun_if": (8, 8), "tun_if_id": (80, 95),
+    "ecmp_reply_eth": (32, 79), "label": (96, 127), "obs_point_id": (96, 127), "obs_unused": (0, 95),
+    "acl_id": (80, 95), "nf": (7, 7), "nf_id": (17, 24), "tun_if": (8, 8), "tun_if_id": (80, 95),
 }  # fmt: skip
 
 
@@ -143,7 +161,11 @@ def _metadata() -> Iterator[Symbol]:
 
 def _ethernet() -> Iterator[Symbol]:
     destination = _field("eth.dst", "eth_dst")
-    yield from (destination, _field("eth.src", "eth_src"), _field("eth.type", "eth_type", nominal=True, crossed=True, fixed=True))
+    yield from (
+        destination,
+        _field("eth.src", "eth_src"),
+        _field("eth.type", "eth_type", nominal=True, crossed=True, fixed=True),
+    )
     yield _predicate("eth.bcast", "eth.dst == ff:ff:ff:ff:ff:ff")
     yield _bits("eth.mcast", destination, 40)
     yield _predicate("eth.mcastv6", "eth.dst[32..47] == 0x3333")
@@ -187,8 +209,11 @@ def _icmp() -> Iterator[Symbol]:
     yield _predicate("icmp6", "ip6 && ip.proto == 58", nominal=True)
     yield _predicate("icmp", "icmp4 || icmp6", nominal=True)
     yield from (_field(f"icmp4.{part}", f"icmp_{part}", "icmp4", nominal=True) for part in ("type", "code"))
-    yield from (_field(f"icmp6.{part}", f"icmpv6_{part}", "icmp6", nominal=True, crossed=True) for part in ("type", "code"))
-    # OpenFlow cannot set these three fields, so they have no `source`. ovn-controller sets them (see `actions/fields.py`).
+    yield from (
+        _field(f"icmp6.{part}", f"icmpv6_{part}", "icmp6", nominal=True, crossed=True) for part in ("type", "code")
+    )
+    # OpenFlow cannot set these three fields, so they have no `source`. ovn-controller sets them (see
+    # `actions/fields.py`).
     yield Symbol("icmp4.frag_mtu", 16, Level.NOMINAL, full=0xFFFF)
     yield Symbol("icmp6.frag_mtu", 32, Level.NOMINAL, full=0xFFFFFFFF)
     yield Symbol("icmp4.inner_ip4.src", 32, Level.NOMINAL, full=0xFFFFFFFF)
@@ -219,7 +244,9 @@ SYMBOLS: dict[str, Symbol] = _index(_registers(), _metadata(), _ethernet(), _ip(
 
 
 def _tracked() -> Iterator[Symbol]:
-    """Symbols that take the protocol and ports from connection tracking, so that they also match fragments without a transport header."""
+    """Symbols that take the protocol and ports from connection tracking, so that they also match fragments without a
+    transport header.
+    """
     yield _field("ct_proto", "ct_nw_proto", "ct.trk")
     for protocol, number in (("tcp", 6), ("udp", 17), ("sctp", 132)):
         yield _predicate(protocol, f"ct.trk && !ct.inv && ct_proto == {number}")
@@ -236,6 +263,10 @@ def symbol_definition(symbol: Symbol) -> str:
         return symbol.predicate
     if symbol.parent is not None:
         last = symbol.offset + symbol.bits - 1
-        return f"{symbol.base.name}[{symbol.offset}]" if symbol.bits == 1 else f"{symbol.base.name}[{symbol.offset}..{last}]"
+        return (
+            f"{symbol.base.name}[{symbol.offset}]"
+            if symbol.bits == 1
+            else f"{symbol.base.name}[{symbol.offset}..{last}]"
+        )
     header = symbol.source and (symbol.source.oxm or symbol.source.nxm)
     return header.name if header else symbol.name

@@ -69,8 +69,10 @@ class Pipeline(IntEnum):
         return self.name.lower()
 
     def openflow_table(self, table: int) -> int:
-        """The OpenFlow table of a logical one. Those that only a newer release has are placed apart, so that no other table moves when
-        ovn-northd is upgraded. Raises `LogicalError` if no table is left.
+        """The OpenFlow table of a logical one.
+
+        Those that only a newer release has are placed apart, so that no other table moves when ovn-northd is upgraded.
+        Raises `LogicalError` if no table is left.
         """
         length, more = _LAYOUT[self]
         if table < length:
@@ -90,4 +92,6 @@ def pipeline_of(table: int) -> Pipeline | None:
     """The pipeline whose logical flows an OpenFlow table holds, if any."""
     if Table.INGRESS <= table < Table.INGRESS + INGRESS_LENGTH or Table.MORE_INGRESS <= table < Table.MORE_EGRESS:
         return Pipeline.INGRESS
-    return Pipeline.EGRESS if Table.EGRESS <= table < Table.EGRESS + EGRESS_LENGTH or table >= Table.MORE_EGRESS else None
+    return (
+        Pipeline.EGRESS if Table.EGRESS <= table < Table.EGRESS + EGRESS_LENGTH or table >= Table.MORE_EGRESS else None
+    )

@@ -9,7 +9,10 @@ _TEMPLATE = re.compile(r'"[^"]*"|\^([A-Za-z_][\w.]*)')
 
 
 def expand_templates(text: str, variables: Mapping[str, str]) -> str:
-    """Substitute the template variables outside quoted strings. An undefined variable is left in place, and later causes a syntax error."""
+    """Substitute the template variables outside quoted strings.
+
+    An undefined variable is left in place, and later causes a syntax error.
+    """
     if "^" not in text:
         return text
     return _TEMPLATE.sub(lambda found: variables.get(found[1], found[0]) if found[1] else found[0], text)

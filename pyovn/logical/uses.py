@@ -6,7 +6,8 @@
     >>> action_uses('outport = "db1"; output;').loaded("outport")
     'db1'
 
-The text may come from a user or from any release of ovn-northd, so nothing here raises an error. The results are cached.
+The text may come from a user or from any release of ovn-northd, so nothing here raises an error. The results are
+cached.
 """
 
 from __future__ import annotations
@@ -40,7 +41,10 @@ _CLOSING = (")", "}")
 
 
 class MatchUses:
-    """A match, whose address sets and port groups stay names. One that does not parse has names and fields, but no comparisons."""
+    """A match, whose address sets and port groups stay names.
+
+    One that does not parse has names and fields, but no comparisons.
+    """
 
     def __init__(self, text: str) -> None:
         self.text = text
@@ -152,7 +156,12 @@ def sets_in(comparisons: Iterable[Compare]) -> list[str]:
 
 def _as_equality(part: Expression) -> Expression:
     """Give `BIT` and `BIT == 1` one form."""
-    if isinstance(part, Compare) and isinstance(part.value, int) and part.operator == "!=" and part.mask.bit_count() == 1:
+    if (
+        isinstance(part, Compare)
+        and isinstance(part.value, int)
+        and part.operator == "!="
+        and part.mask.bit_count() == 1
+    ):
         return part._replace(operator="==", value=part.value ^ part.mask)
     return part
 
@@ -198,7 +207,10 @@ class ActionUses:
         return _parsed(self.text)
 
     def calls(self, *keywords: str) -> bool:
-        """Whether one of these keywords occurs outside of strings and comments. The action need not parse, so this is fast."""
+        """Whether one of these keywords occurs outside of strings and comments.
+
+        The action need not parse, so this is fast.
+        """
         if not any(keyword in self.text for keyword in keywords):
             return False
         return any(token.kind == "id" and token.name in keywords for token in tokenize(self.text))

@@ -87,7 +87,9 @@ def parse_network(text: str) -> Network | None:
     if length in _LENGTHS and _IPV4.fullmatch(address):
         number = number_of(address)
         host = 0xFFFFFFFF >> int(length)
-        return Network(address, int(length), _dotted(number & ~host), _dotted(0xFFFFFFFF ^ host), _dotted(number | host))
+        return Network(
+            address, int(length), _dotted(number & ~host), _dotted(0xFFFFFFFF ^ host), _dotted(number | host)
+        )
     try:
         interface = ip_interface(text)
     except ValueError:

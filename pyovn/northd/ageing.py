@@ -1,7 +1,7 @@
 """Parses the ageing thresholds of MAC_Binding and FDB rows.
 
-A router's `mac_binding_age_threshold` is a list of entries separated by `;`, each `SECONDS` or `CIDR:SECONDS`. If several prefixes
-contain an address, the longest one applies.
+A router's `mac_binding_age_threshold` is a list of entries separated by `;`, each `SECONDS` or `CIDR:SECONDS`. If
+several prefixes contain an address, the longest one applies.
 """
 
 from __future__ import annotations
@@ -44,7 +44,9 @@ def parse_thresholds(text: str) -> Thresholds:
 
 def threshold_of(thresholds: Thresholds, address: str) -> int:
     """The age in seconds at which a MAC binding for this address is removed; 0 for never."""
-    return next((seconds for network, seconds in thresholds.networks if in_network(address, network)), thresholds.others)
+    return next(
+        (seconds for network, seconds in thresholds.networks if in_network(address, network)), thresholds.others
+    )
 
 
 def min_threshold(text: str) -> int:

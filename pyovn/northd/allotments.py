@@ -1,5 +1,5 @@
-"""Assigns tunnel keys, other numbers and dynamic addresses to the rows that need them. The query engine reads the results as internal rows
-(`allotted.py`).
+"""Assigns tunnel keys, other numbers and dynamic addresses to the rows that need them. The query engine reads the
+results as internal rows (`allotted.py`).
 
 This state is only a cache: a switch, port or other owner keeps the value that the databases already have for it.
 """
@@ -14,7 +14,15 @@ from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, MAX_VXLAN_PORT_KEY
 from pyovn.northd import allotted, ipam
 from pyovn.northd.allotted import DatapathKey, DynamicAddresses, LeftOut, Numbered, RetiredKeys
 from pyovn.northd.flow import Problem
-from pyovn.northd.key_positions import DATAPATHS, Reached, bound_keys, former_key, had_vxlan, retired_key, stored_position
+from pyovn.northd.key_positions import (
+    DATAPATHS,
+    Reached,
+    bound_keys,
+    former_key,
+    had_vxlan,
+    retired_key,
+    stored_position,
+)
 from pyovn.northd.keys import MAX_DATAPATH_KEY, START, Keys, Position
 from pyovn.northd.router import route_tables, routing_numbers
 from pyovn.northd.southbound.acl_ids import ACL_IDS, MAX_ID
@@ -49,7 +57,10 @@ class Kind(NamedTuple):
 
 
 class Stored:
-    """Looks up the numbers that the southbound database already uses. Each method returns the number of a request's owner, or None."""
+    """Looks up the numbers that the southbound database already uses.
+
+    Each method returns the number of a request's owner, or None.
+    """
 
     def __init__(self, db: Engine, reconciler: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
@@ -97,14 +108,17 @@ class Stored:
     def routing_number(self, request: KeyRequest) -> int | None:
         return self._read(routing_numbers.numbers_in_use).get(request.owner)
 
-    def _read(self, numbers_in_use: Callable[[Engine, Iterable[sb.LogicalFlow]], Mapping[str, int]]) -> Mapping[str, int]:
+    def _read(
+        self, numbers_in_use: Callable[[Engine, Iterable[sb.LogicalFlow]], Mapping[str, int]]
+    ) -> Mapping[str, int]:
         if numbers_in_use not in self._in_flows:
             self._in_flows[numbers_in_use] = numbers_in_use(self._db, self._flows) if self._flows else {}
         return self._in_flows[numbers_in_use]
 
     def forget_flows(self) -> None:
-        """Drop the logical flows that were read at startup. After the first `allot`, the allocators hold all numbers that these
-        flows use.
+        """Drop the logical flows that were read at startup.
+
+        After the first `allot`, the allocators hold all numbers that these flows use.
         """
         self._flows = ()
         self.bound = None
@@ -112,7 +126,10 @@ class Stored:
 
 
 def _kinds(stored: Stored) -> tuple[Kind, ...]:
-    """All kinds of numbers, in order of assignment. The requests of a kind may depend on the numbers of earlier kinds."""
+    """All kinds of numbers, in order of assignment.
+
+    The requests of a kind may depend on the numbers of earlier kinds.
+    """
     return (
         Kind(DatapathKey, DATAPATH_KEYS, Keys(stored.datapath_key, "datapath tunnel ids", lowest=True), max_tunnel_id),
         Kind(allotted.PortKey, PORT_KEYS, Keys(stored.port_key, "port tunnel ids"), max_port_key),
@@ -120,25 +137,41 @@ def _kinds(stored: Stored) -> tuple[Kind, ...]:
         Kind(allotted.Queue, QUEUES, Keys(stored.queue, "queues", lowest=True), MAX_QUEUE),
         Kind(allotted.GroupKey, GROUP_KEYS, Keys(stored.group_key, "multicast group ids", lowest=True), MAX_GROUPS),
         Kind(allotted.AclNumber, ACL_IDS, Keys(stored.acl_id, "ACL ids", lowest=True), MAX_ID),
-        Kind(allotted.SessionPort, SESSION_PORTS, Keys(stored.session_port, "ports", lowest=True, patient=True), LAST_PORT - FIRST_PORT),
-        Kind(allotted.RouteTable, route_tables.ROUTE_TABLES, Keys(stored.route_table, "route tables", lowest=True), route_tables.MAX_TABLE),
         Kind(
-            allotted.RoutingNumber, routing_numbers.ROUTING_NUMBERS,
-            Keys(stored.routing_number, "numbers of groups and chains", lowest=True), routing_numbers.MAX_NUMBER,
+            allotted.SessionPort,
+            SESSION_PORTS,
+            Keys(stored.session_port, "ports", lowest=True, patient=True),
+            LAST_PORT - FIRST_PORT,
         ),
-    )  # fmt: skip
+        Kind(
+            allotted.RouteTable,
+            route_tables.ROUTE_TABLES,
+            Keys(stored.route_table, "route tables", lowest=True),
+            route_tables.MAX_TABLE,
+        ),
+        Kind(
+            allotted.RoutingNumber,
+            routing_numbers.ROUTING_NUMBERS,
+            Keys(stored.routing_number, "numbers of groups and chains", lowest=True),
+            routing_numbers.MAX_NUMBER,
+        ),
+    )
 
 
 class Allotments:
-    """All assigned numbers and addresses. `flows` are the logical flows in the database at startup. Call `Engine.rewind` first, so that all
-    requests are reported as new.
+    """All assigned numbers and addresses.
+
+    `flows` are the logical flows in the database at startup. Call `Engine.rewind` first, so that all requests are
+    reported as new.
     """
 
     def __init__(self, db: Engine, reconciler: Reconciler, flows: Iterable[sb.LogicalFlow]) -> None:
         self._db = db
         self._stored = Stored(db, reconciler, flows)
         self._kinds = _kinds(self._stored)
-        self._datapath_keys, self._port_keys = (kind.keys for kind in self._kinds if kind.row in (DatapathKey, allotted.PortKey))
+        self._datapath_keys, self._port_keys = (
+            kind.keys for kind in self._kinds if kind.row in (DatapathKey, allotted.PortKey)
+        )
         self._gone_datapaths: set[str] = set()
         self._addresses = ipam.Allotter()
         self._is_new = True
@@ -146,7 +179,10 @@ class Allotments:
     @property
     def problems(self) -> list[Problem]:
         """A problem for each request that could not be granted."""
-        return [*(problem for kind in self._kinds for problem in kind.keys.problems.values()), *self._addresses.problems.values()]
+        return [
+            *(problem for kind in self._kinds for problem in kind.keys.problems.values()),
+            *self._addresses.problems.values(),
+        ]
 
     def allot(self) -> None:
         """Assign values for the requests that have changed."""
@@ -159,7 +195,10 @@ class Allotments:
             self._allot_keys(kind)
         self._store_positions()
         given = self._addresses.allot(self._db)
-        self._feed(DynamicAddresses, {port: None if text is None else DynamicAddresses(port, text) for port, text in given.items()})
+        self._feed(
+            DynamicAddresses,
+            {port: None if text is None else DynamicAddresses(port, text) for port, text in given.items()},
+        )
         if self._is_new:
             self._stored.forget_flows()
             self._is_new = False
@@ -178,7 +217,9 @@ class Allotments:
             self._follow_datapaths(gained, gone)
         self._feed(kind.row, rows)
         if kind.row is DatapathKey:
-            self._feed(LeftOut, {owner: None if row or owner in gone else LeftOut(owner) for owner, row in rows.items()})
+            self._feed(
+                LeftOut, {owner: None if row or owner in gone else LeftOut(owner) for owner, row in rows.items()}
+            )
 
     def _has_had_hosts(self) -> bool:
         return bool(self._db.every(sb.Chassis) or stored_position(self._db, DATAPATHS) or retired_key(self._db))
@@ -189,24 +230,33 @@ class Allotments:
         bound = bound_keys(self._db)
         self._stored.bound = bound if self._is_new else None
         self._datapath_keys.cycles = self._port_keys.cycles = True
-        self._datapath_keys.positions[DATAPATHS] = max(stored_position(db, DATAPATHS) or START, Position(0, retired_key(db)))
+        self._datapath_keys.positions[DATAPATHS] = max(
+            stored_position(db, DATAPATHS) or START, Position(0, retired_key(db))
+        )
         self._datapath_keys.touched[DATAPATHS] = None
         datapaths = db.items(DATAPATH_KEYS)
         self._follow_datapaths(datapaths, set())
-        requested = {(request.scope, request.requested) for request in (*datapaths, *db.items(PORT_KEYS)) if request.requested}
+        requested = {
+            (request.scope, request.requested) for request in (*datapaths, *db.items(PORT_KEYS)) if request.requested
+        }
         for scope in (DATAPATHS, *(request.owner for request in datapaths)):
-            keys, highest = (self._datapath_keys, max_tunnel_id(db)) if scope == DATAPATHS else (self._port_keys, max_port_key(db))
+            keys, highest = (
+                (self._datapath_keys, max_tunnel_id(db)) if scope == DATAPATHS else (self._port_keys, max_port_key(db))
+            )
             for key in sorted(keys.taken(scope) | bound.get(scope, set())):
                 if key <= highest and (scope, key) not in requested:
                     keys.pass_over(scope, key)
 
     def _follow_datapaths(self, requests: Iterable[KeyRequest], gone: set[str]) -> None:
-        """Read the positions of new datapaths' ports, and record the highest key of a deleted datapath for SB_Global."""
+        """Read the positions of new datapaths' ports, and record the highest key of a deleted datapath for
+        SB_Global.
+        """
         db = self._db
         ports = self._port_keys
         for request in requests:
             stored = stored_position(db, request.owner)
-            # A datapath with a requested key keeps it when the southbound database is lost, so its ports' position is always needed.
+            # A datapath with a requested key keeps it when the southbound database is lost, so its ports' position is
+            # always needed.
             if stored or request.requested:
                 ports.positions[request.owner] = max(stored or START, ports.positions.get(request.owner, START))
                 ports.touched[request.owner] = None
@@ -217,7 +267,9 @@ class Allotments:
             self._feed(RetiredKeys, {"": RetiredKeys("", retired)})
 
     def _store_positions(self) -> None:
-        """Feed the positions that have changed to the engine, from which they are written to the northbound database."""
+        """Feed the positions that have changed to the engine, from which they are written to the northbound
+        database.
+        """
         for scope, bound in (self._stored.bound or {}).items():
             # Ports were deleted while no ovn-northd was active, and their bindings are about to go.
             if scope in self._port_keys.positions and not bound <= self._port_keys.taken(scope):
@@ -233,7 +285,10 @@ class Allotments:
         self._feed(Reached, rows)
 
     def _feed(self, table: type[Any], rows: Mapping[str, Any]) -> None:
-        """Feed the changed rows to the engine; None deletes a row. The first call also deletes all other rows of the table."""
+        """Feed the changed rows to the engine; None deletes a row.
+
+        The first call also deletes all other rows of the table.
+        """
         db = self._db
         if self._is_new:
             rows = {**dict.fromkeys(db.every(table)), **rows}

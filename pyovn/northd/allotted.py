@@ -33,13 +33,17 @@ class PortKey(Numbered):
 
 
 class ContainerTag(Numbered):
-    """The VLAN tag that separates a nested container's traffic from that of its VM, by the uuid of its Logical_Switch_Port."""
+    """The VLAN tag that separates a nested container's traffic from that of its VM, by the uuid of its
+    Logical_Switch_Port.
+    """
 
     __slots__ = ()
 
 
 class WithdrawnTag(Numbered):
-    """A value in `tag` that came from a `tag_request` which a client has cleared, by the uuid of the Logical_Switch_Port."""
+    """A value in `tag` that came from a `tag_request` which a client has cleared, by the uuid of the
+    Logical_Switch_Port.
+    """
 
     __slots__ = ()
 
@@ -51,14 +55,18 @@ class Queue(Numbered):
 
 
 class SessionPort(Numbered):
-    """The UDP source port of a BFD session, as an index from 1 into the port range. Keyed by router port and remote address."""
+    """The UDP source port of a BFD session, as an index from 1 into the port range.
+
+    Keyed by router port and remote address.
+    """
 
     __slots__ = ()
 
 
 class GroupKey(Numbered):
-    """The tunnel key of a multicast group learned by IGMP or MLD, as an offset into the range of such keys. Keyed by datapath UUID and
-    group name.
+    """The tunnel key of a multicast group learned by IGMP or MLD, as an offset into the range of such keys.
+
+    Keyed by datapath UUID and group name.
     """
 
     __slots__ = ()
@@ -79,7 +87,8 @@ class RouteTable(Numbered):
 class RoutingNumber(Numbered):
     """The register value that identifies an ECMP policy or route, a route group, or a policy chain.
 
-    Policies and routes are keyed by UUID. Groups and chains are keyed by the router's UUID and the destination or the chain's name.
+    Policies and routes are keyed by UUID. Groups and chains are keyed by the router's UUID and the destination or the
+    chain's name.
     """
 
     __slots__ = ()

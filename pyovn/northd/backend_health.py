@@ -1,7 +1,8 @@
 """Selects the backends of a VIP that get new connections: all backends, or those whose health checks succeed.
 
-The chassis of a backend's port sends the probes and reports the result in Service_Monitor. A backend without a result waits for it
-while another backend of its VIP is online. Otherwise it is used, so that a new check or a rebuilt southbound database drops nothing.
+The chassis of a backend's port sends the probes and reports the result in Service_Monitor. A backend without a result
+waits for it while another backend of its VIP is online. Otherwise it is used, so that a new check or a rebuilt
+southbound database drops nothing.
 """
 
 from __future__ import annotations
@@ -23,7 +24,9 @@ ONLINE = "online"
 
 
 class Probe(NamedTuple):
-    """A health check of one backend: its logical port, the probes' source address, and its availability zone if that is another one."""
+    """A health check of one backend: its logical port, the probes' source address, and its availability zone if that is
+    another one.
+    """
 
     backend: Endpoint
     logical_port: str
@@ -36,7 +39,9 @@ def health_check(db: Engine, balancer: str, vip: str) -> nb.LoadBalancerHealthCh
     """The load balancer's health check whose `vip` column equals the given VIP."""
     row = db.get(nb.LoadBalancer, balancer)
     # SCTP load balancers have no health checks, because OVN cannot probe SCTP.
-    checks = (db.get(nb.LoadBalancerHealthCheck, ref) for ref in (row.health_check if row and row.protocol != "sctp" else ()))
+    checks = (
+        db.get(nb.LoadBalancerHealthCheck, ref) for ref in (row.health_check if row and row.protocol != "sctp" else ())
+    )
     return next((check for check in checks if check is not None and check.vip == vip), None)
 
 
@@ -69,8 +74,9 @@ def port_of(db: Engine, probe: Probe) -> SwitchPort | None:
 
 
 def prober(db: Engine, lb: Balancer, probe: Probe) -> RouterPort | None:
-    """The router port that owns the probes' source address. It must be attached to the backend's switch, and its router must have the load
-    balancer; otherwise None.
+    """The router port that owns the probes' source address.
+
+    It must be attached to the backend's switch, and its router must have the load balancer; otherwise None.
     """
     port = port_of(db, probe) if not probe.az else None
     for ref in sides_towards_routers(db, port.switch) if port else ():
@@ -94,13 +100,25 @@ def probed(db: Engine, found: Balancer) -> Iterator[tuple[Vip, Probe]]:
 @query
 def monitor_mac(db: Engine) -> str:
     """The source MAC address of health check probes, unless a router port owns the probes' source IP address."""
-    return next((global_option(db, GlobalOptions.svc_monitor_mac) or made_mac(f"{ref} monitor") for ref in db.every(nb.NBGlobal)), "")
+    return next(
+        (
+            global_option(db, GlobalOptions.svc_monitor_mac) or made_mac(f"{ref} monitor")
+            for ref in db.every(nb.NBGlobal)
+        ),
+        "",
+    )
 
 
 @query
 def monitored_mac(db: Engine) -> str:
     """The destination MAC address of probes of network functions."""
-    return next((global_option(db, GlobalOptions.svc_monitor_mac_dst) or made_mac(f"{ref} monitored") for ref in db.every(nb.NBGlobal)), "")
+    return next(
+        (
+            global_option(db, GlobalOptions.svc_monitor_mac_dst) or made_mac(f"{ref} monitored")
+            for ref in db.every(nb.NBGlobal)
+        ),
+        "",
+    )
 
 
 def is_probed(db: Engine, probe: Probe) -> bool:
@@ -156,12 +174,20 @@ def _available(db: Engine, found: Balancer, vip: Vip, distributed: bool, checked
         usable = usable_results({result for _, result in results})
         probes = [probe for probe, result in results if result in usable]
     for probe in probes:
-        # A distributed load balancer uses only backends on the local chassis, so the action must name each backend's logical port.
+        # A distributed load balancer uses only backends on the local chassis, so the action must name each backend's
+        # logical port.
         port = f'"{probe.logical_port}":' if distributed else ""
         backend = probe.backend
-        yield f"{port}[{backend.address}]:{backend.port}" if backend.is_ipv6 else f"{port}{backend.address}:{backend.port}"
+        yield (
+            f"{port}[{backend.address}]:{backend.port}"
+            if backend.is_ipv6
+            else f"{port}{backend.address}:{backend.port}"
+        )
 
 
 def usable_results(results: set[str | None]) -> set[str | None]:
-    """The results with which a backend gets connections, given the results of all backends of its VIP. None stands for no result."""
+    """The results with which a backend gets connections, given the results of all backends of its VIP.
+
+    None stands for no result.
+    """
     return {ONLINE} if ONLINE in results else {None}

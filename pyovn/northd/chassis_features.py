@@ -1,5 +1,6 @@
-"""The features that chassis report in `other_config`. During an upgrade, ovn-northd uses only features that every `ovn-controller`
-supports.
+"""The features that chassis report in `other_config`.
+
+During an upgrade, ovn-northd uses only features that every `ovn-controller` supports.
 """
 
 from __future__ import annotations
@@ -71,7 +72,10 @@ _ANNOUNCED = index((Chassis, _announced))
 
 @query
 def everywhere(db: Engine, feature: str) -> bool:
-    """Whether all chassis support a feature. Also true if there are no chassis, or if `ignore_chassis_features` is set."""
+    """Whether all chassis support a feature.
+
+    Also true if there are no chassis, or if `ignore_chassis_features` is set.
+    """
     return is_on(db, GlobalOptions.ignore_chassis_features) or not _ANNOUNCED(db, (feature, False))
 
 

@@ -20,8 +20,10 @@ from pyovn.schemas import sb
 
 
 class Compilation:
-    """The assigned numbers, and the desired and the existing southbound rows. The query engine must have been fed all rows that
-    `southbound` has. Of the logical flows, only those of `collections` are generated.
+    """The assigned numbers, and the desired and the existing southbound rows.
+
+    The query engine must have been fed all rows that `southbound` has. Of the logical flows, only those of
+    `collections` are generated.
     """
 
     def __init__(self, db: Engine, southbound: Store, collections: FlowCollections = COLLECTIONS) -> None:
@@ -38,7 +40,10 @@ class Compilation:
         self.deadlines = Deadlines()
 
     def saw(self, changes: list[Change]) -> bool:
-        """Apply southbound changes. Returns False if this object must be rebuilt, because another client has rewritten the database."""
+        """Apply southbound changes.
+
+        Returns False if this object must be rebuilt, because another client has rewritten the database.
+        """
         if not self.reconciler.saw(changes):
             return False
         self.flows.saw(changes)
@@ -60,8 +65,9 @@ class Compilation:
         self.deadlines.want(db.take(DEADLINES))
 
     def operations(self, wall_ms: int) -> list[Operation]:
-        """The operations that the southbound database still needs. An operation is returned again on each call, until its effect is seen in
-        the database.
+        """The operations that the southbound database still needs.
+
+        An operation is returned again on each call, until its effect is seen in the database.
         """
         db = self._db
         reconciler = self.reconciler

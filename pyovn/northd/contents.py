@@ -1,9 +1,10 @@
 """Lists the flow generators for each kind of northbound row.
 
-A generator is a function of the engine and one parsed row (see `topology.py`); it yields flows for the row's datapath. Each generator
-for a switch or router is recomputed separately. A port's generators are recomputed together, because there are many ports with few flows
-each. Some generators take *traits* instead of a row: a tuple of the few properties that their flows depend on, such as `Switching`. Such
-a generator runs once for all switches or routers with equal traits.
+A generator is a function of the engine and one parsed row (see `topology.py`); it yields flows for the row's datapath.
+Each generator for a switch or router is recomputed separately. A port's generators are recomputed together, because
+there are many ports with few flows each. Some generators take *traits* instead of a row: a tuple of the few properties
+that their flows depend on, such as `Switching`. Such a generator runs once for all switches or routers with equal
+traits.
 """
 
 from __future__ import annotations
@@ -424,13 +425,23 @@ _UNITS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Placed]]], ...] = (
 )
 
 FLOWS = bag(*((source, _sampled(unit)) for source, unit in _UNITS))
-"""All logical flows, except `COMMON_FLOWS` and the flows for pairs of router ports, which `COLLECTIONS` lists separately."""
+"""All logical flows, except `COMMON_FLOWS` and the flows for pairs of router ports, which `COLLECTIONS` lists
+separately.
+"""
 
-_SHARING = ((LogicalSwitch, switching, SWITCHING), (LogicalSwitch, filtering, FILTERING), (LogicalRouter, routing, ROUTING))
+_SHARING = (
+    (LogicalSwitch, switching, SWITCHING),
+    (LogicalSwitch, filtering, FILTERING),
+    (LogicalRouter, routing, ROUTING),
+)
 _SCOPES = [(index((table, _by_traits(traits_of))), generators) for table, traits_of, generators in _SHARING]
 
-COMMON_FLOWS = bag(*((scopes, _sampled(_of_traits(generator))) for scopes, generators in _SCOPES for generator in generators))
-"""The flows that many switches or routers share, because they depend only on a few properties (`Switching`, `Filtering`, `Routing`)."""
+COMMON_FLOWS = bag(
+    *((scopes, _sampled(_of_traits(generator))) for scopes, generators in _SCOPES for generator in generators)
+)
+"""The flows that many switches or routers share, because they depend only on a few properties (`Switching`,
+`Filtering`, `Routing`).
+"""
 
 FlowCollections = tuple[Each[Placed] | Cross[Placed], ...]
 
@@ -441,7 +452,9 @@ _OF_PORTS = (switch_port_flows, router_port_flows)
 _OTHER_FLOWS = bag(*((source, _sampled(unit)) for source, unit in _UNITS if unit not in _OF_PORTS))
 
 WITHOUT_PORTS: FlowCollections = (_OTHER_FLOWS, *COLLECTIONS[1:])
-"""`COLLECTIONS` without the flows that each port adds to its own switch or router, for a copy that compiles these on demand."""
+"""`COLLECTIONS` without the flows that each port adds to its own switch or router, for a copy that compiles these on
+demand.
+"""
 
 
 def flows_of_ports(switch_ports: Each[str], router_ports: Each[str]) -> Each[Placed]:

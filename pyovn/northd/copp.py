@@ -7,8 +7,8 @@ from pyovn.query import Engine, query
 from pyovn.schemas.nb import Copp, Meter
 
 PROTOCOLS = (
-    "arp", "arp-resolve", "bfd", "dhcpv4-opts", "dhcpv4-relay", "dhcpv6-opts", "dns", "event-elb", "icmp4-error", "icmp6-error", "igmp",
-    "nd-na", "nd-ns", "nd-ns-resolve", "nd-ra-opts", "reject", "svc-monitor", "tcp-reset",
+    "arp", "arp-resolve", "bfd", "dhcpv4-opts", "dhcpv4-relay", "dhcpv6-opts", "dns", "event-elb", "icmp4-error",
+    "icmp6-error", "igmp", "nd-na", "nd-ns", "nd-ns-resolve", "nd-ra-opts", "reject", "svc-monitor", "tcp-reset",
 )  # fmt: skip
 """The kinds of packets that can have a meter: keys of Copp.meters."""
 

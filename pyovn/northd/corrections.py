@@ -1,7 +1,7 @@
 """Builds the operations that update existing rows.
 
-A column that other clients also write is changed by key or under a condition, so that their changes are not undone. For a large set or
-map with few changes, only the difference is sent.
+A column that other clients also write is changed by key or under a condition, so that their changes are not undone. For
+a large set or map with few changes, only the difference is sent.
 """
 
 from __future__ import annotations
@@ -13,7 +13,15 @@ from pyovn.ovsdb.operation import Condition, Mutate, Mutation, Operation, Update
 from pyovn.ovsdb.row import Table
 
 STATUS_COLUMNS = {
-    "NB_Global": ("options", "external_ids", "sb_cfg", "hv_cfg", "nb_cfg_timestamp", "sb_cfg_timestamp", "hv_cfg_timestamp"),
+    "NB_Global": (
+        "options",
+        "external_ids",
+        "sb_cfg",
+        "hv_cfg",
+        "nb_cfg_timestamp",
+        "sb_cfg_timestamp",
+        "hv_cfg_timestamp",
+    ),
     "Logical_Switch": ("external_ids:ovn-last-tunnel-key",),
     "Logical_Router": ("external_ids:ovn-last-tunnel-key",),
     "Logical_Switch_Port": ("up", "dynamic_addresses", "tag"),
@@ -31,7 +39,9 @@ SHARED_COLUMNS = STATUS_COLUMNS | {
     "Port_Binding": ("chassis", "options"),
     "Service_Monitor": ("status",),
 }
-"""The columns that both ovn-northd and other clients write, by table. The BFD entry applies to the northbound and the southbound table."""
+"""The columns that both ovn-northd and other clients write, by table. The BFD entry applies to the northbound and the
+southbound table.
+"""
 
 LARGE = 32
 """A set or map with fewer elements than this is rewritten in full instead of mutated."""
@@ -39,7 +49,9 @@ FEW = 4
 """It is also sent whole if more than 1/FEW of its elements change."""
 
 
-def corrections(table: type[Table], uuid: str, before: Mapping[str, Any], wanted: Mapping[str, Any]) -> Iterator[Operation]:
+def corrections(
+    table: type[Table], uuid: str, before: Mapping[str, Any], wanted: Mapping[str, Any]
+) -> Iterator[Operation]:
     """The operations that change a row from `before` to `wanted`."""
     shared = SHARED_COLUMNS.get(table.__table__, ())
     whole: dict[str, Any] = {}
@@ -59,7 +71,10 @@ def corrections(table: type[Table], uuid: str, before: Mapping[str, Any], wanted
 
 
 def _keys(name: str, before: dict[str, str], wanted: dict[str, str]) -> list[Mutation]:
-    """The mutations that turn the map `before` into `wanted`. They do not touch a key that another client has changed meanwhile."""
+    """The mutations that turn the map `before` into `wanted`.
+
+    They do not touch a key that another client has changed meanwhile.
+    """
     named = (("delete", before.items() - wanted.items()), ("insert", wanted.items() - before.items()))
     return [Mutation(name, mutator, dict(sorted(pairs))) for mutator, pairs in named if pairs]
 

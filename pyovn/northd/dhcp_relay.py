@@ -1,5 +1,5 @@
-"""DHCP relay (RFC 2131): a switch sends its clients' DHCP messages to a router, which forwards them to the DHCP server and returns the
-replies.
+"""DHCP relay (RFC 2131): a switch sends its clients' DHCP messages to a router, which forwards them to the DHCP server
+and returns the replies.
 """
 
 from __future__ import annotations
@@ -34,13 +34,19 @@ def server(db: Engine, ref: str) -> str | None:
 
 @query
 def relaying_port(db: Engine, switch_ref: str) -> str | None:
-    """The switch's `dhcp_relay_port`: the name of its port to the relaying router. None if unset; the name may be ""."""
+    """The switch's `dhcp_relay_port`: the name of its port to the relaying router.
+
+    None if unset; the name may be "".
+    """
     facts = switch(db, switch_ref)
     return facts.other_config.get(SwitchConfig.dhcp_relay_port) if facts else None
 
 
 def agent_network(port: RouterPort) -> Network | None:
-    """The network with the relay agent's address: that of `dhcpv4_primary_ip`, or else the first. None if the port has no such address."""
+    """The network with the relay agent's address: that of `dhcpv4_primary_ip`, or else the first.
+
+    None if the port has no such address.
+    """
     primary = RouterPortOptions.dhcpv4_primary_ip(port.options)
     return next((network for network in port.ipv4 if primary in ("", network.address)), None)
 
@@ -68,7 +74,9 @@ def from_clients(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 
 def by_router(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """The router's relay flows: check a DHCP request or reply, rewrite its addresses, and forward it to the server or the client."""
+    """The router's relay flows: check a DHCP request or reply, rewrite its addresses, and forward it to the server or
+    the client.
+    """
     network = agent_network(port)
     address = server(db, port.uuid)
     side = switch_port(db, port.peer) if port.peer else None
@@ -85,8 +93,13 @@ def by_router(db: Engine, port: RouterPort) -> Iterator[Flow]:
     yield Flow(Stage.LR_IN_DHCP_RELAY_REQ, 100, asked, onwards, hint=hint)
     yield Flow(Stage.LR_IN_DHCP_RELAY_REQ, 1, f"{asked} == 0", f"{DROP} {REQUEST}", hint=hint)
     replies = f"ip4.src == {address} && ip4.dst == {own}"
-    yield Flow(Stage.LR_IN_IP_INPUT, 110, f"{replies} && ip.frag == 0 && {SERVER_PORTS}", f"{NEXT} {RESPONSE}", hint=hint)
-    check = f"{RELAY_DESTINATION} = ip4.dst; {RELAY_RESPONSE_GOOD} = dhcp_relay_resp_chk({own}, {address}); {NEXT} {RESPONSE}"
+    yield Flow(
+        Stage.LR_IN_IP_INPUT, 110, f"{replies} && ip.frag == 0 && {SERVER_PORTS}", f"{NEXT} {RESPONSE}", hint=hint
+    )
+    check = (
+        f"{RELAY_DESTINATION} = ip4.dst; {RELAY_RESPONSE_GOOD} = dhcp_relay_resp_chk({own}, {address}); "
+        f"{NEXT} {RESPONSE}"
+    )
     yield Flow(Stage.LR_IN_DHCP_RELAY_RESP_CHK, 100, f"{replies} && {SERVER_PORTS}", check, hint=hint, meter=meter)
     replied = f"ip4.src == {address} && {RELAY_DESTINATION} == {own} && {SERVER_PORTS} && {RELAY_RESPONSE_GOOD}"
     back = f"ip4.src = {own}; udp.dst = 68; outport = {port.json}; output; {RESPONSE}"

@@ -1,5 +1,5 @@
-"""Sampling of dropped packets (`debug_drop_collector_set`): every drop flow gets a `sample` action whose observation point is the flow's
-cookie.
+"""Sampling of dropped packets (`debug_drop_collector_set`): every drop flow gets a `sample` action whose observation
+point is the flow's cookie.
 """
 
 from __future__ import annotations

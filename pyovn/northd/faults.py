@@ -1,8 +1,9 @@
 """Finds the row that caused a transaction to be refused, and the operations that can be sent without it.
 
-ovn-northd's rows refer to each other, and hosts must see each of its transactions whole. So ovn-northd identifies the bad row from the
-OVSDB server's error and sends all other operations together again. `query/edits/writer.py` splits a refused transaction instead. That
-method needs no error text, but is only correct for rows that are independent of each other.
+ovn-northd's rows refer to each other, and hosts must see each of its transactions whole. So ovn-northd identifies the
+bad row from the OVSDB server's error and sends all other operations together again. `query/edits/writer.py` splits a
+refused transaction instead. That method needs no error text, but is only correct for rows that are independent of each
+other.
 """
 
 from __future__ import annotations
@@ -27,7 +28,8 @@ RETRY_S = 1.0
 """The minimum delay, in seconds, before a refused row is retried."""
 
 MAX_REPEATED = 20_000
-"""The limit on operations that are resent to find a table's bad rows, since the OVSDB server reports one error per transaction.
+"""The limit on operations that are resent to find a table's bad rows, since the OVSDB server reports one error per
+transaction.
 
 Beyond the limit, all operations of the failing kind (insert, update and so on) on that table are skipped.
 """
@@ -77,11 +79,18 @@ def subject_of(operation: Write) -> Subject:
     if isinstance(operation, Insert):
         return Subject(operation.table, operation.uuid or "", Insert, ())
     columns = [each.column for each in operation.mutations] if isinstance(operation, Mutate) else values_in(operation)
-    return Subject(operation.table, operation.where[0].value if operation.where else "", type(operation), tuple(dict.fromkeys(columns)))
+    return Subject(
+        operation.table,
+        operation.where[0].value if operation.where else "",
+        type(operation),
+        tuple(dict.fromkeys(columns)),
+    )
 
 
 def by_subject(operations: Iterable[Operation]) -> Operations:
-    """Key a transaction's operations by `Subject` (row and columns), so that transactions can be compared regardless of order."""
+    """Key a transaction's operations by `Subject` (row and columns), so that transactions can be compared regardless of
+    order.
+    """
     return {subject_of(operation): operation for operation in singly(operations)}
 
 
@@ -112,8 +121,8 @@ class Fault:
     def saw(self, changes: Iterable[Change]) -> None:
         """Set `has_news` if one of `changes` may remove the error.
 
-        Such changes are: a change of RBAC permissions, a change of a row involved, the removal of a reference to such a row, and a
-        deletion from a table that the error names.
+        Such changes are: a change of RBAC permissions, a change of a row involved, the removal of a reference to such a
+        row, and a deletion from a table that the error names.
         """
         message = str(self.error)
         uuids = {subject.uuid for subject in self.operations}.union(_UUID.findall(message))
@@ -140,15 +149,22 @@ def _references(table: type[Table], values: Mapping[str, Any]) -> Iterator[tuple
             yield from ((name, uuid) for uuid in atoms)
 
 
-def blame(sent: Sequence[Operation], pending: Pending, offered: Operations, known: Sequence[Fault], store: Store) -> Fault:
-    """Find the operations that caused the transaction `sent` to be refused. `offered` are all pending operations; `sent` omitted those of
-    the `known` faults.
+def blame(
+    sent: Sequence[Operation], pending: Pending, offered: Operations, known: Sequence[Fault], store: Store
+) -> Fault:
+    """Find the operations that caused the transaction `sent` to be refused.
+
+    `offered` are all pending operations; `sent` omitted those of the `known` faults.
     """
     assert pending.error is not None
     subjects = [subject_of(operation) for operation in singly(sent)]
-    # An in-process database returns one result for a whole `InsertRows`. Count its other rows too, to get the index of the failed
-    # operation.
-    bulk = [len(each.rows) - 1 for each, result in zip(sent, pending.results) if isinstance(each, InsertRows) and result.uuid is None]
+    # An in-process database returns one result for a whole `InsertRows`. Count its other rows too, to get the index of
+    # the failed operation.
+    bulk = [
+        len(each.rows) - 1
+        for each, result in zip(sent, pending.results)
+        if isinstance(each, InsertRows) and result.uuid is None
+    ]
     failed = len(pending.results) + sum(bulk)
     is_located = failed < len(subjects) and pending.error.tag != "duplicate uuid"
     culprits = [subjects[failed]] if is_located else _named(subjects, str(pending.error))
@@ -173,7 +189,9 @@ def _named(subjects: Sequence[Subject], message: str) -> list[Subject]:
     """
     named = [subject for uuid in _UUID.findall(message) for subject in subjects if subject.uuid == uuid]
     if not named:
-        return [subject for subject in subjects if subject.kind is Insert and f'"{subject.table.__table__}"' in message][-1:]
+        return [
+            subject for subject in subjects if subject.kind is Insert and f'"{subject.table.__table__}"' in message
+        ][-1:]
     row = min(named, key=lambda subject: subject.kind is not Insert)[:2]
     return [subject for subject in subjects if subject[:2] == row]
 
@@ -182,7 +200,9 @@ def _described(subject: Subject, operation: Write | None, store: Store) -> str:
     row = store.rows(subject.table).get(subject.uuid)  # type: ignore[call-overload]
     values = {**(values_of(row) if row else {}), **(values_in(operation) if operation else {})}
     name = next((values[column] for column in NAMES if values.get(column)), values.get("external_ids", {}).get("name"))
-    what = {Insert: "the new", Delete: "the deletion of"}.get(subject.kind, f"the change of {', '.join(sorted(subject.columns))} in")
+    what = {Insert: "the new", Delete: "the deletion of"}.get(
+        subject.kind, f"the change of {', '.join(sorted(subject.columns))} in"
+    )
     return " ".join(filter(None, (what, subject.table.__table__, subject.uuid, f"({_short(name)})" if name else "")))
 
 
@@ -195,7 +215,9 @@ def _short(text: str) -> str:
 
 
 def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tuple[list[Operation], list[Write]]:
-    """Split operations into those to send and those to leave out: the faulty ones, and any that require a row that is left out."""
+    """Split operations into those to send and those to leave out: the faulty ones, and any that require a row that is
+    left out.
+    """
     left_out = {subject: operation for subject, operation in offered.items() if subject in at_fault}
     while True:
         absent = {subject.uuid for subject in left_out if subject.kind is Insert}
@@ -203,10 +225,18 @@ def split(offered: Operations, at_fault: Container[Subject], store: Store) -> tu
         if not needy:
             break
         left_out |= needy
-    kept = [reduced for subject, each in offered.items() if subject not in left_out and (reduced := _without(each, absent, store))]
+    kept = [
+        reduced
+        for subject, each in offered.items()
+        if subject not in left_out and (reduced := _without(each, absent, store))
+    ]
     # The server garbage-collects a new row of a non-root table if nothing refers to it, so do not send one.
     referenced = {uuid for each in kept for _, uuid in _references(each.table, values_in(each))}
-    lasting = (each for each in kept if not isinstance(each, Insert) or table_schema(each.table).is_root or each.uuid in referenced)
+    lasting = (
+        each
+        for each in kept
+        if not isinstance(each, Insert) or table_schema(each.table).is_root or each.uuid in referenced
+    )
     return list(lasting), list(left_out.values())
 
 
@@ -227,8 +257,12 @@ def _without(operation: Write, absent: Collection[str], store: Store) -> Write |
     if isinstance(operation, Insert):
         return operation._replace(row={**values, **left})
     if isinstance(operation, Mutate):
-        parts = (each._replace(value=left[each.column]) if each.mutator == "insert" else each for each in operation.mutations)
+        parts = (
+            each._replace(value=left[each.column]) if each.mutator == "insert" else each for each in operation.mutations
+        )
         mutations = [each for each in parts if each.value]
         return operation._replace(mutations=mutations) if mutations else None
     row = store.rows(operation.table)[operation.where[0].value]
-    return operation._replace(row={**values, **left}) if {**values_of(row), **values, **left} != values_of(row) else None
+    return (
+        operation._replace(row={**values, **left}) if {**values_of(row), **values, **left} != values_of(row) else None
+    )

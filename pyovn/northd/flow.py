@@ -38,7 +38,9 @@ class _FlowFields(NamedTuple):
 
 
 _SOURCES: dict[tuple[int, int], str] = {}
-"""A cache of `source` strings by calling function and instruction, because finding the line costs as much as creating the flow."""
+"""A cache of `source` strings by calling function and instruction, because finding the line costs as much as creating
+the flow.
+"""
 
 
 class Flow(_FlowFields):
@@ -47,13 +49,24 @@ class Flow(_FlowFields):
     __slots__ = ()
 
     def __new__(
-        cls, stage: Stage, priority: int, match: str, actions: str, hint: str = "", *,
-        meter: str | None = None, port: str | None = None, desc: str | None = None, tracked: bool = False,
-    ) -> Flow:  # fmt: skip
+        cls,
+        stage: Stage,
+        priority: int,
+        match: str,
+        actions: str,
+        hint: str = "",
+        *,
+        meter: str | None = None,
+        port: str | None = None,
+        desc: str | None = None,
+        tracked: bool = False,
+    ) -> Flow:
         """A flow whose `source` is the line of this call."""
         caller = _getframe(1)
         call = id(caller.f_code), caller.f_lasti
-        source = _SOURCES.get(call) or _SOURCES.setdefault(call, f"{caller.f_code.co_filename.rpartition('/')[2]}:{caller.f_lineno}")
+        source = _SOURCES.get(call) or _SOURCES.setdefault(
+            call, f"{caller.f_code.co_filename.rpartition('/')[2]}:{caller.f_lineno}"
+        )
         return tuple.__new__(cls, (stage, priority, match, actions, meter, port, desc, tracked, hint, source))
 
 
@@ -91,10 +104,18 @@ def quoted(name: str) -> str:
     return f'"{name if is_plain else name.translate(_ESCAPES)}"'
 
 
-_ESCAPES = str.maketrans({
-    '"': '\\"', "\\": "\\\\", "\n": "\\n", "\t": "\\t", "\r": "\\r", "\b": "\\b", "\f": "\\f",
-    **{chr(code): f"\\u{code:04x}" for code in range(32) if chr(code) not in "\n\t\r\b\f"},
-})  # fmt: skip
+_ESCAPES = str.maketrans(
+    {
+        '"': '\\"',
+        "\\": "\\\\",
+        "\n": "\\n",
+        "\t": "\\t",
+        "\r": "\\r",
+        "\b": "\\b",
+        "\f": "\\f",
+        **{chr(code): f"\\u{code:04x}" for code in range(32) if chr(code) not in "\n\t\r\b\f"},
+    }
+)
 
 
 forward(__name__, nbctl="pyovn.catalogue.fix:nbctl")

@@ -24,16 +24,23 @@ HOLDERS: dict[type[Table], tuple[str, tuple[type[Table], ...]]] = {
     nb.LogicalRouterPolicy: ("policies", (nb.LogicalRouter,)),
     nb.LoadBalancer: ("load_balancer", (nb.LogicalSwitch, nb.LogicalRouter, nb.LoadBalancerGroup)),
 }
-"""For each northbound table of rules (ACL, NAT and so on): the column that refers to such a rule, and the tables that have this column."""
+"""For each northbound table of rules (ACL, NAT and so on): the column that refers to such a rule, and the tables that
+have this column.
+"""
 
 
 class FlowRows:
-    """Maps logical flows to northbound rows, using a `Northd` that has finished compiling. The databases must not change afterwards."""
+    """Maps logical flows to northbound rows, using a `Northd` that has finished compiling.
+
+    The databases must not change afterwards.
+    """
 
     def __init__(self, compiler: Northd) -> None:
         self._compiler = compiler
         self._provenance = Provenance(compiler.db)
-        self._rows: dict[str, Table] = {uuid: row for table in tables_of(nb).values() for uuid, row in compiler.nb.rows(table).items()}
+        self._rows: dict[str, Table] = {
+            uuid: row for table in tables_of(nb).values() for uuid, row in compiler.nb.rows(table).items()
+        }
         self._members = compiler.db.items(MEMBERS)
         self._wanted: dict[Identity, list[tuple[Any, Placed]]] = {}
         for collection in COLLECTIONS:
@@ -41,7 +48,10 @@ class FlowRows:
                 self._wanted.setdefault(identity_of(placed.flow), []).append((collection, placed))
 
     def behind(self, flow: sb.LogicalFlow, datapath: str | None = None) -> list[Table]:
-        """The rows that produce a flow, on one southbound datapath or on any. Empty if ovn-northd would not generate the flow."""
+        """The rows that produce a flow, on one southbound datapath or on any.
+
+        Empty if ovn-northd would not generate the flow.
+        """
         here = None if datapath is None else owner(self._compiler.db, datapath)
         uuids = set[str]()
         for collection, placed in self._wanted.get(identity_of_row(flow), ()):
@@ -51,12 +61,15 @@ class FlowRows:
                 or (isinstance(placed.where, FlowScope) and Member(placed.where, here) in self._members)
             ):
                 rows = (uuid for _, uuid in self._provenance.rows(collection, placed))
-                # For a shared flow, report only this switch or router. The others that share it are not the cause of the flow here.
+                # For a shared flow, report only this switch or router. The others that share it are not the cause of
+                # the flow here.
                 uuids |= {here} if here and collection is COMMON_FLOWS else {placed.flow.hint, *rows}
         return [self._rows[uuid] for uuid in uuids if uuid in self._rows]
 
     def removals(self, row: Table) -> Iterator[str]:
-        """The ovn-nbctl commands that detach an ACL, NAT rule or similar row from each switch, router or group that uses it."""
+        """The ovn-nbctl commands that detach an ACL, NAT rule or similar row from each switch, router or group that
+        uses it.
+        """
         column, tables = HOLDERS.get(type(row), ("", ()))
         db = self._compiler.db
         for table in tables:

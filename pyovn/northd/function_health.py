@@ -1,7 +1,8 @@
-"""Selects the active member of a network function group: the current member while it is healthy, or else another healthy member.
+"""Selects the active member of a network function group: the current member while it is healthy, or else another
+healthy member.
 
-The health check sends ICMP echo requests into one port of a network function and expects them at the other port. Unlike a load
-balancer's backend, a network function with a health check counts as healthy only after a successful probe.
+The health check sends ICMP echo requests into one port of a network function and expects them at the other port. Unlike
+a load balancer's backend, a network function with a health check counts as healthy only after a successful probe.
 """
 
 from __future__ import annotations
@@ -28,8 +29,12 @@ class ProbeAddresses(NamedTuple):
 
 @query
 def probe_addresses(db: Engine) -> ProbeAddresses | None:
-    """The `svc_monitor_ip` and `svc_monitor_ip_dst` options; None if either is missing or invalid, which disables probing."""
-    found = ProbeAddresses(global_option(db, GlobalOptions.svc_monitor_ip), global_option(db, GlobalOptions.svc_monitor_ip_dst))
+    """The `svc_monitor_ip` and `svc_monitor_ip_dst` options; None if either is missing or invalid, which disables
+    probing.
+    """
+    found = ProbeAddresses(
+        global_option(db, GlobalOptions.svc_monitor_ip), global_option(db, GlobalOptions.svc_monitor_ip_dst)
+    )
     return found if all(map(_is_address, found)) else None
 
 

@@ -1,4 +1,7 @@
-"""The options of NB_Global. Each is a separate query, so that changing one option recomputes only the queries that read it."""
+"""The options of NB_Global.
+
+Each is a separate query, so that changing one option recomputes only the queries that read it.
+"""
 
 from __future__ import annotations
 

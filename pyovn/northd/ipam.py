@@ -1,6 +1,7 @@
 """IP address management: a switch with a `subnet` or `ipv6_prefix` assigns addresses to ports with `dynamic` addresses.
 
-An assigned address is stored in `dynamic_addresses`. It is kept while it is in the switch's pool and no other port of the switch has it.
+An assigned address is stored in `dynamic_addresses`. It is kept while it is in the switch's pool and no other port of
+the switch has it.
 """
 
 from __future__ import annotations
@@ -45,7 +46,9 @@ class Request(NamedTuple):
     mac: str
     """The MAC address in the port's `addresses`, or empty."""
     ipv4: str
-    """The IPv4 address in the port's `addresses`, or empty. An address outside the subnet only determines the MAC address."""
+    """The IPv4 address in the port's `addresses`, or empty. An address outside the subnet only determines the MAC
+    address.
+    """
     ipv6: str
     prefix: str
     """The first three octets of generated MAC addresses; empty until the NB_Global row exists."""
@@ -58,7 +61,11 @@ def pool(db: Engine, ref: str) -> Pool | None:
     """A switch's address pool; None if the switch assigns no dynamic addresses."""
     switch = topology.switch(db, ref)
     config = switch.other_config if switch else {}
-    found = Pool(good_subnet(SwitchConfig.subnet(config)), SwitchConfig.exclude_ips(config), good_prefix(SwitchConfig.ipv6_prefix(config)))
+    found = Pool(
+        good_subnet(SwitchConfig.subnet(config)),
+        SwitchConfig.exclude_ips(config),
+        good_prefix(SwitchConfig.ipv6_prefix(config)),
+    )
     return found if found.subnet or found.ipv6_prefix or SwitchConfig.mac_only(config) else None
 
 
@@ -173,7 +180,10 @@ class Lease:
 
 @dataclass(slots=True)
 class Allotter:
-    """The address allocator. Existing assignments take precedence, then requested addresses; the remaining ports get free addresses."""
+    """The address allocator.
+
+    Existing assignments take precedence, then requested addresses; the remaining ports get free addresses.
+    """
 
     leases: dict[str, Lease] = field(default_factory=dict)
     """The current leases, by port UUID."""
@@ -181,13 +191,20 @@ class Allotter:
     """The leases that hold an IPv4 address, by (switch UUID, address)."""
     macs: dict[str, Lease] = field(default_factory=dict)
     waiting: dict[str, Lease] = field(default_factory=dict)
-    """The leases, by port UUID, that got no IPv4 address or not the requested one. They are retried when addresses are freed."""
+    """The leases, by port UUID, that got no IPv4 address or not the requested one. They are retried when addresses are
+    freed.
+    """
     problems: dict[str, Problem] = field(default_factory=dict)
     static: Collection[tuple[str, str]] | None = None
-    """The (switch, address) pairs of `STATIC`. None until a port asks for a dynamic address, since most networks have no such port."""
+    """The (switch, address) pairs of `STATIC`. None until a port asks for a dynamic address, since most networks have
+    no such port.
+    """
 
     def allot(self, db: Engine) -> dict[str, str | None]:
-        """Apply changes of requests and static addresses. Returns the new `dynamic_addresses`, or None, for each affected port."""
+        """Apply changes of requests and static addresses.
+
+        Returns the new `dynamic_addresses`, or None, for each affected port.
+        """
         gained, lost = db.take(REQUESTS)
         if not gained and self.static is None:
             return {}
@@ -203,12 +220,18 @@ class Allotter:
         requests = {lease.request for lease in (*again, *displaced)}
         for request in requests:
             self._release(self.leases[request.port])
-        leases = [Lease(request) for request in sorted((*gained, *requests), key=lambda request: (not request.ipv4, request.port))]
+        leases = [
+            Lease(request)
+            for request in sorted((*gained, *requests), key=lambda request: (not request.ipv4, request.port))
+        ]
         if leases:
             self._give_ipv4(leases)
             self._give_macs(leases, db.items(STATIC_MACS))
             self.leases.update((lease.request.port, lease) for lease in leases)
-        return {**dict.fromkeys(request.port for request in lost), **{lease.request.port: lease.text for lease in leases}}
+        return {
+            **dict.fromkeys(request.port for request in lost),
+            **{lease.request.port: lease.text for lease in leases},
+        }
 
     def _holders(self, switch: str, address: str) -> Iterator[Lease]:
         for lease in (self.addresses.get((switch, address)), self.macs.get(address)):
@@ -225,7 +248,11 @@ class Allotter:
 
     def _is_free(self, lease: Lease, address: str) -> bool:
         where = lease.request.switch, address
-        return where not in self.addresses and where not in (self.static or ()) and _is_offered(lease.request.pool, address)
+        return (
+            where not in self.addresses
+            and where not in (self.static or ())
+            and _is_offered(lease.request.pool, address)
+        )
 
     def _take(self, lease: Lease, address: str) -> None:
         if self._is_free(lease, address):
@@ -248,7 +275,10 @@ class Allotter:
                 self._wait(lease, f"addresses: another port has {lease.wish}; {lease.ipv4} is used instead", remedy)
 
     def _keep_or_move(self, leases: list[Lease]) -> None:
-        """Keep current IPv4 addresses, and move a port to its requested address unless another port keeps it. Two ports can swap."""
+        """Keep current IPv4 addresses, and move a port to its requested address unless another port keeps it.
+
+        Two ports can swap.
+        """
         moving: dict[tuple[str, str], Lease] = {}
         for lease in leases:
             if lease.wish not in ("", lease.held[1]):
@@ -257,7 +287,9 @@ class Allotter:
         while True:
             for lease in staying:
                 self._take(lease, lease.held[1])
-            staying = [moving.pop(where) for where, lease in tuple(moving.items()) if not self._is_free(lease, lease.wish)]
+            staying = [
+                moving.pop(where) for where, lease in tuple(moving.items()) if not self._is_free(lease, lease.wish)
+            ]
             if not staying:
                 break
         for lease in moving.values():
@@ -268,14 +300,19 @@ class Allotter:
         self.problems[lease.request.port] = Problem("Logical_Switch_Port", lease.request.port, fact, remedy)
 
     def _give_macs(self, leases: list[Lease], static_macs: Collection[str]) -> None:
-        """Assign MAC addresses. A port keeps its MAC address if that has the current prefix; a new one is derived from the port's IPv4
-        address.
+        """Assign MAC addresses.
+
+        A port keeps its MAC address if that has the current prefix; a new one is derived from the port's IPv4 address.
         """
         leases = [lease for lease in leases if not lease.request.mac]
         for lease in leases:
             mac = lease.held[0]
             request = lease.request
-            if mac.startswith(f"{request.prefix}:") and mac not in self.macs and (request.switch, mac) not in (self.static or ()):
+            if (
+                mac.startswith(f"{request.prefix}:")
+                and mac not in self.macs
+                and (request.switch, mac) not in (self.static or ())
+            ):
                 lease.mac = mac
                 self.macs[mac] = lease
         for lease in leases:
@@ -292,7 +329,10 @@ def _macs(prefix: str, start: int) -> Iterator[str]:
 
 
 def _excluded(text: str) -> Iterator[tuple[int, int]]:
-    """The (first, last) address of each range in `exclude_ips`, up to the first invalid range. Ranges are separated by spaces or commas."""
+    """The (first, last) address of each range in `exclude_ips`, up to the first invalid range.
+
+    Ranges are separated by spaces or commas.
+    """
     for word in re.sub(r"\s*\.\.\s*", "..", text).replace(",", " ").split():
         first, _, last = word.partition("..")
         low = parse_network(first)

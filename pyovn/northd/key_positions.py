@@ -1,8 +1,9 @@
 """Keeps the positions of the tunnel key allocators in the northbound database.
 
-A host whose ovn-controller is down still forwards with old tunnel keys. So from the first chassis on, keys are assigned in a cycle, and a
-key returns only when the allocator has gone through the whole range. The positions are in `external_ids`, which upstream's ovn-northd
-ignores: in NB_Global for datapaths, and in each switch and router for its ports. There they outlive the southbound database.
+A host whose ovn-controller is down still forwards with old tunnel keys. So from the first chassis on, keys are assigned
+in a cycle, and a key returns only when the allocator has gone through the whole range. The positions are in
+`external_ids`, which upstream's ovn-northd ignores: in NB_Global for datapaths, and in each switch and router for its
+ports. There they outlive the southbound database.
 """
 
 from __future__ import annotations
@@ -52,7 +53,9 @@ def position_ids(db: Engine, scope: str) -> dict[str, str]:
 
 
 def stored_position(db: Engine, scope: str) -> Position | None:
-    """The later of the position in the northbound database and the one that this process remembers; None if there is neither."""
+    """The later of the position in the northbound database and the one that this process remembers; None if there is
+    neither.
+    """
     holder = holder_of(db, scope)
     reached = db.get(Reached, scope)
     found = [reached.position] if reached else []
@@ -63,19 +66,26 @@ def stored_position(db: Engine, scope: str) -> Position | None:
 
 
 def had_vxlan(db: Engine) -> bool:
-    """Whether new keys should fit VXLAN. After the loss of the southbound database, they are assigned before any chassis has returned."""
+    """Whether new keys should fit VXLAN.
+
+    After the loss of the southbound database, they are assigned before any chassis has returned.
+    """
     top = holder_of(db, DATAPATHS)
     return top is not None and GlobalIds.ovn_vxlan_keys(top.external_ids)
 
 
 def retired_key(db: Engine) -> int:
-    """The highest key of a deleted datapath according to SB_Global, which is newer than a restored northbound database."""
+    """The highest key of a deleted datapath according to SB_Global, which is newer than a restored
+    northbound database.
+    """
     rows = [db.get(sb.SBGlobal, ref) for ref in db.every(sb.SBGlobal)]
     return max((GlobalOptions.retired_tunid(row.options) for row in rows if row), default=0)
 
 
 def bound_keys(db: Engine) -> dict[str, set[int]]:
-    """The keys in the southbound database by scope, including those whose owners were deleted while no ovn-northd was active."""
+    """The keys in the southbound database by scope, including those whose owners were deleted while no ovn-northd was
+    active.
+    """
     keys: dict[str, set[int]] = {DATAPATHS: set()}
     scopes: dict[str, str] = {}
     for ref in db.every(sb.DatapathBinding):
@@ -89,7 +99,9 @@ def bound_keys(db: Engine) -> dict[str, set[int]]:
 
 
 def former_key(db: Engine, request: KeyRequest, bound: dict[str, set[int]]) -> int | None:
-    """The key that this process gave an owner before the southbound database lost it, unless another row has that key now."""
+    """The key that this process gave an owner before the southbound database lost it, unless another row has that key
+    now.
+    """
     former = db.get(DatapathKey if request.scope == DATAPATHS else PortKey, request.owner)
     if former is None or former.scope != request.scope or former.key in bound.get(request.scope, ()):
         return None

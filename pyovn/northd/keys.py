@@ -38,21 +38,27 @@ class Scope:
 
 
 class Keys:
-    """Assigns keys that are unique within a scope: all datapaths are one scope, and the ports of each datapath are another.
+    """Assigns keys that are unique within a scope: all datapaths are one scope, and the ports of each datapath are
+    another.
 
     The *owner* of a key is the datapath, port or other object that it identifies. A *round* is one call of `allot`.
 
     - An owner keeps the key that it has in the database, even if that key is above the limit for new keys.
     - A container gets the lowest free VLAN tag, and a new datapath the lowest free key.
-    - A new port gets the first free key above the highest key that is in use. A key freed in the same round is not reused,
-      because packets for the old port may still be in flight.
+    - A new port gets the first free key above the highest key that is in use. A key freed in the same round is not
+      reused, because packets for the old port may still be in flight.
     - With `cycles`, every new owner instead gets the first free key after its scope's position.
-    - An owner with `requested-tnl-key` takes that key from a holder that did not request it. If the holder requested it too, the owner
-      gets another key until the requested one is free.
+    - An owner with `requested-tnl-key` takes that key from a holder that did not request it. If the holder requested it
+      too, the owner gets another key until the requested one is free.
     """
 
     def __init__(
-        self, known: Callable[[KeyRequest], int | None], kind: str = "keys", *, lowest: bool = False, patient: bool = False
+        self,
+        known: Callable[[KeyRequest], int | None],
+        kind: str = "keys",
+        *,
+        lowest: bool = False,
+        patient: bool = False,
     ) -> None:
         self._kind = kind
         """The name for these keys in messages."""
@@ -65,7 +71,9 @@ class Keys:
         self._requests: dict[str, KeyRequest] = {}
         """The effective request of each owner."""
         self._rivals: dict[KeyRequest, None] = {}
-        """Requests that wait because another request has the same owner name, as when a port is named like a chassis-redirect port."""
+        """Requests that wait because another request has the same owner name, as when a port is named like a
+        chassis-redirect port.
+        """
         self._keys: dict[str, int] = {}
         self._scopes: dict[str, Scope] = {}
         self._refused: dict[str, KeyRequest] = {}
@@ -79,7 +87,9 @@ class Keys:
         self.cycles = False
         """Whether a key is reused only after the whole range, because a lagging chassis may still use it."""
         self.wrap_at = MAX_DATAPATH_KEY
-        """The last key of the cycle, if that is lower than `highest`. The keys above it are used only when all others are taken."""
+        """The last key of the cycle, if that is lower than `highest`. The keys above it are used only when all others
+        are taken.
+        """
         self.positions: dict[str, Position] = {}
         self.touched: dict[str, None] = {}
         """With `cycles`, the scopes in which a key was newly assigned or freed. The caller clears this."""
@@ -100,8 +110,8 @@ class Keys:
     def allot(self, requests: tuple[KeyRequest, ...], highest: int) -> Iterator[tuple[KeyRequest, int | None]]:
         """Assign keys from 1 to `highest` to new owners, and to owners whose key another owner has requested.
 
-        An owner gets its requested key, else the key in the database, else the next free key. Yields (request, key); the key is None if
-        all are taken.
+        An owner gets its requested key, else the key in the database, else the next free key. Yields (request, key);
+        the key is None if all are taken.
         """
         again = self._second_chances(highest)
         self.highest = highest
@@ -131,7 +141,10 @@ class Keys:
         return set(self._scopes[scope].taken) if scope in self._scopes else set()
 
     def pass_over(self, scope: str, key: int) -> None:
-        """Move a scope's position past a key that is or was in use. After the first lap, a higher key is usually an older one."""
+        """Move a scope's position past a key that is or was in use.
+
+        After the first lap, a higher key is usually an older one.
+        """
         laps, last = self.positions.get(scope, START)
         if key == last + 1 or (key > last and not laps):
             self.positions[scope] = Position(laps, key)
@@ -139,11 +152,14 @@ class Keys:
     def _one_for_each_owner(self, known: dict[KeyRequest, int]) -> Iterator[KeyRequest]:
         """Yield one request for each owner name, in order of precedence.
 
-        Requests for a specific key come first, led by owners that already hold that key. Otherwise, owners that hold any key come before
-        new owners.
+        Requests for a specific key come first, led by owners that already hold that key. Otherwise, owners that hold
+        any key come before new owners.
         """
         self._rivals.clear()
-        ranked = [(not each.requested, each.requested != key or not key, not key, each.owner, each) for each, key in known.items()]
+        ranked = [
+            (not each.requested, each.requested != key or not key, not key, each.owner, each)
+            for each, key in known.items()
+        ]
         for _, _, _, _, request in sorted(ranked):
             if self._requests.setdefault(request.owner, request) == request:
                 yield request
@@ -151,8 +167,9 @@ class Keys:
                 self._rivals[request] = None
 
     def _second_chances(self, highest: int) -> list[KeyRequest]:
-        """The requests to retry: those that got no key, and those whose requested key is now free. Any key that they got instead is
-        released.
+        """The requests to retry: those that got no key, and those whose requested key is now free.
+
+        Any key that they got instead is released.
         """
         if not self._has_room and highest <= self.highest:
             return []
@@ -163,8 +180,8 @@ class Keys:
         return found
 
     def _claim(self, request: KeyRequest, known: int) -> int:
-        """The key that a request gets without searching: the requested key, unless the current holder also requested it; else `known` if it
-        is free; else 0.
+        """The key that a request gets without searching: the requested key, unless the current holder also requested
+        it; else `known` if it is free; else 0.
         """
         taken = self._scope(request).taken
         key = request.requested
@@ -193,7 +210,9 @@ class Keys:
         return key
 
     def _pass_over_requested(self, request: KeyRequest) -> None:
-        """Continue after a requested key, unless that would skip most of the range and so bring the low keys back early."""
+        """Continue after a requested key, unless that would skip most of the range and so bring the low keys back
+        early.
+        """
         if 2 * request.requested <= self.highest:
             self.pass_over(request.scope, request.requested)
 
@@ -240,7 +259,9 @@ class Keys:
             scope.last = scope.last or max(scope.taken, default=0)
             last = max([scope.last, *freed])
         candidates = chain(range(last + 1, self.highest + 1), range(1, min(last, self.highest) + 1))
-        return next((key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None)
+        return next(
+            (key for key in candidates if key not in scope.taken and not (self._patient and key in freed)), None
+        )
 
     def _next_in_cycle(self, request: KeyRequest) -> int | None:
         taken = self._scope(request).taken

@@ -52,9 +52,16 @@ def balancer(db: Engine, ref: str) -> Balancer | None:
     if row is None:
         return None
     protocol = row.protocol if row.protocol in ("udp", "sctp") else "tcp"
-    parse = partial(parse_template, ipv6=row.options.get(LoadBalancerOptions.address_family) == "ipv6") if is_template(row) else parse_vip
+    parse = (
+        partial(parse_template, ipv6=row.options.get(LoadBalancerOptions.address_family) == "ipv6")
+        if is_template(row)
+        else parse_vip
+    )
     vips = tuple(vip for key, value in row.vips.items() if (vip := parse(key, value)) is not None)
-    fields = (f"{row.protocol}_{name[3:]}" if name in ("tp_src", "tp_dst") and row.protocol else name for name in row.selection_fields)
+    fields = (
+        f"{row.protocol}_{name[3:]}" if name in ("tp_src", "tp_dst") and row.protocol else name
+        for name in row.selection_fields
+    )
     affinity_s = min(whole_number(row.options.get(LoadBalancerOptions.affinity_timeout, "")), 65535)
     all_report = global_options.is_on(db, GlobalOptions.controller_event)
     options = {**row.options, LoadBalancerOptions.event: "true"} if all_report else row.options
@@ -134,8 +141,8 @@ def holders(db: Engine, balancer: str, table: Holder) -> tuple[str, ...]:
 
 
 def holders_by(db: Engine, ways: tuple[str, ...], table: Holder) -> tuple[str, ...]:
-    """The UUIDs of the switches or routers in `table` that refer to one of `ways`, which are UUIDs of load balancers or load balancer
-    groups.
+    """The UUIDs of the switches or routers in `table` that refer to one of `ways`, which are UUIDs of load balancers or
+    load balancer groups.
     """
     several = [found for way in ways for column in Held._fields if (found := db.referrers(table, column, way))]
     return several[0] if len(several) == 1 else tuple(sorted({holder for found in several for holder in found}))
@@ -143,7 +150,9 @@ def holders_by(db: Engine, ways: tuple[str, ...], table: Holder) -> tuple[str, .
 
 def _lenders(db: Engine, switch: str) -> Iterator[str]:
     """The attached routers whose load balancers the switch also applies, if `install_ls_lb_from_router` is set."""
-    for ref in sides_towards_routers(db, switch) if global_options.is_on(db, GlobalOptions.install_ls_lb_from_router) else ():
+    for ref in (
+        sides_towards_routers(db, switch) if global_options.is_on(db, GlobalOptions.install_ls_lb_from_router) else ()
+    ):
         side = switch_port(db, ref)
         port = router_port(db, side.peer) if side and side.peer else None
         if port is not None:
@@ -159,7 +168,9 @@ _BORROWERS = index((nb.LogicalSwitch, _by_lender))
 
 
 def switches_by(db: Engine, ways: tuple[str, ...]) -> tuple[str, ...]:
-    """The UUIDs of the switches that use one of `ways` (load balancers or load balancer groups), directly or through an attached router."""
+    """The UUIDs of the switches that use one of `ways` (load balancers or load balancer groups), directly or through an
+    attached router.
+    """
     own = holders_by(db, ways, nb.LogicalSwitch)
     if not global_options.is_on(db, GlobalOptions.install_ls_lb_from_router):
         return own
@@ -193,7 +204,9 @@ def members_of_router(db: Engine, ref: str) -> Iterator[Member]:
     if facts is None or not facts.enabled:
         return
     forced = uses_port_addresses(db, ref) or bool(named_addresses(db, ref, "lb"))
-    traits = OnRouters(_meters(db, ref), forced, _GATEWAYS(db, ref) if has.load_balancer or has.load_balancer_group else ())
+    traits = OnRouters(
+        _meters(db, ref), forced, _GATEWAYS(db, ref) if has.load_balancer or has.load_balancer_group else ()
+    )
     for via in (*has.load_balancer, *has.load_balancer_group):
         yield Member(FlowScope(via, traits), ref)
 

@@ -1,7 +1,7 @@
 """Computes the members of multicast groups, from IGMP and MLD reports and from port options.
 
-Chassis write the reports that they see into IGMP_Group. Each address becomes a group of the switch, and of its attached routers with
-`mcast_relay`.
+Chassis write the reports that they see into IGMP_Group. Each address becomes a group of the switch, and of its attached
+routers with `mcast_relay`.
 """
 
 from __future__ import annotations
@@ -46,7 +46,9 @@ ALL_NODES_AND_ROUTERS = ("ff02::1", "ff02::2", "ff05::2")
 
 
 class SnoopedGroup(NamedTuple):
-    """A multicast group with IGMP or MLD reports, on the switch that received the reports or on a router that relays the group."""
+    """A multicast group with IGMP or MLD reports, on the switch that received the reports or on a router that relays
+    the group.
+    """
 
     datapath: str
     """The uuid of the switch or router."""
@@ -170,7 +172,9 @@ def _learned(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
 
 
 def gets_every_group(db: Engine, port: SwitchPort) -> bool:
-    """Whether the flow of each snooped group sends a port a copy through `STATIC` or `MROUTERS`, so that a member would get two."""
+    """Whether the flow of each snooped group sends a port a copy through `STATIC` or `MROUTERS`, so that a member would
+    get two.
+    """
     return receives(port) and (gets_all(port) or (gets_reports(port) and snooping(db, port.switch).relays))
 
 
@@ -199,7 +203,11 @@ def _reported_member(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], st
     return _having_keys(db, _learned(db, ref))
 
 
-MEMBERS = index((nb.LogicalSwitchPort, _switch_port_member), (nb.LogicalRouterPort, _router_port_member), (sb.IGMPGroup, _reported_member))
+MEMBERS = index(
+    (nb.LogicalSwitchPort, _switch_port_member),
+    (nb.LogicalRouterPort, _router_port_member),
+    (sb.IGMPGroup, _reported_member),
+)
 """The names of the ports in a group, by (switch or router, group)."""
 
 
@@ -222,7 +230,10 @@ _NAMES = index((GROUPS, _by_datapath))
 
 
 def is_looked_up(address: str) -> bool:
-    """Whether a multicast group gets a flow. Link-local control groups get none, because they are always flooded (RFC 4541 2.1.2)."""
+    """Whether a multicast group gets a flow.
+
+    Link-local control groups get none, because they are always flooded (RFC 4541 2.1.2).
+    """
     if ":" in address:
         return str(IPv6Address(address)) not in ALL_NODES_AND_ROUTERS
     return not address.startswith("224.0.0.")
@@ -255,7 +266,10 @@ _FLOODING_SIDES = index((SIDES, _flooding_side))
 
 
 def floods_to_routers(db: Engine, ref: str) -> bool:
-    """Whether a switch has `mcast_flood` on a port to a router. Its other ports with that option are in `FLOOD_L2` too."""
+    """Whether a switch has `mcast_flood` on a port to a router.
+
+    Its other ports with that option are in `FLOOD_L2` too.
+    """
     return bool(_FLOODING_SIDES(db, ref))
 
 

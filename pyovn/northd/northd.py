@@ -1,7 +1,8 @@
 """`ovn-northd` as a state machine without I/O, working on a northbound and a southbound `Store`.
 
-It writes only while it is active and synchronized with both databases. Whenever it becomes active, it recomputes everything from their
-rows. An instance that takes over from another therefore finds the desired rows in place, and writes nothing.
+It writes only while it is active and synchronized with both databases. Whenever it becomes active, it recomputes
+everything from their rows. An instance that takes over from another therefore finds the desired rows in place, and
+writes nothing.
 """
 
 from __future__ import annotations
@@ -36,33 +37,36 @@ LOCK = "ovn_northd"
 """The name of the southbound database lock. The ovn-northd that holds it is the active instance."""
 
 READ_BY_QUERIES = {
-    sb.Chassis, sb.ChassisPrivate, sb.Encap, sb.SBGlobal, sb.PortBinding, sb.MACBinding, sb.FDB, sb.DatapathBinding, sb.ServiceMonitor,
-    sb.BFD, sb.IGMPGroup, sb.LearnedRoute,
+    sb.Chassis, sb.ChassisPrivate, sb.Encap, sb.SBGlobal, sb.PortBinding, sb.MACBinding, sb.FDB, sb.DatapathBinding,
+    sb.ServiceMonitor, sb.BFD, sb.IGMPGroup, sb.LearnedRoute,
 }  # fmt: skip
 """The southbound tables that queries read. All other southbound tables are only compared with the desired rows."""
 
 MAX_ROUNDS = 8
-"""The maximum number of compile-and-write rounds in one tick. A tick needs another round when its own writes change rows, usually two or
-three times.
+"""The maximum number of compile-and-write rounds in one tick. A tick needs another round when its own writes change
+rows, usually two or three times.
 """
 
 UNITS_A_TURN = 50
-"""How many units of query work `work_ahead` does per loop iteration. The number is small, because each iteration must also send part of a
-long transaction.
+"""How many units of query work `work_ahead` does per loop iteration. The number is small, because each iteration must
+also send part of a long transaction.
 """
 
 MAX_SLEEP_S = 30.0
 """While rows age, the wall clock is read at least this often, because nothing announces that it has been set."""
 
 MAX_BACKLOG = 10_000
-"""A standby ovn-northd empties the query engine's queues after this many changed rows, so that they do not grow without limit."""
+"""A standby ovn-northd empties the query engine's queues after this many changed rows, so that they do not grow without
+limit.
+"""
 
 
 class Term:
     """One period in which this ovn-northd is active.
 
-    The period begins with an empty transaction on each database, because a connection may be dead or lagging unnoticed. The server
-    replies only after it has sent all pending updates, so this instance never acts on older rows than the previous ovn-northd saw.
+    The period begins with an empty transaction on each database, because a connection may be dead or lagging unnoticed.
+    The server replies only after it has sent all pending updates, so this instance never acts on older rows than the
+    previous ovn-northd saw.
     """
 
     def __init__(self, nb_store: Store, sb_store: Store) -> None:
@@ -79,8 +83,8 @@ class Term:
 class Northd:
     """Compiles `nb` into `sb`.
 
-    `wall_ms` returns the time of day, for time stamps and for the ages of learned addresses. It is read anew in every tick, because
-    the system's clock can be set. Without it, `now` counts as the time of day.
+    `wall_ms` returns the time of day, for time stamps and for the ages of learned addresses. It is read anew in every
+    tick, because the system's clock can be set. Without it, `now` counts as the time of day.
     """
 
     def __init__(self, nb_store: Store, sb_store: Store, wall_ms: Callable[[], int] | None = None) -> None:
@@ -92,13 +96,17 @@ class Northd:
         """The time of the last tick, by the event loop's clock and by the wall clock."""
         self.paused = False
         self.collections = COLLECTIONS
-        """The logical flows to write. A tool that needs fewer in its copy of the databases sets this before the first tick."""
+        """The logical flows to write. A tool that needs fewer in its copy of the databases sets this before the first
+        tick.
+        """
         self.transactions = 0
         """The number of transactions sent."""
         self.rounds = 0
         """The number of rounds that had changes to compile."""
         self.had_bulk = False
-        """Set after a bulk update, which leaves much freed memory. The daemon returns that memory to the system and clears the flag."""
+        """Set after a bulk update, which leaves much freed memory. The daemon returns that memory to the system and
+        clears the flag.
+        """
         self.db = Engine()
         self._term: Term | None = None
         self._compilation: Compilation | None = None
@@ -127,7 +135,9 @@ class Northd:
         return min(self._unfinished_at, term.nb.due(), term.sb.due(), self._next_expiry())
 
     def _next_expiry(self) -> float:
-        """The time at which a MAC binding or FDB row expires, or at which to look whether the wall clock has been set."""
+        """The time at which a MAC binding or FDB row expires, or at which to look whether the wall clock
+        has been set.
+        """
         if self._compilation is None:
             return NEVER
         expiry_ms = self._compilation.deadlines.due_ms(self._now_wall_ms)
@@ -183,8 +193,8 @@ class Northd:
         return self._term is not None and self._term.is_busy
 
     def work_ahead(self) -> bool:
-        """While waiting for a database reply, do a small part of the pending query work, including the search for problems. Returns True if
-        no work is left.
+        """While waiting for a database reply, do a small part of the pending query work, including the search for
+        problems. Returns True if no work is left.
         """
         return self._compilation is None or self.db.catch_up((PROBLEMS,), UNITS_A_TURN)
 
@@ -199,7 +209,9 @@ class Northd:
         return [*self._term.sb.left_out, *self._term.nb.left_out] if self._term else []
 
     def count_problems(self, number: int) -> bool:
-        """Set the problem count that the next tick writes to the northbound database; returns whether it has changed."""
+        """Set the problem count that the next tick writes to the northbound database; returns whether it
+        has changed.
+        """
         has_changed = self._set_report(replace(self._report, mistakes=number))
         self._has_changes |= has_changed
         return has_changed
@@ -209,10 +221,11 @@ class Northd:
         self._term = self._compilation = None
 
     def move_to(self, nb_store: Store, sb_store: Store) -> None:
-        """Continue on other stores: `nb_store` may have any northbound rows, and `sb_store` must be a copy of the southbound database.
+        """Continue on other stores: `nb_store` may have any northbound rows, and `sb_store` must be a copy of the
+        southbound database.
 
-        The stores' pending changes are discarded. Operations that were sent but are missing from the copy are sent again. The wall
-        clock is no longer read, so that no MAC binding or FDB row ages out.
+        The stores' pending changes are discarded. Operations that were sent but are missing from the copy are sent
+        again. The wall clock is no longer read, so that no MAC binding or FDB row ages out.
         """
         self._read_changes()
         self._feed_northbound(list(differences(self.nb, nb_store, tables_of(nb).values())))
@@ -259,11 +272,17 @@ class Northd:
         withdrawn = dict(withdrawn_tags(db, changes))
         db.feed(changes)
         if withdrawn:
-            db.feed([Fed(WithdrawnTag, port, old, new) for port, new in withdrawn.items() if (old := db.get(WithdrawnTag, port)) != new])
+            db.feed(
+                [
+                    Fed(WithdrawnTag, port, old, new)
+                    for port, new in withdrawn.items()
+                    if (old := db.get(WithdrawnTag, port)) != new
+                ]
+            )
 
     def _stand_by(self, changed_rows: int) -> None:
-        """Periodically drain the query engine's queues while on standby, because an engine that has compiled before keeps queuing work and
-        results. That work also fills the caches.
+        """Periodically drain the query engine's queues while on standby, because an engine that has compiled before
+        keeps queuing work and results. That work also fills the caches.
         """
         self._backlog += changed_rows
         if self._backlog >= MAX_BACKLOG:
@@ -291,7 +310,8 @@ class Northd:
     def _write(self, term: Term, compilation: Compilation, now: float) -> bool:
         """Send the differences; returns whether there were any."""
         wall_ms = self._read_wall_clock(now)
-        # Write nothing while NB_Global is missing. SB_Global would be deleted otherwise, and with it the southbound server's remotes.
+        # Write nothing while NB_Global is missing. SB_Global would be deleted otherwise, and with it the southbound
+        # server's remotes.
         missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
         sent = term.sb.write(missing, now, partial(fail_closed, self.sb))
         # Leave a refused write of the problem report out of that report, because it would change the report again.

@@ -1,7 +1,8 @@
 """The stages of the four logical pipelines.
 
-A stage's number is its position in its pipeline; comments refer to stages by name, never by number. The southbound database has the same
-names in lower case: `ls_in_…` switch ingress, `ls_out_…` switch egress, `lr_in_…` router ingress, `lr_out_…` router egress.
+A stage's number is its position in its pipeline; comments refer to stages by name, never by number. The southbound
+database has the same names in lower case: `ls_in_…` switch ingress, `ls_out_…` switch egress, `lr_in_…` router ingress,
+`lr_out_…` router egress.
 """
 
 from __future__ import annotations
@@ -13,7 +14,9 @@ from enum import Enum, unique
 class Stage(Enum):
     """The stages in the order in which a packet passes them. Each value describes the stage's purpose."""
 
-    LS_IN_CHECK_PORT_SEC = "Checks port security of the sender, and drops VLAN-tagged frames and invalid source addresses."
+    LS_IN_CHECK_PORT_SEC = (
+        "Checks port security of the sender, and drops VLAN-tagged frames and invalid source addresses."
+    )
     LS_IN_APPLY_PORT_SEC = "Drops packets that failed port security."
     LS_IN_MIRROR = "Clones packets from a mirrored port to the mirror's target."
     LS_IN_LOOKUP_FDB = "Looks up whether the source MAC address is learned on this port."
@@ -33,7 +36,9 @@ class Stage(Enum):
     LS_IN_PRE_HAIRPIN = "Checks whether the chosen backend is the client itself."
     LS_IN_NAT_HAIRPIN = "Translates the source address of such hairpin traffic to the VIP, and back for replies."
     LS_IN_HAIRPIN = "Returns hairpin traffic to its input port."
-    LS_IN_ACL_AFTER_LB_EVAL = "Evaluates `from-lport` ACLs with `apply-after-lb`, which see the backend instead of the VIP."
+    LS_IN_ACL_AFTER_LB_EVAL = (
+        "Evaluates `from-lport` ACLs with `apply-after-lb`, which see the backend instead of the VIP."
+    )
     LS_IN_ACL_AFTER_LB_SAMPLE = "Samples packets that matched such an ACL."
     LS_IN_ACL_AFTER_LB_ACTION = "Applies the verdict of such ACLs."
     LS_IN_PRE_NETWORK_FUNCTION = "Selects the active network function of a group."

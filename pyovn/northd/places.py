@@ -10,14 +10,15 @@ from pyovn.northd.flow import Flow
 
 
 class FlowScope(NamedTuple):
-    """A set of switches or routers that get the same flows, for example because they share a load balancer or an ACL's port group.
+    """A set of switches or routers that get the same flows, for example because they share a load balancer or an ACL's
+    port group.
 
     The scope is only a key; `Member` values say which switches or routers belong to it.
     """
 
     via: str
-    """The UUID of the load balancer, load balancer group or port group that the members share. Without such a row, the name of the function
-    that computes `traits`.
+    """The UUID of the load balancer, load balancer group or port group that the members share. Without such a row, the
+    name of the function that computes `traits`.
     """
     traits: Hashable
     """The properties of the members that the flows depend on, as a tuple."""

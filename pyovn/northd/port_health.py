@@ -14,7 +14,9 @@ def checks(db: Engine, port: SwitchPort) -> Iterator[LogicalSwitchPortHealthChec
     """The health checks of a switch port that probe one of the port's own addresses."""
     for ref in port.health_checks:
         row = db.get(LogicalSwitchPortHealthCheck, ref)
-        if row is not None and any(_is(row.address, network.address) for own in port.addresses for network in own.ipv4 + own.ipv6):
+        if row is not None and any(
+            _is(row.address, network.address) for own in port.addresses for network in own.ipv4 + own.ipv6
+        ):
             yield row
 
 

@@ -32,7 +32,11 @@ def wrapped(settings: Mapping[str, str], name: str, default: int) -> int:
 
 def _within(settings: Mapping[str, str], name: str, default: int, low: int, high: int) -> int:
     text = settings.get(name, "").strip()
-    return number if _INTEGER.fullmatch(text) and len(text) <= MAX_DIGITS and low <= (number := int(text)) <= high else default
+    return (
+        number
+        if _INTEGER.fullmatch(text) and len(text) <= MAX_DIGITS and low <= (number := int(text)) <= high
+        else default
+    )
 
 
 def clamped(value: int, low: int, high: int) -> int:

@@ -1,7 +1,7 @@
 """Counters of ovn-northd's work, for `inc-engine/show-stats`.
 
-The nodes have the names of upstream's incremental engine nodes. `recompute` counts the rounds that were full recomputes. `compute`
-counts the rounds in which one of the node's inputs had changed.
+The nodes have the names of upstream's incremental engine nodes. `recompute` counts the rounds that were full
+recomputes. `compute` counts the rounds in which one of the node's inputs had changed.
 """
 
 from __future__ import annotations
@@ -45,11 +45,17 @@ NODES: dict[str, tuple[str, ...]] = {
     "routes": ("router.static_routes.",),
     "sampling_app": ("drops.", "switch.acl_sample."),
     "sync_meters": ("southbound.meters.",),
-    "sync_to_sb_addr_set": ("southbound.groups.address_set", "southbound.groups.port_group_sets", "southbound.balancers.vip_sets"),
+    "sync_to_sb_addr_set": (
+        "southbound.groups.address_set",
+        "southbound.groups.port_group_sets",
+        "southbound.balancers.vip_sets",
+    ),
     "sync_to_sb_lb": ("southbound.balancers.",),
     "sync_to_sb_pb": ("southbound.ports.",),
 }
-"""Upstream's engine nodes, each with the name prefixes of the queries that do its work here. Flow generators also count for `lflow`."""
+"""Upstream's engine nodes, each with the name prefixes of the queries that do its work here. Flow generators also count
+for `lflow`.
+"""
 
 Function = Callable[..., Any]
 
@@ -76,7 +82,9 @@ def nodes_of(function: Function) -> tuple[str, ...]:
     """The engine nodes that a query belongs to."""
     name = name_of(function)
     makes_flows = function in _FLOW_MAKERS
-    return tuple(node for node, beginnings in NODES.items() if name.startswith(beginnings) or (makes_flows and node == "lflow"))
+    return tuple(
+        node for node, beginnings in NODES.items() if name.startswith(beginnings) or (makes_flows and node == "lflow")
+    )
 
 
 class Statistics:
@@ -99,7 +107,9 @@ class Statistics:
 
     def close_round(self, anew: bool) -> None:
         """Add the finished round's work to the counters. `anew` is true if the round was a full recompute."""
-        worked = NODES.keys() if anew else {node for function in self._lost.union(self._ran) for node in nodes_of(function)}
+        worked = (
+            NODES.keys() if anew else {node for function in self._lost.union(self._ran) for node in nodes_of(function)}
+        )
         (self.recomputed if anew else self.computed).update(worked)
         for function, times in self._ran.items():
             self.runs[name_of(function)] += times

@@ -1,8 +1,8 @@
 """The VLAN tag of a switch port.
 
-`tag` follows `tag_request`, and is cleared with it. Without a request, a value that a client has written to `tag` stays, because older
-releases of OVN honor it and some clients write nothing else. The row does not show who wrote `tag`, so ovn-northd notes the requests
-that it sees disappear.
+`tag` follows `tag_request`, and is cleared with it. Without a request, a value that a client has written to `tag`
+stays, because older releases of OVN honor it and some clients write nothing else. The row does not show who wrote
+`tag`, so ovn-northd notes the requests that it sees disappear.
 """
 
 from __future__ import annotations

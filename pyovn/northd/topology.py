@@ -1,7 +1,7 @@
 """Parses switches, routers, their ports and their connections into the values that the flow generators take.
 
-Each value, also called the *facts* about a row, holds only the columns that flows depend on. Other columns (a switch's list of ports,
-`up`, counters) are left out, so that changing them recomputes nothing.
+Each value, also called the *facts* about a row, holds only the columns that flows depend on. Other columns (a switch's
+list of ports, `up`, counters) are left out, so that changing them recomputes nothing.
 """
 
 from __future__ import annotations
@@ -157,14 +157,29 @@ def switch_port(db: Engine, ref: str) -> SwitchPort | None:
     if row is None or holder is None or is_router_port(db, row.name):
         return None
     peer = _router_end(db, SwitchPortOptions.router_port(row.options)) if row.type == "router" else None
-    addresses = tuple(found for text in row.addresses if (found := _resolved_addresses(db, row, peer, text)) is not None)
+    addresses = tuple(
+        found for text in row.addresses if (found := _resolved_addresses(db, row, peer, text)) is not None
+    )
     is_secured = any(parse_addresses(text.removeprefix(VRRP)) for text in row.port_security)
     return SwitchPort(
-        uuid=row.uuid, name=row.name, switch=holder, type=row.type, options=row.options, enabled=row.enabled is not False,
-        addresses=addresses, unknown="unknown" in row.addresses or row.type == "switch", is_secured=is_secured, peer=peer,
-        parent=row.parent_name or None, tag=row.tag, dhcpv4=row.dhcpv4_options, dhcpv6=row.dhcpv6_options,
-        ha_chassis_group=row.ha_chassis_group, mirrors=row.mirror_rules, health_checks=row.health_checks,
-    )  # fmt: skip
+        uuid=row.uuid,
+        name=row.name,
+        switch=holder,
+        type=row.type,
+        options=row.options,
+        enabled=row.enabled is not False,
+        addresses=addresses,
+        unknown="unknown" in row.addresses or row.type == "switch",
+        is_secured=is_secured,
+        peer=peer,
+        parent=row.parent_name or None,
+        tag=row.tag,
+        dhcpv4=row.dhcpv4_options,
+        dhcpv6=row.dhcpv6_options,
+        ha_chassis_group=row.ha_chassis_group,
+        mirrors=row.mirror_rules,
+        health_checks=row.health_checks,
+    )
 
 
 def own_addresses_of(db: Engine, port: SwitchPort) -> tuple[Addresses, ...]:
@@ -172,7 +187,11 @@ def own_addresses_of(db: Engine, port: SwitchPort) -> tuple[Addresses, ...]:
     if not port.is_router:
         return port.addresses
     row = db.get(LogicalSwitchPort, port.uuid)
-    return tuple(found for text in (row.addresses if row else ()) if text != "router" and (found := parse_addresses(text)) is not None)
+    return tuple(
+        found
+        for text in (row.addresses if row else ())
+        if text != "router" and (found := parse_addresses(text)) is not None
+    )
 
 
 def _resolved_addresses(db: Engine, row: LogicalSwitchPort, peer: str | None, text: str) -> Addresses | None:
@@ -219,11 +238,18 @@ def router_port(db: Engine, ref: str) -> RouterPort | None:
         ipv6 = (*ipv6, lla)
     attached = PORTS_TOWARDS(db, row.name) if not row.peer else ()
     return RouterPort(
-        uuid=row.uuid, name=row.name, router=holder, mac=own.mac, ipv4=ipv4, ipv6=ipv6, options=row.options,
-        enabled=row.enabled is not False, peer=attached[0] if attached else None,
+        uuid=row.uuid,
+        name=row.name,
+        router=holder,
+        mac=own.mac,
+        ipv4=ipv4,
+        ipv6=ipv6,
+        options=row.options,
+        enabled=row.enabled is not False,
+        peer=attached[0] if attached else None,
         peer_router_port=_other_end(db, row),
         redirect=f"cr-{row.name}" if moves(row) and not gateway_chassis(db, holder) else None,
-    )  # fmt: skip
+    )
 
 
 def moves(row: LogicalRouterPort) -> bool:
@@ -232,7 +258,9 @@ def moves(row: LogicalRouterPort) -> bool:
 
 
 def _router_end(db: Engine, name: str) -> str | None:
-    """The UUID of the router port `name`, if a switch port can connect to it: it is valid and has no `peer` of its own."""
+    """The UUID of the router port `name`, if a switch port can connect to it: it is valid and has no `peer`
+    of its own.
+    """
     found = router_port_named(db, name)
     row = db.get(LogicalRouterPort, found) if found else None
     return found if found and row is not None and not row.peer and router_port(db, found) is not None else None
@@ -355,8 +383,9 @@ def only_gateway_port(db: Engine, router: str) -> str | None:
 def redirect_port_of(db: Engine, side: str) -> str | None:
     """The name of a switch port's chassis-redirect port, or None if it has none.
 
-    A switch port has a chassis-redirect port if it connects to its router's only gateway port, and the switch has no localnet port. The
-    chassis-redirect port is bound to the gateway chassis, so that packets for the gateway port get there through a tunnel.
+    A switch port has a chassis-redirect port if it connects to its router's only gateway port, and the switch has no
+    localnet port. The chassis-redirect port is bound to the gateway chassis, so that packets for the gateway port get
+    there through a tunnel.
     """
     port = switch_port(db, side)
     peer = router_port(db, port.peer) if port and port.peer else None
@@ -367,11 +396,16 @@ def redirect_port_of(db: Engine, side: str) -> str | None:
 
 def is_shaped(options: dict[str, str]) -> bool:
     """Whether a switch port has a bandwidth limit."""
-    return any(name in options for name in (SwitchPortOptions.qos_max_rate, SwitchPortOptions.qos_min_rate, SwitchPortOptions.qos_burst))
+    return any(
+        name in options
+        for name in (SwitchPortOptions.qos_max_rate, SwitchPortOptions.qos_min_rate, SwitchPortOptions.qos_burst)
+    )
 
 
 def has_router_port_acls(db: Engine, port: SwitchPort) -> bool:
-    """Whether a port to a distributed gateway port has `enable_router_port_acl`, so that its packets pass conntrack for ACLs."""
+    """Whether a port to a distributed gateway port has `enable_router_port_acl`, so that its packets pass conntrack for
+    ACLs.
+    """
     peer = router_port(db, port.peer) if port.peer and SwitchPortOptions.enable_router_port_acl(port.options) else None
     return peer is not None and peer.redirect is not None
 

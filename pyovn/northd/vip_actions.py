@@ -1,4 +1,6 @@
-"""The handling of a new connection to a VIP, on switches and routers alike: it gets a backend, is rejected, or is dropped."""
+"""The handling of a new connection to a VIP, on switches and routers alike: it gets a backend, is rejected, or is
+dropped.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,9 @@ class Verdict(NamedTuple):
     """The actions for a new connection."""
 
     actions: str
-    """The action list. With a backend, it lacks its closing parenthesis, so that `closed` can add a router's SNAT flag."""
+    """The action list. With a backend, it lacks its closing parenthesis, so that `closed` can add a
+    router's SNAT flag.
+    """
     has_backend: bool
     rejects: bool
 
@@ -70,8 +74,8 @@ def tracked(balancer: Balancer, vip: Vip) -> str:
 
 
 def event(balancer: Balancer, vip: Vip) -> tuple[str, str] | None:
-    """The match and actions that create an `empty_lb_backends` controller event for a VIP without backends; None if no event is configured
-    or needed.
+    """The match and actions that create an `empty_lb_backends` controller event for a VIP without backends; None if no
+    event is configured or needed.
     """
     if not balancer.has(LoadBalancerOptions.event) or vip.backends or balancer.has(LoadBalancerOptions.reject):
         return None
@@ -89,7 +93,10 @@ def is_backend(vip: Vip, backend: Endpoint) -> str:
 
 
 def kept_backends(vip: Vip) -> Iterator[Endpoint]:
-    """The backends as affinity flows write them. A template variable gets no port, because its value may contain one."""
+    """The backends as affinity flows write them.
+
+    A template variable gets no port, because its value may contain one.
+    """
     for backend in vip.backends:
         yield backend._replace(port=0) if backend.address.startswith(PREFIX) else backend
 

@@ -1,4 +1,7 @@
-"""The names of the southbound address sets in which routers keep their VIPs. `pyovn why` imports this, so it imports nothing."""
+"""The names of the southbound address sets in which routers keep their VIPs.
+
+`pyovn why` imports this, so it imports nothing.
+"""
 
 VIP_SETS = "_rtr_lb_"
 """The prefix of the names."""

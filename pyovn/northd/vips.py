@@ -56,7 +56,9 @@ class Vip(NamedTuple):
 
 
 def parse_vip(key: str, value: str) -> Vip | None:
-    """Parse `VIP[:PORT]` and its comma-separated backends; None if any is invalid, or they differ in family or in having a port."""
+    """Parse `VIP[:PORT]` and its comma-separated backends; None if any is invalid, or they differ in family or in
+    having a port.
+    """
     seen = parse_endpoint(key)
     backends = [parse_endpoint(text) for text in value.split(",") if text]
     good = tuple(backend for backend in backends if backend is not None and (not seen or _is_alike(backend, seen)))
@@ -85,15 +87,17 @@ def _is_alike(backend: Endpoint, seen: Endpoint) -> bool:
 
 
 def parse_template(key: str, value: str, *, ipv6: bool) -> Vip | None:
-    """Parse a template `VIP[:PORT]` and its backends. None if the VIP is malformed, or a backend is neither a variable nor an address like
-    the VIP's.
+    """Parse a template `VIP[:PORT]` and its backends.
+
+    None if the VIP is malformed, or a backend is neither a variable nor an address like the VIP's.
     """
     seen = _parts(key, ipv6)
     backends = [_backend(text, ipv6) for text in value.split(",") if text]
     good = tuple(
-        backend for backend in backends
+        backend
+        for backend in backends
         if backend is not None and (not seen or backend.address.startswith(PREFIX) or _is_alike(backend, seen))
-    )  # fmt: skip
+    )
     return Vip(seen, good, key, value) if seen is not None and len(good) == len(backends) else None
 
 

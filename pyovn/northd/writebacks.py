@@ -47,7 +47,9 @@ def _differing(row: Any, **columns: Any) -> Iterator[WriteBack]:
     for column, value in columns.items():
         if getattr(row, column) != value:
             assert column in STATUS_COLUMNS[row.__table__]
-            yield WriteBack(type(row), row.uuid, column, tuple(sorted(value.items())) if isinstance(value, dict) else value)
+            yield WriteBack(
+                type(row), row.uuid, column, tuple(sorted(value.items())) if isinstance(value, dict) else value
+            )
 
 
 def is_up(db: Engine, name: str) -> bool:
@@ -133,7 +135,10 @@ def chassis_cfg(db: Engine) -> int:
 
 
 def reached_ms(db: Engine) -> int:
-    """`hv_cfg_timestamp`: when the last chassis reached `hv_cfg`; 0 without chassis. Not for queries, as it reads all chassis."""
+    """`hv_cfg_timestamp`: when the last chassis reached `hv_cfg`; 0 without chassis.
+
+    Not for queries, as it reads all chassis.
+    """
     rows = [row for ref in db.every(sb.ChassisPrivate) if (row := _local_chassis(db, ref)) is not None]
     lowest = min((row.nb_cfg for row in rows), default=0)
     return max((row.nb_cfg_timestamp for row in rows if row.nb_cfg == lowest), default=0)
@@ -153,7 +158,8 @@ def _by_problem(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 COUNT = GlobalIds.ovn_problem_count
-"""The key in `NB_Global.external_ids` for the number of northbound mistakes and refused rows. `ovn-nbctl show` reads it to print a notice.
+"""The key in `NB_Global.external_ids` for the number of northbound mistakes and refused rows. `ovn-nbctl show` reads it
+to print a notice.
 """
 
 LEFT_OUT = GlobalIds.ovn_left_out
@@ -164,7 +170,9 @@ _TROUBLES = index((sb.ChassisPrivate, _by_problem))
 
 
 def troubles(db: Engine, ref: str) -> Iterator[WriteBack]:
-    """The write-back to `NB_Global.external_ids`: the problems, the refused rows, and the last tunnel key of a datapath."""
+    """The write-back to `NB_Global.external_ids`: the problems, the refused rows, and the last tunnel key of a
+    datapath.
+    """
     row = db.get(nb.NBGlobal, ref)
     report = db.get(Report, ALL) or Report()
     if row is not None:
@@ -188,7 +196,10 @@ def last_port_key(db: Engine, scope: str) -> Iterator[WriteBack]:
 
 def reported_mistakes(rows: Iterable[nb.NBGlobal]) -> int:
     """The number of northbound mistakes that NB_Global reports: its problem count minus the refused rows."""
-    return sum(max(0, whole_number(row.external_ids.get(COUNT, "")) - len(row.external_ids.get(LEFT_OUT, "").splitlines())) for row in rows)
+    return sum(
+        max(0, whole_number(row.external_ids.get(COUNT, "")) - len(row.external_ids.get(LEFT_OUT, "").splitlines()))
+        for row in rows
+    )
 
 
 def session(db: Engine, ref: str) -> Iterator[WriteBack]:
@@ -234,11 +245,16 @@ def write_backs(db: Engine, schema: DatabaseSchema | None) -> list[Operation]:
 
 
 def stamped(db: Engine, wall_ms: int, kept: list[Operation], left_out: Sequence[Write]) -> list[Operation]:
-    """The final northbound transaction: `kept` plus the timestamps for `sb_cfg` and `hv_cfg`. If any operation is `left_out`, these two
-    columns are not updated.
+    """The final northbound transaction: `kept` plus the timestamps for `sb_cfg` and `hv_cfg`.
+
+    If any operation is `left_out`, these two columns are not updated.
     """
     if left_out:
-        return [operation for subject, operation in by_subject(kept).items() if subject.columns not in (("sb_cfg",), ("hv_cfg",))]
+        return [
+            operation
+            for subject, operation in by_subject(kept).items()
+            if subject.columns not in (("sb_cfg",), ("hv_cfg",))
+        ]
     columns = {name for each in kept if isinstance(each, Update) and each.table is nb.NBGlobal for name in each.row}
     stamps = dict.fromkeys(("nb_cfg_timestamp", "sb_cfg_timestamp"), wall_ms) if "sb_cfg" in columns else {}
     if "hv_cfg" in columns:

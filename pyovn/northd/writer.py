@@ -4,11 +4,12 @@ A transaction ends in one of three ways:
 
 - It is accepted. Its rows arrive as updates, and so drop out of the next difference.
 - It fails for a reason that no row causes, such as a full disk. It is retried with exponential backoff.
-- It is refused. `ovn-northd` first recomputes everything, in case its state was stale. If that yields the same transaction, or one that is
-  refused too, `faults.blame` finds the bad row, and the rest is sent without it.
+- It is refused. `ovn-northd` first recomputes everything, in case its state was stale. If that yields the same
+  transaction, or one that is refused too, `faults.blame` finds the bad row, and the rest is sent without it.
 
-A refused transaction is never repeated unchanged without a reason: rows that are left out are retried when a relevant row changes, or with
-the next change after `OLD_FAULT_S`. Until a transaction is accepted, faults are only added, so the search for them always ends.
+A refused transaction is never repeated unchanged without a reason: rows that are left out are retried when a relevant
+row changes, or with the next change after `OLD_FAULT_S`. Until a transaction is accepted, faults are only added, so the
+search for them always ends.
 """
 
 from __future__ import annotations
@@ -30,12 +31,21 @@ MAX_RETRY_S = 8.0
 """The maximum retry delay, in seconds. The delay doubles with each failure."""
 
 OLD_FAULT_S = 60.0
-"""After this many seconds, a refused row is retried with the next database change, because ovn-northd may be unable to see that the cause
-is gone.
+"""After this many seconds, a refused row is retried with the next database change, because ovn-northd may be unable to
+see that the cause is gone.
 """
 
 UNAVAILABLE = frozenset(
-    ("I/O error", "resources exhausted", "not allowed", "not owner", "not connected", "disconnected", "canceled", "cluster error")
+    (
+        "I/O error",
+        "resources exhausted",
+        "not allowed",
+        "not owner",
+        "not connected",
+        "disconnected",
+        "canceled",
+        "cluster error",
+    )
 )
 """Error tags that mean the database is unavailable, not that a row is at fault."""
 
@@ -64,8 +74,9 @@ class Attempt:
 
 
 class Writer:
-    """Sends the transactions for one database during one period in which ovn-northd is active. `name` is the database's name in log
-    messages.
+    """Sends the transactions for one database during one period in which ovn-northd is active.
+
+    `name` is the database's name in log messages.
     """
 
     def __init__(self, store: Store, name: str) -> None:
@@ -122,7 +133,10 @@ class Writer:
             self._idle = None
 
     def conclude(self, now: float) -> bool:
-        """Process the reply to the transaction in flight, if any. Returns True if ovn-northd must do a full recompute."""
+        """Process the reply to the transaction in flight, if any.
+
+        Returns True if ovn-northd must do a full recompute.
+        """
         attempt, self._in_flight = self._in_flight, None
         if attempt is None:
             return False
@@ -175,7 +189,9 @@ class Writer:
         return self._in_flight is not None
 
     def _is_barred(self, sent: list[Operation], now: float) -> bool:
-        """Whether this transaction must wait, because the last transaction was refused as a whole and no retry is due yet."""
+        """Whether this transaction must wait, because the last transaction was refused as a whole and no retry is due
+        yet.
+        """
         fault = self._total
         if fault is not None:
             fault.is_outdated = by_subject(sent) != fault.operations
@@ -187,18 +203,22 @@ class Writer:
     def _split(self, offered: list[Operation]) -> tuple[list[Operation], list[Write]]:
         if not self._faults:
             return offered, []
-        return split(by_subject(offered), {subject for fault in self._faults for subject in fault.operations}, self._store)
+        return split(
+            by_subject(offered), {subject for fault in self._faults for subject in fault.operations}, self._store
+        )
 
     def _review(self, offered: Operations, now: float) -> None:
-        """Forget the faults of rows that no longer need a change. When a retry is due, all remaining faulty rows are retried together,
-        because one may block another.
+        """Forget the faults of rows that no longer need a change.
+
+        When a retry is due, all remaining faulty rows are retried together, because one may block another.
         """
         is_news = offered != self._offered
         self._offered = offered
         for fault in self._faults:
             fault.is_outdated = not fault.applies_to(offered) or (is_news and now >= fault.since + OLD_FAULT_S)
         if self._refusals:
-            # Until a transaction is accepted, the set of refused rows only grows. This guarantees that the search for them ends.
+            # Until a transaction is accepted, the set of refused rows only grows. This guarantees that the search for
+            # them ends.
             return
         self._faults = [fault for fault in self._faults if any(subject in offered for subject in fault.operations)]
         if any(now >= fault.retry_at for fault in self._faults):

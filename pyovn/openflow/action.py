@@ -1,5 +1,7 @@
-"""OpenFlow actions and instructions, each as an immutable class. An action list is a tuple of these in the order of execution; the
-empty tuple means `drop`. `actions/codec.py` encodes them, `text/action_text.py` prints them.
+"""OpenFlow actions and instructions, each as an immutable class.
+
+An action list is a tuple of these in the order of execution; the empty tuple means `drop`. `actions/codec.py` encodes
+them, `text/action_text.py` prints them.
 """
 
 from __future__ import annotations
@@ -41,7 +43,9 @@ class OutputField(Value, frozen=True):
 
 
 class Controller(Value, frozen=True):
-    """Send the packet to a controller as a packet-in; with `pause`, processing waits until the controller resumes it."""
+    """Send the packet to a controller as a packet-in; with `pause`, processing waits until the controller
+    resumes it.
+    """
 
     max_len: int = 0xFFFF
     controller_id: int = 0
@@ -58,7 +62,9 @@ class Group(Value, frozen=True):
 
 
 class Resubmit(Value, frozen=True):
-    """Look up the packet in `table` with input port `port`; with `ct`, using the original direction of its connection."""
+    """Look up the packet in `table` with input port `port`; with `ct`, using the original direction of its
+    connection.
+    """
 
     port: int = ports.IN_PORT
     table: int = THIS_TABLE
@@ -66,7 +72,10 @@ class Resubmit(Value, frozen=True):
 
 
 class Bundle(Value, frozen=True):
-    """Choose one of the live ports in `members` by a hash of the packet. Output to that port, or write its number to `target` if given."""
+    """Choose one of the live ports in `members` by a hash of the packet.
+
+    Output to that port, or write its number to `target` if given.
+    """
 
     fields: str
     basis: int
@@ -79,8 +88,9 @@ class Bundle(Value, frozen=True):
 
 
 class SetField(Value, frozen=True):
-    """Write `value` under `mask`, both as wide as the field. If `load` is set, the action is printed as `load:` and, before OpenFlow 1.5,
-    encoded as NXAST_REG_LOAD.
+    """Write `value` under `mask`, both as wide as the field.
+
+    If `load` is set, the action is printed as `load:` and, before OpenFlow 1.5, encoded as NXAST_REG_LOAD.
     """
 
     field: Field
@@ -92,7 +102,8 @@ class SetField(Value, frozen=True):
 class ModField(SetField, frozen=True):
     """An OpenFlow 1.0 or 1.1 action that sets one field. `word` is the action's keyword, a key of `MODIFIERS`.
 
-    `mod_tp_src` and `mod_tp_dst` apply to any transport protocol; `knows_protocol` is set if the flow's match determines the protocol.
+    `mod_tp_src` and `mod_tp_dst` apply to any transport protocol; `knows_protocol` is set if the flow's match
+    determines the protocol.
     """
 
     word: str = ""
@@ -100,9 +111,9 @@ class ModField(SetField, frozen=True):
 
 
 MODIFIERS = {
-    "mod_dl_src": "eth_src", "mod_dl_dst": "eth_dst", "mod_nw_src": "ip_src", "mod_nw_dst": "ip_dst", "mod_nw_tos": "nw_tos",
-    "mod_nw_ecn": "nw_ecn", "mod_nw_ttl": "nw_ttl", "mod_tp_src": "tcp_src", "mod_tp_dst": "tcp_dst", "set_mpls_label": "mpls_label",
-    "set_mpls_tc": "mpls_tc", "set_mpls_ttl": "mpls_ttl",
+    "mod_dl_src": "eth_src", "mod_dl_dst": "eth_dst", "mod_nw_src": "ip_src", "mod_nw_dst": "ip_dst",
+    "mod_nw_tos": "nw_tos", "mod_nw_ecn": "nw_ecn", "mod_nw_ttl": "nw_ttl", "mod_tp_src": "tcp_src",
+    "mod_tp_dst": "tcp_dst", "set_mpls_label": "mpls_label", "set_mpls_tc": "mpls_tc", "set_mpls_ttl": "mpls_ttl",
 }  # fmt: skip
 
 
@@ -173,7 +184,9 @@ class Enqueue(Value, frozen=True):
 
 
 class SetVlanVid(Value, frozen=True):
-    """Set the VLAN id. With `pushes`, add a tag if there is none (`mod_vlan_vid`). `is_tagged` means that the flow's packets are known to
+    """Set the VLAN id.
+
+    With `pushes`, add a tag if there is none (`mod_vlan_vid`). `is_tagged` means that the flow's packets are known to
     have a tag.
     """
 
@@ -197,7 +210,10 @@ class PushVlan(Value, frozen=True):
 
 
 class PopVlan(Value, frozen=True):
-    """Remove the outermost VLAN tag, if any. With `strips`, the action is printed under its OpenFlow 1.0 name, `strip_vlan`."""
+    """Remove the outermost VLAN tag, if any.
+
+    With `strips`, the action is printed under its OpenFlow 1.0 name, `strip_vlan`.
+    """
 
     strips: bool = False
 
@@ -215,8 +231,8 @@ class PopMpls(Value, frozen=True):
 
 
 ETHERNET, BY_ETH_TYPE, NEXT_PROTOCOL = 0, 1 << 16, 0xFFFE
-"""Packet types for `Encap` and `Decap`. `BY_ETH_TYPE` is combined with an Ethernet type in the low 16 bits. `NEXT_PROTOCOL` means the
-payload type that the removed header names.
+"""Packet types for `Encap` and `Decap`. `BY_ETH_TYPE` is combined with an Ethernet type in the low 16 bits.
+`NEXT_PROTOCOL` means the payload type that the removed header names.
 """
 
 ENCAPSULATIONS = {"ethernet": ETHERNET, "mpls": BY_ETH_TYPE | 0x8847, "mpls_mc": BY_ETH_TYPE | 0x8848}
@@ -242,8 +258,10 @@ class DecMplsTtl(Value, frozen=True):
 
 
 class Nat(Value, frozen=True):
-    """Translate addresses; only valid within `Ct`. `kind` is "src", "dst", or "" to apply the connection's existing translation.
-    `last_address` and `last_port` are empty or 0 unless a range is given.
+    """Translate addresses; only valid within `Ct`.
+
+    `kind` is "src", "dst", or "" to apply the connection's existing translation. `last_address` and `last_port` are
+    empty or 0 unless a range is given.
     """
 
     kind: str = ""
@@ -257,8 +275,9 @@ class Nat(Value, frozen=True):
 
 
 class Ct(Value, frozen=True):
-    """Send the packet through connection tracking; the tracked copy continues in `table`. `actions` holds the `nat` action and the actions
-    within `exec(...)`.
+    """Send the packet through connection tracking; the tracked copy continues in `table`.
+
+    `actions` holds the `nat` action and the actions within `exec(...)`.
     """
 
     commit: bool = False
@@ -309,11 +328,16 @@ class LearnOutput(Value, frozen=True):
 
 
 DELETE_LEARNED = 2
-"""A flag of `Learn`: delete the learned flows when the last flow whose `learn` action has the same table and cookie is removed."""
+"""A flag of `Learn`: delete the learned flows when the last flow whose `learn` action has the same table and cookie is
+removed.
+"""
 
 
 class Learn(Value, frozen=True):
-    """Add or refresh a flow derived from the packet. Times in seconds; `flags`: 1 send flow removed, 2 delete learned, 4 write result."""
+    """Add or refresh a flow derived from the packet.
+
+    Times in seconds; `flags`: 1 send flow removed, 2 delete learned, 4 write result.
+    """
 
     table: int
     specs: tuple[LearnMatch | LearnLoad | LearnOutput, ...]
@@ -329,7 +353,9 @@ class Learn(Value, frozen=True):
 
 
 class Conjunction(Value, frozen=True):
-    """Marks the flow as clause number `clause` (counted from 1) of the conjunctive match `conj_id`, which has `clauses` clauses."""
+    """Marks the flow as clause number `clause` (counted from 1) of the conjunctive match `conj_id`, which has `clauses`
+    clauses.
+    """
 
     conj_id: int
     clause: int
@@ -337,7 +363,10 @@ class Conjunction(Value, frozen=True):
 
 
 class Sample(Value, frozen=True):
-    """Send a sample of the packets to a collector set. Each packet is sampled with a probability of `probability` / 65536."""
+    """Send a sample of the packets to a collector set.
+
+    Each packet is sampled with a probability of `probability` / 65536.
+    """
 
     probability: int
     collector_set_id: int
@@ -417,10 +446,11 @@ class GotoTable(Value, frozen=True):
 
 
 Action: TypeAlias = (
-    "Output | OutputTruncated | OutputField | Controller | Group | Resubmit | Bundle | SetField | Move | DeleteField | Push | Pop "
-    "| DecTtl | SetTunnel | SetQueue | PopQueue | Enqueue | SetVlanVid | SetVlanPcp | PushVlan | PopVlan | PushMpls | PopMpls | DecMplsTtl "
-    "| Nat | Ct | CtClear | Note | Clone | Learn | Conjunction | Sample | CheckPktLarger | Multipath | FinTimeout | Exit | Meter "
-    "| ClearActions | WriteActions | WriteMetadata | GotoTable | DebugRecirc | DebugSlow | Encap | Decap"
+    "Output | OutputTruncated | OutputField | Controller | Group | Resubmit | Bundle | SetField | Move | DeleteField | "
+    "Push | Pop | DecTtl | SetTunnel | SetQueue | PopQueue | Enqueue | SetVlanVid | SetVlanPcp | PushVlan | PopVlan | "
+    "PushMpls | PopMpls | DecMplsTtl | Nat | Ct | CtClear | Note | Clone | Learn | Conjunction | Sample | "
+    "CheckPktLarger | Multipath | FinTimeout | Exit | Meter | ClearActions | WriteActions | WriteMetadata | GotoTable "
+    "| DebugRecirc | DebugSlow | Encap | Decap"
 )
 Actions: TypeAlias = "tuple[Action, ...]"
 

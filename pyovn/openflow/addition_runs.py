@@ -1,7 +1,7 @@
 """Decodes a *run*: consecutive messages that each add a permanent flow to the same bundle.
 
-A controller's first update has tens of thousands of such messages. As a run, they share the work of framing and dispatch. Every other
-message, including every invalid one, ends the run and is decoded by itself.
+A controller's first update has tens of thousands of such messages. As a run, they share the work of framing and
+dispatch. Every other message, including every invalid one, ends the run and is decoded by itself.
 """
 
 from __future__ import annotations
@@ -34,7 +34,10 @@ _NO_OPTIONS = b"\xff" * 12 + bytes(4)
 
 
 class AdditionRun(Message, frozen=True):
-    """Several `BundleAdd` messages. Their flows have no timeouts or flags, and are for tables that controllers may use."""
+    """Several `BundleAdd` messages.
+
+    Their flows have no timeouts or flags, and are for tables that controllers may use.
+    """
 
     bundle_id: int
     flags: int
@@ -47,7 +50,10 @@ class AdditionRun(Message, frozen=True):
 
 
 def read_run(data: bytes, at: int, version: int) -> tuple[AdditionRun, list[bytes]] | None:
-    """Decode the run that begins at offset `at`. Returns it with the bytes of each message, or None if no run begins there."""
+    """Decode the run that begins at offset `at`.
+
+    Returns it with the bytes of each message, or None if no run begins there.
+    """
     outer_start = bytes((version, BUNDLE_ADD_TYPE))
     inner_start = bytes((version, FLOW_MOD_TYPE))
     bundle = data[at + _BUNDLE_AT : at + _FLOW_MOD_AT]
@@ -58,12 +64,31 @@ def read_run(data: bytes, at: int, version: int) -> tuple[AdditionRun, list[byte
         if at + _HEAD.size > len(data):
             break
         head = _HEAD.unpack_from(data, at)
-        outer, size, xid, own_bundle, inner, inner_size, inner_xid, cookie, cookie_mask, table, command, priority, options = head
+        (
+            outer,
+            size,
+            xid,
+            own_bundle,
+            inner,
+            inner_size,
+            inner_xid,
+            cookie,
+            cookie_mask,
+            table,
+            command,
+            priority,
+            options,
+        ) = head
         if outer != outer_start or own_bundle != bundle or inner != inner_start:
             break
         if inner_size != size - _FLOW_MOD_AT or inner_xid != xid or at + size > len(data):
             break
-        if command != _PERMANENT_ADDITION or options != _NO_OPTIONS or cookie_mask != _NO_COOKIE_MASK or table >= _RESERVED_TABLE:
+        if (
+            command != _PERMANENT_ADDITION
+            or options != _NO_OPTIONS
+            or cookie_mask != _NO_COOKIE_MASK
+            or table >= _RESERVED_TABLE
+        ):
             break
         frame = data[at : at + size]
         try:

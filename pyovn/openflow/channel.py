@@ -30,7 +30,10 @@ class Channel(Protocol):
         """How many messages from the peer could not be decoded."""
 
     def send(self, message: Message, xid: int | None = None) -> int:
-        """Send a message; returns its transaction id, which is generated if not given. Without a session, the message is dropped."""
+        """Send a message; returns its transaction id, which is generated if not given.
+
+        Without a session, the message is dropped.
+        """
 
     def take(self) -> list[tuple[int, Message]]:
         """The messages received since the last call, with their transaction ids."""

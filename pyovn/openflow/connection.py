@@ -1,4 +1,6 @@
-"""The state machine of an OpenFlow session over a byte stream: version negotiation, framing, inactivity probes, reconnection."""
+"""The state machine of an OpenFlow session over a byte stream: version negotiation, framing, inactivity probes,
+reconnection.
+"""
 
 from __future__ import annotations
 
@@ -47,8 +49,8 @@ HEADER_SIZE = 8
 QUOTED = 1024
 """The number of bytes of a request that an error quotes."""
 _REMEMBERED = 256
-"""The minimum number of recent requests that are kept for quoting in error replies. Requests that `channel.take` has not yet returned
-are always kept.
+"""The minimum number of recent requests that are kept for quoting in error replies. Requests that `channel.take` has
+not yet returned are always kept.
 """
 
 _MANY = 1024
@@ -58,9 +60,10 @@ _PLAIN_FLOWS = "OFPT_FLOW_REMOVED"
 
 
 class Connection:
-    """The state machine of the OpenFlow session on one byte stream. The application sends and receives messages through `channel`. The
-    event loop passes bytes, `Opened` and `Closed` to `receive`, and carries out the results of `take`: bytes to write, `Open` and
-    `Close`.
+    """The state machine of the OpenFlow session on one byte stream.
+
+    The application sends and receives messages through `channel`. The event loop passes bytes, `Opened` and `Closed` to
+    `receive`, and carries out the results of `take`: bytes to write, `Open` and `Close`.
     """
 
     def __init__(self, life: Reconnect, versions: Sequence[int] = VERSIONS) -> None:
@@ -97,12 +100,17 @@ class Connection:
 
     @staticmethod
     def dialling(target: str, probe_interval_s: float = 5.0, versions: Sequence[int] = VERSIONS) -> Connection:
-        """Create a connection that this end opens, and reopens whenever it ends. A probe interval of 0 s disables inactivity probes."""
+        """Create a connection that this end opens, and reopens whenever it ends.
+
+        A probe interval of 0 s disables inactivity probes.
+        """
         return Connection(Reconnect((target,), probe_interval_s), versions)
 
     def set_remotes(self, remotes: Sequence[str]) -> None:
-        """Replace the list of remotes, and close the current session if there were remotes before. Does nothing if the list is
-        unchanged."""
+        """Replace the list of remotes, and close the current session if there were remotes before.
+
+        Does nothing if the list is unchanged.
+        """
         life = self._reconnect
         if tuple(remotes) != tuple(life.remotes):
             self._reconnect = Reconnect(tuple(remotes), life.probe_interval_s, life.min_backoff_s, life.max_backoff_s)
@@ -117,8 +125,10 @@ class Connection:
         self._reads_runs = True
 
     def release(self) -> None:
-        """End the session for good, after its stream was closed. The channel then no longer refers to this connection, so both can be
-        freed without the garbage collector, which never examines frozen objects.
+        """End the session for good, after its stream was closed.
+
+        The channel then no longer refers to this connection, so both can be freed without the garbage collector, which
+        never examines frozen objects.
         """
         self._close(self._now)
         self.channel.release()
@@ -150,7 +160,11 @@ class Connection:
                 self._effects.append(Open(self._reconnect.remote))
             case Action.PROBE:
                 if self.version:
-                    log.debug("%s: idle %d seconds, sending inactivity probe", self._reconnect.remote, self._reconnect.probe_interval_s)
+                    log.debug(
+                        "%s: idle %d seconds, sending inactivity probe",
+                        self._reconnect.remote,
+                        self._reconnect.probe_interval_s,
+                    )
                     self.send_message(EchoRequest(), 0)
             case Action.DISCONNECT:
                 self._disconnect("no answer")
@@ -163,8 +177,9 @@ class Connection:
         return effects
 
     def _join(self) -> None:
-        """Concatenate the latest queued messages into one buffer. This keeps the queue short when hundreds of thousands of flows are
-        sent at once.
+        """Concatenate the latest queued messages into one buffer.
+
+        This keeps the queue short when hundreds of thousands of flows are sent at once.
         """
         messages = [effect for effect in self._effects[-self._loose :] if isinstance(effect, bytes)]
         if len(messages) == self._loose:
@@ -267,20 +282,28 @@ class Connection:
         del buffer[:at]
 
     def _process(self, data: bytes) -> None:
-        """Decode and deliver one message. An invalid message ends the session during the handshake, and gets an error reply afterwards."""
+        """Decode and deliver one message.
+
+        An invalid message ends the session during the handshake, and gets an error reply afterwards.
+        """
         xid = int.from_bytes(data[4:8], "big")
         RECEIVED.count += 1
         self._show("received", data)
         try:
             if self.version and data[0] != self.version and data[1] > _LAST_OF_ANY_VERSION:
-                raise OpenFlowError(Fault.OFPBRC_BAD_VERSION, f"message has version {data[0]}, but the session uses version {self.version}")
+                raise OpenFlowError(
+                    Fault.OFPBRC_BAD_VERSION,
+                    f"message has version {data[0]}, but the session uses version {self.version}",
+                )
             message = decode(data)[2]
         except OpenFlowError as problem:
             if not self.version:
                 self._disconnect(str(problem))
             elif data[1] != _ERROR:
                 self.channel.skipped += 1
-                reply = encode(Error.of(problem.fault, data[:QUOTED]), data[0] if data[0] in VERSIONS else self.version, xid)
+                reply = encode(
+                    Error.of(problem.fault, data[:QUOTED]), data[0] if data[0] in VERSIONS else self.version, xid
+                )
                 self._effects.append(reply)
                 self._show("sent (Success)", reply)
             return
@@ -350,12 +373,16 @@ class Connection:
         if message.command is not FlowCommand.ADD:
             return replace(message, match=normalized(message.match), table=table)
         table = 0 if table == ALL_TABLES and self.version == OF10 else table
-        return replace(message, match=normalized(message.match), table=table, flags=message.flags | FlowFlag.RESET_COUNTS)
+        return replace(
+            message, match=normalized(message.match), table=table, flags=message.flags | FlowFlag.RESET_COUNTS
+        )
 
 
 class SnoopConnection(Connection):
-    """The session of `ovs-ofctl snoop`: the peer receives copies of other sessions' messages. Copies are dropped while it reads
-    too slowly."""
+    """The session of `ovs-ofctl snoop`: the peer receives copies of other sessions' messages.
+
+    Copies are dropped while it reads too slowly.
+    """
 
     def __init__(self) -> None:
         super().__init__(Reconnect((), 0.0))

@@ -9,8 +9,9 @@ ONF, NICIRA = 0x4F4E4600, 0x2320
 
 
 class Fault(Enum):
-    """An error's (type, code, experimenter) in OpenFlow 1.5, under the name that Open vSwitch prints. `error_numbers` maps to other
-    versions.
+    """An error's (type, code, experimenter) in OpenFlow 1.5, under the name that Open vSwitch prints.
+
+    `error_numbers` maps to other versions.
     """
 
     OFPHFC_INCOMPATIBLE = (0, 0, 0)
@@ -305,8 +306,10 @@ class Fault(Enum):
 
 
 class OpenFlowError(Exception):
-    """A message is invalid or cannot be executed. `fault` is the error for the peer and `fact` has the details. If `module` is set,
-    `ovs-ofctl` logs the details under that module name.
+    """A message is invalid or cannot be executed.
+
+    `fault` is the error for the peer and `fact` has the details. If `module` is set, `ovs-ofctl` logs the details under
+    that module name.
     """
 
     def __init__(self, fault: Fault, fact: str, module: str = "") -> None:

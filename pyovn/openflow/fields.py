@@ -1,7 +1,7 @@
 """The table of OpenFlow fields, under Open vSwitch's names.
 
-All spellings of a field (`eth_src`, `dl_src`) find the same `Field` in `FIELDS`. Fields with the same `slot` are views of the same bits:
-`xreg0` of `reg0` and `reg1`, `dl_vlan` of `vlan_tci`, `udp_src` of the transport source port.
+All spellings of a field (`eth_src`, `dl_src`) find the same `Field` in `FIELDS`. Fields with the same `slot` are views
+of the same bits: `xreg0` of `reg0` and `reg1`, `dl_vlan` of `vlan_tci`, `udp_src` of the transport source port.
 """
 
 from __future__ import annotations
@@ -56,11 +56,15 @@ class Need(Enum):
 
 
 _CLASSES = {
-    "NXM_OF": (0x0000, 0), "NXM_NX": (0x0001, 0), "OXM_OF": (0x8000, 0), "ERICOX": (0x1000, 0), "ONFOXM": (0xFFFF, 0x4F4E4600),
+    "NXM_OF": (0x0000, 0),
+    "NXM_NX": (0x0001, 0),
+    "OXM_OF": (0x8000, 0),
+    "ERICOX": (0x1000, 0),
+    "ONFOXM": (0xFFFF, 0x4F4E4600),
     "NXOXM_": (0xFFFF, 0x00002320),
-}  # fmt: skip
-"""The OXM class and experimenter id, keyed by the first six letters of an NXM or OXM header's name. `OXM_OF_PKT_REG*` is the exception,
-with class 0x8001.
+}
+"""The OXM class and experimenter id, keyed by the first six letters of an NXM or OXM header's name. `OXM_OF_PKT_REG*`
+is the exception, with class 0x8001.
 """
 
 _STANDARD_SINCE = {"tun_id": OF13, "tcp_flags": OF15, "actset_output": OF15}
@@ -98,13 +102,16 @@ def make_header(name: str, number: int, size: int) -> Header:
 
 
 class Field(Value, frozen=True, eq=False):
-    """A field: its position in a `PacketFields`, its encoding and its text format. Fields are unique objects, compared by identity."""
+    """A field: its position in a `PacketFields`, its encoding and its text format.
+
+    Fields are unique objects, compared by identity.
+    """
 
     name: str
     bits: int
     slot: int
-    """The index of the field's integer in a `PacketFields` list. For a register wider than 32 bits, the index of its most significant
-    part.
+    """The index of the field's integer in a `PacketFields` list. For a register wider than 32 bits, the index of its
+    most significant part.
     """
     format: Format = Format.HEX
     need: Need = Need.NONE
@@ -128,17 +135,23 @@ class Field(Value, frozen=True, eq=False):
         return f"<{self.name}>"
 
     def header_in(self, version: int) -> Header | None:
-        """The header to send in an OpenFlow version: the standard OXM header if that version defines the field, or else an extension's
-        header.
+        """The header to send in an OpenFlow version: the standard OXM header if that version defines the field, or else
+        an extension's header.
         """
-        if version == OF15 or (version >= OF12 and self.name not in _STANDARD_SINCE) or version >= _STANDARD_SINCE.get(self.name, OF15):
+        if (
+            version == OF15
+            or (version >= OF12 and self.name not in _STANDARD_SINCE)
+            or version >= _STANDARD_SINCE.get(self.name, OF15)
+        ):
             return self.oxm or self.nxm
         onf = next((header for header in self.headers if header.name.startswith("ONF")), None)
         return (onf if version >= OF13 else None) or self.nxm or onf or self.oxm
 
     @property
     def label(self) -> str:
-        """The name that is printed for the field in bit ranges and `move` actions: its NXM name, or else its OXM name."""
+        """The name that is printed for the field in bit ranges and `move` actions: its NXM name, or else
+        its OXM name.
+        """
         header = self.nxm or self.oxm
         return header.name if header else self.name
 
@@ -169,7 +182,9 @@ class Subfield(Value, frozen=True):
 
 
 Selection = tuple[tuple[Field, int], ...]
-"""The fields, with masks, that a select group hashes to choose a bucket. Unlike a match, a selection can name both TCP and UDP ports."""
+"""The fields, with masks, that a select group hashes to choose a bucket. Unlike a match, a selection can name both TCP
+and UDP ports.
+"""
 
 
 def whole(name: str) -> Subfield:
@@ -224,11 +239,21 @@ def load_runs(field: Field, mask: int) -> Iterator[Subfield]:
 
 
 def _field(
-    names: str, bits: int, place: tuple[int, int, int] | int, headers: str = "", form: Format = Format.HEX,
-    *, need: Need = Need.NONE, exact: bool = False, fixed: bool = False, full: int = 0,
-) -> Field:  # fmt: skip
-    """Build one entry of the field table. `place` is a slot, or (slot, shift, number of slots). `headers` is like "NXM_OF_ETH_SRC:2
-    OXM_OF_ETH_SRC:4". `exact` means that the field cannot be masked, and `fixed` that it is read-only.
+    names: str,
+    bits: int,
+    place: tuple[int, int, int] | int,
+    headers: str = "",
+    form: Format = Format.HEX,
+    *,
+    need: Need = Need.NONE,
+    exact: bool = False,
+    fixed: bool = False,
+    full: int = 0,
+) -> Field:
+    """Build one entry of the field table.
+
+    `place` is a slot, or (slot, shift, number of slots). `headers` is like "NXM_OF_ETH_SRC:2 OXM_OF_ETH_SRC:4". `exact`
+    means that the field cannot be masked, and `fixed` that it is read-only.
     """
     name, _, alias = names.partition("/")
     at, shift, parts = place if isinstance(place, tuple) else (place, 0, 1)
@@ -243,12 +268,26 @@ def _field(
         if header.oxm_class < 2:
             nxm = nxm or header
         elif oxm is None or oxm.experimenter:
-            # Prefer a standard OXM header or an NXM header for sending. An experimenter's header for the same field is still accepted.
+            # Prefer a standard OXM header or an NXM header for sending. An experimenter's header for the same field is
+            # still accepted.
             oxm = None if nxm and header.experimenter else header
     return Field(
-        name, bits, at, form, need, shift, parts, not exact, not fixed, alias, nxm, oxm, tuple(known),
-        full or (1 << bits) - 1, size,
-    )  # fmt: skip
+        name,
+        bits,
+        at,
+        form,
+        need,
+        shift,
+        parts,
+        not exact,
+        not fixed,
+        alias,
+        nxm,
+        oxm,
+        tuple(known),
+        full or (1 << bits) - 1,
+        size,
+    )
 
 
 def _registers() -> Iterator[Field]:
@@ -289,14 +328,24 @@ _TABLE: tuple[Field, ...] = (
     _field("metadata", 64, slot.METADATA, "OXM_OF_METADATA:2"),
     _field("in_port", 16, slot.IN_PORT, "NXM_OF_IN_PORT:0", _F.PORT, exact=True),
     _field("in_port_oxm", 32, slot.IN_PORT, "OXM_OF_IN_PORT:0", _F.PORT, exact=True),
-    _field("actset_output", 32, slot.ACTSET_OUTPUT, "OXM_OF_ACTSET_OUTPUT:43 ONFOXM_ET_ACTSET_OUTPUT:43", _F.PORT, exact=True, fixed=True),
+    _field(
+        "actset_output",
+        32,
+        slot.ACTSET_OUTPUT,
+        "OXM_OF_ACTSET_OUTPUT:43 ONFOXM_ET_ACTSET_OUTPUT:43",
+        _F.PORT,
+        exact=True,
+        fixed=True,
+    ),
     _field("skb_priority", 32, slot.SKB_PRIORITY, exact=True, fixed=True),
     _field("pkt_mark", 32, slot.PKT_MARK, "NXM_NX_PKT_MARK:33"),
     _field("ct_state", 32, slot.CT_STATE, "NXM_NX_CT_STATE:105", _F.CT_STATE, fixed=True, full=0xFF),
     _field("ct_zone", 16, slot.CT_ZONE, "NXM_NX_CT_ZONE:106", exact=True, fixed=True),
     _field("ct_mark", 32, slot.CT_MARK, "NXM_NX_CT_MARK:107"),
     _field("ct_label", 128, slot.CT_LABEL, "NXM_NX_CT_LABEL:108"),
-    _field("ct_nw_proto", 8, slot.CT_NW_PROTO, "NXM_NX_CT_NW_PROTO:119", _F.DECIMAL, need=_N.CT, exact=True, fixed=True),
+    _field(
+        "ct_nw_proto", 8, slot.CT_NW_PROTO, "NXM_NX_CT_NW_PROTO:119", _F.DECIMAL, need=_N.CT, exact=True, fixed=True
+    ),
     _field("ct_nw_src", 32, slot.CT_NW_SRC, "NXM_NX_CT_NW_SRC:120", _F.IPV4, need=_N.CT, fixed=True),
     _field("ct_nw_dst", 32, slot.CT_NW_DST, "NXM_NX_CT_NW_DST:121", _F.IPV4, need=_N.CT, fixed=True),
     _field("ct_ipv6_src", 128, slot.CT_IPV6_SRC, "NXM_NX_CT_IPV6_SRC:122", _F.IPV6, need=_N.CT, fixed=True),
@@ -314,42 +363,90 @@ _TABLE: tuple[Field, ...] = (
     _field("vlan_pcp", 3, (slot.VLAN_TCI, 13, 1), "OXM_OF_VLAN_PCP:7", _F.DECIMAL, need=_N.VLAN, exact=True),
     _field("mpls_label", 20, (slot.MPLS_LSE, 12, 1), "OXM_OF_MPLS_LABEL:34", _F.DECIMAL, need=_N.MPLS, exact=True),
     _field("mpls_tc", 3, (slot.MPLS_LSE, 9, 1), "OXM_OF_MPLS_TC:35", _F.DECIMAL, need=_N.MPLS, exact=True),
-    _field("mpls_bos", 1, (slot.MPLS_LSE, 8, 1), "OXM_OF_MPLS_BOS:36", _F.DECIMAL, need=_N.MPLS, exact=True, fixed=True),
+    _field(
+        "mpls_bos", 1, (slot.MPLS_LSE, 8, 1), "OXM_OF_MPLS_BOS:36", _F.DECIMAL, need=_N.MPLS, exact=True, fixed=True
+    ),
     _field("mpls_ttl", 8, slot.MPLS_LSE, "NXM_NX_MPLS_TTL:30", _F.DECIMAL, need=_N.MPLS, exact=True),
     _field("ip_src/nw_src", 32, slot.NW_SRC, "NXM_OF_IP_SRC:7 OXM_OF_IPV4_SRC:11", _F.IPV4, need=_N.IPV4),
     _field("ip_dst/nw_dst", 32, slot.NW_DST, "NXM_OF_IP_DST:8 OXM_OF_IPV4_DST:12", _F.IPV4, need=_N.IPV4),
     _field("ipv6_src", 128, slot.IPV6_SRC, "NXM_NX_IPV6_SRC:19 OXM_OF_IPV6_SRC:26", _F.IPV6, need=_N.IPV6),
     _field("ipv6_dst", 128, slot.IPV6_DST, "NXM_NX_IPV6_DST:20 OXM_OF_IPV6_DST:27", _F.IPV6, need=_N.IPV6),
     _field("ipv6_label", 20, slot.IPV6_LABEL, "NXM_NX_IPV6_LABEL:27 OXM_OF_IPV6_FLABEL:28", _F.HEX, need=_N.IPV6),
-    _field("nw_proto/ip_proto", 8, slot.NW_PROTO, "NXM_OF_IP_PROTO:6 OXM_OF_IP_PROTO:10", _F.DECIMAL, need=_N.IP, exact=True, fixed=True),
+    _field(
+        "nw_proto/ip_proto",
+        8,
+        slot.NW_PROTO,
+        "NXM_OF_IP_PROTO:6 OXM_OF_IP_PROTO:10",
+        _F.DECIMAL,
+        need=_N.IP,
+        exact=True,
+        fixed=True,
+    ),
     _field("nw_tos", 8, slot.NW_TOS, "NXM_OF_IP_TOS:5", _F.DECIMAL, need=_N.IP, exact=True, full=0xFC),
     _field("ip_dscp", 6, (slot.NW_TOS, 2, 1), "OXM_OF_IP_DSCP:8", _F.DECIMAL, need=_N.IP, exact=True),
     _field("nw_ecn/ip_ecn", 2, slot.NW_TOS, "NXM_NX_IP_ECN:28 OXM_OF_IP_ECN:9", _F.DECIMAL, need=_N.IP, exact=True),
     _field("nw_ttl", 8, slot.NW_TTL, "NXM_NX_IP_TTL:29", _F.DECIMAL, need=_N.IP, exact=True),
     _field("ip_frag/nw_frag", 2, slot.NW_FRAG, "NXM_NX_IP_FRAG:26", _F.FRAG, need=_N.IP, fixed=True),
-    _field("arp_op", 16, slot.NW_PROTO, "NXM_OF_ARP_OP:15 OXM_OF_ARP_OP:21", _F.DECIMAL, need=_N.ARP, exact=True, full=0xFF),
+    _field(
+        "arp_op", 16, slot.NW_PROTO, "NXM_OF_ARP_OP:15 OXM_OF_ARP_OP:21", _F.DECIMAL, need=_N.ARP, exact=True, full=0xFF
+    ),
     _field("arp_spa", 32, slot.NW_SRC, "NXM_OF_ARP_SPA:16 OXM_OF_ARP_SPA:22", _F.IPV4, need=_N.ARP),
     _field("arp_tpa", 32, slot.NW_DST, "NXM_OF_ARP_TPA:17 OXM_OF_ARP_TPA:23", _F.IPV4, need=_N.ARP),
     _field("arp_sha", 48, slot.ARP_SHA, "NXM_NX_ARP_SHA:17 OXM_OF_ARP_SHA:24", _F.MAC, need=_N.ARP),
     _field("arp_tha", 48, slot.ARP_THA, "NXM_NX_ARP_THA:18 OXM_OF_ARP_THA:25", _F.MAC, need=_N.ARP),
     _field("tcp_src/tp_src", 16, slot.TP_SRC, "NXM_OF_TCP_SRC:9 OXM_OF_TCP_SRC:13", _F.DECIMAL, need=_N.TCP),
     _field("tcp_dst/tp_dst", 16, slot.TP_DST, "NXM_OF_TCP_DST:10 OXM_OF_TCP_DST:14", _F.DECIMAL, need=_N.TCP),
-    _field("tcp_flags", 12, slot.TCP_FLAGS, "NXM_NX_TCP_FLAGS:34 OXM_OF_TCP_FLAGS:42 ONFOXM_ET_TCP_FLAGS:42",
-           _F.TCP_FLAGS, need=_N.TCP, fixed=True),
+    _field(
+        "tcp_flags",
+        12,
+        slot.TCP_FLAGS,
+        "NXM_NX_TCP_FLAGS:34 OXM_OF_TCP_FLAGS:42 ONFOXM_ET_TCP_FLAGS:42",
+        _F.TCP_FLAGS,
+        need=_N.TCP,
+        fixed=True,
+    ),
     _field("udp_src", 16, slot.TP_SRC, "NXM_OF_UDP_SRC:11 OXM_OF_UDP_SRC:15", _F.DECIMAL, need=_N.UDP),
     _field("udp_dst", 16, slot.TP_DST, "NXM_OF_UDP_DST:12 OXM_OF_UDP_DST:16", _F.DECIMAL, need=_N.UDP),
     _field("sctp_src", 16, slot.TP_SRC, "OXM_OF_SCTP_SRC:17", _F.DECIMAL, need=_N.SCTP),
     _field("sctp_dst", 16, slot.TP_DST, "OXM_OF_SCTP_DST:18", _F.DECIMAL, need=_N.SCTP),
-    _field("icmp_type", 8, slot.TP_SRC, "NXM_OF_ICMP_TYPE:13 OXM_OF_ICMPV4_TYPE:19", _F.DECIMAL, need=_N.ICMPV4, exact=True),
-    _field("icmp_code", 8, slot.TP_DST, "NXM_OF_ICMP_CODE:14 OXM_OF_ICMPV4_CODE:20", _F.DECIMAL, need=_N.ICMPV4, exact=True),
-    _field("icmpv6_type", 8, slot.TP_SRC, "NXM_NX_ICMPV6_TYPE:21 OXM_OF_ICMPV6_TYPE:29", _F.DECIMAL, need=_N.ICMPV6, exact=True),
-    _field("icmpv6_code", 8, slot.TP_DST, "NXM_NX_ICMPV6_CODE:22 OXM_OF_ICMPV6_CODE:30", _F.DECIMAL, need=_N.ICMPV6, exact=True),
+    _field(
+        "icmp_type", 8, slot.TP_SRC, "NXM_OF_ICMP_TYPE:13 OXM_OF_ICMPV4_TYPE:19", _F.DECIMAL, need=_N.ICMPV4, exact=True
+    ),
+    _field(
+        "icmp_code", 8, slot.TP_DST, "NXM_OF_ICMP_CODE:14 OXM_OF_ICMPV4_CODE:20", _F.DECIMAL, need=_N.ICMPV4, exact=True
+    ),
+    _field(
+        "icmpv6_type",
+        8,
+        slot.TP_SRC,
+        "NXM_NX_ICMPV6_TYPE:21 OXM_OF_ICMPV6_TYPE:29",
+        _F.DECIMAL,
+        need=_N.ICMPV6,
+        exact=True,
+    ),
+    _field(
+        "icmpv6_code",
+        8,
+        slot.TP_DST,
+        "NXM_NX_ICMPV6_CODE:22 OXM_OF_ICMPV6_CODE:30",
+        _F.DECIMAL,
+        need=_N.ICMPV6,
+        exact=True,
+    ),
     _field("nd_target", 128, slot.ND_TARGET, "NXM_NX_ND_TARGET:23 OXM_OF_IPV6_ND_TARGET:31", _F.IPV6, need=_N.ND),
     _field("nd_sll", 48, slot.ARP_SHA, "NXM_NX_ND_SLL:24 OXM_OF_IPV6_ND_SLL:32", _F.MAC, need=_N.ND_SOLICIT),
     _field("nd_tll", 48, slot.ARP_THA, "NXM_NX_ND_TLL:25 OXM_OF_IPV6_ND_TLL:33", _F.MAC, need=_N.ND_ADVERT),
     _field("nd_reserved", 32, slot.ND_RESERVED, "ERICOXM_OF_ICMPV6_ND_RESERVED:1", _F.DECIMAL, need=_N.ND, exact=True),
-    _field("nd_options_type", 8, slot.ND_OPTIONS_TYPE, "ERICOXM_OF_ICMPV6_ND_OPTIONS_TYPE:2", _F.DECIMAL, need=_N.ND, exact=True),
-)  # fmt: skip
+    _field(
+        "nd_options_type",
+        8,
+        slot.ND_OPTIONS_TYPE,
+        "ERICOXM_OF_ICMPV6_ND_OPTIONS_TYPE:2",
+        _F.DECIMAL,
+        need=_N.ND,
+        exact=True,
+    ),
+)
 
 
 FIELDS: dict[str, Field] = {name: field for field in _TABLE for name in (field.name, field.alias) if name} | {
@@ -388,8 +485,9 @@ def parse_subfield(text: str) -> Subfield:
 
 
 def parse_short_subfield(text: str, context: str) -> Subfield:
-    """Like `parse_subfield`, for actions that have room only for a 32-bit field header. Raises `ValueError` for a field that needs an
-    experimenter header.
+    """Like `parse_subfield`, for actions that have room only for a 32-bit field header.
+
+    Raises `ValueError` for a field that needs an experimenter header.
     """
     found = parse_subfield(text)
     header = found.field.header_in(OF10)

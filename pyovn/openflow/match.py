@@ -1,5 +1,6 @@
-"""Matches: immutable sets of (slot, value, mask), independent of how the fields were spelled. A slot is an index into a `PacketFields`
-list.
+"""Matches: immutable sets of (slot, value, mask), independent of how the fields were spelled.
+
+A slot is an index into a `PacketFields` list.
 """
 
 from __future__ import annotations
@@ -27,7 +28,9 @@ class Match(Value, frozen=True, gc=False):
     """A match; equal matches compare and hash equal, however they were written."""
 
     terms: tuple[tuple[int, int, int], ...] = ()
-    """The (slot, value, mask) terms, sorted by slot. Each slot occurs at most once, no mask is zero, and `value & ~mask == 0`."""
+    """The (slot, value, mask) terms, sorted by slot. Each slot occurs at most once, no mask is zero, and
+    `value & ~mask == 0`.
+    """
 
     @staticmethod
     def of(asked: Mapping[Field, Asked] | Mapping[str, Asked]) -> Match:
@@ -48,8 +51,9 @@ class Match(Value, frozen=True, gc=False):
         return from_slots(slots)
 
     def items(self) -> Iterator[tuple[Field, tuple[int, int]]]:
-        """Yield each matched field with its value and mask. Where protocols share a slot, the matched protocol decides the field, such
-        as `udp_src` or `tcp_src`.
+        """Yield each matched field with its value and mask.
+
+        Where protocols share a slot, the matched protocol decides the field, such as `udp_src` or `tcp_src`.
         """
         names = _names(self)
         for at, value, mask in self.terms:
@@ -92,7 +96,10 @@ ANY = Match()
 
 
 def ask_field(slots: dict[int, tuple[int, int]], field: Field, value: int, mask: int) -> None:
-    """Add a condition on `field` to `slots`, which maps each slot to (value, mask). It replaces earlier conditions on the same bits."""
+    """Add a condition on `field` to `slots`, which maps each slot to (value, mask).
+
+    It replaces earlier conditions on the same bits.
+    """
     mask &= field.full
     value &= mask
     if field.slot == slot.VLAN_TCI and field.bits < 16 and mask:
@@ -126,7 +133,10 @@ def _fields(*names: str) -> tuple[Field, ...]:
 
 
 def _split() -> dict[int, tuple[Field, ...]]:
-    """For each slot, the fields that together cover its bits. They are the default when the match does not determine the protocol."""
+    """For each slot, the fields that together cover its bits.
+
+    They are the default when the match does not determine the protocol.
+    """
     first: dict[int, tuple[Field, ...]] = {}
     for field in ALL_FIELDS:
         if field.parts == 1:
@@ -138,23 +148,32 @@ def _split() -> dict[int, tuple[Field, ...]]:
 
 _SPLIT = _split()
 _ARP = {
-    slot.NW_PROTO: _fields("arp_op"), slot.NW_SRC: _fields("arp_spa"), slot.NW_DST: _fields("arp_tpa"),
-    slot.ARP_SHA: _fields("arp_sha"), slot.ARP_THA: _fields("arp_tha"),
-}  # fmt: skip
+    slot.NW_PROTO: _fields("arp_op"),
+    slot.NW_SRC: _fields("arp_spa"),
+    slot.NW_DST: _fields("arp_tpa"),
+    slot.ARP_SHA: _fields("arp_sha"),
+    slot.ARP_THA: _fields("arp_tha"),
+}
 _NONE: dict[int, tuple[Field, ...]] = {}
 _BY_PROTOCOL: dict[tuple[int, int], dict[int, tuple[Field, ...]]] = {
     (ETH_IPV4, 1): {slot.TP_SRC: _fields("icmp_type"), slot.TP_DST: _fields("icmp_code")},
     (ETH_IPV6, 58): {
-        slot.TP_SRC: _fields("icmpv6_type"), slot.TP_DST: _fields("icmpv6_code"),
-        slot.ARP_SHA: _fields("nd_sll"), slot.ARP_THA: _fields("nd_tll"),
+        slot.TP_SRC: _fields("icmpv6_type"),
+        slot.TP_DST: _fields("icmpv6_code"),
+        slot.ARP_SHA: _fields("nd_sll"),
+        slot.ARP_THA: _fields("nd_tll"),
     },
     **{(eth, 17): {slot.TP_SRC: _fields("udp_src"), slot.TP_DST: _fields("udp_dst")} for eth in (ETH_IPV4, ETH_IPV6)},
-    **{(eth, 132): {slot.TP_SRC: _fields("sctp_src"), slot.TP_DST: _fields("sctp_dst")} for eth in (ETH_IPV4, ETH_IPV6)},
-}  # fmt: skip
+    **{
+        (eth, 132): {slot.TP_SRC: _fields("sctp_src"), slot.TP_DST: _fields("sctp_dst")} for eth in (ETH_IPV4, ETH_IPV6)
+    },
+}
 
 
 def _names(match: Match) -> Mapping[int, tuple[Field, ...]]:
-    """The fields that name the shared slots for this match's protocol, such as `udp_src` for the transport source port."""
+    """The fields that name the shared slots for this match's protocol, such as `udp_src` for the transport
+    source port.
+    """
     eth_type = match.at(slot.ETH_TYPE)
     if eth_type in (ETH_ARP, ETH_RARP):
         return _ARP
@@ -163,9 +182,9 @@ def _names(match: Match) -> Mapping[int, tuple[Field, ...]]:
 
 _IP = (ETH_IPV4, ETH_IPV6)
 _PACKET_TYPES: dict[Need, tuple[tuple[int, ...], int | None]] = {
-    Need.ARP: ((ETH_ARP, ETH_RARP), None), Need.MPLS: ((0x8847, 0x8848), None), Need.IP: (_IP, None), Need.IPV4: ((ETH_IPV4,), None),
-    Need.IPV6: ((ETH_IPV6,), None), Need.ICMPV4: ((ETH_IPV4,), 1), Need.ICMPV6: ((ETH_IPV6,), 58), Need.TCP: (_IP, 6), Need.UDP: (_IP, 17),
-    Need.SCTP: (_IP, 132),
+    Need.ARP: ((ETH_ARP, ETH_RARP), None), Need.MPLS: ((0x8847, 0x8848), None), Need.IP: (_IP, None),
+    Need.IPV4: ((ETH_IPV4,), None), Need.IPV6: ((ETH_IPV6,), None), Need.ICMPV4: ((ETH_IPV4,), 1),
+    Need.ICMPV6: ((ETH_IPV6,), 58), Need.TCP: (_IP, 6), Need.UDP: (_IP, 17), Need.SCTP: (_IP, 132),
 }  # fmt: skip
 """For each prerequisite, the Ethernet types and the IP protocol that satisfy it."""
 _ND_TYPES = {Need.ND: (135, 136), Need.ND_SOLICIT: (135,), Need.ND_ADVERT: (136,)}
@@ -196,16 +215,26 @@ def meets(match: Match, need: Need) -> bool:
 
 _TRANSPORT = (Need.TCP, Need.UDP, Need.SCTP, Need.ICMPV4, Need.ICMPV6)
 _NEEDS = {
-    **dict.fromkeys((slot.NW_SRC, slot.NW_DST), (Need.IPV4, Need.ARP)), slot.NW_PROTO: (Need.IP, Need.ARP),
-    **dict.fromkeys((slot.NW_TOS, slot.NW_TTL, slot.NW_FRAG), (Need.IP,)), slot.TP_SRC: _TRANSPORT, slot.TP_DST: _TRANSPORT,
-    **dict.fromkeys((slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL), (Need.IPV6,)), slot.TCP_FLAGS: (Need.TCP,),
-    **dict.fromkeys((slot.ND_TARGET, slot.ND_RESERVED, slot.ND_OPTIONS_TYPE), (Need.ND,)), slot.MPLS_LSE: (Need.MPLS,),
-    slot.ARP_SHA: (Need.ARP, Need.ND_SOLICIT), slot.ARP_THA: (Need.ARP, Need.ND_ADVERT),
-}  # fmt: skip
-"""The prerequisites of each slot that holds a protocol header field. A match may use the slot if it meets at least one of them."""
+    **dict.fromkeys((slot.NW_SRC, slot.NW_DST), (Need.IPV4, Need.ARP)),
+    slot.NW_PROTO: (Need.IP, Need.ARP),
+    **dict.fromkeys((slot.NW_TOS, slot.NW_TTL, slot.NW_FRAG), (Need.IP,)),
+    slot.TP_SRC: _TRANSPORT,
+    slot.TP_DST: _TRANSPORT,
+    **dict.fromkeys((slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL), (Need.IPV6,)),
+    slot.TCP_FLAGS: (Need.TCP,),
+    **dict.fromkeys((slot.ND_TARGET, slot.ND_RESERVED, slot.ND_OPTIONS_TYPE), (Need.ND,)),
+    slot.MPLS_LSE: (Need.MPLS,),
+    slot.ARP_SHA: (Need.ARP, Need.ND_SOLICIT),
+    slot.ARP_THA: (Need.ARP, Need.ND_ADVERT),
+}
+"""The prerequisites of each slot that holds a protocol header field. A match may use the slot if it meets at least one
+of them.
+"""
 _MAX_UNMET = 1 << 10
 _unmet: dict[tuple[int, int, tuple[int, int] | None], frozenset[int]] = {}
-"""A cache of the slots whose prerequisites are not met, keyed by Ethernet type, IP protocol, and the type and code of ICMPv6."""
+"""A cache of the slots whose prerequisites are not met, keyed by Ethernet type, IP protocol, and the type and code of
+ICMPv6.
+"""
 
 
 def normalized(match: Match) -> Match:
@@ -220,7 +249,9 @@ def normalized(match: Match) -> Match:
     if unmet is None:
         if len(_unmet) >= _MAX_UNMET:
             _unmet.clear()
-        unmet = _unmet[key] = frozenset(at for at, needs in _NEEDS.items() if not any(meets(match, need) for need in needs))
+        unmet = _unmet[key] = frozenset(
+            at for at, needs in _NEEDS.items() if not any(meets(match, need) for need in needs)
+        )
     for term in needy:
         if term[0] in unmet:
             return Match(tuple([kept for kept in match.terms if kept[0] not in unmet]))

@@ -1,4 +1,7 @@
-"""Encodes and decodes all messages and actions. A daemon imports this, so that nothing is left to import while it runs."""
+"""Encodes and decodes all messages and actions.
+
+A daemon imports this, so that nothing is left to import while it runs.
+"""
 
 from __future__ import annotations
 

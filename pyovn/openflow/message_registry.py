@@ -2,8 +2,9 @@
 
     declare(CtFlushZone, lambda m, how: f" zone_id={m.zone}", WireForm("NXT_CT_FLUSH_ZONE", "1.0+", 29, "6x zone:H"))
 
-A declaration gives the class, a function that formats it as text, and its wire forms. A form's name is printed, and also selects its
-header: `OFPT_`, `NXT_` and `ONFT_` are standard, Nicira and ONF messages; `…ST_` are their multipart requests and replies.
+A declaration gives the class, a function that formats it as text, and its wire forms. A form's name is printed, and
+also selects its header: `OFPT_`, `NXT_` and `ONFT_` are standard, Nicira and ONF messages; `…ST_` are their multipart
+requests and replies.
 """
 
 from __future__ import annotations
@@ -33,10 +34,13 @@ _VENDOR_MULTIPART = 0xFFFF
 _VENDORS = {"OF": 0, "NX": NICIRA, "ON": ONF}
 
 FAMILIES = (
-    "session", "errors", "flow_mods", "flow_stats", "ports", "switch", "packets", "bundles", "groups", "meters", "controllers", "tables",
-    "table_features", "port_stats", "queues", "monitors", "tunnel_options", "conntrack", "ipfix",
+    "session", "errors", "flow_mods", "flow_stats", "ports", "switch", "packets", "bundles", "groups", "meters",
+    "controllers", "tables", "table_features", "port_stats", "queues", "monitors", "tunnel_options", "conntrack",
+    "ipfix",
 )  # fmt: skip
-"""The modules of `messages`. To decode an unknown message type, they are imported in this order until one declares it."""
+"""The modules of `messages`. To decode an unknown message type, they are imported in this order until one
+declares it.
+"""
 _not_imported = list(FAMILIES)
 
 
@@ -45,8 +49,10 @@ class Message(Value, frozen=True):
 
 
 class Printing(Value, frozen=True):
-    """Options for printing a message. `log` is called with the module, level and text of each warning. `version`, `form` and `data`
-    describe how the message was encoded.
+    """Options for printing a message.
+
+    `log` is called with the module, level and text of each warning. `version`, `form` and `data` describe how the
+    message was encoded.
     """
 
     verbosity: int = 1
@@ -58,20 +64,28 @@ class Printing(Value, frozen=True):
 
 
 class WireForm:
-    """The encoding of a message in a range of OpenFlow versions. `WireLayout` explains the arguments `parts` and `conversions`.
+    """The encoding of a message in a range of OpenFlow versions. `WireLayout` explains the arguments `parts` and
+    `conversions`.
 
-    `when` selects the messages that use this form. `quick` is a faster encoder for high-volume messages; it must write the same
-    bytes. `quick_read` is a faster decoder, which returns None for unusual messages.
+    `when` selects the messages that use this form. `quick` is a faster encoder for high-volume messages; it must write
+    the same bytes. `quick_read` is a faster decoder, which returns None for unusual messages.
     """
 
     layout: WireLayout
     text: Callable[[Any, Printing], str] | None
 
     def __init__(
-        self, name: str, versions: str, number: int, /, *parts: str | WirePart, when: Callable[[Any], object] | None = None,
-        quick: Callable[[Any, int, int], bytes] | None = None, quick_read: Callable[[bytes], Message | None] | None = None,
+        self,
+        name: str,
+        versions: str,
+        number: int,
+        /,
+        *parts: str | WirePart,
+        when: Callable[[Any], object] | None = None,
+        quick: Callable[[Any, int, int], bytes] | None = None,
+        quick_read: Callable[[bytes], Message | None] | None = None,
         **conversions: Conversion,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self.name = name
         self.versions = version_range(versions)
         self.number = number
@@ -89,7 +103,9 @@ class WireForm:
         if self.direction:
             kind = multipart_request_type(version) + (self.direction == "reply")
             head = bytes(4) + head if version != OF10 else head and head + bytes(4)
-            head = _TWO_SHORTS.pack(_VENDOR_MULTIPART if self.vendor else self.number, getattr(message, "more", 0)) + head
+            head = (
+                _TWO_SHORTS.pack(_VENDOR_MULTIPART if self.vendor else self.number, getattr(message, "more", 0)) + head
+            )
         body = head + self.layout.write(message, version, xid=xid)
         return HEAD.pack(version, kind, HEAD.size + len(body), xid) + body
 
@@ -103,7 +119,9 @@ class WireForm:
         except RecursionError:
             raise OpenFlowError(Fault.OFPBAC_TOO_MANY, "message is nested too deeply") from None
         if end != len(data):
-            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"received {self.name} with incorrect length {len(data)}", "ofp_msgs")
+            raise OpenFlowError(
+                Fault.OFPBRC_BAD_LEN, f"received {self.name} with incorrect length {len(data)}", "ofp_msgs"
+            )
         return message
 
     def has_more(self, data: bytes) -> bool:
@@ -120,7 +138,10 @@ _quick_readers: dict[tuple[int, int], Callable[[bytes], Message | None]] = {}
 
 
 def declare(kind: type[Message], text: Callable[[Any, Printing], str] | None, *forms: WireForm) -> None:
-    """Declare a message with the text that is printed after its header, and its wire forms. The first form that fits is sent."""
+    """Declare a message with the text that is printed after its header, and its wire forms.
+
+    The first form that fits is sent.
+    """
     FORMS[kind] = forms
     for form in forms:
         form.layout = WireLayout(kind, *form.parts, **form.conversions)
@@ -131,12 +152,17 @@ def declare(kind: type[Message], text: Callable[[Any, Printing], str] | None, *f
 
 
 def encode(message: Message, version: int, xid: int, prefer: Collection[str] = ()) -> bytes:
-    """The bytes of a message, if possible in a form whose name is in `prefer`. OpenFlowError if the version cannot express it."""
+    """The bytes of a message, if possible in a form whose name is in `prefer`.
+
+    OpenFlowError if the version cannot express it.
+    """
     encoder = _encoders.get((type(message), version))
     try:
         return (encoder or _choose(message, version, prefer).encode)(message, version, xid)
     except (error, OverflowError) as problem:
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"{type(message).__name__} does not fit into a message: {problem}") from None
+        raise OpenFlowError(
+            Fault.OFPBRC_BAD_LEN, f"{type(message).__name__} does not fit into a message: {problem}"
+        ) from None
 
 
 def _choose(message: Message, version: int, prefer: Collection[str]) -> WireForm:
@@ -150,8 +176,10 @@ def _choose(message: Message, version: int, prefer: Collection[str]) -> WireForm
 
 
 def encode_parts(message: Message, version: int, xid: int, prefer: Collection[str] = ()) -> list[bytes]:
-    """Encode a message as one or more buffers. A multipart message that exceeds the size limit is split; for that, its entries must be
-    the first attribute of its class.
+    """Encode a message as one or more buffers.
+
+    A multipart message that exceeds the size limit is split; for that, its entries must be the first attribute of its
+    class.
     """
     try:
         return [encode(message, version, xid, prefer)]
@@ -163,9 +191,11 @@ def encode_parts(message: Message, version: int, xid: int, prefer: Collection[st
     if len(entries) <= 1:
         import logging
 
-        # A single entry is too large. That happens only to a flow that is dumped in a version with longer actions. Skip it, so that
-        # the other flows are still sent.
-        logging.getLogger("ofp_flow").warning("Flow exceeded the maximum flow statistics reply size and was excluded from the response set")
+        # A single entry is too large. That happens only to a flow that is dumped in a version with longer actions. Skip
+        # it, so that the other flows are still sent.
+        logging.getLogger("ofp_flow").warning(
+            "Flow exceeded the maximum flow statistics reply size and was excluded from the response set"
+        )
         return [encode(replace(message, **{name: ()}), version, xid, prefer)]
     first = replace(message, **{name: entries[: len(entries) // 2], "more": True})
     rest = replace(message, **{name: entries[len(entries) // 2 :]})
@@ -196,11 +226,16 @@ def _header(data: bytes) -> tuple[tuple[str, int, int], int]:
 
 
 def find_form(data: bytes) -> tuple[WireForm, int]:
-    """Identify a message from its headers. Returns its wire form and the size of the headers. `data` must have at least 8 bytes."""
+    """Identify a message from its headers.
+
+    Returns its wire form and the size of the headers. `data` must have at least 8 bytes.
+    """
     try:
         key, size = _header(data)
     except error:
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"message of {len(data)} bytes is too short for its headers") from None
+        raise OpenFlowError(
+            Fault.OFPBRC_BAD_LEN, f"message of {len(data)} bytes is too short for its headers"
+        ) from None
     # Hello, error and echo are the same in all versions, so decode those of a future version as OpenFlow 1.5.
     version = min(data[0], OF15) if data[1] < _VENDOR_MESSAGE else data[0]
     while True:
@@ -221,12 +256,17 @@ def _unknown(data: bytes, direction: str, vendor: int, number: int) -> OpenFlowE
 
 
 def decode(data: bytes) -> tuple[int, int, Message]:
-    """Decode a whole message: version, transaction id, message. Raises nothing but OpenFlowError, whatever the bytes."""
+    """Decode a whole message: version, transaction id, message.
+
+    Raises nothing but OpenFlowError, whatever the bytes.
+    """
     if len(data) < HEAD.size:
         raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"message of {len(data)} bytes is shorter than the 8-byte header")
     version, kind, size, xid = HEAD.unpack_from(data)
     if size != len(data):
-        raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad length: the header says {size} bytes, but the message has {len(data)}")
+        raise OpenFlowError(
+            Fault.OFPBRC_BAD_LEN, f"bad length: the header says {size} bytes, but the message has {len(data)}"
+        )
     quick_read = _quick_readers.get((version, kind))
     if quick_read is not None and (message := quick_read(data)) is not None:
         return version, xid, message
@@ -235,6 +275,7 @@ def decode(data: bytes) -> tuple[int, int, Message]:
 
 
 _MOVED = (
-    "decodes", "decodes_part", "decodes_vendor", "encodes", "frame", "part_frame", "unsupported", "vendor_frame", "vendor_part_frame",
+    "decodes", "decodes_part", "decodes_vendor", "encodes", "frame", "part_frame", "unsupported", "vendor_frame",
+    "vendor_part_frame",
 )  # fmt: skip
 forward(__name__, **{name: f"pyovn.forwards.framing:{name}" for name in _MOVED})

@@ -1,5 +1,8 @@
-"""OpenFlow port numbers. Here they have 16 bits, as in OpenFlow 1.0. OpenFlow 1.1 and later use 32 bits with other numbers for reserved
-ports; `to_wide` and `from_wide` translate."""
+"""OpenFlow port numbers.
+
+Here they have 16 bits, as in OpenFlow 1.0. OpenFlow 1.1 and later use 32 bits with other numbers for reserved ports;
+`to_wide` and `from_wide` translate.
+"""
 
 from __future__ import annotations
 
@@ -8,8 +11,8 @@ if TYPE_CHECKING:
     from collections.abc import Mapping
 
     Names = Mapping[int, str] | None
-    """The names of ports and tables, for printing and parsing. A port's key is its number; a table's key is its number plus
-    `TABLE_NAMES`.
+    """The names of ports and tables, for printing and parsing. A port's key is its number; a table's key is its number
+    plus `TABLE_NAMES`.
     """
 
 TABLE_NAMES = 1 << 16
@@ -66,7 +69,9 @@ def format_table(table: int, names: Names = None) -> str:
 def _quoted(name: str) -> str:
     if name.isascii() and name.isalnum() and name[0].isalpha() and name.upper() not in RESERVED:
         return name
-    escaped = (f"\\{letter}" if letter in '"\\' else f"\\u{ord(letter):04x}" if letter < " " else letter for letter in name)
+    escaped = (
+        f"\\{letter}" if letter in '"\\' else f"\\u{ord(letter):04x}" if letter < " " else letter for letter in name
+    )
     return f'"{"".join(escaped)}"'
 
 

@@ -1,4 +1,7 @@
-"""Finds the groups, meters and tunnel options that a flow refers to. They must exist before the switch accepts the flow."""
+"""Finds the groups, meters and tunnel options that a flow refers to.
+
+They must exist before the switch accepts the flow.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +31,9 @@ def nested(actions: Iterable[Action]) -> Iterator[Action]:
 
 
 def options_of(match: Match, actions: Actions) -> list[tuple[int, int]]:
-    """For each use of a tunnel option in a flow: the option's index, and the minimum number of bits that it must have."""
+    """For each use of a tunnel option in a flow: the option's index, and the minimum number of bits that it
+    must have.
+    """
     matched = [(at, 0) for at, _, _ in match.terms if at >= slot.TUN_METADATA0]
     return [(at - slot.TUN_METADATA0, bits) for at, bits in (*matched, *_named(actions))]
 
@@ -51,14 +56,19 @@ def _named(actions: Sequence[Any]) -> Iterator[tuple[int, int]]:
 
 @cache
 def _operands(kind: type[Value]) -> tuple[str, ...]:
-    return tuple({"field", "source", "target", "zone", "result", "actions", "specs"}.intersection(kind.__struct_fields__))
+    return tuple(
+        {"field", "source", "target", "zone", "result", "actions", "specs"}.intersection(kind.__struct_fields__)
+    )
 
 
 def check_option(mappings: Mapping[int, TlvMapping], index: int, bits: int) -> None:
-    """Raise `OpenFlowError` if `tun_metadata<index>` is not mapped to an option, or the option is shorter than `bits`."""
+    """Raise `OpenFlowError` if `tun_metadata<index>` is not mapped to an option, or the option is shorter
+    than `bits`.
+    """
     if index not in mappings:
         raise OpenFlowError(Fault.NXFMFC_INVALID_TLV_FIELD, f"tun_metadata{index} has no option")
     if bits > 8 * mappings[index].length:
         raise OpenFlowError(
-            Fault.OFPBAC_BAD_SET_LEN, f"tun_metadata{index} has only {mappings[index].length} bytes, but {bits} bits are used"
+            Fault.OFPBAC_BAD_SET_LEN,
+            f"tun_metadata{index} has only {mappings[index].length} bytes, but {bits} bits are used",
         )

@@ -1,8 +1,9 @@
-"""Pauses Python's cyclic garbage collector during bulk work, where it would repeatedly scan all rows although rows contain no cycles.
+"""Pauses Python's cyclic garbage collector during bulk work, where it would repeatedly scan all rows although rows
+contain no cycles.
 
-If the work has left many objects, they are frozen (`gc.freeze`) so that later collections skip them. Reference counting still frees them.
-Python can freeze only all objects at once, and never frees a frozen cycle. So small work freezes nothing: a process that builds one
-simulated network after another would otherwise keep them all.
+If the work has left many objects, they are frozen (`gc.freeze`) so that later collections skip them. Reference counting
+still frees them. Python can freeze only all objects at once, and never frees a frozen cycle. So small work freezes
+nothing: a process that builds one simulated network after another would otherwise keep them all.
 """
 
 from __future__ import annotations

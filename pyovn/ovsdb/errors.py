@@ -8,8 +8,10 @@ if TYPE_CHECKING:
 
 
 class OvsdbError(Exception):
-    """The database rejected a request, file or value. `tag` is the RFC's error string, `details` the explanation, `syntax` the offending
-    JSON, and `io_error` the operating system's message.
+    """The database rejected a request, file or value.
+
+    `tag` is the RFC's error string, `details` the explanation, `syntax` the offending JSON, and `io_error` the
+    operating system's message.
     """
 
     def __init__(self, tag: str, details: str = "", *, syntax: str | None = None, io_error: str | None = None) -> None:
@@ -39,4 +41,9 @@ class OvsdbError(Exception):
 
 def error_from_json(answer: dict[str, Any]) -> OvsdbError:
     """The inverse of `OvsdbError.to_json`."""
-    return OvsdbError(str(answer["error"]), str(answer.get("details", "")), syntax=answer.get("syntax"), io_error=answer.get("io-error"))
+    return OvsdbError(
+        str(answer["error"]),
+        str(answer.get("details", "")),
+        syntax=answer.get("syntax"),
+        io_error=answer.get("io-error"),
+    )

@@ -1,7 +1,8 @@
-"""Fits the rows of a database with another schema into this release's row classes, and records the contents that do not fit.
+"""Fits the rows of a database with another schema into this release's row classes, and records the contents that do not
+fit.
 
-No row is left out, and ranges, enumerations and references are not checked. The record is in two further tables of the copy, so it
-goes wherever the rows go.
+No row is left out, and ranges, enumerations and references are not checked. The record is in two further tables of the
+copy, so it goes wherever the rows go.
 """
 
 from __future__ import annotations
@@ -36,7 +37,10 @@ class Origin(Table, table="_Origin", root=True):
 
 
 class Misfit(Table, table="_Misfit", root=True):
-    """The columns that the row with the same uuid has lost in the copy. A table that the copy lacks has one entry for each row."""
+    """The columns that the row with the same uuid has lost in the copy.
+
+    A table that the copy lacks has one entry for each row.
+    """
 
     table: str
     phrases: tuple[str, ...]
@@ -67,7 +71,10 @@ def value_or_default(type_: Type, given: Any, resolve: Resolve = None) -> Any:
 
 
 def fitted(table: type[Table], columns: Mapping[str, Any]) -> tuple[dict[str, Any], tuple[str, ...]]:
-    """Read columns in JSON. Returns the values that the class can hold, and a phrase for each of the others unless it is a default."""
+    """Read columns in JSON.
+
+    Returns the values that the class can hold, and a phrase for each of the others unless it is a default.
+    """
     values = {}
     phrases = []
     for name, given in columns.items():
@@ -81,7 +88,9 @@ def fitted(table: type[Table], columns: Mapping[str, Any]) -> tuple[dict[str, An
     return values, tuple(sorted(phrases))
 
 
-def _insertions(table: type[Table], uuid: str, values: Mapping[str, Any], phrases: tuple[str, ...], version: str) -> Iterator[Change]:
+def _insertions(
+    table: type[Table], uuid: str, values: Mapping[str, Any], phrases: tuple[str, ...], version: str
+) -> Iterator[Change]:
     yield Change(table, uuid, None, make(table, uuid, values.values(), version))
     if phrases:
         yield Change(Misfit, uuid, None, Misfit(uuid, table=table.__table__, phrases=phrases))
@@ -100,7 +109,9 @@ def rows_in_json(classes: Classes, tables: Mapping[str, list[Any]]) -> Iterator[
         defaults = defaults_of(classes[name])
         for row in rows:
             values, phrases = fitted(classes[name], row)
-            yield from _insertions(classes[name], plain(row["_uuid"]), defaults | values, phrases, plain(row.get("_version", "")))
+            yield from _insertions(
+                classes[name], plain(row["_uuid"]), defaults | values, phrases, plain(row.get("_version", ""))
+            )
 
 
 def rows_in_database(classes: Classes, database: Database) -> Iterator[Change]:
@@ -112,7 +123,9 @@ def rows_in_database(classes: Classes, database: Database) -> Iterator[Change]:
 
 
 def row_fitter(classes: Classes, data: TableData) -> Callable[[Table], Iterator[Change]]:
-    """A function that converts a row of a table with any schema to insertions of rows of these classes and of `Misfit`."""
+    """A function that converts a row of a table with any schema to insertions of rows of these classes and
+    of `Misfit`.
+    """
     name = data.schema.name
     if name not in classes:
         return lambda row: _of_unknown_table(name, [row.uuid])
@@ -135,7 +148,9 @@ def holds(table: type[Table], column: str, theirs: Type) -> bool:
 
 
 def foreign_columns(classes: Classes, table: str, types: Mapping[str, Type]) -> list[str]:
-    """The columns to select from a table with these column types, so that `rows_in_json` finds all contents that do not fit."""
+    """The columns to select from a table with these column types, so that `rows_in_json` finds all contents that do not
+    fit.
+    """
     if table not in classes:
         return ["_uuid"]
     different = [column for column, type_ in types.items() if not holds(classes[table], column, type_)]

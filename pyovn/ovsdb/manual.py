@@ -21,6 +21,10 @@ def attribute_docs(declared: type) -> dict[str, str]:
     docs: dict[str, str] = {}
     for statement, following in itertools.pairwise([*node.body, ast.Pass()]):
         targets = statement.targets if isinstance(statement, ast.Assign) else [getattr(statement, "target", None)]
-        text = following.value.value if isinstance(following, ast.Expr) and isinstance(following.value, ast.Constant) else ""
+        text = (
+            following.value.value
+            if isinstance(following, ast.Expr) and isinstance(following.value, ast.Constant)
+            else ""
+        )
         docs |= {target.id: " ".join(str(text).split()) for target in targets if isinstance(target, ast.Name)}
     return docs

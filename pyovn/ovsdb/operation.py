@@ -1,8 +1,8 @@
 """The operations of a transaction (RFC 7047 5.2), one class each; a server parses JSON into these once.
 
-`table` is the row class. `row` is a dict from column name to value, with the Python types of `pyovn.ovsdb.row`. `where` is a list of
-conditions that must all hold. `Named("x")` refers to a row inserted by the same transaction. A dict given here may become part of a
-row, so it must not be changed afterwards.
+`table` is the row class. `row` is a dict from column name to value, with the Python types of `pyovn.ovsdb.row`. `where`
+is a list of conditions that must all hold. `Named("x")` refers to a row inserted by the same transaction. A dict given
+here may become part of a row, so it must not be changed afterwards.
 
 The frequent operations are NamedTuples, which are created in a third of the time of a frozen dataclass.
 """
@@ -24,7 +24,10 @@ class Named(str):
 
 
 class Condition(NamedTuple):
-    """`column function value`; functions are == != < <= > >= includes excludes (RFC 7047 5.1). Column may be `_uuid`."""
+    """`column function value`; functions are == != < <= > >= includes excludes (RFC 7047 5.1).
+
+    Column may be `_uuid`.
+    """
 
     column: str
     function: str
@@ -43,7 +46,10 @@ Where = Sequence[Condition]
 
 
 class Insert(NamedTuple):
-    """Insert a row; columns that are not named hold their defaults. `uuid` sets the row's uuid, otherwise the database generates one."""
+    """Insert a row; columns that are not named hold their defaults.
+
+    `uuid` sets the row's uuid, otherwise the database generates one.
+    """
 
     table: type[Table]
     row: Mapping[str, Any]
@@ -52,9 +58,9 @@ class Insert(NamedTuple):
 
 
 class InsertRows(NamedTuple):
-    """Insert many rows whose values are known to be valid: typed, sorted, within the schema's limits, and without named uuids. A database
-    in this process stores them unchecked, at a quarter of the cost; references and unique indexes are still checked. Over the network
-    each row is an `Insert` with its own result.
+    """Insert many rows whose values are known to be valid: typed, sorted, within the schema's limits, and without named
+    uuids. A database in this process stores them unchecked, at a quarter of the cost; references and unique indexes are
+    still checked. Over the network each row is an `Insert` with its own result.
     """
 
     table: type[Table]
@@ -65,13 +71,19 @@ class InsertRows(NamedTuple):
         """Convert to one `Insert` per row, omitting columns that hold their defaults."""
         defaults = defaults_of(self.table)
         return [
-            Insert(self.table, {name: value for (name, default), value in zip(defaults.items(), values) if value != default}, uuid=uuid)
+            Insert(
+                self.table,
+                {name: value for (name, default), value in zip(defaults.items(), values) if value != default},
+                uuid=uuid,
+            )
             for uuid, values in self.rows
         ]
 
 
 class Select(NamedTuple):
-    """Read `columns` (None: all) of the matching rows, sorted by the columns `sort` (an extension in ovsdb-server(7))."""
+    """Read `columns` (None: all) of the matching rows, sorted by the columns `sort` (an extension in
+    ovsdb-server(7)).
+    """
 
     table: type[Table]
     where: Where
@@ -103,7 +115,9 @@ class Delete(NamedTuple):
 
 
 class Wait(NamedTuple):
-    """Wait until the matching rows, reduced to `columns`, equal these rows (`until` "==") or differ from them ("!=")."""
+    """Wait until the matching rows, reduced to `columns`, equal these rows (`until` "==") or differ from
+    them ("!=").
+    """
 
     table: type[Table]
     where: Where
@@ -140,8 +154,9 @@ Operation = Insert | InsertRows | Select | Update | Mutate | Delete | Wait | Com
 
 @dataclass(slots=True)
 class Result:
-    """The result of one operation: `uuid` for an insert, `rows` for a select, and `count`, the number of matching rows, for an update,
-    mutate or delete. Results are never changed, but making the class frozen would treble the time to create one.
+    """The result of one operation: `uuid` for an insert, `rows` for a select, and `count`, the number of matching rows,
+    for an update, mutate or delete. Results are never changed, but making the class frozen would treble the time to
+    create one.
     """
 
     uuid: str | None = None

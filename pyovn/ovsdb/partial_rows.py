@@ -12,7 +12,10 @@ T = TypeVar("T", bound=Table)
 
 
 class _NotFetched:
-    """The value of a column that was not requested. Any use raises an error, because a default value would give a wrong answer."""
+    """The value of a column that was not requested.
+
+    Any use raises an error, because a default value would give a wrong answer.
+    """
 
     def _refuse(self, *arguments: object) -> NoReturn:
         raise TypeError("this column was not fetched")

@@ -1,13 +1,14 @@
 """Rows, and the classes that declare their tables.
 
-A row is an immutable instance of its table's class with one attribute per column. A changed row is a new object, and rows are
-compared by identity. There can be hundreds of thousands of rows, so they are msgspec structs. A struct is created in a tenth of the
-time of a class with `__slots__`, and Python's cyclic garbage collector ignores it.
+A row is an immutable instance of its table's class with one attribute per column. A changed row is a new object, and
+rows are compared by identity. There can be hundreds of thousands of rows, so they are msgspec structs. A struct is
+created in a tenth of the time of a class with `__slots__`, and Python's cyclic garbage collector ignores it.
 
-A column holds an atom, `None` for an absent optional value, a sorted tuple for a set, a dict sorted by key for a map (never
-changed), or a `Ref` for a uuid. It is declared as `str`, `X | None`, `tuple[X, ...]`, `dict[K, V]` or `Ref[OtherTable]`. `Annotated`
-adds `Range`, `Length`, `OneOf` or `WEAK` to an atom, and `Size`, `EPHEMERAL` or `IMMUTABLE` to a column. A module of such classes
-with SCHEMA, VERSION and CKSUM is a database's schema; `schema_of(module)` reads it.
+A column holds an atom, `None` for an absent optional value, a sorted tuple for a set, a dict sorted by key for a map
+(never changed), or a `Ref` for a uuid. It is declared as `str`, `X | None`, `tuple[X, ...]`, `dict[K, V]` or
+`Ref[OtherTable]`. `Annotated` adds `Range`, `Length`, `OneOf` or `WEAK` to an atom, and `Size`, `EPHEMERAL` or
+`IMMUTABLE` to a column. A module of such classes with SCHEMA, VERSION and CKSUM is a database's schema;
+`schema_of(module)` reads it.
 """
 
 from __future__ import annotations
@@ -61,7 +62,10 @@ def fetcher(columns: Sequence[str]) -> Callable[[Any], tuple[Any, ...]]:
 
 
 class TableType(_StructMeta):
-    """The metaclass of tables. It creates a struct field for each column and stores the keyword arguments of the class statement."""
+    """The metaclass of tables.
+
+    It creates a struct field for each column and stores the keyword arguments of the class statement.
+    """
 
     __table__: str
     __indexes__: tuple[tuple[str, ...], ...]
@@ -72,9 +76,16 @@ class TableType(_StructMeta):
     __schema__: TableSchema | None
 
     def __new__(
-        mcs, name: str, bases: tuple[type, ...], namespace: dict[str, Any], *,
-        table: str = "", indexes: tuple[tuple[str, ...], ...] = (), root: bool = False, max_rows: int | None = None,
-    ) -> TableType:  # fmt: skip
+        mcs,
+        name: str,
+        bases: tuple[type, ...],
+        namespace: dict[str, Any],
+        *,
+        table: str = "",
+        indexes: tuple[tuple[str, ...], ...] = (),
+        root: bool = False,
+        max_rows: int | None = None,
+    ) -> TableType:
         """`table` is the name in the schema; `indexes`, `root` and `max_rows` as in RFC 7047's <table-schema>."""
         columns = tuple(namespace.get("__annotations__", {})) if Struct not in bases else ()
         made = super().__new__(mcs, name, bases, namespace, **HOW)
@@ -116,8 +127,10 @@ class Table(Struct, metaclass=TableType):
 
     @property
     def row_version(self) -> str:
-        """The value of the OVSDB column `_version`. The attribute `version` is shared by all rows of a commit, so it is mixed with the
-        uuid to make it unique to the row.
+        """The value of the OVSDB column `_version`.
+
+        The attribute `version` is shared by all rows of a commit, so it is mixed with the uuid to make it unique to the
+        row.
         """
         return _mixed(self.version, self.uuid) if self.version else NO_UUID
 
@@ -234,7 +247,9 @@ def schema_of(module: ModuleType) -> DatabaseSchema:
 
 def tables_of(module: ModuleType) -> dict[str, type[Table]]:
     """The classes that a module declares, by the table's name, in the module's order."""
-    found = (item for item in vars(module).values() if isinstance(item, TableType) and item.__module__ == module.__name__)
+    found = (
+        item for item in vars(module).values() if isinstance(item, TableType) and item.__module__ == module.__name__
+    )
     return {item.__table__: typing.cast("type[Table]", item) for item in found}
 
 
@@ -246,7 +261,9 @@ def tables_for(schema: DatabaseSchema) -> dict[str, type[Table]]:
 def table_schema(table: type[Table]) -> TableSchema:
     """The table's schema; read from its annotations once."""
     if table.__schema__ is None:
-        columns = {name: Column(name, *_declared(table.__module__, hint)) for name, hint in table.__annotations__.items()}
+        columns = {
+            name: Column(name, *_declared(table.__module__, hint)) for name, hint in table.__annotations__.items()
+        }
         table.__schema__ = TableSchema(table.__table__, columns, table.__indexes__, table.__max_rows__, table.__root__)
     schema = table.__schema__
     assert isinstance(schema, TableSchema)
@@ -289,17 +306,24 @@ def _class_for(schema: TableSchema) -> type[Table]:
     for name in {"uuid", "version"} & schema.columns.keys():
         raise OvsdbError("syntax error", f'{schema.name}: a column called "{name}" is not supported')
     made = TableType(
-        class_name(schema.name), (Table,), {"__annotations__": dict.fromkeys(schema.columns, "Any"), "__module__": __name__},
-        table=schema.name, indexes=schema.indexes, root=schema.is_root, max_rows=schema.max_rows,
-    )  # fmt: skip
+        class_name(schema.name),
+        (Table,),
+        {"__annotations__": dict.fromkeys(schema.columns, "Any"), "__module__": __name__},
+        table=schema.name,
+        indexes=schema.indexes,
+        root=schema.is_root,
+        max_rows=schema.max_rows,
+    )
     made.__schema__ = schema
     return typing.cast("type[Table]", made)
 
 
 @cache
 def _declared(module: str, annotation: Any) -> tuple[Type, bool, bool]:
-    """Parse a column's annotation into (type, is mutable, is ephemeral). It is evaluated in the module's namespace rather than the class's,
-    where a column named `type` would shadow the built-in.
+    """Parse a column's annotation into (type, is mutable, is ephemeral).
+
+    It is evaluated in the module's namespace rather than the class's, where a column named `type` would shadow the
+    built-in.
     """
     hint = eval(annotation, vars(sys.modules[module])) if isinstance(annotation, str) else annotation
     marks: tuple[Any, ...] = ()

@@ -1,5 +1,6 @@
-"""The interface through which programs use a database: read rows, take changes, send operations. It is the same for a database in this
-process (`Local`) and on a server (`Replica`).
+"""The interface through which programs use a database: read rows, take changes, send operations.
+
+It is the same for a database in this process (`Local`) and on a server (`Replica`).
 """
 
 from __future__ import annotations
@@ -19,8 +20,10 @@ T = TypeVar("T", bound=Table)
 
 @dataclass(slots=True)
 class Pending:
-    """A transaction in flight: `done` when the reply has arrived, `error` None if it was committed. `results` has an element for each
-    operation that ran."""
+    """A transaction in flight: `done` when the reply has arrived, `error` None if it was committed.
+
+    `results` has an element for each operation that ran.
+    """
 
     done: bool = False
     results: list[Result] = field(default_factory=list)
@@ -40,7 +43,10 @@ class Store(Hashable, Protocol):
 
     @property
     def has_lock(self) -> bool:
-        """Whether the requested lock is held; true for a store that requested none. If false while connected, another client holds it."""
+        """Whether the requested lock is held; true for a store that requested none.
+
+        If false while connected, another client holds it.
+        """
 
     @property
     def schema(self) -> DatabaseSchema | None:
@@ -56,14 +62,18 @@ class Store(Hashable, Protocol):
         """A token that stays the same object until a row of the table changes."""
 
     def take_changes(self) -> list[Change]:
-        """Return the row changes that any client has committed since the last call. The first call returns every row as inserted."""
+        """Return the row changes that any client has committed since the last call.
+
+        The first call returns every row as inserted.
+        """
 
     def transact(self, operations: Sequence[Operation]) -> Pending:
         """Send the operations as one transaction."""
 
     def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
-        """Restrict the store to the rows of the table that meet any of these conditions (None: all rows). The store may still contain
-        other rows.
+        """Restrict the store to the rows of the table that meet any of these conditions (None: all rows).
+
+        The store may still contain other rows.
         """
 
     @property

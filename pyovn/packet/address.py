@@ -56,7 +56,10 @@ def parse_ipv6(text: str) -> int | None:
 
 
 def format_ipv6(value: int) -> str:
-    """Format an IPv6 address as in RFC 5952. IPv4-mapped and IPv4-compatible addresses end in dotted form, as C libraries print them."""
+    """Format an IPv6 address as in RFC 5952.
+
+    IPv4-mapped and IPv4-compatible addresses end in dotted form, as C libraries print them.
+    """
     value &= (1 << 128) - 1
     if value >> 32 == 0xFFFF or (value >> 32 == 0 and value >> 16):
         return f"::{'ffff:' if value >> 32 else ''}{format_ipv4(value & 0xFFFFFFFF)}"
@@ -69,11 +72,17 @@ def format_ipv6(value: int) -> str:
 
 
 def parse_mac(text: str, *, long_groups: bool = False) -> int | None:
-    """Parse a MAC address with one or two hexadecimal digits per group, or return None. With `long_groups`, longer groups are accepted and
-    only their last two digits are used.
+    """Parse a MAC address with one or two hexadecimal digits per group, or return None.
+
+    With `long_groups`, longer groups are accepted and only their last two digits are used.
     """
     parts = text.split(":")
-    if len(parts) != 6 or text.strip("0123456789abcdefABCDEF:") or not all(parts) or (max(map(len, parts)) > 2 and not long_groups):
+    if (
+        len(parts) != 6
+        or text.strip("0123456789abcdefABCDEF:")
+        or not all(parts)
+        or (max(map(len, parts)) > 2 and not long_groups)
+    ):
         return None
     is_standard = len(text) == 17 and text[2::3] == ":::::"
     return int("".join(parts if is_standard else [part[-2:].zfill(2) for part in parts]), 16)

@@ -1,8 +1,8 @@
-"""Parses `MAC [IP[/LENGTH]…]`, the syntax of a logical port's `addresses` and `port_security` and of the southbound `mac` and
-`nat_addresses`.
+"""Parses `MAC [IP[/LENGTH]…]`, the syntax of a logical port's `addresses` and `port_security` and of the southbound
+`mac` and `nat_addresses`.
 
-Tokens are separated by spaces or commas. Parsing stops at the first token that is not an IP address, and the caller interprets the
-rest.
+Tokens are separated by spaces or commas. Parsing stops at the first token that is not an IP address, and the caller
+interprets the rest.
 """
 
 from __future__ import annotations
@@ -77,7 +77,9 @@ def is_loopback(word: str) -> bool:
 
 
 def is_unicast(word: str) -> bool:
-    """Whether a word is an IP address that a host can have: not the unspecified one, nor a multicast or the broadcast address."""
+    """Whether a word is an IP address that a host can have: not the unspecified one, nor a multicast or the broadcast
+    address.
+    """
     ip = parse_ip(word)
     if ip is None or not ip.number:
         return False
@@ -85,14 +87,17 @@ def is_unicast(word: str) -> bool:
 
 
 def _without_leading_zeros(word: str) -> str:
-    return "/".join(".".join(number.lstrip("0") or number[:1] for number in part.split(".")) for part in word.split("/"))
+    return "/".join(
+        ".".join(number.lstrip("0") or number[:1] for number in part.split(".")) for part in word.split("/")
+    )
 
 
 @text_cache(4096)
 def parse_address_list(text: str) -> AddressList | None:
     """Parse `MAC [IP[/LENGTH]…]`; None unless it begins with a MAC address.
 
-    As in OVN, only the last two digits of a longer octet of the MAC address count, and IPv4 octets may have leading zeros.
+    As in OVN, only the last two digits of a longer octet of the MAC address count, and IPv4 octets may have leading
+    zeros.
     """
     words = split_words(text)
     mac = parse_mac(words[0], long_groups=True) if words else None
@@ -108,12 +113,18 @@ def parse_address_list(text: str) -> AddressList | None:
 
 
 def parse_address_lists(texts: tuple[str, ...]) -> list[AddressList]:
-    """Parse the elements of a column that begin with a MAC address. Keywords such as `unknown` and `router` are skipped."""
+    """Parse the elements of a column that begin with a MAC address.
+
+    Keywords such as `unknown` and `router` are skipped.
+    """
     return [parsed for parsed in map(parse_address_list, texts) if parsed is not None]
 
 
 def parse_mac_mappings(text: str) -> tuple[list[tuple[str, int]], list[str]]:
-    """Parse `NETWORK:MAC,…`, as in `ovn-chassis-mac-mappings`. Returns the (physical network, address) pairs, and the invalid parts."""
+    """Parse `NETWORK:MAC,…`, as in `ovn-chassis-mac-mappings`.
+
+    Returns the (physical network, address) pairs, and the invalid parts.
+    """
     macs = {part: parse_mac(part.partition(":")[2]) for part in map(str.strip, text.split(",")) if part}
     pairs = [(part.partition(":")[0], mac) for part, mac in macs.items() if mac is not None]
     return pairs, [part for part, mac in macs.items() if mac is None]

@@ -34,4 +34,14 @@ def parse(data: bytes) -> Arp:
 
 def build(message: Arp) -> bytes:
     op, sha, spa, tha, tpa = message
-    return _HEADER.pack(1, 0x0800, 6, 4, op, sha.to_bytes(6, "big"), spa.to_bytes(4, "big"), tha.to_bytes(6, "big"), tpa.to_bytes(4, "big"))
+    return _HEADER.pack(
+        1,
+        0x0800,
+        6,
+        4,
+        op,
+        sha.to_bytes(6, "big"),
+        spa.to_bytes(4, "big"),
+        tha.to_bytes(6, "big"),
+        tpa.to_bytes(4, "big"),
+    )

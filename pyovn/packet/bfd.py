@@ -39,7 +39,9 @@ def parse(data: bytes) -> Bfd:
     if first >> 5 != 1 or not _HEADER.size <= length <= len(data):
         raise Malformed("bfd", f"bad version or length: version {first >> 5}, length {length} in {len(data)} bytes")
     if flags & (MULTIPOINT | AUTHENTICATED) or not multiplier or not mine:
-        raise Malformed("bfd", f"unsupported flags ({flags:#x}), or zero multiplier ({multiplier}) or discriminator ({mine})")
+        raise Malformed(
+            "bfd", f"unsupported flags ({flags:#x}), or zero multiplier ({multiplier}) or discriminator ({mine})"
+        )
     return Bfd(second >> 6, multiplier, mine, yours, tx, rx, echo, flags, first & 0x1F)
 
 
@@ -47,6 +49,13 @@ def build(packet: Bfd) -> bytes:
     """Encode a control packet as a UDP payload."""
     b = packet
     return _HEADER.pack(
-        1 << 5 | b.diagnostic, b.state << 6 | b.flags, b.multiplier, _HEADER.size, b.my_discriminator, b.your_discriminator,
-        b.min_tx_us, b.min_rx_us, b.min_echo_rx_us,
-    )  # fmt: skip
+        1 << 5 | b.diagnostic,
+        b.state << 6 | b.flags,
+        b.multiplier,
+        _HEADER.size,
+        b.my_discriminator,
+        b.your_discriminator,
+        b.min_tx_us,
+        b.min_rx_us,
+        b.min_echo_rx_us,
+    )

@@ -1,5 +1,5 @@
-"""The state machine of a BFD session in asynchronous mode (RFC 5880, 6.8). It receives and produces control packets; the caller adds the
-UDP and IP headers. Times are in seconds.
+"""The state machine of a BFD session in asynchronous mode (RFC 5880, 6.8). It receives and produces control packets;
+the caller adds the UDP and IP headers. Times are in seconds.
 
 The jitter that the RFC requires is derived from the discriminator, so a run can be repeated exactly.
 """
@@ -16,7 +16,8 @@ from pyovn.packet.bfd import ADMIN_DOWN, DOWN, FINAL, INIT, POLL, UP, Bfd
 NO_DIAGNOSTIC, EXPIRED, _, SIGNALED, _, PATH_DOWN, CONCATENATED, ADMINISTRATIVE, REVERSE_CONCATENATED = range(9)
 DIAGNOSTICS = (
     "No Diagnostic", "Control Detection Time Expired", "Echo Function Failed", "Neighbor Signaled Session Down",
-    "Forwarding Plane Reset", "Path Down", "Concatenated Path Down", "Administratively Down", "Reverse Concatenated Path Down",
+    "Forwarding Plane Reset", "Path Down", "Concatenated Path Down", "Administratively Down",
+    "Reverse Concatenated Path Down",
 )  # fmt: skip
 """Diagnostics by number (RFC 5880, 4.1)."""
 
@@ -31,16 +32,20 @@ LONGEST_US = 0xFFFFFFFF
 MAX_MULTIPLIER = 255
 
 _NEXT_STATE = {
-    (DOWN, DOWN): INIT, (DOWN, INIT): UP,
-    (INIT, INIT): UP, (INIT, UP): UP,
-    (UP, DOWN): DOWN, (UP, ADMIN_DOWN): DOWN, (INIT, ADMIN_DOWN): DOWN,
-}  # fmt: skip
+    (DOWN, DOWN): INIT,
+    (DOWN, INIT): UP,
+    (INIT, INIT): UP,
+    (INIT, UP): UP,
+    (UP, DOWN): DOWN,
+    (UP, ADMIN_DOWN): DOWN,
+    (INIT, ADMIN_DOWN): DOWN,
+}
 """The next state, keyed by (local state, peer's state) (RFC 5880, 6.2). Other combinations keep the state."""
 
 
 class Terms(NamedTuple):
-    """The configured parameters of the local end of a BFD session: minimum transmit and receive intervals, detection multiplier, and
-    diagnostic.
+    """The configured parameters of the local end of a BFD session: minimum transmit and receive intervals, detection
+    multiplier, and diagnostic.
     """
 
     min_tx_us: int = 100_000
@@ -116,7 +121,9 @@ class Session:
             self.on_change()
 
     def tick(self, now: float, *, may_expire: bool = True) -> None:
-        """Send a packet if one is due, and take the session down if the detection time has expired (RFC 5880, 6.8.4)."""
+        """Send a packet if one is due, and take the session down if the detection time has expired (RFC
+        5880, 6.8.4).
+        """
         if may_expire and now >= self.expires_at:
             self.expires_at = NEVER
             self.remote = UNHEARD
@@ -126,7 +133,10 @@ class Session:
             self._send(POLL if self.is_polling else 0, now)
 
     def due(self) -> float:
-        """The time of the next transmission or of the detection timeout. Nothing is sent periodically if the peer's `min_rx_us` is 0."""
+        """The time of the next transmission or of the detection timeout.
+
+        Nothing is sent periodically if the peer's `min_rx_us` is 0.
+        """
         if self._packets:
             return 0.0
         return min(self.next_at if self.remote.min_rx_us else NEVER, self.expires_at)
@@ -137,7 +147,10 @@ class Session:
         return packets
 
     def offer(self, terms: Terms, now: float) -> None:
-        """Change the local parameters. If the session is up, start a poll sequence so that the peer confirms them (RFC 5880, 6.8.3)."""
+        """Change the local parameters.
+
+        If the session is up, start a poll sequence so that the peer confirms them (RFC 5880, 6.8.3).
+        """
         terms = terms.clamped()
         if terms == self.terms:
             return
@@ -206,9 +219,15 @@ class Session:
         min_tx_us = self._slowed(self._offered.min_tx_us)
         min_rx_us = self._offered.min_rx_us
         packet = Bfd(
-            self.state, self.terms.multiplier, self.discriminator, self.remote.my_discriminator, min_tx_us, min_rx_us,
-            flags=flags, diagnostic=self.diagnostic,
-        )  # fmt: skip
+            self.state,
+            self.terms.multiplier,
+            self.discriminator,
+            self.remote.my_discriminator,
+            min_tx_us,
+            min_rx_us,
+            flags=flags,
+            diagnostic=self.diagnostic,
+        )
         self._packets.append(packet)
         self.sent_at = now
         self.sent_flags = flags
@@ -216,6 +235,8 @@ class Session:
         self.next_at = now + self.interval_s * self._jitter()
 
     def _jitter(self) -> float:
-        """The random factor for the transmit interval: 0.75 to 1, or to 0.9 with a detection multiplier of 1 (6.8.7)."""
+        """The random factor for the transmit interval: 0.75 to 1, or to 0.9 with a detection multiplier of
+        1 (6.8.7).
+        """
         spread = (self.discriminator * 2654435761 + self._sent * 40503 >> 4) % 1000 / 1000
         return 0.75 + spread * (0.15 if self.terms.multiplier == 1 else 0.25)

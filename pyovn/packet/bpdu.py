@@ -31,7 +31,10 @@ _BODY_LENGTHS = {TCN: 0, CONFIGURATION: _BODY.size, RST: _BODY.size + 1}
 
 
 class PriorityVector(NamedTuple):
-    """The root bridge, root path cost, and designated bridge and port. A smaller tuple has higher priority (802.1D, 17.6)."""
+    """The root bridge, root path cost, and designated bridge and port.
+
+    A smaller tuple has higher priority (802.1D, 17.6).
+    """
 
     root: int = 0
     cost: int = 0
@@ -58,7 +61,10 @@ class Bpdu(NamedTuple):
 
 
 def parse(frame: bytes) -> Bpdu:
-    """Parse a frame. Raises `Malformed` for a BPDU that 802.1D, 9.3.4 discards. An MSTP BPDU is read as an RSTP BPDU."""
+    """Parse a frame.
+
+    Raises `Malformed` for a BPDU that 802.1D, 9.3.4 discards. An MSTP BPDU is read as an RSTP BPDU.
+    """
     header = ethernet.parse(frame)
     data = header.payload[: header.type]
     if header.type > MAX_LENGTH or len(data) < 7 or not data.startswith(_LLC_AND_PROTOCOL):

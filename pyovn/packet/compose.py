@@ -3,7 +3,21 @@
 from __future__ import annotations
 
 from pyovn.packet import arp, ethernet, icmp4, icmp6, igmp, ipv4, ipv6, slot, tcp, udp
-from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_RARP, ETH_VLAN, ICMP, ICMPV6, IGMP, SCTP, TCP, UDP, PacketFields, labels_of
+from pyovn.packet.flow import (
+    ETH_ARP,
+    ETH_IPV4,
+    ETH_IPV6,
+    ETH_RARP,
+    ETH_VLAN,
+    ICMP,
+    ICMPV6,
+    IGMP,
+    SCTP,
+    TCP,
+    UDP,
+    PacketFields,
+    labels_of,
+)
 
 PAYLOAD = bytes(range(64))
 ECHO4 = (icmp4.ECHO_REQUEST, icmp4.ECHO_REPLY)
@@ -71,7 +85,9 @@ def _transport(flow: PacketFields, src: int, dst: int, payload: bytes) -> bytes:
     if protocol == SCTP:
         return (first.to_bytes(2, "big") + second.to_bytes(2, "big")).ljust(SCTP_HEADER, b"\0")
     if protocol == ICMP:
-        return icmp4.build(icmp4.Icmp4(first & 0xFF, second & 0xFF, 0, payload if first in ECHO4 and not second else b""))
+        return icmp4.build(
+            icmp4.Icmp4(first & 0xFF, second & 0xFF, 0, payload if first in ECHO4 and not second else b"")
+        )
     if protocol == IGMP:
         return igmp.build(igmp.Igmp(first & 0xFF, second & 0xFF, 0))
     return _icmp6(flow, src, dst, payload) if protocol == ICMPV6 else b""

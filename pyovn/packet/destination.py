@@ -1,5 +1,6 @@
-"""Extracts a frame's destination addresses. Overloaded packet queues use them to tell apart the VMs that are reached through the same
-bridge port.
+"""Extracts a frame's destination addresses.
+
+Overloaded packet queues use them to tell apart the VMs that are reached through the same bridge port.
 """
 
 from __future__ import annotations
@@ -10,8 +11,10 @@ _ADDRESSES = {b"\x08\x00": (18, 22), b"\x86\xdd": (26, 42)}
 
 
 def destination_of(frame: bytes) -> bytes:
-    """The destination MAC and IP addresses. For multicast and non-IP frames only the MAC address is used, so that an address scan by
-    broadcast counts as one destination.
+    """The destination MAC and IP addresses.
+
+    For multicast and non-IP frames only the MAC address is used, so that an address scan by broadcast counts as one
+    destination.
     """
     at = 16 if frame[12:14] in _TAGS else 12
     place = _ADDRESSES.get(frame[at : at + 2])

@@ -54,22 +54,44 @@ class Dhcp4:
         return value[0] if len(value) == 1 else 0
 
     def address_option(self, code: int) -> int | None:
-        """The IPv4 address in the option `code`, or the first address if it has several. None if the option is missing or too short."""
+        """The IPv4 address in the option `code`, or the first address if it has several.
+
+        None if the option is missing or too short.
+        """
         value = self.options.get(code, b"")
         return int.from_bytes(value[:4], "big") if len(value) >= 4 else None
 
 
 def parse(data: bytes) -> Dhcp4:
-    """Parse a DHCP message. Raises `Malformed` if the message or an option is truncated, or the magic cookie is missing."""
+    """Parse a DHCP message.
+
+    Raises `Malformed` if the message or an option is truncated, or the magic cookie is missing.
+    """
     if len(data) < _HEADER.size:
         raise Malformed("dhcp", f"{len(data)} bytes are too short for a DHCP message")
-    op, _, _, hops, xid, secs, flags, ciaddr, yiaddr, siaddr, giaddr, chaddr, sname, file, cookie = _HEADER.unpack_from(data)
+    op, _, _, hops, xid, secs, flags, ciaddr, yiaddr, siaddr, giaddr, chaddr, sname, file, cookie = _HEADER.unpack_from(
+        data
+    )
     if cookie != COOKIE:
         raise Malformed("dhcp", "the magic cookie is missing")
     options: dict[int, bytes] = {}
     for code, value in read_options(data[_HEADER.size :]):
         options[code] = options.get(code, b"") + value
-    return Dhcp4(op, xid, int.from_bytes(chaddr[:6], "big"), options, secs, flags, ciaddr, yiaddr, siaddr, giaddr, sname, file, hops)
+    return Dhcp4(
+        op,
+        xid,
+        int.from_bytes(chaddr[:6], "big"),
+        options,
+        secs,
+        flags,
+        ciaddr,
+        yiaddr,
+        siaddr,
+        giaddr,
+        sname,
+        file,
+        hops,
+    )
 
 
 def read_options(data: bytes) -> Iterator[tuple[int, bytes]]:
@@ -88,8 +110,21 @@ def read_options(data: bytes) -> Iterator[tuple[int, bytes]]:
 def build(message: Dhcp4) -> bytes:
     """Encode a message, with the END option last."""
     header = _HEADER.pack(
-        message.op, 1, 6, message.hops, message.xid, message.secs, message.flags, message.ciaddr, message.yiaddr, message.siaddr,
-        message.giaddr, message.chaddr.to_bytes(6, "big") + bytes(10), message.sname, message.file, COOKIE,
-    )  # fmt: skip
+        message.op,
+        1,
+        6,
+        message.hops,
+        message.xid,
+        message.secs,
+        message.flags,
+        message.ciaddr,
+        message.yiaddr,
+        message.siaddr,
+        message.giaddr,
+        message.chaddr.to_bytes(6, "big") + bytes(10),
+        message.sname,
+        message.file,
+        COOKIE,
+    )
     options = b"".join(bytes((code, len(value))) + value for code, value in message.options.items())
     return header + options + bytes((END,))

@@ -31,8 +31,10 @@ class Answer(NamedTuple):
 
 
 class Dns(NamedTuple):
-    """A DNS query, or the response to build. `name` is in lower case without the final dot. `rest` holds the bytes after a query's
-    question, and `additional` is the number of additional records in those bytes.
+    """A DNS query, or the response to build.
+
+    `name` is in lower case without the final dot. `rest` holds the bytes after a query's question, and `additional` is
+    the number of additional records in those bytes.
     """
 
     ident: int
@@ -50,7 +52,9 @@ def parse(data: bytes) -> Dns:
         raise Malformed("dns", f"{len(data)} bytes are too short for a DNS header")
     ident, flags, questions, answers, authorities, additional = _HEADER.unpack_from(data)
     if flags & RESPONSE or questions != 1 or answers or authorities:
-        raise Malformed("dns", f"not a standard query with one question: flags {flags:#x}, {questions} questions, {answers} answers")
+        raise Malformed(
+            "dns", f"not a standard query with one question: flags {flags:#x}, {questions} questions, {answers} answers"
+        )
     name, at = _name(data, _HEADER.size)
     if at + _QUESTION.size > len(data):
         raise Malformed("dns", "the question is cut off")
@@ -142,7 +146,8 @@ def _any_name(data: bytes, at: int) -> tuple[str, int]:
         size = data[at]
         if size >= 0xC0 and at + 1 < len(data):
             earlier = int.from_bytes(data[at : at + 2], "big") & 0x3FFF
-            # Require each pointer to lead to an offset before the labels that were just read, so that pointers cannot form a loop.
+            # Require each pointer to lead to an offset before the labels that were just read, so that pointers cannot
+            # form a loop.
             if earlier >= start:
                 raise Malformed("dns", "a compression pointer does not point backwards")
             end = end or at + 2
@@ -168,5 +173,7 @@ def build(message: Dns) -> bytes:
     """The bytes of a message; answers are for the question's name."""
     head = _HEADER.pack(message.ident, message.flags, 1, len(message.answers), 0, message.additional)
     question = encode_name(message.name) + _QUESTION.pack(message.type, INTERNET)
-    answers = b"".join(_ANSWER.pack(_TO_QUESTION, a.type, INTERNET, a.ttl_s, len(a.data)) + a.data for a in message.answers)
+    answers = b"".join(
+        _ANSWER.pack(_TO_QUESTION, a.type, INTERNET, a.ttl_s, len(a.data)) + a.data for a in message.answers
+    )
     return head + question + answers + message.rest

@@ -1,7 +1,7 @@
 """Extracts the fields that OpenFlow matches on from a frame, as Open vSwitch does.
 
-Malformed headers yield no fields: a layer is parsed only if the frame has all the bytes that its header announces. All fields above
-an invalid layer are zero.
+Malformed headers yield no fields: a layer is parsed only if the frame has all the bytes that its header announces. All
+fields above an invalid layer are zero.
 """
 
 from __future__ import annotations
@@ -13,8 +13,8 @@ from pyovn import forward
 from pyovn.packet import slot
 
 PacketFields: TypeAlias = list[int]
-"""A packet's fields, often called a flow: one integer for each index ("slot") that `slot.py` defines. A field that the packet lacks is
-0.
+"""A packet's fields, often called a flow: one integer for each index ("slot") that `slot.py` defines. A field that the
+packet lacks is 0.
 """
 
 ETH_IPV4 = 0x0800
@@ -74,8 +74,9 @@ def empty_flow() -> PacketFields:
 
 
 def parse_flow(frame: bytes, in_port: int = 0, vlan_limit: int = 1) -> PacketFields:
-    """Extract the fields of an Ethernet frame; never raises. At most `vlan_limit` (1 or 2) VLAN tags are parsed, and a further tag's TPID
-    becomes the Ethernet type.
+    """Extract the fields of an Ethernet frame; never raises.
+
+    At most `vlan_limit` (1 or 2) VLAN tags are parsed, and a further tag's TPID becomes the Ethernet type.
     """
     flow = _EMPTY.copy()
     flow[slot.IN_PORT] = in_port
@@ -123,7 +124,10 @@ def _tags(frame: bytes, flow: PacketFields, limit: int) -> tuple[int, int]:
 
 
 def _snap(frame: bytes, at: int) -> tuple[int, int]:
-    """Return the payload offset and Ethernet type of an 802.3 frame, from its SNAP header. Without one, the type is `ETH_NONE`."""
+    """Return the payload offset and Ethernet type of an 802.3 frame, from its SNAP header.
+
+    Without one, the type is `ETH_NONE`.
+    """
     if frame[at : at + 6] == b"\xaa\xaa\x03\0\0\0" and len(frame) >= at + 8:
         eth_type = int.from_bytes(frame[at + 6 : at + 8], "big")
         if eth_type >= 0x600:
@@ -226,7 +230,9 @@ def _size(protocol: int, length: int) -> int:
 
 
 def _extensions(frame: bytes, at: int, end: int, protocol: int) -> tuple[int, int, int]:
-    """Skip extension headers: returns the start of the transport header (-1 if truncated), its protocol and the fragment bits."""
+    """Skip extension headers: returns the start of the transport header (-1 if truncated), its protocol and the
+    fragment bits.
+    """
     fragment = 0
     while protocol in _EXTENSIONS:
         if at + 8 > end:
@@ -237,7 +243,8 @@ def _extensions(frame: bytes, at: int, end: int, protocol: int) -> tuple[int, in
             offset = int.from_bytes(frame[at + 2 : at + 4], "big")
             if offset & 0xFFF8:
                 return at + 8, _FRAGMENT, slot.FRAG_ANY | slot.FRAG_LATER
-            # Do not mark an atomic fragment (offset 0, no more fragments) as a fragment, because it is a whole packet (RFC 6946).
+            # Do not mark an atomic fragment (offset 0, no more fragments) as a fragment, because it is a whole packet
+            # (RFC 6946).
             fragment = slot.FRAG_ANY if offset else fragment
         at = at + size
         protocol = following

@@ -55,7 +55,10 @@ def fragment(packet: Packet, mtu: int, identification: int) -> list[bytes]:
 
 
 def _payload_of(part: Packet) -> bytes:
-    """The data of a fragment. As in Linux, an IPv4 fragment other than the last is shortened to a multiple of 8 bytes."""
+    """The data of a fragment.
+
+    As in Linux, an IPv4 fragment other than the last is shortened to a multiple of 8 bytes.
+    """
     frame, (l3, _, end) = part.as_written
     start = _payload_at(part)
     has_more = part.flow[slot.ETH_TYPE] == ETH_IPV4 and frame[l3 + 6] << 8 & _MORE_4
@@ -70,7 +73,9 @@ def _payload_at(part: Packet) -> int:
 
 
 def _next_header_offsets(head: bytes | bytearray, skipped: Sequence[int]) -> tuple[int, int]:
-    """The offset of the IPv6 Next Header field that names the first header not in `skipped`, and the offset of that header."""
+    """The offset of the IPv6 Next Header field that names the first header not in `skipped`, and the offset of that
+    header.
+    """
     named_at = 6
     at = 40
     while at < len(head) and head[named_at] in skipped:

@@ -18,7 +18,10 @@ _OPTION = Struct("!HBB")
 
 
 class Option(NamedTuple):
-    """A Geneve option. The top bit of `type` marks it as critical, and the length of `value` is a multiple of four bytes."""
+    """A Geneve option.
+
+    The top bit of `type` marks it as critical, and the length of `value` is a multiple of four bytes.
+    """
 
     option_class: int
     type: int
@@ -42,7 +45,9 @@ def parse(data: bytes) -> Geneve:
     first, flags, protocol, word = _HEADER.unpack_from(data)
     end = _HEADER.size + (first & 0x3F) * 4
     if first >> 6 or end > len(data):
-        raise Malformed("geneve", f"bad version or length: version {first >> 6}, header length {end}, {len(data)} bytes received")
+        raise Malformed(
+            "geneve", f"bad version or length: version {first >> 6}, header length {end}, {len(data)} bytes received"
+        )
     return Geneve(word >> 8, data[end:], tuple(_options(data[_HEADER.size : end])), flags & (OAM | CRITICAL), protocol)
 
 

@@ -1,7 +1,7 @@
 """Generic receive offload (GRO): merges consecutive segments of one TCP stream into one large frame.
 
-Segmenting the large frame gives back the same segments. Segments with a wrong checksum are not merged, because the large frame gets a
-new checksum, which would hide the error.
+Segmenting the large frame gives back the same segments. Segments with a wrong checksum are not merged, because the
+large frame gets a new checksum, which would hide the error.
 """
 
 from __future__ import annotations
@@ -22,8 +22,9 @@ _CHECKSUM = 16
 
 
 def coalesce(received: Iterable[bytes]) -> list[tuple[bytes, Offload | None]]:
-    """Merge consecutive TCP segments, keeping the order of packets. Returns each frame with its offloads, which are None if it was not
-    merged.
+    """Merge consecutive TCP segments, keeping the order of packets.
+
+    Returns each frame with its offloads, which are None if it was not merged.
     """
     done: list[tuple[bytes, Offload | None]] = []
     frames = list(received)
@@ -38,7 +39,13 @@ def coalesce(received: Iterable[bytes]) -> list[tuple[bytes, Offload | None]]:
 
 def _offsets(frame: bytes) -> tuple[int, int]:
     """The offsets of the TCP header and of the payload, or (0, 0) if the frame cannot be merged."""
-    if len(frame) > 54 and frame[12:15] == b"\x08\x00\x45" and frame[23] == TCP and frame[20] == _DONT_FRAGMENT and not frame[21]:
+    if (
+        len(frame) > 54
+        and frame[12:15] == b"\x08\x00\x45"
+        and frame[23] == TCP
+        and frame[20] == _DONT_FRAGMENT
+        and not frame[21]
+    ):
         at = 34
     elif len(frame) > 74 and frame[12:14] == b"\x86\xdd" and frame[20] == TCP:
         at = 54
@@ -50,15 +57,16 @@ def _offsets(frame: bytes) -> tuple[int, int]:
 
 @cache
 def _headers(at: int, payload: int) -> Struct:
-    """Return a struct that splits a segment's headers into the fields that vary (length, sequence number, flags) and the byte ranges
-    that must be equal in all merged segments.
+    """Return a struct that splits a segment's headers into the fields that vary (length, sequence number, flags) and
+    the byte ranges that must be equal in all merged segments.
     """
     return Struct(f">{'16sH2x4s2x12s' if at == 34 else '18sH2s36s'}I5sB2s2x{payload - at - 18}s")
 
 
 def _successive(frames: list[bytes], at: int, payload: int) -> int:
-    """Count the leading frames that are consecutive segments with valid checksums and no flags but ACK and PSH. A segment that has PSH, or
-    is shorter than the first, ends the run.
+    """Count the leading frames that are consecutive segments with valid checksums and no flags but ACK and PSH.
+
+    A segment that has PSH, or is shorter than the first, ends the run.
     """
     read = _headers(at, payload).unpack_from
     full = len(frames[0])
@@ -72,7 +80,9 @@ def _successive(frames: list[bytes], at: int, payload: int) -> int:
         flags = _ACK | frame[at + 13] & _PSH
         if read(frame) != (start, size - uncounted, middle, ends, sequence, acknowledged, flags, window, options):
             break
-        if (at == 34 and int.from_bytes(frame[14:34]) % 0xFFFF) or (ones_sum(frame[addresses:]) + TCP + size - at) % 0xFFFF:
+        if (at == 34 and int.from_bytes(frame[14:34]) % 0xFFFF) or (
+            ones_sum(frame[addresses:]) + TCP + size - at
+        ) % 0xFFFF:
             break
         count += 1
         if flags != _ACK or size < full:
@@ -82,7 +92,9 @@ def _successive(frames: list[bytes], at: int, payload: int) -> int:
 
 
 def _joined(parts: list[bytes], at: int, payload: int) -> tuple[bytes, Offload | None]:
-    """Merge segments into one frame with a partial checksum, as a sender with TCP segmentation offload would produce it."""
+    """Merge segments into one frame with a partial checksum, as a sender with TCP segmentation offload would produce
+    it.
+    """
     head = bytearray(parts[0][:payload])
     is_ipv4 = at == 34
     length = sum(map(len, parts)) - (len(parts) - 1) * payload - at

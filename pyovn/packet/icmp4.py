@@ -16,7 +16,10 @@ _HEADER = Struct("!BBHI")
 
 
 class Icmp4(NamedTuple):
-    """An ICMP message. `rest` is the header's second 32-bit word: an echo's identifier and sequence number, or an error's MTU or 0."""
+    """An ICMP message.
+
+    `rest` is the header's second 32-bit word: an echo's identifier and sequence number, or an error's MTU or 0.
+    """
 
     type: int
     code: int

@@ -28,7 +28,9 @@ class Record(NamedTuple):
 
 
 class Igmp(NamedTuple):
-    """An IGMP message. `time` is the maximum response time in tenths of a second. `records` holds the groups of a version 3 report, and
+    """An IGMP message.
+
+    `time` is the maximum response time in tenths of a second. `records` holds the groups of a version 3 report, and
     `rest` the bytes after the header of any other message.
     """
 
@@ -70,7 +72,8 @@ def build(message: Igmp) -> bytes:
     if kind == REPORT_V3:
         group = len(records)
         rest = b"".join(
-            _RECORD.pack(record.kind, 0, len(record.sources), record.group) + b"".join(s.to_bytes(4, "big") for s in record.sources)
+            _RECORD.pack(record.kind, 0, len(record.sources), record.group)
+            + b"".join(s.to_bytes(4, "big") for s in record.sources)
             for record in records
         )
     return _HEADER.pack(kind, time, checksum(_HEADER.pack(kind, time, 0, group) + rest), group) + rest

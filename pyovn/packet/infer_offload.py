@@ -1,8 +1,8 @@
 """Infers the pending checksum and segmentation offloads of frames that come out of a tunnel.
 
-Virtual links between hosts (veth, virtio) carry encapsulated frames with partial checksums and without segmenting them, and a UDP
-socket does not report that. Such a frame is recognized by the pseudo-header's sum in its checksum field. If a complete checksum
-happens to have that value, computing it again gives the same value, so a false positive is harmless.
+Virtual links between hosts (veth, virtio) carry encapsulated frames with partial checksums and without segmenting them,
+and a UDP socket does not report that. Such a frame is recognized by the pseudo-header's sum in its checksum field. If a
+complete checksum happens to have that value, computing it again gives the same value, so a false positive is harmless.
 """
 
 from __future__ import annotations
@@ -25,8 +25,8 @@ _IPV6 = Struct(">4xHBx32s").unpack_from
 
 
 def left_open(frame: bytes, datagram_size: int = 0) -> Offload | None:
-    """The pending offloads of a frame whose TCP or UDP checksum is partial (only the pseudo-header's sum), otherwise None.
-    `datagram_size` is the UDP segment size that the socket reported.
+    """The pending offloads of a frame whose TCP or UDP checksum is partial (only the pseudo-header's sum), otherwise
+    None. `datagram_size` is the UDP segment size that the socket reported.
     """
     l3, l4, end, protocol, addresses = _layout(frame)
     offset = CHECKSUM_AT.get(protocol)
@@ -40,7 +40,9 @@ def left_open(frame: bytes, datagram_size: int = 0) -> Offload | None:
         return Offload(l4, offset, UDP_SEGMENTS if datagram_size else 0, datagram_size)
     if end - l3 <= SAFE_MTU or end < len(frame) or frame[l4 + 13] & SYN:
         return Offload(l4, offset)
-    return Offload(l4, offset, TCP_V4 if len(addresses) == 8 else TCP_V6, SAFE_MTU - (l4 - l3) - 4 * (frame[l4 + 12] >> 4))
+    return Offload(
+        l4, offset, TCP_V4 if len(addresses) == 8 else TCP_V6, SAFE_MTU - (l4 - l3) - 4 * (frame[l4 + 12] >> 4)
+    )
 
 
 def _carried(payload: bytes) -> bytes:
@@ -51,19 +53,27 @@ def _carried(payload: bytes) -> bytes:
 
 
 def _open_within(inner: bytes, end: int) -> Offload | None:
-    """The pending checksum offload of `inner`, or None. `inner` is a frame that the sending VM encapsulated in its own tunnel; it ends
-    at offset `end` of the outer frame. Linux has already segmented such frames.
+    """The pending checksum offload of `inner`, or None.
+
+    `inner` is a frame that the sending VM encapsulated in its own tunnel; it ends at offset `end` of the outer frame.
+    Linux has already segmented such frames.
     """
     _, l4, last, protocol, addresses = _layout(inner)
     offset = CHECKSUM_AT.get(protocol)
-    if offset is None or not l4 + offset + 2 <= last == len(inner) or not _is_open(inner, l4, last, protocol, addresses):
+    if (
+        offset is None
+        or not l4 + offset + 2 <= last == len(inner)
+        or not _is_open(inner, l4, last, protocol, addresses)
+    ):
         return None
     return Offload(end - last + l4, offset)
 
 
 def _is_open(frame: bytes, l4: int, end: int, protocol: int, addresses: bytes) -> bool:
     at = l4 + CHECKSUM_AT[protocol]
-    return int.from_bytes(frame[at : at + 2]) == (pseudo_header(int.from_bytes(addresses), 0, protocol, end - l4) or 0xFFFF)
+    return int.from_bytes(frame[at : at + 2]) == (
+        pseudo_header(int.from_bytes(addresses), 0, protocol, end - l4) or 0xFFFF
+    )
 
 
 def is_one_packet(frame: bytes) -> bool:
@@ -72,8 +82,9 @@ def is_one_packet(frame: bytes) -> bool:
 
 
 def _layout(frame: bytes) -> tuple[int, int, int, int, bytes]:
-    """Return (IP header offset, transport header offset, end offset, protocol, addresses). All are zero for IPv4 fragments and non-IP
-    frames.
+    """Return (IP header offset, transport header offset, end offset, protocol, addresses).
+
+    All are zero for IPv4 fragments and non-IP frames.
     """
     l3 = network_at(frame)
     eth_type = frame[l3 - 2 : l3]

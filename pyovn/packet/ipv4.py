@@ -36,7 +36,9 @@ def parse(data: bytes) -> Ipv4:
     header = (first & 15) * 4
     if first >> 4 != 4 or header < _HEADER.size or not header <= total <= len(data):
         raise Malformed(
-            "ipv4", f"bad version or length: version {first >> 4}, header length {header}, total length {total}, {len(data)} bytes received"
+            "ipv4",
+            f"bad version or length: version {first >> 4}, header length {header}, total length {total}, {len(data)} "
+            "bytes received",
         )
     if checksum(data[:header]):
         raise Malformed("ipv4", "the header's checksum is wrong")

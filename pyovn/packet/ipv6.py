@@ -41,11 +41,15 @@ def parse(data: bytes) -> Ipv6:
     word, length, following, hops, src, dst = _HEADER.unpack_from(data)
     end = _HEADER.size + length
     if word >> 28 != 6 or end > len(data):
-        raise Malformed("ipv6", f"bad version or length: version {word >> 28}, payload length {length}, {len(data)} bytes received")
+        raise Malformed(
+            "ipv6", f"bad version or length: version {word >> 28}, payload length {length}, {len(data)} bytes received"
+        )
     at, proto = _skip(data[:end], _HEADER.size, following)
     addresses = int.from_bytes(src, "big"), int.from_bytes(dst, "big")
     first = following if at > _HEADER.size else NOTHING
-    return Ipv6(*addresses, proto, data[at:end], hops, word >> 20 & 0xFF, word & 0xFFFFF, first, data[_HEADER.size : at])
+    return Ipv6(
+        *addresses, proto, data[at:end], hops, word >> 20 & 0xFF, word & 0xFFFFF, first, data[_HEADER.size : at]
+    )
 
 
 def _skip(data: bytes, at: int, proto: int) -> tuple[int, int]:
@@ -68,4 +72,9 @@ def build(packet: Ipv6) -> bytes:
     word = 6 << 28 | packet.traffic_class << 20 | packet.label
     following = packet.first if packet.extensions else packet.proto
     rest = packet.extensions + packet.payload
-    return _HEADER.pack(word, len(rest), following, packet.hops, packet.src.to_bytes(16, "big"), packet.dst.to_bytes(16, "big")) + rest
+    return (
+        _HEADER.pack(
+            word, len(rest), following, packet.hops, packet.src.to_bytes(16, "big"), packet.dst.to_bytes(16, "big")
+        )
+        + rest
+    )

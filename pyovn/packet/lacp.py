@@ -1,4 +1,6 @@
-"""Parses and builds the two IEEE "slow protocols" of link aggregation: LACPDUs and marker PDUs (IEEE 802.1AX-2014, 6.4.2 and 6.5.3)."""
+"""Parses and builds the two IEEE "slow protocols" of link aggregation: LACPDUs and marker PDUs (IEEE 802.1AX-2014,
+6.4.2 and 6.5.3).
+"""
 
 from __future__ import annotations
 
@@ -11,7 +13,9 @@ from pyovn.packet.malformed import Malformed
 
 ADDRESS = 0x0180_C200_0002
 TYPE = 0x8809
-ACTIVITY, TIMEOUT, AGGREGATION, SYNCHRONIZATION, COLLECTING, DISTRIBUTING, DEFAULTED, EXPIRED = (1 << bit for bit in range(8))
+ACTIVITY, TIMEOUT, AGGREGATION, SYNCHRONIZATION, COLLECTING, DISTRIBUTING, DEFAULTED, EXPIRED = (
+    1 << bit for bit in range(8)
+)
 """The bits of a port's state. `TIMEOUT` selects the short timeout."""
 
 _LACP = 1
@@ -45,15 +49,20 @@ class Lacpdu(NamedTuple):
 
 
 class Marker(NamedTuple):
-    """A marker PDU or its response. `requester` holds the requester's port, system and transaction id, which the response repeats."""
+    """A marker PDU or its response.
+
+    `requester` holds the requester's port, system and transaction id, which the response repeats.
+    """
 
     requester: bytes
     is_response: bool = False
 
 
 def parse(frame: bytes) -> Lacpdu | Marker | None:
-    """Parse a slow-protocols frame. Returns None unless it is LACP or a marker. Later versions are parsed like version 1
-    (802.1AX, 6.4.12)."""
+    """Parse a slow-protocols frame.
+
+    Returns None unless it is LACP or a marker. Later versions are parsed like version 1 (802.1AX, 6.4.12).
+    """
     data = ethernet.parse(frame).payload
     if data and data[0] not in (_LACP, _MARKER):
         return None
@@ -74,9 +83,13 @@ def _parse_info(data: bytes, at: int) -> PortInfo:
 def build(pdu: Lacpdu | Marker, source: int) -> bytes:
     """Encode a PDU as an Ethernet frame from the MAC address `source`."""
     if isinstance(pdu, Marker):
-        data = bytes((_MARKER, _VERSION)) + (_MARKER_RESPONSE if pdu.is_response else _MARKER_INFORMATION) + pdu.requester
+        data = (
+            bytes((_MARKER, _VERSION)) + (_MARKER_RESPONSE if pdu.is_response else _MARKER_INFORMATION) + pdu.requester
+        )
     else:
-        data = bytes((_LACP, _VERSION)) + _build_info(_ACTOR, pdu.actor) + _build_info(_PARTNER, pdu.partner) + _COLLECTOR
+        data = (
+            bytes((_LACP, _VERSION)) + _build_info(_ACTOR, pdu.actor) + _build_info(_PARTNER, pdu.partner) + _COLLECTOR
+        )
     return ethernet.build(Ethernet(ADDRESS, source, TYPE, data.ljust(_LENGTH, b"\0")))
 
 

@@ -27,7 +27,10 @@ class Membership(NamedTuple):
 
 
 def parse_membership(frame: bytes) -> Membership | None:
-    """The IGMP or MLD message in a frame; None if there is none, or if it is damaged. Unknown IGMP messages count as queries."""
+    """The IGMP or MLD message in a frame; None if there is none, or if it is damaged.
+
+    Unknown IGMP messages count as queries.
+    """
     flow = empty_flow()
     layers = dissect(frame, flow, vlan_limit=2)
     data = frame[layers.l4 : layers.end]

@@ -29,8 +29,10 @@ def parse_group(payload: bytes) -> int:
 
 
 def parse_report(payload: bytes, count: int) -> tuple[Record, ...]:
-    """Parse the group records of a version 2 report. `count` is their number, from the low 16 bits of the ICMPv6 header's second word.
-    Raises `Malformed` if they are truncated.
+    """Parse the group records of a version 2 report.
+
+    `count` is their number, from the low 16 bits of the ICMPv6 header's second word. Raises `Malformed` if they are
+    truncated.
     """
     return tuple(_records(payload, count))
 
@@ -45,7 +47,11 @@ def _records(data: bytes, count: int) -> Iterator[Record]:
         end = at + 16 * sources
         if end + 4 * extra > len(data):
             raise Malformed("mld", f"{len(data) - at} bytes are too short for {sources} source addresses")
-        yield Record(kind, int.from_bytes(group, "big"), tuple(int.from_bytes(data[n : n + 16], "big") for n in range(at, end, 16)))
+        yield Record(
+            kind,
+            int.from_bytes(group, "big"),
+            tuple(int.from_bytes(data[n : n + 16], "big") for n in range(at, end, 16)),
+        )
         at = end + 4 * extra
 
 

@@ -1,8 +1,8 @@
 """Checksum and segmentation offload (virtio 1.2, 5.1.6).
 
 VMs on one host exchange frames of up to 64 KB with partial checksums, and ovs-vswitchd forwards such frames unchanged.
-`whole_frames` completes the checksums and segments the payload when ordinary frames are needed, such as for a device without
-offloads.
+`whole_frames` completes the checksums and segments the payload when ordinary frames are needed, such as for a device
+without offloads.
 """
 
 from __future__ import annotations
@@ -42,8 +42,8 @@ _LONG = Struct(">I")
 
 
 class Offload(NamedTuple):
-    """The work still pending on a frame: compute the checksum from `start` on, and split the payload into segments of `size` bytes.
-    Until then the checksum is partial: its field holds the sum of the pseudo-header, not complemented.
+    """The work still pending on a frame: compute the checksum from `start` on, and split the payload into segments of
+    `size` bytes. Until then the checksum is partial: its field holds the sum of the pseudo-header, not complemented.
     """
 
     start: int
@@ -66,7 +66,10 @@ def read(header: bytes, frame: bytes) -> tuple[bytes, Offload | None]:
 
 @lru_cache(maxsize=4096)
 def _parse_header(header: bytes) -> tuple[Offload | None, bool]:
-    """The offloads in a virtio-net header, and whether the checksum is partial. Cached, because there are few distinct headers."""
+    """The offloads in a virtio-net header, and whether the checksum is partial.
+
+    Cached, because there are few distinct headers.
+    """
     flags, kind, _, size, start, offset = _HEADER.unpack(header)
     kind = kind & ~_ECN
     is_open = bool(flags & _NEEDS_CHECKSUM)
@@ -95,15 +98,17 @@ def _written(offload: Offload, is_reduced: bool) -> bytes:
 
 
 def is_of(offload: Offload, frame: bytes, protocol: int, l4: int) -> bool:
-    """Whether `offload` applies to the frame's TCP or UDP header at offset `l4`, with a segmentation type that fits `protocol`."""
+    """Whether `offload` applies to the frame's TCP or UDP header at offset `l4`, with a segmentation type that fits
+    `protocol`.
+    """
     if offload.start != l4 or offload.offset != CHECKSUM_AT.get(protocol) or l4 + offload.offset + 2 > len(frame):
         return False
     return not offload.kind or (offload.kind == UDP_SEGMENTS) == (protocol == UDP)
 
 
 def is_cut_fine(frame: bytes, offload: Offload) -> bool:
-    """Whether the segment size is unreasonably small: below 8 bytes for TCP (Linux's minimum since 5.2), or giving more than
-    `MAX_DATAGRAMS` for UDP.
+    """Whether the segment size is unreasonably small: below 8 bytes for TCP (Linux's minimum since 5.2), or giving more
+    than `MAX_DATAGRAMS` for UDP.
     """
     if offload.kind == UDP_SEGMENTS:
         return len(frame) - offload.start - 8 > MAX_DATAGRAMS * offload.size
@@ -116,25 +121,41 @@ def longest(frame: bytes, offload: Offload) -> int:
 
 
 def whole_frames(frame: bytes, offload: Offload, limit: int | None = None) -> list[bytes]:
-    """Complete the checksum and segment the frame. Returns the frames to put on the wire; with `limit`, at most that many."""
-    if offload.kind and len(frame) > _payload_at(frame, offload) + offload.size and network_at(frame) + 20 <= offload.start:
+    """Complete the checksum and segment the frame.
+
+    Returns the frames to put on the wire; with `limit`, at most that many.
+    """
+    if (
+        offload.kind
+        and len(frame) > _payload_at(frame, offload) + offload.size
+        and network_at(frame) + 20 <= offload.start
+    ):
         outer = network_at(frame)
         inner = _inner_network_at(frame, outer, offload.start)
         segments = _segments(frame, offload, inner, limit)
-        return segments if inner == outer else [_with_outer_headers(each, outer, number) for number, each in enumerate(segments)]
+        return (
+            segments
+            if inner == outer
+            else [_with_outer_headers(each, outer, number) for number, each in enumerate(segments)]
+        )
     return [completed(frame, offload)]
 
 
 def _inner_network_at(frame: bytes, outer: int, l4: int) -> int:
-    """The offset of the IP header that precedes offset `l4`. It differs from `outer` if the sending VM has encapsulated the packet in
-    its own tunnel.
+    """The offset of the IP header that precedes offset `l4`.
+
+    It differs from `outer` if the sending VM has encapsulated the packet in its own tunnel.
     """
     earliest = _transport_at(frame, outer)
     for at in range(l4 - 20, max(earliest, l4 - 60) - 1, -4):
         if frame[at] == 0x40 | (l4 - at) // 4 and _WORD.unpack_from(frame, at + 2)[0] == len(frame) - at:
             return at
     at = l4 - 40
-    return at if at >= earliest and frame[at] >> 4 == 6 and _WORD.unpack_from(frame, at + 4)[0] == len(frame) - l4 else outer
+    return (
+        at
+        if at >= earliest and frame[at] >> 4 == 6 and _WORD.unpack_from(frame, at + 4)[0] == len(frame) - l4
+        else outer
+    )
 
 
 def _transport_at(frame: bytes, l3: int) -> int:
@@ -153,12 +174,18 @@ def _with_outer_headers(segment: bytes, l3: int, number: int) -> bytes:
     else:
         protocol = frame[l3 + 9]
         addresses = frame[l3 + 12 : l3 + 20]
-        _TWO_WORDS.pack_into(frame, l3 + 2, (len(frame) - l3) & 0xFFFF, (_WORD.unpack_from(frame, l3 + 4)[0] + number) & 0xFFFF)
+        _TWO_WORDS.pack_into(
+            frame, l3 + 2, (len(frame) - l3) & 0xFFFF, (_WORD.unpack_from(frame, l3 + 4)[0] + number) & 0xFFFF
+        )
         _WORD.pack_into(frame, l3 + 10, checksum(bytes(frame[l3 : l3 + 10] + frame[l3 + 12 : l4])))
     if protocol == UDP:
         _TWO_WORDS.pack_into(frame, l4 + 4, length & 0xFFFF, 0)
         if any(segment[l4 + 6 : l4 + 8]):
-            _WORD.pack_into(frame, l4 + 6, checksum(bytes(frame[l4:]), pseudo_header(int.from_bytes(addresses), 0, UDP, length)) or 0xFFFF)
+            _WORD.pack_into(
+                frame,
+                l4 + 6,
+                checksum(bytes(frame[l4:]), pseudo_header(int.from_bytes(addresses), 0, UDP, length)) or 0xFFFF,
+            )
     elif protocol == _GRE and frame[l4] & _GRE_CHECKSUM:
         _LONG.pack_into(frame, l4 + 4, checksum(segment[l4 : l4 + 4] + segment[l4 + 8 :]) << 16)
     return bytes(frame)
@@ -172,8 +199,8 @@ def _payload_at(frame: bytes, offload: Offload) -> int:
 
 
 def _opened(frame: bytes, kind: int) -> tuple[bytes, int]:
-    """Replace the checksum of a frame that a NIC coalesced (GRO) by a partial checksum, as a sender with offloads would leave it.
-    Returns the frame and the offset of its transport header.
+    """Replace the checksum of a frame that a NIC coalesced (GRO) by a partial checksum, as a sender with offloads would
+    leave it. Returns the frame and the offset of its transport header.
     """
     l3 = network_at(frame)
     is_ipv6 = frame[l3 : l3 + 1] >= b"\x60"

@@ -1,5 +1,5 @@
-"""`Packet`: a frame together with its parsed fields (`flow`). Actions set fields in `flow`, and the frame is rewritten when it is next
-read.
+"""`Packet`: a frame together with its parsed fields (`flow`). Actions set fields in `flow`, and the frame is rewritten
+when it is next read.
 
 Only changed fields are written. Checksums are updated incrementally, so a wrong checksum stays wrong.
 """
@@ -29,8 +29,10 @@ def new_label(flow: PacketFields) -> int:
 
 
 class Packet:
-    """A packet in an OpenFlow pipeline. Any field of `flow` may be written at any time. The frame may be longer than the MTU or have a
-    partial checksum. `offload` describes that pending work, and `whole_frames` does it.
+    """A packet in an OpenFlow pipeline.
+
+    Any field of `flow` may be written at any time. The frame may be longer than the MTU or have a partial checksum.
+    `offload` describes that pending work, and `whole_frames` does it.
     """
 
     __slots__ = ("_frame", "_inner", "_layers", "_offload", "_seen", "flow", "reassembled", "vlan_limit")
@@ -76,7 +78,9 @@ class Packet:
         return self._offload is not None
 
     def outgoing(self) -> tuple[bytes, Offload | None]:
-        """The same as `frame` and `offload`, but cheaper for a packet that is not used again: the result is neither parsed nor kept."""
+        """The same as `frame` and `offload`, but cheaper for a packet that is not used again: the result is neither
+        parsed nor kept.
+        """
         before = self.flow.copy()
         offload = self._offload
         before[_HEADER_SLOTS] = self._seen
@@ -95,7 +99,10 @@ class Packet:
         if not self._inner:
             return offloads.whole_frames(frame, self._offload)
         at = len(frame) - self._inner
-        return [frame[:at] + part for part in offloads.whole_frames(frame[at:], self._offload._replace(start=self._offload.start - at))]
+        return [
+            frame[:at] + part
+            for part in offloads.whole_frames(frame[at:], self._offload._replace(start=self._offload.start - at))
+        ]
 
     @property
     def longest(self) -> int:
@@ -117,8 +124,9 @@ class Packet:
 
     @property
     def as_written(self) -> tuple[bytes, Layers]:
-        """The frame and its layers, without the pending changes in `flow`. Use it to read bytes that are not in `flow`, without the
-        cost of rewriting the frame.
+        """The frame and its layers, without the pending changes in `flow`.
+
+        Use it to read bytes that are not in `flow`, without the cost of rewriting the frame.
         """
         return self._frame, self._layers
 
@@ -173,7 +181,10 @@ class Packet:
         self._inner *= len(self._frame) > self._inner
 
     def _replace(self, frame: bytes) -> None:
-        """Replace the frame and parse its header fields again. Any change of length must be before the transport header."""
+        """Replace the frame and parse its header fields again.
+
+        Any change of length must be before the transport header.
+        """
         if self._offload is not None and len(frame) != len(self._frame):
             self._offload = self._offload._replace(start=self._offload.start + len(frame) - len(self._frame))
         self._frame = frame

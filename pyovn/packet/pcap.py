@@ -38,7 +38,10 @@ def record(capture: Capture) -> bytes:
 
 def parse(data: bytes) -> list[Capture]:
     """Parse a file of either byte order; `Malformed` if it is invalid. An incomplete last record is dropped."""
-    order = next((order for order in "<>" if len(data) >= _HEADER_SIZE and Struct(order + "I").unpack_from(data)[0] == _FILE[1]), None)
+    order = next(
+        (order for order in "<>" if len(data) >= _HEADER_SIZE and Struct(order + "I").unpack_from(data)[0] == _FILE[1]),
+        None,
+    )
     if order is None:
         raise Malformed("pcap", "not a classic pcap file with microsecond timestamps")
     record = Struct(order + "IIII")

@@ -26,8 +26,10 @@ _CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 
 
 def rewrite(frame: bytes, layers: Layers, before: PacketFields, after: PacketFields, is_open: bool = False) -> bytes:
-    """Return `frame` with its fields changed from `before` to `after`. Fields that the frame does not have are ignored. `is_open` means
-    that the transport checksum is partial: it holds only the pseudo-header's sum (see `offload`).
+    """Return `frame` with its fields changed from `before` to `after`.
+
+    Fields that the frame does not have are ignored. `is_open` means that the transport checksum is partial: it holds
+    only the pseudo-header's sum (see `offload`).
     """
     out = bytearray(frame)
     if len(out) < 14:
@@ -65,8 +67,9 @@ def _vlan(out: bytearray, before: PacketFields, after: PacketFields) -> bytearra
 
 
 def _dei(out: bytearray, old: int, at: int) -> int:
-    """The mask to clear from a new TCI so that the frame's DEI bit is preserved. In `PacketFields`, that bit means "tag present"
-    instead.
+    """The mask to clear from a new TCI so that the frame's DEI bit is preserved.
+
+    In `PacketFields`, that bit means "tag present" instead.
     """
     return slot.VLAN_PRESENT if not old or not out[at] & 0x10 else 0
 
@@ -80,7 +83,10 @@ def _store(out: bytearray, at: int, size: int, old: int, new: int) -> int:
 
 
 def _fix(out: bytearray, at: int, change: int, *, optional: bool = False) -> None:
-    """Update the checksum at offset `at` by `change`. If it is `optional` (UDP), a zero checksum means none and is left alone."""
+    """Update the checksum at offset `at` by `change`.
+
+    If it is `optional` (UDP), a zero checksum means none and is left alone.
+    """
     old = int.from_bytes(out[at : at + 2], "big")
     if change == 0 or (optional and old == 0):
         return
@@ -114,7 +120,9 @@ def _ipv6(out: bytearray, layers: Layers, before: PacketFields, after: PacketFie
     _transport(out, layers, before, after, addresses, is_open=is_open)
 
 
-def _transport(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields, addresses: int, *, is_open: bool) -> None:
+def _transport(
+    out: bytearray, layers: Layers, before: PacketFields, after: PacketFields, addresses: int, *, is_open: bool
+) -> None:
     """Write ports and other transport fields; `addresses` is the change of the pseudo-header's sum."""
     protocol = before[slot.NW_PROTO]
     l4 = layers.l4
@@ -150,7 +158,10 @@ def _is_whole(out: bytearray, layers: Layers, protocol: int) -> bool:
 
 
 def _fix_sctp(out: bytearray, layers: Layers, before: PacketFields, after: PacketFields) -> None:
-    """Update SCTP's CRC after a change of ports (RFC 9260, 6.8). A CRC is linear, so XOR it with the CRC of the flipped bits."""
+    """Update SCTP's CRC after a change of ports (RFC 9260, 6.8).
+
+    A CRC is linear, so XOR it with the CRC of the flipped bits.
+    """
     flipped = (before[slot.TP_SRC] ^ after[slot.TP_SRC]) << 16 | before[slot.TP_DST] ^ after[slot.TP_DST]
     if flipped:
         l4 = layers.l4

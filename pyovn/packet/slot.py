@@ -1,8 +1,8 @@
-"""The slots of a packet. A slot is an index into `PacketFields`, the list of integers that holds a packet's fields. OpenFlow fields
-that are aliases or parts of one another use the same slot.
+"""The slots of a packet. A slot is an index into `PacketFields`, the list of integers that holds a packet's fields.
+OpenFlow fields that are aliases or parts of one another use the same slot.
 
-As in Open vSwitch, fields that never occur together also share a slot: ARP's addresses and operation use IPv4's slots, ICMP's type
-and code use those of the transport ports, and ND's link-layer addresses use ARP's.
+As in Open vSwitch, fields that never occur together also share a slot: ARP's addresses and operation use IPv4's slots,
+ICMP's type and code use those of the transport ports, and ND's link-layer addresses use ARP's.
 
 The slots are `Final` literals, so that mypyc can inline them in the compiled modules.
 """

@@ -1,5 +1,6 @@
-"""Builds the ICMP errors "fragmentation needed" (RFC 1191) and "packet too big" (RFC 4443) as Linux's tunnels do. A tunnel has no
-address in the overlay network, so the error's source address is the original packet's destination.
+"""Builds the ICMP errors "fragmentation needed" (RFC 1191) and "packet too big" (RFC 4443) as Linux's tunnels do.
+
+A tunnel has no address in the overlay network, so the error's source address is the original packet's destination.
 """
 
 from __future__ import annotations
@@ -19,8 +20,9 @@ _GROUP = 1 << 40
 
 
 def too_big(frame: bytes, longest: int) -> bytes | None:
-    """Build the ICMP error for a frame that is longer than `longest` bytes. Returns None if its sender must not get an error (RFC 1812,
-    4.3.2.7).
+    """Build the ICMP error for a frame that is longer than `longest` bytes.
+
+    Returns None if its sender must not get an error (RFC 1812, 4.3.2.7).
     """
     try:
         link = ethernet.parse(frame)

@@ -34,5 +34,8 @@ def parse(data: bytes) -> Udp:
 def build(datagram: Udp, src: int, dst: int) -> bytes:
     """The bytes of a datagram between two addresses (numbers, of either family), with its checksum."""
     length = _HEADER.size + len(datagram.payload)
-    summed = checksum(_HEADER.pack(datagram.src, datagram.dst, length, 0) + datagram.payload, pseudo_header(src, dst, PROTOCOL, length))
+    summed = checksum(
+        _HEADER.pack(datagram.src, datagram.dst, length, 0) + datagram.payload,
+        pseudo_header(src, dst, PROTOCOL, length),
+    )
     return _HEADER.pack(datagram.src, datagram.dst, length, summed or 0xFFFF) + datagram.payload

@@ -1,5 +1,6 @@
-"""`ovn-central`: northbound database, southbound database and ovn-northd in one process, without serialization between them. Sockets, files
-and control commands are the same as with two `ovsdb-server` and one `ovn-northd`."""
+"""`ovn-central`: northbound database, southbound database and ovn-northd in one process, without serialization between
+them. Sockets, files and control commands are the same as with two `ovsdb-server` and one `ovn-northd`.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +32,7 @@ OPTIONS = (
     Option("remote", "required", metavar="REMOTE", help="another remote where both databases are served"),
     Option("dry-run", help="start paused, and compile nothing until the command resume"),
     *replay_options.OPTIONS,
-)  # fmt: skip
+)
 
 REMOTES = (
     "punix:{rundir}/ovnnb_db.sock",
@@ -39,14 +40,16 @@ REMOTES = (
     "db:OVN_Northbound,NB_Global,connections",
     "db:OVN_Southbound,SB_Global,connections",
 )
-"""The default remotes: the sockets at which clients expect the databases, and the Connection rows. Each remote serves both databases,
-unless it has an RBAC role.
+"""The default remotes: the sockets at which clients expect the databases, and the Connection rows. Each remote serves
+both databases, unless it has an RBAC role.
 """
 
 
 @dataclass(frozen=True, slots=True)
 class _Writable:
-    """A task that marks a database as disconnected for ovn-northd while that database is a read-only backup of another server."""
+    """A task that marks a database as disconnected for ovn-northd while that database is a read-only backup of another
+    server.
+    """
 
     server: Server
     stores: Sequence[Local]
@@ -101,15 +104,18 @@ def setup(process: Process) -> None:
 
 
 def _must_listen(databases: DatabaseServer, remote: str) -> None:
-    """Raise `ProgramError` if listening on `remote` has failed. The failure is fatal, because scripts connect as soon as the daemon has
-    detached.
+    """Raise `ProgramError` if listening on `remote` has failed.
+
+    The failure is fatal, because scripts connect as soon as the daemon has detached.
     """
     endpoint = databases.endpoints.open.get(remote)
     if endpoint is not None and endpoint.error:
         raise ProgramError(f"{remote}: {endpoint.error}")
 
 
-PROGRAM = Program("ovn-central", "the northbound and southbound databases and ovn-northd in one process", setup, OPTIONS)
+PROGRAM = Program(
+    "ovn-central", "the northbound and southbound databases and ovn-northd in one process", setup, OPTIONS
+)
 
 
 @entry_point

@@ -1,4 +1,6 @@
-"""The entry point of `ovn-controller`, which programs a host's integration bridge from the southbound database (ovn-controller(8))."""
+"""The entry point of `ovn-controller`, which programs a host's integration bridge from the southbound database
+(ovn-controller(8)).
+"""
 
 from __future__ import annotations
 
@@ -36,7 +38,9 @@ def _neighbor_tables() -> Tables[neighbors.Table]:
 
 
 def setup(process: Process) -> None:
-    """Set up the daemon, and add the tasks that only a real process has: kernel routes and neighbors, and garbage collection."""
+    """Set up the daemon, and add the tasks that only a real process has: kernel routes and neighbors, and garbage
+    collection.
+    """
     with gc_paused():
         machine = ovn_controller.setup(process)
     kernel_tasks = (
@@ -50,9 +54,15 @@ def setup(process: Process) -> None:
 
 
 PROGRAM = Program(
-    "ovn-controller", "the local agent of Open Virtual Network", setup, ovn_controller.OPTIONS, "[OVS-DATABASE]", 1, capabilities=KEPT,
+    "ovn-controller",
+    "the local agent of Open Virtual Network",
+    setup,
+    ovn_controller.OPTIONS,
+    "[OVS-DATABASE]",
+    1,
+    capabilities=KEPT,
     versions=f"OpenFlow versions {OF15:#x}:{OF15:#x}\nSB DB Schema {sb.VERSION}\n",
-)  # fmt: skip
+)
 
 
 @entry_point

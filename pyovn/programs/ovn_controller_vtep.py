@@ -8,7 +8,12 @@ from pyovn.daemons import ovn_controller_vtep
 from pyovn.daemons.real.program import Program, run_program
 from pyovn.programs.client.ending import entry_point
 
-PROGRAM = Program("ovn-controller-vtep", "connects a hardware VTEP to the network", ovn_controller_vtep.setup, ovn_controller_vtep.OPTIONS)
+PROGRAM = Program(
+    "ovn-controller-vtep",
+    "connects a hardware VTEP to the network",
+    ovn_controller_vtep.setup,
+    ovn_controller_vtep.OPTIONS,
+)
 
 
 @entry_point

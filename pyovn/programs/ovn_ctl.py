@@ -17,7 +17,16 @@ from pyovn.core.number import whole_number
 from pyovn.core.remote import bracketed
 from pyovn.programs.client.ending import entry_point
 from pyovn.programs.services import commands, invitation_server, invite, keys, renewal, service, standby, systemd
-from pyovn.programs.services.command_line import check_restart, check_start, folders, own_files, run_command, start, stop, unknown_command
+from pyovn.programs.services.command_line import (
+    check_restart,
+    check_start,
+    folders,
+    own_files,
+    run_command,
+    start,
+    stop,
+    unknown_command,
+)
 from pyovn.programs.services.commands import ServiceError, say, warn
 from pyovn.programs.services.database_files import check_backup, replace_file
 from pyovn.programs.services.exclusive import exclusive, uninterrupted
@@ -92,9 +101,15 @@ Options:
   --no-monitor                        do not restart a daemon that crashes
   --ovn-user=USER[:GROUP]             run the daemons as this user, who becomes the owner of their files
   --supervised=DAEMON                 for systemd units: only this daemon, without a monitor process
-"""
+"""  # noqa: E501
 
-SERVERS = {"nb_ovsdb": "nb", "sb_ovsdb": "sb", "ic_nb_ovsdb": "ic-nb", "ic_sb_ovsdb": "ic-sb", "sb_relay_ovsdb": "sb-relay"}
+SERVERS = {
+    "nb_ovsdb": "nb",
+    "sb_ovsdb": "sb",
+    "ic_nb_ovsdb": "ic-nb",
+    "ic_sb_ovsdb": "ic-sb",
+    "sb_relay_ovsdb": "sb-relay",
+}
 GROUPS = {"ovsdb": ("nb_ovsdb", "sb_ovsdb"), "ic_ovsdb": ("ic_nb_ovsdb", "ic_sb_ovsdb")}
 ROLES = {"ovnnb": "nb", "ovnsb": "sb", "ic_nb": "ic-nb", "ic_sb": "ic-sb"}
 SOUTHBOUND_SERVER = "ovsdb-server-sb"
@@ -119,8 +134,10 @@ class Control:
         return self.settings.chosen(self._all(what))
 
     def with_unit_options(self, command: str) -> Control:
-        """This command line, completed by the options of the systemd unit that the command concerns. Commands that start no daemon
-        take only its paths, because options such as --db-sb-port have another meaning for them.
+        """This command line, completed by the options of the systemd unit that the command concerns.
+
+        Commands that start no daemon take only its paths, because options such as --db-sb-port have another meaning for
+        them.
         """
         verb, _, what = command.partition("_")
         if command in ("join", "renew-host") or what == "controller":
@@ -177,8 +194,8 @@ class Control:
             service.await_connections(self.daemons(what))
             return service.report(self.daemons(what), say)
         if self.settings["supervised"]:
-            # First stop a daemon that was started outside its systemd unit, because it has its own monitor process and does not report
-            # to systemd's watchdog.
+            # First stop a daemon that was started outside its systemd unit, because it has its own monitor process and
+            # does not report to systemd's watchdog.
             self._stop_for_restart(what)
         for daemon in self.daemons(what):
             is_new_controller = what == "controller" and not service.pid_of(daemon)
@@ -218,12 +235,15 @@ class Control:
             return self.start(what)
 
     def restore(self, what: str) -> int:
-        """`restore_X FILE`: replace a server's file with a backup, and restart the server. Unlike `ovsdb-client restore`, this keeps the
-        rows' uuids.
+        """`restore_X FILE`: replace a server's file with a backup, and restart the server.
+
+        Unlike `ovsdb-client restore`, this keeps the rows' uuids.
         """
         server = ovn.server(SERVERS[what], self.settings) if what in SERVERS else None
         if server is None or server.file is None or len(self.settings.words) != 2:
-            raise ServiceError("usage: restore_nb_ovsdb FILE; also restore_sb_ovsdb, restore_ic_nb_ovsdb and restore_ic_sb_ovsdb")
+            raise ServiceError(
+                "usage: restore_nb_ovsdb FILE; also restore_sb_ovsdb, restore_ic_nb_ovsdb and restore_ic_sb_ovsdb"
+            )
         check_backup(server.file, self.settings.words[1])
         check_restart([server], self.settings, keeps_files=False)
         with uninterrupted():
@@ -237,7 +257,9 @@ class Control:
     def run(self, what: str) -> int:
         """Replace this process by a database server."""
         if what not in SERVERS:
-            raise ServiceError(f"run_{what}: unknown command; the run commands are {', '.join(f'run_{name}' for name in SERVERS)}")
+            raise ServiceError(
+                f"run_{what}: unknown command; the run commands are {', '.join(f'run_{name}' for name in SERVERS)}"
+            )
         options = {**self.settings.options, f"db-{SERVERS[what]}-detach": "no"}
         server = ovn.server(SERVERS[what], Settings(options, extra=self.settings.extra))
         own_files(server, self.ovn)
@@ -254,7 +276,8 @@ class Control:
             return 0
         if what != "northd":
             return service.report(self.daemons(what), say)
-        # The exit status covers only `ovn-northd`, because health checks use it and the databases may be on another machine.
+        # The exit status covers only `ovn-northd`, because health checks use it and the databases may be on another
+        # machine.
         *servers, northd = self._all(what)
         status = service.report([northd], say)
         for server in servers:
@@ -272,20 +295,29 @@ class Control:
         except ServiceError:
             # ovn-northd is not running, or is upstream's, which lacks this command.
             return ""
-        return f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` lists them\n" if found else ""
+        return (
+            f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` lists them\n" if found else ""
+        )
 
     def _store_source(self, name: str, *, is_backup: bool) -> None:
-        """Make a running server keep its new role when it starts again. Call this before the role changes, so that a failure in between
-        cannot make a server that has accepted writes a backup again.
+        """Make a running server keep its new role when it starts again.
+
+        Call this before the role changes, so that a failure in between cannot make a server that has accepted writes a
+        backup again.
         """
         daemon = ovn.server(name, self.settings)
         prefix = f"db-{name}-sync-from"
         changes_role = (role_of(daemon) == "backup") != is_backup
         options = (f"{prefix}-{part}" for part in ("proto", "addr", "port"))
-        values = {option: self.settings[option] if is_backup and option in self.settings.given else "" for option in options}
+        values = {
+            option: self.settings[option] if is_backup and option in self.settings.given else "" for option in options
+        }
         if not systemd.replace_options(daemon, self.settings, values) and changes_role:
             outcome = "accept writes again" if is_backup else "become a backup again, and can lose its changes"
-            say(f"From now on, start {daemon.name} {'with' if is_backup else 'without'} --{prefix}-addr. Otherwise it will {outcome}.")
+            say(
+                f"From now on, start {daemon.name} {'with' if is_backup else 'without'} --{prefix}-addr. "
+                f"Otherwise it will {outcome}."
+            )
 
     def promote(self, what: str) -> int:
         """`promote_X`: make a backup database server active."""
@@ -310,8 +342,9 @@ class Control:
         return 0
 
     def join(self) -> int:
-        """`join`: make this machine an OVN chassis, or change its settings. Starts Open vSwitch and ovn-controller, and waits until the
-        chassis is registered.
+        """`join`: make this machine an OVN chassis, or change its settings.
+
+        Starts Open vSwitch and ovn-controller, and waits until the chassis is registered.
         """
         remote = "".join(self.settings.words[1:2])
         tls_files = tuple[str, ...]()
@@ -320,12 +353,16 @@ class Control:
         if (timeout_s := whole_number(self.settings["timeout"], -1)) not in range(86400):
             raise ServiceError("--timeout must be a number of seconds, less than a day")
         if not (name := self.settings["ovn-controller-system-id"]).isprintable() or {*name} & {*'"\\'}:
-            raise ServiceError("--ovn-controller-system-id: a name cannot have quotes, backslashes or control characters")
+            raise ServiceError(
+                "--ovn-controller-system-id: a name cannot have quotes, backslashes or control characters"
+            )
         if self.settings.is_on("enable"):
             systemd.need_systemd()
         self._need_switch_access()
         if is_token:
-            name, (remote, tls_files) = self._redeem(sys.stdin.readline(2 * MAX_TOKEN).strip() if remote == "-" else remote, name)
+            name, (remote, tls_files) = self._redeem(
+                sys.stdin.readline(2 * MAX_TOKEN).strip() if remote == "-" else remote, name
+            )
         if name:
             self._take_name(name)
         if self.settings.is_on("enable"):
@@ -349,7 +386,10 @@ class Control:
         return 0
 
     def _store_connection(self, remote: str) -> str:
-        """Store the southbound remote and the tunnel settings; returns the tunnel endpoint. What the command line leaves open is kept."""
+        """Store the southbound remote and the tunnel settings; returns the tunnel endpoint.
+
+        What the command line leaves open is kept.
+        """
         before = partial(external_id, self.settings)
         remote = remote or before("ovn-remote") or self.settings["ovn-northd-sb-db"]
         stored = before("ovn-encap-ip")
@@ -358,7 +398,17 @@ class Control:
         address = self.settings["encap-ip"] or choose_endpoint(remote, before("ovn-remote"), stored)
         kind = self.settings["encap-type"] or before("ovn-encap-type") or "geneve"
         ids = {"ovn-remote": remote, "ovn-encap-type": kind, "ovn-encap-ip": address}
-        words = ["remove", "Open_vSwitch", ".", "external_ids", HostIds.ovn_ctl_chose_loopback, "--", "set", "Open_vSwitch", "."]
+        words = [
+            "remove",
+            "Open_vSwitch",
+            ".",
+            "external_ids",
+            HostIds.ovn_ctl_chose_loopback,
+            "--",
+            "set",
+            "Open_vSwitch",
+            ".",
+        ]
         words += [f'external_ids:{key}="{value}"' for key, value in ids.items()]
         if is_last_resort := address == LOOPBACK and LOOPBACK not in (stored, self.settings["encap-ip"]):
             words.append(f"external_ids:{HostIds.ovn_ctl_chose_loopback}=true")
@@ -370,8 +420,9 @@ class Control:
         return address
 
     def _take_name(self, name: str) -> None:
-        """Store the chassis name for ovs-ctl and systemd. If ovn-controller runs under another name, stop it first, so that it deletes its
-        old chassis.
+        """Store the chassis name for ovs-ctl and systemd.
+
+        If ovn-controller runs under another name, stop it first, so that it deletes its old chassis.
         """
         controller = self.daemons("controller")
         if any(map(service.pid_of, controller)) and external_id(self.settings, "system-id") != name:
@@ -381,17 +432,21 @@ class Control:
         Path(self.ovs.settings, "system-id.conf").write_text(f"{name}\n")
         self._remove_switch_options("system-id", "external-id=system-id")
         if (given := self.settings["ovn-controller-system-id"]) and not self.settings.is_on("enable"):
-            systemd.replace_options(ovn.controller(self.settings, self.ovn), self.settings, {"ovn-controller-system-id": given})
+            systemd.replace_options(
+                ovn.controller(self.settings, self.ovn), self.settings, {"ovn-controller-system-id": given}
+            )
 
     def _remove_switch_options(self, *names: str) -> None:
-        """Remove options from the switch's unit, which would otherwise undo the settings of `join` when it starts again."""
+        """Remove options from the switch's unit, which would otherwise undo the settings of `join` when it starts
+        again.
+        """
         switch = Settings(ovs_defaults(self.ovs))
         systemd.replace_options(ovs.server(switch, self.ovs), switch, dict.fromkeys(names, ""))
 
     def _redeem(self, text: str, name: str) -> tuple[str, Membership]:
-        """Exchange an invitation token for a certificate; returns the chassis name and the `Membership` (southbound remote and TLS
-        files). RBAC requires the certificate to carry the chassis name. An existing host keeps its chassis name, and a new one takes
-        the name in the token.
+        """Exchange an invitation token for a certificate; returns the chassis name and the `Membership` (southbound
+        remote and TLS files). RBAC requires the certificate to carry the chassis name. An existing host keeps its
+        chassis name, and a new one takes the name in the token.
         """
         token = parse_token(text)
         with contextlib.suppress(ServiceError):
@@ -407,7 +462,9 @@ class Control:
             if name == token.host:
                 raise
             advice = f"to rename this host, add --ovn-controller-system-id={token.host}"
-            raise ServiceError(f"the token is for {token.host}, and this host is the chassis {name} ({advice}): {error}") from None
+            raise ServiceError(
+                f"the token is for {token.host}, and this host is the chassis {name} ({advice}): {error}"
+            ) from None
         return name, membership
 
 
@@ -425,27 +482,44 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
     """Run a command line; returns the exit status."""
     ovn_, ovs_ = folders(env)
     defaults = ovn_defaults(ovn_, ovs_) | OF_THIS_CALL
-    return run_command(NAME, HELP, arguments, defaults, lambda settings: command(Control(settings, ovn_, ovs_), settings.words))
+    return run_command(
+        NAME, HELP, arguments, defaults, lambda settings: command(Control(settings, ovn_, ovs_), settings.words)
+    )
 
 
 ABOUT_HOSTS: dict[str, Callable[[Settings, Folders], None]] = {
-    "invite": invite.invite, "list-invitations": invite.list_invitations, "cancel-invitation": invite.cancel_invitation,
-    "remove-host": remove_host, "list-certificates": renewal.list_certificates, "renew-central": renewal.renew_central,
+    "invite": invite.invite,
+    "list-invitations": invite.list_invitations,
+    "cancel-invitation": invite.cancel_invitation,
+    "remove-host": remove_host,
+    "list-certificates": renewal.list_certificates,
+    "renew-central": renewal.renew_central,
     "renew-host": renewal.renew_host,
-}  # fmt: skip
+}
 
 
 def _all_commands() -> list[str]:
     services = (*SERVERS, *GROUPS, "northd", "ic", "controller", "controller_vtep")
     suffixes = dict.fromkeys(("start", "stop", "restart", "includes"), services)
-    suffixes |= {"status": (*services, *ROLES), "run": (*SERVERS,), "restore": (*SERVERS,), "promote": (*ROLES,), "demote": (*ROLES,)}
-    return ["join", "install-units", *ABOUT_HOSTS, *(f"{verb}_{what}" for verb, names in suffixes.items() for what in names)]
+    suffixes |= {
+        "status": (*services, *ROLES),
+        "run": (*SERVERS,),
+        "restore": (*SERVERS,),
+        "promote": (*ROLES,),
+        "demote": (*ROLES,),
+    }
+    return [
+        "join",
+        "install-units",
+        *ABOUT_HOSTS,
+        *(f"{verb}_{what}" for verb, names in suffixes.items() for what in names),
+    ]
 
 
 def _about_hosts(control: Control, words: Sequence[str]) -> int:
     if control.settings.unknown and words[0] != "invite":
-        # The unknown option has already been reported, so just fail. Commands that upstream also has continue instead, as upstream's
-        # do.
+        # The unknown option has already been reported, so just fail. Commands that upstream also has continue instead,
+        # as upstream's do.
         return 1
     if len(words) > 1 and words[0].startswith(("list-", "renew-")):
         raise ServiceError(f"{words[0]} takes no arguments")
@@ -471,8 +545,9 @@ def command(control: Control, words: Sequence[str]) -> int:
         return 0
     verb, _, what = words[0].partition("_")
     verbs: dict[str, Callable[[str], int]] = {
-        "start": control.start, "stop": control.stop, "restart": control.restart, "run": control.run, "status": control.status,
-        "promote": control.promote, "demote": control.demote, "includes": control.includes, "restore": control.restore,
+        "start": control.start, "stop": control.stop, "restart": control.restart, "run": control.run,
+        "status": control.status, "promote": control.promote, "demote": control.demote, "includes": control.includes,
+        "restore": control.restore,
     }  # fmt: skip
     if verb not in verbs or (verb in ("promote", "demote") and what not in ROLES):
         raise unknown_command(words[0], _all_commands())

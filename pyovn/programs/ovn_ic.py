@@ -1,5 +1,6 @@
-"""`ovn-ic`: the interconnection daemon of an availability zone, between the zone's two databases and the two that all zones share
-(ovn-ic(8))."""
+"""`ovn-ic`: the interconnection daemon of an availability zone, between the zone's two databases and the two that all
+zones share (ovn-ic(8)).
+"""
 
 from __future__ import annotations
 
@@ -9,7 +10,9 @@ from pyovn.daemons import ovn_ic
 from pyovn.daemons.real.program import Program, run_program
 from pyovn.programs.client.ending import entry_point
 
-PROGRAM = Program("ovn-ic", "joins availability zones by switches, routers and routes that they share", ovn_ic.setup, ovn_ic.OPTIONS)
+PROGRAM = Program(
+    "ovn-ic", "joins availability zones by switches, routers and routes that they share", ovn_ic.setup, ovn_ic.OPTIONS
+)
 
 
 @entry_point

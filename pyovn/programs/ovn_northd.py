@@ -1,4 +1,6 @@
-"""The entry point of `ovn-northd`, which compiles the northbound database into the southbound database (ovn-northd(8))."""
+"""The entry point of `ovn-northd`, which compiles the northbound database into the southbound database
+(ovn-northd(8)).
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,9 @@ def setup(process: Process) -> None:
     process.loop.add(Collector())
 
 
-PROGRAM = Program("ovn-northd", "compiles the northbound database into the southbound database", setup, ovn_northd.OPTIONS)
+PROGRAM = Program(
+    "ovn-northd", "compiles the northbound database into the southbound database", setup, ovn_northd.OPTIONS
+)
 
 
 @entry_point

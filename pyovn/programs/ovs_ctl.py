@@ -28,8 +28,8 @@ RESTORING = f"external_ids:{HostIds.ovs_ctl_restores_flows}"
 VSCTL_TIMEOUT_S = 60
 MAX_PROBLEMS = 10
 COMMANDS = (
-    "start", "stop", "restart", "status", "version", "includes", "save-flows", "delete-transient-ports", "record-hostname-if-not-set",
-    "hand-over", "enable-protocol", "load-kmod",
+    "start", "stop", "restart", "status", "version", "includes", "save-flows", "delete-transient-ports",
+    "record-hostname-if-not-set", "hand-over", "enable-protocol", "load-kmod",
     *(f"{verb}-ovs-ipsec" for verb in ("start", "stop", "restart", "status", "includes")),
 )  # fmt: skip
 
@@ -62,7 +62,7 @@ Options:
   --supervised=DAEMON        for systemd units: only this daemon, without a monitor process
   --rotate[=SIZE[,FILES]]    begin a new log at this size, and keep this many old ones (default: 10M,5)
   --db-file=FILE, --db-sock=SOCKET, --ovs-user=USER[:GROUP], --ovsdb-server-options=..., --ovs-vswitchd-options=...
-"""
+"""  # noqa: E501
 
 
 class Control:
@@ -79,7 +79,9 @@ class Control:
         self._saved = Path(place.run, "saved-flows")
 
     def _vsctl(self, *words: str, timeout_s: int = VSCTL_TIMEOUT_S) -> str:
-        return commands.run("ovs-vsctl", "--no-wait", f"--timeout={timeout_s}", f"--db=unix:{self.settings['db-sock']}", *words)
+        return commands.run(
+            "ovs-vsctl", "--no-wait", f"--timeout={timeout_s}", f"--db=unix:{self.settings['db-sock']}", *words
+        )
 
     def start(self) -> None:
         """Start ovsdb-server and ovs-vswitchd."""
@@ -107,7 +109,10 @@ class Control:
         return False
 
     def _announce_restore(self) -> bool:
-        """Make the next ovs-vswitchd and ovn-controller wait for the saved flows. Returns False if the database does not answer."""
+        """Make the next ovs-vswitchd and ovn-controller wait for the saved flows.
+
+        Returns False if the database does not answer.
+        """
         try:
             self._vsctl("set", "Open_vSwitch", ".", f"{WAIT}=true", f"{RESTORING}=true")
         except ServiceError:
@@ -125,7 +130,9 @@ class Control:
                 problems = self._restore_flows(switch)
         finally:
             if is_restoring:
-                removals = (word for key in (WAIT, RESTORING) for word in ("--", "remove", "Open_vSwitch", ".", *key.split(":")))
+                removals = (
+                    word for key in (WAIT, RESTORING) for word in ("--", "remove", "Open_vSwitch", ".", *key.split(":"))
+                )
                 self._vsctl(*removals)
         for line in problems:
             warn(f"{NAME}: {line}")
@@ -133,16 +140,17 @@ class Control:
             standby.confirm(switch, handover, self.settings["db-sock"])
 
     def _restore_flows(self, switch: Daemon) -> list[str]:
-        """Restore the saved flows; returns warnings. Errors are only warnings, because a service manager would stop ovs-vswitchd if the
-        start failed.
+        """Restore the saved flows; returns warnings.
+
+        Errors are only warnings, because a service manager would stop ovs-vswitchd if the start failed.
         """
         from pyovn.programs.services import saved_flows
 
         say("Restoring saved flows.")
         problems = saved_flows.restore(self.place.run, self._saved)
         try:
-            # Make the controllers reconnect and reinstall their flows. Upstream's ovn-controller and older pyovn releases do not wait
-            # for the restore, which may have overwritten their flows.
+            # Make the controllers reconnect and reinstall their flows. Upstream's ovn-controller and older pyovn
+            # releases do not wait for the restore, which may have overwritten their flows.
             service.ask(switch, "bridge/reconnect", patience_s=saved_flows.PATIENCE_S)
         except ServiceError as error:
             problems.append(f"the flows of controllers ({error})")
@@ -171,7 +179,10 @@ class Control:
             standby.store(handover, self._saved)
 
     def hand_over(self) -> None:
-        """Put a running gateway on standby. The flows that are saved afterwards do not compete with the gateway that takes over."""
+        """Put a running gateway on standby.
+
+        The flows that are saved afterwards do not compete with the gateway that takes over.
+        """
         if not self.switch or not service.pid_of(self.switch):
             raise ServiceError("ovs-vswitchd is not running")
         if handover := standby.begin(self.switch, standby.plan(self.settings["db-sock"])):
@@ -180,7 +191,10 @@ class Control:
             say("This host has no routers that a standby can take over.")
 
     def restart(self) -> None:
-        """Stop and start the daemons, and keep the flows. If ovs-vswitchd does not answer, it is restarted without its flows."""
+        """Stop and start the daemons, and keep the flows.
+
+        If ovs-vswitchd does not answer, it is restarted without its flows.
+        """
         check_restart(self.daemons, self.settings)
         self._external_ids()
         is_hung = False
@@ -194,12 +208,17 @@ class Control:
             self.start()
 
     def _restart_with_flows(self, switch: Daemon) -> None:
-        """No misses are handled from the stop of ovs-vswitchd until its flows are restored. So do everything else before that."""
+        """No misses are handled from the stop of ovs-vswitchd until its flows are restored.
+
+        So do everything else before that.
+        """
         with ExitStack() as stack:
             preloaded = None
             # systemd must start the process itself, unless this command runs in the unit.
             if commands.is_ours(switch.name) and not systemd.supervising_unit(switch, self.settings):
-                preloaded = stack.enter_context(closing(service.Preloaded(switch, is_supervised=bool(self.settings["supervised"]))))
+                preloaded = stack.enter_context(
+                    closing(service.Preloaded(switch, is_supervised=bool(self.settings["supervised"])))
+                )
                 preloaded.await_loaded()
             had_saved_flows = self._saved.exists()
             self._save_for_restart()
@@ -225,7 +244,8 @@ class Control:
 
     def _save_for_restart(self) -> None:
         try:
-            # After an interrupted restore, ovs-vswitchd lacks some of the saved flows. Keep the saved copy instead of overwriting it.
+            # After an interrupted restore, ovs-vswitchd lacks some of the saved flows. Keep the saved copy instead of
+            # overwriting it.
             if self._saved.exists() and self._is_restoring():
                 return
         except ServiceError as error:
@@ -234,21 +254,28 @@ class Control:
         try:
             self.save_flows()
         except (ServiceError, OSError) as error:
-            raise ServiceError(f"{error}; nothing was stopped. To restart without the flows, use stop and start") from None
+            raise ServiceError(
+                f"{error}; nothing was stopped. To restart without the flows, use stop and start"
+            ) from None
 
     def _is_restoring(self) -> bool:
         return bool(self._vsctl("--if-exists", "get", "Open_vSwitch", ".", RESTORING).strip())
 
     def _identify(self, *, was_running: bool) -> None:
-        """Record the host's names, unless the operator has set them, and the values of options. The columns that describe the installed
-        software are refreshed only when the database server starts.
+        """Record the host's names, unless the operator has set them, and the values of options.
+
+        The columns that describe the installed software are refreshed only when the database server starts.
         """
         system_id = identity.SystemId(self.settings, self.place)
         present = self._vsctl("--if-exists", "get", "Open_vSwitch", ".", "external-ids:system-id").strip().strip('"')
         columns = [f'external-ids:system-id="{system_id.choose(present)}"']
         if not was_running:
             version = commands.run("ovsdb-tool", "db-version", self.settings["db-file"]).strip()
-            columns += [f"ovs-version={OVS_VERSION}", f"db-version={version}", f'external-ids:rundir="{self.place.run}"']
+            columns += [
+                f"ovs-version={OVS_VERSION}",
+                f"db-version={version}",
+                f'external-ids:rundir="{self.place.run}"',
+            ]
         for option, default in identity.operating_system(self.place).items():
             if self.settings[option] or not was_running:
                 columns.append(f'{option}="{self.settings[option] or default}"')
@@ -303,9 +330,14 @@ class Control:
         status = service.report(self.daemons, say)
         if self.switch and service.pid_of(self.switch):
             with suppress(ServiceError):
-                waits, restores = self._vsctl("--if-exists", "get", "Open_vSwitch", ".", WAIT, RESTORING, timeout_s=5).splitlines()
+                waits, restores = self._vsctl(
+                    "--if-exists", "get", "Open_vSwitch", ".", WAIT, RESTORING, timeout_s=5
+                ).splitlines()
                 if restores:
-                    say("  it handles no packets until its flows are restored; `ovs-ctl start` completes an interrupted restore")
+                    say(
+                        "  it handles no packets until its flows are restored; "
+                        "`ovs-ctl start` completes an interrupted restore"
+                    )
                 elif waits.strip('"').lower() == "true":
                     say(f"  {WAIT} is set; a switch that starts with it handles no packets until it is removed")
         return status
@@ -331,8 +363,8 @@ def run(arguments: Sequence[str], env: Mapping[str, str]) -> int:
 def command(control: Control, words: Sequence[str]) -> int:
     """Dispatch on the command's name; returns the exit status."""
     if control.settings["supervised"] and tuple(words) in (("start",), ("start-ovs-ipsec",)):
-        # Restart a daemon that was started outside its systemd unit, because it has its own monitor process and does not report to
-        # systemd's watchdog.
+        # Restart a daemon that was started outside its systemd unit, because it has its own monitor process and does
+        # not report to systemd's watchdog.
         if words[0] != "start" or any(map(service.pid_of, control.daemons)):
             words = (f"re{words[0]}",)
     match words:
@@ -361,7 +393,13 @@ def command(control: Control, words: Sequence[str]) -> int:
             control.delete_transient_ports()
         case ("record-hostname-if-not-set",):
             control.record_hostname()
-        case ("start-ovs-ipsec" | "stop-ovs-ipsec" | "restart-ovs-ipsec" | "status-ovs-ipsec" | "includes-ovs-ipsec" as word,):
+        case (
+            "start-ovs-ipsec"
+            | "stop-ovs-ipsec"
+            | "restart-ovs-ipsec"
+            | "status-ovs-ipsec"
+            | "includes-ovs-ipsec" as word,
+        ):
             return control.ipsec(word.partition("-")[0])
         case ("enable-protocol",):
             say(enable_protocol(*(control.settings[name] for name in ("protocol", "sport", "dport"))))

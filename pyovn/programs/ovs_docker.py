@@ -29,7 +29,9 @@ def namespace_of(container: str) -> str:
 
 @entry_point
 def main() -> int:
-    return ovs_docker.run(sys.argv[1:], ovs_docker.Docker(ThisHost(os.environ), os.environ, namespace_of), out=sys.stdout, err=sys.stderr)
+    return ovs_docker.run(
+        sys.argv[1:], ovs_docker.Docker(ThisHost(os.environ), os.environ, namespace_of), out=sys.stdout, err=sys.stderr
+    )
 
 
 if __name__ == "__main__":

@@ -54,7 +54,9 @@ def _normalize(arguments: list[str]) -> int:
     try:
         if len(arguments) < 2 or not all(map(str.isdecimal, ports.values())):
             raise ValueError("normalize-actions takes KEY ACTIONS [NAME=NUMBER...]")
-        sys.stdout.write(normalize_actions(arguments[0], arguments[1], {name: int(number) for name, number in ports.items()}))
+        sys.stdout.write(
+            normalize_actions(arguments[0], arguments[1], {name: int(number) for name, number in ports.items()})
+        )
     except ValueError as error:
         sys.stderr.write(f"{NAME}: {error}\n")
         return 1

@@ -25,12 +25,14 @@ from pyovn.vswitch.ipsec.tunnels import IN_UDP, Pem, Tunnel, tunnel_of
 
 OPTIONS = (
     Option("ike-daemon", "required", help="strongswan; no other is supported"),
-    Option("root-prefix", "required", help="the directory that contains strongSwan's etc/swanctl and var/run, instead of /"),
+    Option(
+        "root-prefix", "required", help="the directory that contains strongSwan's etc/swanctl and var/run, instead of /"
+    ),
     Option("command-timeout", "required", help="seconds for each call of swanctl (default: 120)"),
 )
 CHECK_S, RETRY_S = 15.0, 2.0
-"""`CHECK_S` is the interval at which certificates are reread and strongSwan's connections are checked; `RETRY_S` replaces it after a
-failure.
+"""`CHECK_S` is the interval at which certificates are reread and strongSwan's connections are checked; `RETRY_S`
+replaces it after a failure.
 """
 MAX_CERTIFICATES = 10_000
 """The number of certificates whose names are cached."""
@@ -61,7 +63,9 @@ class Monitor:
         return self._check_at if self._store.synced else NEVER
 
     def _follow(self) -> bool:
-        """Apply the database's tunnels to strongSwan, and log new problems; returns whether strongSwan has accepted the configuration."""
+        """Apply the database's tunnels to strongSwan, and log new problems; returns whether strongSwan has accepted the
+        configuration.
+        """
         self._other_config = next((row.other_config for row in self._store.rows(vswitch.OpenvSwitch).values()), {})
         rows = sorted(self._store.rows(vswitch.Interface).values(), key=lambda row: row.name)
         read = cache(self._read)
@@ -81,7 +85,9 @@ class Monitor:
             yield f"other_config:ipsec_skb_mark={mark!r} is not VALUE/MASK, and has no effect"
         for tunnel in self._tunnels:
             if tunnel.problem:
-                yield f"tunnel {tunnel.row.name} {'is blocked' if tunnel.remote_ip else 'is in clear'}: {tunnel.problem}"
+                yield (
+                    f"tunnel {tunnel.row.name} {'is blocked' if tunnel.remote_ip else 'is in clear'}: {tunnel.problem}"
+                )
             unknown = (key for key in tunnel.row.options if key.startswith("ipsec_") and key not in IN_UDP)
             yield from (f"tunnel {tunnel.row.name}: options:{key} is not supported" for key in unknown)
 
@@ -138,7 +144,11 @@ class Monitor:
             lines += [f"Interface name: {tunnel.row.name} ({state})", *self._settings(tunnel)]
             lines += ["Kernel policies installed:", *(f"  {line}" for line in policies if peer in line)]
             lines += ["Kernel security associations installed:", *(f"  {line}" for line in states if peer in line)]
-            lines += ["IPsec connections that are active:", *(f"  {line}" for line in active.get(connection or "", ())), ""]
+            lines += [
+                "IPsec connections that are active:",
+                *(f"  {line}" for line in active.get(connection or "", ())),
+                "",
+            ]
         return "".join(f"{line}\n" for line in lines)
 
     def _settings(self, tunnel: Tunnel) -> Iterator[str]:
@@ -146,13 +156,18 @@ class Monitor:
         other = self._other_config
         credentials = tunnel.credentials
         values = {
-            "Tunnel Type": tunnel.row.type, "Local IP": tunnel.local_ip, "Remote IP": tunnel.remote_ip,
-            "SKB mark": SwitchSettings.ipsec_skb_mark(other), "Local cert": SwitchSettings.certificate(other),
+            "Tunnel Type": tunnel.row.type,
+            "Local IP": tunnel.local_ip,
+            "Remote IP": tunnel.remote_ip,
+            "SKB mark": SwitchSettings.ipsec_skb_mark(other),
+            "Local cert": SwitchSettings.certificate(other),
             "Local name": credentials and credentials.certificate and credentials.certificate.name,
-            "Local key": SwitchSettings.private_key(other), "Remote cert": InterfaceOptions.remote_cert(options),
-            "Remote name": credentials and credentials.remote_name, "CA cert": SwitchSettings.ca_cert(other),
+            "Local key": SwitchSettings.private_key(other),
+            "Remote cert": InterfaceOptions.remote_cert(options),
+            "Remote name": credentials and credentials.remote_name,
+            "CA cert": SwitchSettings.ca_cert(other),
             "PSK": InterfaceOptions.psk(options) and "(not shown)",
-        }  # fmt: skip
+        }
         return (f"  {key + ':':15} {value or None}" for key, value in values.items())
 
 
@@ -165,8 +180,13 @@ def setup(process: Process) -> Monitor:
         raise ProgramError("--command-timeout must be a number of seconds")
     root = options.last("root-prefix", "")
     strongswan = StrongSwan(root and process.absolute(root), PREFIX, timeout_s)
-    tables = {vswitch.OpenvSwitch: Interest(columns=("other_config",)), vswitch.Interface: Interest(columns=("name", "type", "options"))}
-    store = process.replica(vswitch, options.operands[0] if options.operands else default_ovs_db(process.env), tables=tables)
+    tables = {
+        vswitch.OpenvSwitch: Interest(columns=("other_config",)),
+        vswitch.Interface: Interest(columns=("name", "type", "options")),
+    }
+    store = process.replica(
+        vswitch, options.operands[0] if options.operands else default_ovs_db(process.env), tables=tables
+    )
     monitor = Monitor(process, store, strongswan)
     process.loop.add(monitor)
     answers: dict[str, Callable[[list[str]], str]] = {

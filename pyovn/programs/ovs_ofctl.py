@@ -20,7 +20,10 @@ if TYPE_CHECKING:
 
 
 class _Outside:
-    """The I/O of `ovs-ofctl` that depends on its options: logging, daemon mode and connections. Modules are imported on first use."""
+    """The I/O of `ovs-ofctl` that depends on its options: logging, daemon mode and connections.
+
+    Modules are imported on first use.
+    """
 
     def __init__(self, options: OfctlOptions) -> None:
         self._options = options
@@ -68,9 +71,17 @@ def main() -> None:
 
         end_after(int(options.values["timeout"]))
     world = OfctlWorld(
-        outside.dial, _read, _is_file, sys.stdout.write, _complain, _now, lambda *line: outside.daemon().log(*line),
-        lambda watcher: outside.daemon().serve(watcher), sys.stdout.isatty(), environment().get("OVS_COLORS", ""),
-    )  # fmt: skip
+        outside.dial,
+        _read,
+        _is_file,
+        sys.stdout.write,
+        _complain,
+        _now,
+        lambda *line: outside.daemon().log(*line),
+        lambda watcher: outside.daemon().serve(watcher),
+        sys.stdout.isatty(),
+        environment().get("OVS_COLORS", ""),
+    )
     try:
         end(run(sys.argv[1:], world))
     except KeyboardInterrupt:

@@ -41,9 +41,9 @@ Options:
 """
 
 OPTIONS = (
-    Option("dir", "required", short="d"), Option("bits", "required", short="B"), Option("batch", short="b"), Option("force", short="f"),
-    Option("unique", short="u"), Option("key", "required", short="k"), Option("log", "required", short="l"),
-    Option("help", short="h"), Option("version", short="V"),
+    Option("dir", "required", short="d"), Option("bits", "required", short="B"), Option("batch", short="b"),
+    Option("force", short="f"), Option("unique", short="u"), Option("key", "required", short="k"),
+    Option("log", "required", short="l"), Option("help", short="h"), Option("version", short="V"),
 )  # fmt: skip
 
 
@@ -108,7 +108,9 @@ def command(options: Options) -> None:
         case ():
             raise PkiError("missing command name; use --help for help")
         case _:
-            raise PkiError(f"{' '.join(options.operands)}: unknown command or wrong number of arguments; use --help for help")
+            raise PkiError(
+                f"{' '.join(options.operands)}: unknown command or wrong number of arguments; use --help for help"
+            )
 
 
 def _is_confirmed() -> bool:

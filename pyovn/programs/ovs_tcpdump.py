@@ -1,7 +1,7 @@
 """`ovs-tcpdump`: runs tcpdump on a mirror of an Open vSwitch port (ovs-tcpdump(8)).
 
-The mirror's output port is a TAP device, on which ovs-vswitchd only transmits. Mirrored packets never reach the host's own network
-stack. The kernel deletes the device when this process ends, even if it is killed.
+The mirror's output port is a TAP device, on which ovs-vswitchd only transmits. Mirrored packets never reach the host's
+own network stack. The kernel deletes the device when this process ends, even if it is killed.
 """
 
 from __future__ import annotations
@@ -110,14 +110,40 @@ class PortMirror:
             yield
 
     def _add(self) -> None:
-        columns = ["select_all=true"] if "--span" in self._options else ["select_src_port=@port", "select_dst_port=@port"]
+        columns = (
+            ["select_all=true"] if "--span" in self._options else ["select_src_port=@port", "select_dst_port=@port"]
+        )
         columns += [f"filter={json.dumps(self._options['--filter'])}"] if "--filter" in self._options else []
         self._vsctl(
-            "add-port", self._bridge, self.device, "other_config:transient=true", f"{MARK}=true",
-            "--", "--id=@port", "get", "Port", self._port, "--", "--id=@to", "get", "Port", self.device,
-            "--", "--id=@mirror", "create", "Mirror", f"name={json.dumps(self._name)}", "output_port=@to", *columns,
-            "--", "add", "Bridge", self._bridge, "mirrors", "@mirror",
-        )  # fmt: skip
+            "add-port",
+            self._bridge,
+            self.device,
+            "other_config:transient=true",
+            f"{MARK}=true",
+            "--",
+            "--id=@port",
+            "get",
+            "Port",
+            self._port,
+            "--",
+            "--id=@to",
+            "get",
+            "Port",
+            self.device,
+            "--",
+            "--id=@mirror",
+            "create",
+            "Mirror",
+            f"name={json.dumps(self._name)}",
+            "output_port=@to",
+            *columns,
+            "--",
+            "add",
+            "Bridge",
+            self._bridge,
+            "mirrors",
+            "@mirror",
+        )
         if (error := self._get("Interface", self.device, "error")) != "[]":
             raise ServiceError(error.strip('"'))
 

@@ -22,7 +22,9 @@ def main(argv: Sequence[str] | None = None) -> int:
 
 
 def import_switch() -> None:
-    """Import the modules without which the switch cannot work, including those that it would import only for its first flow."""
+    """Import the modules without which the switch cannot work, including those that it would import only for its first
+    flow.
+    """
     from pyovn.core.compiled import IS_COMPILED
     from pyovn.daemons import ovs_vswitchd  # noqa: F401
     from pyovn.daemons.real import program  # noqa: F401
@@ -43,7 +45,8 @@ def _preload() -> None:
     from pyovn.vswitch.datapath.ebpf.kernel import PROGRAMS, UPCALL_TAP_NAME
 
     import_switch()
-    # After an upgrade, the cached eBPF programs are outdated. With --user, the daemon would refuse new ones that root has written.
+    # After an upgrade, the cached eBPF programs are outdated. With --user, the daemon would refuse new ones that root
+    # has written.
     if read_link(UPCALL_TAP_NAME) and not any(word.startswith("--user") for word in sys.argv):
         for each in PROGRAMS:
             compiled(each, str(ovs_paths(os.environ).rundir))
@@ -63,7 +66,15 @@ def program() -> Program:
     # Keep CAP_SYS_ADMIN, which is needed to look up the eBPF programs of an earlier ovs-vswitchd by their ids.
     kept = (CAP_NET_BIND_SERVICE, CAP_NET_ADMIN, CAP_NET_RAW, CAP_SYS_ADMIN)
     return Program(
-        "ovs-vswitchd", "the switch", _set_up, options, "[DATABASE]", 1, ready_after_setup=False, forwards_packets=True, capabilities=kept
+        "ovs-vswitchd",
+        "the switch",
+        _set_up,
+        options,
+        "[DATABASE]",
+        1,
+        ready_after_setup=False,
+        forwards_packets=True,
+        capabilities=kept,
     )
 
 
@@ -100,8 +111,8 @@ def _dummies(process: Process, switch: Switch) -> Dummies:
     from pyovn.vswitch.host.dummy.devices import Dummies
 
     dummies = Dummies(process, switch)
-    # Enable strict TCP sequence checks, because tests rely on them. With real devices they are off by default for established
-    # connections, as in the kernel module.
+    # Enable strict TCP sequence checks, because tests rely on them. With real devices they are off by default for
+    # established connections, as in the kernel module.
     switch.userspace.conntrack.checks_sequence = True
     offer_dummies(process.commands, dummies)
     offer_time(process.commands, process.loop)

@@ -167,7 +167,10 @@ def _connect(remote: str, options: Options) -> BlockingClient:
 
 
 def _first_suitable(remote: str, options: Options, secure: Secure | None) -> BlockingClient:
-    """Connect to the server. Of several remotes, choose one that is connected to its cluster and, if required, is the leader."""
+    """Connect to the server.
+
+    Of several remotes, choose one that is connected to its cluster and, if required, is the leader.
+    """
     remotes = remotes_of(remote, new_uuid())
     if len(remotes) < 2:
         return connect(remote, secure=secure)

@@ -37,9 +37,16 @@ def main(argv: Sequence[str] | None = None) -> int:
     default_db = f"{folders.dbdir}/conf.db"
     default_schema = f"{data}/vswitch.ovsschema"
     invocation = Invocation(
-        disk_world(schemas.classes_for), sys.stdout, default_db, default_schema, schemas.schema_of_file, len(given.all("more")),
-        given.last("cid", ""), given.last("rbac-role", ""), given.last("election-timer", ""),
-    )  # fmt: skip
+        disk_world(schemas.classes_for),
+        sys.stdout,
+        default_db,
+        default_schema,
+        schemas.schema_of_file,
+        len(given.all("more")),
+        given.last("cid", ""),
+        given.last("rbac-role", ""),
+        given.last("election-timer", ""),
+    )
     return run(["help"] if "help" in given else given.operands, invocation, sys.stderr)
 
 

@@ -1,4 +1,7 @@
-"""`pyovn`: the commands that upstream OVN lacks. Each is a function in its own module, which is imported only when the command runs."""
+"""`pyovn`: the commands that upstream OVN lacks.
+
+Each is a function in its own module, which is imported only when the command runs.
+"""
 
 from __future__ import annotations
 
@@ -18,13 +21,34 @@ UNEXPECTED = 2
 """The exit status after an unexpected exception. Python's own, 1, is the answer "no" of several commands."""
 
 COMMANDS = {
-    "demo": ("pyovn.programs.subcommands.demo:main", "run five tutorials on simulated hosts, and show a network at work"),
-    "lab": ("pyovn.programs.subcommands.lab:main", "run a simulated network: at a prompt, from a topology file, or from a tutorial page"),
-    "why": ("pyovn.programs.subcommands.why:main", "explain whether one VM reaches another, and which row blocks the traffic"),
-    "check": ("pyovn.programs.subcommands.why:check", "check the network against a file of required and forbidden traffic"),
-    "outside": ("pyovn.programs.subcommands.why:outside", "print the routers and machines that why and check assume outside OVN"),
-    "problems": ("pyovn.programs.subcommands.inspection:problems", "list configuration errors, with commands that fix them"),
-    "preview": ("pyovn.programs.subcommands.inspection:preview", "show what commands of ovn-nbctl would change, without committing them"),
+    "demo": (
+        "pyovn.programs.subcommands.demo:main",
+        "run five tutorials on simulated hosts, and show a network at work",
+    ),
+    "lab": (
+        "pyovn.programs.subcommands.lab:main",
+        "run a simulated network: at a prompt, from a topology file, or from a tutorial page",
+    ),
+    "why": (
+        "pyovn.programs.subcommands.why:main",
+        "explain whether one VM reaches another, and which row blocks the traffic",
+    ),
+    "check": (
+        "pyovn.programs.subcommands.why:check",
+        "check the network against a file of required and forbidden traffic",
+    ),
+    "outside": (
+        "pyovn.programs.subcommands.why:outside",
+        "print the routers and machines that why and check assume outside OVN",
+    ),
+    "problems": (
+        "pyovn.programs.subcommands.inspection:problems",
+        "list configuration errors, with commands that fix them",
+    ),
+    "preview": (
+        "pyovn.programs.subcommands.inspection:preview",
+        "show what commands of ovn-nbctl would change, without committing them",
+    ),
     "doctor": (
         "pyovn.programs.subcommands.doctor:main",
         "find the faults of this host or central node, and print the commands that fix them",
@@ -33,11 +57,23 @@ COMMANDS = {
         "pyovn.programs.subcommands.observe:main",
         "print this host's drops, with the row that caused each, and its new connections",
     ),
-    "undo": ("pyovn.programs.subcommands.undo:main", "list the latest transactions of the northbound database, and revert some of them"),
-    "map": ("pyovn.programs.subcommands.map:main", "show a live map of the network in a browser, and serve Prometheus metrics"),
-    "metrics": ("pyovn.programs.subcommands.metrics:main", "print or serve the Prometheus metrics of this host or central node"),
+    "undo": (
+        "pyovn.programs.subcommands.undo:main",
+        "list the latest transactions of the northbound database, and revert some of them",
+    ),
+    "map": (
+        "pyovn.programs.subcommands.map:main",
+        "show a live map of the network in a browser, and serve Prometheus metrics",
+    ),
+    "metrics": (
+        "pyovn.programs.subcommands.metrics:main",
+        "print or serve the Prometheus metrics of this host or central node",
+    ),
     "graph": ("pyovn.programs.subcommands.graph:main", "draw the logical network and the hosts as text or SVG"),
-    "help": ("pyovn.programs.manual.reader:main", "print a man page, such as `checks`, `json` or `ovn-nb`; `help topics` lists them"),
+    "help": (
+        "pyovn.programs.manual.reader:main",
+        "print a man page, such as `checks`, `json` or `ovn-nb`; `help topics` lists them",
+    ),
 }
 """For each command: its function, which takes the arguments and returns the exit status, and its description."""
 READING = ("why", "check", "outside", "problems", "preview", "doctor", "map", "graph")
@@ -79,7 +115,8 @@ def run(words: Sequence[str]) -> int:
     from pyovn.cli.packages import reach_packages
 
     if words[0] != "why":
-        # Do not import `site` for `pyovn why`, whose whole run usually takes less time than adding site-packages to the import path.
+        # Do not import `site` for `pyovn why`, whose whole run usually takes less time than adding site-packages to the
+        # import path.
         reach_packages()
     if words[0] in READING:
         import os

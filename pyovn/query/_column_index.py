@@ -27,7 +27,9 @@ def changed_keys(column: str, old: Any, new: Any) -> tuple[Collection[Any], Coll
 
 
 Buckets = dict[Any, tuple[str] | dict[str, None]]
-"""Row references by key. Most keys have one row, which is kept in a tuple, since that takes a quarter of a dict's memory."""
+"""Row references by key. Most keys have one row, which is kept in a tuple, since that takes a quarter of a dict's
+memory.
+"""
 
 
 def join(buckets: Buckets, key: Any, ref: str) -> None:

@@ -1,5 +1,6 @@
-"""The nodes of the query engine's dependency graph: one `Cell` for each value that is read or computed. There are very many cells, so they
-are kept small.
+"""The nodes of the query engine's dependency graph: one `Cell` for each value that is read or computed.
+
+There are very many cells, so they are kept small.
 """
 
 from __future__ import annotations
@@ -18,16 +19,16 @@ DIRTY: Final = 2
 DEAD: Final = 3
 
 FEW: Final = 48
-"""Up to this many readers of a cell are kept in a tuple, which takes a fifth of the memory of the smallest dict. Most cells have one
-reader.
+"""Up to this many readers of a cell are kept in a tuple, which takes a fifth of the memory of the smallest dict. Most
+cells have one reader.
 """
 
 
 class Cell:
     """A node of the dependency graph, with edges to the cells that it reads and to the cells that read it.
 
-    A cell stands for a row, an index key, the list of a table's rows, a query's result, or one query of a collection applied to one
-    item.
+    A cell stands for a row, an index key, the list of a table's rows, a query's result, or one query of a collection
+    applied to one item.
     """
 
     __slots__ = ("key", "owner", "readers", "reads", "state", "value")
@@ -62,14 +63,16 @@ class Cell:
 
 
 def invalidate(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
-    """Mark the direct readers of `changed` as `DIRTY` and its indirect readers as `SUSPECT`. Affected cells that belong to a collection are
-    queued there.
+    """Mark the direct readers of `changed` as `DIRTY` and its indirect readers as `SUSPECT`. Affected cells that belong
+    to a collection are queued there.
 
     Direct readers whose function is in `spared` are marked dirty and returned; the change does not propagate past them.
     """
     if spared:
         kept = [reader for reader in changed.readers if reader.key[0] in spared and reader.owner is None]
-        stack = [(reader, DIRTY) for reader in changed.readers if reader.owner is not None or reader.key[0] not in spared]
+        stack = [
+            (reader, DIRTY) for reader in changed.readers if reader.owner is not None or reader.key[0] not in spared
+        ]
         for reader in kept:
             reader.state = DIRTY
     else:

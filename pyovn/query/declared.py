@@ -11,8 +11,8 @@ K = TypeVar("K", bound=Hashable)
 V = TypeVar("V", bound=Hashable)
 
 Source = Any
-"""The input of a collection. Its items are the row UUIDs of a table or of a `Some` filter, the answers of an `Each`, or the keys of an
-`Index`.
+"""The input of a collection. Its items are the row UUIDs of a table or of a `Some` filter, the answers of an `Each`, or
+the keys of an `Index`.
 """
 
 
@@ -49,7 +49,10 @@ class Buckets(Protocol):
 
 @dataclass(frozen=True, eq=False)
 class Some:
-    """A source for a collection: the rows of `table` that pass `test`, which may read only the row. No query runs for the other rows."""
+    """A source for a collection: the rows of `table` that pass `test`, which may read only the row.
+
+    No query runs for the other rows.
+    """
 
     table: type[Any]
     test: Callable[[Any], bool]
@@ -57,7 +60,8 @@ class Some:
 
 @dataclass(frozen=True, eq=False)
 class Each(Generic[I]):
-    """The set of answers that the queries of `parts` yield for the items of their sources. A query applied to one item is a *unit*.
+    """The set of answers that the queries of `parts` yield for the items of their sources. A query applied to one item
+    is a *unit*.
 
     The queries may only read collections that were declared earlier.
     """
@@ -65,12 +69,17 @@ class Each(Generic[I]):
     parts: tuple[tuple[Source, Callable[[Any, Any], Iterable[I]]], ...]
     order: int
     counted: bool = True
-    """False for a bag, which reports an answer once for each unit that yields it. A bag cannot be the source of another collection."""
+    """False for a bag, which reports an answer once for each unit that yields it. A bag cannot be the source of another
+    collection.
+    """
 
 
 @dataclass(frozen=True, eq=False)
 class Index(Generic[K, V]):
-    """A collection of (key, value) pairs. `index(db, key)` returns the sorted values for one key, and records the dependency."""
+    """A collection of (key, value) pairs.
+
+    `index(db, key)` returns the sorted values for one key, and records the dependency.
+    """
 
     parts: tuple[tuple[Source, Callable[[Any, Any], Iterable[tuple[K, V]]]], ...]
     order: int
@@ -84,8 +93,8 @@ class Index(Generic[K, V]):
 class Cross(Generic[I]):
     """A cross product: the results of a pure function for each pair of values that have the same key in two indexes.
 
-    No cell is kept for a pair: a new value is combined with the values of the other index, and the results of a removed value are
-    withdrawn. An answer that several pairs yield is reported once for each of them.
+    No cell is kept for a pair: a new value is combined with the values of the other index, and the results of a removed
+    value are withdrawn. An answer that several pairs yield is reported once for each of them.
     """
 
     left: Index[Any, Any]

@@ -1,8 +1,9 @@
-"""Memoized queries: reads are recorded, and a change propagates to the queries that depend on it until an answer stays the same.
+"""Memoized queries: reads are recorded, and a change propagates to the queries that depend on it until an answer stays
+the same.
 
-A query is a plain function of an engine and of plain values (references of rows, names). It must depend on nothing but its arguments and
-the values that it reads through the engine, and must change nothing. The work after a change is proportional to the number of queries
-affected, not to the size of the network.
+A query is a plain function of an engine and of plain values (references of rows, names). It must depend on nothing but
+its arguments and the values that it reads through the engine, and must change nothing. The work after a change is
+proportional to the number of queries affected, not to the size of the network.
 
     @query
     def port_name(db: Engine, port: str) -> str:
@@ -75,27 +76,35 @@ _PROJECTIONS: Final[set[Callable[..., Any]]] = set()
 def projection(function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
     """A query that reads rows (`get`, `every`, `find`) and nothing else, such as a few columns of a large row.
 
-    It is recomputed as soon as a row has changed, and its readers are invalidated only if the result differs. So a change in other columns
-    of the row costs nothing, even if thousands of queries read the projection.
+    It is recomputed as soon as a row has changed, and its readers are invalidated only if the result differs. So a
+    change in other columns of the row costs nothing, even if thousands of queries read the projection.
     """
     _PROJECTIONS.add(function)
     return Query(function)
 
 
 def query(function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
-    """Turn a plain function of an engine and hashable values into a memoized query. A generator's output is cached as a tuple."""
+    """Turn a plain function of an engine and hashable values into a memoized query.
+
+    A generator's output is cached as a tuple.
+    """
     return Query(function)
 
 
 def _noted(error: Exception) -> Exception:
-    """The error with a note of where it was raised, and without its traceback, which would keep the stack frames alive."""
+    """The error with a note of where it was raised, and without its traceback, which would keep the stack
+    frames alive.
+    """
     if not getattr(error, "__notes__", None):
         error.add_note(place_of(error))
     return error.with_traceback(None)
 
 
 def _left_out(live: Live, unit: Cell, error: Exception) -> tuple[()]:
-    """Log that a collection's query failed for one item, and return no answers. The query runs again when an input changes."""
+    """Log that a collection's query failed for one item, and return no answers.
+
+    The query runs again when an input changes.
+    """
     unit.state = CLEAN
     function, item = unit.key
     source = next(source for source, of in live.declared.parts if of is function)
@@ -119,7 +128,9 @@ class Engine:
         self._pending_collections: list[tuple[int, Live]] = []
         """The collections with pending work, as a heap in order of declaration."""
         self._followers: dict[Any, list[tuple[Live, int]]] = {}
-        """For each source, the collections that run a query for each of its items, as (collection, index into its `parts`)."""
+        """For each source, the collections that run a query for each of its items, as (collection, index into its
+        `parts`).
+        """
         self._tested: dict[type[Any], list[Some]] = {}
         """The filtered sources (`some`) of each table."""
         self._projected: list[Cell] = []
@@ -127,7 +138,9 @@ class Engine:
         self._unread: list[Cell] = []
         """Cells that lost a reader, perhaps their last one."""
         self._asked: list[Cell] = []
-        """The cells of queries with arguments that were first called from outside the engine. `_note_asked` drops outdated ones."""
+        """The cells of queries with arguments that were first called from outside the engine. `_note_asked` drops
+        outdated ones.
+        """
         self._max_asked = MIN_ASKED
         self.on_run: Callable[[Callable[..., Any], tuple[Any, ...]], None] | None = None
         """Called for every query that runs, with its arguments: for tests and statistics."""
@@ -143,7 +156,10 @@ class Engine:
     # Feeding row changes into the engine
 
     def feed(self, changes: Iterable[Change]) -> None:
-        """Apply changes of rows and mark the queries that depend on them. Nothing is recomputed until a result is read."""
+        """Apply changes of rows and mark the queries that depend on them.
+
+        Nothing is recomputed until a result is read.
+        """
         assert self.reading is None, "a query changes nothing"
         for table, run in groupby(changes, attrgetter("table")):
             self.revision += 1
@@ -230,11 +246,16 @@ class Engine:
         return None if rows is None else rows.get(ref)
 
     def every(self, table: type[Any]) -> tuple[str, ...]:
-        """The UUIDs of all rows of a table, sorted. Readers are rerun when rows are inserted or deleted, but not when they are modified."""
+        """The UUIDs of all rows of a table, sorted.
+
+        Readers are rerun when rows are inserted or deleted, but not when they are modified.
+        """
         return self._sorted((table,), self.cells.get((table,)), self._rows.get(table, ()))
 
     def find(self, table: type[Any], column: str, value: Hashable) -> tuple[str, ...]:
-        """The sorted UUIDs of the rows whose `column` equals `value`, or contains it as a set element or a (key, value) pair of a map."""
+        """The sorted UUIDs of the rows whose `column` equals `value`, or contains it as a set element or a (key, value)
+        pair of a map.
+        """
         key: tuple[Any, ...] = table, column, value
         cell = self.cells.get(key)
         if cell is not None and cell.value is not None and self.reading is not None:
@@ -286,7 +307,10 @@ class Engine:
         return cell
 
     def answer(self, function: Callable[..., Any], args: tuple[Any, ...]) -> Any:
-        """The result of `function(self, *args)`, computed if the cached one is outdated. Raises the query's exception if it failed."""
+        """The result of `function(self, *args)`, computed if the cached one is outdated.
+
+        Raises the query's exception if it failed.
+        """
         return self._answer((function, *args))
 
     def _answer(self, key: tuple[Any, ...]) -> Any:
@@ -302,14 +326,16 @@ class Engine:
         if cell.state > CLEAN:
             self._refresh(cell)
         if cell.state == FAILED:
-            # Re-raise, so that the queries that read a failed query fail too. The collection then skips the results for that item.
+            # Re-raise, so that the queries that read a failed query fail too. The collection then skips the results for
+            # that item.
             raise cell.value.with_traceback(None)
         return cell.value
 
     def _note_asked(self, cell: Cell) -> None:
-        """Record the cell of a query that was called from outside the engine. Outdated cells of this kind are dropped periodically, since
-        their rows may be gone. A result for a row that was already gone never becomes outdated, so the oldest are dropped too if the
-        results outnumber the rows.
+        """Record the cell of a query that was called from outside the engine.
+
+        Outdated cells of this kind are dropped periodically, since their rows may be gone. A result for a row that was
+        already gone never becomes outdated, so the oldest are dropped too if the results outnumber the rows.
         """
         if len(self._asked) >= self._max_asked:
             self._unread += [each for each in self._asked if each.state > CLEAN]
@@ -323,7 +349,9 @@ class Engine:
     # Recomputing outdated cells
 
     def _refresh(self, cell: Cell) -> None:
-        """Bring a cell up to date: check its inputs in the order they were read, and recompute only if one has changed."""
+        """Bring a cell up to date: check its inputs in the order they were read, and recompute only if one
+        has changed.
+        """
         if cell.state == SUSPECT:
             for read in cell.reads:
                 if read.state > CLEAN:
@@ -365,7 +393,9 @@ class Engine:
     def _record_reads(self, cell: Cell, reads: tuple[Cell, ...]) -> None:
         before, cell.reads = cell.reads, reads
         assert cell not in reads, "a query that reads itself"
-        assert cell.key[0] not in _PROJECTIONS or all(isinstance(read.key[0], type) for read in reads), "a projection reads rows only"
+        assert cell.key[0] not in _PROJECTIONS or all(isinstance(read.key[0], type) for read in reads), (
+            "a projection reads rows only"
+        )
         if not before:
             alone: tuple[Cell, ...] = (cell,)
             for read in reads:
@@ -392,7 +422,9 @@ class Engine:
         cell.reads = ()
 
     def collect(self) -> None:
-        """Drops the cells that have lost their last reader; cells that were only read from outside the engine stay while valid."""
+        """Drops the cells that have lost their last reader; cells that were only read from outside the engine stay
+        while valid.
+        """
         while self._unread:
             cell = self._unread.pop()
             if not cell.readers and cell.state != DEAD:
@@ -409,7 +441,10 @@ class Engine:
     def take(self, declared: Index[K, V]) -> Difference[tuple[K, V]]: ...
 
     def take(self, declared: Declared) -> Difference[Any]:
-        """The answers that the collection has gained and lost since the last call. The first call reports all as gained."""
+        """The answers that the collection has gained and lost since the last call.
+
+        The first call reports all as gained.
+        """
         self.settle_with(declared)
         return self._live_of[declared].take()
 
@@ -433,10 +468,15 @@ class Engine:
         """The (source, item, answers) for each item of the collection that has answers. Not for use in queries."""
         self.settle_with(declared)
         parts = zip(declared.parts, self._live(declared).units)
-        return [(source, item, unit.value) for (source, _), units in parts for item, unit in units.items() if unit.value]
+        return [
+            (source, item, unit.value) for (source, _), units in parts for item, unit in units.items() if unit.value
+        ]
 
     def settle_with(self, declared: Declared) -> None:
-        """Brings a collection up to date. Collections declared later cannot be its inputs, and are updated when they are read."""
+        """Brings a collection up to date.
+
+        Collections declared later cannot be its inputs, and are updated when they are read.
+        """
         assert self.reading is None, "a query reads collections by key, not whole"
         if declared not in self._live_of:
             self._live(declared)
@@ -453,13 +493,17 @@ class Engine:
             self.collect()
 
     def advance(self, collections: Iterable[Declared], units: int) -> bool:
-        """Run about `units` pending queries of the deferred collections, including `collections`. Returns whether all are up to date."""
+        """Run about `units` pending queries of the deferred collections, including `collections`.
+
+        Returns whether all are up to date.
+        """
         self._settle_all(LAST_PROMPT)
         return self._work(collections, units, IDLE)
 
     def catch_up(self, collections: Iterable[Declared], units: int) -> bool:
-        """Like `advance`, but for the collections that are not deferred. It does a small part of the work that the next query would
-        otherwise do all at once.
+        """Like `advance`, but for the collections that are not deferred.
+
+        It does a small part of the work that the next query would otherwise do all at once.
         """
         self._project()
         return self._work(collections, units, LAST_PROMPT)
@@ -488,7 +532,9 @@ class Engine:
     def _live(self, declared: Declared) -> Live:
         live = self._live_of.get(declared)
         if live is None:
-            live = self._live_of[declared] = Live(declared, self._pending_collections, self._followers.setdefault(declared, []))
+            live = self._live_of[declared] = Live(
+                declared, self._pending_collections, self._followers.setdefault(declared, [])
+            )
             if isinstance(declared, Cross):
                 self._follow_sides(live, declared)
             for part, (source, _) in enumerate(declared.parts):
@@ -573,22 +619,31 @@ class Engine:
                 self._decref(live, answer)
 
     def _incref(self, live: Live, answer: Any) -> None:
-        """Record that one more item yields this answer. If the answer is new, tell the collections that use this one as a source."""
+        """Record that one more item yields this answer.
+
+        If the answer is new, tell the collections that use this one as a source.
+        """
         if live.incref(answer) and live.followers:
             self._notify_followers(live, answer, True)
 
     def _decref(self, live: Live, answer: Any) -> None:
-        """Record that one fewer item yields this answer. If the answer is gone, tell the collections that use this one as a source."""
+        """Record that one fewer item yields this answer.
+
+        If the answer is gone, tell the collections that use this one as a source.
+        """
         if live.decref(answer) and live.followers:
             self._notify_followers(live, answer, False)
 
     def _notify_followers(self, live: Live, answer: Any, was_added: bool) -> None:
-        """Pass an added or removed answer, or key of an index, to the collections that have this collection as a source."""
+        """Pass an added or removed answer, or key of an index, to the collections that have this collection as a
+        source.
+        """
         item = answer
         if live.buckets is not None:
             item = answer[0]
             if len(live.buckets.get(item, ())) > was_added:
-                # The index key has other values, so the key itself was neither added nor removed and there is nothing to pass on.
+                # The index key has other values, so the key itself was neither added nor removed and there is nothing
+                # to pass on.
                 return
         for follower, part in live.followers:
             self._pass_on(follower, part, item, was_added)

@@ -1,4 +1,6 @@
-"""The state of a declared collection in one engine: its *units* (one query applied to one item), its answers, and its pending changes."""
+"""The state of a declared collection in one engine: its *units* (one query applied to one item), its answers, and its
+pending changes.
+"""
 
 from __future__ import annotations
 
@@ -30,8 +32,9 @@ def _net(gained: Sequence[Any], lost: Sequence[Any]) -> Difference[Any]:
 
 
 def pair_answers(function: Callable[[Any, Any], Iterable[Any]], one: Any, other: Any) -> Sequence[Any]:
-    """The results of a cross product's `function` for one pair of values. If it raises, the exception is logged and there
-    are no results.
+    """The results of a cross product's `function` for one pair of values.
+
+    If it raises, the exception is logged and there are no results.
     """
     try:
         return tuple(function(one, other))
@@ -41,11 +44,13 @@ def pair_answers(function: Callable[[Any, Any], Iterable[Any]], one: Any, other:
 
 
 class Live:
-    """The state of a collection in one engine: its units, those that are queued to run, and how many units yield each answer."""
+    """The state of a collection in one engine: its units, those that are queued to run, and how many units yield each
+    answer.
+    """
 
     __slots__ = (
-        "buckets", "changed", "counts", "crossings", "declared", "draining", "followers", "gained", "is_read", "lost", "news", "pending",
-        "restless", "sides", "stirred", "taken", "units",
+        "buckets", "changed", "counts", "crossings", "declared", "draining", "followers", "gained", "is_read", "lost",
+        "news", "pending", "restless", "sides", "stirred", "taken", "units",
     )  # fmt: skip
 
     def __init__(self, declared: Declared, restless: list[tuple[int, Live]], followers: list[tuple[Live, int]]) -> None:
@@ -58,7 +63,9 @@ class Live:
         self.draining = False
         is_bag = isinstance(declared, Cross) or (isinstance(declared, Each) and not declared.counted)
         self.counts: dict[Any, int] | None = None if is_bag else {}
-        """For each answer, the number of items that yield it. None for a `bag` or a cross product, which do not merge equal answers."""
+        """For each answer, the number of items that yield it. None for a `bag` or a cross product, which do not merge
+        equal answers.
+        """
         self.gained: list[Any] = []
         """For a bag: the answers added since the last `take`."""
         self.lost: list[Any] = []
@@ -102,7 +109,10 @@ class Live:
         self.wait(unit)
 
     def lose_source(self, part: int, item: Any) -> Cell:
-        """Remove the unit of an item that has left the source of a part. Returns the unit, so that the caller can forget its reads."""
+        """Remove the unit of an item that has left the source of a part.
+
+        Returns the unit, so that the caller can forget its reads.
+        """
         unit = self.units[part].pop(item)
         unit.state = DEAD
         return unit
@@ -200,7 +210,13 @@ class Live:
         if isinstance(self.declared, Cross):
             meet = partial(pair_answers, self.declared.function)
             left, right = self.sides
-            return [answer for key in left for one in left[key] for other in right.get(key, ()) for answer in meet(one, other)]
+            return [
+                answer
+                for key in left
+                for one in left[key]
+                for other in right.get(key, ())
+                for answer in meet(one, other)
+            ]
         return [answer for units in self.units for unit in units.values() for answer in unit.value or ()]
 
     def rewind(self) -> None:

@@ -1,4 +1,6 @@
-"""Finds the database rows from which an answer of a collection was derived, by following each collection back to its sources."""
+"""Finds the database rows from which an answer of a collection was derived, by following each collection back to its
+sources.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,10 @@ RowKey = tuple[type[Any], str]
 
 
 class Provenance:
-    """Traces answers back to rows. An instance is valid until the engine changes; it indexes each collection on first use."""
+    """Traces answers back to rows.
+
+    An instance is valid until the engine changes; it indexes each collection on first use.
+    """
 
     def __init__(self, db: Engine) -> None:
         self._db = db

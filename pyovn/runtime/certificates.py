@@ -1,11 +1,12 @@
 """Reads the certificate fields that pyovn needs, and the list of revoked host certificates.
 
-The list is the file `CA-CERT.revoked` beside a CA's certificate. It revokes by name, because a CRL needs serial numbers, and a CA
-may have no record of the certificates that it has signed. A line `NAME SECONDS [SERIAL...]` revokes the certificates for NAME whose
-validity began at or before that Unix time, except those with the listed serial numbers. Certificates that are signed later are
-valid.
+The list is the file `CA-CERT.revoked` beside a CA's certificate. It revokes by name, because a CRL needs serial
+numbers, and a CA may have no record of the certificates that it has signed. A line `NAME SECONDS [SERIAL...]` revokes
+the certificates for NAME whose validity began at or before that Unix time, except those with the listed serial numbers.
+Certificates that are signed later are valid.
 
-A CA that has never revoked anything has no list. Once it has one, the file `CA-CERT.has-revocations` makes a missing list an error.
+A CA that has never revoked anything has no list. Once it has one, the file `CA-CERT.has-revocations` makes a missing
+list an error.
 """
 
 from __future__ import annotations
@@ -39,8 +40,8 @@ def certificate_of(fields: Mapping[str, Any]) -> Certificate:
 
 def read_certificate(file: str | Path) -> Certificate:
     """The first certificate of a PEM file; `OSError` if there is none."""
-    # Use a private function of `ssl`: the standard library has no other reader of certificate files, and running `openssl` would block
-    # a daemon.
+    # Use a private function of `ssl`: the standard library has no other reader of certificate files, and running
+    # `openssl` would block a daemon.
     module: Any = ssl
     try:
         return certificate_of(module._ssl._test_decode_cert(str(file)))
@@ -49,22 +50,27 @@ def read_certificate(file: str | Path) -> Certificate:
 
 
 class Revocation(NamedTuple):
-    """An entry of the revocation list: certificates whose validity began up to `until` are revoked, except the serial numbers in `kept`."""
+    """An entry of the revocation list: certificates whose validity began up to `until` are revoked, except the serial
+    numbers in `kept`.
+    """
 
     until: int
     kept: tuple[str, ...] = ()
 
 
 def mark_revocations(file: str) -> None:
-    """If a revocation list exists without its marker, as after an upgrade or on a relay, create the marker where that is permitted."""
+    """If a revocation list exists without its marker, as after an upgrade or on a relay, create the marker where that
+    is permitted.
+    """
     if os.path.exists(file):
         with suppress(OSError):
             open(revocation_marker(file), "x").close()
 
 
 def read_revocations(file: str, *, is_required: bool = False) -> dict[str, Revocation]:
-    """The entries of a revocation list by name; empty if there has never been one. Raises `ValueError` for a malformed line, and for a
-    missing list that has a marker or `is_required`.
+    """The entries of a revocation list by name; empty if there has never been one.
+
+    Raises `ValueError` for a malformed line, and for a missing list that has a marker or `is_required`.
     """
     try:
         lines = [line.split() for line in Path(file).read_text().splitlines()]

@@ -11,7 +11,9 @@ RECORD = "commit.txt"
 
 
 def commit(package: Path = PACKAGE) -> str:
-    """The abbreviated commit, with `-dirty` if files of a checkout have changed; the empty string if it is not known."""
+    """The abbreviated commit, with `-dirty` if files of a checkout have changed; the empty string if it is
+    not known.
+    """
     try:
         recorded = (package / RECORD).read_text().strip()
         if not recorded.startswith("$"):

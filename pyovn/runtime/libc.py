@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 def libc() -> Any:
     """The library, whose functions set `ctypes.get_errno`.
 
-    It is loaded once, because each `CDLL` makes a reference cycle, which a daemon with frozen objects never frees. It is loaded late,
-    because most commands do not need ctypes.
+    It is loaded once, because each `CDLL` makes a reference cycle, which a daemon with frozen objects never frees. It
+    is loaded late, because most commands do not need ctypes.
     """
     import ctypes
 

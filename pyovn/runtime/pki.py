@@ -1,4 +1,7 @@
-"""Certificate authorities for switches and controllers, in the file layout of upstream's ovs-pki. `openssl` does the cryptography."""
+"""Certificate authorities for switches and controllers, in the file layout of upstream's ovs-pki.
+
+`openssl` does the cryptography.
+"""
 
 from __future__ import annotations
 
@@ -46,8 +49,8 @@ authorityKeyIdentifier = keyid
 [names]
 DNS = {dns}
 """
-"""The configuration of `openssl req`. The organization must be "Open vSwitch", because CAs created by upstream's ovs-pki sign only such
-requests.
+"""The configuration of `openssl req`. The organization must be "Open vSwitch", because CAs created by upstream's
+ovs-pki sign only such requests.
 """
 
 SIGNING = f"""\
@@ -82,7 +85,9 @@ def openssl(*words: str, text: str = "") -> str:
     """Run openssl with `text` as its input; returns its output."""
     if shutil.which("openssl") is None:
         raise PkiError("openssl is missing (Debian: apt install openssl)")
-    done = subprocess.run(["openssl", *words], input=text, capture_output=True, text=True, errors="replace", check=False)
+    done = subprocess.run(
+        ["openssl", *words], input=text, capture_output=True, text=True, errors="replace", check=False
+    )
     if done.returncode:
         lines = done.stderr.strip().splitlines()
         reason = next((line for line in lines if "error" in line.lower()), "failed")
@@ -136,7 +141,10 @@ def make_authorities(pki: Path, bits: int, *, force: bool) -> None:
 
 
 def make_authority(pki: Path, kind: str, bits: int) -> None:
-    """Create the CA for switches or controllers. Its certificate is written last, so its presence means that the CA is complete."""
+    """Create the CA for switches or controllers.
+
+    Its certificate is written last, so its presence means that the CA is complete.
+    """
     authority = AUTHORITIES[kind]
     private = pki / authority / "private"
     private.mkdir(parents=True, exist_ok=True)
@@ -149,15 +157,26 @@ def make_authority(pki: Path, kind: str, bits: int) -> None:
         name = f"OVS {authority} CA Certificate ({time.strftime('%Y %b %d %H:%M:%S')})"
         configuration = _configuration(folder, authority, name, "none")
         certificate = openssl(
-            "req", "-x509", "-new", "-config", configuration, "-extensions", "authority", "-sha512", "-days", DAYS,
-            "-key", str(private / "cakey.pem"),
-        )  # fmt: skip
+            "req",
+            "-x509",
+            "-new",
+            "-config",
+            configuration,
+            "-extensions",
+            "authority",
+            "-sha512",
+            "-days",
+            DAYS,
+            "-key",
+            str(private / "cakey.pem"),
+        )
     write(pki / authority / "cacert.pem", certificate, is_private=False)
 
 
 def request(name: str, bits: int, *, force: bool, is_unique: bool) -> None:
-    """Create a private key and a certificate request. A random id is appended to the common name, unless `is_unique` or the name is too
-    long.
+    """Create a private key and a certificate request.
+
+    A random id is appended to the common name, unless `is_unique` or the name is too long.
     """
     key = Path(f"{name}-privkey.pem")
     wanted = Path(f"{name}-req.pem")
@@ -237,21 +256,29 @@ def record_revoked(authority: Path, serials: Collection[str]) -> None:
 
 
 def requested_name(wanted: str) -> str:
-    """The host name in a PEM certificate request; empty unless its subject has exactly the form that `request_for` produces."""
+    """The host name in a PEM certificate request; empty unless its subject has exactly the form that `request_for`
+    produces.
+    """
     subject = openssl("req", "-noout", "-subject", "-nameopt", "RFC2253", text=wanted).strip()
     found = re.fullmatch(rf"subject=CN=([\w.-]+),OU={UNIT},O=Open vSwitch", subject)
     return found[1] if found else ""
 
 
 def certify(wanted: str, host: str, pki: Path) -> tuple[str, Certificate]:
-    """Sign a host's PEM request with the switch CA. The request must be for exactly `host`; its extensions are not copied."""
+    """Sign a host's PEM request with the switch CA.
+
+    The request must be for exactly `host`; its extensions are not copied.
+    """
     if not host or requested_name(wanted) != host:
         raise PkiError(f"the request is not for {host}")
     return _sign_request(wanted, host, authority_of(pki, "switch"))
 
 
 def renewed(certificate: str, key: str, pki: Path, kind: str) -> str:
-    """Issue a new certificate with the same name and key as the one in the file `certificate`. Its validity begins now."""
+    """Issue a new certificate with the same name and key as the one in the file `certificate`.
+
+    Its validity begins now.
+    """
     wanted = openssl("x509", "-x509toreq", "-in", certificate, "-signkey", key)
     return _sign_request(wanted, read_certificate(certificate).name, authority_of(pki, kind))[0]
 
@@ -259,17 +286,23 @@ def renewed(certificate: str, key: str, pki: Path, kind: str) -> str:
 def renewed_authority(pki: Path, kind: str) -> str:
     """Like `renewed`, for an authority's own certificate."""
     authority = authority_of(pki, kind)
-    return openssl("x509", "-in", str(authority / "cacert.pem"), "-signkey", str(authority / "private" / "cakey.pem"), *_fresh())
+    return openssl(
+        "x509", "-in", str(authority / "cacert.pem"), "-signkey", str(authority / "private" / "cakey.pem"), *_fresh()
+    )
 
 
 def write(file: Path, text: str, *, is_private: bool) -> None:
-    """Replace a file atomically and durably. A private file is readable only by its owner, even while it is being written."""
+    """Replace a file atomically and durably.
+
+    A private file is readable only by its owner, even while it is being written.
+    """
     write_all({file: text}, private=file if is_private else None)
 
 
 def write_all(texts: Mapping[Path, str], *, private: Path | None = None, owner: tuple[int, int] = (-1, -1)) -> None:
-    """Like `write`, for several files, none of which is replaced until all have been written. `owner` has the user and group ids for the
-    `private` one.
+    """Like `write`, for several files, none of which is replaced until all have been written.
+
+    `owner` has the user and group ids for the `private` one.
     """
     written: dict[Path, Path] = {}
     try:
@@ -302,9 +335,22 @@ def self_sign(name: str, *, force: bool) -> None:
     _free(certificate, force=force)
     with TemporaryDirectory() as folder:
         openssl(
-            "x509", "-req", "-in", f"{name}-req.pem", "-signkey", f"{name}-privkey.pem", "-sha512", "-days", DAYS,
-            "-extfile", _configuration(folder, "", "", _subject_of(name)), "-extensions", "member", "-out", str(certificate),
-        )  # fmt: skip
+            "x509",
+            "-req",
+            "-in",
+            f"{name}-req.pem",
+            "-signkey",
+            f"{name}-privkey.pem",
+            "-sha512",
+            "-days",
+            DAYS,
+            "-extfile",
+            _configuration(folder, "", "", _subject_of(name)),
+            "-extensions",
+            "member",
+            "-out",
+            str(certificate),
+        )
 
 
 def verify(name: str, pki: Path, kind: str) -> str:
@@ -322,10 +368,12 @@ def verify(name: str, pki: Path, kind: str) -> str:
 
 
 def name_in(certificate: str) -> str:
-    """The host name of a PEM certificate: the DNS name that equals its common name, or else its first DNS name; empty if it has no DNS
-    names.
+    """The host name of a PEM certificate: the DNS name that equals its common name, or else its first DNS name; empty
+    if it has no DNS names.
     """
-    output = openssl("x509", "-noout", "-subject", "-nameopt", "sep_multiline", "-ext", "subjectAltName", text=certificate)
+    output = openssl(
+        "x509", "-noout", "-subject", "-nameopt", "sep_multiline", "-ext", "subjectAltName", text=certificate
+    )
     names: list[str] = re.findall(r"DNS:([^,\n]+)", output)
     return next((name for name in names if f" CN={name}\n" in output), "".join(names[:1]))
 
@@ -337,7 +385,9 @@ def fingerprint(file: str) -> str:
     except OSError as error:
         raise PkiError(f"{file}: {error.strerror}") from None
     if "-BEGIN CERTIFICATE-" in text:
-        found = openssl("x509", "-noout", "-in", file, "-fingerprint", "-sha1").partition("=")[2].strip().replace(":", "")
+        found = (
+            openssl("x509", "-noout", "-in", file, "-fingerprint", "-sha1").partition("=")[2].strip().replace(":", "")
+        )
     else:
         found = openssl("dgst", "-sha1", "-r", file).split()[0]
     return f"{file}\t{time.ctime(os.path.getmtime(file))}\n\tfingerprint {found}\n"

@@ -1,4 +1,7 @@
-"""Controls strongSwan with swanctl, and reads the kernel's IPsec state with `ip xfrm`. The IKE daemon runs as a separate service."""
+"""Controls strongSwan with swanctl, and reads the kernel's IPsec state with `ip xfrm`.
+
+The IKE daemon runs as a separate service.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,9 @@ class StrongSwanError(Exception):
 
 
 class StrongSwan:
-    """Manages strongSwan's files and connections whose names begin with `prefix`, and leaves the operator's own unchanged."""
+    """Manages strongSwan's files and connections whose names begin with `prefix`, and leaves the operator's own
+    unchanged.
+    """
 
     def __init__(self, root: str, prefix: str, timeout_s: float) -> None:
         self._folder = Path(f"{root}/etc/swanctl")
@@ -28,7 +33,9 @@ class StrongSwan:
         self._timeout_s = timeout_s
 
     def write(self, files: Mapping[str, str]) -> None:
-        """Write these files (by relative path), readable only by their owner, and delete the other files that have the prefix."""
+        """Write these files (by relative path), readable only by their owner, and delete the other files that have the
+        prefix.
+        """
         try:
             for name, text in files.items():
                 path = self._folder / name
@@ -53,7 +60,9 @@ class StrongSwan:
     def active(self) -> dict[str, list[str]]:
         """A line for each security association, by connection."""
         by_connection: dict[str, list[str]] = {}
-        for line, name in re.findall(rf"^ *(({self._prefix}\w+)[\w-]*: #.*)", self._swanctl("--list-sas"), re.MULTILINE):
+        for line, name in re.findall(
+            rf"^ *(({self._prefix}\w+)[\w-]*: #.*)", self._swanctl("--list-sas"), re.MULTILINE
+        ):
             by_connection.setdefault(name, []).append(line)
         return by_connection
 
@@ -72,7 +81,13 @@ class StrongSwan:
         env = {**os.environ, "SWANCTL_DIR": str(self._folder)}
         try:
             done = subprocess.run(
-                [program, *words], capture_output=True, text=True, errors="replace", env=env, timeout=self._timeout_s, check=False
+                [program, *words],
+                capture_output=True,
+                text=True,
+                errors="replace",
+                env=env,
+                timeout=self._timeout_s,
+                check=False,
             )
         except (OSError, subprocess.TimeoutExpired) as error:
             raise StrongSwanError(f"{name} {words[0]}: {error}") from None

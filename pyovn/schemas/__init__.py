@@ -1,8 +1,9 @@
 """The schemas of OVN and Open vSwitch as typed classes, one module per database.
 
-A table is a class (`pyovn.ovsdb.row`), a column is an annotated attribute, and the column's docstring is its entry in the manual. The
-schema files are generated from these classes. The keys of map columns such as `options` are declared in the modules `*_settings` (see
-`setting.py`). Code reads a setting through its declaration, which also drives completion, warnings and the manual.
+A table is a class (`pyovn.ovsdb.row`), a column is an annotated attribute, and the column's docstring is its entry in
+the manual. The schema files are generated from these classes. The keys of map columns such as `options` are declared in
+the modules `*_settings` (see `setting.py`). Code reads a setting through its declaration, which also drives completion,
+warnings and the manual.
 """
 
 from __future__ import annotations
@@ -36,8 +37,8 @@ def _module(name: str) -> ModuleType:
 
 
 def classes_for(schema: DatabaseSchema) -> Mapping[str, type[Table]]:
-    """The row classes of a database, keyed by table name. These are the classes declared in this package if `schema` equals the
-    declared schema; otherwise they are created from `schema`.
+    """The row classes of a database, keyed by table name. These are the classes declared in this package if `schema`
+    equals the declared schema; otherwise they are created from `schema`.
     """
     from pyovn.ovsdb.data.schema import canonical
     from pyovn.ovsdb.row import schema_of, tables_for, tables_of
@@ -57,8 +58,8 @@ def declared_schema(database: str) -> DatabaseSchema:
 
 
 def settings_for(database: str) -> dict[str, type[Settings]]:
-    """The settings of a database's map columns, keyed by `Table.column`. It imports only the settings module, so command-line tools start
-    quickly.
+    """The settings of a database's map columns, keyed by `Table.column`. It imports only the settings module, so
+    command-line tools start quickly.
     """
     from pyovn.schemas.setting import settings_of
 
@@ -87,8 +88,8 @@ FILES = {
 
 
 def schema_of_file(path: str) -> DatabaseSchema | None:
-    """The built-in schema for a schema file name such as `ovn-nb.ovsschema`, or None. It lets databases be created where that file is
-    not installed.
+    """The built-in schema for a schema file name such as `ovn-nb.ovsschema`, or None. It lets databases be created
+    where that file is not installed.
     """
     from pyovn.ovsdb.row import schema_of
 

@@ -1,5 +1,7 @@
-"""OVSDB schema OVN_IC_Northbound: the global northbound database of interconnected zones. Tables are classes, columns are attributes, and
-the sentence below each is its entry in the manual."""
+"""OVSDB schema OVN_IC_Northbound: the global northbound database of interconnected zones.
+
+Tables are classes, columns are attributes, and the sentence below each is its entry in the manual.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,8 @@ class ICNBGlobal(Table, table="IC_NB_Global", root=True, max_rows=1):
     """Global settings of the interconnected availability zones, in one row."""
 
     nb_ic_cfg: int
-    """A sequence number. Clients increment it, then wait for `sb_ic_cfg` to reach it to learn that all earlier changes have taken effect.
+    """A sequence number. Clients increment it, then wait for `sb_ic_cfg` to reach it to learn that all earlier changes
+    have taken effect.
     """
 
     sb_ic_cfg: int
@@ -108,7 +111,9 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the
+    locks held.
+    """
 
 
 class SSL(Table, table="SSL", max_rows=1):

@@ -1,5 +1,7 @@
-"""OVSDB schema OVN_IC_Southbound: the global southbound database of interconnected zones. Tables are classes, columns are attributes, and
-the sentence below each is its entry in the manual."""
+"""OVSDB schema OVN_IC_Southbound: the global southbound database of interconnected zones.
+
+Tables are classes, columns are attributes, and the sentence below each is its entry in the manual.
+"""
 
 from __future__ import annotations
 
@@ -137,7 +139,12 @@ class PortBinding(
     """Key-value pairs for the cloud management system."""
 
 
-class Route(Table, table="Route", indexes=(("transit_switch", "availability_zone", "route_table", "ip_prefix", "nexthop"),), root=True):
+class Route(
+    Table,
+    table="Route",
+    indexes=(("transit_switch", "availability_zone", "route_table", "ip_prefix", "nexthop"),),
+    root=True,
+):
     """A route that an availability zone advertises to the others."""
 
     transit_switch: str
@@ -184,7 +191,9 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the
+    locks held.
+    """
 
 
 class SSL(Table, table="SSL", max_rows=1):

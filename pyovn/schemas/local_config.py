@@ -1,5 +1,7 @@
-"""OVSDB schema Local_Config: a database server's own remotes. Tables are classes, columns are attributes, and the sentence below each is
-its entry in the manual."""
+"""OVSDB schema Local_Config: a database server's own remotes.
+
+Tables are classes, columns are attributes, and the sentence below each is its entry in the manual.
+"""
 
 from __future__ import annotations
 
@@ -47,4 +49,6 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the
+    locks held.
+    """

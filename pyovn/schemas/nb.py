@@ -1,5 +1,7 @@
-"""OVSDB schema OVN_Northbound: the northbound database, which describes the wanted network. Tables are classes, columns are attributes, and
-the sentence below each is its entry in the manual."""
+"""OVSDB schema OVN_Northbound: the northbound database, which describes the wanted network.
+
+Tables are classes, columns are attributes, and the sentence below each is its entry in the manual.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,9 @@ class NBGlobal(Table, table="NB_Global", root=True, max_rows=1):
     """The availability zone name of this deployment, for interconnection."""
 
     nb_cfg: int
-    """A sequence number: clients increment it to find out, from `sb_cfg` and `hv_cfg`, when all earlier changes have taken effect."""
+    """A sequence number: clients increment it to find out, from `sb_cfg` and `hv_cfg`, when all earlier changes have
+    taken effect.
+    """
 
     nb_cfg_timestamp: int
     """The time at which ovn-northd read the latest `nb_cfg`, in milliseconds since 1970."""
@@ -138,8 +142,9 @@ class LogicalSwitchPort(Table, table="Logical_Switch_Port", indexes=(("name",),)
     """The unique name. A host binds the port to the Interface whose `external_ids:iface-id` is this name."""
 
     type: str
-    """The type: empty for a VM or container, else `router`, `localnet`, `localport`, `l2gateway`, `vtep`, `external`, `virtual`, `remote`
-    or `switch`."""
+    """The type: empty for a VM or container, else `router`, `localnet`, `localport`, `l2gateway`, `vtep`, `external`,
+    `virtual`, `remote` or `switch`.
+    """
 
     options: dict[str, str]
     """Settings of the port. Some keys apply only to one port `type`."""
@@ -151,8 +156,8 @@ class LogicalSwitchPort(Table, table="Logical_Switch_Port", indexes=(("name",),)
     """The requested VLAN id of a nested container; 0 lets ovn-northd choose one."""
 
     tag: Annotated[int, Range(1, 4095)] | None
-    """The VLAN id of a nested container, or of the physical network at a `localnet` or `l2gateway` port. ovn-northd derives it
-    from `tag_request`. Without a request, a value that a client writes stays.
+    """The VLAN id of a nested container, or of the physical network at a `localnet` or `l2gateway` port. ovn-northd
+    derives it from `tag_request`. Without a request, a value that a client writes stays.
     """
 
     addresses: tuple[str, ...]
@@ -395,7 +400,9 @@ class LoadBalancerGroup(Table, table="Load_Balancer_Group", indexes=(("name",),)
 
 
 class LoadBalancerHealthCheck(Table, table="Load_Balancer_Health_Check"):
-    """A health check for the backends of a VIP. A backend without a result gets connections only while no other is online."""
+    """A health check for the backends of a VIP. A backend without a result gets connections only while no other is
+    online.
+    """
 
     vip: str
     """The VIP, as in the load balancer's `vips`."""
@@ -423,7 +430,9 @@ class ACL(Table, table="ACL"):
     """The match: an expression as in ovn-sb(5), Logical_Flow."""
 
     action: Annotated[str, OneOf("allow", "allow-related", "allow-stateless", "drop", "pass", "reject")]
-    """The action. `allow-related` also allows replies and related packets; `pass` leaves the decision to the next tier."""
+    """The action. `allow-related` also allows replies and related packets; `pass` leaves the decision to
+    the next tier.
+    """
 
     network_function_group: Ref[NetworkFunctionGroup] | None
     """The network function group through which allowed packets are sent."""
@@ -809,7 +818,9 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the
+    locks held.
+    """
 
 
 class DNS(Table, table="DNS", root=True):

@@ -62,7 +62,9 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """The inactivity probe interval of ovn-northd's database connections, in ms; 0 disables probes."""
 
     ic_probe_interval = Number("ic_probe_interval", 0, _UINT32, 5000, readers=(ZONES,))
-    """The inactivity probe interval of ovn-ic's connections to this availability zone's databases, in ms; 0 disables probes."""
+    """The inactivity probe interval of ovn-ic's connections to this availability zone's databases, in ms; 0 disables
+    probes.
+    """
 
     nbctl_probe_interval = Number("nbctl_probe_interval", -_UINT32, _UINT32, 120000, readers=())
     """No effect: ovn-nbctl sends no inactivity probes."""
@@ -83,7 +85,8 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """Let logical flows match on `ct.inv`. Some NICs cannot offload that match."""
 
     acl_ct_translation = Flag("acl_ct_translation")
-    """Stateful ACLs match TCP, UDP and SCTP ports against the conntrack entry instead of the packet, so that non-first fragments match too.
+    """Stateful ACLs match TCP, UDP and SCTP ports against the conntrack entry instead of the packet, so that non-first
+    fragments match too.
     """
 
     default_acl_drop = Flag("default_acl_drop")
@@ -102,13 +105,17 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """No effect: ovn-northd processes every change incrementally, so it does not need to delay recomputation."""
 
     vxlan_mode = Flag("vxlan_mode", True)
-    """Limit tunnel keys to the range of VXLAN if some chassis uses VXLAN. Set it to `false` if only VTEP gateways use VXLAN."""
+    """Limit tunnel keys to the range of VXLAN if some chassis uses VXLAN. Set it to `false` if only VTEP gateways use
+    VXLAN.
+    """
 
     always_tunnel = Flag("always_tunnel")
     """Send packets for VMs on provider networks through tunnels instead of through the localnet port."""
 
     ecmp_nexthop_monitor_enable = Flag("ecmp_nexthop_monitor_enable")
-    """Record the next hops of routes with `ecmp_symmetric_reply` in ECMP_Nexthop, and flush the connections of removed next hops."""
+    """Record the next hops of routes with `ecmp_symmetric_reply` in ECMP_Nexthop, and flush the connections of removed
+    next hops.
+    """
 
     enable_chassis_nb_cfg_update = Flag("enable_chassis_nb_cfg_update", True, readers=(COMPILER, AGENT))
     """Chassis report the `nb_cfg` that they have applied in Chassis_Private. `ovn-nbctl --wait=hv` needs this."""
@@ -153,7 +160,9 @@ class GlobalOptions(Settings, of="NB_Global.options"):
     """Apply a router's load balancers on its switches, too, so that packets need not reach the router first."""
 
     northd_internal_version = Text("northd_internal_version", readers=(AGENT,))
-    """Written by ovn-northd: its internal version, which chassis with `ovn-match-northd-version` compare with their own."""
+    """Written by ovn-northd: its internal version, which chassis with `ovn-match-northd-version` compare with their
+    own.
+    """
 
     max_tunid = Number("max_tunid", 0, _MAX_TUNNEL_KEY)
     """Written by ovn-northd: the highest tunnel key of a datapath."""
@@ -166,7 +175,9 @@ class SwitchConfig(Settings, of="Logical_Switch.other_config"):
     """Ports with the address `dynamic` get an IPv4 address of this subnet."""
 
     exclude_ips = Text("exclude_ips", "IPv4 addresses and ranges")
-    """Addresses, and ranges such as `10.0.0.2..10.0.0.9`, that are excluded from dynamic assignment; blanks or commas separate them."""
+    """Addresses, and ranges such as `10.0.0.2..10.0.0.9`, that are excluded from dynamic assignment; blanks or commas
+    separate them.
+    """
 
     ipv6_prefix = Text("ipv6_prefix", "an IPv6 prefix")
     """Ports with the address `dynamic` get an IPv6 address in this prefix, derived from their MAC address."""
@@ -205,8 +216,9 @@ class SwitchConfig(Settings, of="Logical_Switch.other_config"):
     """EVPN: prefer the router's own MAC bindings to neighbors learned from remote VTEPs."""
 
     dynamic_routing_redistribute = Choice("dynamic-routing-redistribute", "fdb", "ip", many=True)
-    """EVPN: advertise the MAC addresses (`fdb`) and the IP addresses (`ip`) of local VMs. `fdb` includes the MAC addresses that
-    the switch has learned on those VMs' ports and on localnet ports."""
+    """EVPN: advertise the MAC addresses (`fdb`) and the IP addresses (`ip`) of local VMs. `fdb` includes the MAC
+    addresses that the switch has learned on those VMs' ports and on localnet ports.
+    """
 
     mcast_snoop = Flag("mcast_snoop")
     """Enable IGMP and MLD snooping: send a multicast group's packets only to the ports that have joined it."""
@@ -277,10 +289,14 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """Type `router`: use conntrack for ACLs on this port, if its peer is a distributed gateway port."""
 
     ct_zone_limit = Number("ct-zone-limit", 0, _UINT32, readers=(COMPILER, AGENT))
-    """The maximum number of connections in the port's conntrack zone; 0 for no limit. Overrides the switch's setting."""
+    """The maximum number of connections in the port's conntrack zone; 0 for no limit. Overrides the
+    switch's setting.
+    """
 
     network_name = Text("network_name", "a physical network's name", readers=(COMPILER, AGENT))
-    """Types `localnet` and `l2gateway`: the physical network, for which each chassis names a bridge in `ovn-bridge-mappings`."""
+    """Types `localnet` and `l2gateway`: the physical network, for which each chassis names a bridge in
+    `ovn-bridge-mappings`.
+    """
 
     ethtype = Choice("ethtype", "802.1q", "802.1ad", default="802.1q", readers=(AGENT,))
     """Type `localnet`: the EtherType of VLAN tags."""
@@ -298,12 +314,13 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """Type `vtep`: the logical switch on the VTEP gateway that the port connects to."""
 
     requested_chassis = Text("requested-chassis", "names of chassis", readers=(COMPILER, AGENT))
-    """The chassis, by name or hostname, that may bind the port. For live migration, list several, separated by commas: all of them bind
-    it."""
+    """The chassis, by name or hostname, that may bind the port. For live migration, list several, separated by commas:
+    all of them bind it.
+    """
 
     activation_strategy = Choice("activation-strategy", "rarp", "garp", "na", many=True, readers=(AGENT,))
-    """With several chassis in `requested-chassis` (live migration): each additional chassis blocks the port until the VM on it sends a
-    packet of a listed type.
+    """With several chassis in `requested-chassis` (live migration): each additional chassis blocks the port until the
+    VM on it sends a packet of a listed type.
     """
 
     iface_id_ver = Text("iface-id-ver", readers=(AGENT,))
@@ -322,7 +339,9 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """The host name that DHCP gives the VM."""
 
     force_fdb_lookup = Flag("force_fdb_lookup")
-    """With the address `unknown`: look up the port's configured MAC addresses in the FDB, too, instead of installing flows for them."""
+    """With the address `unknown`: look up the port's configured MAC addresses in the FDB, too, instead of installing
+    flows for them.
+    """
 
     disable_garp_rarp = Flag("disable_garp_rarp", readers=(AGENT,))
     """Do not send gratuitous ARP or RARP for the VM on the physical network."""
@@ -337,7 +356,9 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """With the address `unknown`: learn MAC addresses behind the port."""
 
     lsp_learn_mac = Flag("lsp_learn_mac", True, readers=())
-    """No effect; use `lsp_learn_fdb`. The manual of OVN 26.03.2 gives this name, but its code does not read it either."""
+    """No effect; use `lsp_learn_fdb`. The manual of OVN 26.03.2 gives this name, but its code does not read
+    it either.
+    """
 
     receive_multicast = Flag("receive_multicast", True)
     """Send multicast to this port."""
@@ -361,8 +382,9 @@ class SwitchPortOptions(Settings, of="Logical_Switch_Port.options"):
     """Type `virtual`: the ports of VMs that may claim `virtual-ip`."""
 
     mcast_flood = Flag("mcast_flood")
-    """Send all multicast traffic except reports to this port, regardless of group membership. With `mcast_snoop`, set it on a localnet port
-    if groups have members on the physical network."""
+    """Send all multicast traffic except reports to this port, regardless of group membership. With `mcast_snoop`, set
+    it on a localnet port if groups have members on the physical network.
+    """
 
     mcast_flood_reports = Flag("mcast_flood_reports")
     """Send all multicast reports to this port, to which a multicast router may be attached."""
@@ -384,10 +406,14 @@ class RouterOptions(Settings, of="Logical_Router.options"):
     """Makes the router a gateway router on this chassis."""
 
     dnat_force_snat_ip = Text("dnat_force_snat_ip", "IP addresses")
-    """On a gateway router: after DNAT, also SNAT packets to this address, so that replies return through the same router."""
+    """On a gateway router: after DNAT, also SNAT packets to this address, so that replies return through the same
+    router.
+    """
 
     lb_force_snat_ip = Text("lb_force_snat_ip", "`router_ip` or IP addresses")
-    """On a gateway router: SNAT load-balanced packets to this address; `router_ip` means the address of the egress port."""
+    """On a gateway router: SNAT load-balanced packets to this address; `router_ip` means the address of the egress
+    port.
+    """
 
     mcast_relay = Flag("mcast_relay")
     """Relay IP multicast between the router's switches."""
@@ -417,8 +443,8 @@ class RouterOptions(Settings, of="Logical_Router.options"):
     """The kinds of routes that the router advertises."""
 
     dynamic_routing_redistribute_local_only = Flag("dynamic-routing-redistribute-local-only", readers=(COMPILER, AGENT))
-    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that port is bound
-    locally.
+    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that
+    port is bound locally.
     """
 
     dynamic_routing_vrf_name = Text("dynamic-routing-vrf-name", INTERFACE, readers=(AGENT,))
@@ -466,7 +492,9 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
     """Written by ovn-ic: the transit router that the port belongs to."""
 
     reside_on_redirect_chassis = Flag("reside-on-redirect-chassis")
-    """Traffic of this port's VLAN is routed on the gateway chassis, and gets there through the localnet port instead of a tunnel."""
+    """Traffic of this port's VLAN is routed on the gateway chassis, and gets there through the localnet port instead of
+    a tunnel.
+    """
 
     redirect_type = Choice("redirect-type", "overlay", "bridged", default="overlay", readers=(COMPILER, AGENT))
     """How packets reach the gateway chassis: by tunnel, or through the physical network."""
@@ -478,8 +506,10 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
     """The port's tunnel key; assigned automatically if not set."""
 
     dhcpv4_primary_ip = Text("dhcpv4_primary_ip", "an IPv4 address of the port", only_here=True)
-    """With `dhcp_relay`: the address that the relay agent gives the server, which chooses the clients' subnet by it. The default is the
-    first of `networks` in alphabetical order. If the port lacks the address, nothing is relayed. Upstream has this option after 26.03."""
+    """With `dhcp_relay`: the address that the relay agent gives the server, which chooses the clients' subnet by it.
+    The default is the first of `networks` in alphabetical order. If the port lacks the address, nothing is relayed.
+    Upstream has this option after 26.03.
+    """
 
     prefix_delegation = Flag("prefix_delegation", readers=(COMPILER, AGENT))
     """Ask for an IPv6 prefix by DHCPv6 (RFC 8415) on this port of a gateway."""
@@ -488,10 +518,14 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
     """Assign a delegated IPv6 prefix to this port."""
 
     route_table = Text("route_table", "a route table's name")
-    """The route table whose static routes apply to packets that enter by this port. Connected routes apply in every table."""
+    """The route table whose static routes apply to packets that enter by this port. Connected routes apply in every
+    table.
+    """
 
     gateway_mtu = Number("gateway_mtu", 68, 65535)
-    """The port's MTU: longer packets are answered with ICMP “fragmentation needed” or “packet too big”, for path MTU discovery."""
+    """The port's MTU: longer packets are answered with ICMP “fragmentation needed” or “packet too big”, for path MTU
+    discovery.
+    """
 
     gateway_mtu_bypass = Text("gateway_mtu_bypass", "a match")
     """Packets that match are not checked against `gateway_mtu`."""
@@ -509,14 +543,16 @@ class RouterPortOptions(Settings, of="Logical_Router_Port.options"):
     """Do not learn routes with this `ic-route-tag` on this port."""
 
     requested_chassis = Text("requested-chassis", "a chassis' name")
-    """The chassis in another availability zone on which the port is bound. Setting it makes the router a transit router."""
+    """The chassis in another availability zone on which the port is bound. Setting it makes the router a transit
+    router.
+    """
 
     dynamic_routing_redistribute = Choice("dynamic-routing-redistribute", *ROUTES, many=True)
     """The kinds of routes that are advertised on this port; the default is the router's setting."""
 
     dynamic_routing_redistribute_local_only = Flag("dynamic-routing-redistribute-local-only", readers=(COMPILER, AGENT))
-    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that port is bound
-    locally. The default is the router's setting.
+    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that
+    port is bound locally. The default is the router's setting.
     """
 
     dynamic_routing_maintain_vrf = Flag("dynamic-routing-maintain-vrf", readers=(COMPILER, AGENT))
@@ -581,10 +617,14 @@ class LoadBalancerOptions(Settings, of="Load_Balancer.options"):
     """Refuse connections while there is no backend, instead of letting them time out."""
 
     event = Flag("event")
-    """Report connections to a VIP without backends in the southbound table Controller_Event, so that a CMS can start a backend."""
+    """Report connections to a VIP without backends in the southbound table Controller_Event, so that a CMS can start a
+    backend.
+    """
 
     hairpin_snat_ip = Text("hairpin_snat_ip", "IP addresses", readers=(COMPILER, AGENT))
-    """The source address of hairpin traffic, in which a backend reaches itself through the VIP; the default is the VIP."""
+    """The source address of hairpin traffic, in which a backend reaches itself through the VIP; the default
+    is the VIP.
+    """
 
     skip_snat = Flag("skip_snat")
     """Leave this load balancer's packets out of the router's `lb_force_snat_ip`."""
@@ -605,12 +645,14 @@ class LoadBalancerOptions(Settings, of="Load_Balancer.options"):
     """Session affinity: for how many seconds a client's new connections go to the same backend; 0 disables affinity."""
 
     ct_flush = Flag("ct_flush", readers=(AGENT,))
-    """Flush a backend's conntrack entries when the backend is removed. Without the kernel module, a backend that has left every UDP load
-    balancer loses its entries even without this option.
+    """Flush a backend's conntrack entries when the backend is removed. Without the kernel module, a backend that has
+    left every UDP load balancer loses its entries even without this option.
     """
 
     use_stateless_nat = Flag("use_stateless_nat")
-    """On a router with several gateway ports: translate without connection tracking, so that replies may take another gateway."""
+    """On a router with several gateway ports: translate without connection tracking, so that replies may take another
+    gateway.
+    """
 
     distributed = Flag("distributed")
     """Each chassis sends connections only to its local backends. Needs `ip_port_mappings`."""
@@ -677,8 +719,9 @@ class NATOptions(Settings, of="NAT.options"):
     """`dnat_and_snat`: translate without connection tracking."""
 
     stateless_icmp_helper = Flag("stateless_icmp_helper", True, only_here=True)
-    """With `stateless` and IPv4: ovn-controller also translates the packet that an arriving ICMP error quotes, so that path MTU discovery
-    works. This applies while every chassis runs pyovn's ovn-controller."""
+    """With `stateless` and IPv4: ovn-controller also translates the packet that an arriving ICMP error quotes, so that
+    path MTU discovery works. This applies while every chassis runs pyovn's ovn-controller.
+    """
 
     add_route = Flag("add_route")
     """Add a route to the external address on neighboring routers, so that they need no static route."""
@@ -688,7 +731,9 @@ class DNSOptions(Settings, of="DNS.options"):
     """Settings of DNS records."""
 
     ovn_owned = Flag("ovn-owned", readers=(COMPILER, AGENT))
-    """Refuse queries for these names if they have no address of the requested family, instead of forwarding the queries."""
+    """Refuse queries for these names if they have no address of the requested family, instead of forwarding the
+    queries.
+    """
 
 
 class GlobalIds(Settings, of="NB_Global.external_ids"):
@@ -704,12 +749,15 @@ class GlobalIds(Settings, of="NB_Global.external_ids"):
     """The first 100 rows that ovn-northd skips because a database rejects them, for `ovn-nbctl problems`."""
 
     ovn_last_tunnel_key = Text("ovn-last-tunnel-key", "KEY[/LAPS]", only_here=True)
-    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a switch or router, and how often it has gone
-    through the whole range. It continues after this key, because a host whose ovn-controller is down may still use the earlier ones.
+    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a switch or router, and how
+    often it has gone through the whole range. It continues after this key, because a host whose ovn-controller is down
+    may still use the earlier ones.
     """
 
     ovn_vxlan_keys = Flag("ovn-vxlan-keys", only_here=True)
-    """Written by ovn-northd: hosts use VXLAN, so new tunnel keys must be small even after the loss of the southbound database."""
+    """Written by ovn-northd: hosts use VXLAN, so new tunnel keys must be small even after the loss of the southbound
+    database.
+    """
 
 
 class SwitchIds(Settings, of="Logical_Switch.external_ids"):
@@ -719,7 +767,9 @@ class SwitchIds(Settings, of="Logical_Switch.external_ids"):
     """The network's name in OpenStack, which command lines and traces show, too."""
 
     ovn_last_tunnel_key = Text("ovn-last-tunnel-key", "KEY[/LAPS]", only_here=True)
-    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a port here, as in NB_Global."""
+    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a port here, as in
+    NB_Global.
+    """
 
 
 class SwitchPortIds(Settings, of="Logical_Switch_Port.external_ids"):
@@ -736,7 +786,9 @@ class RouterIds(Settings, of="Logical_Router.external_ids"):
     """The router's name in OpenStack, which command lines and traces show, too."""
 
     ovn_last_tunnel_key = Text("ovn-last-tunnel-key", "KEY[/LAPS]", only_here=True)
-    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a port here, as in NB_Global."""
+    """Written by ovn-northd once the network has hosts: the last tunnel key that it gave a port here, as in
+    NB_Global.
+    """
 
 
 class RouteIds(Settings, of="Logical_Router_Static_Route.external_ids"):

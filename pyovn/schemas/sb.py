@@ -1,5 +1,6 @@
-"""OVSDB schema OVN_Southbound: the southbound database, with logical flows for the hosts and the state that hosts report. Tables are
-classes, columns are attributes, and the sentence below each is its entry in the manual."""
+"""OVSDB schema OVN_Southbound: the southbound database, with logical flows for the hosts and the state that hosts
+report. Tables are classes, columns are attributes, and the sentence below each is its entry in the manual.
+"""
 
 from __future__ import annotations
 
@@ -59,13 +60,15 @@ class Chassis(Table, table="Chassis", indexes=(("name",),), root=True):
     """The host's configuration and the features of its ovn-controller."""
 
     transport_zones: tuple[str, ...]
-    """The transport zones: a chassis creates tunnels only to chassis with which it shares a zone. All chassis without a zone count as
-    one zone.
+    """The transport zones: a chassis creates tunnels only to chassis with which it shares a zone. All chassis without a
+    zone count as one zone.
     """
 
 
 class ChassisPrivate(Table, table="Chassis_Private", indexes=(("name",),), root=True):
-    """Data of a chassis that only ovn-northd reads. It is kept out of Chassis, so that its changes are not sent to every other chassis."""
+    """Data of a chassis that only ovn-northd reads. It is kept out of Chassis, so that its changes are not sent to
+    every other chassis.
+    """
 
     name: str
     """The chassis name."""
@@ -269,8 +272,9 @@ class PortBinding(
     """The port name."""
 
     type: str
-    """The type: empty for a VM or container, else `patch`, `l3gateway`, `localnet`, `localport`, `chassisredirect`, `virtual`, `external`
-    and others."""
+    """The type: empty for a VM or container, else `patch`, `l3gateway`, `localnet`, `localport`, `chassisredirect`,
+    `virtual`, `external` and others.
+    """
 
     gateway_chassis: tuple[Ref[GatewayChassis], ...]
     """The gateway chassis with priorities; `ha_chassis_group` is the newer form."""
@@ -364,7 +368,9 @@ class DHCPOptions(Table, table="DHCP_Options", root=True):
     code: Annotated[int, Range(0, 254)]
     """The option code."""
 
-    type: Annotated[str, OneOf("bool", "domains", "host_id", "ipv4", "static_routes", "str", "uint16", "uint32", "uint8")]
+    type: Annotated[
+        str, OneOf("bool", "domains", "host_id", "ipv4", "static_routes", "str", "uint16", "uint32", "uint8")
+    ]
     """The type of the value."""
 
 
@@ -409,7 +415,9 @@ class Connection(Table, table="Connection", indexes=(("target",),)):
     """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the
+    locks held.
+    """
 
 
 class SSL(Table, table="SSL", max_rows=1):
@@ -473,8 +481,8 @@ class RBACPermission(Table, table="RBAC_Permission", root=True):
     """The table name."""
 
     authorization: tuple[str, ...]
-    """The columns that identify a row's owner. A client may change a row only if one of them contains its name; an empty string allows
-    all rows.
+    """The columns that identify a row's owner. A client may change a row only if one of them contains its name; an
+    empty string allows all rows.
     """
 
     insert_delete: bool
@@ -788,7 +796,9 @@ class ChassisTemplateVar(Table, table="Chassis_Template_Var", indexes=(("chassis
     """The value of each variable, which templates refer to as `^NAME`."""
 
 
-class AdvertisedRoute(Table, table="Advertised_Route", indexes=(("datapath", "logical_port", "ip_prefix", "tracked_port"),), root=True):
+class AdvertisedRoute(
+    Table, table="Advertised_Route", indexes=(("datapath", "logical_port", "ip_prefix", "tracked_port"),), root=True
+):
     """A route that chassis advertise to external routers (dynamic routing)."""
 
     datapath: Ref[DatapathBinding]
@@ -801,13 +811,17 @@ class AdvertisedRoute(Table, table="Advertised_Route", indexes=(("datapath", "lo
     """The destination prefix."""
 
     tracked_port: Ref[PortBinding] | None
-    """The logical port that the route leads to. The chassis that binds this port advertises the route with a better metric."""
+    """The logical port that the route leads to. The chassis that binds this port advertises the route with a better
+    metric.
+    """
 
     external_ids: dict[str, str]
     """Key-value pairs for the cloud management system."""
 
 
-class LearnedRoute(Table, table="Learned_Route", indexes=(("datapath", "logical_port", "ip_prefix", "nexthop"),), root=True):
+class LearnedRoute(
+    Table, table="Learned_Route", indexes=(("datapath", "logical_port", "ip_prefix", "nexthop"),), root=True
+):
     """A route that a chassis learned from external routers (dynamic routing)."""
 
     datapath: Ref[DatapathBinding]
@@ -833,7 +847,9 @@ class ACLID(Table, table="ACL_ID", root=True):
     """The id that is stored in the conntrack label of the ACL's connections."""
 
 
-class AdvertisedMACBinding(Table, table="Advertised_MAC_Binding", indexes=(("datapath", "logical_port", "ip", "mac"),), root=True):
+class AdvertisedMACBinding(
+    Table, table="Advertised_MAC_Binding", indexes=(("datapath", "logical_port", "ip", "mac"),), root=True
+):
     """An address that chassis advertise to an EVPN."""
 
     datapath: Ref[DatapathBinding]

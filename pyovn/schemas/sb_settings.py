@@ -46,8 +46,8 @@ class GlobalOptions(Settings, of="SB_Global.options"):
     """Tells the upstream ovn-controller that logical flows with `arp` and `nd_ns` end in `output` themselves."""
 
     retired_tunid = Number("retired_tunid", 0, (1 << 24) - 1, readers=(), only_here=True)
-    """Written by ovn-northd: the highest tunnel key of a deleted switch or router. New datapaths get higher keys while any are free,
-    because a chassis that has not applied the deletion may still use the old key.
+    """Written by ovn-northd: the highest tunnel key of a deleted switch or router. New datapaths get higher keys while
+    any are free, because a chassis that has not applied the deletion may still use the old key.
     """
 
     register_consolidation = Flag("register_consolidation", readers=())
@@ -55,7 +55,9 @@ class GlobalOptions(Settings, of="SB_Global.options"):
 
 
 class ChassisConfig(Settings, of="Chassis.other_config"):
-    """A chassis's configuration and features; most keys are copied from `Open_vSwitch.external_ids` of ovs-vswitchd.conf.db(5)."""
+    """A chassis's configuration and features; most keys are copied from `Open_vSwitch.external_ids` of
+    ovs-vswitchd.conf.db(5).
+    """
 
     ovn_bridge_mappings = Text("ovn-bridge-mappings", "`NETWORK:BRIDGE`, separated by commas", readers=(COMPILER,))
     """The physical networks that the host reaches."""
@@ -79,11 +81,14 @@ class ChassisConfig(Settings, of="Chassis.other_config"):
     """Written by ovn-ic(8): the chassis belongs to another availability zone."""
 
     is_pyovn = Flag("is-pyovn", readers=("pyovn",), only_here=True)
-    """The chassis runs pyovn's ovn-controller, 26.3.8 or later. Upstream's ovn-controller removes the key when it takes over."""
+    """The chassis runs pyovn's ovn-controller, 26.3.8 or later. Upstream's ovn-controller removes the key when it takes
+    over.
+    """
 
     port_up_notif = Flag("port-up-notif", readers=())
-    """The chassis sets `up` in Port_Binding. Keys such as `ct-next-zone` announce other features; ovn-northd(8) uses those that all
-    chassis support."""
+    """The chassis sets `up` in Port_Binding. Keys such as `ct-next-zone` announce other features; ovn-northd(8) uses
+    those that all chassis support.
+    """
 
     is_vtep = Flag("is-vtep", readers=(AGENT,))
     """Written by ovn-controller-vtep(8): the chassis is a hardware VTEP."""
@@ -123,7 +128,9 @@ class PortOptions(Settings, of="Port_Binding.options"):
     activation_strategy = Choice("activation-strategy", "rarp", "garp", "na", many=True, readers=(AGENT,))
     """The packets by which a migrated VM activates the port on an additional chassis."""
 
-    additional_chassis_activated = Text("additional-chassis-activated", "names of chassis, separated by commas", readers=(AGENT,))
+    additional_chassis_activated = Text(
+        "additional-chassis-activated", "names of chassis, separated by commas", readers=(AGENT,)
+    )
     """The additional chassis on which the port has been activated."""
 
     iface_id_ver = Text("iface-id-ver", readers=(AGENT,))
@@ -157,8 +164,8 @@ class PortOptions(Settings, of="Port_Binding.options"):
     """The burst size for `qos_max_rate`, in bits."""
 
     dynamic_routing_redistribute_local_only = Flag("dynamic-routing-redistribute-local-only", readers=(AGENT,))
-    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that port is bound
-    locally.
+    """A chassis advertises a route that is tied to a logical port (`tracked_port` in Advertised_Route) only if that
+    port is bound locally.
     """
 
     dynamic_routing_no_learning = Flag("dynamic-routing-no-learning", readers=(AGENT,))
@@ -189,12 +196,14 @@ class PortOptions(Settings, of="Port_Binding.options"):
     """Written by the host: the prefix that was delegated to this router port."""
 
     ipv6_ra_send_periodic = Flag("ipv6_ra_send_periodic", readers=(AGENT,))
-    """Send router advertisements periodically. Further keys `ipv6_ra_KEY` hold their contents, from `ipv6_ra_configs` of ovn-nb(5)."""
+    """Send router advertisements periodically. Further keys `ipv6_ra_KEY` hold their contents, from `ipv6_ra_configs`
+    of ovn-nb(5).
+    """
 
 
 class DatapathIds(Settings, of="Datapath_Binding.external_ids"):
-    """The names of a switch or router, and the settings that ovn-controller needs. Keys copied from ovn-nb(5) have the same meaning as
-    there.
+    """The names of a switch or router, and the settings that ovn-controller needs. Keys copied from ovn-nb(5) have the
+    same meaning as there.
     """
 
     name = Text("name", readers=(AGENT,))
@@ -275,15 +284,21 @@ class ChassisReports(Settings, of="Chassis_Private.external_ids"):
     """For each line of `ovn-problems`, the command that fixes the problem."""
 
     ovn_subjects = Text("ovn-subjects", "lines", readers=("pyovn",), only_here=True)
-    """For each line of `ovn-problems`, its subject: `port:NAME`, `network:NAME` for a missing bridge, `uplink:PORT` for a port whose
-    physical network has no bridge, or `host`.
+    """For each line of `ovn-problems`, its subject: `port:NAME`, `network:NAME` for a missing bridge, `uplink:PORT` for
+    a port whose physical network has no bridge, or `host`.
     """
 
-    ovn_tunnels_down = Text("ovn-tunnels-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
+    ovn_tunnels_down = Text(
+        "ovn-tunnels-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True
+    )
     """The chassis to which this host's tunnels are down according to BFD, for `pyovn why`."""
 
-    ovn_tunnels_newly_down = Text("ovn-tunnels-newly-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True)
-    """Those of `ovn-tunnels-down` that have been down for only a few seconds. Their BFD sessions may merely be starting."""
+    ovn_tunnels_newly_down = Text(
+        "ovn-tunnels-newly-down", "names of chassis, separated by commas", readers=("pyovn",), only_here=True
+    )
+    """Those of `ovn-tunnels-down` that have been down for only a few seconds. Their BFD sessions may merely be
+    starting.
+    """
 
     ovn_switch_down = Flag("ovn-switch-down", readers=("pyovn",), only_here=True)
     """This host's ovn-controller has had no connection to ovs-vswitchd for some seconds, for `pyovn why`."""

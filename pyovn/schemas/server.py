@@ -1,5 +1,6 @@
-"""OVSDB schema _Server: the status of the databases that a server offers. Tables are classes, columns are attributes, and their docstrings
-are the entries in the manual.
+"""OVSDB schema _Server: the status of the databases that a server offers.
+
+Tables are classes, columns are attributes, and their docstrings are the entries in the manual.
 """
 
 from __future__ import annotations

@@ -1,6 +1,8 @@
-"""Settings: the keys of map columns such as `options` and `other_config`, each declared once with its kind, default and meaning.
+"""Settings: the keys of map columns such as `options` and `other_config`, each declared once with its kind, default and
+meaning.
 
-A setting is a string equal to its key, so it can index the column's map. Calling it with the map returns the parsed value:
+A setting is a string equal to its key, so it can index the column's map. Calling it with the map returns the parsed
+value:
 
     class SwitchConfig(Settings, of="Logical_Switch.other_config"):
         mcast_snoop = Flag("mcast_snoop")
@@ -50,7 +52,7 @@ class Setting(str, Generic[T]):
 
     def __new__(
         cls, key: str, default: T, *, readers: tuple[str, ...] = (COMPILER,), only_here: bool = False
-    ) -> Setting[T]:  # fmt: skip
+    ) -> Setting[T]:
         made = super().__new__(cls, key)
         made.default = default
         made.readers = readers
@@ -134,8 +136,14 @@ class Text(Setting[str]):
     form: str
 
     def __new__(
-        cls, key: str, form: str = "text", *, default: str = "", check: Callable[[str], str] | None = None, **rest: object
-    ) -> Text:  # fmt: skip
+        cls,
+        key: str,
+        form: str = "text",
+        *,
+        default: str = "",
+        check: Callable[[str], str] | None = None,
+        **rest: object,
+    ) -> Text:
         """Declare a key; `form` describes its values."""
         made = super().__new__(cls, key, default, **rest)  # type: ignore[arg-type]
         assert isinstance(made, Text)
@@ -208,7 +216,11 @@ class Settings:
 
 def settings_of(module: ModuleType) -> dict[str, type[Settings]]:
     """The settings that a module declares, by column."""
-    found = (item for item in vars(module).values() if isinstance(item, type) and issubclass(item, Settings) and item is not Settings)
+    found = (
+        item
+        for item in vars(module).values()
+        if isinstance(item, type) and issubclass(item, Settings) and item is not Settings
+    )
     return {settings.column: settings for settings in found}
 
 
@@ -217,13 +229,15 @@ def setting_docs(settings: type[Settings]) -> dict[str, str]:
     # Imported here, so that programs that do not need the docstrings start faster.
     from pyovn.ovsdb.manual import attribute_docs
 
-    found = [(declared, attribute_docs(declared)) for declared in settings.__mro__ if declared not in (Settings, object)]
+    found = [
+        (declared, attribute_docs(declared)) for declared in settings.__mro__ if declared not in (Settings, object)
+    ]
     return {getattr(declared, name): sentence for declared, docs in found for name, sentence in docs.items()}
 
 
 def fault(settings: type[Settings], key: str, value: str) -> str:
-    """Describe what is wrong with a key and value in the column of `settings`. Returns "" if the pair is valid, or if the key is
-    unknown and does not look like a misspelling.
+    """Describe what is wrong with a key and value in the column of `settings`. Returns "" if the pair is valid, or if
+    the key is unknown and does not look like a misspelling.
     """
     name = settings.column.partition(".")[2]
     setting = settings.every.get(key)
@@ -235,7 +249,9 @@ def fault(settings: type[Settings], key: str, value: str) -> str:
 
 
 def nearest(settings: type[Settings], key: str) -> Setting[object] | None:
-    """The setting that a misspelled key probably means: one letter is wrong, missing, added, or swapped with its neighbor."""
+    """The setting that a misspelled key probably means: one letter is wrong, missing, added, or swapped with its
+    neighbor.
+    """
     return next((setting for known, setting in settings.every.items() if known != key and _is_slip(known, key)), None)
 
 
@@ -250,4 +266,9 @@ def _is_slip(known: str, typed: str) -> bool:
     start = next((at for at, (one, other) in enumerate(zip(known, typed)) if one != other), min(len(known), len(typed)))
     rest = known[start:]
     other = typed[start:]
-    return rest[1:] == other[1:] or rest[1:] == other or rest == other[1:] or (rest[:2] == other[1::-1] and rest[2:] == other[2:])
+    return (
+        rest[1:] == other[1:]
+        or rest[1:] == other
+        or rest == other[1:]
+        or (rest[:2] == other[1::-1] and rest[2:] == other[2:])
+    )

@@ -1,5 +1,7 @@
-"""OVSDB schema Open_vSwitch: a host's bridges, ports and interfaces. Tables are classes, columns are attributes, and the sentence below
-each is its entry in the manual."""
+"""OVSDB schema Open_vSwitch: a host's bridges, ports and interfaces.
+
+Tables are classes, columns are attributes, and the sentence below each is its entry in the manual.
+"""
 
 from __future__ import annotations
 
@@ -34,7 +36,9 @@ class OpenvSwitch(Table, table="Open_vSwitch", root=True, max_rows=1):
     """Settings of ovn-controller, such as `system-id` and `ovn-remote`."""
 
     next_cfg: int
-    """A sequence number. Clients increment it, then wait for `cur_cfg` to reach it to learn that all earlier changes have taken effect."""
+    """A sequence number. Clients increment it, then wait for `cur_cfg` to reach it to learn that all earlier changes
+    have taken effect.
+    """
 
     cur_cfg: int
     """The latest `next_cfg` that ovs-vswitchd has applied."""
@@ -109,12 +113,14 @@ class Bridge(Table, table="Bridge", indexes=(("name",),)):
     controller: tuple[Ref[Controller], ...]
     """The OpenFlow controllers."""
 
-    protocols: tuple[Annotated[str, OneOf("OpenFlow10", "OpenFlow11", "OpenFlow12", "OpenFlow13", "OpenFlow14", "OpenFlow15")], ...]
+    protocols: tuple[
+        Annotated[str, OneOf("OpenFlow10", "OpenFlow11", "OpenFlow12", "OpenFlow13", "OpenFlow14", "OpenFlow15")], ...
+    ]
     """The allowed OpenFlow versions; if empty, the default ones."""
 
     fail_mode: Annotated[str, OneOf("secure", "standalone")] | None
-    """The behavior without a connection to the controller: `standalone` forwards like an ordinary switch, `secure` uses only the existing
-    flows. If the bridge has no controller, changing the mode deletes its flows, groups and meters.
+    """The behavior without a connection to the controller: `standalone` forwards like an ordinary switch, `secure` uses
+    only the existing flows. If the bridge has no controller, changing the mode deletes its flows, groups and meters.
     """
 
     status: Annotated[dict[str, str], EPHEMERAL]
@@ -237,8 +243,8 @@ class Interface(Table, table="Interface", indexes=(("name",),)):
     """The Ethernet address of the device."""
 
     mac: str | None
-    """The Ethernet address to set on an internal port. Other devices keep their own address, and the bridge's local port uses the
-    bridge's address.
+    """The Ethernet address to set on an internal port. Other devices keep their own address, and the bridge's local
+    port uses the bridge's address.
     """
 
     ifindex: Annotated[Annotated[int, Range(0, 4294967295)] | None, EPHEMERAL]
@@ -585,7 +591,9 @@ class Manager(Table, table="Manager", indexes=(("target",),)):
     """Whether at least one connection is established through this target."""
 
     status: Annotated[dict[str, str], EPHEMERAL]
-    """The connection's status: its state, the seconds in that state, the last error, the bound port and the locks held."""
+    """The connection's status: its state, the seconds in that state, the last error, the bound port and the
+    locks held.
+    """
 
 
 class Datapath(Table, table="Datapath"):
@@ -624,12 +632,29 @@ class CTTimeoutPolicy(Table, table="CT_Timeout_Policy"):
     """A timeout policy for connections."""
 
     timeouts: dict[
-        Annotated[str, OneOf(
-            "icmp_first", "icmp_reply", "tcp_close", "tcp_close_wait", "tcp_established", "tcp_fin_wait", "tcp_last_ack", "tcp_retransmit",
-            "tcp_syn_recv", "tcp_syn_sent", "tcp_syn_sent2", "tcp_time_wait", "tcp_unack", "udp_first", "udp_multiple", "udp_single",
-        )],
+        Annotated[
+            str,
+            OneOf(
+                "icmp_first",
+                "icmp_reply",
+                "tcp_close",
+                "tcp_close_wait",
+                "tcp_established",
+                "tcp_fin_wait",
+                "tcp_last_ack",
+                "tcp_retransmit",
+                "tcp_syn_recv",
+                "tcp_syn_sent",
+                "tcp_syn_sent2",
+                "tcp_time_wait",
+                "tcp_unack",
+                "udp_first",
+                "udp_multiple",
+                "udp_single",
+            ),
+        ],
         Annotated[int, Range(0, 4294967295)],
-    ]  # fmt: skip
+    ]
     """The timeouts in seconds by protocol and state; the default applies to those that are absent."""
 
     external_ids: dict[str, str]

@@ -12,7 +12,9 @@ _ANY_KEY = "a number, or `flow`"
 
 
 class HostIds(Settings, of="Open_vSwitch.external_ids"):
-    """Settings of `ovn-controller` on this host. A key with the suffix `-CHASSIS` applies only to the chassis of that name."""
+    """Settings of `ovn-controller` on this host. A key with the suffix `-CHASSIS` applies only to the chassis of that
+    name.
+    """
 
     system_id = Text("system-id", "a name", readers=(AGENT, SWITCH))
     """The chassis' name."""
@@ -94,22 +96,30 @@ class HostIds(Settings, of="Open_vSwitch.external_ids"):
     """Written by older releases that set `flow-restore-wait`. If it is found, both keys are removed."""
 
     ovn_ctl_chose_loopback = Flag("ovn-ctl-chose-loopback", readers=(AGENT,), only_here=True)
-    """Set by `ovn-ctl join` if it found no better tunnel endpoint than 127.0.0.1. The next `join` then chooses again."""
+    """Set by `ovn-ctl join` if it found no better tunnel endpoint than 127.0.0.1. The next `join` then
+    chooses again.
+    """
     ovs_ctl_restores_flows = Flag("ovs-ctl-restores-flows", readers=(AGENT,), only_here=True)
-    """Set by `ovs-ctl` while it restores saved OpenFlow flows. ovn-controller waits until that is done before it connects to
-    ovs-vswitchd.
+    """Set by `ovs-ctl` while it restores saved OpenFlow flows. ovn-controller waits until that is done before it
+    connects to ovs-vswitchd.
     """
 
     ct_zone_range = Text("ct-zone-range", "`FIRST-LAST`", readers=(AGENT,))
     """The conntrack zones that `ovn-controller` may use."""
 
     garp_max_timeout_sec = Number("garp-max-timeout-sec", 0, _UINT32, readers=(AGENT,))
-    """The maximum interval between gratuitous ARPs, in seconds. If set, they are repeated indefinitely; with 0, only a few are sent."""
+    """The maximum interval between gratuitous ARPs, in seconds. If set, they are repeated indefinitely; with 0, only a
+    few are sent.
+    """
 
     arp_nd_max_timeout_sec = Number("arp-nd-max-timeout-sec", 0, _UINT32, 16, readers=(AGENT,))
-    """The maximum interval between ARP and ND requests for next hops of ECMP routes, in seconds; with 0, only five are sent."""
+    """The maximum interval between ARP and ND requests for next hops of ECMP routes, in seconds; with 0, only five are
+    sent.
+    """
 
-    dynamic_routing_port_mapping = Text("dynamic-routing-port-mapping", "`PORT:DEVICE`, separated by commas", readers=(AGENT,))
+    dynamic_routing_port_mapping = Text(
+        "dynamic-routing-port-mapping", "`PORT:DEVICE`, separated by commas", readers=(AGENT,)
+    )
     """Maps the names in router ports' `dynamic-routing-port-name` to network devices."""
 
     ovn_evpn_vxlan_ports = Text("ovn-evpn-vxlan-ports", "UDP ports, separated by commas", readers=(AGENT,))
@@ -144,36 +154,46 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """Let the kernel forward packets. False is the same as `datapath-provider=python`."""
 
     datapath_provider = Choice(
-        "datapath-provider", "auto", "module", "ebpf", "shortcuts", "python", default="auto", readers=(SWITCH,), only_here=True
+        "datapath-provider",
+        "auto",
+        "module",
+        "ebpf",
+        "shortcuts",
+        "python",
+        default="auto",
+        readers=(SWITCH,),
+        only_here=True,
     )
-    """The datapath: Linux's openvswitch module, eBPF programs, or Python in ovs-vswitchd. `auto` uses the module if the host has it,
-    unless ovs-vswitchd has used another datapath since the host was booted. Otherwise it uses eBPF, if the kernel accepts the
-    programs. `shortcuts` is a former name of `ebpf`.
+    """The datapath: Linux's openvswitch module, eBPF programs, or Python in ovs-vswitchd. `auto` uses the module if the
+    host has it, unless ovs-vswitchd has used another datapath since the host was booted. Otherwise it uses eBPF, if the
+    kernel accepts the programs. `shortcuts` is a former name of `ebpf`.
     """
 
     flow_restore_wait = Flag("flow-restore-wait", readers=(SWITCH, AGENT))
-    """If this is true when ovs-vswitchd starts, it handles no packets and connects to no controllers until the key is false or removed.
-    Meanwhile the kernel forwards by the datapath flows of the previous process, and the OpenFlow flows can be restored.
+    """If this is true when ovs-vswitchd starts, it handles no packets and connects to no controllers until the key is
+    false or removed. Meanwhile the kernel forwards by the datapath flows of the previous process, and the OpenFlow
+    flows can be restored.
     """
 
     enable_statistics = Flag("enable-statistics", readers=(SWITCH,))
-    """Write the keys `cpu`, `load_average` and `memory` of the column `statistics` every five seconds. The keys for processes and file
-    systems are not written."""
+    """Write the keys `cpu`, `load_average` and `memory` of the column `statistics` every five seconds. The keys for
+    processes and file systems are not written.
+    """
 
     vlan_limit = Number("vlan-limit", 0, _UINT32, 1, readers=(SWITCH,))
     """The number of VLAN tags that flows can match; 0 means the maximum, 2."""
 
     max_idle = Number("max-idle", 500, _UINT32, 10000, readers=(SWITCH,))
-    """Milliseconds after which an unused megaflow is removed. Without this key, the eBPF and Python datapaths keep up to 12,000 unused
-    megaflows for ten minutes.
+    """Milliseconds after which an unused megaflow is removed. Without this key, the eBPF and Python datapaths keep up
+    to 12,000 unused megaflows for ten minutes.
     """
 
     flow_limit = Number("flow-limit", 0, _UINT32, 200_000, readers=(SWITCH,))
     """The maximum number of megaflows. At the limit, packets that match no megaflow stay on the slow path."""
 
     stall_limit = Number("stall-limit", 0, 3600, 30, readers=(SWITCH,), only_here=True)
-    """Seconds for which BFD and LACP continue while ovs-vswitchd makes no progress. With 0, they run in its main loop instead of a
-    separate process.
+    """Seconds for which BFD and LACP continue while ovs-vswitchd makes no progress. With 0, they run in its main loop
+    instead of a separate process.
     """
 
     bundle_idle_timeout = Number("bundle-idle-timeout", 0, _UINT32, 10, readers=(SWITCH,))
@@ -201,8 +221,8 @@ class SwitchSettings(Settings, of="Open_vSwitch.other_config"):
     """No effect: counters in the database are brought up to date every five seconds."""
 
     ovn_chassis_idx = Text("ovn-chassis-idx-", "a character, or nothing", readers=(AGENT,))
-    """Written by ovn-controller, with the chassis name appended to the key: an index that keeps tunnel names unique among the
-    ovn-controller instances on this host.
+    """Written by ovn-controller, with the chassis name appended to the key: an index that keeps tunnel names unique
+    among the ovn-controller instances on this host.
     """
 
 
@@ -216,8 +236,8 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """Let NORMAL forward frames to the reserved multicast addresses, such as those of STP."""
 
     hwaddr = Text("hwaddr", _MAC, readers=(SWITCH,))
-    """The MAC address of the bridge's local port. By default it is the lowest address of the bridge's network cards, or else derived
-    from the bridge's uuid.
+    """The MAC address of the bridge's local port. By default it is the lowest address of the bridge's network cards, or
+    else derived from the bridge's uuid.
     """
 
     mac_aging_time = Number("mac-aging-time", 1, _UINT32, 300, readers=(SWITCH,))
@@ -236,8 +256,8 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """The maximum number of learned MAC addresses."""
 
     disable_in_band = Flag("disable-in-band", readers=())
-    """Written by ovn-controller, so that Open vSwitch adds no hidden flows for reaching controllers. pyovn's ovs-vswitchd never adds
-    any.
+    """Written by ovn-controller, so that Open vSwitch adds no hidden flows for reaching controllers. pyovn's
+    ovs-vswitchd never adds any.
     """
 
     stp_system_id = Text("stp-system-id", _MAC, readers=(SWITCH,))
@@ -253,7 +273,9 @@ class BridgeConfig(Settings, of="Bridge.other_config"):
     """STP, as the root: the lifetime of a BPDU, in seconds. A value below 2 * (hello time + 1) is raised to that."""
 
     stp_forward_delay = Number("stp-forward-delay", 4, 30, 15, readers=(SWITCH,))
-    """STP, as the root: the seconds for which a port listens, and then learns. A value below maximum age / 2 + 1 is raised to that."""
+    """STP, as the root: the seconds for which a port listens, and then learns. A value below maximum age / 2 + 1 is
+    raised to that.
+    """
 
     rstp_address = Text("rstp-address", _MAC, readers=(SWITCH,))
     """RSTP: the address in the bridge's identifier; by default the bridge's own."""
@@ -305,10 +327,14 @@ class PortConfig(Settings, of="Port.other_config"):
     """LACP: the system's address; by default the bridge's own."""
 
     lacp_system_priority = Number("lacp-system-priority", 1, 65535, readers=(SWITCH,))
-    """LACP: the system priority; the system with the lower number selects the links. The default is 65534 for a bond, otherwise 65535."""
+    """LACP: the system priority; the system with the lower number selects the links. The default is 65534 for a bond,
+    otherwise 65535.
+    """
 
     lacp_time = Choice("lacp-time", "slow", "fast", default="slow", readers=(SWITCH,))
-    """LACP: ask the partner to send an LACPDU every 30 s (`slow`) or every second (`fast`). A link expires after three missed LACPDUs."""
+    """LACP: ask the partner to send an LACPDU every 30 s (`slow`) or every second (`fast`). A link expires after three
+    missed LACPDUs.
+    """
 
     lacp_fallback_ab = Flag("lacp-fallback-ab", readers=(SWITCH,))
     """LACP: fall back to `active-backup` while there is no LACP partner. If false, such a bond forwards no traffic."""
@@ -317,11 +343,13 @@ class PortConfig(Settings, of="Port.other_config"):
     """STP: if false, the port does not take part in the spanning tree and always forwards."""
 
     stp_port_num = Number("stp-port-num", 1, 255, readers=(SWITCH,))
-    """STP: the port number in the port identifier; by default the OpenFlow port number, if that is free and in range."""
+    """STP: the port number in the port identifier; by default the OpenFlow port number, if that is free and
+    in range.
+    """
 
     stp_port_priority = Number("stp-port-priority", 0, 255, 128, readers=(SWITCH,))
-    """STP: the port priority. Among paths of equal cost, the neighboring bridge chooses the path through the port with the lowest
-    value.
+    """STP: the port priority. Among paths of equal cost, the neighboring bridge chooses the path through the port with
+    the lowest value.
     """
 
     stp_path_cost = Number("stp-path-cost", 1, 65535, readers=(SWITCH,))
@@ -331,11 +359,13 @@ class PortConfig(Settings, of="Port.other_config"):
     """RSTP: if false, the port does not take part in the spanning tree and always forwards."""
 
     rstp_port_num = Number("rstp-port-num", 1, 4095, readers=(SWITCH,))
-    """RSTP: the port number in the port identifier; by default the OpenFlow port number, if that is free and in range."""
+    """RSTP: the port number in the port identifier; by default the OpenFlow port number, if that is free
+    and in range.
+    """
 
     rstp_port_priority = Number("rstp-port-priority", 0, 240, 128, readers=(SWITCH,))
-    """RSTP: the port priority, rounded down to a multiple of 16. Among paths of equal cost, the neighboring bridge chooses the path
-    through the port with the lowest value.
+    """RSTP: the port priority, rounded down to a multiple of 16. Among paths of equal cost, the neighboring bridge
+    chooses the path through the port with the lowest value.
     """
 
     rstp_path_cost = Number("rstp-path-cost", 1, 200_000_000, readers=(SWITCH,))
@@ -351,7 +381,9 @@ class PortConfig(Settings, of="Port.other_config"):
     """RSTP: when this becomes true, a port that has fallen back to STP tries RSTP again."""
 
     rstp_admin_p2p_mac = Number("rstp-admin-p2p-mac", 0, 2, 1, readers=(SWITCH,))
-    """RSTP: whether the link is point-to-point, which rapid transitions require: 0 no, 1 yes, 2 yes unless it is half-duplex."""
+    """RSTP: whether the link is point-to-point, which rapid transitions require: 0 no, 1 yes, 2 yes unless it is
+    half-duplex.
+    """
 
     rstp_admin_port_state = Flag("rstp-admin-port-state", True, readers=(SWITCH,))
     """RSTP: with false, the port is disabled."""
@@ -546,8 +578,8 @@ class BridgeIds(Settings, of="Bridge.external_ids"):
     """When the flows for `ovn-nb-cfg` were installed, in ms since 1970."""
 
     ct_zone = Number("ct-zone-", 0, 65535, readers=(AGENT,))
-    """The conntrack zone of a logical port or of a datapath's NAT, whose name is appended to the key. It is stored so that it survives
-    restarts.
+    """The conntrack zone of a logical port or of a datapath's NAT, whose name is appended to the key. It is stored so
+    that it survives restarts.
     """
 
 
@@ -592,10 +624,14 @@ class InterfaceConfig(Settings, of="Interface.other_config"):
     """LACP: the port id of the link; by default its OpenFlow port number."""
 
     lacp_port_priority = Number("lacp-port-priority", 1, 65535, 65535, readers=(SWITCH,))
-    """LACP: the port priority. If a bond's links lead to several partners, the partner of the link with the lowest value is used."""
+    """LACP: the port priority. If a bond's links lead to several partners, the partner of the link with the lowest
+    value is used.
+    """
 
     lacp_aggregation_key = Number("lacp-aggregation-key", 1, 65535, readers=(SWITCH,))
-    """LACP: only links with the same key are used together; by default the lowest OpenFlow number among the port's interfaces."""
+    """LACP: only links with the same key are used together; by default the lowest OpenFlow number among the port's
+    interfaces.
+    """
 
 
 class IPFIXConfig(Settings, of="IPFIX.other_config"):
@@ -608,7 +644,9 @@ class IPFIXConfig(Settings, of="IPFIX.other_config"):
     """With `Bridge.ipfix`, sample packets when a port sends them."""
 
     virtual_obs_id = Text("virtual_obs_id", readers=(SWITCH,))
-    """A name for the observation point. It is not supported: ovs-vswitchd reports that, and sends records without it."""
+    """A name for the observation point. It is not supported: ovs-vswitchd reports that, and sends records
+    without it.
+    """
 
 
 class MirrorIds(Settings, of="Mirror.external_ids"):

@@ -1,5 +1,7 @@
-"""OVSDB schema hardware_vtep: a hardware VTEP gateway and its logical networks. Tables are classes, columns are attributes, and the
-sentence below each is its entry in the manual."""
+"""OVSDB schema hardware_vtep: a hardware VTEP gateway and its logical networks.
+
+Tables are classes, columns are attributes, and the sentence below each is its entry in the manual.
+"""
 
 from __future__ import annotations
 

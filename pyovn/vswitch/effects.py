@@ -1,4 +1,6 @@
-"""The I/O requests (effects) that a `Switch` makes to the process that runs it, and the events that the process passes back."""
+"""The I/O requests (effects) that a `Switch` makes to the process that runs it, and the events that the process passes
+back.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +26,8 @@ class Transmit(NamedTuple):
 class Udp(NamedTuple):
     """Send a tunnel datagram. Addresses are numbers, and `local` 0 leaves the source address to routing.
 
-    `port` is the destination UDP port, or 0 for GRE, and `source` is the source port. If `size` is set, the payload holds several
-    datagrams of that length; the last may be shorter.
+    `port` is the destination UDP port, or 0 for GRE, and `source` is the source port. If `size` is set, the payload
+    holds several datagrams of that length; the last may be shorter.
     """
 
     local: int
@@ -48,7 +50,10 @@ class Udp(NamedTuple):
         """Split the payload into individual datagrams, for a sender without segmentation offload."""
         if not self.size:
             return [self]
-        return [self._replace(payload=self.payload[at : at + self.size], size=0) for at in range(0, len(self.payload), self.size)]
+        return [
+            self._replace(payload=self.payload[at : at + self.size], size=0)
+            for at in range(0, len(self.payload), self.size)
+        ]
 
 
 class AgentAddress(NamedTuple):
@@ -82,7 +87,8 @@ class OpenDevice(NamedTuple):
 
 
 class SetDevice(NamedTuple):
-    """Change settings of an open device; 0 and None leave a setting unchanged. The reply is `DeviceSet`, unless `may_fail` is set.
+    """Change settings of an open device; 0 and None leave a setting unchanged. The reply is `DeviceSet`, unless
+    `may_fail` is set.
 
     If `up` is refused, `DeviceChanged` reports the state that the device still has.
     """
@@ -111,7 +117,9 @@ class UseDatapath(NamedTuple):
     """Choose a datapath provider, for `Switch.use_datapath`."""
 
     provider: str
-    """The value of `other_config:datapath-provider`. An empty string leaves the host's datapath to another ovs-vswitchd."""
+    """The value of `other_config:datapath-provider`. An empty string leaves the host's datapath to another
+    ovs-vswitchd.
+    """
     reason: str = ""
     """The setting that rules out the openvswitch module, or an empty string."""
     bridges: tuple[str, ...] = ()
@@ -198,7 +206,10 @@ class Outgoing(NamedTuple):
 
 
 class Unsent(NamedTuple):
-    """The kernel refused to send a frame or datagram. If a datagram was too long, `mtu` is the path MTU and `local` its source address."""
+    """The kernel refused to send a frame or datagram.
+
+    If a datagram was too long, `mtu` is the path MTU and `local` its source address.
+    """
 
     effect: Transmit | Udp
     mtu: int = 0
@@ -243,7 +254,10 @@ class DeviceChanged(NamedTuple):
 
 
 class Examined(NamedTuple):
-    """The host's status information about a device, or about the route of a tunnel. `error` describes a fault, if any."""
+    """The host's status information about a device, or about the route of a tunnel.
+
+    `error` describes a fault, if any.
+    """
 
     status: Mapping[str, str] = MappingProxyType({})
     link_speed: int | None = None

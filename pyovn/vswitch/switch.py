@@ -1,7 +1,8 @@
-"""The core of ovs-vswitchd as a state machine without I/O (`Machine`), configured by a database and controlled by OpenFlow sessions.
+"""The core of ovs-vswitchd as a state machine without I/O (`Machine`), configured by a database and controlled by
+OpenFlow sessions.
 
-`Switch.receive` takes an interface's name with a frame (bytes, or `OffloadedFrame`), an upcall (`DpPacket`) or a device event. The
-name is None for a tunnel datagram, a tunnel's upcall, or a packet that the kernel refused to send.
+`Switch.receive` takes an interface's name with a frame (bytes, or `OffloadedFrame`), an upcall (`DpPacket`) or a device
+event. The name is None for a tunnel datagram, a tunnel's upcall, or a packet that the kernel refused to send.
 """
 
 from __future__ import annotations
@@ -59,7 +60,9 @@ from pyovn.vswitch.tables.lifetimes import expire_rules
 COUNTERS_INTERVAL_S = 5.0
 """The interval at which changed interface counters are written to the database."""
 REPORT_PAUSE_S = 0.5
-"""The time between status updates to the database while many ports are being configured, and after a failed transaction."""
+"""The time between status updates to the database while many ports are being configured, and after a failed
+transaction.
+"""
 EXPIRY_PAUSE_S = 0.5
 """The minimum time between two revalidator rounds that are requested to check flow timeouts."""
 
@@ -80,11 +83,15 @@ class Switch:
         self.has_output = False
         """Whether there is output for a controller or the database; reset by the caller that delivers it."""
         self.leads = False
-        """Whether this ovs-vswitchd holds the database's lock and the host's devices, and so applies the configuration."""
+        """Whether this ovs-vswitchd holds the database's lock and the host's devices, and so applies the
+        configuration.
+        """
         self.may_lead = True
         """False while the ovs-vswitchd that had the database's lock before still uses the host's devices."""
         self.is_host_busy: Callable[[], bool] = bool
-        """Whether the host has yet to carry out a request about devices. A host that does so in the background sets this."""
+        """Whether the host has yet to carry out a request about devices. A host that does so in the background sets
+        this.
+        """
         self.packet_ins = 0
         """The number of packet-ins that received packets have caused."""
         self._pending: Pending | None = None
@@ -137,8 +144,8 @@ class Switch:
             return 1
 
     def _lose_packet(self, port: str | None, error: Exception) -> None:
-        """Log an exception raised while processing a packet, and count that packet as a receive error, so that one packet cannot stop
-        ovs-vswitchd.
+        """Log an exception raised while processing a packet, and count that packet as a receive error, so that one
+        packet cannot stop ovs-vswitchd.
         """
         self.userspace.trail = None
         log_skipped(f"a packet from {port or 'a tunnel'}", error)
@@ -193,8 +200,9 @@ class Switch:
         bonds.tick(self.ofproto.bonds, self._bond_changed, partial(send_own, self.ofproto, now), now)
 
     def _follow_database(self, now: float) -> None:
-        """Apply configuration changes. While another ovs-vswitchd has the database's lock, run no bridges. A lost database connection
-        changes nothing.
+        """Apply configuration changes.
+
+        While another ovs-vswitchd has the database's lock, run no bridges. A lost database connection changes nothing.
         """
         if not self.store.synced:
             return
@@ -224,8 +232,9 @@ class Switch:
             collectors.configure(self.ofproto, self.store, self.applied.now)
 
     def use_datapath(self, datapath: Datapath) -> None:
-        """Change to another datapath, whose provider has already opened the ports' devices. OpenFlow flows are kept, but megaflows and
-        connections are not.
+        """Change to another datapath, whose provider has already opened the ports' devices.
+
+        OpenFlow flows are kept, but megaflows and connections are not.
         """
         ofproto = self.ofproto
         finish(revalidator.forget_points(ofproto))
@@ -254,7 +263,12 @@ class Switch:
         """The next deadline of flows, connections, addresses, link protocols, controllers or counters."""
         ofproto = self.ofproto
         is_sweeping = ofproto.changes.revalidated != ofproto.changes.version
-        if self.agent.is_behind or is_sweeping or self.applied.steps or (self.applied.is_outdated and self.store.synced):
+        if (
+            self.agent.is_behind
+            or is_sweeping
+            or self.applied.steps
+            or (self.applied.is_outdated and self.store.synced)
+        ):
             return 0.0
         protocols = () if ofproto.awaits_flows else (ofproto.bonds.at, link_protocols.due(self.applied))
         parts = (self.userspace.due(), ofproto.rounds.at, *protocols)
@@ -263,7 +277,9 @@ class Switch:
         return min(rules_at, self._macs_at, self._silence.at, self._counters_at, self._report_due(), *parts, *exports)
 
     def _bond_changed(self, bond: Bond) -> None:
-        """Revalidate the bridge's megaflows and update the database, after a bond has moved traffic between its members."""
+        """Revalidate the bridge's megaflows and update the database, after a bond has moved traffic between its
+        members.
+        """
         invalidate(self.ofproto.changes, ports_of(self.ofproto.bridges[bond.bridge]), BOND_CHANGED)
         self._news = True
 
@@ -309,7 +325,10 @@ class Switch:
                 self._macs_at = min(self._macs_at, bridge.snooping.due())
 
     def _expire_rules(self, now: float) -> None:
-        """Expire flows. Timeouts depend on the datapath's counters, so with many megaflows, flows expire after the next round."""
+        """Expire flows.
+
+        Timeouts depend on the datapath's counters, so with many megaflows, flows expire after the next round.
+        """
         ofproto = self.ofproto
         if has_few_megaflows(ofproto):
             rounds.refresh(ofproto, now)
@@ -342,10 +361,13 @@ class Switch:
         return bool(self._news or self.applied.unreported or self.ofproto.liveness.news)
 
     def _report_due(self) -> float:
-        """The time of the next status update to the database. No update is due while a transaction is pending, because the local
-        replica is outdated then.
+        """The time of the next status update to the database.
+
+        No update is due while a transaction is pending, because the local replica is outdated then.
         """
-        if not (self._has_report and self.leads and self.store.connected) or (self._pending is not None and not self._pending.done):
+        if not (self._has_report and self.leads and self.store.connected) or (
+            self._pending is not None and not self._pending.done
+        ):
             return NEVER
         return self._pause_ends if self._is_refused or self.applied.steps or self.is_host_busy() else 0.0
 

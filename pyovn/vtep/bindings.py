@@ -1,7 +1,8 @@
-"""Binds ports of type `vtep`, each of which connects a VTEP's logical switch to a logical network (ovn-nb(5), Logical_Switch_Port).
+"""Binds ports of type `vtep`, each of which connects a VTEP's logical switch to a logical network (ovn-nb(5),
+Logical_Switch_Port).
 
-A VTEP's logical switch belongs to one logical network, and has one port there for each physical switch. If several ports compete, the
-one that is already bound wins.
+A VTEP's logical switch belongs to one logical network, and has one port there for each physical switch. If several
+ports compete, the one that is already bound wins.
 """
 
 from __future__ import annotations
@@ -22,11 +23,17 @@ def is_vtep(row: sb.PortBinding) -> bool:
 @query
 def candidates(db: Engine, logical_switch: str) -> tuple[sb.PortBinding, ...]:
     """The `vtep` ports that name a VTEP's logical switch: bound ports first, then by name."""
-    rows = [db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "options", (PortOptions.vtep_logical_switch, logical_switch))]
+    rows = [
+        db.get(sb.PortBinding, ref)
+        for ref in db.find(sb.PortBinding, "options", (PortOptions.vtep_logical_switch, logical_switch))
+    ]
     found = [
-        row for row in rows
-        if row and is_vtep(row) and logical_switch in (logical_switches(db, PortOptions.vtep_physical_switch(row.options)) or ())
-    ]  # fmt: skip
+        row
+        for row in rows
+        if row
+        and is_vtep(row)
+        and logical_switch in (logical_switches(db, PortOptions.vtep_physical_switch(row.options)) or ())
+    ]
     return tuple(sorted(found, key=lambda row: (row.chassis is None, row.logical_port)))
 
 
@@ -39,7 +46,9 @@ def datapath(db: Engine, logical_switch: str) -> str | None:
 
 @query
 def winner(db: Engine, logical_switch: str, physical_switch: str) -> sb.PortBinding | None:
-    """The Port_Binding that is to be bound for a VTEP logical switch on a physical switch; None if no suitable port names both."""
+    """The Port_Binding that is to be bound for a VTEP logical switch on a physical switch; None if no suitable port
+    names both.
+    """
     network = datapath(db, logical_switch)
     for row in candidates(db, logical_switch):
         if row.options.get(PortOptions.vtep_physical_switch) == physical_switch and row.datapath == network:
@@ -88,8 +97,9 @@ def conflict(db: Engine, ref: str) -> Iterator[str]:
     if network != row.datapath:
         here, there = (db.get(sb.DatapathBinding, each) if each else None for each in (network, row.datapath))
         yield (
-            f"{where} datapath (with tunnel key {here.tunnel_key if here else 0}), ignore logical port ({row.logical_port}) "
-            f"which belongs to logical datapath (with tunnel key {there.tunnel_key if there else 0})"
+            f"{where} datapath (with tunnel key {here.tunnel_key if here else 0}), ignore logical port "
+            f"({row.logical_port}) which belongs to logical datapath (with tunnel key "
+            f"{there.tunnel_key if there else 0})"
         )
     elif best is not None and best.uuid != ref:
         yield f"{where} port ({best.logical_port}), ignore logical port ({row.logical_port})"
@@ -104,5 +114,6 @@ def tunnel_key(db: Engine, ref: str) -> Iterator[Edit]:
     network = db.get(sb.DatapathBinding, found[0].datapath) if found and found[0].chassis else None
     yield from differing(row, tunnel_key=network.tunnel_key if network else 0)
     if network:
-        # Make the VTEP itself replicate broadcast, unknown unicast and multicast frames, because OVN has no service node.
+        # Make the VTEP itself replicate broadcast, unknown unicast and multicast frames, because OVN has no service
+        # node.
         yield from differing(row, replication_mode="source_node")

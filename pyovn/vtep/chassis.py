@@ -13,8 +13,9 @@ from pyovn.schemas.sb_settings import ChassisConfig, EncapOptions
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """An internal row that remembers a physical switch with a Chassis row, so that the chassis can be removed later. `uuid` is the switch's
-    name.
+    """An internal row that remembers a physical switch with a Chassis row, so that the chassis can be removed later.
+
+    `uuid` is the switch's name.
     """
 
     uuid: str
@@ -29,7 +30,9 @@ def chassis_named(db: Engine, name: str) -> str | None:
 
 @query
 def logical_switches(db: Engine, name: str) -> tuple[str, ...] | None:
-    """The names of the logical switches that are bound to a VLAN on the physical switch `name`; None if that switch does not exist."""
+    """The names of the logical switches that are bound to a VLAN on the physical switch `name`; None if that switch
+    does not exist.
+    """
     found = db.find(vtep.PhysicalSwitch, "name", name)
     switch = db.get(vtep.PhysicalSwitch, found[0]) if found else None
     if switch is None:
@@ -44,7 +47,9 @@ def encaps(db: Engine, ref: str) -> tuple[tuple[str, str, bool], ...]:
     """The (type, IP address, uses checksums) of each of a chassis's encapsulations."""
     row = db.get(sb.Chassis, ref)
     found = [db.get(sb.Encap, encap) for encap in row.encaps] if row else []
-    return tuple((encap.type, encap.ip, encap.options.get(EncapOptions.csum, "true") == "true") for encap in found if encap)
+    return tuple(
+        (encap.type, encap.ip, encap.options.get(EncapOptions.csum, "true") == "true") for encap in found if encap
+    )
 
 
 def chassis(db: Engine, ref: str) -> Iterator[Edit]:
@@ -53,13 +58,19 @@ def chassis(db: Engine, ref: str) -> Iterator[Edit]:
     if switch is None:
         return
     address = switch.tunnel_ips[0] if switch.tunnel_ips else ""
-    endpoint = New(sb.Encap, (("type", "vxlan"), ("ip", address), ("options", (("csum", "false"),)), ("chassis_name", switch.name)))
+    endpoint = New(
+        sb.Encap, (("type", "vxlan"), ("ip", address), ("options", (("csum", "false"),)), ("chassis_name", switch.name))
+    )
     found = chassis_named(db, switch.name)
     row = db.get(sb.Chassis, found) if found else None
     names = logical_switches(db, switch.name) or ()
     if row is None:
         yield new(
-            sb.Chassis, name=switch.name, encaps=(endpoint,), other_config={ChassisConfig.is_vtep: "true"}, vtep_logical_switches=names
+            sb.Chassis,
+            name=switch.name,
+            encaps=(endpoint,),
+            other_config={ChassisConfig.is_vtep: "true"},
+            vtep_logical_switches=names,
         )
         return
     if encaps(db, row.uuid) != (("vxlan", address, False),):

@@ -21,10 +21,16 @@ log = logging.getLogger("gateway")
 VTEP_PORTS = some(sb.PortBinding, bindings.is_vtep)
 
 EDITS = each(
-    (vtep.PhysicalSwitch, chassis.chassis), (Seen, chassis.leftover), (VTEP_PORTS, bindings.binding),
-    (vtep.PhysicalSwitch, bindings.release), (vtep.LogicalSwitch, bindings.tunnel_key), (remotes.HOSTED, remotes.unicast),
-    (vtep.UcastMacsRemote, remotes.stale_unicast), (vtep.LogicalSwitch, remotes.flooded), (vtep.McastMacsRemote, remotes.stale_flooded),
-)  # fmt: skip
+    (vtep.PhysicalSwitch, chassis.chassis),
+    (Seen, chassis.leftover),
+    (VTEP_PORTS, bindings.binding),
+    (vtep.PhysicalSwitch, bindings.release),
+    (vtep.LogicalSwitch, bindings.tunnel_key),
+    (remotes.HOSTED, remotes.unicast),
+    (vtep.UcastMacsRemote, remotes.stale_unicast),
+    (vtep.LogicalSwitch, remotes.flooded),
+    (vtep.McastMacsRemote, remotes.stale_flooded),
+)
 
 CONFLICTS = each((VTEP_PORTS, bindings.conflict), (remotes.HOSTED, remotes.duplicate))
 """Log messages about ports that are ignored because they conflict with other ports."""
@@ -32,10 +38,16 @@ CONFLICTS = each((VTEP_PORTS, bindings.conflict), (remotes.HOSTED, remotes.dupli
 TABLES: dict[str, tuple[type, ...]] = {
     sb.__name__: (sb.SBGlobal, sb.Chassis, sb.Encap, sb.DatapathBinding, sb.PortBinding),
     vtep.__name__: (
-        vtep.Global, vtep.PhysicalSwitch, vtep.PhysicalPort, vtep.LogicalSwitch, vtep.UcastMacsRemote, vtep.McastMacsRemote,
-        vtep.PhysicalLocator, vtep.PhysicalLocatorSet,
+        vtep.Global,
+        vtep.PhysicalSwitch,
+        vtep.PhysicalPort,
+        vtep.LogicalSwitch,
+        vtep.UcastMacsRemote,
+        vtep.McastMacsRemote,
+        vtep.PhysicalLocator,
+        vtep.PhysicalLocatorSet,
     ),
-}  # fmt: skip
+}
 
 
 class Gateway(Editor):
@@ -58,7 +70,9 @@ class Gateway(Editor):
         return [mismatch] if mismatch else sorted(self.db.items(CONFLICTS))
 
     def _mismatch(self) -> str:
-        """A log message if `ovn-match-northd-version` is set and ovn-northd has another version, which blocks all writes; otherwise ""."""
+        """A log message if `ovn-match-northd-version` is set and ovn-northd has another version, which blocks all
+        writes; otherwise "".
+        """
         if self.setting(HostIds.ovn_match_northd_version) != "true":
             return ""
         rows = [self.db.get(sb.SBGlobal, ref) for ref in self.db.every(sb.SBGlobal)]
@@ -72,8 +86,14 @@ class Gateway(Editor):
         self.is_leaving = self._has_changes = True
 
     def remember(self) -> None:
-        """Remember the names of physical switches with a chassis, so that the chassis can be removed when its switch is deleted."""
-        present = {row.name for row in (self.db.get(vtep.PhysicalSwitch, ref) for ref in self.db.every(vtep.PhysicalSwitch)) if row}
+        """Remember the names of physical switches with a chassis, so that the chassis can be removed when its switch is
+        deleted.
+        """
+        present = {
+            row.name
+            for row in (self.db.get(vtep.PhysicalSwitch, ref) for ref in self.db.every(vtep.PhysicalSwitch))
+            if row
+        }
         for name in present | set(self.db.every(Seen)):
             has_chassis = chassis_named(self.db, name) is not None
             is_known = self.db.get(Seen, name) is not None
@@ -81,7 +101,10 @@ class Gateway(Editor):
                 self.db.feed([Fed(Seen, name, None, Seen(name))])
             elif is_known and not has_chassis:
                 if name in present and not self.is_leaving:
-                    log.warning("Chassis for VTEP physical switch (%s) disappears, maybe deleted by ovn-sbctl, adding it back", name)
+                    log.warning(
+                        "Chassis for VTEP physical switch (%s) disappears, maybe deleted by ovn-sbctl, adding it back",
+                        name,
+                    )
                 self.db.feed([Fed(Seen, name, Seen(name), None)])
 
     def missing(self) -> Collection[Edit]:
@@ -96,7 +119,10 @@ class Gateway(Editor):
         for switch in (self.db.get(vtep.PhysicalSwitch, ref) for ref in self.db.every(vtep.PhysicalSwitch)):
             found = chassis_named(self.db, switch.name) if switch else None
             if found:
-                yield from (Put(sb.PortBinding, port, "chassis", None) for port in self.db.find(sb.PortBinding, "chassis", found))
+                yield from (
+                    Put(sb.PortBinding, port, "chassis", None)
+                    for port in self.db.find(sb.PortBinding, "chassis", found)
+                )
                 yield Remove(sb.Chassis, found)
         for row in (self.db.get(vtep.LogicalSwitch, ref) for ref in self.db.every(vtep.LogicalSwitch)):
             if row and row.tunnel_key is not None:

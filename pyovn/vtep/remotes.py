@@ -33,8 +33,9 @@ def port_named(db: Engine, name: str) -> sb.PortBinding | None:
 
 
 def _network(db: Engine, row: sb.PortBinding) -> str | None:
-    """The UUID of the datapath on which a port's MAC addresses are reachable. For a chassis-redirect port, that is the switch attached to
-    its router port.
+    """The UUID of the datapath on which a port's MAC addresses are reachable.
+
+    For a chassis-redirect port, that is the switch attached to its router port.
     """
     if row.type != "chassisredirect":
         return row.datapath
@@ -44,7 +45,9 @@ def _network(db: Engine, row: sb.PortBinding) -> str | None:
 
 
 def hosted(db: Engine, ref: str) -> Iterator[tuple[MacKey, tuple[str, str]]]:
-    """Yields ((datapath, MAC address), (port name, host's VXLAN address)) for each MAC address of a bound port, and for `UNKNOWN`."""
+    """Yields ((datapath, MAC address), (port name, host's VXLAN address)) for each MAC address of a bound port, and for
+    `UNKNOWN`.
+    """
     row = db.get(sb.PortBinding, ref)
     if row is None or row.chassis is None or is_vtep(row):
         return
@@ -144,7 +147,11 @@ def stale_flooded(db: Engine, ref: str) -> Iterator[Edit]:
         return
     addresses = _locators(db, row.logical_switch)
     present = db.get(vtep.PhysicalLocatorSet, row.locator_set)
-    if not addresses or row.MAC != UNKNOWN or _existing(db, vtep.McastMacsRemote, UNKNOWN, row.logical_switch)[0] != ref:
+    if (
+        not addresses
+        or row.MAC != UNKNOWN
+        or _existing(db, vtep.McastMacsRemote, UNKNOWN, row.logical_switch)[0] != ref
+    ):
         yield Remove(vtep.McastMacsRemote, ref)
     elif present is None or tuple(sorted(address_of(db, each) for each in present.locators)) != addresses:
         yield from differing(row, locator_set=_locator_set(db, addresses))
@@ -156,6 +163,6 @@ def duplicate(db: Engine, key: MacKey) -> Iterator[str]:
     first, *others = HOSTED(db, key) or (("", ""),)
     for port, _ in others if mac != UNKNOWN and ATTACHED(db, network) else ():
         yield (
-            f"MAC address ({mac}) has already been known to be on logical port ({first[0]}) in the same logical datapath, "
-            f"so just ignore this logical port ({port})"
+            f"MAC address ({mac}) has already been known to be on logical port ({first[0]}) in the same logical "
+            f"datapath, so just ignore this logical port ({port})"
         )

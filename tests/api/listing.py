@@ -1,4 +1,5 @@
-"""Lists the package's stable API: each promised name with its parameters, as a line such as `pyovn.packet.arp:parse(data)`.
+"""Lists the package's stable API: each promised name with its parameters, as a line such as
+`pyovn.packet.arp:parse(data)`.
 
 `python -m tests.api.listing` adds new names to the stored listing. It never removes a line.
 """
@@ -18,12 +19,19 @@ from msgspec import NODEFAULT, Struct
 
 STORED = Path(__file__).with_name("promised.txt")
 PACKAGES = ("ovsdb", "schemas", "query", "openflow", "packet", "logical")
-"""The packages with a stable API. A name in them is promised if it is in the stored listing or in its module's `__all__`."""
+"""The packages with a stable API. A name in them is promised if it is in the stored listing or in its module's
+`__all__`.
+"""
 LAB = (
-    "pyovn.lab.node:Node", "pyovn.lab.machine:Machine", "pyovn.lab.guest:Guest", "pyovn.lab.shell:Outcome",
-    "pyovn.lab.frames:CapturedFrames", "pyovn.lab.ping:Options", "pyovn.lab.real.lab_sockets:Sockets",
+    "pyovn.lab.node:Node",
+    "pyovn.lab.machine:Machine",
+    "pyovn.lab.guest:Guest",
+    "pyovn.lab.shell:Outcome",
+    "pyovn.lab.frames:CapturedFrames",
+    "pyovn.lab.ping:Options",
+    "pyovn.lab.real.lab_sockets:Sockets",
     "pyovn.lab.real.lab_sockets:Zone",
-)  # fmt: skip
+)
 """The classes of objects that `pyovn.lab` and the pytest fixtures return, which are promised too."""
 POSITIONAL = (Parameter.POSITIONAL_ONLY, Parameter.POSITIONAL_OR_KEYWORD)
 VARIADIC = (Parameter.VAR_POSITIONAL, Parameter.VAR_KEYWORD)
@@ -60,12 +68,19 @@ def members(cls):
         names |= {*vars(base), *vars(base).get("__annotations__", ())}
         if inspect.isfunction(init := vars(base).get("__init__")):
             steps = list(dis.get_instructions(init))
-            names |= {step.argval for load, step in pairwise(steps) if step.opname == "STORE_ATTR" and "self" in str(load.argval)}
+            names |= {
+                step.argval
+                for load, step in pairwise(steps)
+                if step.opname == "STORE_ATTR" and "self" in str(load.argval)
+            }
     return {name for name in names if not name.startswith("_")}
 
 
 def fields(struct):
-    """A `Struct`'s fields as parameters. `inspect.signature` would evaluate annotations that may be imported only for type checking."""
+    """A `Struct`'s fields as parameters.
+
+    `inspect.signature` would evaluate annotations that may be imported only for type checking.
+    """
     names = struct.__struct_fields__
     defaults = struct.__struct_defaults__
     for name, default in zip(names, (NODEFAULT,) * (len(names) - len(defaults)) + defaults):
@@ -74,16 +89,27 @@ def fields(struct):
 
 
 def parameters(thing):
-    """The parameters without annotations and default values. None for non-callables, enums, protocols and third-party classes."""
-    if inspect.isclass(thing) and (not is_ours(thing) or hasattr(thing, "__members__") or getattr(thing, "_is_protocol", False)):
+    """The parameters without annotations and default values.
+
+    None for non-callables, enums, protocols and third-party classes.
+    """
+    if inspect.isclass(thing) and (
+        not is_ours(thing) or hasattr(thing, "__members__") or getattr(thing, "_is_protocol", False)
+    ):
         return None
     if isinstance(thing, type) and issubclass(thing, Struct):
         return list(fields(thing))
     try:
-        found = inspect.signature(thing).parameters.values() if inspect.isclass(thing) or inspect.isroutine(thing) else None
+        found = (
+            inspect.signature(thing).parameters.values() if inspect.isclass(thing) or inspect.isroutine(thing) else None
+        )
     except (TypeError, ValueError):
         return None
-    return None if found is None else [Parameter(p.name, p.kind, default=p.empty if p.default is p.empty else ...) for p in found]
+    return (
+        None
+        if found is None
+        else [Parameter(p.name, p.kind, default=p.empty if p.default is p.empty else ...) for p in found]
+    )
 
 
 def written(name, thing):
@@ -100,7 +126,9 @@ def lines():
 
 
 def calls(text):
-    """The calls with the most and the fewest arguments that a signature such as `(a, b=..., *, c)` permits, as (positional, keywords)."""
+    """The calls with the most and the fewest arguments that a signature such as `(a, b=..., *, c)` permits, as
+    (positional, keywords).
+    """
     given = ast.parse(f"def f{text}: pass").body[0].args
     only = [p.arg for p in given.posonlyargs]
     either = [p.arg for p in given.args]
@@ -109,7 +137,11 @@ def calls(text):
     positional = only + either
     more = ["*"] * 9 * bool(given.vararg)
     others = ["any_other"] * bool(given.kwarg)
-    return [(positional + more, named + others), (only, either + named), (positional[: len(positional) - len(given.defaults)], needed)]
+    return [
+        (positional + more, named + others),
+        (only, either + named),
+        (positional[: len(positional) - len(given.defaults)], needed),
+    ]
 
 
 def broken(line):
@@ -130,7 +162,10 @@ def broken(line):
 
 
 def changed(text, thing):
-    """Why a call with the listed parameters `text` now fails or binds its arguments differently. Empty if all such calls still work."""
+    """Why a call with the listed parameters `text` now fails or binds its arguments differently.
+
+    Empty if all such calls still work.
+    """
     if not callable(thing):
         return "cannot be called"
     current = parameters(thing)
@@ -144,7 +179,9 @@ def changed(text, thing):
         # A promised positional parameter may be renamed only if its old name remains as a keyword-only parameter.
         kept = [p.name for p in current if p.kind is p.KEYWORD_ONLY]
         moved = [
-            p.name for p in current if p.kind is p.POSITIONAL_OR_KEYWORD and bound.arguments.get(p.name, p.name) not in (p.name, *kept)
+            p.name
+            for p in current
+            if p.kind is p.POSITIONAL_OR_KEYWORD and bound.arguments.get(p.name, p.name) not in (p.name, *kept)
         ]
         if moved and "/" not in text:
             return f"is {written('', thing)}: {moved[0]} has the place of {bound.arguments[moved[0]]}"

@@ -11,7 +11,17 @@ from pyovn.openflow.group_codec import sized_entries
 from pyovn.forwards.modules import MOVED_PACKAGES
 from pyovn.lab import load, tutorial
 from pyovn.lab.guest import Guest
-from pyovn.openflow import action_parse, commands, flow_codec, match10, message_registry, packet_codec, port_codec, session, statistics
+from pyovn.openflow import (
+    action_parse,
+    commands,
+    flow_codec,
+    match10,
+    message_registry,
+    packet_codec,
+    port_codec,
+    session,
+    statistics,
+)
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.match import Match
 from pyovn.openflow.message_codec import decode, encode
@@ -26,7 +36,9 @@ PACKET = commands.PacketIn(b"frame", table=2, cookie=5, metadata=Match.of({"in_p
 ENCODED = {
     "match10": lambda: match10.encode(WEB),
     "counters": lambda: flow_codec.encode_counters(duration=(1, 2), idle=(3, 0), packets=4, size=5),
-    "flow_mod": lambda: flow_codec.encode_flow_mod(commands.FlowMod(WEB, (action_parse.parse_action("output:2"),)), 6, 7),
+    "flow_mod": lambda: flow_codec.encode_flow_mod(
+        commands.FlowMod(WEB, (action_parse.parse_action("output:2"),)), 6, 7
+    ),
     "stats": lambda: flow_codec.encode_stats(statistics.FlowStats(WEB, (), packets=4), 4),
     "packet_in": lambda: packet_codec.encode_packet_in(PACKET, 1, 7, session.PacketInFormat.STANDARD),
     "packet_in2": lambda: packet_codec.encode_packet_in2(PACKET, 6),
@@ -37,20 +49,33 @@ ENCODED = {
 }
 BYTES = {
     "match10": "0038204f000000000000000000000000000000000000080000060000000000000000000000000050",
-    "counters": "0000003480020008000000010000000280020208000000030000000080020808000000000000000480020a08000000000000000500000000",
-    "flow_mod": "060e006000000007000000000000000000000000000000000000000000008000ffffffffffffffffffffffff000000000001001580000a02"
-        "0800800014010680001c020050000000000400180000000000000010000000020000000000000000",
-    "stats": "0048000000000000000000008000000000000000000000000000000000000000000000000000000400000000000000000001001580000a02"
-        "0800800014010680001c020050000000",
-    "packet_in": "01040037000000070000232000000011ffffffff0005010200000000000000050006000000000000000000020003000000006672616d65",
-    "packet_in2": "000000096672616d650000000000000000030005020000000004001000000000000000000000000500050005010000000006000c80000004"
-        "0000000300000000",
-    "port": "0000000300480000020000000003000065746830000000000000000000000000000000000000000000000020000000000000000000000000"
-        "00000000000000000000000a0000000000030000000000000000000300000000",
+    "counters": (
+        "0000003480020008000000010000000280020208000000030000000080020808000000000000000480020a0800000000"
+        "0000000500000000"
+    ),
+    "flow_mod": (
+        "060e006000000007000000000000000000000000000000000000000000008000ffffffffffffffffffffffff00000000"
+        "0001001580000a020800800014010680001c020050000000000400180000000000000010000000020000000000000000"
+    ),
+    "stats": (
+        "004800000000000000000000800000000000000000000000000000000000000000000000000000040000000000000000"
+        "0001001580000a020800800014010680001c020050000000"
+    ),
+    "packet_in": (
+        "01040037000000070000232000000011ffffffff0005010200000000000000050006000000000000000000020003000000006672616d65"
+    ),
+    "packet_in2": (
+        "000000096672616d65000000000000000003000502000000000400100000000000000000000000050005000501000000"
+        "0006000c800000040000000300000000"
+    ),
+    "port": (
+        "000000030048000002000000000300006574683000000000000000000000000000000000000000000000002000000000"
+        "000000000000000000000000000000000000000a0000000000030000000000000000000300000000"
+    ),
     "aligned": "0004000e00000000636f6f6b69650000",
     "experimenter": "0404001400000007000000010000000264617461",
     "part": "0111001c00000007ffff000100002320000000010000000064617461",
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("name", ENCODED)
@@ -67,8 +92,12 @@ def test_openflow_decoders_of_the_first_release_api_read_messages_and_refuse_bad
     assert packet_codec.decode_packet_in2(ENCODED["packet_in2"]()) == PACKET
     assert port_codec.decode_ports(port_codec.encode_ports((PORT, PORT), 6), 6) == (PORT, PORT)
     assert list(sized_entries(b"\0\3a\0\4bc", 3)) == [b"\0\3a", b"\0\4bc"]
-    group = commands.GroupMod(commands.GroupCommand.ADD, 1, commands.GroupType.SELECT, (), selection_method="hash", selection_fields=SOURCE)
-    assert [(field.name, mask) for field, mask in decode(encode(group, 6, 7))[2].selection_fields] == [("eth_src", 0xFF)]
+    group = commands.GroupMod(
+        commands.GroupCommand.ADD, 1, commands.GroupType.SELECT, (), selection_method="hash", selection_fields=SOURCE
+    )
+    assert [(field.name, mask) for field, mask in decode(encode(group, 6, 7))[2].selection_fields] == [
+        ("eth_src", 0xFF)
+    ]
     assert action_parse.split_list("ct(commit,zone=1), drop") == ["ct(commit,zone=1)", "drop"]
     with pytest.raises(OpenFlowError) as caught:
         decode(b"short")
@@ -80,7 +109,9 @@ def test_library_user_can_register_a_custom_openflow_message(monkeypatch):
         pass
 
     monkeypatch.setitem(message_registry._by_header, ("", 0xABCDEF, 1), [])
-    message_registry.encodes(Note)(lambda note, version, xid: message_registry.vendor_frame(1, version, xid, note, 0xABCDEF))
+    message_registry.encodes(Note)(
+        lambda note, version, xid: message_registry.vendor_frame(1, version, xid, note, 0xABCDEF)
+    )
     message_registry.decodes_vendor(1, 0xABCDEF)(lambda body, version: Note(body))
     assert decode(encode(Note(b"hello"), 4, 7)) == (4, 7, b"hello")
 
@@ -148,5 +179,9 @@ def test_python_m_pyovn_manual_still_writes_the_man_pages(tmp_path):
 
 @pytest.mark.parametrize("package", ["pyovn", "pyovn.diagnostics"])
 def test_modules_of_the_diagnostics_keep_their_old_names(package):
-    for old, new in {"why.answer": "explain.answer", "why.gate": "policy.gate", "reach.network": "network.view"}.items():
+    for old, new in {
+        "why.answer": "explain.answer",
+        "why.gate": "policy.gate",
+        "reach.network": "network.view",
+    }.items():
         assert import_module(f"{package}.{old}") is import_module(f"pyovn.diagnostics.{new}")

@@ -1,4 +1,7 @@
-"""Files and kernel state from earlier releases stay readable. The data files are never regenerated; tests/ovsdb covers databases."""
+"""Files and kernel state from earlier releases stay readable.
+
+The data files are never regenerated; tests/ovsdb covers databases.
+"""
 
 import gzip
 import json
@@ -29,14 +32,15 @@ from tests.vswitch.conntrack.frames import NETWORK, tcp
 DATA = Path(__file__).with_name("data")
 RESTART = json.loads((DATA / "restart.json").read_text())
 LAYOUT_6 = json.loads((DATA / "layout-6.json").read_text())
-"""The conntrack map entries of the eBPF datapath of release 26.3.4, saved at the time `now`, and that release's `dpctl/dump-conntrack
--m`.
+"""The conntrack map entries of the eBPF datapath of release 26.3.4, saved at the time `now`, and that release's
+`dpctl/dump-conntrack -m`.
 """
 
 
 def slots_of_layout_6(now):
-    """The stored conntrack map entries. Their expiry times are shifted, so that at `now` they have the lifetime that they had when they
-    were saved.
+    """The stored conntrack map entries.
+
+    Their expiry times are shifted, so that at `now` they have the lifetime that they had when they were saved.
     """
     delay = int((now - LAYOUT_6["now"]) * 1e9) & ~0xFF
     for stored in map(bytes.fromhex, LAYOUT_6["slots"]):
@@ -48,14 +52,19 @@ def test_stored_topology_and_check_files_load(name):
     net = load(DATA / name)
     vm1 = net.vms["vm1"]
     vm2 = net.vms["vm2"]
-    assert (net.hosts(), vm2.host, vm2.guest.mac, str(vm2.guest.address)) == (["left", "right"], "right", "02:00:00:00:00:50", "10.0.1.50")
+    assert (net.hosts(), vm2.host, vm2.guest.mac, str(vm2.guest.address)) == (
+        ["left", "right"],
+        "right",
+        "02:00:00:00:00:50",
+        "10.0.1.50",
+    )
     assert vm1.guest.dhcp.lease and "time=20." in vm1.ping(vm2).text
     assert "right" in net.nbctl("list", "Gateway_Chassis") + net.nbctl("list", "Logical_Router")
     net.nodes["left"].shell.files.write("/expected", (DATA / "network.reach").read_text())
     results = json.loads(net.must("left", "pyovn check --json --well-behaved /expected"))["results"]
     assert [(each["line"], each["result"]) for each in results] == [(line, "ok") for line in (2, 3, 4, 6, 7, 8)]
-    # Without `--well-behaved`, two lines fail: vm2 has no port security and can spoof its address, and external neighbors can add a
-    # route.
+    # Without `--well-behaved`, two lines fail: vm2 has no port security and can spoof its address, and external
+    # neighbors can add a route.
     results = json.loads(net.sh("left", "pyovn check --json /expected").out)["results"]
     assert [each["line"] for each in results if each["result"] != "ok"] == [6, 7]
 
@@ -104,9 +113,16 @@ def test_connections_in_the_ebpf_table_of_an_earlier_release_continue(layout, co
     v4 = NETWORK[4]
     v6 = NETWORK[6]
     stream, datagram = unpack(convert(bytes.fromhex("".join(sample["slots"]))), now)
-    assert (stream.original, stream.reply) == ((7, 4, 6, v4 + 1, v4 + 2, 40000, 80), (7, 4, 6, v4 + 2, v4 + 9, 80, 40000))
+    assert (stream.original, stream.reply) == (
+        (7, 4, 6, v4 + 1, v4 + 2, 40000, 80),
+        (7, 4, 6, v4 + 2, v4 + 9, 80, 40000),
+    )
     assert (stream.mark, stream.label, stream.assured, round(stream.expires - now)) == (2, 5 << 100 | 3, True, 432000)
-    assert (datagram.original, datagram.replied, round(datagram.expires - now)) == ((3, 6, 17, v6 + 1, v6 + 2, 5000, 53), False, 30)
+    assert (datagram.original, datagram.replied, round(datagram.expires - now)) == (
+        (3, 6, 17, v6 + 1, v6 + 2, 5000, 53),
+        False,
+        30,
+    )
 
     tracker = Conntrack(checks_sequence=True)
     entry.add(tracker, stream, now)
@@ -121,7 +137,10 @@ def test_connections_in_the_ebpf_table_of_an_earlier_release_continue(layout, co
 
 
 def test_revocation_list_of_an_earlier_release_revokes_the_same_certificates(tmp_path):
-    """Commit 79a55b08 certified three hosts, revoked one, and replaced the certificate of another. The sample has no keys."""
+    """Commit 79a55b08 certified three hosts, revoked one, and replaced the certificate of another.
+
+    The sample has no keys.
+    """
     for name, text in json.loads((DATA / "revocations.json").read_text()).items():
         (tmp_path / name).parent.mkdir(parents=True, exist_ok=True)
         (tmp_path / name).write_text(text)
@@ -134,10 +153,14 @@ def test_revocation_list_of_an_earlier_release_revokes_the_same_certificates(tmp
 def test_outside_file_of_an_earlier_release_states_the_same_facts(name):
     """`pyovn outside` of commit 08fa2767 printed the samples."""
     interfaces = model.Interface("172.16.0.1/24", "physnet1"), model.Interface("fd00::1/64", "physnet2", vlan=20)
-    guest = model.Guest("vm1", ("172.16.0.99",), (model.Route("10.1.0.0/16", "172.16.0.1"),), listens=(80, 443), complete=True)
+    guest = model.Guest(
+        "vm1", ("172.16.0.99",), (model.Route("10.1.0.0/16", "172.16.0.1"),), listens=(80, 443), complete=True
+    )
     assert parse_outside(name, (DATA / name).read_text()) == model.Outside(
         segment=(model.JoinedNetworks(("physnet1", "physnet2")),),
-        router=(model.Router("uplink", interfaces, (model.Route("10.0.0.0/16", "172.16.0.10"),), nat=True, complete=True),),
+        router=(
+            model.Router("uplink", interfaces, (model.Route("10.0.0.0/16", "172.16.0.10"),), nat=True, complete=True),
+        ),
         machine=(model.Machine("172.16.0.50", "physnet1", gateway="172.16.0.1"),),
         guest=(model.Guest("a"), model.Guest("k8s-node1"), guest),
         zone=(model.Zone("far", ("10.2.0.0/16",), symmetric=True),),
@@ -145,7 +168,10 @@ def test_outside_file_of_an_earlier_release_states_the_same_facts(name):
 
 
 def test_flows_that_an_earlier_release_saved_are_restored_from_their_messages(monkeypatch):
-    """`ovs-ctl save-flows` of commit 08fa2767 wrote the sample. Only the flow of OpenFlow 1.0 has no message, and must be parsed."""
+    """`ovs-ctl save-flows` of commit 08fa2767 wrote the sample.
+
+    Only the flow of OpenFlow 1.0 has no message, and must be parsed.
+    """
     net = load("hosts = ['host']")
     parsed = []
     parse_flow = saved_flows.parse_flow
@@ -179,8 +205,8 @@ def test_flows_that_an_earlier_release_saved_are_restored_from_their_messages(mo
 
 
 def test_tunnel_keys_continue_after_the_positions_that_an_earlier_release_stored():
-    """The sample is a northbound backup of commit 08fa2767, with the positions 3 for datapaths, 2 for the router's ports, and 2 after
-    one lap for the switch's ports. The southbound database is new, so each row needs a new key.
+    """The sample is a northbound backup of commit 08fa2767, with the positions 3 for datapaths, 2 for the router's
+    ports, and 2 after one lap for the switch's ports. The southbound database is new, so each row needs a new key.
     """
     stored = read_database(nb, str(DATA / "key-positions.db"))
     pair = Pair()

@@ -1,4 +1,5 @@
-"""Lists of commands whose output must match upstream's: runs them with pyovn's or upstream's programs, and records upstream's output.
+"""Lists of commands whose output must match upstream's: runs them with pyovn's or upstream's programs, and records
+upstream's output.
 
 `PYOVN_REFERENCE=DIR python -m tests.cli.agreement` updates the recordings.
 """
@@ -20,9 +21,13 @@ LISTS = Path(__file__).parent / "agreement_lists"
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
 STAMP = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+Z\|\d+")
 SCHEMAS = {
-    "nb.db": "ovn/ovn-nb.ovsschema", "sb.db": "ovn/ovn-sb.ovsschema", "ic_nb.db": "ovn/ovn-ic-nb.ovsschema",
-    "ic_sb.db": "ovn/ovn-ic-sb.ovsschema", "vs.db": "openvswitch/vswitch.ovsschema", "vtep.db": "openvswitch/vtep.ovsschema",
-}  # fmt: skip
+    "nb.db": "ovn/ovn-nb.ovsschema",
+    "sb.db": "ovn/ovn-sb.ovsschema",
+    "ic_nb.db": "ovn/ovn-ic-nb.ovsschema",
+    "ic_sb.db": "ovn/ovn-ic-sb.ovsschema",
+    "vs.db": "openvswitch/vswitch.ovsschema",
+    "vtep.db": "openvswitch/vtep.ovsschema",
+}
 HOST_PROGRAMS = ("ovs-vsctl", "vtep-ctl")
 """The programs that need --db, because no environment variable sets their database."""
 
@@ -40,7 +45,10 @@ def normal(text: str) -> str:
 
 
 def play(lines: list[str], run: Run) -> Iterator[tuple[str, Result]]:
-    """Run command lines and yield their normalized results. `name:= command` saves the output, and `$name` substitutes it later."""
+    """Run command lines and yield their normalized results.
+
+    `name:= command` saves the output, and `$name` substitutes it later.
+    """
     kept: dict[str, str] = {}
     for line in lines:
         words = [re.sub(r"\$(\w+)", lambda found: kept.get(found[1], ""), word) for word in shlex.split(line)]
@@ -69,19 +77,27 @@ def found(folder: Path, name: str) -> Path:
 
 @contextmanager
 def server(folder: Path, work: Path) -> Iterator[Run]:
-    """Start upstream's ovsdb-server with empty databases; yields a function that runs upstream's programs against it."""
+    """Start upstream's ovsdb-server with empty databases; yields a function that runs upstream's programs
+    against it.
+    """
     for file, schema in SCHEMAS.items():
         subprocess.run([found(folder, "ovsdb-tool"), "create", work / file, found(folder, schema)], check=True)
     sock = f"unix:{work}/sock"
     places = [f"--log-file={work}/log", f"--remote=p{sock}", f"--unixctl={work}/ctl", f"--pidfile={work}/pid"]
     options = ["--detach", "--no-chdir", *places]
-    subprocess.run([found(folder, "ovsdb-server"), *options, *(work / file for file in SCHEMAS)], check=True, stderr=subprocess.DEVNULL)
+    subprocess.run(
+        [found(folder, "ovsdb-server"), *options, *(work / file for file in SCHEMAS)],
+        check=True,
+        stderr=subprocess.DEVNULL,
+    )
     env = os.environ | dict.fromkeys(("OVN_NB_DB", "OVN_SB_DB", "OVN_IC_NB_DB", "OVN_IC_SB_DB"), sock)
 
     def run(program: str, words: list[str]) -> Result:
         remote = [f"--db={sock}"] if program in HOST_PROGRAMS else []
         command = [program, *remote, *front(program), *words]
-        done = subprocess.run(command, executable=found(folder, program), env=env, capture_output=True, text=True, timeout=30)
+        done = subprocess.run(
+            command, executable=found(folder, program), env=env, capture_output=True, text=True, timeout=30
+        )
         return Result(done.returncode, done.stdout, done.stderr)
 
     try:
@@ -101,7 +117,9 @@ def write(path: Path, answers: list[tuple[str, Result]]) -> None:
     pieces = []
     for line, result in answers:
         pieces.append(f"$ {line}\n= {result.status}\n")
-        pieces += [f"> {text}\n" for text in result.out.splitlines()] + [f"! {text}\n" for text in result.err.splitlines()]
+        pieces += [f"> {text}\n" for text in result.out.splitlines()] + [
+            f"! {text}\n" for text in result.err.splitlines()
+        ]
     path.write_text("".join(pieces))
 
 

@@ -21,9 +21,13 @@ if TYPE_CHECKING:
     from pyovn.cli.client import Client
 
 PROGRAMS = {
-    "ovn-nbctl": "pyovn.cli.nbctl", "ovn-sbctl": "pyovn.cli.sbctl", "ovn-ic-nbctl": "pyovn.cli.icnbctl",
-    "ovn-ic-sbctl": "pyovn.cli.icsbctl", "ovs-vsctl": "pyovn.cli.vsctl", "vtep-ctl": "pyovn.cli.vtepctl",
-}  # fmt: skip
+    "ovn-nbctl": "pyovn.cli.nbctl",
+    "ovn-sbctl": "pyovn.cli.sbctl",
+    "ovn-ic-nbctl": "pyovn.cli.icnbctl",
+    "ovn-ic-sbctl": "pyovn.cli.icsbctl",
+    "ovs-vsctl": "pyovn.cli.vsctl",
+    "vtep-ctl": "pyovn.cli.vtepctl",
+}
 
 
 class Result(NamedTuple):

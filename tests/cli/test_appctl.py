@@ -38,9 +38,14 @@ REFUSED = [
 
 
 @pytest.mark.parametrize(("name", "words", "status", "line"), REFUSED)
-def test_bad_arguments_get_an_error_and_an_exit_status(place: Place, name: str, words: list[str], status: int, line: str) -> None:
+def test_bad_arguments_get_an_error_and_an_exit_status(
+    place: Place, name: str, words: list[str], status: int, line: str
+) -> None:
     done = place.run(name, *words)
-    assert (done.returncode, done.stderr.splitlines()[-1]) == (status, f"{name}: {line.replace('HERE', str(place.folder))}")
+    assert (done.returncode, done.stderr.splitlines()[-1]) == (
+        status,
+        f"{name}: {line.replace('HERE', str(place.folder))}",
+    )
 
 
 def test_appctl_finds_its_target_by_daemon_name_or_by_socket_path(place: Place) -> None:
@@ -57,7 +62,9 @@ def test_appctl_json_format_wraps_a_plain_text_reply_in_an_object(place: Place) 
 def test_log_levels_can_be_set_at_run_time(place: Place) -> None:
     place.appctl("vlog/set", "unixctl:file:dbg")
     assert "unixctl" in place.appctl("vlog/list")
-    assert "received request version" in (place.appctl("version") and Path(place.folder / "ovsdb-server.log").read_text())
+    assert "received request version" in (
+        place.appctl("version") and Path(place.folder / "ovsdb-server.log").read_text()
+    )
 
 
 def test_json_reply_is_sorted_and_indented_like_the_output_of_the_ctl_programs() -> None:

@@ -91,7 +91,10 @@ def test_database_file_with_an_older_schema_is_converted_and_with_a_newer_schema
     del schema["tables"]["Logical_Switch"]["columns"]["other_config"]
     create_file(disk_world(tables_for), str(place.folder / "ovnnb_db.db"), schema_from_json(schema))
     start(place)
-    assert place.run("ovn-nbctl", "ls-add", "sw0", "--", "set", "Logical_Switch", "sw0", "other_config:a=b").returncode == 0
+    assert (
+        place.run("ovn-nbctl", "ls-add", "sw0", "--", "set", "Logical_Switch", "sw0", "other_config:a=b").returncode
+        == 0
+    )
     place.end()
     schema["version"] = "99.0.0"
     (place.folder / "new.schema").write_text(json.dumps(schema))

@@ -23,12 +23,17 @@ def serve(listener, state, delay_s):
 
 
 def answer(peer, state, delay_s):
-    """Answer each request with the server's row in `_Server`. Close the connection after a request with the parameter `last`."""
+    """Answer each request with the server's row in `_Server`.
+
+    Close the connection after a request with the parameter `last`.
+    """
     with peer, suppress(OSError):
         while text := peer.recv(4096):
             threading.Event().wait(delay_s)
             request, row = json.loads(text), state and {"leader": state[0], "connected": state[1], "model": "clustered"}
-            peer.sendall(json.dumps({"id": request["id"], "result": [{"rows": [row]}], "error": None}).encode() if row else b"")
+            peer.sendall(
+                json.dumps({"id": request["id"], "result": [{"rows": [row]}], "error": None}).encode() if row else b""
+            )
             if "last" in request["params"]:
                 return
 
@@ -76,7 +81,11 @@ def test_spaces_after_commas_are_ignored(members):
 
 @pytest.mark.parametrize(
     ("states", "reason"),
-    [((CUT_OFF, HUNG), "cut off from its cluster"), ((FOLLOWER, FOLLOWER), "--no-leader-only"), ((HUNG, HUNG), "timed out")],
+    [
+        ((CUT_OFF, HUNG), "cut off from its cluster"),
+        ((FOLLOWER, FOLLOWER), "--no-leader-only"),
+        ((HUNG, HUNG), "timed out"),
+    ],
 )
 def test_analysis_gives_up_without_a_leader_and_says_why(members, states, reason):
     with pytest.raises(Unreachable, match=reason):
@@ -84,7 +93,9 @@ def test_analysis_gives_up_without_a_leader_and_says_why(members, states, reason
 
 
 @pytest.mark.parametrize(("method", "is_reopened"), [("transact", True), ("monitor", False), ("lock", False)])
-def test_connection_that_was_closed_while_idle_is_reopened_unless_it_had_state(members, monkeypatch, method, is_reopened):
+def test_connection_that_was_closed_while_idle_is_reopened_unless_it_had_state(
+    members, monkeypatch, method, is_reopened
+):
     monkeypatch.setattr(ctl_client, "IDLE_S", 0)
     with closing(ctl_client.reach(Target(*members(LEADER), "OVN_Northbound"))) as client:
         client.call(method, ["last"])

@@ -70,7 +70,10 @@ def asked(bench: Bench, line: str) -> tuple[int, list[str]]:
         ("ovn-nbctl set logical_switch ", ["sw0", "sw1"]),
         ("ovn-nbctl set logical_switch sw0 o", ["other_config:"]),
         ("ovn-nbctl set logical_switch sw0 other_config:su", ["subnet="]),
-        ("ovn-nbctl set logical_switch sw0 other_config:mcast_q", ["mcast_querier=", "mcast_query_interval=", "mcast_query_max_response="]),
+        (
+            "ovn-nbctl set logical_switch sw0 other_config:mcast_q",
+            ["mcast_querier=", "mcast_query_interval=", "mcast_query_max_response="],
+        ),
         ("ovn-nbctl set logical_switch sw0 other_config:mcast_snoop=", ["false", "true"]),
         ("ovn-nbctl set acl 1234 log=", ["false", "true"]),
         ("ovn-nbctl get nb_global . na", ["name"]),
@@ -90,7 +93,9 @@ def asked(bench: Bench, line: str) -> tuple[int, list[str]]:
         ("vtep-ctl bind-ls ps1 p1 10 ", ["ls1"]),
     ],
 )
-def test_tab_completion_offers_the_expected_candidates_for_a_partial_command_line(bench: Bench, line: str, words: list[str]) -> None:
+def test_tab_completion_offers_the_expected_candidates_for_a_partial_command_line(
+    bench: Bench, line: str, words: list[str]
+) -> None:
     assert asked(bench, line) == (0, words)
 
 

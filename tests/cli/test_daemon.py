@@ -1,4 +1,6 @@
-"""Daemon mode of the ctl programs: which command lines use it, what is sent to the daemon, and the daemon's life cycle."""
+"""Daemon mode of the ctl programs: which command lines use it, what is sent to the daemon, and the daemon's
+life cycle.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +49,10 @@ def test_daemon_mode_is_chosen_by_options_and_environment() -> None:
         (["--detach", "ls-list"], "non-option arguments not supported with --detach (use --help for help)"),
         (
             ["-u", "/nosuch", "ls-list"],
-            "/nosuch: could not connect to ovn-nbctl daemon (No such file or directory); unset OVN_NB_DAEMON to avoid using daemon",
+            (
+                "/nosuch: could not connect to ovn-nbctl daemon (No such file or directory); "
+                "unset OVN_NB_DAEMON to avoid using daemon"
+            ),
         ),
     ],
 )
@@ -63,14 +68,18 @@ def test_nbctl_daemon_waits_for_its_database_and_then_runs_the_pending_command(t
     pidfile = tmp_path / "pid"
 
     def nbctl(*words: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run([*NBCTL, *words], env=environment, cwd=ROOT, capture_output=True, text=True, timeout=120, check=False)
+        return subprocess.run(
+            [*NBCTL, *words], env=environment, cwd=ROOT, capture_output=True, text=True, timeout=120, check=False
+        )
 
     started = nbctl("--detach", f"--pidfile={pidfile}")
     try:
         socket = started.stdout.strip()
         assert started.returncode == 0 and Path(socket).is_socket()
         assert nbctl("-u", socket, "--timeout=1", "ls-add", "too-late").returncode != 0
-        with subprocess.Popen([*NBCTL, "-u", socket, "--timeout=120", "ls-add", "patient"], env=environment, cwd=ROOT) as waiting:
+        with subprocess.Popen(
+            [*NBCTL, "-u", socket, "--timeout=120", "ls-add", "patient"], env=environment, cwd=ROOT
+        ) as waiting:
             place = Place(tmp_path)
             place.run("ovsdb-tool", "create", "nb.db", "ovn-nb.ovsschema")
             assert place.start("ovsdb-server", "--remote=punix:nosuch", "nb.db").returncode == 0

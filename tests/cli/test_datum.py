@@ -13,7 +13,9 @@ from pyovn.cli.client import CommandError
 from pyovn.cli.ctl import datum, datum_text
 from pyovn.ovsdb.data.types import column_of_json
 
-TEXT = st.text(alphabet=string.printable + "äß€", max_size=12).filter(lambda text: "\x0b" not in text and "\x0c" not in text)
+TEXT = st.text(alphabet=string.printable + "äß€", max_size=12).filter(
+    lambda text: "\x0b" not in text and "\x0c" not in text
+)
 COLUMNS: dict[str, tuple[Any, st.SearchStrategy[Any]]] = {
     "string": ("string", TEXT),
     "integer": ("integer", st.integers(-(1 << 63), (1 << 63) - 1)),

@@ -11,16 +11,37 @@ ROWS = {
     "Datapath_Binding": [{"_uuid": ["uuid", SWITCH], "external_ids": ["map", [["name", "sw0"]]]}],
     "Logical_Flow": [
         {
-            "_uuid": ["uuid", FLOW], "logical_datapath": ["uuid", SWITCH], "logical_dp_group": EMPTY, "pipeline": "ingress", "table_id": 8,
-            "priority": 2001, "match": "ip4", "actions": "next;",
+            "_uuid": ["uuid", FLOW],
+            "logical_datapath": ["uuid", SWITCH],
+            "logical_dp_group": EMPTY,
+            "pipeline": "ingress",
+            "table_id": 8,
+            "priority": 2001,
+            "match": "ip4",
+            "actions": "next;",
             "external_ids": ["map", [["stage-name", "ls_in_acl_eval"], ["stage-hint", "00000003"]]],
         }
     ],
     "Port_Binding": [
-        {"_uuid": ["uuid", PORT], "logical_port": "vm1", "tunnel_key": 7, "datapath": ["uuid", SWITCH], "chassis": EMPTY},
+        {
+            "_uuid": ["uuid", PORT],
+            "logical_port": "vm1",
+            "tunnel_key": 7,
+            "datapath": ["uuid", SWITCH],
+            "chassis": EMPTY,
+        },
     ],
-    "ACL": [{"_uuid": ["uuid", ACL], "direction": "to-lport", "priority": 1001, "match": "ip4", "action": "drop", "log": True}],
-}  # fmt: skip
+    "ACL": [
+        {
+            "_uuid": ["uuid", ACL],
+            "direction": "to-lport",
+            "priority": 1001,
+            "match": "ip4",
+            "action": "drop",
+            "log": True,
+        }
+    ],
+}
 
 
 class Server:

@@ -1,4 +1,6 @@
-"""From an OpenFlow flow to its logical flow, its generator, all its northbound rows, and the command that removes them."""
+"""From an OpenFlow flow to its logical flow, its generator, all its northbound rows, and the command that
+removes them.
+"""
 
 import re
 from pathlib import Path
@@ -26,7 +28,10 @@ def trace(sh, address):
     sh("ovn-nbctl --wait=hv sync")
     mac, own = sh("ovn-nbctl lsp-get-addresses vm1").split()
     router = sh("ovn-nbctl --bare --columns=mac find Logical_Router_Port networks=10.0.1.1/24").strip()
-    packet = f'inport == "vm1" && eth.src == {mac} && eth.dst == {router} && ip4.src == {own} && ip4.dst == {address} && ip.ttl == 9'
+    packet = (
+        f'inport == "vm1" && eth.src == {mac} && eth.dst == {router} && ip4.src == {own} && ip4.dst == {address} '
+        "&& ip.ttl == 9"
+    )
     return sh(f"ovn-trace --rows '{packet}'")
 
 
@@ -48,12 +53,18 @@ def test_trace_with_rows_option_names_all_routes_of_an_ecmp_group(sh):
     for prefix in ("10.9.0.0/16", "10.8.0.0/16"):
         sh(f"ovn-nbctl --wait=sb --ecmp lr-route-add r1 {prefix} 10.0.2.8 -- --ecmp lr-route-add r1 {prefix} 10.0.2.9")
     step = trace(sh, "10.8.0.1").split("lr_in_ip_routing (")[1].split("lr_in_")[0]
-    assert sorted(re.findall(r'ip_prefix="(.*?)".*nexthop="(.*?)"', step)) == [("10.8.0.0/16", "10.0.2.8"), ("10.8.0.0/16", "10.0.2.9")]
+    assert sorted(re.findall(r'ip_prefix="(.*?)".*nexthop="(.*?)"', step)) == [
+        ("10.8.0.0/16", "10.0.2.8"),
+        ("10.8.0.0/16", "10.0.2.9"),
+    ]
 
 
 @pytest.mark.long
 def test_detrace_with_rows_option_names_the_northbound_rows_and_source_line_of_every_flow(sh):
-    sh("ovn-nbctl lr-add r2 -- lrp-add r2 r2-web 02:00:00:00:09:09 10.0.1.99/24 -- lsp-add-router-port web web-r2 r2-web")
+    sh(
+        "ovn-nbctl lr-add r2 -- lrp-add r2 r2-web 02:00:00:00:09:09 10.0.1.99/24 "
+        "-- lsp-add-router-port web web-r2 r2-web"
+    )
     sh("ovn-nbctl --wait=hv lb-add lb 10.0.9.9:80 10.0.2.9:80 -- ls-lb-add web lb")
     explained = sh("ovs-ofctl dump-flows br-int | ovn-detrace --rows")
     assert "no northbound row" not in explained

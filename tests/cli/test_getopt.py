@@ -53,7 +53,9 @@ def test_getopt_refuses_invalid_options(words: list[str], text: str) -> None:
 
 
 def test_stop_at_operand_leaves_later_options_unparsed() -> None:
-    assert parse_options(["-h", "vlog/set", "-v"], KNOWN, stop_at_operand=True) == Options({"help": ("",)}, ("vlog/set", "-v"))
+    assert parse_options(["-h", "vlog/set", "-v"], KNOWN, stop_at_operand=True) == Options(
+        {"help": ("",)}, ("vlog/set", "-v")
+    )
 
 
 def test_last_nonempty_argument_of_a_repeated_option_is_used() -> None:

@@ -20,7 +20,10 @@ def parsed(line: str) -> list[tuple[str, dict[str, Any], list[str]]]:
     ("line", "calls"),
     [
         ("ls-add a", [("ls-add", {}, ["a"])]),
-        ("--may-exist ls-add a -- --if-exists ls-del b", [("ls-add", {"may_exist": True}, ["a"]), ("ls-del", {"if_exists": True}, ["b"])]),
+        (
+            "--may-exist ls-add a -- --if-exists ls-del b",
+            [("ls-add", {"may_exist": True}, ["a"]), ("ls-del", {"if_exists": True}, ["b"])],
+        ),
         ("-t 5 -- -- ls-list --", [("ls-list", {}, [])]),
         ("--columns _uuid list nat", [("list", {"columns": "_uuid"}, ["nat"])]),
         ("--bfd lr-route-add r p n", [("lr-route-add", {"bfd": True}, ["r", "p", "n"])]),
@@ -39,7 +42,12 @@ def test_global_ctl_options_are_parsed() -> None:
     line = "--db=unix:x -t5 --wait=sb --no-leader-only --form=csv -d bare --oneline -p key sync"
     options, _ = parse(nbctl.PROGRAM, line.split())
     assert (options.database, options.timeout_s, options.wait, options.leader_only) == ("unix:x", 5, "sb", False)
-    assert (options.style.format, options.style.data, options.oneline, options.tls) == ("csv", "bare", True, {"private-key": "key"})
+    assert (options.style.format, options.style.data, options.oneline, options.tls) == (
+        "csv",
+        "bare",
+        True,
+        {"private-key": "key"},
+    )
 
 
 @pytest.mark.parametrize(

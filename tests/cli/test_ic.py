@@ -56,7 +56,9 @@ def add_switch(place: Place, name: str) -> None:
 
 def switches(place: Place) -> list[str]:
     """The names of the zone's logical switches."""
-    return sorted(place.run("ovn-nbctl", f"--db={SOCKET}", "--bare", "--columns=name", "list", "Logical_Switch").stdout.split())
+    return sorted(
+        place.run("ovn-nbctl", f"--db={SOCKET}", "--bare", "--columns=name", "list", "Logical_Switch").stdout.split()
+    )
 
 
 def test_only_one_of_several_ovn_ic_instances_is_active(place: Place) -> None:
@@ -64,7 +66,9 @@ def test_only_one_of_several_ovn_ic_instances_is_active(place: Place) -> None:
     add_switch(place, "a")
     start(place, "second")
     assert tell(place, "first", "status") == "Status: active\n"
-    assert {tell(place, "first", f"{name}-connection-status") for name in ("nb", "sb", "ic-nb", "ic-sb")} == {"connected\n"}
+    assert {tell(place, "first", f"{name}-connection-status") for name in ("nb", "sb", "ic-nb", "ic-sb")} == {
+        "connected\n"
+    }
     assert tell(place, "second", "status") == "Status: standby\n"
     tell(place, "first", "exit")
     add_switch(place, "b")

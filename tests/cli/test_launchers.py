@@ -1,4 +1,6 @@
-"""The launcher scripts find the interpreter and the package in regular and editable installations, and through symbolic links."""
+"""The launcher scripts find the interpreter and the package in regular and editable installations, and through symbolic
+links.
+"""
 
 from __future__ import annotations
 
@@ -15,11 +17,18 @@ PYTHON = f"python{sys.version_info.major}.{sys.version_info.minor}"
 
 
 def launcher(place: Path, folder: str) -> Path:
-    """Install an ovn-nbctl launcher and a link to the interpreter in `place`/bin. `folder` is the source directory of an editable
-    installation.
+    """Install an ovn-nbctl launcher and a link to the interpreter in `place`/bin.
+
+    `folder` is the source directory of an editable installation.
     """
     text = (ROOT / "launchers" / "launcher.sh").read_text()
-    marks = {"PROGRAM": "ovn-nbctl", "MODULE": "pyovn.programs.ovn_nbctl", "FUNCTION": "main", "PYTHON": PYTHON, "FOLDER": folder}
+    marks = {
+        "PROGRAM": "ovn-nbctl",
+        "MODULE": "pyovn.programs.ovn_nbctl",
+        "FUNCTION": "main",
+        "PYTHON": PYTHON,
+        "FOLDER": folder,
+    }
     for mark, value in marks.items():
         text = text.replace(f"@{mark}@", value)
     file = place / "bin" / "ovn-nbctl"
@@ -39,7 +48,9 @@ def packages(place: Path) -> None:
 
 @pytest.mark.parametrize("editable", [False, True])
 @pytest.mark.parametrize("linked", [False, True])
-def test_launcher_script_finds_pyovn_in_regular_and_editable_installations(tmp_path: Path, editable: bool, linked: bool) -> None:
+def test_launcher_script_finds_pyovn_in_regular_and_editable_installations(
+    tmp_path: Path, editable: bool, linked: bool
+) -> None:
     file = launcher(tmp_path, str(ROOT) if editable else "")
     if not editable:
         packages(tmp_path)
@@ -47,7 +58,9 @@ def test_launcher_script_finds_pyovn_in_regular_and_editable_installations(tmp_p
         link = tmp_path / "elsewhere"
         link.symlink_to(file)
         file = link
-    done = subprocess.run([file, "--version"], capture_output=True, text=True, env={"PATH": "/usr/bin:/bin"}, check=False)
+    done = subprocess.run(
+        [file, "--version"], capture_output=True, text=True, env={"PATH": "/usr/bin:/bin"}, check=False
+    )
     assert (done.returncode, done.stderr) == (0, "") and done.stdout.startswith("ovn-nbctl ")
 
 
@@ -65,8 +78,8 @@ def test_launcher_exits_with_the_return_value_of_main(tmp_path):
 
 WITHOUT_PACKAGES = [
     ("ovs-ofctl", ["--help"], 0), ("ovn-trace", ["--db=unix:none", "sw0", "ip4"], 1), ("ovn-detrace", ["--help"], 0),
-    ("ovn-debug", ["lflow-stage-to-ltable", "ls_in_acl_eval"], 0), ("ovs-dpctl", ["--help"], 0), ("ovs-pki", ["--help"], 0),
-    ("ovn-trace", ["--detach", "ip4"], 1),
+    ("ovn-debug", ["lflow-stage-to-ltable", "ls_in_acl_eval"], 0), ("ovs-dpctl", ["--help"], 0),
+    ("ovs-pki", ["--help"], 0), ("ovn-trace", ["--detach", "ip4"], 1),
     ("ovn-ctl", ["--help"], 0), ("ovs-ctl", ["--help"], 0), ("ovs-docker", ["--help"], 0), ("ovn-cni", ["--help"], 0),
 ]  # fmt: skip
 
@@ -74,7 +87,10 @@ WITHOUT_PACKAGES = [
 @pytest.mark.parametrize(("name", "words", "status"), WITHOUT_PACKAGES, ids=[case[0] for case in WITHOUT_PACKAGES])
 def test_programs_run_without_site_packages_on_the_path(name: str, words: list[str], status: int) -> None:
     module, _, function = MAINS[name].partition(":")
-    code = f"import sys; sys.path.append({str(ROOT)!r}); sys.argv[0] = {name!r}; from {module} import {function} as main; sys.exit(main())"
+    code = (
+        f"import sys; sys.path.append({str(ROOT)!r}); sys.argv[0] = {name!r}; from {module} import {function} as main; "
+        "sys.exit(main())"
+    )
     done = subprocess.run([sys.executable, "-I", "-S", "-c", code, *words], capture_output=True, text=True, check=False)
     assert (done.returncode, "Traceback" in done.stderr) == (status, False), done.stderr
 
@@ -82,20 +98,52 @@ def test_programs_run_without_site_packages_on_the_path(name: str, words: list[s
 def test_appctl_starts_without_the_slow_parts_of_the_standard_library() -> None:
     call = "from pyovn.programs.ovs_appctl import run; run('ovs-appctl', ['version'], {'OVS_RUNDIR': '/nonexistent'})"
     code = f"import sys; sys.path.append({str(ROOT)!r}); {call}; print(*sys.modules)"
-    loaded = set(subprocess.run([sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True).stdout.split())
+    loaded = set(
+        subprocess.run(
+            [sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True
+        ).stdout.split()
+    )
     assert "pyovn.runtime.process.pidfile" in loaded and not loaded & {"typing", "dataclasses", "logging", "re", "os"}
 
 
 def test_the_cni_plugin_starts_without_the_slow_parts_of_the_standard_library() -> None:
     code = f"import sys; sys.path.append({str(ROOT)!r}); import pyovn.programs.ovn_cni; print(*sys.modules)"
-    loaded = set(subprocess.run([sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True).stdout.split())
-    assert "pyovn.runtime.linux.netlink" in loaded and not loaded & {"typing", "dataclasses", "logging", "re", "enum", "json"}
+    loaded = set(
+        subprocess.run(
+            [sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True
+        ).stdout.split()
+    )
+    assert "pyovn.runtime.linux.netlink" in loaded and not loaded & {
+        "typing",
+        "dataclasses",
+        "logging",
+        "re",
+        "enum",
+        "json",
+    }
 
 
 def test_database_commands_start_without_the_slow_parts_of_the_standard_library() -> None:
-    names = "programs.ovn_nbctl programs.ovs_vsctl programs.client.ctl_client cli.ctl.session cli.ctl.database cli.ctl.show"
-    names += " schemas.vswitch_settings schemas.nb_settings cli.nbctl.port packet.address_list programs.ovs_ofctl cli.ofctl.dump"
+    names = (
+        "programs.ovn_nbctl programs.ovs_vsctl programs.client.ctl_client cli.ctl.session cli.ctl.database cli.ctl.show"
+    )
+    names += (
+        " schemas.vswitch_settings schemas.nb_settings cli.nbctl.port packet.address_list programs.ovs_ofctl "
+        "cli.ofctl.dump"
+    )
     code = f"import sys; sys.path.append({str(ROOT)!r}); import {', '.join(f'pyovn.{name}' for name in names.split())}"
     code += "; pyovn.programs.client.ctl_client.limit(100); print(*sys.modules)"
-    loaded = set(subprocess.run([sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True).stdout.split())
-    assert "pyovn.ovsdb.data.text" in loaded and not loaded & {"typing", "dataclasses", "re", "enum", "json", "os", "collections"}
+    loaded = set(
+        subprocess.run(
+            [sys.executable, "-I", "-S", "-c", code], capture_output=True, text=True, check=True
+        ).stdout.split()
+    )
+    assert "pyovn.ovsdb.data.text" in loaded and not loaded & {
+        "typing",
+        "dataclasses",
+        "re",
+        "enum",
+        "json",
+        "os",
+        "collections",
+    }

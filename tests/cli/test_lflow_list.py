@@ -20,7 +20,14 @@ class Switch:
     """A fake OpenFlow switch with a single flow, whose cookie is `COOKIE`."""
 
     def flows(self, cookie: int) -> list[FlowStats]:
-        rule = FlowStats(table=8, cookie=COOKIE, priority=50, match=Match.of({"reg0": 1}), actions=(Resubmit(0xFFF8, 9),), duration_s=3)
+        rule = FlowStats(
+            table=8,
+            cookie=COOKIE,
+            priority=50,
+            match=Match.of({"reg0": 1}),
+            actions=(Resubmit(0xFFF8, 9),),
+            duration_s=3,
+        )
         return [rule] if cookie == COOKIE else []
 
 
@@ -31,7 +38,10 @@ class Switch:
         (
             "12345678-0000-4000-8000-000000000000",
             True,
-            "    cookie=0x12345678, duration=3s, table=8, n_packets=0, n_bytes=0, priority=50,reg0=0x1 actions=resubmit(,9)\n",
+            (
+                "    cookie=0x12345678, duration=3s, table=8, n_packets=0, n_bytes=0, priority=50,reg0=0x1 "
+                "actions=resubmit(,9)\n"
+            ),
         ),
         ("87654321-0000-4000-8000-000000000000", False, ""),
     ],

@@ -33,7 +33,9 @@ def place(tmp_path: Path) -> Iterator[Place]:
 
 def start(place: Place, name: str) -> None:
     """Start an ovn-northd whose control socket and pid file are called `name`."""
-    done = place.program([sys.executable, "-c", MAIN, *FLAGS, f"--pidfile={name}.pid", f"--unixctl={place.folder}/{name}.ctl"])
+    done = place.program(
+        [sys.executable, "-c", MAIN, *FLAGS, f"--pidfile={name}.pid", f"--unixctl={place.folder}/{name}.ctl"]
+    )
     assert done.returncode == 0, done.stderr
     place.started.append(f"{place.folder}/{name}.ctl")
 

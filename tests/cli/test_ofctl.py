@@ -40,8 +40,9 @@ class BoardSocket:
 
 @dataclass
 class OfctlRunner:
-    """Runs ovs-ofctl against a test switch. `files` has the contents of input files by name; the last run's stderr and exit status are
-    kept.
+    """Runs ovs-ofctl against a test switch.
+
+    `files` has the contents of input files by name; the last run's stderr and exit status are kept.
     """
 
     board: Board = field(default_factory=lambda: make_board("p1", "p2"))
@@ -56,10 +57,14 @@ class OfctlRunner:
         written: list[str] = []
         self.stderr.clear()
         world = OfctlWorld(
-            lambda switch, suffix: BoardSocket(self.board, self.versions), lambda name: self.files[name].encode(errors="surrogateescape"),
-            self.files.__contains__, written.append, lambda text: self.stderr.append(text.removeprefix("ovs-ofctl: ").rstrip("\n")), float,
+            lambda switch, suffix: BoardSocket(self.board, self.versions),
+            lambda name: self.files[name].encode(errors="surrogateescape"),
+            self.files.__contains__,
+            written.append,
+            lambda text: self.stderr.append(text.removeprefix("ovs-ofctl: ").rstrip("\n")),
+            float,
             serve=self.serve,
-        )  # fmt: skip
+        )
         self.status = run(argv, world)
         return re.sub(r"duration[=:][0-9.]+s|xid=0x\w+|idle_age=\d+, |reset_counts ", "", "".join(written))
 
@@ -72,18 +77,26 @@ FLOWS = [
     # Each flow as it is added, and as Open vSwitch 3.7's ovs-ofctl then dumps it.
     ("in_port=1 actions=2", "in_port=1 actions=output:2"),
     ("in_port=p1 actions=p2", "in_port=1 actions=output:2"),
-    ("priority=1,dl_src=02:00:00:00:00:01/ff:ff:ff:00:00:00 actions=mod_dl_dst:02:00:00:00:00:02,output:2",
-     "priority=1,dl_src=02:00:00:00:00:00/ff:ff:ff:00:00:00 actions=set_field:02:00:00:00:00:02->eth_dst,output:2"),
+    (
+        "priority=1,dl_src=02:00:00:00:00:01/ff:ff:ff:00:00:00 actions=mod_dl_dst:02:00:00:00:00:02,output:2",
+        "priority=1,dl_src=02:00:00:00:00:00/ff:ff:ff:00:00:00 actions=set_field:02:00:00:00:00:02->eth_dst,output:2",
+    ),
     ("dl_vlan=10,dl_vlan_pcp=3 actions=strip_vlan,output:1", "dl_vlan=10,dl_vlan_pcp=3 actions=pop_vlan,output:1"),
     ("dl_vlan=0xffff actions=NORMAL", "vlan_tci=0x0000/0x1fff actions=NORMAL"),
     ("dl_type=0x0800,nw_proto=6,tp_dst=22 actions=drop", "tcp,tp_dst=22 actions=drop"),
-    ("table=3,cookie=0x55,idle_timeout=5,send_flow_rem,priority=0 actions=drop",
-     "cookie=0x55, table=3, idle_timeout=5, send_flow_rem priority=0 actions=drop"),
-    ("ct_state=+trk+new,ip actions=ct(commit,zone=5,nat(src=10.0.0.1-10.0.0.9:100-200)),output:1",
-     "ct_state=+new+trk,ip actions=ct(commit,zone=5,nat(src=10.0.0.1-10.0.0.9:100-200)),output:1"),
-    ("cookie=0x0, duration=1.2s, table=1, n_packets=5, n_bytes=7, idle_age=3, udp actions=resubmit(,2)",
-     "table=1, udp actions=resubmit(,2)"),
-]  # fmt: skip
+    (
+        "table=3,cookie=0x55,idle_timeout=5,send_flow_rem,priority=0 actions=drop",
+        "cookie=0x55, table=3, idle_timeout=5, send_flow_rem priority=0 actions=drop",
+    ),
+    (
+        "ct_state=+trk+new,ip actions=ct(commit,zone=5,nat(src=10.0.0.1-10.0.0.9:100-200)),output:1",
+        "ct_state=+new+trk,ip actions=ct(commit,zone=5,nat(src=10.0.0.1-10.0.0.9:100-200)),output:1",
+    ),
+    (
+        "cookie=0x0, duration=1.2s, table=1, n_packets=5, n_bytes=7, idle_age=3, udp actions=resubmit(,2)",
+        "table=1, udp actions=resubmit(,2)",
+    ),
+]
 
 
 @pytest.mark.parametrize(("written", "shown"), FLOWS)
@@ -111,7 +124,11 @@ WRONG = [
     ("ip actions=set_field:1->ct_mark", 12, "cannot set CT fields outside of ct action"),
     ("actions=learn(in_port_oxm=123456)", 9, "123456: invalid or unknown port for in_port_oxm"),
     ("actions=learn(load:4->reg0[0..1])", 9, "4->reg0[0..1]: value does not fit into 2 bits"),
-    ("udp,ip_frag=later actions=ct(commit,alg=tftp)", 27, "actions are invalid with specified match (OFPBAC_MATCH_INCONSISTENT)"),
+    (
+        "udp,ip_frag=later actions=ct(commit,alg=tftp)",
+        27,
+        "actions are invalid with specified match (OFPBAC_MATCH_INCONSISTENT)",
+    ),
     ("cookie=1/1 actions=drop", 1, "flow additions cannot use a cookie mask"),
 ]
 
@@ -174,16 +191,29 @@ def test_add_flows_with_the_bundle_option_installs_all_flows_or_none() -> None:
     assert ofctl.flows() == ["ip actions=output:1"]
 
 
-GROUP = "group_id=1,type=select,selection_method=hash,fields(ip_src,tcp_dst),bucket=bucket_id:0,weight:10,actions=output:1"
+GROUP = (
+    "group_id=1,type=select,selection_method=hash,fields(ip_src,tcp_dst),bucket=bucket_id:0,weight:10,actions=output:1"
+)
 
 
 def test_groups_and_meters_are_added_and_deleted() -> None:
     ofctl = OfctlRunner()
     ofctl("-O", "OpenFlow15", "add-group", "br0", GROUP)
-    ofctl("-O", "OpenFlow15", "insert-buckets", "br0", "group_id=1,command_bucket_id=last,bucket=bucket_id:1,weight:5,actions=output:2")
-    assert ofctl("-O", "OpenFlow15", "dump-groups", "br0").splitlines()[1:] == [f" {GROUP},bucket=bucket_id:1,weight:5,actions=output:2"]
+    ofctl(
+        "-O",
+        "OpenFlow15",
+        "insert-buckets",
+        "br0",
+        "group_id=1,command_bucket_id=last,bucket=bucket_id:1,weight:5,actions=output:2",
+    )
+    assert ofctl("-O", "OpenFlow15", "dump-groups", "br0").splitlines()[1:] == [
+        f" {GROUP},bucket=bucket_id:1,weight:5,actions=output:2"
+    ]
     ofctl("-O", "OpenFlow13", "add-meter", "br0", "meter=1,kbps,burst,bands=type=drop,rate=1000,burst_size=100")
-    assert ofctl("dump-meters", "br0").splitlines()[1:] == ["meter=1 kbps burst bands=", "type=drop rate=1000 burst_size=100"]
+    assert ofctl("dump-meters", "br0").splitlines()[1:] == [
+        "meter=1 kbps burst bands=",
+        "type=drop rate=1000 burst_size=100",
+    ]
     ofctl("add-flow", "br0", "actions=meter:1,output:2")
     assert ofctl("-OOpenFlow13", "--no-stats", "dump-flows", "br0").split() == ["actions=meter:1,output:2"]
     ofctl("del-groups", "br0")
@@ -211,7 +241,11 @@ def test_help_shows_every_command() -> None:
 @pytest.mark.parametrize("version", VERSION_NAMES.values())
 def test_flows_round_trip_in_every_openflow_version(version: str) -> None:
     ofctl = OfctlRunner(
-        files={"flows": "table=2,udp actions=mod_tp_dst:53,mod_vlan_vid:5,load:1->reg0[3],2\ndl_vlan=0xffff actions=controller"}
+        files={
+            "flows": (
+                "table=2,udp actions=mod_tp_dst:53,mod_vlan_vid:5,load:1->reg0[3],2\ndl_vlan=0xffff actions=controller"
+            )
+        }
     )
     ofctl("-O", version, "add-flows", "br0", "flows")
     assert (ofctl.stderr, len(ofctl.flows())) == ([], 2)
@@ -231,7 +265,9 @@ def test_openflow_version_is_negotiated_unless_an_option_fixes_it() -> None:
     ofctl = OfctlRunner(versions=(4, 6))
     assert ofctl("dump-flows", "br0") == "OFPST_FLOW reply (OF1.3) ():\n"
     ofctl("-OOpenFlow10", "dump-flows", "br0")
-    assert ofctl.stderr == ["br0: version negotiation failed (we support OpenFlow10, peer supports OpenFlow13, OpenFlow15)"]
+    assert ofctl.stderr == [
+        "br0: version negotiation failed (we support OpenFlow10, peer supports OpenFlow13, OpenFlow15)"
+    ]
 
 
 def test_dump_flows_supports_the_names_rsort_and_color_options() -> None:
@@ -239,13 +275,18 @@ def test_dump_flows_supports_the_names_rsort_and_color_options() -> None:
     ofctl("add-flows", "br0", "flows")
     shown = ofctl("--names", "--no-stats", "--rsort=in_port", "dump-flows", "br0")
     assert shown == " in_port=p2 actions=output:p1\n in_port=p1 actions=output:p2\n actions=drop\n"
-    colored = ofctl("--color=always", "--no-stats", "dump-flows", "br0", "in_port=1").replace("\33[K", "").replace("\33", "")
+    colored = (
+        ofctl("--color=always", "--no-stats", "dump-flows", "br0", "in_port=1").replace("\33[K", "").replace("\33", "")
+    )
     assert colored == " [36min_port=[m1 [1;31mactions=[m[33moutput:[m2\n"
 
 
 def test_bundle_command_applies_groups_and_flows_and_rejects_other_message_types() -> None:
     ofctl = OfctlRunner(
-        files={"all": "group add group_id=9,type=all,bucket=output:1\nflow add ip actions=group:9", "bad": "flow delete\nmeter 1"}
+        files={
+            "all": "group add group_id=9,type=all,bucket=output:1\nflow add ip actions=group:9",
+            "bad": "flow delete\nmeter 1",
+        }
     )
     ofctl("bundle", "br0", "all")
     ofctl("bundle", "br0", "bad")
@@ -277,7 +318,9 @@ def test_monitor_prints_the_packet_in_caused_by_ofctl_packet_out() -> None:
 
 def test_ofp_parse_pcap_finds_the_openflow_messages_in_a_capture() -> None:
     ofctl = OfctlRunner()
-    ofctl.files["one"] = ofctl("compose-packet", "--pcap", "tcp,nw_dst=10.0.0.2,tcp_src=5,tcp_dst=6653", "0414000800000007 0414")
+    ofctl.files["one"] = ofctl(
+        "compose-packet", "--pcap", "tcp,nw_dst=10.0.0.2,tcp_src=5,tcp_dst=6653", "0414000800000007 0414"
+    )
     assert ofctl("ofp-parse-pcap", "one") == "0.0.0.0.5 > 10.0.0.2.6653:\nOFPT_BARRIER_REQUEST (OF1.3) ():\n"
     assert ofctl("ofp-parse-pcap", "one", "80") == ""
 
@@ -286,7 +329,13 @@ def test_ofp_parse_pcap_finds_the_openflow_messages_in_a_capture() -> None:
 def test_every_ofctl_command_succeeds_or_prints_an_error_for_arbitrary_arguments(name: str) -> None:
     words = ("", "1", "-", "{0}", "x=(²", "OpenFlow13", "99999999999")
     ofctl = OfctlRunner(files=dict.fromkeys((*words, "br0"), "x(\0\n"))
-    for arguments in ([*first, *[word] * count] for word in words for count in range(3) for first in ([], ["br0"]) if count or not word):
+    for arguments in (
+        [*first, *[word] * count]
+        for word in words
+        for count in range(3)
+        for first in ([], ["br0"])
+        if count or not word
+    ):
         ofctl(name, *arguments)
         assert ofctl.status == 0 or ofctl.stderr, arguments
 
@@ -319,7 +368,9 @@ def test_selection_fields_of_a_group_are_printed_in_canonical_order() -> None:
         ("ip,tun_metadata9=1 actions=1", "4: tun_metadata9 has no option (NXFMFC_INVALID_TLV_FIELD)"),
     ],
 )
-def test_flow_file_that_uses_a_missing_group_meter_or_tunnel_option_changes_nothing(command: str, flow: str, error: str) -> None:
+def test_flow_file_that_uses_a_missing_group_meter_or_tunnel_option_changes_nothing(
+    command: str, flow: str, error: str
+) -> None:
     ofctl = OfctlRunner(files={"flows": f"tun_metadata1=1 actions=meter:1,group:1\n{flow}\n"})
     ofctl("add-group", "br0", "group_id=1,type=all")
     ofctl("add-meter", "br0", "meter=1,pktps,band=type=drop,rate=5")
@@ -347,7 +398,9 @@ def test_flow_format_option_alone_selects_the_matching_openflow_version() -> Non
     assert OfctlRunner()("-F", "OXM-OpenFlow13", "dump-flows", "br0").startswith("OFPST_FLOW reply (OF1.3)")
 
 
-@pytest.mark.parametrize(("command", "error"), [("insert", "insert-bucket needs OpenFlow 1.5"), ("remove", "none of the usable flow")])
+@pytest.mark.parametrize(
+    ("command", "error"), [("insert", "insert-bucket needs OpenFlow 1.5"), ("remove", "none of the usable flow")]
+)
 def test_bucket_commands_are_refused_in_openflow_13(command: str, error: str) -> None:
     ofctl = OfctlRunner()
     ofctl("-OOpenFlow13", f"{command}-buckets", "br0", "group_id=1,command_bucket_id=last")

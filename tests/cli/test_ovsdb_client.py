@@ -1,4 +1,6 @@
-"""`ovsdb-client`: every command against pyovn's server, and identical output to upstream's client if that is installed."""
+"""`ovsdb-client`: every command against pyovn's server, and identical output to upstream's client if that
+is installed.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,9 @@ def place(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Place]:
     assert made.start("ovsdb-server", "--remote=punix:db.sock", "nb.db").returncode == 0
     port = {"op": "insert", "table": "Logical_Switch_Port", "row": {"name": "p1"}, "uuid-name": "p"}
     row = {"name": "a", "ports": ["named-uuid", "p"], "external_ids": ["map", [["k", "v, w"]]]}
-    made.run("ovsdb-client", "transact", json.dumps([NB, port, {"op": "insert", "table": "Logical_Switch", "row": row}]))
+    made.run(
+        "ovsdb-client", "transact", json.dumps([NB, port, {"op": "insert", "table": "Logical_Switch", "row": row}])
+    )
     yield made
     made.end()
 
@@ -56,17 +60,23 @@ SAID: list[tuple[list[str], str]] = [
     (["needs-conversion", "nb.ovsschema"], "no\n"),
     (["transact", SELECT], '[{"rows":[{"name":"a"}]}]\n'),
     (["query", DELETE], '[{"count":1}]\n'),
-    (["dump", "Logical_Switch", "name", "ports", "external_ids"],
-     "Logical_Switch table\nexternal_ids name ports\n------------ ---- --------------------------------------\n"
-     '{k="v, w"}   a    [UUID]\n'),
+    (
+        ["dump", "Logical_Switch", "name", "ports", "external_ids"],
+        "Logical_Switch table\nexternal_ids name ports\n------------ ---- --------------------------------------\n"
+        '{k="v, w"}   a    [UUID]\n',
+    ),
     (["dump", "Logical_Switch", "name", "--format=list"], "Logical_Switch table\nname                : a\n"),
-    (["dump", "Logical_Switch", "name", "--format=json"],
-     '{"caption":"Logical_Switch table","data":[["a"]],"headings":["name"]}\n'),
+    (
+        ["dump", "Logical_Switch", "name", "--format=json"],
+        '{"caption":"Logical_Switch table","data":[["a"]],"headings":["name"]}\n',
+    ),
     (["dump", "Logical_Switch", "name", "--format=csv", "--no-headings"], "Logical_Switch table\na\n"),
     (["wait", NB, "connected"], ""),
-    (["unlock", "x"],
-     'ovsdb-client: server returned error: {"details":"unlock: \\"unlock\\" without \\"lock\\" or \\"steal\\"",'
-     '"error":"syntax error","syntax":"[\\"x\\"]"}\n'),
+    (
+        ["unlock", "x"],
+        'ovsdb-client: server returned error: {"details":"unlock: \\"unlock\\" without \\"lock\\" or \\"steal\\"",'
+        '"error":"syntax error","syntax":"[\\"x\\"]"}\n',
+    ),
     (["nope"], "ovsdb-client: unknown command 'nope'; use --help for help\n"),
     ([], "ovsdb-client: missing command name; use --help for help\n"),
     (["list-dbs", "x"], "ovsdb-client: invalid syntax for 'list-dbs' (use --help for help)\n"),
@@ -76,10 +86,12 @@ SAID: list[tuple[list[str], str]] = [
     (["dump", "Logical_Switch", "nope"], 'ovsdb-client: Table "Logical_Switch" has no column nope.\n'),
     (["monitor", "Nope"], f'ovsdb-client: SERVER: {NB} does not have a table named "Nope"\n'),
     (["--bogus"], "ovsdb-client: unrecognized option '--bogus'\n"),
-    (["transact", '["nope"]'],
-     'ovsdb-client: transaction returned error: {"details":"transact request specifies unknown database nope",'
-     '"error":"unknown database","syntax":"[\\"nope\\"]"}\n'),
-]  # fmt: skip
+    (
+        ["transact", '["nope"]'],
+        'ovsdb-client: transaction returned error: {"details":"transact request specifies unknown database nope",'
+        '"error":"unknown database","syntax":"[\\"nope\\"]"}\n',
+    ),
+]
 THE_SAME = [
     ["list-dbs", "SERVER"],
     ["get-schema-version", "SERVER", NB],
@@ -101,7 +113,9 @@ THE_SAME = [
 ]
 
 
-@pytest.mark.parametrize(("words", "text"), SAID, ids=lambda value: " ".join(value)[:40] if isinstance(value, list) else "")
+@pytest.mark.parametrize(
+    ("words", "text"), SAID, ids=lambda value: " ".join(value)[:40] if isinstance(value, list) else ""
+)
 def test_ovsdb_client_commands_print_the_expected_output(place: Place, words: list[str], text: str) -> None:
     assert shown(place, *words) == text
 
@@ -118,7 +132,9 @@ def test_ovsdb_client_output_matches_upstream(place: Place, words: list[str]) ->
 def test_tables_and_columns_are_listed(place: Place) -> None:
     assert shown(place, "list-tables").splitlines()[2:] == sorted(schema_of(nb).tables)
     columns = shown(place, "list-columns", NB, "Meter_Band").splitlines()
-    assert columns[0].split() == ["Column", "Type"] and len(columns) == 2 + 2 + len(schema_of(nb).tables["Meter_Band"].columns)
+    assert columns[0].split() == ["Column", "Type"] and len(columns) == 2 + 2 + len(
+        schema_of(nb).tables["Meter_Band"].columns
+    )
 
 
 @contextmanager
@@ -176,7 +192,13 @@ def test_restore_of_an_invalid_backup_leaves_the_database_unchanged(place):
     before = place.run("ovsdb-client", "dump").stdout
     schema = backup[: backup.rindex("OVSDB JSON")]
     other = place.run("ovsdb-client", "backup", "_Server").stdout
-    for text, words in ((backup[:-20], ["--force"]), (schema + "OVSDB", ["--force"]), (schema, []), ("", []), (other, ["--force"])):
+    for text, words in (
+        (backup[:-20], ["--force"]),
+        (schema + "OVSDB", ["--force"]),
+        (schema, []),
+        ("", []),
+        (other, ["--force"]),
+    ):
         done = place.run("ovsdb-client", *words, "restore", text=text)
         assert (done.returncode, done.stderr.count("\n")) == (1, 1), done.stderr
     assert place.run("ovsdb-client", "dump").stdout == before
@@ -192,7 +214,9 @@ def test_missing_schema_file_falls_back_to_the_built_in_schema(place):
 
 
 def test_wait_command_retries_until_the_server_listens(place):
-    waiting = subprocess.Popen([*command("ovsdb-client"), "wait", "unix:later.sock", NB, "connected"], env=place.env, cwd=place.folder)
+    waiting = subprocess.Popen(
+        [*command("ovsdb-client"), "wait", "unix:later.sock", NB, "connected"], env=place.env, cwd=place.folder
+    )
     try:
         assert place.run("ovsdb-client", "list-dbs", "unix:later.sock").returncode == 1
         assert place.appctl("ovsdb-server/add-remote", "punix:later.sock") == ""
@@ -211,5 +235,7 @@ def test_replay_option_reproduces_the_output_of_a_recorded_ovsdb_client_run(plac
     assert (played.returncode, played.stderr) == (1, "ovsdb-client: receive failed (End of file)\n")
     for words in (["--record", "--replay"], [f"--replay={tmp_path}/none"], [f"--record={tmp_path}/none"]):
         assert place.run("ovsdb-client", *words, "list-dbs").returncode == 1
-    nowhere = [place.run("ovsdb-client", f"--{how}={tmp_path}", "list-dbs", "unix:/none") for how in ("record", "replay")]
+    nowhere = [
+        place.run("ovsdb-client", f"--{how}={tmp_path}", "list-dbs", "unix:/none") for how in ("record", "replay")
+    ]
     assert nowhere[0].stderr == nowhere[1].stderr != ""

@@ -1,4 +1,6 @@
-"""`ovsdb-server` as a process: files, remotes from a database, management commands, misbehaving clients, and the Python `ovs` IDL."""
+"""`ovsdb-server` as a process: files, remotes from a database, management commands, misbehaving clients, and the Python
+`ovs` IDL.
+"""
 
 from __future__ import annotations
 
@@ -52,7 +54,9 @@ def test_rows_survive_an_ovsdb_server_restart(place: Place) -> None:
     assert client(place).call("transact", [NB, select]) == [{"rows": [{"name": "a"}]}]
 
 
-def test_server_opens_and_closes_listeners_as_connection_rows_are_added_and_deleted(place: Place, reserved_port: int) -> None:
+def test_server_opens_and_closes_listeners_as_connection_rows_are_added_and_deleted(
+    place: Place, reserved_port: int
+) -> None:
     connection = insert("Connection", target=f"ptcp:{reserved_port}:127.0.0.1") | {"uuid-name": "c"}
     here = client(place)
     here.call("transact", [NB, connection, insert("NB_Global", connections=["named-uuid", "c"])])
@@ -68,10 +72,19 @@ def test_server_opens_and_closes_listeners_as_connection_rows_are_added_and_dele
 def test_server_listens_on_a_manager_target_and_reports_its_status(place: Place, reserved_port: int) -> None:
     began = time.monotonic()
     connection = insert("Manager", target=f"ptcp:{reserved_port}:127.0.0.1") | {"uuid-name": "c"}
-    client(place).call("transact", ["Open_vSwitch", connection, insert("Open_vSwitch", manager_options=["named-uuid", "c"])])
+    client(place).call(
+        "transact", ["Open_vSwitch", connection, insert("Open_vSwitch", manager_options=["named-uuid", "c"])]
+    )
     there = connect(f"tcp:127.0.0.1:{reserved_port}")
     select = {"op": "select", "table": "Manager", "where": [], "columns": ["is_connected", "status"]}
-    wait = {"op": "wait", "table": "Manager", "where": [], "columns": ["is_connected"], "until": "==", "rows": [{"is_connected": True}]}
+    wait = {
+        "op": "wait",
+        "table": "Manager",
+        "where": [],
+        "columns": ["is_connected"],
+        "until": "==",
+        "rows": [{"is_connected": True}],
+    }
     there.call("transact", ["Open_vSwitch", {**wait, "timeout": 1000 * PATIENCE_S}])
     answer = client(place).call("transact", ["Open_vSwitch", select])
     assert isinstance(answer, list)
@@ -83,17 +96,31 @@ def test_server_listens_on_a_manager_target_and_reports_its_status(place: Place,
 
 MANAGEMENT = [
     (["ovsdb-server/list-dbs"], f"{NB}\nOpen_vSwitch\n_Server\n"),
-    (["ovsdb-server/list-remotes"], f"db:{NB},NB_Global,connections\ndb:Open_vSwitch,Open_vSwitch,manager_options\npunix:db.sock\n"),
+    (
+        ["ovsdb-server/list-remotes"],
+        f"db:{NB},NB_Global,connections\ndb:Open_vSwitch,Open_vSwitch,manager_options\npunix:db.sock\n",
+    ),
     (["ovsdb-server/compact"], ""),
-    (["ovsdb-server/compact", "nope"], "no database by that name\novs-appctl: ovsdb-server: server returned an error\n"),
+    (
+        ["ovsdb-server/compact", "nope"],
+        "no database by that name\novs-appctl: ovsdb-server: server returned an error\n",
+    ),
     (["ovsdb-server/remove-remote", "x"], "no such remote\novs-appctl: ovsdb-server: server returned an error\n"),
-    (["ovsdb-server/remove-db", "x"], "Failed to find the database.\novs-appctl: ovsdb-server: server returned an error\n"),
-    (["ovsdb-server/add-remote", f"db:{NB},x,y"], f'"db:{NB},x,y": no table named x\novs-appctl: ovsdb-server: server returned an error\n'),
-    (["ovsdb-server/add-db", "no"],
-     "I/O error: no: open failed (No such file or directory)\novs-appctl: ovsdb-server: server returned an error\n"),
+    (
+        ["ovsdb-server/remove-db", "x"],
+        "Failed to find the database.\novs-appctl: ovsdb-server: server returned an error\n",
+    ),
+    (
+        ["ovsdb-server/add-remote", f"db:{NB},x,y"],
+        f'"db:{NB},x,y": no table named x\novs-appctl: ovsdb-server: server returned an error\n',
+    ),
+    (
+        ["ovsdb-server/add-db", "no"],
+        "I/O error: no: open failed (No such file or directory)\novs-appctl: ovsdb-server: server returned an error\n",
+    ),
     (["ovsdb-server/sync-status"], "state: active\n"),
     (["ovsdb-server/get-db-storage-status", NB], "status: ok\n"),
-]  # fmt: skip
+]
 
 
 def test_ovsdb_server_management_commands_give_the_expected_replies(place: Place) -> None:
@@ -135,7 +162,11 @@ def test_misbehaving_client_does_not_affect_other_ovsdb_clients(place: Place) ->
             flood.sendall(echo)
     big = "x" * 1_000_000
     for number in range(20):
-        good.call("transact", [NB, insert("Logical_Switch", name=str(number), external_ids=["map", [["big", big]]])], PATIENCE_S)
+        good.call(
+            "transact",
+            [NB, insert("Logical_Switch", name=str(number), external_ids=["map", [["big", big]]])],
+            PATIENCE_S,
+        )
     assert good.call("echo", ["still there"], PATIENCE_S) == ["still there"]
     memory = place.appctl("memory/show")
     assert "sessions:4" in memory
@@ -161,7 +192,14 @@ def test_string_of_50_mb_does_not_affect_other_clients(place: Place) -> None:
 def test_wait_operation_of_one_client_completes_when_another_client_commits(place: Place) -> None:
     waiting = client(place)
     other = client(place)
-    wait = {"op": "wait", "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": [{"name": "x"}]}
+    wait = {
+        "op": "wait",
+        "table": "Logical_Switch",
+        "where": [],
+        "columns": ["name"],
+        "until": "==",
+        "rows": [{"name": "x"}],
+    }
     waiting._send({"id": 0, "method": "transact", "params": [NB, wait]})
     other.call("transact", [NB, insert("Logical_Switch", name="x")])
     assert waiting._receive() == {"id": 0, "result": [{}], "error": None}
@@ -171,8 +209,10 @@ def test_unknown_database_gets_an_error_reply(place: Place) -> None:
     with pytest.raises(CallError) as caught:
         client(place).call("get_schema", ["nope"])
     assert caught.value.error == {
-        "error": "unknown database", "details": "get_schema request specifies unknown database nope", "syntax": '["nope"]',
-    }  # fmt: skip
+        "error": "unknown database",
+        "details": "get_schema request specifies unknown database nope",
+        "syntax": '["nope"]',
+    }
 
 
 def test_python_ovs_idl_reads_and_writes(place: Place) -> None:

@@ -1,4 +1,6 @@
-"""`ovsdb-server` in several processes: as a relay, as a backup, with a configuration file, and restarted by its monitor after a crash."""
+"""`ovsdb-server` in several processes: as a relay, as a backup, with a configuration file, and restarted by its monitor
+after a crash.
+"""
 
 from __future__ import annotations
 
@@ -24,10 +26,20 @@ pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 NB = "OVN_Northbound"
 INSERT = json.dumps([NB, {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}])
-WAIT = json.dumps([
-    NB,
-    {"op": "wait", "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": [{"name": "a"}], "timeout": 120_000},
-])  # fmt: skip
+WAIT = json.dumps(
+    [
+        NB,
+        {
+            "op": "wait",
+            "table": "Logical_Switch",
+            "where": [],
+            "columns": ["name"],
+            "until": "==",
+            "rows": [{"name": "a"}],
+            "timeout": 120_000,
+        },
+    ]
+)
 DONE = "[{}]\n"
 
 
@@ -80,10 +92,14 @@ def test_backups_of_each_other_wait_until_one_is_promoted(places):
     full.appctl("ovsdb-server/set-active-ovsdb-server", f"unix:{empty.folder}/sock")
     full.appctl("ovsdb-server/connect-active-ovsdb-server")
     assert (
-        empty.start("ovsdb-server", "--log-file=log", "--remote=punix:sock", f"--sync-from=unix:{full.folder}/sock", "nb.db").returncode
+        empty.start(
+            "ovsdb-server", "--log-file=log", "--remote=punix:sock", f"--sync-from=unix:{full.folder}/sock", "nb.db"
+        ).returncode
         == 0
     )
-    eventually(lambda: "a backup server that has no copy of its active server yet" in (empty.folder / "log").read_text())
+    eventually(
+        lambda: "a backup server that has no copy of its active server yet" in (empty.folder / "log").read_text()
+    )
     assert all("connecting" in place.appctl("ovsdb-server/sync-status") for place in places)
     full.appctl("ovsdb-server/disconnect-active-ovsdb-server")
     eventually(lambda: "replicating" in empty.appctl("ovsdb-server/sync-status"))
@@ -96,7 +112,10 @@ def test_backup_logs_a_schema_that_differs_under_the_same_version(caplog):
     with caplog.at_level("INFO", "replication"):
         check_replicable(NB, schema_of(nb), schema_of(nb))
         check_replicable(NB, schema_of(nb), schema_from_json(fewer))
-    assert [message.split(",")[0] for message in caplog.messages] == ["Schema version mismatch", f"{NB} can be replicated"]
+    assert [message.split(",")[0] for message in caplog.messages] == [
+        "Schema version mismatch",
+        f"{NB} can be replicated",
+    ]
 
 
 def test_relay_serves_rows_and_forwards_transactions(places: list[Place]) -> None:
@@ -182,7 +201,10 @@ ASKED = [
     ("ovsdb-server/memory-trim-on-compaction on", ""),
     ("ovsdb-server/tlog-set OVN_Northbound:ACL on", ""),
     ("ovsdb-server/disable-monitor-cond", ""),
-    ("ovsdb-server/reload", "Configuration file was not specified on command line\novs-appctl: ovsdb-server: server returned an error\n"),
+    (
+        "ovsdb-server/reload",
+        "Configuration file was not specified on command line\novs-appctl: ovsdb-server: server returned an error\n",
+    ),
 ]
 
 

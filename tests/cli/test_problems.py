@@ -13,7 +13,10 @@ from tests.diagnostics.picture.networks import ROUTED, Databases
 
 def test_nbctl_problems_names_each_invalid_row_its_error_and_a_fix() -> None:
     bench = Bench()
-    assert bench.run("ovn-nbctl", *["ls-add", "sw0", "--", "lsp-add", "sw0", "p1", "--", "lsp-add", "sw0", "p2"]).status == 0
+    assert (
+        bench.run("ovn-nbctl", *["ls-add", "sw0", "--", "lsp-add", "sw0", "p1", "--", "lsp-add", "sw0", "p2"]).status
+        == 0
+    )
     assert bench.run("ovn-nbctl", "problems") == Result(0, "", "")
     bench.run("ovn-nbctl", "lsp-set-addresses", "p1", "00:00:00:00:00:01 10.0.0.300")
     bench.run("ovn-nbctl", *["set", "logical_switch_port", "p2", "type=nope"])
@@ -70,19 +73,30 @@ def test_problems_that_fails_commits_nothing_and_says_that_it_has_not_examined_t
     unknown = {"table": None, "row": None, "uuid": None, "fix": None, "guesses": [], "blanks": []}
     assert report["problems"] == [{"severity": "error", "text": "refused", **unknown}]
     assert bench.run("ovn-nbctl", "ls-list").out == ""
-    assert bench.run("ovn-nbctl", "--json", "show").err.startswith("ovn-nbctl: --json goes with --preview or the command problems")
+    assert bench.run("ovn-nbctl", "--json", "show").err.startswith(
+        "ovn-nbctl: --json goes with --preview or the command problems"
+    )
 
 
 def test_nbctl_set_warns_of_misspelled_keys_and_invalid_values() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "ls-add", "sw0")
-    done = bench.run("ovn-nbctl", "set", "logical_switch", "sw0", "other_config:mcast_snop=true", "other_config:mcast_querier=yes")
+    done = bench.run(
+        "ovn-nbctl", "set", "logical_switch", "sw0", "other_config:mcast_snop=true", "other_config:mcast_querier=yes"
+    )
     assert done.status == 0
     invalid, misspelled = sorted(line.rpartition("|")[2] for line in done.err.splitlines())
-    assert invalid == 'Logical_Switch: other_config:mcast_querier "yes" is neither true nor false, and counts as not set'
+    assert (
+        invalid == 'Logical_Switch: other_config:mcast_querier "yes" is neither true nor false, and counts as not set'
+    )
     assert misspelled == "Logical_Switch: other_config:mcast_snop has no effect; did you mean mcast_snoop?"
     # No warning for settings that were already there, or for keys that belong to a cloud management system.
-    assert bench.run("ovn-nbctl", "set", "logical_switch", "sw0", "other_config:k8s.ovn.org=x", "other_config:mcast_snoop=true").err == ""
+    assert (
+        bench.run(
+            "ovn-nbctl", "set", "logical_switch", "sw0", "other_config:k8s.ovn.org=x", "other_config:mcast_snoop=true"
+        ).err
+        == ""
+    )
 
 
 class Terminal(StringIO):
@@ -96,7 +110,14 @@ def test_show_mentions_problems_only_on_a_terminal() -> None:
     bench = Bench()
     bench.run("ovn-nbctl", "ls-add", "sw0")
     plain = bench.run("ovn-nbctl", "show")
-    bench.run("ovn-nbctl", "set", "NB_Global", ".", "external_ids:ovn-problem-count=2", "external_ids:ovn-problems='hv1: no bridge'")
+    bench.run(
+        "ovn-nbctl",
+        "set",
+        "NB_Global",
+        ".",
+        "external_ids:ovn-problem-count=2",
+        "external_ids:ovn-problems='hv1: no bridge'",
+    )
     assert bench.run("ovn-nbctl", "show") == plain
     out = StringIO()
     err = Terminal()
@@ -118,8 +139,14 @@ def test_problems_reports_an_unbound_port_only_with_the_matching_southbound_data
     made = Databases(ROUTED)
     made.run("ovn-nbctl lsp-add web vm4")
     found = made.bench.run("ovn-nbctl", "problems")
-    fact = "Logical_Switch_Port vm4: the port is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm4"
-    fix = "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host; if that is already set, run pyovn doctor there"
+    fact = (
+        "Logical_Switch_Port vm4: the port is not bound to a host: none has claimed it; "
+        "its interface needs external_ids:iface-id=vm4"
+    )
+    fix = (
+        "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host; "
+        "if that is already set, run pyovn doctor there"
+    )
     assert found.out.splitlines() == [fact, f"    {fix}"]
     # A southbound database with another mac_prefix belongs to another network, so it is ignored.
     made.bench.run("ovn-sbctl", "set", "SB_Global", ".", "options:mac_prefix=0a:bc:de")
@@ -127,7 +154,9 @@ def test_problems_reports_an_unbound_port_only_with_the_matching_southbound_data
 
 
 def test_suggested_fixes_clear_host_problems_and_key_conflicts():
-    net = load('hosts = 1\nswitch.a = {subnet = "10.0.1.0/24", vms = ["vm1", "vm2"]}\nswitch.b = {subnet = "10.0.2.0/24"}')
+    net = load(
+        'hosts = 1\nswitch.a = {subnet = "10.0.1.0/24", vms = ["vm1", "vm2"]}\nswitch.b = {subnet = "10.0.2.0/24"}'
+    )
     for line in (
         "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet:br-x",
         "ovn-nbctl set Logical_Switch_Port vm1 options:iface-id-ver=7 external_ids:owner=cms",
@@ -138,7 +167,12 @@ def test_suggested_fixes_clear_host_problems_and_key_conflicts():
     ):
         net.must("node1", line)
     lines = net.must("node1", "ovn-nbctl problems").splitlines()
-    assert sorted(line.split()[0] for line in lines[::2]) == ["Chassis", "Chassis", "Logical_Switch", "Logical_Switch_Port"]
+    assert sorted(line.split()[0] for line in lines[::2]) == [
+        "Chassis",
+        "Chassis",
+        "Logical_Switch",
+        "Logical_Switch_Port",
+    ]
     for remedy in lines[1::2]:
         net.must("node1", remedy.replace("KEY", "10"))
     net.must("node1", "ovn-nbctl --wait=hv sync")

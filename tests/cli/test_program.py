@@ -1,4 +1,6 @@
-"""Each program's static tables of commands and options, which allow lazy imports, agree with the commands' signatures."""
+"""Each program's static tables of commands and options, which allow lazy imports, agree with the commands'
+signatures.
+"""
 
 from __future__ import annotations
 

@@ -31,8 +31,9 @@ def must(place, line):
 
 def tenant(name):
     return (
-        f"-- ls-add {name}-net -- lsp-add {name}-net {name}-vm -- lsp-set-addresses {name}-vm '0a:00:00:00:00:01 10.0.0.1' "
-        f"-- pg-add {name} {name}-vm -- acl-add {name} to-lport 1 'outport == @{name} && ip4.src == ${name}_ip4' allow-related "
+        f"-- ls-add {name}-net -- lsp-add {name}-net {name}-vm -- lsp-set-addresses {name}-vm '0a:00:00:00:00:01 "
+        f"10.0.0.1' -- pg-add {name} {name}-vm -- acl-add {name} to-lport 1 'outport == @{name} "
+        f"&& ip4.src == ${name}_ip4' allow-related "
     )
 
 
@@ -44,15 +45,28 @@ def plug(place, port):
 def start(place, port):
     central = certify(place.folder, "central")
     host = certify(place.folder, "host1")
-    identity = (f"--private-key={central.private_key}", f"--certificate={central.certificate}", f"--ca-cert={host.certificate}")
+    identity = (
+        f"--private-key={central.private_key}",
+        f"--certificate={central.certificate}",
+        f"--ca-cert={host.certificate}",
+    )
     assert place.start("ovn-central", *identity).returncode == 0
     must(place, f"ovn-sbctl set-connection role=ovn-controller pssl:{port}:127.0.0.1")
     must(place, "ovn-nbctl --wait=sb " + "".join(map(tenant, ("first", "second", "foreign"))))
     (place.folder / "schema").write_text(json.dumps(schema_of(vswitch).to_json()))
     must(place, "ovsdb-tool create conf.db schema")
     assert place.start("ovsdb-server", "--remote=punix:db.sock", "conf.db").returncode == 0
-    settings = ("system-id=host1", "ovn-encap-type=geneve", "ovn-encap-ip=192.0.2.1", f"ovn-remote=ssl:127.0.0.1:{port}")
-    must(place, "ovs-vsctl --no-wait init -- add-br br-int -- set Open_vSwitch . " + " ".join(f"external_ids:{each}" for each in settings))
+    settings = (
+        "system-id=host1",
+        "ovn-encap-type=geneve",
+        "ovn-encap-ip=192.0.2.1",
+        f"ovn-remote=ssl:127.0.0.1:{port}",
+    )
+    must(
+        place,
+        "ovs-vsctl --no-wait init -- add-br br-int -- set Open_vSwitch . "
+        + " ".join(f"external_ids:{each}" for each in settings),
+    )
     must(place, f"ovs-vsctl --no-wait set-ssl {host.private_key} {host.certificate} {central.certificate}")
     assert place.start("ovs-vswitchd", "--enable-dummy=override", "--disable-system").returncode == 0
     assert place.start("ovn-controller", "-vjsonrpc:file:dbg").returncode == 0

@@ -17,7 +17,9 @@ def ovn_settings(*words):
 
 
 def test_options_are_parsed_as_values_or_flags():
-    settings = ovn_settings("--db-nb-port=7", "start_northd", "--no-monitor", "--ovn-nb-log", "--foo=1", "--", "--dry-run")
+    settings = ovn_settings(
+        "--db-nb-port=7", "start_northd", "--no-monitor", "--ovn-nb-log", "--foo=1", "--", "--dry-run"
+    )
     assert settings["db-nb-port"] == "7"
     assert not settings.is_on("monitor")
     assert settings.words == ("start_northd",)
@@ -27,14 +29,21 @@ def test_options_are_parsed_as_values_or_flags():
 
 SERVERS = [
     # ovn-ctl options, and arguments that the server's command line must then contain.
-    ((), {"--remote=punix:/run/x/ovnnb_db.sock", "--remote=db:OVN_Northbound,NB_Global,connections", "/var/x/ovnnb_db.db"}),
+    (
+        (),
+        {
+            "--remote=punix:/run/x/ovnnb_db.sock",
+            "--remote=db:OVN_Northbound,NB_Global,connections",
+            "/var/x/ovnnb_db.db",
+        },
+    ),
     ((), {"--detach", "--monitor"}),
     (("--db-nb-create-insecure-remote=yes", "--db-nb-addr=10.0.0.1"), {"--remote=ptcp:6641:10.0.0.1"}),
     (("--ovn-nb-db-ssl-key=/k",), {"--private-key=/k", "--certificate=db:OVN_Northbound,SSL,certificate"}),
     (("--db-nb-sync-from-addr=10.0.0.2",), {"--sync-from=tcp:10.0.0.2:6641"}),
     (("--db-nb-config-file=/c",), {"--config-file=/c"}),
     (("--db-nb-cluster-local-addr=10.0.0.1",), {"/usr/sbin/ovsdb-server"}),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(("options", "words"), SERVERS)
@@ -47,22 +56,36 @@ def test_first_cluster_member_creates_the_cluster_and_a_later_member_joins_it():
     create = ("create-cluster", "/var/x/ovnsb_db.db", "/usr/share/pyovn/ovn-sb.ovsschema", "tcp:10.0.0.1:6644")
     assert first.file.cluster == ("--election-timer=2000", *create)
     assert first.init
-    second = ovn.server("sb", ovn_settings("--db-sb-cluster-local-addr=10.0.0.2", "--db-sb-cluster-remote-addr=10.0.0.1"))
-    assert second.file.cluster == ("join-cluster", "/var/x/ovnsb_db.db", "OVN_Southbound", "tcp:10.0.0.2:6644", "tcp:10.0.0.1:6644")
+    second = ovn.server(
+        "sb", ovn_settings("--db-sb-cluster-local-addr=10.0.0.2", "--db-sb-cluster-remote-addr=10.0.0.1")
+    )
+    assert second.file.cluster == (
+        "join-cluster",
+        "/var/x/ovnsb_db.db",
+        "OVN_Southbound",
+        "tcp:10.0.0.2:6644",
+        "tcp:10.0.0.1:6644",
+    )
     assert not second.init
 
 
 @pytest.mark.parametrize("address", ["fd00::1", "[fd00::1]"])
 def test_database_options_accept_an_ipv6_address_with_or_without_brackets(address):
-    member = ovn.server("sb", ovn_settings("--db-sb-cluster-local-addr=fd00::2", f"--db-sb-cluster-remote-addr={address}"))
+    member = ovn.server(
+        "sb", ovn_settings("--db-sb-cluster-local-addr=fd00::2", f"--db-sb-cluster-remote-addr={address}")
+    )
     assert member.file.cluster[-2:] == ("tcp:[fd00::2]:6644", "tcp:[fd00::1]:6644")
     options = f"--db-sb-sync-from-addr={address}", f"--db-sb-addr={address}", "--db-sb-create-insecure-remote=yes"
-    assert {"--sync-from=tcp:[fd00::1]:6642", "--remote=ptcp:6642:[fd00::1]"} <= set(ovn.server("sb", ovn_settings(*options)).command)
+    assert {"--sync-from=tcp:[fd00::1]:6642", "--remote=ptcp:6642:[fd00::1]"} <= set(
+        ovn.server("sb", ovn_settings(*options)).command
+    )
 
 
 def test_northd_and_controller_get_their_database_remotes():
     settings = ovn_settings("--ovn-northd-nb-db=tcp:10.0.0.1:6641", "--ovn-controller-system-id=h1")
-    assert {"--ovnnb-db=tcp:10.0.0.1:6641", "--ovnsb-db=unix:/run/x/ovnsb_db.sock"} <= set(ovn.northd(settings, PLACE).command)
+    assert {"--ovnnb-db=tcp:10.0.0.1:6641", "--ovnsb-db=unix:/run/x/ovnsb_db.sock"} <= set(
+        ovn.northd(settings, PLACE).command
+    )
     assert "--ovnnb-db=ssl:a:1" in ovn.northd(settings, PLACE, "--ovnnb-db=ssl:a:1 --ovnsb-db=ssl:a:2\n").command
     assert ovn.controller(settings, PLACE).command[:4] == ("ovn-controller", "unix:/run/x/db.sock", "-n", "h1")
     assert "--no-self-confinement" in ovs.switch(parse(("--no-self-confinement",), ovs_defaults(PLACE)), PLACE).command
@@ -88,7 +111,10 @@ def test_new_options_replace_the_old_ones_in_a_units_options_file_and_are_quoted
 @pytest.mark.parametrize(
     ("text", "options"),
     [
-        (with_options("", "ovn-central", ["--rotate=yes", "--ovn-nb-log=-va -vb"]), ["--rotate=yes", "--ovn-nb-log=-va -vb"]),
+        (
+            with_options("", "ovn-central", ["--rotate=yes", "--ovn-nb-log=-va -vb"]),
+            ["--rotate=yes", "--ovn-nb-log=-va -vb"],
+        ),
         ("OVN_CTL_OPTS=--old\n OVN_CTL_OPTS='--a=1 \\\n  --b'\n#OVN_CTL_OPTS=--c\n", ["--a=1", "--b"]),
         ("OVN_CTL_OPTS='--a\n", []),
         ('OVN_CTL_OPTS = "--a=1\n--b"\n', ["--a=1", "--b"]),
@@ -102,7 +128,10 @@ def test_options_are_parsed_from_a_units_options_file(text, options):
 
 
 def test_new_options_replace_all_lines_of_a_quoted_value():
-    assert with_options('OVN_CTL_OPTS="\n  --old\n"\nOTHER=1', "ovn-central", ["--new"]) == 'OTHER=1\nOVN_CTL_OPTS="--new"\n'
+    assert (
+        with_options('OVN_CTL_OPTS="\n  --old\n"\nOTHER=1', "ovn-central", ["--new"])
+        == 'OTHER=1\nOVN_CTL_OPTS="--new"\n'
+    )
 
 
 def test_podman_restarts_containers_only_after_the_daemons_have_started():

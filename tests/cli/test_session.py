@@ -1,4 +1,6 @@
-"""Complete runs of a ctl program: chained commands are one transaction, races are retried, and invalid commands change nothing."""
+"""Complete runs of a ctl program: chained commands are one transaction, races are retried, and invalid commands change
+nothing.
+"""
 
 from __future__ import annotations
 
@@ -130,11 +132,17 @@ def test_vsctl_add_port_reports_an_interface_that_ovs_vswitchd_cannot_open() -> 
     bench.client.call = failing  # type: ignore[method-assign]
     result = bench.run("ovs-vsctl", "add-port", "br0", "eth9")
     assert result.status == 65
-    assert result.err.splitlines()[0] == "ovs-vsctl: Error detected while setting up 'eth9': no device.  See ovs-vswitchd log for details."
+    assert (
+        result.err.splitlines()[0]
+        == "ovs-vsctl: Error detected while setting up 'eth9': no device.  See ovs-vswitchd log for details."
+    )
 
 
 def test_static_route_can_coexist_with_a_learned_one() -> None:
-    learned = "--id=@r create logical_router_static_route ip_prefix=10.5.0.0/16 nexthop=169.254.0.1 external_ids:ic-learned-route=x"
+    learned = (
+        "--id=@r create logical_router_static_route ip_prefix=10.5.0.0/16 nexthop=169.254.0.1 "
+        "external_ids:ic-learned-route=x"
+    )
     for option in ((), ("--may-exist",)):
         bench = Bench()
         bench.run("ovn-nbctl", *f"lr-add r -- {learned} -- add logical_router r static_routes @r".split())

@@ -39,13 +39,19 @@ def place(tmp_path):
 def start_northd(place, *options):
     files = "--pidfile=northd.pid", f"--unixctl={place.folder}/northd.ctl", f"--log-file={place.folder}/northd.log"
     remotes = f"--ovnnb-db={SOCKET}", f"--ovnsb-db={SOCKET}"
-    done = place.program([*command("ovn-northd"), "--detach", "--no-chdir", "-vconsole:off", *files, *remotes, *options])
+    done = place.program(
+        [*command("ovn-northd"), "--detach", "--no-chdir", "-vconsole:off", *files, *remotes, *options]
+    )
     assert done.returncode == 0, done.stderr
     place.started.append(f"{place.folder}/northd.ctl")
 
 
 def use_additions(place):
-    rows = {"Novelty": {}, "Logical_Switch": {"name": "second", "novel": "x"}, "Logical_Router": {"enabled": ["set", [False, True]]}}
+    rows = {
+        "Novelty": {},
+        "Logical_Switch": {"name": "second", "novel": "x"},
+        "Logical_Router": {"enabled": ["set", [False, True]]},
+    }
     insertions = [{"op": "insert", "table": table, "row": row} for table, row in rows.items()]
     assert "error" not in place.run("ovsdb-client", "transact", SOCKET, json.dumps([nb.SCHEMA, *insertions])).stdout
 

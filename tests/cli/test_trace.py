@@ -62,12 +62,27 @@ def test_default_remote_follows_the_run_directory() -> None:
 
 
 def test_daemon_answers_trace_requests_and_exits(tmp_path: Path) -> None:
-    """No database runs, so a valid request reports the connection failure. A request with other than output options is refused."""
+    """No database runs, so a valid request reports the connection failure.
+
+    A request with other than output options is refused.
+    """
     socket = tmp_path / "trace.ctl"
     pidfile = tmp_path / "pid"
-    daemon = [sys.executable, "-m", "pyovn.programs.ovn_trace", "--detach", f"--unixctl={socket}", f"--pidfile={pidfile}"]
+    daemon = [
+        sys.executable,
+        "-m",
+        "pyovn.programs.ovn_trace",
+        "--detach",
+        f"--unixctl={socket}",
+        f"--pidfile={pidfile}",
+    ]
     environment = os.environ | {"OVN_RUNDIR": str(tmp_path), "OVN_LOGDIR": str(tmp_path)}
-    assert subprocess.run([*daemon, f"--db=unix:{tmp_path}/none"], env=environment, cwd=ROOT, timeout=120, check=False).returncode == 0
+    assert (
+        subprocess.run(
+            [*daemon, f"--db=unix:{tmp_path}/none"], env=environment, cwd=ROOT, timeout=120, check=False
+        ).returncode
+        == 0
+    )
     for words, message in (
         ([PACKET], f"unix:{tmp_path}/none: database connection failed (No such file or directory)"),
         (["--ct=new", PACKET], "unknown option"),
@@ -82,4 +97,6 @@ def test_daemon_answers_trace_requests_and_exits(tmp_path: Path) -> None:
 def test_detach_refuses_a_microflow_argument(capsys) -> None:
     words = ["--detach", PACKET]
     assert serve(parse(words), words, {}) == 1
-    assert capsys.readouterr().err == "ovn-trace: non-option arguments not supported with --detach (use --help for help)\n"
+    assert (
+        capsys.readouterr().err == "ovn-trace: non-option arguments not supported with --detach (use --help for help)\n"
+    )

@@ -107,10 +107,14 @@ def test_undo_refuses_to_restore_a_row_whose_name_is_in_use_again(central):
     ("made", "deleted", "later", "said"),
     [
         ("ls-add s", "ls-del s", "ls-add s", "has the name s"),
-        ("ls-add s -- lsp-add s a -- lsp-set-addresses a 2:0:0:0:0:1", "lsp-del a", "lsp-add s b -- lsp-set-addresses b 2:0:0:0:0:1",
-         "has the address 2:0:0:0:0:1"),
+        (
+            "ls-add s -- lsp-add s a -- lsp-set-addresses a 2:0:0:0:0:1",
+            "lsp-del a",
+            "lsp-add s b -- lsp-set-addresses b 2:0:0:0:0:1",
+            "has the address 2:0:0:0:0:1",
+        ),
     ],
-)  # fmt: skip
+)
 def test_undo_does_not_duplicate_rows_without_a_unique_index(central, made, deleted, later, said):
     central.commit(made)
     first = central.commit(deleted)
@@ -143,8 +147,9 @@ def test_control_characters_in_names_are_escaped(central):
 LINES = (
     "ls-add s{0}", "ls-add s{1}", "ls-del s{0}", "lsp-add s{0} p{1}", "lsp-add s{1} p{0}", "lsp-del p{0}",
     "pg-add g{0} p{1}", "pg-del g{0}",
-    "acl-add s{0} to-lport {1} ip drop", "acl-add g{0} to-lport {1} ip drop", "acl-del s{0}", "lsp-set-addresses p{0} 02:00:00:00:00:0{1}",
-    "--may-exist lb-add b{0} 10.0.0.{1} 10.0.1.1", "ls-lb-add s{0} b{1}", "lb-del b{0}", "set Logical_Switch s{0} external_ids:k={1}",
+    "acl-add s{0} to-lport {1} ip drop", "acl-add g{0} to-lport {1} ip drop", "acl-del s{0}",
+    "lsp-set-addresses p{0} 02:00:00:00:00:0{1}", "--may-exist lb-add b{0} 10.0.0.{1} 10.0.1.1", "ls-lb-add s{0} b{1}",
+    "lb-del b{0}", "set Logical_Switch s{0} external_ids:k={1}",
 )  # fmt: skip
 
 

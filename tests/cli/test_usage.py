@@ -19,8 +19,16 @@ from tests.cli.beside import Bench
         ("ovn-nbctl", "--commands", ["[--may-exist] [--add-duplicate] ,ls-add,?SWITCH", ",lsp-get-up,!PORT"]),
         ("ovn-ic-nbctl", "--version", ["ovn-ic-nbctl 26.03.2", "DB Schema 1.3.0"]),
         ("ovn-ic-sbctl", "--version", ["ovn-ic-sbctl 26.03.2", "DB Schema 2.4.0"]),
-        ("ovn-ic-nbctl", "--help", ["trp-add ROUTER PORT MAC [NETWORK]... [COLUMN[:KEY]=VALUE]...", "ts-list", "IC_NB_Global"]),
-        ("ovn-ic-nbctl", "--commands", [",trp-add,!ROUTER !PORT !MAC *NETWORK *COLUMN?:KEY=VALUE", "[--filter=] ,show,"]),
+        (
+            "ovn-ic-nbctl",
+            "--help",
+            ["trp-add ROUTER PORT MAC [NETWORK]... [COLUMN[:KEY]=VALUE]...", "ts-list", "IC_NB_Global"],
+        ),
+        (
+            "ovn-ic-nbctl",
+            "--commands",
+            [",trp-add,!ROUTER !PORT !MAC *NETWORK *COLUMN?:KEY=VALUE", "[--filter=] ,show,"],
+        ),
         ("ovn-ic-sbctl", "--commands", [",show,?AZ"]),
         ("ovn-nbctl", "--options", ["--db=ARG", "-t ARG", "--may-exist", "--columns=ARG"]),
     ],
@@ -58,4 +66,6 @@ def test_lrp_add_with_may_exist_names_the_port_of_an_invalid_network() -> None:
     bench = Bench()
     command = ("lrp-add", "r0", "rp", "00:00:00:00:00:01")
     bench.run("ovn-nbctl", "lr-add", "r0", "--", *command, "10.0.0.1/24")
-    assert bench.run("ovn-nbctl", "--may-exist", *command, "nope").err == "ovn-nbctl: rp: invalid network address: nope\n"
+    assert (
+        bench.run("ovn-nbctl", "--may-exist", *command, "nope").err == "ovn-nbctl: rp: invalid network address: nope\n"
+    )

@@ -25,7 +25,9 @@ def idle(program):
 @cache
 def source():
     """The text of all source files, with the declarations of options removed."""
-    return re.sub(r'Option\(\s*"[\w-]+"', "", "".join(file.read_text() for file in Path(pyovn.__file__).parent.rglob("*.py")))
+    return re.sub(
+        r'Option\(\s*"[\w-]+"', "", "".join(file.read_text() for file in Path(pyovn.__file__).parent.rglob("*.py"))
+    )
 
 
 @pytest.mark.parametrize("program", DAEMONS, ids=lambda program: program.name)
@@ -93,15 +95,24 @@ def test_daemon_logs_ignored_options_and_does_not_echo_their_values(tmp_path):
     assert place.appctl("parallel-build/get-n-threads", target="ovn-northd") == "1\n"
     assert re.search(r"set-n-threads +N_THREADS \(no effect\)", place.appctl("list-commands", target="ovn-northd"))
     now, most = map(
-        int, re.fullmatch(r"resident-KB:(\d+) peak-resident-KB:(\d+)\n", place.appctl("memory/show", target="ovn-northd")).groups()
+        int,
+        re.fullmatch(
+            r"resident-KB:(\d+) peak-resident-KB:(\d+)\n", place.appctl("memory/show", target="ovn-northd")
+        ).groups(),
     )
     assert 0 < now <= most
     place.end()
     log = (tmp_path / "ovn-northd.log").read_text()
-    assert "|--n-threads has no effect: ovn-northd" in log and "|parallel-build/set-n-threads has no effect: ovn-northd" in log
+    assert (
+        "|--n-threads has no effect: ovn-northd" in log
+        and "|parallel-build/set-n-threads has no effect: ovn-northd" in log
+    )
 
 
 def test_manual_lists_the_options_without_effect():
     entries = [part for part in compatibility.page().parts if hasattr(part, "note")]
     for row in without_effect.TABLE:
-        assert any(row.usages[0] in entry.name and row.reason in entry.text and row.programs[0] in entry.note for entry in entries)
+        assert any(
+            row.usages[0] in entry.name and row.reason in entry.text and row.programs[0] in entry.note
+            for entry in entries
+        )

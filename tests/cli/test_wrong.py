@@ -1,4 +1,6 @@
-"""Invalid command lines of every program give one error line, worded like upstream's, exit with a failure, and change nothing."""
+"""Invalid command lines of every program give one error line, worded like upstream's, exit with a failure, and change
+nothing.
+"""
 
 from __future__ import annotations
 

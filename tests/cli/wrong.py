@@ -30,10 +30,22 @@ SCHEMAS = {"nb": nb, "sb": sb, "vs": vswitch}
 STAMP = re.compile(r"\d{4}-\d\d-\d\dT[\d:.]+Z\|\d+\|")
 COMPARED = ("editors", "tools")
 """The lists whose commands pyovn and upstream reject with the same messages."""
-STARTED = ["--detach", "--no-chdir", "--pidfile=server.pid", "--log-file=server.log", "--unixctl=server.ctl", "-vconsole:off"]
+STARTED = [
+    "--detach",
+    "--no-chdir",
+    "--pidfile=server.pid",
+    "--log-file=server.log",
+    "--unixctl=server.ctl",
+    "-vconsole:off",
+]
 REMOTES = [f"--remote=punix:{name}" for name in ("db.sock", "ovnnb_db.sock", "ovnsb_db.sock")]
-ROWS = ["ls-add sw0 -- lsp-add sw0 p1 -- lsp-add sw0 p2 -- lr-add r0 -- lrp-add r0 rp 00:00:00:00:00:01 10.0.0.1/24 -- ls-add twin",
-        "--add-duplicate ls-add twin"]  # fmt: skip
+ROWS = [
+    (
+        "ls-add sw0 -- lsp-add sw0 p1 -- lsp-add sw0 p2 -- lr-add r0 -- lrp-add r0 rp 00:00:00:00:00:01 10.0.0.1/24 "
+        "-- ls-add twin"
+    ),
+    "--add-duplicate ls-add twin",
+]
 
 Argv = Callable[[str], list[str]]
 
@@ -82,7 +94,9 @@ def str_uuid(number: int) -> str:
 
 @contextmanager
 def place(argv: Argv) -> Iterator[Path]:
-    """A temporary directory with the damaged files and a server of three databases, set up with the programs that `argv` names."""
+    """A temporary directory with the damaged files and a server of three databases, set up with the programs that
+    `argv` names.
+    """
     with tempfile.TemporaryDirectory() as name:
         folder = Path(name)
         bad_files(folder)
@@ -112,14 +126,23 @@ def attempt(folder: Path, argv: list[str]) -> Result:
     here = {f"{project}_{kind}DIR": "." for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")}
     env = {**os.environ, **here, "PYTHONPATH": str(Path(__file__).parents[2]), "LC_ALL": "C.UTF-8"}
     done = subprocess.run(
-        [name, *argv[1:]], executable=program or name, env=env, cwd=folder, stdin=subprocess.DEVNULL, capture_output=True,
-        timeout=PATIENCE_S, check=False,
-    )  # fmt: skip
+        [name, *argv[1:]],
+        executable=program or name,
+        env=env,
+        cwd=folder,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        timeout=PATIENCE_S,
+        check=False,
+    )
     return Result(done.returncode, done.stdout.decode(), done.stderr.decode())
 
 
 def answers(lines: list[str], argv: Argv) -> list[tuple[str, Result]]:
-    """Run invalid command lines, check that no file changes, and return their results. They run one at a time, because they lock files."""
+    """Run invalid command lines, check that no file changes, and return their results.
+
+    They run one at a time, because they lock files.
+    """
     with place(argv) as folder:
         before = contents(folder)
         results = [(line, shortened(attempt(folder, expand(line, argv)))) for line in lines]
@@ -135,11 +158,17 @@ def expand(line: str, argv: Argv) -> list[str]:
 
 def contents(folder: Path) -> dict[str, bytes]:
     """The contents of the directory's files, except logs and lock files."""
-    return {path.name: path.read_bytes() for path in folder.iterdir() if path.is_file() and path.suffix != ".log" and path.name[0] != "."}
+    return {
+        path.name: path.read_bytes()
+        for path in folder.iterdir()
+        if path.is_file() and path.suffix != ".log" and path.name[0] != "."
+    }
 
 
 def shortened(result: Result) -> Result:
-    """Reduce stderr to the first line that is not a log line, with placeholders for time stamps and very long arguments."""
+    """Reduce stderr to the first line that is not a log line, with placeholders for time stamps and very long
+    arguments.
+    """
     lines = [STAMP.sub("TIME|", line) for line in result.err.splitlines()]
     own = [line for line in lines if not line.startswith("TIME|")] or lines
     text = "\n".join(own[:1]).replace(WORDS["LONG"], "$LONG").replace(WORDS["DEEP"], "$DEEP")
@@ -152,10 +181,15 @@ def our_argv(program: str) -> list[str]:
 
 
 def reference_argv(folder: Path) -> Argv:
-    """An `Argv` for upstream's programs in `folder`. They run under their bare names, which appear in their error messages."""
+    """An `Argv` for upstream's programs in `folder`.
+
+    They run under their bare names, which appear in their error messages.
+    """
     return lambda program: [f"{program}\0{found(folder, program)}"]
 
 
 if __name__ == "__main__":
     for path in (LISTS / f"{name}.txt" for name in COMPARED):
-        write(path.with_suffix(".recorded"), answers(commands(path), reference_argv(Path(os.environ["PYOVN_REFERENCE"]))))
+        write(
+            path.with_suffix(".recorded"), answers(commands(path), reference_argv(Path(os.environ["PYOVN_REFERENCE"])))
+        )

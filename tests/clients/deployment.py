@@ -31,10 +31,15 @@ class Workload(NamedTuple):
 
 
 class Deployment:
-    """The machines host1, host2 and so on. Each has eth0 with the address 192.0.2.N and eth1 without an address, all on one Ethernet."""
+    """The machines host1, host2 and so on.
+
+    Each has eth0 with the address 192.0.2.N and eth1 without an address, all on one Ethernet.
+    """
 
     def __init__(self, lower, folder, package, count):
-        self.machines = {f"host{n}": Machine(lower, folder / f"host{n}", package, f"host{n}") for n in range(1, count + 1)}
+        self.machines = {
+            f"host{n}": Machine(lower, folder / f"host{n}", package, f"host{n}") for n in range(1, count + 1)
+        }
         self.workloads = {}
         self.token = ""
         """The latest invitation token in the output of `follow`."""
@@ -42,7 +47,9 @@ class Deployment:
             (folder / name).mkdir()
         # The network namespace with the Ethernet bridge exists until `close` closes this process's standard input.
         script = "ip link add lan up type bridge; ip address add 198.51.100.1/24 dev lan; echo; exec cat"
-        self._lan = subprocess.Popen(["unshare", "--net", "sh", "-ec", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        self._lan = subprocess.Popen(
+            ["unshare", "--net", "sh", "-ec", script], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
         assert self._lan.stdout.readline()
 
     def __getitem__(self, name):
@@ -55,7 +62,9 @@ class Deployment:
 
     def on_lan(self, script):
         """Run commands at 198.51.100.1, a machine outside the deployment."""
-        return subprocess.run(["nsenter", f"--target={self._lan.pid}", "--net", "sh", "-ec", script], capture_output=True, text=True)
+        return subprocess.run(
+            ["nsenter", f"--target={self._lan.pid}", "--net", "sh", "-ec", script], capture_output=True, text=True
+        )
 
     def boot(self, name):
         """Start a machine, and connect its two NICs to the Ethernet."""
@@ -79,7 +88,10 @@ class Deployment:
 
     def add_container(self, n):
         """A container on host N, on the network net0 of the containers guide."""
-        run = f"podman run -d --replace --stop-timeout=0 --name web{n} --cap-add NET_RAW --network net0 --ip 10.5.0.20{n} busybox sleep 1d"
+        run = (
+            f"podman run -d --replace --stop-timeout=0 --name web{n} --cap-add NET_RAW --network net0 --ip "
+            f"10.5.0.20{n} busybox sleep 1d"
+        )
         self.add(f"web{n}", Workload(f"host{n}", f"podman exec web{n}", f"10.5.0.20{n}", run))
 
     def add_vm(self, n):
@@ -92,8 +104,9 @@ class Deployment:
         self.workloads = {name: workload for name, workload in self.workloads.items() if workload.host != host}
 
     def follow(self, page, *headings, on=""):
-        """Run the code blocks under these headings of a guide; returns their output. Each block runs on the machine `on`, or by default
-        on the host that its `# on HOST` line names.
+        """Run the code blocks under these headings of a guide; returns their output.
+
+        Each block runs on the machine `on`, or by default on the host that its `# on HOST` line names.
         """
         printed = ""
         for block in blocks(page, *headings):

@@ -1,4 +1,7 @@
-"""A Debian 12 machine that runs systemd, in its own namespaces and cgroup. Its network is not connected to the outside."""
+"""A Debian 12 machine that runs systemd, in its own namespaces and cgroup.
+
+Its network is not connected to the outside.
+"""
 
 import os
 import re
@@ -15,7 +18,9 @@ from tests.waiting import PATIENCE_S, eventually
 
 NAMESPACES = ("--net", "--mount", "--pid", "--uts", "--ipc", "--cgroup")
 HARMLESS = ("setpriv", "--bounding-set=-sys_module,-sys_time,-sys_rawio")
-"""A command prefix that drops the capabilities whose effects no namespace confines: kernel modules, the clock and raw I/O."""
+"""A command prefix that drops the capabilities whose effects no namespace confines: kernel modules, the clock and raw
+I/O.
+"""
 WITH_THIS_PROCESS = ("--pdeathsig=KILL", "unshare", *NAMESPACES, "--kill-child")
 """The arguments, after `HARMLESS`, that create the machine's namespaces and end them if the test process is killed."""
 INIT = """
@@ -52,7 +57,9 @@ def unfit(folder):
     if not own_cgroup() or not os.access(own_cgroup(), os.W_OK):
         return "needs the right to make cgroups"
     overlay = "mkdir l u w; mount -t overlay -o lowerdir=l,upperdir=u,workdir=w overlay l; mount -t proc proc l"
-    if subprocess.run(["unshare", *NAMESPACES, "--fork", "sh", "-ec", overlay], cwd=folder, capture_output=True).returncode:
+    if subprocess.run(
+        ["unshare", *NAMESPACES, "--fork", "sh", "-ec", overlay], cwd=folder, capture_output=True
+    ).returncode:
         return "needs the right to make namespaces, and overlayfs"
     return None
 
@@ -63,7 +70,10 @@ def blocks(heading, language="sh"):
 
 
 class Machine:
-    """A machine on an overlay file system. `lower` is its root from `roots.root`; its changes are written to `folder`."""
+    """A machine on an overlay file system.
+
+    `lower` is its root from `roots.root`; its changes are written to `folder`.
+    """
 
     def __init__(self, lower, folder, package, name="host1"):
         self._lower = lower
@@ -80,7 +90,9 @@ class Machine:
     def boot(self):
         """Boot the machine, and wait until systemd has started all units."""
         command = (*WITH_THIS_PROCESS, "sh", ENTER, self._lower, self._folder, "sh", "-ec", INIT, self.name)
-        self._unshare = subprocess.Popen(self._within(self._cgroup, *command), env=ENV, stdin=subprocess.DEVNULL, start_new_session=True)
+        self._unshare = subprocess.Popen(
+            self._within(self._cgroup, *command), env=ENV, stdin=subprocess.DEVNULL, start_new_session=True
+        )
         eventually(lambda: self._unshare.poll() is not None or list(self._cgroup.glob("init.scope")))
         assert self._unshare.poll() is None, "systemd has not started"
         (self._init,) = children(self._unshare.pid)
@@ -128,11 +140,15 @@ class Machine:
     def until(self, script):
         """Repeat a script until it succeeds; returns its output."""
         with suppress(AssertionError):
-            return eventually(lambda: (done := self.run(f"{script} || {{ sleep 0.5; false; }}")).returncode == 0 and done).stdout
+            return eventually(
+                lambda: (done := self.run(f"{script} || {{ sleep 0.5; false; }}")).returncode == 0 and done
+            ).stdout
         return self.sh(script)
 
     def _logs(self):
-        return self.run("journalctl -n 40 --no-pager | cut -c -300; grep -hE '\\|(WARN|ERR|EMER)' /var/log/o*/*.log | tail -n 20").stdout
+        return self.run(
+            "journalctl -n 40 --no-pager | cut -c -300; grep -hE '\\|(WARN|ERR|EMER)' /var/log/o*/*.log | tail -n 20"
+        ).stdout
 
     def path(self, file):
         """The path through which the test process can access one of the machine's files."""

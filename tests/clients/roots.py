@@ -1,4 +1,7 @@
-"""Debian 12 root file systems as overlayfs layers. Each is built once, with network access, and kept in a cache directory."""
+"""Debian 12 root file systems as overlayfs layers.
+
+Each is built once, with network access, and kept in a cache directory.
+"""
 
 import hashlib
 import os
@@ -10,7 +13,12 @@ from typing import NamedTuple
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache", "pyovn-clients")
 ENTER = Path(__file__).with_name("enter.sh")
-ENV = {"PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin", "HOME": "/root", "LANG": "C.UTF-8", "DEBIAN_FRONTEND": "noninteractive"}
+ENV = {
+    "PATH": "/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin",
+    "HOME": "/root",
+    "LANG": "C.UTF-8",
+    "DEBIAN_FRONTEND": "noninteractive",
+}
 APT = "apt-get install -q -y --no-install-recommends"
 
 
@@ -42,7 +50,10 @@ def root(*layers: Layer) -> str:
     recipe = hashlib.sha256()
     for layer in (SYSTEM, *layers):
         recipe.update(repr(layer).encode())
-        made = _cached(f"{layer.name}-{recipe.hexdigest()[:8]}", lambda folder, layer=layer, lower=lower: _make(layer, lower, folder))
+        made = _cached(
+            f"{layer.name}-{recipe.hexdigest()[:8]}",
+            lambda folder, layer=layer, lower=lower: _make(layer, lower, folder),
+        )
         lower = f"{made}:{lower}"
     return lower
 
@@ -66,16 +77,36 @@ def _bootstrap(folder: Path) -> None:
 
 
 def _make(layer: Layer, lower: str, folder: Path) -> None:
-    """Build a layer. A policy-rc.d keeps packages from starting services, because the build has access to the real network."""
+    """Build a layer.
+
+    A policy-rc.d keeps packages from starting services, because the build has access to the real network.
+    """
     for place in ("etc", "opt"):
         (folder / "upper" / place).mkdir(parents=True)
     shutil.copy("/etc/resolv.conf", folder / "upper/etc")
     _run("sh", "-ec", layer.download, cwd=folder / "upper/opt")
     policy = "/usr/sbin/policy-rc.d"
     script = f"printf '#!/bin/sh\\nexit 101\\n' >{policy}; chmod +x {policy}\n{layer.script}\nrm {policy}"
-    _run("unshare", "--mount", "--pid", "--uts", "--ipc", "--kill-child", "sh", ENTER, lower, folder, "sh", "-ec", script, env=ENV)
+    _run(
+        "unshare",
+        "--mount",
+        "--pid",
+        "--uts",
+        "--ipc",
+        "--kill-child",
+        "sh",
+        ENTER,
+        lower,
+        folder,
+        "sh",
+        "-ec",
+        script,
+        env=ENV,
+    )
 
 
 def _run(*command, **how) -> None:
-    done = subprocess.run(command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **how)
+    done = subprocess.run(
+        command, stdin=subprocess.DEVNULL, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, **how
+    )
     assert done.returncode == 0, done.stdout[-5000:]

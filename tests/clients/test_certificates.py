@@ -44,7 +44,9 @@ def test_the_northbound_database_follows_revocations_and_lists_expiring_certific
         set_up, check = blocks(TLS, "TLS for the northbound database")
         assert "(net0)" in follow(hosts, [set_up, check])
 
-        own = shlex.quote(run(hosts, "host2", "openssl x509 -x509toreq -in /etc/ovn/host-cert.pem -signkey /etc/ovn/host-privkey.pem"))
+        own = shlex.quote(
+            run(hosts, "host2", "openssl x509 -x509toreq -in /etc/ovn/host-cert.pem -signkey /etc/ovn/host-privkey.pem")
+        )
         signer = "-CA /etc/ovn/pki/switchca/cacert.pem -CAkey /etc/ovn/pki/switchca/private/cakey.pem"
         short = shlex.quote(run(hosts, "host1", f"printf %s {own} | openssl x509 -req {signer} -set_serial 1 -days 29"))
         run(hosts, "host2", f"printf %s {short} >/etc/ovn/host-cert.pem")
@@ -77,7 +79,9 @@ def test_a_new_ca_excludes_a_host_from_the_upstream_server():
         run(hosts, "host1", f"ovn-ctl restart_sb_ovsdb {options}")
         run(hosts, "host2", f"ovn-ctl join {token}")
         run(hosts, "host1", "ovn-ctl remove-host compute2")
-        assert "no connection to the southbound" in run(hosts, "host3", "ovn-ctl restart_controller; ! ovn-ctl join --timeout=10 2>&1")
+        assert "no connection to the southbound" in run(
+            hosts, "host3", "ovn-ctl restart_controller; ! ovn-ctl join --timeout=10 2>&1"
+        )
         assert chassis(hosts) == ["compute1"] and run(hosts, "host2", CONNECTED).strip() == "connected"
 
 
@@ -92,15 +96,24 @@ def test_a_second_machine_with_the_same_name_claims_no_ports():
     with machines("host1", "host2", "host3") as hosts:
         run(hosts, "host1", "ovn-ctl start_northd; ovn-nbctl ls-add net0 -- lsp-add net0 vm1 -- lsp-add net0 vm2")
         join(hosts, "host2", "compute1")
-        run(hosts, "host2", "ovs-vsctl add-port br-int vm1 -- set interface vm1 type=internal external_ids:iface-id=vm1")
+        run(
+            hosts, "host2", "ovs-vsctl add-port br-int vm1 -- set interface vm1 type=internal external_ids:iface-id=vm1"
+        )
         run(hosts, "host1", "ovn-nbctl wait-until Logical_Switch_Port vm1 up=true")
         before = run(hosts, "host1", "ovn-sbctl show")
         names = "host-privkey.pem", "host-cert.pem", "central-cacert.pem"
         for name in names:
-            run(hosts, "host3", f"mkdir -p /etc/ovn; printf %s {shlex.quote(run(hosts, 'host2', f'cat /etc/ovn/{name}'))} >/etc/ovn/{name}")
+            run(
+                hosts,
+                "host3",
+                f"mkdir -p /etc/ovn; printf %s {shlex.quote(run(hosts, 'host2', f'cat /etc/ovn/{name}'))} "
+                f">/etc/ovn/{name}",
+            )
         run(hosts, "host3", "ovs-ctl start; ovs-vsctl set-ssl " + " ".join(f"/etc/ovn/{name}" for name in names))
         reason = "another machine uses the chassis name compute1 (host2 at 192.0.2.2)"
-        assert reason in run(hosts, "host3", "! ovn-ctl join --ovn-controller-system-id=compute1 ssl:192.0.2.1:6642 2>&1")
+        assert reason in run(
+            hosts, "host3", "! ovn-ctl join --ovn-controller-system-id=compute1 ssl:192.0.2.1:6642 2>&1"
+        )
         assert reason in run(hosts, "host3", "ovn-ctl status_controller")
         assert run(hosts, "host1", "ovn-sbctl show") == before
 

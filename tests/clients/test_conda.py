@@ -23,13 +23,18 @@ def prefix(tmp_path_factory):
 
 
 def test_pinned_development_requirements_resolve_on_the_newest_python(prefix):
-    subprocess.run([prefix / "bin/python", "-m", "pip", "install", "-q", "--dry-run", "-r", ROOT / "requirements-dev.txt"], check=True)
+    subprocess.run(
+        [prefix / "bin/python", "-m", "pip", "install", "-q", "--dry-run", "-r", ROOT / "requirements-dev.txt"],
+        check=True,
+    )
 
 
 def test_two_host_network_forwards_packets_on_the_newest_python(prefix, tmp_path):
     need("unshare")
     source = tmp_path / "source"
     # Install from a copy, because pip builds in the source directory.
-    shutil.copytree(ROOT, source, ignore=shutil.ignore_patterns(".*", "__pycache__", "*.so", "*.egg-info", "build", "dist", "tests"))
+    shutil.copytree(
+        ROOT, source, ignore=shutil.ignore_patterns(".*", "__pycache__", "*.so", "*.egg-info", "build", "dist", "tests")
+    )
     subprocess.run([prefix / "bin/python", "-m", "pip", "install", "-q", source], check=True)
     run_network(programs=prefix / "bin")

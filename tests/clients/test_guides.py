@@ -42,17 +42,25 @@ def checkout(machine, package):
     shutil.copy(package, machine.path("/root/dist"))
     for name in SOURCES:
         if (ROOT / name).is_dir():
-            shutil.copytree(ROOT / name, machine.path(f"/root/{name}"), ignore=shutil.ignore_patterns("__pycache__", "*.so", "build"))
+            shutil.copytree(
+                ROOT / name,
+                machine.path(f"/root/{name}"),
+                ignore=shutil.ignore_patterns("__pycache__", "*.so", "build"),
+            )
         else:
             shutil.copy(ROOT / name, machine.path("/root"))
     return machine
 
 
 def type_in(machine, code):
-    """Run a guide's commands, but skip `make deb` and only simulate `build-dep`, because the `package` fixture has already built it.
-    Compiling takes minutes, so it has a test of its own.
+    """Run a guide's commands, but skip `make deb` and only simulate `build-dep`, because the `package` fixture has
+    already built it. Compiling takes minutes, so it has a test of its own.
     """
-    script = "".join(code).replace("apt-get build-dep", "apt-get --simulate build-dep").replace("PYOVN_COMPILED=1", "PYOVN_COMPILED=0")
+    script = (
+        "".join(code)
+        .replace("apt-get build-dep", "apt-get --simulate build-dep")
+        .replace("PYOVN_COMPILED=1", "PYOVN_COMPILED=0")
+    )
     return machine.sh(re.sub(r"make deb.*\n", "", script))
 
 
@@ -79,7 +87,10 @@ def upgrade(machine, installation):
 
 def uninstall(machine, installation):
     follow(machine, UNINSTALL, installation, "Delete the data")
-    left = "pgrep -l '^ov[ns]'; type -p ovn-ctl; ls -A /sys/class/net | grep -E '^(br-|ovs)'; find /etc/systemd -name 'ov[ns]*'"
+    left = (
+        "pgrep -l '^ov[ns]'; type -p ovn-ctl; ls -A /sys/class/net | grep -E '^(br-|ovs)'; "
+        "find /etc/systemd -name 'ov[ns]*'"
+    )
     assert machine.run(f"set +e; {left}").stdout == ""
 
 
@@ -90,9 +101,14 @@ def test_guide_for_the_debian_package_works(checkout):
     checkout.sh(OLDER)
     upgrade(checkout, "Debian package")
 
-    checkout.sh("ovn-ctl --enable join $(ovn-ctl invite --replace --db-sb-addr=127.0.0.1 $(cat /etc/openvswitch/system-id.conf))")
+    checkout.sh(
+        "ovn-ctl --enable join $(ovn-ctl invite --replace --db-sb-addr=127.0.0.1 $(cat "
+        "/etc/openvswitch/system-id.conf))"
+    )
     follow(checkout, "docs/guides/ipsec.md", "Enable IPsec")
-    checkout.until("ovs-ctl status-ovs-ipsec && ovn-nbctl --wait=hv --timeout=5 sync && ! ovn-nbctl problems | grep -i encrypted")
+    checkout.until(
+        "ovs-ctl status-ovs-ipsec && ovn-nbctl --wait=hv --timeout=5 sync && ! ovn-nbctl problems | grep -i encrypted"
+    )
     uninstall(checkout, "Debian package")
 
 
@@ -100,7 +116,13 @@ def test_guide_for_pipx_works(checkout):
     with_pipx, _, man = blocks(INSTALL, "With pipx or uv")
     assert "lsp-add" in type_in(checkout, [with_pipx, man])
     checkout.sh("ip link add eth0 up type veth peer eth1; ip address add 192.0.2.1/24 dev eth0")
-    follow(checkout, "docs/tutorials/getting-started.md", "Start the central node", "Make the machine a host", "Start at boot")
+    follow(
+        checkout,
+        "docs/tutorials/getting-started.md",
+        "Start the central node",
+        "Make the machine a host",
+        "Start at boot",
+    )
     back_up_and_restore(checkout)
     upgrade(checkout, "pipx or uv")
     uninstall(checkout, "pipx or uv")
@@ -120,7 +142,9 @@ def test_guides_for_venv_and_uv_work(checkout):
     assert f"pyovn {__version__}" in follow(checkout, INSTALL, "In a virtual environment")
     assert checkout.run("type ovn-nbctl").returncode
     _, with_uv, _ = blocks(INSTALL, "With pipx or uv")
-    assert "lsp-add" in type_in(checkout, [with_uv, "MANPATH=/opt/uv/pyovn/share/man man ovn-nbctl; ovn-nbctl --version"])
+    assert "lsp-add" in type_in(
+        checkout, [with_uv, "MANPATH=/opt/uv/pyovn/share/man man ovn-nbctl; ovn-nbctl --version"]
+    )
 
 
 def test_a_central_node_migrates_from_debians_ovn_and_back(checkout):

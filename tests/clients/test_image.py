@@ -18,16 +18,16 @@ LAYER = Layer(
     {APT} make buildah
     mkdir -p /opt/base/var/cache/apt/archives/partial /opt/base/var/lib/apt; cp -r /var/lib/apt/lists /opt/base/var/lib/apt
     {APT} --download-only -o Dir::State::status=/dev/null -o Dir::Cache=/opt/base/var/cache/apt python3 python3-yaml openssl iproute2
-    """,
+    """,  # noqa: E501
 )
-"""A layer with make and buildah. It also has apt's files in /opt/base, so that the package's dependencies can be installed on a minimal
-Debian without network access.
+"""A layer with make and buildah. It also has apt's files in /opt/base, so that the package's dependencies can be
+installed on a minimal Debian without network access.
 """
 GUIDE = "docs/guides/image.md"
 STORAGE = """
 printf '[storage]\\ndriver="overlay"\\nrunroot="/run/storage"\\ngraphroot="/var/lib/storage"\\n' >/etc/containers/storage.conf
 mkdir /var/lib/storage; mount -t tmpfs storage /var/lib/storage
-"""
+"""  # noqa: E501
 """A script that lets podman use overlayfs. Otherwise each container would be a copy of the whole image."""
 IMPORT_BASE = """
 cd /var/lib/storage; rm -rf base/dev/* base/var/cache/apt; cp -r /opt/base .
@@ -73,7 +73,10 @@ def start_hosts(site):
 def replace_containers(site):
     """Stop and re-create the containers, and check that the hosts keep their chassis rows."""
     chassis = site["host1"].sh(CHASSIS)
-    for host, name, heading in (("host2", "ovn-host", "Start a host"), ("host1", "ovn-central", "Start the central node")):
+    for host, name, heading in (
+        ("host2", "ovn-host", "Start a host"),
+        ("host1", "ovn-central", "Start the central node"),
+    ):
         assert site[host].sh(f"podman stop {name} >/dev/null; podman wait {name}") == "0\n"
         site.follow(GUIDE, heading)
     site["host2"].until("podman logs ovn-host | grep 'Restoring saved flows'")

@@ -1,4 +1,7 @@
-"""A kubelet with two pods under containerd. There is an API server, but no scheduler, controller manager or kube-proxy."""
+"""A kubelet with two pods under containerd.
+
+There is an API server, but no scheduler, controller manager or kube-proxy.
+"""
 
 import shutil
 
@@ -9,7 +12,9 @@ from tests.clients.roots import APT, Layer
 from tests.clients.test_podman import follow
 from tests.waiting import PATIENCE_S
 
-pytestmark = pytest.mark.skipif(not shutil.which("micromamba"), reason="needs micromamba, for Kubernetes from conda-forge")
+pytestmark = pytest.mark.skipif(
+    not shutil.which("micromamba"), reason="needs micromamba, for Kubernetes from conda-forge"
+)
 
 PROGRAMS = "kubernetes-server kubernetes-node kubernetes-client etcd"
 LAYER = Layer(
@@ -34,7 +39,9 @@ cni.bin_dir = "/usr/lib/cni"
 END
 systemctl start containerd
 """
-"""Set-up for running in a container. The kubelet requires some sysctls that are read-only here, so files are mounted over them."""
+"""Set-up for running in a container. The kubelet requires some sysctls that are read-only here, so files are mounted
+over them.
+"""
 IMAGE = f"""
 {BUSYBOX}
 tar -C rootfs -cf layer.tar .; sum=$(sha256sum <layer.tar | cut -c -64)
@@ -65,7 +72,7 @@ evictionHard: {memory.available: 1Mi}
 authentication: {anonymous: {enabled: true}, webhook: {enabled: false}}
 authorization: {mode: AlwaysAllow}
 END
-"""
+"""  # noqa: E501
 PODS = f"""
 systemd-run --same-dir kubelet --config kubelet.yaml --kubeconfig .kube/config --node-ip 192.0.2.1
 for pod in a b; do
@@ -73,8 +80,11 @@ for pod in a b; do
         --command -- httpd -f -h /www
 done
 kubectl wait --for=condition=Ready pod/a pod/b --timeout={PATIENCE_S}s
-"""
-FROM_A = "ctr --namespace k8s.io tasks exec --exec-id $RANDOM $(kubectl get pod a -o jsonpath={..containerID} | cut -d / -f 3)"
+"""  # noqa: E501
+FROM_A = (
+    "ctr --namespace k8s.io tasks exec --exec-id $RANDOM $(kubectl get pod a -o jsonpath={..containerID} | "
+    "cut -d / -f 3)"
+)
 PORTS = "ovn-nbctl --bare --columns=external_ids find Logical_Switch_Port type!=router; ovs-vsctl list-ports br-int"
 
 

@@ -1,4 +1,7 @@
-"""libvirt with a VM in QEMU. The VM needs no disk: its boot ROM asks for an address, and answers pings while it waits for a file."""
+"""libvirt with a VM in QEMU.
+
+The VM needs no disk: its boot ROM asks for an address, and answers pings while it waits for a file.
+"""
 
 from tests.clients.machine import blocks
 from tests.clients.roots import APT, Layer
@@ -8,7 +11,7 @@ LAYER = Layer("libvirt", f"{APT} libvirt-daemon-system libvirt-clients qemu-syst
 WITHIN_A_CONTAINER = """
 printf '%s\\n' 'security_driver="none"' 'cgroup_controllers=[]' 'namespaces=[]' 'remember_owner=0' >>/etc/libvirt/qemu.conf
 systemctl restart libvirtd
-"""
+"""  # noqa: E501
 DOMAIN = """
 <domain type='qemu'>
   <name>vm1</name>

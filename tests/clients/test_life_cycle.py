@@ -1,7 +1,7 @@
 """The life cycle of a three-host deployment under systemd, following the guides. Traffic is checked after each step.
 
-To add a step, write a function that takes the deployment, and list it in `STEPS`. A `Workload` that it adds is checked after all later
-steps.
+To add a step, write a function that takes the deployment, and list it in `STEPS`. A `Workload` that it adds is checked
+after all later steps.
 """
 
 import json
@@ -19,7 +19,9 @@ from tests.clients.roots import APT, Layer, root
 from tests.docs.pages import ROOT
 
 LAYER = Layer(
-    "life", f"""{APT} nftables\necho 'APT::Get::Assume-Yes "true"; APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/unattended"""
+    "life",
+    f"""{APT} nftables\necho 'APT::Get::Assume-Yes "true"; """
+    """APT::Install-Recommends "false";' >/etc/apt/apt.conf.d/unattended""",
 )
 EARLIER_RELEASE = "bed2a76"
 TLS = "docs/guides/tls.md"
@@ -54,7 +56,9 @@ def earlier_package(package, tmp_path_factory):
     if archive.returncode:
         pytest.skip(f"needs the commit {EARLIER_RELEASE}")
     subprocess.run(["tar", "-x", "-C", folder], input=archive.stdout, check=True)
-    subprocess.run(["sh", folder / "debian/build.sh", folder / "dist"], env={**os.environ, "PYOVN_COMPILED": "0"}, check=True)
+    subprocess.run(
+        ["sh", folder / "debian/build.sh", folder / "dist"], env={**os.environ, "PYOVN_COMPILED": "0"}, check=True
+    )
     return next(folder.glob("dist/pyovn_*.deb"))
 
 
@@ -71,9 +75,14 @@ def site(package, earlier_package, tmp_path):
 
 @contextmanager
 def no_loss(site):
-    """Ping vm2 from vm1 during the block, and check that no ping is lost. Other pings between the two would disturb the count."""
+    """Ping vm2 from vm1 during the block, and check that no ping is lost.
+
+    Other pings between the two would disturb the count.
+    """
     site["host1"].write("/root/paced_pings.py", (ROOT / "tests/integration/paced_pings.py").read_text())
-    site["host1"].sh("rm -f pings; ip netns exec vm1 python3 paced_pings.py 0.01 10.0.0.2 >pings 2>&1 & echo $! >pings.pid")
+    site["host1"].sh(
+        "rm -f pings; ip netns exec vm1 python3 paced_pings.py 0.01 10.0.0.2 >pings 2>&1 & echo $! >pings.pid"
+    )
     site["host1"].until("test -s pings")
     yield
     site["host1"].sh("kill $(cat pings.pid)")
@@ -108,7 +117,9 @@ def upgrade(site):
 def run_containers(site):
     """Start a container on each host, on a network that a router connects to the VMs."""
     test_podman.set_up(site["host1"])
-    site["host1"].sh("ovn-nbctl lrp-add r0 r0-sw0 02:00:00:00:00:fe 10.0.0.254/24 -- lsp-add-router-port sw0 sw0-r0 r0-sw0")
+    site["host1"].sh(
+        "ovn-nbctl lrp-add r0 r0-sw0 02:00:00:00:00:fe 10.0.0.254/24 -- lsp-add-router-port sw0 sw0-r0 r0-sw0"
+    )
     site.follow(TLS, "TLS for the northbound database")
     test_podman.set_up_podman(site["host2"])
     configuration = json.loads(site["host1"].path(CNI_CONFIGURATION).read_text())
@@ -156,7 +167,9 @@ def revoke_a_host(site):
     site.forget("host2")
     site["host1"].sh("ovn-ctl restart_sb_ovsdb")
     site["host2"].sh("systemctl restart ovn-host")
-    site["host1"].until("tac /var/log/ovn/ovsdb-server-sb.log | sed '/opened log file/q' | grep 'certificate of host2 has been revoked'")
+    site["host1"].until(
+        "tac /var/log/ovn/ovsdb-server-sb.log | sed '/opened log file/q' | grep 'certificate of host2 has been revoked'"
+    )
     assert site["host1"].sh(CHASSIS) == "host1 host3\n"
     site.check_traffic()
     assert site["host2"].run("ip netns exec vm2 ping -c 3 -W 1 10.0.0.1").returncode
@@ -175,14 +188,17 @@ def restore(site):
 
 
 def uninstall(site):
-    """Uninstall from each host while it has a NIC with QoS in a bridge. On host2 Open vSwitch is stopped, and host3 uses the Python
-    datapath.
+    """Uninstall from each host while it has a NIC with QoS in a bridge.
+
+    On host2 Open vSwitch is stopped, and host3 uses the Python datapath.
     """
     for name in ("host1", "host2"):
         site[name].sh("podman rm --force --time=0 --all")
     site["host3"].sh("ovs-vsctl set Open_vSwitch . other_config:datapath-provider=python")
     for machine in site.machines.values():
-        machine.sh("ovs-vsctl add-br br-ex -- add-port br-ex eth1 -- set Port eth1 qos=@q -- --id=@q create QoS type=linux-htb")
+        machine.sh(
+            "ovs-vsctl add-br br-ex -- add-port br-ex eth1 -- set Port eth1 qos=@q -- --id=@q create QoS type=linux-htb"
+        )
     site["host2"].sh("systemctl stop ovn-host ovn-controller openvswitch-switch ovs-vswitchd ovsdb-server")
     for number, name in enumerate(reversed(site.machines), 2):
         site.follow(UNINSTALL, "Debian package", "Delete the data", on=name)
@@ -194,8 +210,8 @@ def uninstall(site):
 
 
 STEPS = (
-    install_the_earlier_release, invite, upgrade, run_containers, cut_the_power, join_the_third_host, renew_certificates,
-    revoke_a_host, back_up, restore, uninstall,
+    install_the_earlier_release, invite, upgrade, run_containers, cut_the_power, join_the_third_host,
+    renew_certificates, revoke_a_host, back_up, restore, uninstall,
 )  # fmt: skip
 
 

@@ -8,8 +8,8 @@ LAYER = Layer("lxd", f"{APT} lxd dnsmasq-base nftables")
 WITHIN_A_CONTAINER = """
 mkdir -p /dev/.lxc/proc /dev/.lxc/sys; mount -t proc proc /dev/.lxc/proc; mount -t sysfs sysfs /dev/.lxc/sys
 """
-"""A script that mounts proc and sysfs for LXD. An unprivileged container may mount them only if they are already mounted somewhere with
-nothing mounted on top.
+"""A script that mounts proc and sysfs for LXD. An unprivileged container may mount them only if they are already
+mounted somewhere with nothing mounted on top.
 """
 IMAGE = f"""
 {BUSYBOX}
@@ -23,7 +23,7 @@ printf 'architecture: %s\\ncreation_date: 1\\n' $(uname -m) >metadata.yaml
 tar -cf busybox.tar metadata.yaml rootfs
 lxd waitready
 lxc storage create default dir; lxc profile device add default root disk path=/ pool=default; lxc image import busybox.tar --alias busybox
-"""
+"""  # noqa: E501
 ACL = """
 lxc network acl create web
 lxc network acl rule add web ingress action=allow protocol=tcp destination_port=80
@@ -39,7 +39,10 @@ def test_containers_get_dhcp_dns_an_uplink_a_network_forward_and_an_acl(machine)
     assert machine.until("lxc exec c2 -- wget -q -O - http://c1.lxd/") == "hello\n"
     machine.until("lxc exec c2 -- ping -c 1 -W 1 192.0.2.1")
     machine.until("lxc exec c2 -- ping -c 1 -W 1 $(lxc list c1 --format=csv --columns=6 | cut -d ' ' -f 1)")
-    machine.sh("lxc network forward create ovn0 198.51.100.2 target_address=10.1.0.2; ip route replace 198.51.100.0/24 via 192.0.2.100")
+    machine.sh(
+        "lxc network forward create ovn0 198.51.100.2 target_address=10.1.0.2; "
+        "ip route replace 198.51.100.0/24 via 192.0.2.100"
+    )
     assert machine.until("busybox wget -q -O - http://198.51.100.2/") == "hello\n"
     machine.sh(f"{ACL} ovn-nbctl --wait=hv sync")
     assert machine.until("lxc exec c2 -- wget -q -O - http://10.1.0.2/") == "hello\n"

@@ -52,6 +52,10 @@ def test_map_of_1000_tenants_is_readable_and_interactive(tmp_path):
         print(f"the map's start: {cpu_s(server.pid):.2f} s of CPU")
         before = cpu_s(os.getpid())
         for step, seconds in visit(page, address, TENANTS):
-            print(f"{step}: {seconds:.2f} s, and {cpu_s(os.getpid()) - before:.2f} s of CPU in the browser and all servers", flush=True)
+            print(
+                f"{step}: {seconds:.2f} s, and {cpu_s(os.getpid()) - before:.2f} s of CPU in the browser "
+                "and all servers",
+                flush=True,
+            )
             page.shot(tmp_path / f"{step}.png")
             before = cpu_s(os.getpid())

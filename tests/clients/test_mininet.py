@@ -20,7 +20,7 @@ dps:
 FAUCET = """
 systemd-run -E PATH=/opt/faucet/bin:$PATH -E PYTHONPATH=/opt/faucet -E FAUCET_CONFIG=/root/faucet.yaml -E FAUCET_LOG=STDOUT \
     -E FAUCET_EXCEPTION_LOG=STDERR /opt/faucet/bin/faucet
-"""
+"""  # noqa: E501
 NETWORK = """
 import re, urllib.request
 from mininet.net import Mininet

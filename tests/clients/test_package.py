@@ -75,7 +75,9 @@ def processes(machine):
 def assert_supervised_by_systemd_alone(machine):
     """Each daemon is its unit's main process, reports to the watchdog, and has no monitor."""
     assert processes(machine) == set(machine.sh("cat /run/ovn/*.pid /run/openvswitch/*.pid").split())
-    machine.sh("for pid in $(cat /run/ovn/*.pid /run/openvswitch/*.pid); do grep -q 'system.slice/ov' /proc/$pid/cgroup; done")
+    machine.sh(
+        "for pid in $(cat /run/ovn/*.pid /run/openvswitch/*.pid); do grep -q 'system.slice/ov' /proc/$pid/cgroup; done"
+    )
     before = machine.sh(f"systemctl show --value --property=WatchdogTimestampMonotonic {DAEMONS}").split()
     for unit, stamp in zip(DAEMONS.split(), before, strict=True):
         machine.until(f"test $(systemctl show --value --property=WatchdogTimestampMonotonic {unit}) -gt {stamp}")
@@ -84,38 +86,62 @@ def assert_supervised_by_systemd_alone(machine):
 
 def test_systemd_alone_supervises_the_daemons_through_restarts_and_a_backup_restore(machine):
     machine.install()
-    machine.sh(f"systemctl stop openvswitch-switch; ovn-ctl start_northd --db-nb-create-insecure-remote=yes; ovn-ctl join; {PORTS}{VMS}")
+    machine.sh(
+        "systemctl stop openvswitch-switch; ovn-ctl start_northd --db-nb-create-insecure-remote=yes; "
+        f"ovn-ctl join; {PORTS}{VMS}"
+    )
     machine.sh("ovs-vsctl add-br br0; ovs-ofctl add-flow br0 cookie=0x77,udp,actions=drop")
-    assert "now runs without --remote=ptcp:6641" in machine.sh("ovn-ctl --enable start_northd 2>&1; ovn-ctl --enable join")
+    assert "now runs without --remote=ptcp:6641" in machine.sh(
+        "ovn-ctl --enable start_northd 2>&1; ovn-ctl --enable join"
+    )
     assert_supervised_by_systemd_alone(machine)
 
     before = processes(machine)
     chassis = machine.sh("ovn-sbctl --columns=_uuid list Chassis")
     refused = machine.run("ovn-ctl restart_northd --db-sb-create-insecure-remote=yes")
     assert refused.returncode == 1 and "/etc/default/ovn-central" in refused.stderr and processes(machine) == before
-    machine.sh("ovn-ctl restart_sb_ovsdb; ovn-ctl stop_northd; ovn-ctl start_northd; ovn-ctl restart_controller; ovs-ctl restart")
+    machine.sh(
+        "ovn-ctl restart_sb_ovsdb; ovn-ctl stop_northd; ovn-ctl start_northd; ovn-ctl restart_controller; "
+        "ovs-ctl restart"
+    )
     assert not before & processes(machine) and machine.sh("ovn-sbctl --columns=_uuid list Chassis") == chassis
     assert "cookie=0x77" in machine.sh("ovs-ofctl dump-flows br0")
 
     machine.sh("ovn-ctl --enable start_northd --db-nb-create-insecure-remote=yes")
-    listed = machine.sh("ovn-nbctl lsp-list net0; ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-nbctl ls-del net0")
-    (restore,) = (block for block in re.findall(r"^```sh\n(.*?)^```", BACKUP.read_text(), re.M | re.S) if "restore_nb_ovsdb" in block)
+    listed = machine.sh(
+        "ovn-nbctl lsp-list net0; ovsdb-client backup unix:/run/ovn/ovnnb_db.sock >nb.backup; ovn-nbctl ls-del net0"
+    )
+    (restore,) = (
+        block
+        for block in re.findall(r"^```sh\n(.*?)^```", BACKUP.read_text(), re.M | re.S)
+        if "restore_nb_ovsdb" in block
+    )
     machine.sh(restore)
     assert machine.sh("ovn-nbctl lsp-list net0") == listed
     machine.until(PING)
 
     machine.sh("ovn-ctl invite --db-sb-addr=127.0.0.1 host2")
-    assert machine.sh("systemctl stop ovn-central; find /run/ovn -name 'ovn?b_db.pid'; rm /var/lib/ovn/ovn?b_db.db") == ""
+    assert (
+        machine.sh("systemctl stop ovn-central; find /run/ovn -name 'ovn?b_db.pid'; rm /var/lib/ovn/ovn?b_db.db") == ""
+    )
     machine.sh("".join(blocks("docs/guides/replace-host.md", "Restore the backup", "Let the hosts connect again")))
-    machine.until(f"ss -Hltn sport 6652 | grep LISTEN && ovn-nbctl --timeout=5 wait-until Logical_Switch_Port vm1 up=true && {PING}")
+    machine.until(
+        "ss -Hltn sport 6652 | grep LISTEN && ovn-nbctl --timeout=5 wait-until Logical_Switch_Port vm1 up=true "
+        f"&& {PING}"
+    )
     assert_supervised_by_systemd_alone(machine)
 
 
 def test_package_is_installed_upgraded_rebooted_and_removed(machine):
     machine.install()
-    assert machine.run("systemctl is-active openvswitch-switch ovn-host ovn-central").stdout.split() == ["active", "inactive", "inactive"]
+    assert machine.run("systemctl is-active openvswitch-switch ovn-host ovn-central").stdout.split() == [
+        "active",
+        "inactive",
+        "inactive",
+    ]
     machine.sh(
-        f"{DEPENDANT} man --where ovn-nb ovn-cni ovs-vsctl; pyovn lab --example=yaml >lab.yaml; pyovn lab lab.yaml -c 'ovn-nbctl show'"
+        f"{DEPENDANT} man --where ovn-nb ovn-cni ovs-vsctl; pyovn lab --example=yaml >lab.yaml; "
+        "pyovn lab lab.yaml -c 'ovn-nbctl show'"
     )
     machine.follow("A host")
     machine.sh(f"test ! -e /etc/systemd/system/ovn-host.service; {SCRIPTS}{PORTS}{VMS}")
@@ -135,7 +161,9 @@ def test_package_is_installed_upgraded_rebooted_and_removed(machine):
     machine.until(PING)
 
     machine.sh("apt-get purge -y pyovn")
-    assert machine.run("pgrep -l '^ov[ns]'; ls -d /usr/lib/pyovn").stdout == machine.sh("dpkg-divert --list pyovn") == ""
+    assert (
+        machine.run("pgrep -l '^ov[ns]'; ls -d /usr/lib/pyovn").stdout == machine.sh("dpkg-divert --list pyovn") == ""
+    )
     machine.join()
     assert "vm1" in machine.sh("ovs-vsctl list-ports br-int")
     machine.until(PING)
@@ -155,7 +183,10 @@ def test_package_replaces_debians_packages_but_keeps_their_ovsdb_server_for_a_ra
     processes(machine)
     machine.until(f"{LEADS} && ovn-nbctl --timeout=5 --wait=sb sync")
     assert "pyovn" in machine.sh("ovs-appctl --version; ovn-appctl -t ovn-northd version").splitlines()[-1]
-    assert machine.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id external_ids:ovn-encap-ip") == f'{system_id}"127.0.0.9"\n'
+    assert (
+        machine.sh("ovs-vsctl get Open_vSwitch . external_ids:system-id external_ids:ovn-encap-ip")
+        == f'{system_id}"127.0.0.9"\n'
+    )
     machine.sh("ls /var/lib/ovn/ovnnb_db.db.backup*; logrotate --debug /etc/logrotate.conf")
 
     machine.sh("dpkg --purge openvswitch-switch ovn-common ovn-host ovn-central")
@@ -171,8 +202,12 @@ def test_package_replaces_debians_packages_but_keeps_their_ovsdb_server_for_a_ra
 
 
 def test_flows_survive_migration_from_debians_package_an_upgrade_and_migration_back(machine):
-    # Replace modprobe, because Debian's Open vSwitch refuses to start without its kernel module, even for the userspace datapath.
-    machine.sh(f"{APT} openvswitch-switch; ln -sf /bin/true /sbin/modprobe; systemctl reset-failed; systemctl restart openvswitch-switch")
+    # Replace modprobe, because Debian's Open vSwitch refuses to start without its kernel module, even for the userspace
+    # datapath.
+    machine.sh(
+        f"{APT} openvswitch-switch; ln -sf /bin/true /sbin/modprobe; systemctl reset-failed; "
+        "systemctl restart openvswitch-switch"
+    )
     machine.sh("""
         ovs-vsctl add-br br-ex -- set Bridge br-ex datapath_type=netdev
         ovs-ofctl -O OpenFlow13 add-meter br-ex meter=1,pktps,band=type=drop,rate=10
@@ -230,7 +265,11 @@ def test_package_restarts_the_daemons_of_a_pip_installation(machine):
         sed -i s,/usr/lib/pyovn,/opt/pyovn, /opt/pyovn/bin/ov*; ln -s /opt/pyovn/bin/ov* /usr/local/bin
         sed -i 's,"/var/lib/,"/etc/,' /opt/pyovn/lib/*/site-packages/pyovn/core/paths.py
     """)
-    starts = {"openvswitch-switch": "ovs-ctl start", "ovn-central": "ovn-ctl start_northd", "ovn-host": "ovn-ctl start_controller"}
+    starts = {
+        "openvswitch-switch": "ovs-ctl start",
+        "ovn-central": "ovn-ctl start_northd",
+        "ovn-host": "ovn-ctl start_controller",
+    }
     for unit, start in starts.items():
         machine.write(f"/etc/systemd/system/{unit}.service", OLD_UNIT.format(unit=unit, start=start))
         machine.sh(f"systemctl enable --now {unit}")

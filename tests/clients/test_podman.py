@@ -9,9 +9,14 @@ LAYER = Layer("podman", f"{APT} podman runc containernetworking-plugins")
 WITHIN_A_CONTAINER = """
 printf '[storage]\\ndriver="vfs"\\nrunroot="/run/storage"\\ngraphroot="/var/lib/storage"\\n' >/etc/containers/storage.conf
 printf '[containers]\\ndefault_ulimits=[]\\npids_limit=0\\n[engine]\\ncgroup_manager="cgroupfs"\\n' >/etc/containers/containers.conf
+"""  # noqa: E501
+"""podman's configuration for the test machine, which has no cgroup controllers, and whose overlay root cannot hold
+another overlay.
 """
-"""podman's configuration for the test machine, which has no cgroup controllers, and whose overlay root cannot hold another overlay."""
-PORTS = "ovn-nbctl --bare --columns=external_ids find Logical_Switch_Port type!=router; ovn-nbctl list DNS; ovs-vsctl list-ports br-int"
+PORTS = (
+    "ovn-nbctl --bare --columns=external_ids find Logical_Switch_Port type!=router; ovn-nbctl list DNS; "
+    "ovs-vsctl list-ports br-int"
+)
 NAME_SERVER = r"""
 import socket
 server = socket.socket(type=socket.SOCK_DGRAM)
@@ -86,18 +91,26 @@ def check_ovs_docker(machine):
         machine.sh(f"ovs-docker add-port br0 eth1 {name} --ipaddress=192.0.2.{number}/24")
     machine.until(f"podman exec other {GET} http://192.0.2.1/")
     machine.sh("ovs-docker del-port br0 eth1 web; ovs-docker del-ports br0 other; podman rm --force --time=0 --all")
-    assert machine.sh(f"{PORTS}; ovs-vsctl list-ports br0; ip -br link show type veth | grep -E '^cni|_l@' || true") == ""
+    assert (
+        machine.sh(f"{PORTS}; ovs-vsctl list-ports br0; ip -br link show type veth | grep -E '^cni|_l@' || true") == ""
+    )
 
 
 def check_host_gateway(machine):
     follow(machine, "Publish ports and reach the outside")
-    for client, address in (("ip netns exec outside", "198.51.100.1"), ("", "198.51.100.1"), ("", "localhost"), (RUN, "198.51.100.1")):
+    for client, address in (
+        ("ip netns exec outside", "198.51.100.1"),
+        ("", "198.51.100.1"),
+        ("", "localhost"),
+        (RUN, "198.51.100.1"),
+    ):
         assert machine.until(f"{client} {GET} http://{address}:8080/") == "hello\n"
     assert machine.until(f"podman exec site {GET} http://far.example/") == "hello\n"
 
 
 def check_pod_and_network_reload(machine):
-    # The test machine has no cgroup controllers for a pod's own cgroup, and no catatonit for the default infra container.
+    # The test machine has no cgroup controllers for a pod's own cgroup, and no catatonit for the default infra
+    # container.
     infra = "--share-parent=false --infra-image busybox --infra-command '/bin/sleep 1d'"
     machine.sh(f"podman pod create {infra} --name shop --network net0 --ip 10.5.0.210 -p 8081:80")
     machine.sh("podman run -d --pod shop busybox httpd -f -h /www")

@@ -20,7 +20,10 @@ def test_addresses_are_reclaimed_and_published_ports_work_after_a_power_cut_or_f
     assert machine.until(f"ip netns exec outside {GET} http://198.51.100.1:8081/") == "hello\n"
     assert machine.until(f"podman exec fixed {GET} http://far.example/") == "hello\n"
     machine.until(f"! ({PORTS}) | grep site")
-    machine.sh("systemctl stop ovn-ovsdb-server-nb; podman rm --force --time=0 fixed || true; systemctl start ovn-ovsdb-server-nb")
+    machine.sh(
+        "systemctl stop ovn-ovsdb-server-nb; podman rm --force --time=0 fixed || true; "
+        "systemctl start ovn-ovsdb-server-nb"
+    )
     assert "cni-name=fixed" in machine.until(f"({PORTS})")
     machine.sh("ip link del gw-net0")
     machine.until(f'systemctl start ovn-cni-reclaim && test -z "$({PORTS})"')

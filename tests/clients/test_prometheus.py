@@ -1,4 +1,7 @@
-"""The monitoring guide and the example alert rules, with Debian's Prometheus. Its package would start a service, so it is only unpacked."""
+"""The monitoring guide and the example alert rules, with Debian's Prometheus.
+
+Its package would start a service, so it is only unpacked.
+"""
 
 import json
 import re
@@ -31,11 +34,16 @@ CASES = {
     "OvnDaemonGone": ({DAEMON: "1x10 stale", "up": "1x20"}, {DAEMON: "1x17 stale", "up": "1x17 0 0 0"}),
     "OvnDatabaseUnavailable": ({"ovn_database_connected": "1x10 0x9"}, {"ovn_database_connected": "1x19 0"}),
     "OvnDiskNearlyFull": tuple({"ovn_database_free_bytes": f"{megabytes << 20}x20"} for megabytes in (99, 101)),
-    "OvnClusterMemberAbsent": ({"ovn_cluster_member_connected": "1x10 0x9"}, {"ovn_cluster_member_connected": "1x16 0x3"}),
+    "OvnClusterMemberAbsent": (
+        {"ovn_cluster_member_connected": "1x10 0x9"},
+        {"ovn_cluster_member_connected": "1x16 0x3"},
+    ),
     "OvnSecondCluster": ({"ovn_cluster_id_conflict": "0x10 1x9"}, {"ovn_cluster_id_conflict": "0x19 1"}),
     "OvnReplicationStopped": ({"ovn_replication_connected": "1x10 0x9"}, {"ovn_replication_connected": "1x19 0"}),
     "OvnControllerDisconnected": ({"ovn_controller_connected": "1x10 0x9"}, {"ovn_controller_connected": "1x19 0"}),
-    "OvnHostUnusable": tuple({"ovn_controller_ready": ready, "ovn_controller_connected": "1x20"} for ready in ("0x20", "1x18 0 0")),
+    "OvnHostUnusable": tuple(
+        {"ovn_controller_ready": ready, "ovn_controller_connected": "1x20"} for ready in ("0x20", "1x18 0 0")
+    ),
     "OvnTunnelEndpointUnusable": ({"ovn_tunnel_endpoint_usable": "1x10 0x9"}, {"ovn_tunnel_endpoint_usable": "1x19 0"}),
     "OvnTunnelDown": ({"ovs_bfd_up": "1x10 0x9"}, {"ovs_bfd_up": "1x19 0"}),
     "OvnNextHopDown": ({"ovn_route_bfd_up": "1x10 0x9"}, {"ovn_route_bfd_up": "1x19 0"}),
@@ -45,13 +53,26 @@ CASES = {
     "OvnHostLagging": ({SOUTH: "5x10 6x9", CHASSIS: "5x20"}, {SOUTH: "10+10x20", CHASSIS: "9+10x20"}),
     "OvnRowsRefused": ({"ovn_daemon_refused_rows": "0x10 1x9"}, {"ovn_daemon_refused_rows": "0x18 1 1"}),
     "OvnIpsecMisconfigured": ({"ovs_ipsec_problems": "0x10 1x9"}, {"ovs_ipsec_problems": "0x18 1 1"}),
-    "OvnLongLoopIterations": ({"ovn_daemon_long_iterations_total": "0+2x20"}, {"ovn_daemon_long_iterations_total": "500x15 3x4"}),
-    "OvnSlowPathLoss": ({"ovs_datapath_lost_packets_total": "0+600x20"}, {"ovs_datapath_lost_packets_total": "0x17 9000x2"}),
-    "OvnConntrackTableNearlyFull": tuple({"ovs_conntrack_connections": f"{n}x20", "ovs_conntrack_limit": "100x20"} for n in (71, 69)),
-    "OvnConntrackZoneNearlyFull": tuple({f"{ZONE}_connections": f"{n}x20", f"{ZONE}_limit": "100x20"} for n in (91, 89)),
-    "OvnCertificateExpiring": tuple({"ovn_certificate_expiry_timestamp_seconds": f"{end}x20"} for end in (MONTH_S, MONTH_S + 3600)),
-}  # fmt: skip
-"""For each alert, two sets of series with one sample a minute. After 20 minutes, the first set fires only that alert, and the second none.
+    "OvnLongLoopIterations": (
+        {"ovn_daemon_long_iterations_total": "0+2x20"},
+        {"ovn_daemon_long_iterations_total": "500x15 3x4"},
+    ),
+    "OvnSlowPathLoss": (
+        {"ovs_datapath_lost_packets_total": "0+600x20"},
+        {"ovs_datapath_lost_packets_total": "0x17 9000x2"},
+    ),
+    "OvnConntrackTableNearlyFull": tuple(
+        {"ovs_conntrack_connections": f"{n}x20", "ovs_conntrack_limit": "100x20"} for n in (71, 69)
+    ),
+    "OvnConntrackZoneNearlyFull": tuple(
+        {f"{ZONE}_connections": f"{n}x20", f"{ZONE}_limit": "100x20"} for n in (91, 89)
+    ),
+    "OvnCertificateExpiring": tuple(
+        {"ovn_certificate_expiry_timestamp_seconds": f"{end}x20"} for end in (MONTH_S, MONTH_S + 3600)
+    ),
+}
+"""For each alert, two sets of series with one sample a minute. After 20 minutes, the first set fires only that alert,
+and the second none.
 """
 
 SCRAPE = """
@@ -75,7 +96,7 @@ query() {{ promtool query instant -o json http://127.0.0.1:9090 "$1"; }}
 for _ in $(seq {tries}); do query ALERTS >alerts.json && grep -q firing alerts.json && break; sleep 0.5; done
 query '{{instance=~".+"}}' >series.json
 pyovn metrics | promtool check metrics
-"""
+"""  # noqa: E501
 
 
 @pytest.fixture(scope="module")
@@ -95,14 +116,18 @@ def rule_test(series, alerts):
     return {
         "interval": "1m",
         "input_series": [{"series": labelled(name), "values": values} for name, values in series.items()],
-        "promql_expr_test": [{"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m", "exp_samples": firing}],
+        "promql_expr_test": [
+            {"expr": 'count by (alertname) (ALERTS{alertstate="firing"})', "eval_time": "20m", "exp_samples": firing}
+        ],
     }
 
 
 def assert_rule_tests_pass(path, folder, tests):
     file = folder / "test.yml"
     file.write_text(yaml.safe_dump({"rule_files": [str(RULES_FILE)], "tests": tests}))
-    done = subprocess.run(["promtool", "test", "rules", file], env={"PATH": path}, capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        ["promtool", "test", "rules", file], env={"PATH": path}, capture_output=True, text=True, check=False
+    )
     assert done.returncode == 0, done.stdout + done.stderr
 
 
@@ -114,7 +139,9 @@ def test_each_alert_fires_for_its_fault_and_not_for_a_harmless_condition(path, t
 
 def test_database_restore_that_lowers_nb_cfg_fires_no_alert(path, tmp_path):
     restores = (f"1450x{minute - 1} 12+1x{20 - minute}" for minute in range(15, 21))
-    assert_rule_tests_pass(path, tmp_path, [rule_test(dict.fromkeys((NORTH, SOUTH, CHASSIS), values), []) for values in restores])
+    assert_rule_tests_pass(
+        path, tmp_path, [rule_test(dict.fromkeys((NORTH, SOUTH, CHASSIS), values), []) for values in restores]
+    )
 
 
 def test_host_that_keeps_its_nb_cfg_from_before_a_restore_fires_the_lagging_alert(path, tmp_path):
@@ -126,7 +153,9 @@ def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(p
     need("unshare", "openssl", OVSDB_SERVER)
     (config,) = blocks(PAGE, "Set up Prometheus", language="yaml")
     (tmp_path / "prometheus.yml").write_text(f"global: {{scrape_interval: 5s, evaluation_interval: 1s}}\n{config}")
-    script = SCRAPE.format(guide="".join(blocks(PAGE, "Set up Prometheus", "Make lag visible")), tries=2 * PATIENCE_S, server=OVSDB_SERVER)
+    script = SCRAPE.format(
+        guide="".join(blocks(PAGE, "Set up Prometheus", "Make lag visible")), tries=2 * PATIENCE_S, server=OVSDB_SERVER
+    )
     private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     done = subprocess.run(
         [*private, "sh", "-ec", script],
@@ -139,12 +168,18 @@ def test_prometheus_scrapes_real_daemons_and_alerts_on_an_expiring_certificate(p
     )
     assert done.returncode == 0, done.stdout + done.stderr
     alerts, series = (json.loads((tmp_path / f"{name}.json").read_text()) for name in ("alerts", "series"))
-    firing = {(each["metric"]["alertname"], each["metric"].get("file")) for each in alerts if each["metric"]["alertstate"] == "firing"}
+    firing = {
+        (each["metric"]["alertname"], each["metric"].get("file"))
+        for each in alerts
+        if each["metric"]["alertstate"] == "firing"
+    }
     assert firing == {("OvnCertificateExpiring", "/run/cert.pem")}
     used = {name for rule in RULES.values() for name in re.findall(r"\bov[ns]_\w+", rule["expr"])}
     assert used <= {each["metric"]["__name__"] for each in series}
     states = [each for each in series if each["metric"]["__name__"] in ("ovn_daemon_up", "ovn_collector_success")]
-    assert {each["value"][1] for each in states} == {"1"} and len({each["metric"].get("daemon") for each in states} - {None}) == 8
+    assert {each["value"][1] for each in states} == {"1"} and len(
+        {each["metric"].get("daemon") for each in states} - {None}
+    ) == 8
 
 
 def test_metrics_unit_serves_metrics_after_a_reboot(machine):

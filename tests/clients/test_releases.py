@@ -21,30 +21,43 @@ SERVER = OVSDB_SERVER if Path(OVSDB_SERVER).exists() else BIN / "ovsdb-server"
 
 @pytest.fixture(scope="module", params=["22.03", "23.03", "24.03", "25.03", "26.03"])
 def sh(request, tmp_path_factory):
-    """A function that runs shell commands against the servers of one release. Afterwards, checks that no database has changed."""
+    """A function that runs shell commands against the servers of one release.
+
+    Afterwards, checks that no database has changed.
+    """
     folder = tmp_path_factory.mktemp("release")
     files = unpacked(FOLDER / f"{request.param}.tar.xz", folder)
     env = {"PATH": f"{BIN}:{os.environ['PATH']}", "OVN_RUNDIR": str(folder), "OVS_RUNDIR": str(folder)}
     with ExitStack() as servers:
         for file in files:
             socket = folder / f"ovn{file.stem}_db.sock"
-            server = servers.enter_context(subprocess.Popen([SERVER, f"--remote=punix:{socket}", "-vconsole:off", file], env=env))
+            server = servers.enter_context(
+                subprocess.Popen([SERVER, f"--remote=punix:{socket}", "-vconsole:off", file], env=env)
+            )
             servers.callback(server.terminate)
             eventually(socket.exists)
         before = [file.read_bytes() for file in files]
-        yield lambda line: subprocess.run(["bash", "-c", line], env=env, cwd=folder, capture_output=True, text=True, timeout=PATIENCE_S)
+        yield lambda line: subprocess.run(
+            ["bash", "-c", line], env=env, cwd=folder, capture_output=True, text=True, timeout=PATIENCE_S
+        )
         assert [file.read_bytes() for file in files] == before
 
 
-@pytest.mark.parametrize(("line", "status", "part"), COMMANDS, ids=[line.splitlines()[-1][-50:] for line, *_ in COMMANDS])
+@pytest.mark.parametrize(
+    ("line", "status", "part"), COMMANDS, ids=[line.splitlines()[-1][-50:] for line, *_ in COMMANDS]
+)
 def test_diagnostic_tools_work_with_the_schemas_of_older_ovn_releases(sh, line, status, part):
     done = sh(line)
-    assert (done.returncode, part in done.stdout + done.stderr, "Traceback" in done.stderr) == (status, True, False), done
+    assert (done.returncode, part in done.stdout + done.stderr, "Traceback" in done.stderr) == (status, True, False), (
+        done
+    )
 
 
 def test_doctor_reports_only_the_missing_northd_with_the_schemas_of_older_ovn_releases(sh):
     checks = json.loads(sh("pyovn doctor --json").stdout)["checks"]
-    assert {check["name"]: check["status"] for check in checks if check["status"] != "passed"} == {"central daemons": "failed"}, checks
+    assert {check["name"]: check["status"] for check in checks if check["status"] != "passed"} == {
+        "central daemons": "failed"
+    }, checks
     assert all("ovn-northd" in fault["problem"] for check in checks for fault in check["faults"])
 
 

@@ -14,8 +14,8 @@ from tests.clients.test_guides import INSTALL, checkout, type_in  # noqa: F401
 from tests.docs.pages import ROOT, blocks
 
 LAYER = test_guides.LAYER
-# This script replaces modprobe, because Debian's Open vSwitch refuses to start without its kernel module, even for the userspace
-# datapath.
+# This script replaces modprobe, because Debian's Open vSwitch refuses to start without its kernel module, even for the
+# userspace datapath.
 DEBIAN = f"""
 {APT} ovn-central ovn-host
 ln -sf /bin/true /sbin/modprobe; systemctl reset-failed; systemctl restart openvswitch-switch ovn-host
@@ -30,7 +30,7 @@ for vm in vm1 vm2 db1; do
     ip link add $vm up mtu 1400 type veth peer name $vm-guest; ip link set $vm-guest up
     ovs-vsctl add-port br-int $vm -- set Interface $vm external_ids:iface-id=$vm
 done
-"""
+"""  # noqa: E501
 PROGRAMS = "find /usr/bin /usr/sbin /usr/local/bin /usr/local/sbin /lib/systemd/system -not -type d"
 PROCESSES = "pgrep '^ov[ns]'"
 
@@ -48,14 +48,22 @@ def node(checkout, tools_package):  # noqa: F811
 
 def test_each_tools_only_installation_adds_just_the_pyovn_command_and_works_with_debians_daemons(node):
     node.sh(DEBIAN + NETWORK)
-    node.until("ovn-nbctl --wait=hv --timeout=5 sync && test $(ovn-sbctl --bare --columns=up find Port_Binding up=true | wc -w) -ge 4")
+    node.until(
+        "ovn-nbctl --wait=hv --timeout=5 sync && test $(ovn-sbctl --bare --columns=up find Port_Binding up=true "
+        "| wc -w) -ge 4"
+    )
     programs = set(node.sh(PROGRAMS).split())
     processes = node.sh(PROCESSES)
     with_apt, with_pipx, with_uv = blocks(INSTALL, "Only the tools")
     assert with_pipx.strip() in (ROOT / "README.md").read_text()
     for install, command, remove, lines in (
         (with_apt, "/usr/bin/pyovn", "apt-get purge pyovn-tools", COMMANDS),
-        (with_pipx, "/usr/local/bin/pyovn", "PIPX_HOME=/opt/pipx PIPX_BIN_DIR=/usr/local/bin pipx uninstall pyovn-tools", COMMANDS),
+        (
+            with_pipx,
+            "/usr/local/bin/pyovn",
+            "PIPX_HOME=/opt/pipx PIPX_BIN_DIR=/usr/local/bin pipx uninstall pyovn-tools",
+            COMMANDS,
+        ),
         (with_uv, "/usr/local/bin/pyovn", "UV_TOOL_DIR=/opt/uv uv tool uninstall pyovn-tools", COMMANDS[-2:]),
     ):
         type_in(node, install)
@@ -63,7 +71,11 @@ def test_each_tools_only_installation_adds_just_the_pyovn_command_and_works_with
         assert f"pyovn {__version__}" in node.sh("pyovn --version")
         for line, status, part in (*lines, ("pyovn doctor", 0, ""), ("ip link set vm2 down; pyovn doctor", 1, "vm2")):
             done = node.run(line)
-            assert (done.returncode, part in done.stdout + done.stderr) == (status, True), (line, done.stdout, done.stderr)
+            assert (done.returncode, part in done.stdout + done.stderr) == (status, True), (
+                line,
+                done.stdout,
+                done.stderr,
+            )
         node.sh(f"ip link set vm2 up; {remove}")
         assert (set(node.sh(PROGRAMS).split()), node.sh(PROCESSES)) == (programs, processes)
 
@@ -72,9 +84,13 @@ def test_the_two_packages_are_installed_and_removed_in_any_order(node):
     tools = f"{APT} ./dist/pyovn-tools_*.deb"
     full = f"{APT} ./dist/pyovn_*.deb"
     for step, running in (
-        (tools, "pyovn-tools"), ("dpkg --install dist/pyovn-tools_*.deb", "pyovn-tools"), (full, "pyovn"),
-        ("apt-get remove pyovn-tools", "pyovn"), (tools, "pyovn"), ("apt-get purge pyovn", "pyovn-tools"),
-    ):  # fmt: skip
+        (tools, "pyovn-tools"),
+        ("dpkg --install dist/pyovn-tools_*.deb", "pyovn-tools"),
+        (full, "pyovn"),
+        ("apt-get remove pyovn-tools", "pyovn"),
+        (tools, "pyovn"),
+        ("apt-get purge pyovn", "pyovn-tools"),
+    ):
         node.sh(step)
         assert f"/usr/lib/{running}/" in node.sh("sh -x /usr/bin/pyovn --version 2>&1 | grep '^+ exec'")
         assert "--probe" in node.sh("man pyovn-doctor")

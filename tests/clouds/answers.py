@@ -1,6 +1,7 @@
 """Compares `pyovn why` with the probes that a site has recorded: `python -m tests.clouds.answers DIRECTORY`.
 
-Prints each answer that is not right, and the totals. The exit status is 1 if one is wrong, or follows only half of a path between zones.
+Prints each answer that is not right, and the totals. The exit status is 1 if one is wrong, or follows only half of a
+path between zones.
 """
 
 import json
@@ -44,7 +45,9 @@ def compare(directory, probe):
     words = [f"--nb={directory}/databases/{probe['databases']}", "--no-preview", *question_of(probe).split()]
     status = ask.run(words, {}, out=output, err=output, connect=refuse, host=ThisHost())
     verdict = output.getvalue().partition("\n")[0]
-    description = f"databases/{probe['databases']}: {question_of(probe)} {'passes' if probe['passes'] else 'fails'}; {verdict}"
+    description = (
+        f"databases/{probe['databases']}: {question_of(probe)} {'passes' if probe['passes'] else 'fails'}; {verdict}"
+    )
     if any(phrase in output.getvalue() for phrase in ("availability zone", "the path is incomplete")):
         return HALF, description
     return UNKNOWN if status == 2 else RIGHT if (status == 0) == probe["passes"] else WRONG, description

@@ -1,4 +1,6 @@
-"""Copies some states of a recording with their probes, for the quick tests: `python -m tests.clouds.excerpt FROM TO NUMBER...`."""
+"""Copies some states of a recording with their probes, for the quick tests: `python -m tests.clouds.excerpt FROM TO
+NUMBER...`.
+"""
 
 import gzip
 import json

@@ -37,7 +37,10 @@ _WANTED = {
 
 
 def serve(name):
-    """Answer each request with this machine's name and the client's address. For UDP, the DSCP and the request's size follow."""
+    """Answer each request with this machine's name and the client's address.
+
+    For UDP, the DSCP and the request's size follow.
+    """
     listeners = []
     for family in (socket.AF_INET, socket.AF_INET6):
         listeners += [_bound(family, socket.SOCK_DGRAM, port) for port in UDP_PORTS]
@@ -103,7 +106,9 @@ def _tag(trunk, tap, tag):
 
 
 def bfd():
-    """Take the passive role in BFD sessions (RFC 5880, RFC 5881): answer each control packet with the state that follows the peer's."""
+    """Take the passive role in BFD sessions (RFC 5880, RFC 5881): answer each control packet with the state that
+    follows the peer's.
+    """
     receiver, sender = (socket.socket(socket.AF_INET, socket.SOCK_DGRAM) for _ in range(2))
     receiver.bind(("", 3784))
     sender.bind(("", 49152))
@@ -113,7 +118,9 @@ def bfd():
         _, flags, _, _, discriminator, _, interval, _, _ = _BFD.unpack_from(packet)
         state = _BFD_INIT if flags >> 6 < _BFD_INIT else _BFD_UP
         final = (flags & _BFD_POLL) >> 1
-        sender.sendto(_BFD.pack(1 << 5, state << 6 | final, 5, _BFD.size, 1, discriminator, interval, interval, 0), (peer, 3784))
+        sender.sendto(
+            _BFD.pack(1 << 5, state << 6 | final, 5, _BFD.size, 1, discriminator, interval, interval, 0), (peer, 3784)
+        )
 
 
 class _Metadata(http.server.BaseHTTPRequestHandler):

@@ -59,7 +59,10 @@ class Machine:
         return not self.run(script).returncode
 
     def start(self, service, script):
-        """Run a script in the background, instead of the one that had this name. Its output goes to `log/SERVICE.out`."""
+        """Run a script in the background, instead of the one that had this name.
+
+        Its output goes to `log/SERVICE.out`.
+        """
         self.stop(service)
         with (self.directory / "log" / f"{service}.out").open("a") as log:
             streams = {"stdin": subprocess.DEVNULL, "stdout": log, "stderr": log}
@@ -91,7 +94,9 @@ class Machine:
         eventually(lambda: self.sh("ss -Htln sport = 22"))
 
     def complete_checksums(self, device):
-        """Turn a device's transmit offloads off, for a reader of its frames that would forward partial checksums as they are."""
+        """Turn a device's transmit offloads off, for a reader of its frames that would forward partial checksums as
+        they are.
+        """
         self.sh(f"ethtool -K {device} tx off")
 
     def answer_bfd(self):

@@ -22,7 +22,9 @@ class Node(Machine):
         self.use_programs(upstream)
 
     def use_programs(self, installation):
-        """Let later commands run the programs of the installation in a directory, or with None those of this checkout."""
+        """Let later commands run the programs of the installation in a directory, or with None those of
+        this checkout.
+        """
         folders = []
         if installation:
             for product in ("ovn", "openvswitch"):
@@ -71,7 +73,10 @@ class Central(Node):
 
 
 class Host(Node):
-    """A hypervisor on the segments `mgmt`, `tunnel` and `public`. The last is in the bridge br-ex, for the physical network `public`."""
+    """A hypervisor on the segments `mgmt`, `tunnel` and `public`.
+
+    The last is in the bridge br-ex, for the physical network `public`.
+    """
 
     def __init__(self, parent, fabric, number, *, is_gateway=False, remote=SOUTHBOUND, upstream=None, certify=None):
         """For an `ssl:` remote, `certify` takes the chassis name, and returns the arguments of `ovs-vsctl set-ssl`."""
@@ -100,7 +105,10 @@ class Host(Node):
         if upstream:
             settings["ovn-bridge-datapath-type"] = "netdev"
             self._add_bridge("br-tunnel", "tunnel")
-            self.sh("ip link set br-tunnel up; sysctl -qw net.ipv4.conf.tunnel.arp_ignore=8 net.ipv4.conf.tunnel.rp_filter=1")
+            self.sh(
+                "ip link set br-tunnel up; "
+                "sysctl -qw net.ipv4.conf.tunnel.arp_ignore=8 net.ipv4.conf.tunnel.rp_filter=1"
+            )
         self.sh(f"ip address add {self.tunnel_address}/24 dev {'br-tunnel' if upstream else 'tunnel'}")
         self._add_bridge("br-ex", "public")
         self.vsctl("set Open_vSwitch . " + " ".join(f"external_ids:{key}={value}" for key, value in settings.items()))
@@ -108,7 +116,10 @@ class Host(Node):
 
     def _add_bridge(self, name, device):
         """Upstream's switch gets its userspace datapath, because the kernel may lack the module."""
-        self.vsctl(f"add-br {name} -- add-port {name} {device}" + f" -- set Bridge {name} datapath_type=netdev" * bool(self.upstream))
+        self.vsctl(
+            f"add-br {name} -- add-port {name} {device}"
+            + f" -- set Bridge {name} datapath_type=netdev" * bool(self.upstream)
+        )
 
     def start_switch(self, verb="start"):
         self.sh(f"ovs-ctl {verb} --system-id={self.chassis}")

@@ -38,7 +38,10 @@ def open_socket(machine, address, protocol):
 
 
 def probe(machine, address, traffic, *, source="", size=0, fragments=True, answer_s=ANSWER_S):
-    """Send one request, and return its `Answer` or None. `traffic` is `icmp`, `tcp/PORT` or `udp/PORT`, as for `pyovn why`."""
+    """Send one request, and return its `Answer` or None.
+
+    `traffic` is `icmp`, `tcp/PORT` or `udp/PORT`, as for `pyovn why`.
+    """
     protocol, _, port = traffic.partition("/")
     if protocol == "icmp":
         options = f"-s {size or 56}" + f" -I {source}" * bool(source) + " -M do" * (not fragments)
@@ -73,7 +76,10 @@ def servers_of(machine, address, traffic):
 def receivers(sender, group, port, machines):
     """The machines on whose device a multicast datagram arrives, whether or not they have joined its group."""
     with contextlib.ExitStack() as stack:
-        captures = [stack.enter_context(each.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x800))) for each in machines]
+        captures = [
+            stack.enter_context(each.socket(socket.AF_PACKET, socket.SOCK_DGRAM, socket.htons(0x800)))
+            for each in machines
+        ]
         with open_socket(sender, group, "udp") as sock:
             for _ in range(5):
                 sock.sendto(b"multicast", (group, port))
@@ -110,7 +116,10 @@ def megabits(client, server, address):
 
 def lease(machine, options=""):
     """Configure eth0 with ISC's DHCP client, and return the options of its lease."""
-    files = f"-cf {_HERE}/dhclient.conf -sf {_HERE}/dhclient-script -pf run/dhclient.pid -lf $PWD/run/leases -e LEASE=$PWD/run/lease"
+    files = (
+        f"-cf {_HERE}/dhclient.conf -sf {_HERE}/dhclient-script -pf run/dhclient.pid -lf $PWD/run/leases -e "
+        "LEASE=$PWD/run/lease"
+    )
     # The client detaches when it has a lease. It writes its process id a moment later.
     machine.sh(f"""
         rm -f run/leases run/dhclient.pid; touch run/leases; : >run/lease
@@ -132,7 +141,11 @@ def resolve(machine, server, name, kind="A"):
             return None
         if kind == "PTR":
             return answer[len(query) :].decode(errors="replace")
-        return socket.inet_ntop(socket.AF_INET, answer[-4:]) if kind == "A" else socket.inet_ntop(socket.AF_INET6, answer[-16:])
+        return (
+            socket.inet_ntop(socket.AF_INET, answer[-4:])
+            if kind == "A"
+            else socket.inet_ntop(socket.AF_INET6, answer[-16:])
+        )
     return None
 
 
@@ -220,7 +233,10 @@ def lasting_traffic(paths):
     with contextlib.ExitStack() as stack:
         streams = []
         for machine, address in paths:
-            streams += [stack.enter_context(contextlib.closing(Stream(machine, address, traffic))) for traffic in ("tcp/22", "udp/5000")]
+            streams += [
+                stack.enter_context(contextlib.closing(Stream(machine, address, traffic)))
+                for traffic in ("tcp/22", "udp/5000")
+            ]
         for stream in streams:
             stream.await_answer()
         yield silences

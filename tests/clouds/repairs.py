@@ -1,4 +1,6 @@
-"""Asks `pyovn why` about a mistake, runs the printed fix, and compares the traffic that this opens with the answer's list."""
+"""Asks `pyovn why` about a mistake, runs the printed fix, and compares the traffic that this opens with the answer's
+list.
+"""
 
 import json
 import re
@@ -37,7 +39,10 @@ class Operator:
         """The machines between which probes are sent before and after a fix, each with its addresses."""
 
     def ask(self, question, *phrases, on=None, status=1):
-        """Assert that the printed answer has these phrases and no change of the northbound database. Returns the answer's JSON."""
+        """Assert that the printed answer has these phrases and no change of the northbound database.
+
+        Returns the answer's JSON.
+        """
         machine = on or self.home
         self.site.central.sync()
         done = machine.run(f"pyovn why {question}")
@@ -79,7 +84,11 @@ class Operator:
         opened = self.open_connections(asked) - before - {asked, *also}
         print(f"{len(opened)} other probes pass now")
         samples = re.findall(r"a test uses (\S+) for it", "\n".join(answer["notes"]))
-        assert [each for each in opened if not self._is_listed(each, answer, samples if each.address == asked.address else ())] == []
+        assert [
+            each
+            for each in opened
+            if not self._is_listed(each, answer, samples if each.address == asked.address else ())
+        ] == []
 
     def repair_host(self, asked, host, mistake, question, *phrases, **placeholders):
         """Break a connection by a command on a host. After the fix, nothing may pass that did not pass at first."""
@@ -93,12 +102,20 @@ class Operator:
 
     def _is_listed(self, connection, answer, samples):
         """`samples` are the addresses that stand for that of the connection in the answer."""
-        targets = {connection.address, *samples, *(machine.port for machine, own in self.watched.items() if connection.address in own)}
+        targets = {
+            connection.address,
+            *samples,
+            *(machine.port for machine, own in self.watched.items() if connection.address in own),
+        }
         for change in answer["changes"]:
             line = change["line"]
             is_for_pair = connection.client.port in line["senders"] and targets.intersection(line["targets"])
             is_gain = change["change"] == "gained" and change["ipv6"] == (":" in connection.address)
-            if is_gain and is_for_pair and not subtract(list(parse_traffic([connection.traffic])), parse_traffic([line["traffic"]])):
+            if (
+                is_gain
+                and is_for_pair
+                and not subtract(list(parse_traffic([connection.traffic])), parse_traffic([line["traffic"]]))
+            ):
                 return True
         return False
 

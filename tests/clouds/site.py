@@ -1,7 +1,8 @@
 """The machines of one cloud, and the record of its probes.
 
-The record is `probes.jsonl` in the site's directory. Each line has a probe, its outcome, and the subdirectory of `databases/` that holds
-compressed copies of each machine's database files at that time. The diagnostics can be compared with it.
+The record is `probes.jsonl` in the site's directory. Each line has a probe, its outcome, and the subdirectory of
+`databases/` that holds compressed copies of each machine's database files at that time. The diagnostics can be compared
+with it.
 """
 
 import contextlib
@@ -62,17 +63,24 @@ class Site:
     def reaches(self, machine, address, traffic, server=None, *, seen_as=None, **options):
         """Assert that a probe gets its answer, at least after a while, and return it.
 
-        `server` is the machine that must answer, and `seen_as` the source address that it must see. `options` are those of `probe`.
+        `server` is the machine that must answer, and `seen_as` the source address that it must see. `options` are those
+        of `probe`.
         """
         end = time.monotonic() + PATIENCE_S / 2
         while True:
             answer = probe(machine, address, traffic, **options)
-            is_right = answer is not None and (server is None or answer.server == server.name) and seen_as in (None, answer.client)
+            is_right = (
+                answer is not None
+                and (server is None or answer.server == server.name)
+                and seen_as in (None, answer.client)
+            )
             if is_right or time.monotonic() > end:
                 break
             time.sleep(0.2)
         self._record(machine, address, traffic, options, answer)
-        assert is_right, f"{traffic} from {machine} to {address} gets {answer}; expected: server {server}, client {seen_as}"
+        assert is_right, (
+            f"{traffic} from {machine} to {address} gets {answer}; expected: server {server}, client {seen_as}"
+        )
         return answer
 
     def blocks(self, machine, address, traffic, **options):
@@ -84,7 +92,11 @@ class Site:
 
     def _record(self, machine, address, traffic, options, answer):
         line = {"machine": machine.name, "port": machine.port, "destination": address, "traffic": traffic, **options}
-        line |= {"passes": answer is not None, "answer": answer and answer._asdict(), "databases": self._copy_databases()}
+        line |= {
+            "passes": answer is not None,
+            "answer": answer and answer._asdict(),
+            "databases": self._copy_databases(),
+        }
         with (self.directory / "probes.jsonl").open("a") as record:
             print(json.dumps(line), file=record)
 
@@ -101,7 +113,10 @@ class Site:
         return str(self._copies)
 
     def _read_databases(self):
-        return {f"{file.relative_to(self.directory).parts[0]}-{file.name}": file.read_bytes() for file in self.central.databases}
+        return {
+            f"{file.relative_to(self.directory).parts[0]}-{file.name}": file.read_bytes()
+            for file in self.central.databases
+        }
 
     def close(self):
         while self.machines:
@@ -125,4 +140,6 @@ def isolated_site(name):
             with contextlib.closing(Site(Path(directory))) as site:
                 yield site
         finally:
-            shutil.copytree(directory, kept, ignore=shutil.ignore_patterns("run", "sql", "agent", "filler"), symlinks=True)
+            shutil.copytree(
+                directory, kept, ignore=shutil.ignore_patterns("run", "sql", "agent", "filler"), symlinks=True
+            )

@@ -1,4 +1,7 @@
-"""Dynamic routing with FRR: BGP in a router's VRF, and EVPN with a Linux VTEP. The host is set up by the commands of the guide."""
+"""Dynamic routing with FRR: BGP in a router's VRF, and EVPN with a Linux VTEP.
+
+The host is set up by the commands of the guide.
+"""
 
 from types import SimpleNamespace
 
@@ -24,7 +27,10 @@ SERVER = "10.0.0.200"
 SERVER_MAC = "02:00:00:00:02:00"
 HOST = "192.168.1.1"
 VTEP = "192.168.1.100"
-SESSION = "no bgp ebgp-requires-policy\nno bgp network import-check\nneighbor {0} remote-as external\nneighbor {0} timers connect 2"
+SESSION = (
+    "no bgp ebgp-requires-policy\nno bgp network import-check\nneighbor {0} remote-as external\n"
+    "neighbor {0} timers connect 2"
+)
 
 
 @pytest.fixture(scope="module")
@@ -53,7 +59,10 @@ def follow_guide(cloud, heading):
 
 @pytest.fixture(scope="module")
 def uplink(site, cloud):
-    """Add a gateway router without static routes, and a BGP session in its VRF. Returns the FRR of the physical router."""
+    """Add a gateway router without static routes, and a BGP session in its VRF.
+
+    Returns the FRR of the physical router.
+    """
     if not cloud.host.succeeds("ip link add probe type vrf table 99; ip link del probe"):
         pytest.skip("needs a kernel with VRFs")
     follow_guide(cloud, "Announce and learn routes")

@@ -12,7 +12,9 @@ from tests.clouds.kubernetes.nodes import is_installed
 from tests.clouds.site import UPLINK, WORLD, WORLD6
 from tests.waiting import eventually
 
-pytestmark = pytest.mark.skipif(not is_installed(), reason="needs micromamba, and the programs of ovn-kubernetes in the directory $OVNKUBE")
+pytestmark = pytest.mark.skipif(
+    not is_installed(), reason="needs micromamba, and the programs of ovn-kubernetes in the directory $OVNKUBE"
+)
 
 WORLDS = WORLD, WORLD6
 EXTERNAL_IP = "203.0.113.80"
@@ -62,8 +64,12 @@ def test_pods_and_nodes_reach_pods(site, near):
 
 def test_why_follows_a_packet_across_the_databases_that_kubectl_collects(cloud, near, tmp_path):
     zones = cloud.collect_into(tmp_path)
-    assert sorted(file.name for file in zones.iterdir()) == [f"ovnkube-node-{node}_{db}db" for node in cloud.nodes for db in ("nb", "sb")]
-    answer = json.loads(cloud.control.sh(f"pyovn why --json --nb={zones} {near.far_client.key} {near.server.key} tcp/80"))
+    assert sorted(file.name for file in zones.iterdir()) == [
+        f"ovnkube-node-{node}_{db}db" for node in cloud.nodes for db in ("nb", "sb")
+    ]
+    answer = json.loads(
+        cloud.control.sh(f"pyovn why --json --nb={zones} {near.far_client.key} {near.server.key} tcp/80")
+    )
     passed = list(dict.fromkeys(hop["zone"] for hop in answer["way"] if hop["zone"]))
     assert (answer["reached"], answer["incomplete"], passed) == (True, [], [near.far.name, near.node.name])
 
@@ -154,7 +160,9 @@ def test_udp_clients_follow_a_replaced_backend(site, cloud, near):
 
 def test_network_policy_admits_one_client_on_one_port(site, cloud, near):
     rule = {"from": [{"podSelector": {"matchLabels": {"role": near.far_client.name}}}], "ports": [{"port": 8080}]}
-    cloud.api.create("NetworkPolicy", "shop/web", spec={"podSelector": {"matchLabels": {"app": near.server.name}}, "ingress": [rule]})
+    cloud.api.create(
+        "NetworkPolicy", "shop/web", spec={"podSelector": {"matchLabels": {"app": near.server.name}}, "ingress": [rule]}
+    )
     for address, cluster_ip in zip(near.server.addresses, near.service.addresses):
         comes_to_block(site, near.client, address, "tcp/8080")
         site.reaches(near.far_client, cluster_ip, "tcp/80", near.server)

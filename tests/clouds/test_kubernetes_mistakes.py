@@ -1,4 +1,7 @@
-"""Mistakes on the real ovn-kubernetes. `pyovn why` must name the Kubernetes object, and its `kubectl` commands must repair only that."""
+"""Mistakes on the real ovn-kubernetes.
+
+`pyovn why` must name the Kubernetes object, and its `kubectl` commands must repair only that.
+"""
 
 from types import SimpleNamespace
 
@@ -9,7 +12,9 @@ from tests.clouds.kubernetes.nodes import is_installed
 from tests.clouds.repairs import Connection, Operator, assert_no_alarm
 from tests.clouds.site import WORLD
 
-pytestmark = pytest.mark.skipif(not is_installed(), reason="needs micromamba, and the programs of ovn-kubernetes in the directory $OVNKUBE")
+pytestmark = pytest.mark.skipif(
+    not is_installed(), reason="needs micromamba, and the programs of ovn-kubernetes in the directory $OVNKUBE"
+)
 
 
 @pytest.fixture(scope="module")
@@ -21,7 +26,9 @@ def cloud(site):
 def shop(cloud):
     """Three pods on the first node, and `far` on the second."""
     cloud.api.create("Namespace", "shop")
-    pods = {name: cloud.pod(f"shop/{name}", cloud.nodes[name == "far"], app=name) for name in ("web", "app", "other", "far")}
+    pods = {
+        name: cloud.pod(f"shop/{name}", cloud.nodes[name == "far"], app=name) for name in ("web", "app", "other", "far")
+    }
     return SimpleNamespace(**pods, pods=list(pods.values()), service=cloud.service("shop/front", "web").addresses[0])
 
 
@@ -60,12 +67,19 @@ def test_probes_of_pods_are_answered(site, shop, operator):
 
 def test_namespace_denies_all_ingress(cloud, shop, operator):
     isolate(cloud, "Ingress")
-    operator.repair(Connection(shop.app, shop.web.addresses[0], "tcp/443"), "shop/app shop/web tcp/443", "NetworkPolicy shop/closed")
+    operator.repair(
+        Connection(shop.app, shop.web.addresses[0], "tcp/443"), "shop/app shop/web tcp/443", "NetworkPolicy shop/closed"
+    )
 
 
 def test_policy_has_the_port_of_the_service_instead_of_the_pod(cloud, shop, operator):
     isolate(cloud, "Ingress", ingress=[{"ports": [{"port": 80}]}])
-    operator.repair(Connection(shop.app, shop.service, "tcp/80"), "shop/app shop/front tcp/80", "of NetworkPolicy shop/closed", "is 8080")
+    operator.repair(
+        Connection(shop.app, shop.service, "tcp/80"),
+        "shop/app shop/front tcp/80",
+        "of NetworkPolicy shop/closed",
+        "is 8080",
+    )
 
 
 def test_policy_does_not_select_a_client_on_another_node(cloud, shop, operator):
@@ -76,12 +90,19 @@ def test_policy_does_not_select_a_client_on_another_node(cloud, shop, operator):
 
 def test_namespace_denies_all_egress(cloud, shop, operator):
     isolate(cloud, "Egress")
-    operator.repair(Connection(shop.app, WORLD, "tcp/443"), "shop/app internet tcp/443", "NetworkPolicy shop/closed", CIDR=f"{WORLD}/32")
+    operator.repair(
+        Connection(shop.app, WORLD, "tcp/443"),
+        "shop/app internet tcp/443",
+        "NetworkPolicy shop/closed",
+        CIDR=f"{WORLD}/32",
+    )
 
 
 def test_namespace_denies_both_directions(cloud, shop, operator):
     isolate(cloud, "Ingress", "Egress")
-    operator.repair(Connection(shop.app, shop.web.addresses[0], "udp/5000"), "shop/app shop/web udp/5000", '"Ingress"', '"Egress"')
+    operator.repair(
+        Connection(shop.app, shop.web.addresses[0], "udp/5000"), "shop/app shop/web udp/5000", '"Ingress"', '"Egress"'
+    )
 
 
 def test_egress_policy_forgets_dns(site, cloud, shop, operator):
@@ -93,14 +114,24 @@ def test_egress_policy_forgets_dns(site, cloud, shop, operator):
 
 
 def test_egress_firewall_denies_the_server(cloud, shop, operator):
-    cloud.api.create("EgressFirewall", "shop/default", spec={"egress": [{"type": "Deny", "to": {"cidrSelector": "0.0.0.0/0"}}]})
+    cloud.api.create(
+        "EgressFirewall", "shop/default", spec={"egress": [{"type": "Deny", "to": {"cidrSelector": "0.0.0.0/0"}}]}
+    )
     namespace = [Connection(pod, WORLD, "tcp/443") for pod in shop.pods]
-    operator.repair(namespace[1], f"shop/app {WORLD} tcp/443", "EgressFirewall", "all pods of the namespace shop", also=namespace)
+    operator.repair(
+        namespace[1], f"shop/app {WORLD} tcp/443", "EgressFirewall", "all pods of the namespace shop", also=namespace
+    )
 
 
 def test_service_lacks_the_port(shop, operator):
     asked = Connection(shop.app, shop.service, "tcp/443")
-    operator.repair(asked, "shop/app shop/front tcp/443", "Service shop/front", "on all nodes", also=[asked._replace(client=shop.far)])
+    operator.repair(
+        asked,
+        "shop/app shop/front tcp/443",
+        "Service shop/front",
+        "on all nodes",
+        also=[asked._replace(client=shop.far)],
+    )
 
 
 def test_interface_belongs_to_an_earlier_pod(cloud, shop, operator):
@@ -113,7 +144,9 @@ def test_interface_belongs_to_an_earlier_pod(cloud, shop, operator):
 def test_no_command_overrides_an_admin_network_policy(cloud, shop, operator):
     everybody = {"namespaces": {}}
     cloud.api.create(
-        "AdminNetworkPolicy", "guard", spec={"priority": 10, "subject": everybody, "ingress": [{"action": "Deny", "from": [everybody]}]}
+        "AdminNetworkPolicy",
+        "guard",
+        spec={"priority": 10, "subject": everybody, "ingress": [{"action": "Deny", "from": [everybody]}]},
     )
     operator.await_failure(Connection(shop.app, shop.web.addresses[0], "tcp/80"))
     assert not operator.ask("shop/app shop/web tcp/80", "AdminNetworkPolicy guard", "administrator")["remedy"]

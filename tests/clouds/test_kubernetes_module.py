@@ -9,7 +9,9 @@ from tests.clouds.kubernetes.nodes import is_installed
 from tests.clouds.site import WORLD, WORLD6
 
 pytestmark = [
-    pytest.mark.skipif(not is_installed(), reason="needs micromamba, and the programs of ovn-kubernetes in the directory $OVNKUBE"),
+    pytest.mark.skipif(
+        not is_installed(), reason="needs micromamba, and the programs of ovn-kubernetes in the directory $OVNKUBE"
+    ),
     pytest.mark.skipif(not Path("/sys/module/openvswitch").exists(), reason="needs the kernel module"),
 ]
 

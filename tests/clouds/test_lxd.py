@@ -32,7 +32,9 @@ def private(cloud):
 @pytest.fixture(scope="module")
 def routed(site, cloud):
     """A container on a network without NAT, for which the physical router has routes."""
-    settings = cloud.network("routed", "ipv4.address=203.0.113.1/26 ipv4.nat=false ipv6.address=2001:db8:a00::1/64 ipv6.nat=false")
+    settings = cloud.network(
+        "routed", "ipv4.address=203.0.113.1/26 ipv4.nat=false ipv6.address=2001:db8:a00::1/64 ipv6.nat=false"
+    )
     site.outside.sh(f"ip route add 203.0.113.0/26 via {settings['volatile.network.ipv4.address']}")
     site.outside.sh(f"ip route add 2001:db8:a00::/64 via {settings['volatile.network.ipv6.address']}")
     container = cloud.launch("mail", "routed", cloud.hosts[1])
@@ -96,7 +98,10 @@ def test_acl_admits_an_address_and_the_members_of_another_acl_on_its_host(site, 
         "network acl rule add trusted egress action=allow",
         "network acl create database",
         "network acl rule add database ingress action=allow source=trusted protocol=tcp destination_port=22",
-        f"network acl rule add database ingress action=allow source={far.ip},{far.ip6} protocol=tcp destination_port=5432",
+        (
+            f"network acl rule add database ingress action=allow source={far.ip},{far.ip6} protocol=tcp "
+            "destination_port=5432"
+        ),
         "config device set backup eth0 security.acls=trusted",
         "config device set db eth0 security.acls=database",
     ):

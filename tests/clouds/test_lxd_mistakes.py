@@ -1,4 +1,7 @@
-"""Mistakes on a real LXD cluster. `pyovn why` must name each in LXD's words, and its `lxc` command must repair only that."""
+"""Mistakes on a real LXD cluster.
+
+`pyovn why` must name each in LXD's words, and its `lxc` command must repair only that.
+"""
 
 import re
 from types import SimpleNamespace
@@ -66,11 +69,15 @@ def test_healthy_cluster_raises_no_alarm(site, cloud, shop, operator):
 
 
 def test_acl_has_no_ingress_rule(shop, operator):
-    operator.repair(Connection(shop.app, shop.db.ip, "tcp/5432"), "app db tcp/5432", "no ingress rule", "network ACLs of db")
+    operator.repair(
+        Connection(shop.app, shop.db.ip, "tcp/5432"), "app db tcp/5432", "no ingress rule", "network ACLs of db"
+    )
 
 
 def test_rule_is_only_for_ipv4(shop, operator):
-    operator.repair(Connection(shop.app, shop.db.ip6, "tcp/22"), f"app {shop.db.ip6} tcp/22", "network ACLs of db", "would allow")
+    operator.repair(
+        Connection(shop.app, shop.db.ip6, "tcp/22"), f"app {shop.db.ip6} tcp/22", "network ACLs of db", "would allow"
+    )
 
 
 def test_acl_has_no_egress_rule(shop, operator):
@@ -79,7 +86,9 @@ def test_acl_has_no_egress_rule(shop, operator):
 
 def test_rule_names_an_acl_whose_member_is_on_another_host(cloud, shop, operator):
     cloud.lxc("network acl rule add servers ingress action=allow source=servers protocol=tcp destination_port=8080")
-    operator.repair(Connection(shop.web, shop.db.ip, "tcp/8080"), "web db tcp/8080", "network ACL", "web is on another host")
+    operator.repair(
+        Connection(shop.web, shop.db.ip, "tcp/8080"), "web db tcp/8080", "network ACL", "web is on another host"
+    )
 
 
 def test_rule_names_an_acl_without_members(cloud, shop, operator):
@@ -111,7 +120,9 @@ def test_nat_is_off(cloud, shop, operator):
 def test_interface_has_lost_its_port(cloud, shop, operator):
     interface = f"$(ovs-vsctl --bare --columns=name find Interface external_ids:iface-id={shop.web.port})"
     mistake = f"ovs-vsctl set Interface {interface} external_ids:iface-id={shop.web.port[:-1]}1"
-    operator.repair_host(Connection(shop.app, shop.web.ip, "tcp/22"), cloud.hosts[0], mistake, "app web tcp/22", "web is not bound")
+    operator.repair_host(
+        Connection(shop.app, shop.web.ip, "tcp/22"), cloud.hosts[0], mistake, "app web tcp/22", "web is not bound"
+    )
 
 
 def test_no_command_overrides_a_rule_that_drops(cloud, shop, operator):

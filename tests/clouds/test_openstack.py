@@ -1,4 +1,7 @@
-"""Real Neutron with its OVN agent and Octavia's provider, on three hosts. The topics follow those of neutron-tempest-plugin."""
+"""Real Neutron with its OVN agent and Octavia's provider, on three hosts.
+
+The topics follow those of neutron-tempest-plugin.
+"""
 
 import re
 import socket
@@ -46,8 +49,12 @@ def shop(site, cloud):
             cloud.allow(base, protocol, port, ethertype=family)
         cloud.allow(db, "tcp", 5432, ethertype=family, remote_group_id=web.id)
     cloud.allow(web, "tcp", 80)
-    made = SimpleNamespace(router=router, snat=address_in(gateway, 4), front=front, back=back, base=base, web=web, db=db)
-    made.web1, made.web2, made.web3 = (cloud.boot(f"web{number}", front, host, (base, web)) for number, host in enumerate((h1, h2, h3), 1))
+    made = SimpleNamespace(
+        router=router, snat=address_in(gateway, 4), front=front, back=back, base=base, web=web, db=db
+    )
+    made.web1, made.web2, made.web3 = (
+        cloud.boot(f"web{number}", front, host, (base, web)) for number, host in enumerate((h1, h2, h3), 1)
+    )
     made.db1, made.app1 = cloud.boot("db1", back, h3, (base, db)), cloud.boot("app1", back, h2, (base,))
     for instance in (made.db1, made.app1):
         eventually(lambda instance=instance: instance.sh("ip -6 address show dev eth0 scope link -tentative"))
@@ -78,7 +85,9 @@ def test_switching_routing_and_nat(site, cloud, shop):
     for instance in (shop.web1, shop.web3):
         site.reaches(instance, shop.public, "tcp/80", shop.web3)
     site.blocks(site.outside, shop.public, "tcp/443")
-    eventually(lambda: {port["status"] for port in cloud.api.call("GET", f"ports?device_id={shop.router.id}")} == {"ACTIVE"})
+    eventually(
+        lambda: {port["status"] for port in cloud.api.call("GET", f"ports?device_id={shop.router.id}")} == {"ACTIVE"}
+    )
 
 
 def test_normal_start_logs_no_warning(cloud, shop):
@@ -99,13 +108,26 @@ def test_ipv6_by_slaac_and_dhcp(site, cloud, shop):
 
 def test_dhcp_options_and_a_changed_address(site, cloud, shop):
     lease = shop.web1.lease
-    assert (lease["interface_mtu"], lease["domain_name_servers"], lease["domain_name"]) == (str(MTU), DNS_SERVER, "cloud.test.")
+    assert (lease["interface_mtu"], lease["domain_name_servers"], lease["domain_name"]) == (
+        str(MTU),
+        DNS_SERVER,
+        "cloud.test.",
+    )
     assert "169 254 169 254" in lease["rfc3442_classless_static_routes"]
-    options = [{"opt_name": "ntp-server", "opt_value": "10.0.2.123"}, {"opt_name": "domain-search", "opt_value": '"a.test,b.test"'}]
-    shop.app1.neutron.set(extra_dhcp_opts=options, fixed_ips=[{"ip_address": "10.0.2.77"}, {"ip_address": shop.app1.ip6}])
+    options = [
+        {"opt_name": "ntp-server", "opt_value": "10.0.2.123"},
+        {"opt_name": "domain-search", "opt_value": '"a.test,b.test"'},
+    ]
+    shop.app1.neutron.set(
+        extra_dhcp_opts=options, fixed_ips=[{"ip_address": "10.0.2.77"}, {"ip_address": shop.app1.ip6}]
+    )
     cloud.central.sync()
     lease = probes.lease(shop.app1)
-    assert (lease["ip_address"], lease["ntp_servers"], lease["domain_search"]) == ("10.0.2.77", "10.0.2.123", "a.test. b.test.")
+    assert (lease["ip_address"], lease["ntp_servers"], lease["domain_search"]) == (
+        "10.0.2.77",
+        "10.0.2.123",
+        "a.test. b.test.",
+    )
     site.reaches(shop.web1, "10.0.2.77", "tcp/22", shop.app1)
 
 
@@ -168,7 +190,9 @@ def test_stateless_group_needs_a_rule_for_replies(site, cloud, shop):
 
 
 def test_security_group_log_has_both_verdicts(site, cloud, shop):
-    log = cloud.api.create("log/logs", project_id=SHOP, resource_type="security_group", resource_id=shop.db.id, event="ALL")
+    log = cloud.api.create(
+        "log/logs", project_id=SHOP, resource_type="security_group", resource_id=shop.db.id, event="ALL"
+    )
     site.blocks(shop.web1, shop.db1.ip, "tcp/443")
     site.reaches(shop.web1, shop.db1.ip, "tcp/5432", shop.db1)
     for verdict, port in (("allow", 5432), ("drop", 443)):
@@ -237,7 +261,10 @@ def test_qos_limits_and_marks_ports_and_floating_ips(site, cloud, shop):
 
 @pytest.fixture
 def forwarding_ip(cloud):
-    """A floating IP whose port forwardings end with the test. Neutron would attach their load balancers to every later network."""
+    """A floating IP whose port forwardings end with the test.
+
+    Neutron would attach their load balancers to every later network.
+    """
     floating_ip = cloud.floating_ip()
     yield floating_ip
     forwardings = f"floatingips/{floating_ip.id}/port_forwardings"
@@ -253,7 +280,9 @@ def test_port_forwarding(site, shop, forwarding_ip):
     public = floating_ip.address
     target = {"internal_port_id": db1.port, "internal_ip_address": db1.ip}
     ssh = floating_ip.create("port_forwardings", protocol="tcp", external_port=2201, internal_port=22, **target)
-    floating_ip.create("port_forwardings", protocol="udp", external_port_range="6000:6001", internal_port_range="5000:5001", **target)
+    floating_ip.create(
+        "port_forwardings", protocol="udp", external_port_range="6000:6001", internal_port_range="5000:5001", **target
+    )
     site.reaches(site.outside, public, "tcp/2201", db1, seen_as=UPLINK)
     site.reaches(site.outside, public, "udp/6000", db1)
     for client in (shop.web2, shop.app1, db1):
@@ -270,12 +299,16 @@ def test_path_mtu(site, cloud, shop):
     site.reaches(shop.web1, shop.db1.ip, "icmp", size=FULL_PING, fragments=False)
     for address, size in ((shop.public, 1472), (shop.web3.ip6, 1452)):
         site.outside.sh("ip route flush cache; ip -6 route flush cache")
-        assert re.search("mtu ?[=:] ?14", site.outside.run(f"ping -n -c 3 -i 0.5 -W 2 -M do -s {size} {address}").stdout)
+        assert re.search(
+            "mtu ?[=:] ?14", site.outside.run(f"ping -n -c 3 -i 0.5 -W 2 -M do -s {size} {address}").stdout
+        )
     for client, address in ((site.outside, shop.public), (shop.db1, WORLD), (shop.web3, WORLD6)):
         site.outside.sh("ip route flush cache; ip -6 route flush cache")
         assert probes.download(client, address)
         assert site.reaches(client, address, "udp/5000", size=8000).size == 8000
-    narrow1 = cloud.boot("narrow1", cloud.network("narrow", "10.0.4.0/24", shop.router, mtu=1300), cloud.hosts[1], (shop.base,))
+    narrow1 = cloud.boot(
+        "narrow1", cloud.network("narrow", "10.0.4.0/24", shop.router, mtu=1300), cloud.hosts[1], (shop.base,)
+    )
     assert narrow1.lease["interface_mtu"] == "1300"
     assert probes.download(narrow1, shop.web3.ip)
 
@@ -286,7 +319,11 @@ def test_multicast_reaches_only_the_members_of_its_group(cloud, shop):
     cloud.central.sync()
     listeners = (shop.web2, shop.web3)
     with shop.web3.socket(socket.AF_INET, socket.SOCK_DGRAM) as member:
-        member.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton("225.0.0.120") + socket.inet_aton(shop.web3.ip))
+        member.setsockopt(
+            socket.IPPROTO_IP,
+            socket.IP_ADD_MEMBERSHIP,
+            socket.inet_aton("225.0.0.120") + socket.inet_aton(shop.web3.ip),
+        )
         eventually(lambda: probes.receivers(shop.web1, "225.0.0.120", 5007, listeners) == [shop.web3])
     eventually(lambda: probes.receivers(shop.web1, "225.0.0.120", 5007, listeners) == [])
     assert probes.receivers(shop.web1, "224.0.0.18", 5007, listeners) == list(listeners)
@@ -343,7 +380,9 @@ def test_vlan_network_with_an_sriov_port(site, cloud, shop):
     for server in (vlan1, shop.web1):
         site.reaches(vlan2, server.ip, "tcp/22", server)
     site.reaches(vlan2, WORLD, "tcp/22", site.outside, seen_as=shop.snat)
-    port = cloud.api.create("ports", project_id=SHOP, network_id=network.id, port_security_enabled=False, **{"binding:vnic_type": "direct"})
+    port = cloud.api.create(
+        "ports", project_id=SHOP, network_id=network.id, port_security_enabled=False, **{"binding:vnic_type": "direct"}
+    )
     sriov1 = site.add_vlan_machine("sriov1", site.outside, "public", 110, port["mac_address"])
     sriov1.port = port.id
     assert probes.lease(sriov1)["ip_address"] == address_in(port["fixed_ips"], 4)
@@ -361,10 +400,14 @@ def test_port_without_port_security_may_use_any_address(site, cloud, shop):
 def test_each_instance_gets_its_own_metadata(cloud, shop, lab):
     """The agent serves the link-local addresses from its namespaces on the instances' host."""
     services.start_agent(cloud.hosts[2])
-    cases = [(instance, "169.254.169.254") for instance in (shop.web3, shop.db1, lab.lab1)] + [(shop.web3, "[fe80::a9fe:a9fe%25eth0]")]
+    cases = [(instance, "169.254.169.254") for instance in (shop.web3, shop.db1, lab.lab1)] + [
+        (shop.web3, "[fe80::a9fe:a9fe%25eth0]")
+    ]
     for instance, server in cases:
         request = f"curl --silent --globoff --max-time 5 --noproxy '*' 'http://{server}/latest/meta-data/instance-id'"
-        eventually(lambda instance=instance, request=request: instance.run(request).stdout == instance.neutron["device_id"])
+        eventually(
+            lambda instance=instance, request=request: instance.run(request).stdout == instance.neutron["device_id"]
+        )
 
 
 def test_two_external_gateways_with_ecmp_and_bfd(site, cloud, lab):
@@ -378,7 +421,11 @@ def test_two_external_gateways_with_ecmp_and_bfd(site, cloud, lab):
     for uplink in (site.outside, outside2):
         uplink.answer_bfd()
     lab.router.set(enable_default_route_bfd=True)
-    eventually(lambda: sorted(cloud.central.nbctl("--bare --columns=dst_ip find BFD status=up").split()) == [UPLINK, "172.24.5.1"])
+    eventually(
+        lambda: (
+            sorted(cloud.central.nbctl("--bare --columns=dst_ip find BFD status=up").split()) == [UPLINK, "172.24.5.1"]
+        )
+    )
     eventually(lambda: probes.servers_of(lab.lab1, WORLD, "tcp/22") == {"outside", "outside2"})
     outside2.stop("bfd")
     eventually(lambda: probes.servers_of(lab.lab1, WORLD, "tcp/22") == {"outside"})
@@ -402,13 +449,19 @@ def test_octavia_balances_monitors_and_persists(site, cloud, shop):
         clients = [(shop.web3, vip), (shop.db1, vip), (shop.web1, vip), (site.outside, public)]
         for client, address in clients:
             site.reaches(client, address, "tcp/8000")
-            assert probes.servers_of(client, address, "tcp/8000") == probes.servers_of(client, address, "udp/53") == {"web1", "web2"}
+            assert (
+                probes.servers_of(client, address, "tcp/8000")
+                == probes.servers_of(client, address, "udp/53")
+                == {"web1", "web2"}
+            )
         octavia.create_monitor(tcp)
         eventually(lambda: list(map(octavia.operating_status, checked)) == ["ONLINE", "ONLINE"])
         shop.web2.stop("servers")
         eventually(lambda: list(map(octavia.operating_status, checked)) == ["ONLINE", "ERROR"])
         for client, address in clients:
-            eventually(lambda client=client, address=address: probes.servers_of(client, address, "tcp/8000") == {"web1"})
+            eventually(
+                lambda client=client, address=address: probes.servers_of(client, address, "tcp/8000") == {"web1"}
+            )
         shop.web2.serve()
         eventually(lambda: probes.servers_of(shop.db1, vip, "tcp/8000") == {"web1", "web2"})
         octavia.persist_sessions(tcp)
@@ -421,7 +474,9 @@ def migrate_under_traffic(site, cloud, shop, name):
     instance = cloud.boot_movable(name, shop.front, cloud.hosts[2], (shop.base,))
     public = cloud.floating_ip(instance.port).address
     site.reaches(site.outside, public, "tcp/22", instance)
-    with probes.lasting_traffic([(shop.web1, instance.ip), (shop.db1, instance.ip), (site.outside, public)]) as silences:
+    with probes.lasting_traffic(
+        [(shop.web1, instance.ip), (shop.db1, instance.ip), (site.outside, public)]
+    ) as silences:
         for target in cloud.hosts[1:]:
             cloud.migrate(instance, target)
     print(silences)
@@ -465,7 +520,9 @@ def test_gateway_fails_over_and_neutron_reports_its_agent_as_dead(site, cloud, s
 
 
 def test_neutron_repairs_rows_that_were_deleted_behind_its_back(site, cloud, shop):
-    cloud.central.nbctl(f"lr-nat-del neutron-{shop.router.id} dnat_and_snat {shop.public} -- acl-del pg_{shop.db.id.replace('-', '_')}")
+    cloud.central.nbctl(
+        f"lr-nat-del neutron-{shop.router.id} dnat_and_snat {shop.public} -- acl-del pg_{shop.db.id.replace('-', '_')}"
+    )
     site.blocks(site.outside, shop.public, "tcp/80")
     site.blocks(shop.web1, shop.db1.ip, "tcp/5432")
     services.repair_databases(cloud.central)
@@ -495,7 +552,9 @@ def plug_many(cloud, network, group, host, machine):
     commands = []
     for port in ports:
         name = port["id"][:11]
-        links.append(f"ip link add tap{name} up type veth peer name e{name} address {port['mac_address']} netns {machine.name}")
+        links.append(
+            f"ip link add tap{name} up type veth peer name e{name} address {port['mac_address']} netns {machine.name}"
+        )
         commands.append(f"-- add-port br-int tap{name} -- set Interface tap{name} external_ids:iface-id={port['id']}")
     host.sh("\n".join(links))
     host.vsctl(" ".join(commands))
@@ -532,7 +591,10 @@ def test_300_ports_come_up_through_the_api(site, cloud, shop):
 
 def test_no_daemon_has_crashed_and_few_misses_need_the_plain_translator(cloud, shop):
     assert [
-        line for node in (cloud.central, *cloud.hosts) for line in node.complaints() if "Traceback" in line or "|failure|" in line
+        line
+        for node in (cloud.central, *cloud.hosts)
+        for line in node.complaints()
+        if "Traceback" in line or "|failure|" in line
     ] == []
     for host in cloud.hosts:
         misses = host.counter("xlate_actions")

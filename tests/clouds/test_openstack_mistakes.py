@@ -1,4 +1,7 @@
-"""Mistakes on real Neutron. `pyovn why` must name each in Neutron's words, and its `openstack` command must repair only that."""
+"""Mistakes on real Neutron.
+
+`pyovn why` must name each in Neutron's words, and its `openstack` command must repair only that.
+"""
 
 from itertools import count
 from types import SimpleNamespace
@@ -46,7 +49,9 @@ def shop(cloud):
         eventually(lambda instance=instance: has_metadata(instance))
     for host in cloud.hosts[:2]:
         host.stop("neutron-agent")
-    return SimpleNamespace(router=router, front=front, base=base, own=own, ssh=ssh, web=web, app=app, db=db, public=public)
+    return SimpleNamespace(
+        router=router, front=front, base=base, own=own, ssh=ssh, web=web, app=app, db=db, public=public
+    )
 
 
 @pytest.fixture
@@ -87,7 +92,9 @@ def has_metadata(instance):
 
 def test_healthy_cloud_raises_no_alarm(site, cloud, shop, operator):
     site.reaches(site.outside, shop.public.address, "tcp/22")
-    operator.ask(f"{shop.app.neutron['device_id']} {shop.web.tap} tcp/22", "app reaches web", shop.ssh.id, shop.base.id, status=0)
+    operator.ask(
+        f"{shop.app.neutron['device_id']} {shop.web.tap} tcp/22", "app reaches web", shop.ssh.id, shop.base.id, status=0
+    )
     operator.ask(f"internet {shop.public.id} tcp/22", "floating IP", status=0)
     for service in ("dhcp", "dns", "metadata"):
         operator.ask(f"web {service}", on=shop.web.host, status=0)
@@ -121,29 +128,47 @@ def test_probe_finds_a_firewall_between_the_hosts(site, shop, operator):
 
 def test_no_rule_at_a_floating_ip(site, shop, operator):
     asked = Connection(site.outside, shop.public.address, "tcp/443")
-    operator.repair(asked, f"internet {asked.address} tcp/443", "security groups of web", f"CIDR {shop.own.id}", CIDR=f"{UPLINK}/32")
+    operator.repair(
+        asked, f"internet {asked.address} tcp/443", "security groups of web", f"CIDR {shop.own.id}", CIDR=f"{UPLINK}/32"
+    )
 
 
 def test_no_rule_in_the_only_group_which_is_shared(shop, operator):
-    operator.repair(Connection(shop.app, shop.db.ip, "tcp/8080"), "app db tcp/8080", "security groups of db", "the group has 3 ports")
+    operator.repair(
+        Connection(shop.app, shop.db.ip, "tcp/8080"),
+        "app db tcp/8080",
+        "security groups of db",
+        "the group has 3 ports",
+    )
 
 
 def test_rule_is_only_for_ipv4(shop, operator):
-    operator.repair(Connection(shop.app, shop.web.ip6, "tcp/22"), f"app {shop.web.ip6} tcp/22", shop.ssh.id, "--ethertype IPv6")
+    operator.repair(
+        Connection(shop.app, shop.web.ip6, "tcp/22"), f"app {shop.web.ip6} tcp/22", shop.ssh.id, "--ethertype IPv6"
+    )
 
 
 def test_sender_is_not_in_the_remote_group_of_a_logged_group(cloud, shop, operator):
     rule = cloud.allow(shop.own, "tcp", 5432, remote_group_id=shop.own.id)
     cloud.api.create("log/logs", project_id=SHOP, resource_type="security_group", resource_id=shop.own.id, event="ALL")
-    operator.repair(Connection(shop.app, shop.web.ip, "tcp/5432"), "app web tcp/5432", rule.id, f"is not in security group {shop.own.id}")
+    operator.repair(
+        Connection(shop.app, shop.web.ip, "tcp/5432"),
+        "app web tcp/5432",
+        rule.id,
+        f"is not in security group {shop.own.id}",
+    )
 
 
 def test_egress_rules_are_deleted(operator, closed):
-    operator.repair(Connection(closed, WORLD, "tcp/443"), f"{closed} internet tcp/443", "no egress rule", CIDR=f"{WORLD}/32")
+    operator.repair(
+        Connection(closed, WORLD, "tcp/443"), f"{closed} internet tcp/443", "no egress rule", CIDR=f"{WORLD}/32"
+    )
 
 
 def test_both_ends_lack_a_rule(shop, operator, closed):
-    operator.repair(Connection(closed, shop.web.ip, "udp/5000"), f"{closed} web udp/5000", "no egress rule", "--egress", "--ingress")
+    operator.repair(
+        Connection(closed, shop.web.ip, "udp/5000"), f"{closed} web udp/5000", "no egress rule", "--egress", "--ingress"
+    )
 
 
 def test_stateless_group_has_no_rule_for_replies(cloud, shop, operator, boot):
@@ -153,14 +178,20 @@ def test_stateless_group_has_no_rule_for_replies(cloud, shop, operator, boot):
 
 def test_port_is_disabled(shop, operator):
     shop.db.neutron.set(admin_state_up=False)
-    operator.repair(Connection(shop.app, shop.db.ip, "tcp/22"), "app db tcp/22", "db is disabled", "openstack port set --enable")
+    operator.repair(
+        Connection(shop.app, shop.db.ip, "tcp/22"), "app db tcp/22", "db is disabled", "openstack port set --enable"
+    )
 
 
 def test_router_is_disabled(shop, operator):
     shop.router.set(admin_state_up=False)
     asked = Connection(shop.app, WORLD, "tcp/22")
     operator.repair(
-        asked, f"app {WORLD} tcp/22", "router shop is disabled", "openstack router set --enable", effect="test copy allows the traffic"
+        asked,
+        f"app {WORLD} tcp/22",
+        "router shop is disabled",
+        "openstack router set --enable",
+        effect="test copy allows the traffic",
     )
 
 
@@ -179,19 +210,31 @@ def test_address_pair_is_missing(shop, operator):
     shop.web.sh("ip address add 10.0.0.254/32 dev eth0")
     asked = Connection(shop.app, "10.0.0.254", "tcp/22")
     as_for_its_own_address = [asked._replace(client=shop.db)]
-    operator.repair(asked, "app web@10.0.0.254 tcp/22", "allowed address pair", "also apply to 10.0.0.254", also=as_for_its_own_address)
+    operator.repair(
+        asked,
+        "app web@10.0.0.254 tcp/22",
+        "allowed address pair",
+        "also apply to 10.0.0.254",
+        also=as_for_its_own_address,
+    )
 
 
 def test_subnet_has_no_router(cloud, shop, operator, boot):
     vm = boot(shop.base, cloud.network("island", "10.0.5.0/24"))
-    operator.repair(Connection(vm, shop.web.ip, "tcp/22"), f"{vm} web tcp/22", "network island", "openstack router add subnet")
+    operator.repair(
+        Connection(vm, shop.web.ip, "tcp/22"), f"{vm} web tcp/22", "network island", "openstack router add subnet"
+    )
 
 
 def test_extra_route_leads_nowhere(shop, operator):
     shop.router.set(routes=[{"destination": "198.51.100.0/24", "nexthop": "10.0.0.253"}])
     asked = Connection(shop.app, WORLD, "tcp/22")
-    others = [Connection(vm, WORLD, traffic) for vm in operator.watched for traffic in ("tcp/22", "tcp/8081", "udp/5001")]
-    operator.repair(asked, f"app {WORLD} tcp/22", "openstack router remove route", "all traffic to 198.51.100.0/24", also=others)
+    others = [
+        Connection(vm, WORLD, traffic) for vm in operator.watched for traffic in ("tcp/22", "tcp/8081", "udp/5001")
+    ]
+    operator.repair(
+        asked, f"app {WORLD} tcp/22", "openstack router remove route", "all traffic to 198.51.100.0/24", also=others
+    )
 
 
 def test_port_is_bound_to_another_host(site, cloud, shop, operator):
@@ -220,14 +263,18 @@ def test_dhcp_is_disabled(site, cloud, shop, operator):
 def test_group_blocks_dhcp(operator, closed):
     before = operator.open_connections(asked := Connection(closed, WORLD, "udp/5000"))
     assert not closed.succeeds("timeout 5 dhclient -1 -sf /bin/true -lf /dev/null --no-pid eth0")
-    operator.apply(operator.ask(f"{closed} dhcp", "no egress rule", "--dst-port 67", "the traffic passes in a test copy"))
+    operator.apply(
+        operator.ask(f"{closed} dhcp", "no egress rule", "--dst-port 67", "the traffic passes in a test copy")
+    )
     assert probes.lease(closed)["ip_address"] == closed.ip
     assert operator.open_connections(asked) <= before
 
 
 def test_group_blocks_dns(site, operator, closed):
     site.outside.sh(f"ip address add {services.DNS_SERVER} dev lo")
-    operator.repair(Connection(closed, services.DNS_SERVER, "udp/53"), f"{closed} dns", "no egress rule", "--dst-port 53")
+    operator.repair(
+        Connection(closed, services.DNS_SERVER, "udp/53"), f"{closed} dns", "no egress rule", "--dst-port 53"
+    )
 
 
 def test_group_blocks_metadata(operator, closed):
@@ -257,4 +304,11 @@ def test_hostname_has_changed(shop, operator):
 def test_bridge_mapping_is_misspelled(cloud, shop, operator):
     vm = cloud.boot("direct", cloud.public, cloud.hosts[2], (shop.base,), project_id=SHOP)
     mistake = "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=pubilc:br-ex"
-    operator.repair_host(Connection(vm, WORLD, "tcp/22"), vm.host, mistake, f"direct {WORLD} tcp/22", "ovn-bridge-mappings", BRIDGE="br-ex")
+    operator.repair_host(
+        Connection(vm, WORLD, "tcp/22"),
+        vm.host,
+        mistake,
+        f"direct {WORLD} tcp/22",
+        "ovn-bridge-mappings",
+        BRIDGE="br-ex",
+    )

@@ -1,4 +1,5 @@
-"""Compares our connection trackers with Linux's, packet by packet. `tests/integration/test_conntrack_oracle.py` runs it.
+"""Compares our connection trackers with Linux's, packet by packet. `tests/integration/test_conntrack_oracle.py` runs
+it.
 
 scripts      seeded random sequences of packets (steps) and pauses, with network faults
 packets      the bytes of a step, and a form of packets that can be compared

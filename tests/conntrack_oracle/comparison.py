@@ -1,4 +1,6 @@
-"""Runs a script of packets on a reference connection tracker (the oracle) and on other trackers, and compares them after each packet."""
+"""Runs a script of packets on a reference connection tracker (the oracle) and on other trackers, and compares them
+after each packet.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +28,9 @@ _identifications = count(1)
 
 
 class Seen(NamedTuple):
-    """A tracker's result for one step: the packet's `ct_state`, the forwarded packet, and all connections with their timeouts."""
+    """A tracker's result for one step: the packet's `ct_state`, the forwarded packet, and all connections with their
+    timeouts.
+    """
 
     state: str
     packet: Parsed | None
@@ -35,13 +39,16 @@ class Seen(NamedTuple):
 
 
 def _ends_of(key: Key) -> Ends:
-    return Ends(key.family, key.protocol, key.src & 0xFF, key.dst & 0xFF, key.sport, key.dport * (key.protocol in (TCP, UDP)))
+    return Ends(
+        key.family, key.protocol, key.src & 0xFF, key.dst & 0xFF, key.sport, key.dport * (key.protocol in (TCP, UDP))
+    )
 
 
 def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
     """Run a script on a tracker, and yield the result of each step.
 
-    A port that NAT chose at random is replaced by a negative number derived from its connection, so that trackers can be compared.
+    A port that NAT chose at random is replaced by a negative number derived from its connection, so that trackers can
+    be compared.
     """
     chosen: dict[tuple[int, int], int] = {}
     outside: dict[Ends, Ends] = {}
@@ -53,14 +60,20 @@ def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
     def comparable(packet: Parsed | None) -> Parsed | None:
         if packet is None:
             return None
-        return packet._replace(quote=comparable(packet.quote)) if packet.quote else packet._replace(ends=named(packet.ends))
+        return (
+            packet._replace(quote=comparable(packet.quote))
+            if packet.quote
+            else packet._replace(ends=named(packet.ends))
+        )
 
     tracker.begin(script)
     for step in script.steps:
         state = 0
         packet = None
         if isinstance(step, Step):
-            is_from_outside, packets = packets_of(step, outside.get(step.ends, step.ends), next(_identifications) & 0xFFFF)
+            is_from_outside, packets = packets_of(
+                step, outside.get(step.ends, step.ends), next(_identifications) & 0xFFFF
+            )
             state, packet = tracker.forward(is_from_outside, packets) or (0, None)
             if packet and not (is_from_outside or packet.quote or state & INVALID):
                 outside[step.ends] = packet.ends
@@ -76,7 +89,8 @@ def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
             }:
                 chosen[reply.protocol, port] = -crc32(repr(original[:4]).encode()) % -1000
         rows = sorted(
-            (named(one), named(other), each.tcp_states[:1], each.status & _STATUS, each.timeout_s) for one, other, each in connections
+            (named(one), named(other), each.tcp_states[:1], each.status & _STATUS, each.timeout_s)
+            for one, other, each in connections
         )
         words = "+".join(name for bit, name in enumerate(_STATES) if state >> bit & 1)
         yield Seen(words, comparable(packet), [row[:-1] for row in rows], [int(row[-1]) for row in rows])
@@ -85,8 +99,8 @@ def _play(tracker: Tracker, script: Script) -> Iterator[Seen]:
 def difference(script: Script, oracle: Tracker, others: Sequence[Tracker]) -> tuple[Tracker, int, str] | None:
     """Find a tracker that differs from the oracle. Returns that tracker with the step number and both results, or None.
 
-    A difference counts only if it is reproducible, because there are two causes of chance: a random NAT port may already be in use,
-    and a two-second stall of the machine turns UDP connections into streams.
+    A difference counts only if it is reproducible, because there are two causes of chance: a random NAT port may
+    already be in use, and a two-second stall of the machine turns UDP connections into streams.
     """
     mismatch = None
     for _ in range(_ATTEMPTS):
@@ -100,9 +114,17 @@ def _first_difference(script: Script, oracle: Tracker, others: Sequence[Tracker]
     for number, (expected, *results) in enumerate(zip(*(_play(each, script) for each in (oracle, *others)))):
         slack = _SLACK_S + time.monotonic() - began
         for tracker, got in zip(others, results):
-            if got[:3] != expected[:3] or any(abs(one - other) > slack for one, other in zip(got.timeouts, expected.timeouts)):
-                names = [name for name in Seen._fields if name == "state" or getattr(got, name) != getattr(expected, name)]
-                shown = ((each.name, name, getattr(seen, name)) for name in names for each, seen in ((oracle, expected), (tracker, got)))
+            if got[:3] != expected[:3] or any(
+                abs(one - other) > slack for one, other in zip(got.timeouts, expected.timeouts)
+            ):
+                names = [
+                    name for name in Seen._fields if name == "state" or getattr(got, name) != getattr(expected, name)
+                ]
+                shown = (
+                    (each.name, name, getattr(seen, name))
+                    for name in names
+                    for each, seen in ((oracle, expected), (tracker, got))
+                )
                 return tracker, number, "\n".join(f"{who:>9} {name}: {value}" for who, name, value in shown)
     return None
 

@@ -1,4 +1,6 @@
-"""Builds the IP packets of a script's steps, and parses packets into a form in which two trackers' results can be compared."""
+"""Builds the IP packets of a script's steps, and parses packets into a form in which two trackers' results can be
+compared.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,9 @@ _CHECKSUM_AT = {TCP: 16, UDP: 6, ICMP: 2, ICMPV6: 2}
 _ECHOES = {ICMP: (8, 0), ICMPV6: (128, 129)}
 _ERRORS = {4: (ICMP, 3), 6: (ICMPV6, 1)}
 _FRAGMENT, _FRAGMENT_SIZE = 44, 1248
-"""The IPv6 fragment header's protocol number, and a fragment size near the minimum MTU, because Linux drops much shorter ones."""
+"""The IPv6 fragment header's protocol number, and a fragment size near the minimum MTU, because Linux drops much
+shorter ones.
+"""
 
 
 def inverse(ends: Ends) -> Ends:
@@ -43,7 +47,9 @@ def packets_of(step: Step, outside: Ends, identification: int) -> tuple[bool, li
         payload = _summed(ends, payload, is_wrong=step.fault == "checksum")
     if len(payload) > _FRAGMENT_SIZE or (step.fault == "fragments" and ends.family == 4 and len(payload) > 64):
         size = _FRAGMENT_SIZE if len(payload) > _FRAGMENT_SIZE else 64
-        fragments = [_fragment(ends, payload, range(at, at + size), identification) for at in range(0, len(payload), size)]
+        fragments = [
+            _fragment(ends, payload, range(at, at + size), identification) for at in range(0, len(payload), size)
+        ]
         return step.is_reply, fragments[:: -1 if len(payload) % 2 else 1]
     return step.is_reply, [_ip(ends, payload)]
 
@@ -56,7 +62,9 @@ def _transport(step: Step, ends: Ends) -> bytes:
     if ends.protocol == UDP:
         return struct.pack(">HHH2x", ends.sport, ends.dport, 8 + len(data)) + data
     return (
-        struct.pack(">B3xHH", _ECHOES[ends.protocol][step.is_reply], ends.sport, 1) + data if ends.protocol in _ECHOES else bytes(8) + data
+        struct.pack(">B3xHH", _ECHOES[ends.protocol][step.is_reply], ends.sport, 1) + data
+        if ends.protocol in _ECHOES
+        else bytes(8) + data
     )
 
 
@@ -85,7 +93,10 @@ def _fragment(ends: Ends, payload: bytes, part: range, identification: int) -> b
     data = payload[part.start : part.stop]
     if ends.family == 4:
         return _ip(ends, data, identification, part.start // 8 | 0x2000 * has_more)
-    return _ip(ends._replace(protocol=_FRAGMENT), struct.pack(">BxHI", ends.protocol, part.start | has_more, identification) + data)
+    return _ip(
+        ends._replace(protocol=_FRAGMENT),
+        struct.pack(">BxHI", ends.protocol, part.start | has_more, identification) + data,
+    )
 
 
 class Parsed(NamedTuple):
@@ -114,7 +125,9 @@ def parsed(fragments: list[bytes]) -> Parsed | None:
     is_right = not _sum(ends, payload)
     rest = payload[:at] + payload[at + 2 :]
     if ends.protocol in (TCP, UDP):
-        return Parsed(ends._replace(sport=int.from_bytes(rest[:2]), dport=int.from_bytes(rest[2:4])), is_right, crc32(rest[4:]))
+        return Parsed(
+            ends._replace(sport=int.from_bytes(rest[:2]), dport=int.from_bytes(rest[2:4])), is_right, crc32(rest[4:])
+        )
     if rest[0] in _ECHOES[ends.protocol]:
         return Parsed(ends._replace(sport=int.from_bytes(rest[2:4])), is_right, crc32(rest[:2] + rest[4:]))
     return Parsed(ends, is_right, crc32(rest[:6]), parsed([rest[6:]]))
@@ -125,7 +138,12 @@ def _read_ip(packet: bytes) -> tuple[Ends, int, bool, bytes]:
     if packet[0] >> 4 == 4:
         assert not checksum(packet[:20])
         length, place = struct.unpack_from(">2xH2xH", packet)
-        return Ends(4, packet[9], packet[15], packet[19], 0, 0), (place & 0x1FFF) * 8, bool(place & 0x2000), packet[20:length]
+        return (
+            Ends(4, packet[9], packet[15], packet[19], 0, 0),
+            (place & 0x1FFF) * 8,
+            bool(place & 0x2000),
+            packet[20:length],
+        )
     ends = Ends(6, packet[6], packet[23], packet[39], 0, 0)
     if ends.protocol != _FRAGMENT:
         return ends, 0, False, packet[40:]

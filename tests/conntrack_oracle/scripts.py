@@ -1,4 +1,6 @@
-"""Seeded random conversations between clients inside and servers outside a NAT, with the faults of real networks and endpoints."""
+"""Seeded random conversations between clients inside and servers outside a NAT, with the faults of real networks and
+endpoints.
+"""
 
 from __future__ import annotations
 
@@ -11,13 +13,17 @@ from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, URG
 
 CLIENTS, BACKEND, VIPS, REMOTES, GATEWAY, ROUTER = (1, 2), 10, (20, 21), (30, 31), 99, 200
-"""The last bytes of the hosts' addresses. Connections to VIPS get DNAT to BACKEND, and connections to REMOTES get SNAT to GATEWAY."""
+"""The last bytes of the hosts' addresses. Connections to VIPS get DNAT to BACKEND, and connections to REMOTES get SNAT
+to GATEWAY.
+"""
 CLIENT_PORTS = (5060, 40000)
 SERVER_PORTS = (80, 443)
 PIPELINES = 4
 """The number of pipelines, which differ in how often a packet passes `ct`; see `trackers.flows`."""
 PAUSE_S = 22
-"""The unit of pauses. No multiple of it is close to a timeout, so a connection cannot expire on one tracker and survive on another."""
+"""The unit of pauses. No multiple of it is close to a timeout, so a connection cannot expire on one tracker and survive
+on another.
+"""
 _NUMBERS = 0xFFFFFFFF
 _TIMESTAMPS = bytes((1, 1, 8, 10)) + bytes(8)
 
@@ -45,7 +51,9 @@ class Step(NamedTuple):
     size: int = 0
     options: bytes = b""
     fault: str = ""
-    """"checksum", "no checksum", "length" or "fragments"; "error" and "router's error" send an ICMP error about the packet instead."""
+    """"checksum", "no checksum", "length" or "fragments"; "error" and "router's error" send an ICMP error about the
+    packet instead.
+    """
 
 
 class Script(NamedTuple):
@@ -56,7 +64,10 @@ class Script(NamedTuple):
 
 
 def script_of(seed: int) -> Script:
-    """A random script of up to four interleaved conversations. They use so few addresses and ports that their translations collide."""
+    """A random script of up to four interleaved conversations.
+
+    They use so few addresses and ports that their translations collide.
+    """
     dice = random.Random(seed)
     family = dice.choice([4, 6])
     usual = _protocol(dice, family)
@@ -65,7 +76,9 @@ def script_of(seed: int) -> Script:
     for _ in range(dice.choice([1, 1, 2, 3, 4])):
         protocol = usual if dice.random() < 0.85 else _protocol(dice, family)
         ports = dice.choices(CLIENT_PORTS, (6, 1))[0], dice.choices(SERVER_PORTS, (6, 1))[0] * (protocol in (TCP, UDP))
-        conversations.append(_with_faults(dice, _talk(dice, Ends(family, protocol, dice.choice(CLIENTS), dice.choice(servers), *ports))))
+        conversations.append(
+            _with_faults(dice, _talk(dice, Ends(family, protocol, dice.choice(CLIENTS), dice.choice(servers), *ports)))
+        )
     steps: list[Step | int] = []
     while conversations := [each for each in conversations if each]:
         steps.append(dice.choice(conversations).pop(0))
@@ -80,7 +93,10 @@ def _protocol(dice: random.Random, family: int) -> int:
 
 def _talk(dice: random.Random, ends: Ends) -> list[Step]:
     if ends.protocol != TCP:
-        return [Step(ends, bool(turn) and dice.random() < 0.5, size=dice.randrange(60)) for turn in range(dice.randrange(1, 7))]
+        return [
+            Step(ends, bool(turn) and dice.random() < 0.5, size=dice.randrange(60))
+            for turn in range(dice.randrange(1, 7))
+        ]
     steps: list[Step] = []
     for _ in range(dice.choice([1, 1, 2, 3])):
         # Reuse the tuple, even if the previous connection was never closed.
@@ -106,31 +122,60 @@ class _Connection:
         self._ends = ends
         self.steps = []
         self._peers = [self._endpoint(), self._endpoint()]
-        openings = {self._open: 14, self._open_at_once: 1, self._open_from_outside: 1, self._meet_old_connection: 1, self._pick_up: 2}
+        openings = {
+            self._open: 14,
+            self._open_at_once: 1,
+            self._open_from_outside: 1,
+            self._meet_old_connection: 1,
+            self._pick_up: 2,
+        }
         if dice.random() < 0.08:
             self._refuse()
             return
         dice.choices(list(openings), list(openings.values()))[0]()
-        events = {self._transfer: 10, self._lose_peer: 2, self._close_window: 1, self._select: 1, self._stray: 4, self._keep_alive: 1}
+        events = {
+            self._transfer: 10,
+            self._lose_peer: 2,
+            self._close_window: 1,
+            self._select: 1,
+            self._stray: 4,
+            self._keep_alive: 1,
+        }
         for event in dice.choices(list(events), list(events.values()), k=dice.randrange(5)):
             event(dice.randrange(2))
         dice.choice([self._close, self._close, self._close_at_once, self._reset])(dice.randrange(2))
 
     def _endpoint(self) -> _Endpoint:
         dice = self._dice
-        first = dice.choice([dice.getrandbits(32), dice.getrandbits(32), _NUMBERS - dice.randrange(2000), dice.randrange(1, 9000)])
-        return _Endpoint(first, dice.choice([500, 1400, 29200, 65535]), dice.choice([None, 0, 2, 7, 15]), *dice.choices([False, True], k=2))
+        first = dice.choice(
+            [dice.getrandbits(32), dice.getrandbits(32), _NUMBERS - dice.randrange(2000), dice.randrange(1, 9000)]
+        )
+        return _Endpoint(
+            first,
+            dice.choice([500, 1400, 29200, 65535]),
+            dice.choice([None, 0, 2, 7, 15]),
+            *dice.choices([False, True], k=2),
+        )
 
     def _send(self, side: int, flags: int, size: int = 0, *, times: int = 1, **changes: int | bytes) -> None:
-        """Append a segment from one side. With `changes` it is an irregular segment, and does not advance the sequence number."""
+        """Append a segment from one side.
+
+        With `changes` it is an irregular segment, and does not advance the sequence number.
+        """
         sender = self._peers[side]
         receiver = self._peers[1 - side]
         options = _TIMESTAMPS * sender.has_timestamps
         if flags & SYN:
-            options += bytes((1, 1, 4, 2)) * sender.selects + (b"" if sender.scale is None else bytes((1, 3, 3, sender.scale)))
-        step = Step(self._ends, bool(side), flags, sender.next, receiver.next * bool(flags & ACK), sender.window, size, options)
+            options += bytes((1, 1, 4, 2)) * sender.selects + (
+                b"" if sender.scale is None else bytes((1, 3, 3, sender.scale))
+            )
+        step = Step(
+            self._ends, bool(side), flags, sender.next, receiver.next * bool(flags & ACK), sender.window, size, options
+        )
         step = step._replace(**changes)
-        self.steps += [step._replace(sequence=step.sequence & _NUMBERS, acknowledgment=step.acknowledgment & _NUMBERS)] * times
+        self.steps += [
+            step._replace(sequence=step.sequence & _NUMBERS, acknowledgment=step.acknowledgment & _NUMBERS)
+        ] * times
         if not changes:
             sender.next = sender.next + size + bool(flags & (SYN | FIN)) & _NUMBERS
 
@@ -196,10 +241,14 @@ class _Connection:
     def _stray(self, side: int) -> None:
         """Send a segment with unexpected flags or numbers, as from an earlier connection or a blind attacker."""
         dice = self._dice
-        flags = dice.choice([ACK, ACK, RST, RST, RST | ACK, FIN | ACK, SYN, SYN, SYN | ACK, FIN, SYN | FIN, 0, RST | URG])
+        flags = dice.choice(
+            [ACK, ACK, RST, RST, RST | ACK, FIN | ACK, SYN, SYN, SYN | ACK, FIN, SYN | FIN, 0, RST | URG]
+        )
         distances = [0, 0, 0, 1, -1, 450, -450, 2000, -2000, 70_000, -70_000, 10_000_000, dice.getrandbits(32)]
         sequence, acknowledgment = (self._peers[each].next + dice.choice(distances) for each in (side, 1 - side))
-        self._send(side, flags, dice.choice([0, 0, 50]), sequence=sequence, acknowledgment=acknowledgment * bool(flags & ACK))
+        self._send(
+            side, flags, dice.choice([0, 0, 50]), sequence=sequence, acknowledgment=acknowledgment * bool(flags & ACK)
+        )
         if dice.random() < 0.5:
             self._send(1 - side, ACK)
 
@@ -233,8 +282,22 @@ def _with_faults(dice: random.Random, steps: list[Step]) -> list[Step]:
     rate = dice.choice([0, 0.05, 0.15, 0.3])
     arrived = []
     for step in steps:
-        faults = ["loss", "loss", "duplicate", "late duplicate", "reordering", "checksum", "fragments", "error", "router's error"]
-        fault = dice.choice(faults + ["length", "no checksum"] * (step.ends.protocol == UDP)) if dice.random() < rate else ""
+        faults = [
+            "loss",
+            "loss",
+            "duplicate",
+            "late duplicate",
+            "reordering",
+            "checksum",
+            "fragments",
+            "error",
+            "router's error",
+        ]
+        fault = (
+            dice.choice(faults + ["length", "no checksum"] * (step.ends.protocol == UDP))
+            if dice.random() < rate
+            else ""
+        )
         if fault in ("", "duplicate"):
             arrived += [step] * (1 + bool(fault))
         elif fault == "late duplicate":
@@ -242,7 +305,9 @@ def _with_faults(dice: random.Random, steps: list[Step]) -> list[Step]:
         elif fault == "reordering":
             arrived.insert(max(len(arrived) - dice.randrange(1, 3), 0), step)
         elif fault in ("fragments", "no checksum"):
-            arrived.append(step._replace(fault=fault, size=step.size if step.ends.protocol == TCP else dice.randrange(30, 4000)))
+            arrived.append(
+                step._replace(fault=fault, size=step.size if step.ends.protocol == TCP else dice.randrange(30, 4000))
+            )
         elif fault != "loss":
             arrived += dice.sample([step, step._replace(fault=fault)], 2)
     return arrived

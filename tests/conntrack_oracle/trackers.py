@@ -1,4 +1,5 @@
-"""The connection trackers under comparison. Each sits between an inside network, which has two links, and an outside network.
+"""The connection trackers under comparison. Each sits between an inside network, which has two links, and an outside
+network.
 
 Each tracker forwards all packets, including invalid ones, and writes the low five bits of `ct_state` into them.
 """
@@ -51,8 +52,8 @@ Arrival = tuple[int, Parsed] | None
 def flows(*, is_module: bool = False) -> Iterator[str]:
     """The OpenFlow flows of the switches under test.
 
-    The first byte of the Ethernet source selects how a packet passes `ct`: once, twice as in OVN's ACLs, three times, or first with
-    another source address.
+    The first byte of the Ethernet source selects how a packet passes `ct`: once, twice as in OVN's ACLs, three times,
+    or first with another source address.
     """
     for kind, address in ADDRESS.items():
         field, bracketed = ("nw_dst", "{}") if kind == "ip" else ("ipv6_dst", "[{}]")
@@ -67,12 +68,19 @@ def flows(*, is_module: bool = False) -> Iterator[str]:
             for port in (1, 2)
         }
         for match, nat in (*rules.items(), ("priority=1", "src")):
-            yield f"table=1,{kind},{match},dl_src=04:00:00:00:00:00 actions=ct(commit,zone=1,nat({nat})),ct(zone=1,nat,table=2)"
-            yield f"table=1,{kind},{match},dl_src=00:00:00:00:00:00/04:00:00:00:00:00 actions=ct(commit,zone=1,nat({nat}),table=2)"
+            yield (
+                f"table=1,{kind},{match},dl_src=04:00:00:00:00:00 actions=ct(commit,zone=1,nat({nat})),"
+                "ct(zone=1,nat,table=2)"
+            )
+            yield (
+                f"table=1,{kind},{match},dl_src=00:00:00:00:00:00/04:00:00:00:00:00 "
+                f"actions=ct(commit,zone=1,nat({nat}),table=2)"
+            )
         yield f"{kind},dl_src=00:00:00:00:00:00 actions=resubmit(,1)"
         yield f"{kind},dl_src=02:00:00:00:00:00 actions=ct(zone=1,table=1)"
         yield f"{kind},dl_src=04:00:00:00:00:00 actions=ct(zone=1,nat,table=1)"
-        # Skip later passes for invalid segments: Linux could accept one the second time, because the first pass recorded it.
+        # Skip later passes for invalid segments: Linux could accept one the second time, because the first pass
+        # recorded it.
         for first in ("02", "04"):
             yield f"table=1,priority=3,{kind},dl_src={first}:00:00:00:00:00,ct_state=+trk+inv actions=resubmit(,2)"
         bit = "NXM_OF_IP_SRC[20]" if kind == "ip" else "NXM_NX_IPV6_SRC[20]"
@@ -94,10 +102,14 @@ class Tracker:
         self._pipeline = script.pipeline
 
     def forward(self, is_from_outside: bool, packets: list[bytes]) -> Arrival:
-        """Send a packet, or its fragments alternately over both links, and return the forwarded packet with its `ct_state`."""
+        """Send a packet, or its fragments alternately over both links, and return the forwarded packet with its
+        `ct_state`.
+        """
         head = bytes.fromhex(MAC.replace(":", "")) + bytes((2 * self._pipeline, 0, 0, 0, 0, 0))
         kind = b"\x08\x00" if packets[0][0] >> 4 == 4 else b"\x86\xdd"
-        sent = [("out" if is_from_outside else PORTS[number % 2], head + kind + each) for number, each in enumerate(packets)]
+        sent = [
+            ("out" if is_from_outside else PORTS[number % 2], head + kind + each) for number, each in enumerate(packets)
+        ]
         frames = []
         for frame in self._exchange(sent, "in0" if is_from_outside else "out"):
             frames.append(frame)
@@ -138,7 +150,11 @@ class PythonDatapath(Tracker):
         return iter([frame for sent in frames for name, frame in self._board.send(*sent) if name == port])
 
     def connections(self) -> list[interface.Connection]:
-        return [describe(each, self._board.now) for each in entry.connections(self._tracker) if each.expires > self._board.now]
+        return [
+            describe(each, self._board.now)
+            for each in entry.connections(self._tracker)
+            if each.expires > self._board.now
+        ]
 
     def pause(self, seconds: int) -> None:
         for each in entry.connections(self._tracker):
@@ -153,9 +169,18 @@ class _Host(Tracker):
         lab.namespace(peers := f"{host}-peers")
         for name in (host, peers):
             lab.run("sysctl", "-qw", "net.ipv6.conf.default.addr_gen_mode=1", host=name)
-        ip(lab, host, *(f"link add {port} address {MAC} up type veth peer name {port} netns {lab.name}-{peers}" for port in PORTS))
+        ip(
+            lab,
+            host,
+            *(
+                f"link add {port} address {MAC} up type veth peer name {port} netns {lab.name}-{peers}"
+                for port in PORTS
+            ),
+        )
         ip(lab, peers, *(f"link set {port} up" for port in PORTS))
-        eventually(lambda: all(lab.run("ip", "link", host=name).count("state UP") == len(PORTS) for name in (host, peers)))
+        eventually(
+            lambda: all(lab.run("ip", "link", host=name).count("state UP") == len(PORTS) for name in (host, peers))
+        )
         with traffic.inside(f"{lab.name}-{peers}"):
             self._sockets = {port: opened.enter_context(raw_socket(port)) for port in PORTS}
         for each in self._sockets.values():
@@ -175,8 +200,9 @@ class _Host(Tracker):
 
 
 class _LinuxTable(_Host):
-    """Reads the connections of a namespace through ctnetlink. It looks up the tuple of each sent packet, because a dump would walk the
-    table of the whole machine.
+    """Reads the connections of a namespace through ctnetlink.
+
+    It looks up the tuple of each sent packet, because a dump would walk the table of the whole machine.
     """
 
     _NEW = 0x100
@@ -202,7 +228,11 @@ class _LinuxTable(_Host):
         return super().forward(is_from_outside, packets)
 
     def connections(self) -> list[interface.Connection]:
-        found = (ctnetlink._connection(dict(attributes(each.body[4:]))) for key in self._keys for each in self._request(self._GET, key))
+        found = (
+            ctnetlink._connection(dict(attributes(each.body[4:])))
+            for key in self._keys
+            for each in self._request(self._GET, key)
+        )
         by_key = {each.original: each for each in found}
         self._keys = set(by_key)
         return list(by_key.values())
@@ -219,7 +249,11 @@ class _LinuxTable(_Host):
     def pause(self, seconds: int) -> None:
         for each in self.connections():
             if each.timeout_s > seconds:
-                self._request(self._NEW, each.original, attribute(ctnetlink._TIMEOUT, int(each.timeout_s + 1 - seconds).to_bytes(4)))
+                self._request(
+                    self._NEW,
+                    each.original,
+                    attribute(ctnetlink._TIMEOUT, int(each.timeout_s + 1 - seconds).to_bytes(4)),
+                )
             else:
                 self._request(self._DELETE, each.original)
 
@@ -233,7 +267,11 @@ class Router(_LinuxTable):
     def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
         super().__init__(lab, host, opened)
         self._open_table(f"{lab.name}-{host}", 0, opened)
-        settings = "ipv4.ip_forward=1", "ipv6.conf.all.forwarding=1", *(f"ipv4.conf.{each}.rp_filter=0" for each in ("all", *PORTS))
+        settings = (
+            "ipv4.ip_forward=1",
+            "ipv6.conf.all.forwarding=1",
+            *(f"ipv4.conf.{each}.rp_filter=0" for each in ("all", *PORTS)),
+        )
         lab.run("sysctl", "-qw", *(f"net.{each}" for each in settings), host=host)
         for family, hop in ((4, "169.254.0.1"), (6, "fe80::1")):
             for table, (sources, target) in enumerate(((PORTS[:2], "out"), (PORTS[2:], "in0")), 1):
@@ -244,7 +282,10 @@ class Router(_LinuxTable):
             vips, remotes = (", ".join(map(address, each)) for each in (VIPS, REMOTES))
             states = {"invalid": 16, "new": 1, "established": 2, "related": 4}
             marks = [f"ct state {state} {kind} dscp set {bits}" for state, bits in states.items()]
-            marks += [f"ct state {state} ct direction reply {kind} dscp set {states[state] | 8}" for state in ("established", "related")]
+            marks += [
+                f"ct state {state} ct direction reply {kind} dscp set {states[state] | 8}"
+                for state in ("established", "related")
+            ]
             rules = f"""table {kind} oracle {{
                 chain show {{ type filter hook forward priority 0; {"; ".join(marks)}; }}
                 chain before {{ type nat hook prerouting priority -100;
@@ -261,12 +302,16 @@ class Router(_LinuxTable):
         return frame[15] >> 2 if frame[14] >> 4 == 4 else int.from_bytes(frame[14:16]) >> 6
 
     def connections(self) -> list[interface.Connection]:
-        """The connections. As a side effect, turn off the TCP window check of established connections, as the openvswitch module does
-        after each packet.
+        """The connections.
+
+        As a side effect, turn off the TCP window check of established connections, as the openvswitch module does after
+        each packet.
         """
         found = super().connections()
         flags = b"".join(attribute(direction, struct.pack("BB", self._LIBERAL, self._LIBERAL)) for direction in (4, 5))
-        liberal = attribute(ctnetlink._PROTOINFO | self._NESTED, attribute(ctnetlink._PROTOINFO_TCP | self._NESTED, flags))
+        liberal = attribute(
+            ctnetlink._PROTOINFO | self._NESTED, attribute(ctnetlink._PROTOINFO_TCP | self._NESTED, flags)
+        )
         for each in found:
             if each.status & Status.ASSURED and "ESTABLISHED" in each.tcp_states:
                 self._request(self._NEW, each.original, liberal)
@@ -279,7 +324,10 @@ class _Switch(_Host):
     def __init__(self, lab: Veths, host: str, opened: ExitStack) -> None:
         super().__init__(lab, host, opened)
         lab.start(host)
-        ports = (f"-- add-port br0 {port} -- set interface {port} ofport_request={number}" for number, port in enumerate(PORTS, 1))
+        ports = (
+            f"-- add-port br0 {port} -- set interface {port} ofport_request={number}"
+            for number, port in enumerate(PORTS, 1)
+        )
         provider = f"set open_vswitch . other_config:datapath-provider={self.name.lower()}"
         lab.vsctl(host, *f"{provider} -- add-br br0 -- set-fail-mode br0 secure {' '.join(ports)}".split())
         (path := lab.folder / host / "flows").write_text("\n".join(flows(is_module=self.name == "module")))
@@ -325,8 +373,8 @@ class EbpfDatapath(_Switch):
 
     def begin(self, script: Script) -> None:
         super().begin(script)
-        # Expire all connections. Flush them only if the table is half full, because expired connections count until a sweep finds
-        # them.
+        # Expire all connections. Flush them only if the table is half full, because expired connections count until a
+        # sweep finds them.
         self.pause(10**6)
         if self._used.value > _SLOTS // 2:
             self._command("dpctl/flush-conntrack")

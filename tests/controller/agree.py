@@ -67,7 +67,10 @@ def engine(recording: dict[str, Any]) -> Engine:
     for ref in db.find(vswitch.Bridge, "name", "br-int"):
         bridge = db.get(vswitch.Bridge, ref)
         assert bridge is not None
-        db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in ct_zones.restore(bridge.external_ids).items())
+        db.feed(
+            Fact(CtZone, name, None, CtZone(name, number))
+            for name, number in ct_zones.restore(bridge.external_ids).items()
+        )
     neighbors = (Neighbor(Family(family), *rest) for family, *rest in recording.get("neighbors", ()))
     db.feed(Fact(Neighbor, repr(neighbor), None, neighbor) for neighbor in neighbors)
     PortKeys(db).follow()
@@ -85,8 +88,16 @@ def our_rules(db: Engine) -> list[str]:
 
 
 def unwritten(db: Engine) -> list[object]:
-    """The changes to ports, tunnels, mirrors and queues that pyovn's ovn-controller would make if it took over this host."""
-    return [*db.items(UNBOUND), *db.items(WRONG_ADDITIONAL), *tunnel_operations(db), *mirror_operations(db), *qos_operations(db)]
+    """The changes to ports, tunnels, mirrors and queues that pyovn's ovn-controller would make if it took over this
+    host.
+    """
+    return [
+        *db.items(UNBOUND),
+        *db.items(WRONG_ADDITIONAL),
+        *tunnel_operations(db),
+        *mirror_operations(db),
+        *qos_operations(db),
+    ]
 
 
 def group_text(group: GroupMod) -> str:
@@ -94,7 +105,8 @@ def group_text(group: GroupMod) -> str:
     names = [field.name for field, _ in group.selection_fields]
     fields = f",fields({','.join(names)})" if names else ""
     buckets = (
-        f",bucket=bucket_id:{bucket.bucket_id},weight:{bucket.weight},actions={format_actions(bucket.actions)}" for bucket in group.buckets
+        f",bucket=bucket_id:{bucket.bucket_id},weight:{bucket.weight},actions={format_actions(bucket.actions)}"
+        for bucket in group.buckets
     )
     return f"type={group.type.name.lower()},selection_method={group.selection_method}{fields}{''.join(buckets)}"
 
@@ -110,7 +122,9 @@ def _text(desired: Desired, place: RuleKey) -> str:
 LONG_PACKETS = re.compile(r"^cookie=\w+, (?=table=4[23], priority=100,)")
 COPIES = re.compile(r"(?:set_field:[^,]+->tun_dst,output:\d+,){2,}")
 PHYSICAL_NETWORK_ONLY = "table=44, priority=160,reg10=0x8000000/0x8000000,"
-"""Identifies the flow that sends GARPs and RARPs over the rate limit to the localnet port only. Upstream has no such flow."""
+"""Identifies the flow that sends GARPs and RARPs over the rate limit to the localnet port only. Upstream has no such
+flow.
+"""
 TO_GROUP = re.compile(r"table=44, priority=100,.*reg15=0x8\w{3},")
 
 
@@ -118,7 +132,8 @@ def leeway(recording: dict[str, Any], flows: Iterable[str]) -> set[str]:
     """The flows, normalized so that harmless differences from upstream disappear.
 
     - Upstream sends a multicast through any of several tunnels to a chassis.
-    - Upstream's flows for oversized packets of a multi-chassis port have the cookie of any peer port; pyovn uses the port's own.
+    - Upstream's flows for oversized packets of a multi-chassis port have the cookie of any peer port; pyovn uses the
+      port's own.
     - Upstream's flows for EVPN VTEPs have random cookies, and list their copies in any order.
     - Upstream may attribute packets from a mirror's target to the mirror port; pyovn attributes them to the target.
     - After a flow-based tunnel, upstream skips the table for EVPN VTEPs, which has no flows for such a packet.
@@ -144,13 +159,17 @@ def _tunnels(ovs: dict[str, dict[str, dict[str, Any]]]) -> dict[str, str]:
     """Maps the `output` action of each tunnel port to a form that names only the remote chassis."""
     interfaces = {row["name"]: row["ofport"] for row in ovs["Interface"].values()}
     ids = {row["name"]: dict(row["external_ids"][1]).get("ovn-chassis-id", "") for row in ovs["Port"].values()}
-    return {f"output:{interfaces[name]}": f"output:{tunnel.partition('@')[0]}" for name, tunnel in ids.items() if tunnel}
+    return {
+        f"output:{interfaces[name]}": f"output:{tunnel.partition('@')[0]}" for name, tunnel in ids.items() if tunnel
+    }
 
 
 def _sinks(recording: dict[str, Any]) -> list[str]:
     """Substrings of the flows by which packets enter from the target ports of mirrors, or return to them."""
     names = {row["mirror_port"] for row in recording["sb"]["Port_Binding"].values() if row["type"] == "mirror"}
-    interfaces = [row for row in recording["ovs"]["Interface"].values() if dict(row["external_ids"][1]).get("iface-id") in names]
+    interfaces = [
+        row for row in recording["ovs"]["Interface"].values() if dict(row["external_ids"][1]).get("iface-id") in names
+    ]
     keys = [row["tunnel_key"] for row in recording["sb"]["Port_Binding"].values() if row["logical_port"] in names]
     entries = [f", priority=100,in_port={row['ofport']} " for row in interfaces]
     return entries + [f"table=64, priority=100,reg10=0x20/0x20,reg15={key:#x}," for key in keys]

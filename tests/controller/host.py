@@ -1,4 +1,6 @@
-"""A test host: in-memory southbound and Open_vSwitch databases, and a fake ovs-vswitchd that stores flows but forwards nothing."""
+"""A test host: in-memory southbound and Open_vSwitch databases, and a fake ovs-vswitchd that stores flows but forwards
+nothing.
+"""
 
 from __future__ import annotations
 
@@ -44,8 +46,9 @@ def database(module: object, prefix: int) -> Database:
 
 @dataclass
 class FakeSwitch:
-    """A fake ovs-vswitchd at the other end of the OpenFlow channel. It answers barriers and TLV table requests, stores flows and
-    groups, and counts bundled messages.
+    """A fake ovs-vswitchd at the other end of the OpenFlow channel.
+
+    It answers barriers and TLV table requests, stores flows and groups, and counts bundled messages.
     """
 
     channel: LocalChannel
@@ -71,7 +74,9 @@ class FakeSwitch:
         if isinstance(message, FlowMod):
             place = (message.table, message.priority, message.match)
             if message.command is FlowCommand.DELETE:
-                self.rules = {at: rule for at, rule in self.rules.items() if message.table not in (ALL_TABLES, rule.table)}
+                self.rules = {
+                    at: rule for at, rule in self.rules.items() if message.table not in (ALL_TABLES, rule.table)
+                }
             elif message.command is FlowCommand.DELETE_STRICT:
                 del self.rules[place]
             else:

@@ -1,4 +1,6 @@
-"""The networks on which pyovn's ovn-controller is compared with upstream's: northbound commands, and the ports to plug in on each host."""
+"""The networks on which pyovn's ovn-controller is compared with upstream's: northbound commands, and the ports to plug
+in on each host.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,9 @@ class Network(NamedTuple):
     plugged: tuple[tuple[str, ...], ...]
     """A (host, logical port) tuple for each interface, followed by any further external_ids of the interface."""
     host_settings: tuple[str, ...] = ()
-    """Arguments for `ovs-vsctl` on each host, run before any port is plugged in. `{n}` is replaced by the host's number."""
+    """Arguments for `ovs-vsctl` on each host, run before any port is plugged in. `{n}` is replaced by the host's
+    number.
+    """
     devices: str = ""
     """A shell script that creates kernel devices. If it is set, all daemons run in a network namespace."""
     neighbors: tuple[str, ...] = ()
@@ -38,7 +42,7 @@ ovn-nbctl lsp-set-options ls1-router1 router-port=router1-ls1
 ovn-nbctl lrp-add router1 router1-ls2 02:ac:10:ff:10:01 172.18.200.1/24
 ovn-nbctl lsp-add ls2 ls2-router1 -- lsp-set-type ls2-router1 router -- lsp-set-addresses ls2-router1 02:ac:10:ff:10:01
 ovn-nbctl lsp-set-options ls2-router1 router-port=router1-ls2
-""",
+""",  # noqa: E501
     (("hv1", "ls1-vm1"), ("hv1", "ls2-vm4"), ("hv2", "ls1-vm2"), ("hv2", "ls2-vm3")),
 )
 
@@ -53,7 +57,7 @@ for i in 1 2 3; do
     ovn-nbctl lsp-add net0 port$i -- lsp-set-addresses port$i "c0:ff:ee:00:00:1$i dynamic" \\
         -- lsp-set-port-security port$i "c0:ff:ee:00:00:1$i" -- lsp-set-dhcpv4-options port$i "$options"
 done
-""",
+""",  # noqa: E501
     (("hv1", "port1"), ("hv2", "port2"), ("hv2", "port3")),
 )
 
@@ -81,7 +85,7 @@ in=$(ovn-sbctl --bare --columns=tunnel_key find Datapath_Binding external_ids:na
 ovn-sbctl create MAC_Binding logical_port=gw-pub ip=172.16.0.50 'mac="00:00:00:00:00:50"' datapath=$gw
 ovn-sbctl create MAC_Binding logical_port=gw-pub 'ip="fd00::50"' 'mac="00:00:00:00:00:51"' datapath=$gw
 ovn-sbctl create FDB 'mac="00:00:00:00:77:77"' dp_key=$in port_key=2
-""",
+""",  # noqa: E501
     (("hv1", "w1"), ("hv2", "w2"), ("hv1", "lp"), ("hv2", "lp")),
     PHYSICAL,
 )
@@ -90,7 +94,7 @@ ROUTER_PORT = """
 router_port() {  # SWITCH PORT ROUTER_PORT
     ovn-nbctl lsp-add $1 $2 -- lsp-set-type $2 router -- lsp-set-addresses $2 router -- lsp-set-options $2 router-port=$3
 }
-"""
+"""  # noqa: E501
 
 BALANCED = Network(
     "balanced",
@@ -115,7 +119,7 @@ ovn-nbctl lb-add hashed 192.168.2.4:53 172.18.100.11:53,172.18.200.12:53 udp -- 
 ovn-nbctl set Load_Balancer hashed selection_fields=ip_src,ip_dst options:hairpin_snat_ip='"192.168.2.99"'
 ovn-nbctl lb-add sticky 192.168.2.5:80 172.18.100.11:80,172.18.200.12:80 -- ls-lb-add ls2 sticky
 ovn-nbctl set Load_Balancer sticky options:affinity_timeout=60
-""",
+""",  # noqa: E501
     (("hv1", "vm11"), ("hv1", "vm22"), ("hv2", "vm12"), ("hv2", "vm21")),
     PHYSICAL,
 )
@@ -133,7 +137,7 @@ ovn-nbctl lsp-add in vm2 -- lsp-set-addresses vm2 "00:00:00:00:00:02 192.168.1.1
 ovn-nbctl lr-nat-add r snat 172.24.4.1 192.168.1.0/24 -- lr-nat-add r dnat_and_snat 172.24.4.111 192.168.1.11
 ovn-nbctl lr-nat-add r dnat_and_snat 172.24.4.112 192.168.1.12 vm2 00:00:00:00:fe:12
 ovn-nbctl lr-route-add r 0.0.0.0/0 172.24.4.99
-""",
+""",  # noqa: E501
     (("hv1", "vm1"), ("hv1", "vm2")),
     PHYSICAL,
 )
@@ -150,14 +154,16 @@ ovn-nbctl lrp-set-gateway-chassis r-pub hv2 20 -- lrp-set-gateway-chassis r-pub 
 ovn-nbctl lr-nat-add r snat 172.24.4.1 192.168.1.0/24
 ovn-nbctl lsp-add in vm1 -- lsp-set-addresses vm1 "00:00:00:00:00:01 192.168.1.11"
 ovn-nbctl lsp-add in vm2 -- lsp-set-addresses vm2 "00:00:00:00:00:02 192.168.1.12"
-""",
+""",  # noqa: E501
     (("hv1", "vm1"), ("hv2", "vm2")),
     PHYSICAL,
 )
 
 EQUALS = Network("equals", STANDBY.commands.replace("hv3 10", "hv3 20"), STANDBY.plugged, PHYSICAL)
 
-BRIDGED = Network("bridged", f"{STANDBY.commands}ovn-nbctl lrp-set-redirect-type r-pub bridged\n", STANDBY.plugged, PHYSICAL)
+BRIDGED = Network(
+    "bridged", f"{STANDBY.commands}ovn-nbctl lrp-set-redirect-type r-pub bridged\n", STANDBY.plugged, PHYSICAL
+)
 
 KINDS = Network(
     "kinds",
@@ -189,12 +195,14 @@ ovn-nbctl set Logical_Switch sw dns_records=$dns other_config:mcast_snoop=true o
 ovn-nbctl meter-add few drop 10 pktps 5
 ovn-nbctl --log --meter=few --severity=info --name=n acl-add sw to-lport 900 'ip4.src == 192.168.1.13' drop
 ovn-nbctl qos-add sw from-lport 100 'ip4' rate=1000 burst=100
-""",
+""",  # noqa: E501
     (("hv1", "vm1"), ("hv2", "vm2"), ("hv1", "low")),
     PHYSICAL,
 )
 
-VXLAN = Network("vxlan", ROUTED.commands, ROUTED.plugged, ("set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=vxlan"))
+VXLAN = Network(
+    "vxlan", ROUTED.commands, ROUTED.plugged, ("set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=vxlan")
+)
 
 POLICY = Network(
     "policy",
@@ -209,7 +217,7 @@ ovn-nbctl pg-add web a b
 ovn-nbctl acl-add web to-lport 1000 'outport == @web && ip4.src == {10.1.0.1, 10.1.0.2} && tcp.dst == {80, 443}' allow-related
 ovn-nbctl acl-add web from-lport 900 'inport == @web && ip4.dst == $web_ip4' reject
 ovn-nbctl acl-add sw to-lport 800 'outport == "b" && ip6' drop
-""",
+""",  # noqa: E501
     (("hv1", "a"), ("hv1", "six"), ("hv2", "b")),
 )
 
@@ -229,7 +237,10 @@ add four "02:00:00:00:00:05 10.0.0.9" "VRRPv3 02:00:00:00:00:05 00:00:5e:00:01:0
 add wrong "02:00:00:00:00:06 10.0.0.10" "02:00:00:00:00:06 10.0.0.10 nonsense"
 add six "02:00:00:00:00:07 fd00::9" "02:00:00:00:00:07 fd00::9"
 """,
-    tuple((f"hv{1 + number % 2}", port) for number, port in enumerate(("host", "subnet", "anyone", "one", "four", "wrong", "six"))),
+    tuple(
+        (f"hv{1 + number % 2}", port)
+        for number, port in enumerate(("host", "subnet", "anyone", "one", "four", "wrong", "six"))
+    ),
 )
 
 FUNCTIONS = Network(
@@ -248,8 +259,17 @@ ovn-nbctl nf-add f 1 nf1 nf2 -- nfg-add g 2 inline f -- nf-add h 3 in1 in2 -- nf
 ovn-nbctl pg-add pg vm1 -- acl-add pg from-lport 1000 'inport == @pg && ip4' allow-related g
 ovn-nbctl acl-add pg to-lport 1000 'outport == @pg && ip4' allow-related g
 ovn-nbctl acl-add apart to-lport 1000 'outport == "vm3" && ip4' allow-related k
-""",
-    (("hv1", "vm1"), ("hv2", "nf1"), ("hv2", "nf2"), ("hv2", "odd"), ("hv2", "vm2"), ("hv1", "vm3"), ("hv2", "in1"), ("hv2", "in2")),
+""",  # noqa: E501
+    (
+        ("hv1", "vm1"),
+        ("hv2", "nf1"),
+        ("hv2", "nf2"),
+        ("hv2", "odd"),
+        ("hv2", "vm2"),
+        ("hv1", "vm3"),
+        ("hv2", "in1"),
+        ("hv2", "in2"),
+    ),
     PHYSICAL,
 )
 
@@ -261,7 +281,7 @@ ovn-nbctl lr-add tr -- lrp-add tr tr-here 00:00:00:00:30:01 192.168.100.1/24
 ovn-nbctl lrp-add tr tr-far 00:00:00:00:30:03 192.168.101.1/24 -- set Logical_Router_Port tr-far options:requested-chassis=far
 ovn-nbctl ls-add sw -- lsp-add sw vm1 -- lsp-set-addresses vm1 "00:00:00:00:00:01 192.168.100.11"
 ovn-nbctl lsp-add sw sw-tr -- lsp-set-type sw-tr router -- lsp-set-addresses sw-tr router -- lsp-set-options sw-tr router-port=tr-here
-""",
+""",  # noqa: E501
     (("hv1", "vm1"),),
     ("set", "Open_vSwitch", ".", "external_ids:ovn-is-interconn=true"),
 )
@@ -277,8 +297,13 @@ for ls in over phys; do
     ovn-nbctl lsp-set-options ${ls}1 requested-chassis=hv1,hv2 activation-strategy=rarp,garp,na
     ovn-nbctl lsp-set-options ${ls}2 requested-chassis=hv1 -- lsp-set-options ${ls}3 requested-chassis=hv2
 done
-""",
-    tuple((host, port) for host, ports in (("hv1", "12"), ("hv2", "13")) for ls in ("over", "phys") for port in (ls + n for n in ports)),
+""",  # noqa: E501
+    tuple(
+        (host, port)
+        for host, ports in (("hv1", "12"), ("hv2", "13"))
+        for ls in ("over", "phys")
+        for port in (ls + n for n in ports)
+    ),
     PHYSICAL,
 )
 
@@ -331,7 +356,7 @@ ovn-nbctl --wait=sb sync
 sw=$(ovn-sbctl --bare --columns=tunnel_key find Datapath_Binding external_ids:name=wire)
 port=$(ovn-sbctl --bare --columns=tunnel_key find Port_Binding logical_port=wire1)
 ovn-sbctl create FDB mac='"02:00:00:00:00:09"' dp_key=$sw port_key=$port
-""",
+""",  # noqa: E501
     (("hv1", "pub1"), ("hv2", "pub2"), ("hv1", "wire1"), ("hv2", "wire2")),
     (*PHYSICAL, "external_ids:ovn-chassis-mac-mappings=phys:0a:00:00:00:00:0{n}"),
 )
@@ -353,7 +378,7 @@ ovn-nbctl ls-add phys -- lsp-add-localnet-port phys wire phys -- ls-add over -- 
 for number in 1 2 3 4; do ovn-nbctl lsp-add phys p$number -- lsp-set-addresses p$number 02:00:00:00:00:0$number; done
 ovn-nbctl lsp-set-options p1 qos_min_rate=200000 qos_max_rate=300000 qos_burst=3000000 -- lsp-set-options p2 qos_burst=5000
 ovn-nbctl lsp-set-options p3 qos_min_rate=7000000000
-""",
+""",  # noqa: E501
     (("hv1", "p1"), ("hv1", "p2"), ("hv1", "p4"), ("hv1", "p9"), ("hv2", "p3")),
     (*PHYSICAL, "--", "add-port", "br-ex", "eth0"),
 )
@@ -370,11 +395,16 @@ for n in 1 2; do
     ovn-nbctl lsp-add sw vm$n -- lsp-set-addresses vm$n "00:00:00:00:00:0$n 10.0.0.$n"
 done
 ovn-nbctl set Logical_Router r2 options:snat-ct-zone=666
-""",
+""",  # noqa: E501
     (("hv1", "vm1"), ("hv2", "vm2")),
 )
 
-SHARED = Network("shared", ROUTED.commands, ROUTED.plugged, ("set", "Open_vSwitch", ".", "external_ids:ovn-enable-flow-based-tunnels=true"))
+SHARED = Network(
+    "shared",
+    ROUTED.commands,
+    ROUTED.plugged,
+    ("set", "Open_vSwitch", ".", "external_ids:ovn-enable-flow-based-tunnels=true"),
+)
 
 VTEP = Network(
     "vtep",
@@ -388,7 +418,7 @@ ovn-nbctl ls-add other -- lsp-add other p3 -- lsp-set-addresses p3 "02:00:00:00:
 ovn-nbctl lrp-add lr lr-other 02:00:00:00:01:02 10.1.0.254/24 -- lsp-add-router-port other other-lr lr-other
 ovn-nbctl --wait=sb sync
 ovn-sbctl set Port_Binding rack chassis=$(ovn-sbctl --bare --columns=_uuid find Chassis name=gw)
-""",
+""",  # noqa: E501
     (("hv1", "p1"), ("hv1", "p3"), ("hv2", "p2")),
     ("set", "Open_vSwitch", ".", "external_ids:ovn-encap-type=geneve,vxlan"),
 )
@@ -407,7 +437,7 @@ ovn-nbctl lrp-add r r-red 00:00:00:00:01:00 10.0.0.1/24 fd10::1/64 -- lsp-add-ro
 ovn-nbctl lrp-add r r-blue 00:00:00:00:02:00 10.1.0.1/24 -- lsp-add-router-port blue blue-r r-blue
 ovn-nbctl lsp-add red vm1 -- lsp-set-addresses vm1 "00:00:00:00:01:01 10.0.0.11"
 ovn-nbctl lsp-add blue vm2 -- lsp-set-addresses vm2 "00:00:00:00:02:02 10.1.0.12" unknown
-""",
+""",  # noqa: E501
     (("hv1", "vm1"), ("hv1", "vm2")),
     (
         "set",
@@ -424,7 +454,7 @@ for vni in 10 20; do
     for device in lo-$vni vxlan-$vni; do ip link set $device master br-$vni; done
     for device in br-$vni lo-$vni lo-${vni}p vxlan-$vni; do ip link set $device up; done
 done
-""",
+""",  # noqa: E501
     (
         "bridge fdb append 00:00:00:00:00:00 dev vxlan-10 dst 192.0.2.10 static permanent",
         "bridge fdb append 00:00:00:00:00:00 dev vxlan-10 dst 192.0.2.11 port 4790 static permanent",
@@ -437,5 +467,29 @@ done
     ),
 )
 
-NETWORKS = (ROUTED, DHCP, GATEWAY, POLICY, SECURED, BALANCED, DISTRIBUTED, STANDBY, EQUALS, BRIDGED, KINDS, VXLAN, FUNCTIONS,
-            TRANSIT, MOVING, ADDRESSES, MIRRORED, PROVIDER, TUNNELLED, SHAPED, VTEP, SHARED, COMMON, JOINED)  # fmt: skip
+NETWORKS = (
+    ROUTED,
+    DHCP,
+    GATEWAY,
+    POLICY,
+    SECURED,
+    BALANCED,
+    DISTRIBUTED,
+    STANDBY,
+    EQUALS,
+    BRIDGED,
+    KINDS,
+    VXLAN,
+    FUNCTIONS,
+    TRANSIT,
+    MOVING,
+    ADDRESSES,
+    MIRRORED,
+    PROVIDER,
+    TUNNELLED,
+    SHAPED,
+    VTEP,
+    SHARED,
+    COMMON,
+    JOINED,
+)

@@ -43,10 +43,15 @@ class Deployment:
         self.vsctl(name, "--no-wait", "init")
         host.daemon("switch", "ovs-vswitchd", "--enable-dummy=system", "--disable-system", f"unix:{directory}/db.sock")
         settings = {
-            "system-id": name, "ovn-remote": self.node.remote("sb"), "ovn-encap-type": "geneve", "ovn-encap-ip": f"127.0.1.{number}",
+            "system-id": name,
+            "ovn-remote": self.node.remote("sb"),
+            "ovn-encap-type": "geneve",
+            "ovn-encap-ip": f"127.0.1.{number}",
             "hostname": name,
-        }  # fmt: skip
-        self.vsctl(name, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in settings.items()))
+        }
+        self.vsctl(
+            name, "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in settings.items())
+        )
         host.daemon("agent", "ovn-controller", f"unix:{directory}/db.sock")
 
     def vsctl(self, host: str, *words: str) -> str:
@@ -70,7 +75,9 @@ class Deployment:
         groups = groups_of(self.node.run("ovs-ofctl", "-O", "OpenFlow15", "dump-groups", bridge))
         return {
             "host": host,
-            "sb": self._rows(self.node.remote("sb"), sb.SCHEMA, [table for table in tables_of(sb) if table not in NOT_KEPT]),
+            "sb": self._rows(
+                self.node.remote("sb"), sb.SCHEMA, [table for table in tables_of(sb) if table not in NOT_KEPT]
+            ),
             "ovs": self._rows(f"unix:{self.node.folder}/{host}/db.sock", vswitch.SCHEMA, list(KEPT)),
             "flows": sorted(normal(line.strip(), groups) for line in flows.splitlines() if "actions=" in line),
         }
@@ -78,7 +85,9 @@ class Deployment:
     def _rows(self, remote: str, name: str, tables: list[str]) -> Dump:
         select = [{"op": "select", "table": table, "where": []} for table in tables]
         answers = json.loads(self.node.run("ovsdb-client", "transact", remote, json.dumps([name, *select])))
-        return {table: {row["_uuid"][1]: _kept(row) for row in answer["rows"]} for table, answer in zip(tables, answers)}
+        return {
+            table: {row["_uuid"][1]: _kept(row) for row in answer["rows"]} for table, answer in zip(tables, answers)
+        }
 
 
 def _kept(row: dict[str, Any]) -> dict[str, Any]:
@@ -93,10 +102,11 @@ def groups_of(dump: str) -> dict[str, str]:
 
 
 def normal(flow: str, groups: Mapping[str, str]) -> str:
-    """Normalize a flow's text: remove the arbitrary ids of conjunctions and meters, and replace group ids by the groups' definitions.
+    """Normalize a flow's text: remove the arbitrary ids of conjunctions and meters, and replace group ids by the
+    groups' definitions.
 
-    Full masks of tunnel options are removed too, because upstream prints only as many bytes of an option as are matched, and omits a
-    full mask.
+    Full masks of tunnel options are removed too, because upstream prints only as many bytes of an option as are
+    matched, and omits a full mask.
     """
     text = re.sub(r"(conj_id=|conjunction\(|meter_id=|meter:)\d+", r"\1N", flow)
     text = re.sub(r"(tun_metadata\d+=\w+)/0x(?:ff)+\b", r"\1", text)

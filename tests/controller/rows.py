@@ -25,9 +25,17 @@ def feed(db: Engine, table: type[Table], ref: str, **columns: Any) -> None:
 
 
 def host(**settings: str) -> Engine:
-    """An engine for the chassis hv1, with an empty integration bridge. `settings` are further `external_ids`, with `_` for `-`."""
+    """An engine for the chassis hv1, with an empty integration bridge.
+
+    `settings` are further `external_ids`, with `_` for `-`.
+    """
     db = Engine()
-    db.feed([Fact(Process, PROCESS, None, Process("", "h", 7, "0e:00:00:00:00:01")), Fact(Allocators, ALLOCATORS, None, Allocators())])
+    db.feed(
+        [
+            Fact(Process, PROCESS, None, Process("", "h", 7, "0e:00:00:00:00:01")),
+            Fact(Allocators, ALLOCATORS, None, Allocators()),
+        ]
+    )
     configure(db, **settings)
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=())
     feed(db, sb.Chassis, OURS, name="hv1", hostname="h", encaps=())
@@ -51,8 +59,16 @@ def chassis(db: Engine, number: int, name: str, ip: str, *, type: str = "geneve"
 def tunnel(db: Engine, number: int, name: str, ip: str, ofport: int, *, state: str = "down") -> None:
     """Add a tunnel port to another host, whose BFD session is in `state`."""
     options = {"csum": "true", "key": "flow", "local_ip": "192.0.2.1", "remote_ip": ip}
-    feed(db, vswitch.Interface, uuid(number + 1), name=f"ovn-{name}-0", type="geneve", ofport=ofport, options=options,
-         bfd_status={"state": state})  # fmt: skip
+    feed(
+        db,
+        vswitch.Interface,
+        uuid(number + 1),
+        name=f"ovn-{name}-0",
+        type="geneve",
+        ofport=ofport,
+        options=options,
+        bfd_status={"state": state},
+    )
     key = {"ovn-chassis-id": f"{name}@{ip}%192.0.2.1"}
     feed(db, vswitch.Port, uuid(number), name=f"ovn-{name}-0", interfaces=(uuid(number + 1),), external_ids=key)
     bridge = db.get(vswitch.Bridge, BRIDGE)

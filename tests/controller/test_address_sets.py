@@ -1,4 +1,6 @@
-"""Tests that flows with address sets match the right packets, and that adding a member costs the same in a set of any size."""
+"""Tests that flows with address sets match the right packets, and that adding a member costs the same in a set of any
+size.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,9 @@ MATCHES = {
     "ip4.src == $a && ip4.src == $b": lambda a, b, src, dst: src in a & b,
     "ip4.src == $a && ip4.src_mcast": lambda a, b, src, dst: src in a & {"224.0.0.1"},
     "ip4.src == $a && ip4.dst == $b && tcp.dst == {80, 443}": lambda a, b, src, dst: src in a and dst in b,
-    "(ip4.src == $a || ip4.dst == $b) && tcp.dst == {80, 443} && tcp.src == {1, 7}": lambda a, b, src, dst: src in a or dst in b,
+    "(ip4.src == $a || ip4.dst == $b) && tcp.dst == {80, 443} && tcp.src == {1, 7}": lambda a, b, src, dst: (
+        src in a or dst in b
+    ),
     "(ip4.src == $a || udp) && ip4.dst == $b": lambda a, b, src, dst: src in a and dst in b,
 }
 
@@ -39,7 +43,15 @@ def network(match, grouped=False):
     db = host()
     feed(db, sb.DatapathBinding, uuid(1), tunnel_key=7)
     feed(db, sb.LogicalDPGroup, uuid(2), datapaths=(uuid(1),))
-    feed(db, sb.PortBinding, uuid(3), logical_port="p", type="l3gateway", datapath=uuid(1), options={"l3gateway-chassis": "hv1"})
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(3),
+        logical_port="p",
+        type="l3gateway",
+        datapath=uuid(1),
+        options={"l3gateway-chassis": "hv1"},
+    )
     where = {"logical_dp_group": uuid(2)} if grouped else {"logical_datapath": uuid(1)}
     feed(db, sb.LogicalFlow, uuid(4), pipeline="ingress", priority=PRIORITY, match=match, actions="next;", **where)
     return db
@@ -52,10 +64,17 @@ def give(db, name, members):
 def selects(flows, packet):
     """Whether a bridge with these OpenFlow flows would match the packet, directly or through a complete conjunction."""
     slots = {at: value for at, value, _ in Match.of(packet).terms}
-    met = {action for terms, actions in flows if all(slots.get(at, 0) & mask == value for at, value, mask in terms) for action in actions}
+    met = {
+        action
+        for terms, actions in flows
+        if all(slots.get(at, 0) & mask == value for at, value, mask in terms)
+        for action in actions
+    }
     parts = [action for action in met if isinstance(action, Conjunction)]
     whole = {part.conj_id for part in parts if sum(other.conj_id == part.conj_id for other in parts) == part.clauses}
-    return len(parts) < len(met) or ("conj_id" not in packet and any(selects(flows, packet | {"conj_id": each}) for each in whole))
+    return len(parts) < len(met) or (
+        "conj_id" not in packet and any(selects(flows, packet | {"conj_id": each}) for each in whole)
+    )
 
 
 @pytest.mark.parametrize("grouped", [False, True])
@@ -69,9 +88,17 @@ def test_openflow_flows_match_exactly_the_current_members_of_their_address_sets(
         for name in "ab":
             members = draw.sample(MEMBERS, draw.randint(0, 5))
             give(db, name, members)
-            sets.append({ip for ip in ADDRESSES if any(ip_address(ip) in ip_network(each) for each in members if each != "nonsense")})
+            sets.append(
+                {
+                    ip
+                    for ip in ADDRESSES
+                    if any(ip_address(ip) in ip_network(each) for each in members if each != "nonsense")
+                }
+            )
         update(desired, *take_rules(db))
-        flows = [(key.match.terms, content.actions) for key, content in contents_of(desired) if key.priority == PRIORITY]
+        flows = [
+            (key.match.terms, content.actions) for key, content in contents_of(desired) if key.priority == PRIORITY
+        ]
         for src, dst in product(ADDRESSES, repeat=2):
             packet = {"metadata": 7, "eth_type": 0x800, "ip_proto": 6, "tcp_src": 1, "tcp_dst": 80}
             packet |= {"ip_src": int(ip_address(src)), "ip_dst": int(ip_address(dst))}
@@ -87,7 +114,9 @@ def test_flows_are_removed_when_their_address_set_changes_from_ipv4_to_ipv6():
     assert (gained, set(lost), len(flows)) == ((), flows, len(ADDRESSES))
 
 
-@pytest.mark.parametrize(("field", "form"), [("ip4.src", "10.0.0.{}"), ("ip6.dst", "fd00::{}/128"), ("eth.src", "02:00:00:00:00:{:02x}")])
+@pytest.mark.parametrize(
+    ("field", "form"), [("ip4.src", "10.0.0.{}"), ("ip6.dst", "fd00::{}/128"), ("eth.src", "02:00:00:00:00:{:02x}")]
+)
 def test_new_address_set_member_adds_one_flow_without_recompiling_the_set(field, form):
     db = network(f"{field} == $a && reg0 == {{80, 443}}")
     give(db, "a", map(form.format, range(200)))

@@ -87,7 +87,9 @@ def test_openflow_flows_match_those_of_upstream_ovn_controller(network: Network)
         build(made, network)
         recordings = {host: made.record(host) for host in HOSTS}
         if network.neighbors:
-            recordings = {host: recording | {"neighbors": neighbors_of(recording)} for host, recording in recordings.items()}
+            recordings = {
+                host: recording | {"neighbors": neighbors_of(recording)} for host, recording in recordings.items()
+            }
     for host, recording in recordings.items():
         if "PYOVN_RECORD" in os.environ:
             write(RECORDED / f"{network.name}-{host}.json.gz", recording)

@@ -46,7 +46,9 @@ def port(db: Engine, **columns: object) -> None:
     ],
     ids=str,
 )
-def test_whether_a_port_is_local_depends_on_its_type_and_requested_chassis(columns: dict[str, object], here: bool) -> None:
+def test_whether_a_port_is_local_depends_on_its_type_and_requested_chassis(
+    columns: dict[str, object], here: bool
+) -> None:
     db = host()
     plugged(db, "p")
     feed(db, sb.HAChassis, uuid(7), chassis=OURS, priority=1)
@@ -72,7 +74,9 @@ def test_localport_does_not_make_its_switch_local() -> None:
     assert not is_seed(db, PORT)
 
 
-@pytest.mark.parametrize(("version", "here"), [({}, False), ({"iface-id-ver": "1"}, False), ({"iface-id-ver": "2"}, True)])
+@pytest.mark.parametrize(
+    ("version", "here"), [({}, False), ({"iface-id-ver": "1"}, False), ({"iface-id-ver": "2"}, True)]
+)
 def test_interface_must_have_the_iface_id_ver_of_the_port(version: dict[str, str], here: bool) -> None:
     db = host()
     plugged(db, "p")
@@ -122,7 +126,9 @@ def test_claim_of_a_port_bound_to_another_chassis_is_marked_as_a_takeover() -> N
 
 
 def test_releasing_a_virtual_port_clears_its_virtual_parent() -> None:
-    """Otherwise the port would be claimed again together with its parent, although another VM may have its address by then."""
+    """Otherwise the port would be claimed again together with its parent, although another VM may have its address by
+    then.
+    """
     db = host()
     port(db, type="virtual", virtual_parent="parent", chassis=OURS, up=True)
     (binding,) = db.items(UNBOUND)
@@ -143,10 +149,17 @@ def test_port_without_an_interface_is_released() -> None:
 
 @pytest.mark.parametrize(
     ("asked", "number"),
-    [({"encap-ip": "192.0.2.7"}, 0x21), ({"encap-ip": "192.0.2.8"}, 0x23), ({"encap-ip": "192.0.2.9"}, None), ({}, 0x23)],
+    [
+        ({"encap-ip": "192.0.2.7"}, 0x21),
+        ({"encap-ip": "192.0.2.8"}, 0x23),
+        ({"encap-ip": "192.0.2.9"}, None),
+        ({}, 0x23),
+    ],
     ids=str,
 )
-def test_encap_ip_of_the_interface_selects_the_encap_of_its_port_binding(asked: dict[str, str], number: int | None) -> None:
+def test_encap_ip_of_the_interface_selects_the_encap_of_its_port_binding(
+    asked: dict[str, str], number: int | None
+) -> None:
     db = host()
     feed(db, sb.Encap, uuid(0x21), type="geneve", ip="192.0.2.7", chassis_name="hv1")
     feed(db, sb.Encap, uuid(0x22), type="vxlan", ip="192.0.2.8", chassis_name="hv1", options={"is_default": "true"})

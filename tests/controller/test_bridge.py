@@ -59,7 +59,10 @@ def test_existing_integration_bridge_gets_fail_mode_secure():
 def test_flow_restore_wait_of_an_older_release_is_cleared():
     host = Host()
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
-    columns = {"external_ids": {**row.external_ids, "ovn-managed-flow-restore-wait": "true"}, "other_config": {"flow-restore-wait": "true"}}
+    columns = {
+        "external_ids": {**row.external_ids, "ovn-managed-flow-restore-wait": "true"},
+        "other_config": {"flow-restore-wait": "true"},
+    }
     host.configure(Update(vswitch.OpenvSwitch, by_uuid(row.uuid), columns))
     host.run()
     (row,) = host.ovs.rows(vswitch.OpenvSwitch).values()
@@ -100,7 +103,9 @@ def test_networks_stay_isolated_when_fail_mode_is_cleared(command):
     assert net.must("n1", "ovs-vsctl get-fail-mode br-int") == "secure\n"
 
 
-@pytest.mark.parametrize("remake", ["del-br br-int", "del-br br-int -- add-br br-int", "set open . external_ids:ovn-bridge=br-new"])
+@pytest.mark.parametrize(
+    "remake", ["del-br br-int", "del-br br-int -- add-br br-int", "set open . external_ids:ovn-bridge=br-new"]
+)
 def test_ports_come_up_after_the_integration_bridge_is_recreated_or_renamed(remake):
     net = apart()
     net.must("n1", f"ovs-vsctl {remake}")
@@ -108,7 +113,11 @@ def test_ports_come_up_after_the_integration_bridge_is_recreated_or_renamed(rema
     bridge = "br-new" if "br-new" in remake else "br-int"
     for number, mac in ((3, "02:00:00:00:00:03"), (4, "02:00:00:00:00:04")):
         net.must("n1", f"ovn-nbctl lsp-add net1 p{number} -- lsp-set-addresses p{number} '{mac} 10.0.0.{number}'")
-        net.must("n1", f"ovs-vsctl add-port {bridge} vm{number} -- set interface vm{number} type=internal external_ids:iface-id=p{number}")
+        net.must(
+            "n1",
+            f"ovs-vsctl add-port {bridge} vm{number} "
+            f"-- set interface vm{number} type=internal external_ids:iface-id=p{number}",
+        )
         net.must("n1", f"ip link set vm{number} address {mac} up; ip addr add 10.0.0.{number}/24 dev vm{number}")
     net.must("n1", "ovn-nbctl --wait=hv sync")
     assert net.must("n1", "ovn-nbctl lsp-get-up p3") == "up\n"

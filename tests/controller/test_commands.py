@@ -24,7 +24,9 @@ def running() -> Host:
     host = Host()
     host.run()
     host.network(
-        Insert(sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "ls", "logical-switch": "x"}}, uuid_name="d"),
+        Insert(
+            sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "ls", "logical-switch": "x"}}, uuid_name="d"
+        ),
         Insert(sb.PortBinding, {"logical_port": "p1", "datapath": Named("d"), "tunnel_key": 1}),
     )
     host.plug("tap1", "p1", 5)
@@ -54,7 +56,9 @@ def test_conjunction_ids_are_listed_by_flow() -> None:
     host = running()
     datapath = next(iter(host.sb.rows(sb.DatapathBinding)))
     flow = {"logical_datapath": datapath, "pipeline": "ingress", "table_id": 3, "priority": 7, "actions": "next;"}
-    done = host.network(Insert(sb.LogicalFlow, {**flow, "match": "ip4.src == {10.0.0.1, 10.0.0.2} && ip4.dst == {10.0.1.1, 10.0.1.2}"}))
+    done = host.network(
+        Insert(sb.LogicalFlow, {**flow, "match": "ip4.src == {10.0.0.1, 10.0.0.2} && ip4.dst == {10.0.1.1, 10.0.1.2}"})
+    )
     host.run()
     answer = asked(host, []).call("debug/dump-lflow-conj-ids", [])
     assert f"lflow: {done.results[0].uuid}, dp: {datapath}, start: " in str(answer)

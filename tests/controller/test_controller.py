@@ -1,4 +1,6 @@
-"""Tests ovn-controller as a state machine: the rows that it writes, their timing, and the OpenFlow messages that it sends."""
+"""Tests ovn-controller as a state machine: the rows that it writes, their timing, and the OpenFlow messages that it
+sends.
+"""
 
 from __future__ import annotations
 
@@ -37,8 +39,13 @@ from tests.controller.pinctrl.test_dispatch import OFFER, packet
 def network(host: Host, ports: int = 1) -> list[str]:
     """Create a switch with `ports` ports p1, p2, …, as ovn-northd would. Returns the ports' UUIDs."""
     done = host.network(
-        Insert(sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "ls", "logical-switch": "x"}}, uuid_name="d"),
-        *(Insert(sb.PortBinding, {"logical_port": f"p{n}", "datapath": Named("d"), "tunnel_key": n}) for n in range(1, ports + 1)),
+        Insert(
+            sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "ls", "logical-switch": "x"}}, uuid_name="d"
+        ),
+        *(
+            Insert(sb.PortBinding, {"logical_port": f"p{n}", "datapath": Named("d"), "tunnel_key": n})
+            for n in range(1, ports + 1)
+        ),
     )
     return [str(result.uuid) for result in done.results[1:]]
 
@@ -72,7 +79,9 @@ def test_controller_creates_the_integration_bridge_and_its_chassis_row() -> None
 def test_host_without_a_system_id_creates_no_chassis_and_warns_once(caplog: pytest.LogCaptureFixture) -> None:
     host = Host()
     switch = next(iter(host.ovs.rows(vswitch.OpenvSwitch).values()))
-    host.configure(Mutate(vswitch.OpenvSwitch, by_uuid(switch.uuid), [Mutation("external_ids", "delete", {"system-id": "hv1"})]))
+    host.configure(
+        Mutate(vswitch.OpenvSwitch, by_uuid(switch.uuid), [Mutation("external_ids", "delete", {"system-id": "hv1"})])
+    )
     host.run(5)
     assert not host.sb.rows(sb.Chassis)
     assert caplog.messages.count("'system-id' in Open_vSwitch database is missing.") == 1
@@ -209,7 +218,9 @@ def test_ovn_match_northd_version_is_enforced(caplog, version):
     assert private(host).external_ids["ovn-problems"] == fact
     host.switch.channel.send(packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"later"))
     host.run()
-    assert [said.packet.data[58:62] for said in host.switch.heard if isinstance(said, Resume)] == [bytes((10, 0, 0, 11))]
+    assert [said.packet.data[58:62] for said in host.switch.heard if isinstance(said, Resume)] == [
+        bytes((10, 0, 0, 11))
+    ]
     host.network(Update(sb.SBGlobal, EVERY, {"options": {"northd_internal_version": version}}))
     host.run()
     assert port(host).chassis is not None
@@ -343,10 +354,18 @@ def test_connections_are_flushed_when_their_acl_id_or_backend_is_removed():
     datapath = next(iter(host.sb.rows(sb.DatapathBinding)))
     done = host.network(
         Insert(sb.ACLID, {"id": 3}),
-        Insert(sb.LoadBalancer, {"name": "lb", "vips": {"10.0.0.9:80": "10.0.0.1:8080,10.0.0.2:8080"}, "protocol": "tcp",
-                                 "options": {"ct_flush": "true"}, "datapaths": (datapath,)}),
+        Insert(
+            sb.LoadBalancer,
+            {
+                "name": "lb",
+                "vips": {"10.0.0.9:80": "10.0.0.1:8080,10.0.0.2:8080"},
+                "protocol": "tcp",
+                "options": {"ct_flush": "true"},
+                "datapaths": (datapath,),
+            },
+        ),
         Insert(sb.LoadBalancer, {"name": "kept", "vips": {"10.0.0.8": "10.0.0.1"}, "datapaths": (datapath,)}),
-    )  # fmt: skip
+    )
     host.run()
     assert not [message for message in host.switch.heard if isinstance(message, CtFlush)]
     acl, balancer, kept = (result.uuid for result in done.results)
@@ -371,9 +390,18 @@ def test_meter_changes_are_sent_to_the_switch():
     done = host.network(
         Insert(sb.MeterBand, {"action": "drop", "rate": 100, "burst_size": 0}, uuid_name="b"),
         Insert(sb.Meter, {"name": "limit", "unit": "pktps", "bands": (Named("b"),)}),
-        Insert(sb.LogicalFlow, {"logical_datapath": datapath, "pipeline": "ingress", "table_id": 3, "priority": 7, "match": "1",
-                                "actions": 'log(name="x", verdict=allow, meter="limit"); next;'}),
-    )  # fmt: skip
+        Insert(
+            sb.LogicalFlow,
+            {
+                "logical_datapath": datapath,
+                "pipeline": "ingress",
+                "table_id": 3,
+                "priority": 7,
+                "match": "1",
+                "actions": 'log(name="x", verdict=allow, meter="limit"); next;',
+            },
+        ),
+    )
     host.run()
     meters = [message for message in host.switch.heard if isinstance(message, MeterMod)]
     assert [(meter.command, [band.rate for band in meter.bands]) for meter in meters[1:]] == [(MeterCommand.ADD, [100])]
@@ -412,7 +440,11 @@ def test_tunnel_is_created_to_every_other_host() -> None:
     host = Host()
     host.run()
     host.network(
-        Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "options": {"csum": "true"}, "chassis_name": "hv2"}, uuid_name="e"),
+        Insert(
+            sb.Encap,
+            {"type": "geneve", "ip": "192.0.2.2", "options": {"csum": "true"}, "chassis_name": "hv2"},
+            uuid_name="e",
+        ),
         Insert(sb.Chassis, {"name": "hv2", "hostname": "h", "encaps": (Named("e"),)}),
     )
     host.run()
@@ -430,13 +462,21 @@ def test_cleanup_on_exit_removes_tunnels_and_keeps_patch_ports() -> None:
     host = Host()
     host.run()
     host.network(
-        Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "options": {"csum": "true"}, "chassis_name": "hv2"}, uuid_name="e"),
+        Insert(
+            sb.Encap,
+            {"type": "geneve", "ip": "192.0.2.2", "options": {"csum": "true"}, "chassis_name": "hv2"},
+            uuid_name="e",
+        ),
         Insert(sb.Chassis, {"name": "hv2", "hostname": "h", "encaps": (Named("e"),)}),
     )
     bridge = next(iter(host.ovs.find(vswitch.Bridge, "name", "br-int")))
     host.configure(
         Insert(vswitch.Interface, {"name": "patch", "type": "patch"}, uuid_name="i"),
-        Insert(vswitch.Port, {"name": "patch", "interfaces": (Named("i"),), "external_ids": {"ovn-localnet-port": "ln"}}, uuid_name="p"),
+        Insert(
+            vswitch.Port,
+            {"name": "patch", "interfaces": (Named("i"),), "external_ids": {"ovn-localnet-port": "ln"}},
+            uuid_name="p",
+        ),
         Mutate(vswitch.Bridge, by_uuid(bridge.uuid), [Mutation("ports", "insert", (Named("p"),))]),
     )
     host.agent.leave()
@@ -507,9 +547,17 @@ def test_backup_gateway_fails_over_and_back() -> None:
     host.run()
     ours = next(iter(host.sb.rows(sb.Chassis)))
     host.network(
-        Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "options": {"csum": "true"}, "chassis_name": "hv2"}, uuid_name="e"),
+        Insert(
+            sb.Encap,
+            {"type": "geneve", "ip": "192.0.2.2", "options": {"csum": "true"}, "chassis_name": "hv2"},
+            uuid_name="e",
+        ),
         Insert(sb.Chassis, {"name": "hv2", "hostname": "x", "encaps": (Named("e"),)}, uuid_name="c"),
-        Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.3", "options": {"csum": "true"}, "chassis_name": "hv3"}, uuid_name="e3"),
+        Insert(
+            sb.Encap,
+            {"type": "geneve", "ip": "192.0.2.3", "options": {"csum": "true"}, "chassis_name": "hv3"},
+            uuid_name="e3",
+        ),
         Insert(sb.Chassis, {"name": "hv3", "hostname": "y", "encaps": (Named("e3"),)}, uuid_name="c3"),
         Insert(sb.HAChassis, {"chassis": Named("c"), "priority": 20}, uuid_name="first"),
         Insert(sb.HAChassis, {"chassis": ours, "priority": 10}, uuid_name="second"),
@@ -518,10 +566,18 @@ def test_backup_gateway_fails_over_and_back() -> None:
             {"name": "cr", "ha_chassis": (Named("first"), Named("second")), "ref_chassis": (Named("c3"),)},
             uuid_name="g",
         ),
-        Insert(sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "r", "logical-router": "x"}}, uuid_name="d"),
+        Insert(
+            sb.DatapathBinding, {"tunnel_key": 7, "external_ids": {"name": "r", "logical-router": "x"}}, uuid_name="d"
+        ),
         Insert(
             sb.PortBinding,
-            {"logical_port": "cr", "type": "chassisredirect", "datapath": Named("d"), "tunnel_key": 1, "ha_chassis_group": Named("g")},
+            {
+                "logical_port": "cr",
+                "type": "chassisredirect",
+                "datapath": Named("d"),
+                "tunnel_key": 1,
+                "ha_chassis_group": Named("g"),
+            },
         ),
     )
     host.run()
@@ -540,7 +596,8 @@ def test_backup_gateway_fails_over_and_back() -> None:
     bfd(host, "up")
     host.run(3)
     assert gateway(host).chassis is None
-    # A gateway whose ovs-vswitchd has died releases its port, although the last reported BFD states would let it stay active.
+    # A gateway whose ovs-vswitchd has died releases its port, although the last reported BFD states would let it stay
+    # active.
     bfd(host, "down")
     host.run(3)
     assert gateway(host).chassis == ours

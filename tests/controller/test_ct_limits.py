@@ -8,7 +8,10 @@ from tests.controller.host import Host
 
 
 def running(limit_of_switch):
-    """A host with the port p1 of a switch that has these `external_ids`. Also returns the UUIDs of the switch and the port."""
+    """A host with the port p1 of a switch that has these `external_ids`.
+
+    Also returns the UUIDs of the switch and the port.
+    """
     host = Host()
     host.run()
     ids = {"name": "ls", "logical-switch": "x", **limit_of_switch}
@@ -22,13 +25,15 @@ def running(limit_of_switch):
 
 
 def limits(host):
-    """The connection limits in the integration bridge's Datapath row, keyed by the zone's port or datapath, or by the zone number if it
-    has none.
+    """The connection limits in the integration bridge's Datapath row, keyed by the zone's port or datapath, or by the
+    zone number if it has none.
     """
     (switch,) = host.ovs.rows(vswitch.OpenvSwitch).values()
     datapath = host.ovs.rows(vswitch.Datapath)[switch.datapaths["system"]]
     zones = {number: name for name, number in host.agent.zones.of.items()}
-    return {zones.get(number, number): host.ovs.rows(vswitch.CTZone)[ref].limit for number, ref in datapath.ct_zones.items()}
+    return {
+        zones.get(number, number): host.ovs.rows(vswitch.CTZone)[ref].limit for number, ref in datapath.ct_zones.items()
+    }
 
 
 def test_port_uses_its_own_ct_zone_limit_or_else_that_of_its_switch():
@@ -54,9 +59,10 @@ def test_ct_zone_rows_of_an_administrator_are_kept():
         Insert(vswitch.CTZone, {"timeout_policy": Named("t"), "limit": 9}, uuid_name="ours"),
         Insert(vswitch.CTZone, {"limit": 9}, uuid_name="theirs"),
         Mutate(
-            vswitch.Datapath, by_uuid(switch.datapaths["system"]),
+            vswitch.Datapath,
+            by_uuid(switch.datapaths["system"]),
             [Mutation("ct_zones", "insert", {ours: Named("ours"), 77: Named("theirs")})],
         ),
-    )  # fmt: skip
+    )
     host.run()
     assert limits(host) == {"p1": None, 77: 9}

@@ -17,7 +17,8 @@ from tests.controller.rows import BRIDGE, OURS, feed, host, uuid
         ({"a": 2}, {"a": None, "b": None}, (1, 9), {"a": 2, "b": 1}),
         ({"a": 1, "c": 3}, {"a": None, "b": None, "c": None, "d": None}, (1, 9), {"a": 1, "b": 2, "c": 3, "d": 4}),
         ({"a": 1, "gone": 2}, {"a": None, "b": None}, (1, 9), {"a": 1, "b": 2}),
-        # A requested zone is taken from the port or datapath that has it now. Several routers may request the same zone.
+        # A requested zone is taken from the port or datapath that has it now. Several routers may request the same
+        # zone.
         ({"a": 1}, {"a": None, "r": 1}, (1, 9), {"a": 2, "r": 1}),
         ({}, {"a": None, "r": 0, "s": 0}, (1, 9), {"a": 1, "r": 0, "s": 0}),
         # A router that no longer requests its zone keeps it, unless the zone is outside the range.
@@ -40,7 +41,8 @@ def test_conntrack_zones_are_assigned_within_the_configured_range(held, users, s
         ({"a": 1}, {"b": 1}, {1}),
         ({"a": 1, "r": 7, "s": 7, "t": 0}, {"r": 7}, {1}),
         ({"a": 1}, {"a": 1}, set()),
-        # Zone 0 has the host's own connections and is not flushed. Nor is a zone that a router keeps when another one requests it too.
+        # Zone 0 has the host's own connections and is not flushed. Nor is a zone that a router keeps when another one
+        # requests it too.
         ({}, {"r": 0}, set()),
         ({"r": 7}, {"r": 7, "s": 7}, set()),
     ],
@@ -62,9 +64,16 @@ def test_conntrack_zones_are_restored_from_external_ids(external_ids, zones):
 
 @pytest.mark.parametrize(
     ("said", "span", "complaints"),
-    [("10-30", (10, 30), 0), ("10", (10, 65535), 0), ("0-5", (1, 65535), 1), ("9-5", (1, 65535), 1), ("a-b", (1, 65535), 1),
-     ("1-65536", (1, 65535), 1), ("", (1, 65535), 0)],
-)  # fmt: skip
+    [
+        ("10-30", (10, 30), 0),
+        ("10", (10, 65535), 0),
+        ("0-5", (1, 65535), 1),
+        ("9-5", (1, 65535), 1),
+        ("a-b", (1, 65535), 1),
+        ("1-65536", (1, 65535), 1),
+        ("", (1, 65535), 0),
+    ],
+)
 def test_invalid_zone_range_is_logged(said, span, complaints, caplog):
     assert zone_range(host(ct_zone_range=said)) == span
     assert len(caplog.messages) == complaints
@@ -87,8 +96,17 @@ def test_gateway_router_gets_its_requested_zone_and_uuid_based_zone_keys_are_res
     db = host()
     router = uuid(0x20)
     feed(db, sb.DatapathBinding, router, tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": "0"})
-    feed(db, sb.PortBinding, uuid(0x21), logical_port="lrp", datapath=router, type="l3gateway", options={"l3gateway-chassis": "hv1"},
-         chassis=OURS, tunnel_key=1)  # fmt: skip
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0x21),
+        logical_port="lrp",
+        datapath=router,
+        type="l3gateway",
+        options={"l3gateway-chassis": "hv1"},
+        chassis=OURS,
+        tunnel_key=1,
+    )
     zones = CtZones(db)
     zones.restore({f"ct-zone-{router}_dnat": "9", "ct-zone-lrp": "3"})
     assert zones.follow(0.0) == set()
@@ -100,14 +118,25 @@ def test_gateway_router_gets_its_requested_zone_and_uuid_based_zone_keys_are_res
     assert User("lr_snat", 9) in db.items(USERS)
 
 
-@pytest.mark.parametrize(("version", "zone", "lines"), [("<built-in>", "0", 1), ("<unknown>", "0", 0), ("<built-in>", "9", 0)])
+@pytest.mark.parametrize(
+    ("version", "zone", "lines"), [("<built-in>", "0", 1), ("<unknown>", "0", 0), ("<built-in>", "9", 0)]
+)
 def test_snat_ct_zone_0_without_the_kernel_module_is_logged_once(caplog, version, zone, lines):
     caplog.set_level("INFO", "ct_zone")
     db = host()
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_version=version)
     feed(db, sb.DatapathBinding, uuid(0x20), tunnel_key=1, external_ids={"name": "lr", "snat-ct-zone": zone})
-    feed(db, sb.PortBinding, uuid(0x21), logical_port="lrp", datapath=uuid(0x20), type="l3gateway", options={"l3gateway-chassis": "hv1"},
-         chassis=OURS, tunnel_key=1)  # fmt: skip
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0x21),
+        logical_port="lrp",
+        datapath=uuid(0x20),
+        type="l3gateway",
+        options={"l3gateway-chassis": "hv1"},
+        chassis=OURS,
+        tunnel_key=1,
+    )
     zones = CtZones(db)
     for _ in range(2):
         zones.follow(0.0)

@@ -47,8 +47,12 @@ def test_tunnel_interface_gets_the_csum_key_ip_and_tos_options() -> None:
     chassis(db, 0x10, "hv2", "192.0.2.2")
     (wanted,) = db.items(MISSING)
     assert dict(wanted.options) == {
-        "csum": "true", "key": "flow", "local_ip": "192.0.2.1", "remote_ip": "192.0.2.2", "tos": "inherit",
-    }  # fmt: skip
+        "csum": "true",
+        "key": "flow",
+        "local_ip": "192.0.2.1",
+        "remote_ip": "192.0.2.2",
+        "tos": "inherit",
+    }
 
 
 def test_up_to_date_tunnel_is_not_modified() -> None:
@@ -76,7 +80,14 @@ def test_a_tunnel_that_an_older_release_made_is_renamed_and_kept() -> None:
     tunnel(db, 0x20, "hv2", "192.0.2.2", 5)
     port = db.get(vswitch.Port, uuid(0x20))
     assert port is not None
-    feed(db, vswitch.Port, port.uuid, name=port.name, interfaces=port.interfaces, external_ids={"ovn-chassis-id": "hv2@192.0.2.2"})
+    feed(
+        db,
+        vswitch.Port,
+        port.uuid,
+        name=port.name,
+        interfaces=port.interfaces,
+        external_ids={"ovn-chassis-id": "hv2@192.0.2.2"},
+    )
     (change,) = tunnel_operations(db)
     assert isinstance(change, Mutate)
     assert change.mutations[-1].value == {"ovn-chassis-id": "hv2@192.0.2.2%192.0.2.1"}
@@ -88,8 +99,9 @@ def test_ipsec_tunnels_have_the_options_for_the_ike_daemon() -> None:
     feed(db, sb.SBGlobal, uuid(0x30), ipsec=True, options={"ipsec_forceencaps": "true", "ipsec_encapsulation": "false"})
     (wanted,) = db.items(MISSING)
     assert {key: value for key, value in wanted.options if key not in ("csum", "key", "local_ip", "remote_ip")} == {
-        "remote_name": "hv2", "ipsec_forceencaps": "yes",
-    }  # fmt: skip
+        "remote_name": "hv2",
+        "ipsec_forceencaps": "yes",
+    }
 
 
 def test_tunnel_to_a_vtep_gets_is_vtep_and_keeps_its_other_config_keys() -> None:
@@ -117,4 +129,6 @@ def test_tunnels_are_removed_from_the_former_integration_bridge(name: str, stays
     feed(db, vswitch.Port, uuid(8), name=name, external_ids={"ovn-chassis-id": "hv3@192.0.2.3%192.0.2.1"})
     feed(db, vswitch.Bridge, uuid(9), name="br-old", ports=(uuid(8),))
     gone = [each for each in tunnel_operations(db) if isinstance(each, Mutate)]
-    assert gone == ([] if stays else [Mutate(vswitch.Bridge, by_uuid(uuid(9)), [Mutation("ports", "delete", (uuid(8),))])])
+    assert gone == (
+        [] if stays else [Mutate(vswitch.Bridge, by_uuid(uuid(9)), [Mutation("ports", "delete", (uuid(8),))])]
+    )

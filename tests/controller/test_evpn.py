@@ -23,19 +23,40 @@ MAC = "02:00:00:00:00:02"
 def tunnel(db: Engine, number: int, udp_port: int, ofport: int) -> None:
     """Add an EVPN tunnel port like the ones that ovn-controller creates."""
     options = {"dst_port": str(udp_port), "key": "flow", "local_ip": "flow", "remote_ip": "flow"}
-    feed(db, vswitch.Interface, uuid(number + 1), name=f"ovn-evpn-{udp_port}", type="vxlan", ofport=ofport, options=options)
+    feed(
+        db,
+        vswitch.Interface,
+        uuid(number + 1),
+        name=f"ovn-evpn-{udp_port}",
+        type="vxlan",
+        ofport=ofport,
+        options=options,
+    )
     mark = {"ovn-evpn-tunnel": "true"}
     feed(db, vswitch.Port, uuid(number), name=f"ovn-evpn-{udp_port}", interfaces=(uuid(number + 1),), external_ids=mark)
     bridge = db.get(vswitch.Bridge, BRIDGE)
     assert bridge is not None
-    feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=tuple(sorted({*bridge.ports, uuid(number)})))
+    feed(
+        db,
+        vswitch.Bridge,
+        BRIDGE,
+        name="br-int",
+        datapath_type="system",
+        ports=tuple(sorted({*bridge.ports, uuid(number)})),
+    )
 
 
 def fabric(**settings: str) -> Engine:
     """A host with a switch of VNI 10, and a tunnel port."""
     db = host(ovn_evpn_vxlan_ports="4789", **settings)
     names = {f"dynamic-routing-{use}-ifname": f"{use}-10" for use in ("bridge", "vxlan", "advertise")}
-    feed(db, sb.DatapathBinding, SWITCH, tunnel_key=7, external_ids={"logical-switch": uuid(1), "dynamic-routing-vni": "10", **names})
+    feed(
+        db,
+        sb.DatapathBinding,
+        SWITCH,
+        tunnel_key=7,
+        external_ids={"logical-switch": uuid(1), "dynamic-routing-vni": "10", **names},
+    )
     feed(db, sb.PortBinding, uuid(0x51), datapath=SWITCH, tunnel_key=1, logical_port="vm")
     feed(db, vswitch.Interface, uuid(0x61), name="vm", ofport=9, external_ids={"iface-id": "vm"})
     feed(db, vswitch.Port, uuid(0x60), name="vm", interfaces=(uuid(0x61),))
@@ -72,7 +93,9 @@ def test_per_vni_local_ip_overrides_the_default() -> None:
     assert [local_address(db, vni, 4) for vni in (10, 11)] == [0xC0000202, 0xC0000201]
     assert local_address(db, 10, 6) == 0xFD << 120 | 1
     wrong = [problem.text for problem in db.take(PROBLEMS).gained if "ovn-evpn-local-ip" in problem.text]
-    assert sorted(wrong) == [f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP" for text in ("16777216-192.0.2.3", "nonsense")]
+    assert sorted(wrong) == [
+        f"'{text}' in ovn-evpn-local-ip is neither IP nor VNI-IP" for text in ("16777216-192.0.2.3", "nonsense")
+    ]
 
 
 def test_remote_vtep_keeps_its_binding_key_and_freed_keys_are_reused() -> None:
@@ -99,7 +122,11 @@ def test_local_ports_get_one_copy_of_a_broadcast_to_vteps_of_both_ip_versions() 
     receive(db, "192.0.2.10", "192.0.2.11", "fd00::10")
     PortKeys(db).follow()
     rules = list(broadcast_rules(db, 10))
-    assert [{field.name: value for field, (value, _) in rule.match.items()}["reg15"] for rule in rules] == [0x8000, 0x8001, 0x8004]
+    assert [{field.name: value for field, (value, _) in rule.match.items()}["reg15"] for rule in rules] == [
+        0x8000,
+        0x8001,
+        0x8004,
+    ]
     (actions,) = {format_actions(rule.actions) for rule in rules}
     assert actions == (
         "set_field:0xa/0xffffff->tun_id,set_field:192.0.2.1->tun_src,set_field:192.0.2.10->tun_dst,output:3,"
@@ -143,7 +170,9 @@ def test_evpn_commands_list_remote_vteps_bindings_macs_and_ips() -> None:
     db.feed([Fact(Neighbor, "address", None, address)])
     PortKeys(db).follow()
     assert dumps.remote_vteps(db) == "IP: 192.0.2.10, port: 4789, vni: 10\n"
-    shown = [dump(db).partition(", ")[2] for dump in (dumps.vtep_bindings, dumps.multicast_groups, dumps.macs, dumps.ips)]
+    shown = [
+        dump(db).partition(", ")[2] for dump in (dumps.vtep_bindings, dumps.multicast_groups, dumps.macs, dumps.ips)
+    ]
     assert shown == [
         "Remote IP: 192.0.2.10, vni: 10, binding_key: 0x80000001, tunnel_ofport: 3, dp_key: 7\n",
         "Remote IPs: 192.0.2.10, vni: 10\n",

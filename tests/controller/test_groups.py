@@ -21,7 +21,9 @@ def test_same_meter_name_gets_the_same_id() -> None:
     assert allocators.meters.things == {1: "a", 2: "b"}
 
 
-@pytest.mark.parametrize(("hash_fields", "method", "terms"), [("", "dp_hash", 0), ("ip_src,tcp_dst,udp_dst,sctp_dst", "hash", 4)])
+@pytest.mark.parametrize(
+    ("hash_fields", "method", "terms"), [("", "dp_hash", 0), ("ip_src,tcp_dst,udp_dst,sctp_dst", "hash", 4)]
+)
 def test_select_group_has_the_expected_buckets(hash_fields: str, method: str, terms: int) -> None:
     allocators = Allocators()
     spec = GroupSpec((Bucket((resubmit(9),), 50, 3),), hash_fields)
@@ -43,7 +45,9 @@ def test_meter_gets_the_unit_and_bands_of_its_southbound_row() -> None:
 def test_meter_gets_the_rate_and_burst_of_a_set_meter_action() -> None:
     db = host()
     allocators = Allocators()
-    made = meter_mod(db, allocators, number_of(allocators.meters, "__string: kbps burst stats bands=type=drop rate=7 burst_size=3"))
+    made = meter_mod(
+        db, allocators, number_of(allocators.meters, "__string: kbps burst stats bands=type=drop rate=7 burst_size=3")
+    )
     assert made.flags == MeterFlag.KBPS | MeterFlag.BURST | MeterFlag.STATS
     assert [(band.rate, band.burst) for band in made.bands] == [(7, 3)]
 
@@ -53,5 +57,9 @@ def test_large_group_is_sent_as_an_add_followed_by_insert_bucket_messages() -> N
     buckets = tuple(Bucket(bucket_id=number, weight=100, actions=(resubmit(9),) * 8) for number in range(600))
     group = group_mod(allocators, number_of(allocators.groups, GroupSpec(buckets=buckets, hash_fields="")))
     parts = [decode(encode(part, OF15, 1))[2] for part in in_parts(group)]
-    assert [part.command for part in parts] == [GroupCommand.ADD, GroupCommand.INSERT_BUCKET, GroupCommand.INSERT_BUCKET]
+    assert [part.command for part in parts] == [
+        GroupCommand.ADD,
+        GroupCommand.INSERT_BUCKET,
+        GroupCommand.INSERT_BUCKET,
+    ]
     assert [bucket.bucket_id for part in parts for bucket in part.buckets] == list(range(600))

@@ -53,7 +53,9 @@ def peers(state: str, third: str) -> Engine:
     ],
     ids=["alone", "first", "second", "second, first is dead", "first, second is dead", "cut off"],
 )
-def test_live_chassis_with_the_highest_priority_is_active(ours: int, theirs: int | None, second: str, third: str, led: bool) -> None:
+def test_live_chassis_with_the_highest_priority_is_active(
+    ours: int, theirs: int | None, second: str, third: str, led: bool
+) -> None:
     db = peers(second, third)
     group(db, ours, theirs, (uuid(0x20),))
     assert leads(db, GROUP) is led
@@ -73,7 +75,15 @@ def test_gateway_starts_bfd_only_after_its_router_rows_have_arrived() -> None:
     db.feed([Fact(Conditional, CONDITIONAL, None, Conditional())])
     group(db, 20, 10, (uuid(0x20),))
     assert bfd_operations(db) == []
-    feed(db, sb.PortBinding, uuid(0xD1), logical_port="cr", type="chassisredirect", datapath=router, ha_chassis_group=GROUP)
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0xD1),
+        logical_port="cr",
+        type="chassisredirect",
+        datapath=router,
+        ha_chassis_group=GROUP,
+    )
     assert bfd_operations(db) == []
     assert not db.items(AWAITING_FLOWS)
     db.feed([Fact(Copied, router, None, Copied(router))])
@@ -107,7 +117,11 @@ def returning_gateway(*, monitors_all: bool, is_bound: bool = False) -> Host:
     """A host that becomes the preferred gateway of a router, while its ovs-vswitchd confirms no flows."""
     gateway = Host()
     gateway.configure(
-        Mutate(vswitch.OpenvSwitch, EVERY, [Mutation("external_ids", "insert", {"ovn-monitor-all": str(monitors_all).lower()})])
+        Mutate(
+            vswitch.OpenvSwitch,
+            EVERY,
+            [Mutation("external_ids", "insert", {"ovn-monitor-all": str(monitors_all).lower()})],
+        )
     )
     gateway.run()
     ours = next(iter(gateway.sb.rows(sb.Chassis)))
@@ -123,7 +137,13 @@ def returning_gateway(*, monitors_all: bool, is_bound: bool = False) -> Host:
     gateway.configure(Update(vswitch.Interface, [Condition("type", "==", "geneve")], {"ofport": 7}))
     gateway.run()
     gateway.switch.answers = False
-    port = {"logical_port": "cr", "type": "chassisredirect", "datapath": Named("d"), "tunnel_key": 1, "ha_chassis_group": Named("g")}
+    port = {
+        "logical_port": "cr",
+        "type": "chassisredirect",
+        "datapath": Named("d"),
+        "tunnel_key": 1,
+        "ha_chassis_group": Named("g"),
+    }
     flow = {"logical_datapath": Named("d"), "pipeline": "ingress", "match": "1", "actions": "next;"}
     gateway.network(
         Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid_name="d"),
@@ -161,11 +181,27 @@ def test_returning_gateway_waits_for_its_flows_although_it_is_active_for_a_route
     other_group = uuid(0xE0)
     compute = uuid(0x20)
     group(db, 20, 10, (compute,))
-    feed(db, sb.PortBinding, uuid(0xD1), type="chassisredirect", datapath=router, ha_chassis_group=GROUP, chassis=uuid(0x10))
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0xD1),
+        type="chassisredirect",
+        datapath=router,
+        ha_chassis_group=GROUP,
+        chassis=uuid(0x10),
+    )
     feed_member(db, 0xE1, OURS, 20)
     feed(db, sb.HAChassis, uuid(0xE2), chassis=None, priority=10)
     feed(db, sb.HAChassisGroup, other_group, name="other", ha_chassis=(uuid(0xE1), uuid(0xE2)), ref_chassis=(compute,))
-    feed(db, sb.PortBinding, uuid(0xE3), type="chassisredirect", datapath=uuid(0xE4), ha_chassis_group=other_group, chassis=OURS)
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0xE3),
+        type="chassisredirect",
+        datapath=uuid(0xE4),
+        ha_chassis_group=other_group,
+        chassis=OURS,
+    )
     assert bfd_operations(db) == []
     db.feed([Fact(Ready, interface, None, Ready(0, NO_PORT)) for interface in db.items(AWAITING_FLOWS)])
     assert len(bfd_operations(db)) == 2
@@ -173,7 +209,13 @@ def test_returning_gateway_waits_for_its_flows_although_it_is_active_for_a_route
 
 def add_group(far: Far, name: str, peer: str, datapath: str | None) -> None:
     """Add an HA chassis group that lacks the host's Chassis row, and a gateway port on `datapath` if there is one."""
-    port = {"logical_port": f"cr-{name}", "type": "chassisredirect", "tunnel_key": 9, "ha_chassis_group": Named("g"), "chassis": peer}
+    port = {
+        "logical_port": f"cr-{name}",
+        "type": "chassisredirect",
+        "tunnel_key": 9,
+        "ha_chassis_group": Named("g"),
+        "chassis": peer,
+    }
     commit(
         far,
         Insert(sb.HAChassis, {"priority": 20}, uuid_name="a"),

@@ -1,5 +1,5 @@
-"""Tests that the rows of each local datapath always equal a recent state of the southbound database, while that changes in every round
-trip.
+"""Tests that the rows of each local datapath always equal a recent state of the southbound database, while that changes
+in every round trip.
 """
 
 import os
@@ -54,7 +54,9 @@ class Network:
         return self.random.sample(list(self.host.sb.rows(table).values()), min(1, len(self.host.sb.rows(table))))
 
     def place(self, number):
-        """The columns that put a flow on a datapath, an existing group or a new group, and the operations that create the new group."""
+        """The columns that put a flow on a datapath, an existing group or a new group, and the operations that create
+        the new group.
+        """
         datapaths = self.random.sample(sorted(self.keys), 2)
         old = self.any_of(sb.LogicalDPGroup)
         own, group = self.random.choice(
@@ -67,37 +69,71 @@ class Network:
         columns, operations = self.place(number)
         old = self.any_of(sb.AddressSet) if self.random.random() < 0.3 else []
         match = f"ip4.src == ${old[0].name if old else f's{number}'} && inport == @p{number}"
-        operations += [Insert(sb.PortGroup, {"name": f"{key}_p{number}", "ports": (f"vm{key}",)}) for key in self.keys.values()]
+        operations += [
+            Insert(sb.PortGroup, {"name": f"{key}_p{number}", "ports": (f"vm{key}",)}) for key in self.keys.values()
+        ]
         operations.append(Insert(sb.AddressSet, {"name": f"s{number}", "addresses": ("10.0.0.1",)}))
-        return [*operations, Insert(sb.LogicalFlow, {**columns, "pipeline": "ingress", "match": match, "actions": "drop;"})]
+        return [
+            *operations,
+            Insert(sb.LogicalFlow, {**columns, "pipeline": "ingress", "match": match, "actions": "drop;"}),
+        ]
 
     def move_flow(self, number):
         columns, operations = self.place(number)
-        return [*operations, *(Update(sb.LogicalFlow, by_uuid(row.uuid), columns) for row in self.any_of(sb.LogicalFlow))]
+        return [
+            *operations,
+            *(Update(sb.LogicalFlow, by_uuid(row.uuid), columns) for row in self.any_of(sb.LogicalFlow)),
+        ]
 
     def delete_flow(self, _):
         flows = self.any_of(sb.LogicalFlow)
-        names = [f"{key}_{name}" for row in flows for name in PORT_GROUP_NAMES.findall(row.match) for key in self.keys.values()]
+        names = [
+            f"{key}_{name}"
+            for row in flows
+            for name in PORT_GROUP_NAMES.findall(row.match)
+            for key in self.keys.values()
+        ]
         rows = [*flows, *(row for name in names for row in self.host.sb.find(sb.PortGroup, "name", name))]
         return [Delete(type(row), by_uuid(row.uuid)) for row in rows]
 
     def change_set(self, number):
-        return [Update(sb.AddressSet, by_uuid(row.uuid), {"addresses": (f"10.0.1.{number % 250}",)}) for row in self.any_of(sb.AddressSet)]
+        return [
+            Update(sb.AddressSet, by_uuid(row.uuid), {"addresses": (f"10.0.1.{number % 250}",)})
+            for row in self.any_of(sb.AddressSet)
+        ]
 
     def change_group(self, _):
         datapaths = tuple(sorted(self.random.sample(sorted(self.keys), 3)))
-        return [Update(sb.LogicalDPGroup, by_uuid(row.uuid), {"datapaths": datapaths}) for row in self.any_of(sb.LogicalDPGroup)]
+        return [
+            Update(sb.LogicalDPGroup, by_uuid(row.uuid), {"datapaths": datapaths})
+            for row in self.any_of(sb.LogicalDPGroup)
+        ]
 
     def add_port(self, number):
         return [
-            Insert(sb.PortBinding, {"logical_port": f"p{number}", "datapath": self.random.choice(sorted(self.keys)), "tunnel_key": number})
+            Insert(
+                sb.PortBinding,
+                {"logical_port": f"p{number}", "datapath": self.random.choice(sorted(self.keys)), "tunnel_key": number},
+            )
         ]
 
     def change(self):
-        kinds = (self.add_flow, self.add_flow, self.move_flow, self.delete_flow, self.change_set, self.change_group, self.add_port)
+        kinds = (
+            self.add_flow,
+            self.add_flow,
+            self.move_flow,
+            self.delete_flow,
+            self.change_set,
+            self.change_group,
+            self.add_port,
+        )
         commit(
             self.host,
-            *(operation for kind in self.random.sample(kinds, self.random.randrange(4)) for operation in kind(next(self.numbers))),
+            *(
+                operation
+                for kind in self.random.sample(kinds, self.random.randrange(4))
+                for operation in kind(next(self.numbers))
+            ),
         )
 
 
@@ -117,7 +153,9 @@ def test_rows_of_each_local_datapath_equal_a_recent_southbound_snapshot(seed, mo
         seen = {table: [db.get(table, ref) for ref in db.every(table)] for table in TABLES}
         for datapath in local_datapaths(db):
             key = network.keys[datapath]
-            assert state_of(seen, datapath, key) in (state_of(rows, datapath, key) for rows in reversed(history[-MAX_LAG:]))
+            assert state_of(seen, datapath, key) in (
+                state_of(rows, datapath, key) for rows in reversed(history[-MAX_LAG:])
+            )
             checked += 1
         network.change()
         history.append({table: list(host.sb.rows(table).values()) for table in TABLES})

@@ -9,7 +9,15 @@ import pytest
 
 from pyovn.controller import controller
 from pyovn.controller.facts import PROCESS, Fact, Process
-from pyovn.controller.host.settings import Encapsulation, bridge_mappings, bridge_name, chassis_name, encapsulations, is_true, setting
+from pyovn.controller.host.settings import (
+    Encapsulation,
+    bridge_mappings,
+    bridge_name,
+    chassis_name,
+    encapsulations,
+    is_true,
+    setting,
+)
 from pyovn.daemons.ovn_controller import interests
 from pyovn.logical.hosts import listed
 from pyovn.ovsdb.row import defaults_of, make
@@ -40,10 +48,20 @@ def test_setting_with_a_chassis_name_suffix_overrides_the_plain_setting() -> Non
 
 
 def test_chassis_gets_an_encap_for_each_combination_of_encap_type_and_encap_ip() -> None:
-    db = host({"system-id": "a", "ovn-encap-type": "geneve,vxlan,stt", "ovn-encap-ip": "192.0.2.1,192.0.2.2", "ovn-encap-csum": "false"})
+    db = host(
+        {
+            "system-id": "a",
+            "ovn-encap-type": "geneve,vxlan,stt",
+            "ovn-encap-ip": "192.0.2.1,192.0.2.2",
+            "ovn-encap-csum": "false",
+        }
+    )
     assert [(encap.type, encap.ip) for encap in encapsulations(db)] == [
-        ("geneve", "192.0.2.1"), ("geneve", "192.0.2.2"), ("vxlan", "192.0.2.1"), ("vxlan", "192.0.2.2"),
-    ]  # fmt: skip
+        ("geneve", "192.0.2.1"),
+        ("geneve", "192.0.2.2"),
+        ("vxlan", "192.0.2.1"),
+        ("vxlan", "192.0.2.2"),
+    ]
     assert encapsulations(db)[0] == Encapsulation("geneve", "192.0.2.1", (("csum", "false"),))
     assert encapsulations(host({"ovn-encap-type": "geneve"})) == ()
 

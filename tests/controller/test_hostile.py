@@ -1,5 +1,6 @@
-"""Fuzzes every column that ovn-controller reads, and its packet-ins. A bad value may affect only its own row; other ports must keep
-working.
+"""Fuzzes every column that ovn-controller reads, and its packet-ins.
+
+A bad value may affect only its own row; other ports must keep working.
 """
 
 from __future__ import annotations
@@ -45,8 +46,8 @@ PLUGGED = ("vm-0", "afar-0", "nf-in-0", "nf-out-0", "side-0")
 
 
 def southbound():
-    """The southbound database that ovn-northd compiles from a network with every kind of row, with the UUIDs rewritten to a server's
-    format.
+    """The southbound database that ovn-northd compiles from a network with every kind of row, with the UUIDs rewritten
+    to a server's format.
     """
     pair = Pair()
     pair.load([*shared(range(2)), *(row for number in range(2) for row in cell(number))])
@@ -85,16 +86,27 @@ def network():
 
 
 def add_rows_of_hosts(host):
-    """Add the rows that ovn-northd does not create: learned entries, a mirror, a queue, zone limits and a sample collector."""
+    """Add the rows that ovn-northd does not create: learned entries, a mirror, a queue, zone limits and a sample
+    collector.
+    """
     (port,) = host.sb.find(sb.PortBinding, "logical_port", "vm-0")
-    gateway = next(row for row in host.sb.rows(sb.PortBinding).values() if row.type == "l3gateway" and row.chassis and "/" in str(row.mac))
+    gateway = next(
+        row
+        for row in host.sb.rows(sb.PortBinding).values()
+        if row.type == "l3gateway" and row.chassis and "/" in str(row.mac)
+    )
     router = {"datapath": gateway.datapath}
     mac = {"mac": "02:00:00:00:00:09"}
     host.network(
         Insert(sb.MACBinding, {"logical_port": gateway.logical_port, "ip": "10.0.0.9", **router, **mac}),
         Insert(sb.ECMPNexthop, {"port": gateway.uuid, "nexthop": "10.0.0.9", **router, **mac}),
-        Insert(sb.FDB, {"dp_key": host.sb.rows(sb.DatapathBinding)[port.datapath].tunnel_key, "port_key": port.tunnel_key, **mac}),
-        Insert(sb.LearnedRoute, {"logical_port": gateway.uuid, "ip_prefix": "10.9.0.0/16", "nexthop": "10.0.0.9", **router}),
+        Insert(
+            sb.FDB,
+            {"dp_key": host.sb.rows(sb.DatapathBinding)[port.datapath].tunnel_key, "port_key": port.tunnel_key, **mac},
+        ),
+        Insert(
+            sb.LearnedRoute, {"logical_port": gateway.uuid, "ip_prefix": "10.9.0.0/16", "nexthop": "10.0.0.9", **router}
+        ),
         Insert(sb.IGMPGroup, {"address": "225.0.0.1", "datapath": port.datapath, "ports": (port.uuid,)}),
         Insert(sb.ControllerEvent, {"event_type": "empty_lb_backends"}),
         Insert(sb.ACLID, {"id": 7}),
@@ -119,10 +131,20 @@ SOURCE = "".join(path.read_text() for path in Path(controller.__path__[0]).rglob
 
 @cache
 def option_names():
-    """The keys of all settings classes that ovn-controller's source names, plus the `ipv6_ra_` keys that ovn-northd derives."""
-    declared = (settings for module in (nb_settings, sb_settings, vswitch_settings) for settings in settings_of(module).values())
+    """The keys of all settings classes that ovn-controller's source names, plus the `ipv6_ra_` keys that ovn-northd
+    derives.
+    """
+    declared = (
+        settings for module in (nb_settings, sb_settings, vswitch_settings) for settings in settings_of(module).values()
+    )
     keys = {str(key) for settings in declared if settings.__name__ in SOURCE for key in settings.every}
-    return sorted(keys | {f"ipv6_ra_{key}" for key in (*nb_settings.RouterAdvertisements.every, "prefixes", "prf", "src_addr", "src_eth")})
+    return sorted(
+        keys
+        | {
+            f"ipv6_ra_{key}"
+            for key in (*nb_settings.RouterAdvertisements.every, "prefixes", "prf", "src_addr", "src_eth")
+        }
+    )
 
 
 PART = re.compile(r'"[^"]*"|[\w.:/-]+')
@@ -143,10 +165,16 @@ def hostile_atom(base, was, random):
 
 
 def hostile_value(type_, was, random):
-    """A hostile value for a column. For a map, either one existing key gets a bad value, or many known keys are added with one."""
+    """A hostile value for a column.
+
+    For a map, either one existing key gets a bad value, or many known keys are added with one.
+    """
     if type_.value and was and random.random() < 0.6:
         key = random.choice(list(was))
-        return ["map", [*([k, v] for k, v in was.items() if k != key), [key, hostile_atom(type_.value, was[key], random)]]]
+        return [
+            "map",
+            [*([k, v] for k, v in was.items() if k != key), [key, hostile_atom(type_.value, was[key], random)]],
+        ]
     if type_.value:
         word = hostile_atom(type_.value, None, random)
         # Usually keep the existing values: if all keys were invalid, the first one that is read would hide the others.
@@ -159,23 +187,34 @@ def hostile_value(type_, was, random):
 
 
 def hostility(host, module, table, random):
-    """Put a hostile value into one column of one row, up to `TIMES` times. Yields after each change, and then restores the row."""
+    """Put a hostile value into one column of one row, up to `TIMES` times.
+
+    Yields after each change, and then restores the row.
+    """
     store, base = (host.sb, host.southbound) if module is sb else (host.ovs, host.switchdb)
-    columns = [column for column in table_schema(table).columns.values() if column.mutable and column.type.key.kind != "uuid"]
+    columns = [
+        column for column in table_schema(table).columns.values() if column.mutable and column.type.key.kind != "uuid"
+    ]
     assert store.rows(table), "the network has no such row"
     for _ in range(TIMES):
         rows = sorted(store.rows(table).values(), key=lambda row: row.uuid)
         if table is sb.LogicalFlow:
             rows = [row for row in rows if "(" in row.actions]
         if table is vswitch.Port:
-            # Leave these ports alone: ovn-controller deletes ports that get marked as its own, and other tests need them.
+            # Leave these ports alone: ovn-controller deletes ports that get marked as its own, and other tests need
+            # them.
             rows = [row for row in rows if row.name not in ("sane0", "if1", "eth0")]
         if not rows or not columns:
             return
         row, column = random.choice(rows), random.choice(columns)
         was = getattr(row, column.name)
         value = hostile_value(column.type, was, random)
-        update = {"op": "update", "table": table.__table__, "where": [["_uuid", "==", ["uuid", row.uuid]]], "row": {column.name: value}}
+        update = {
+            "op": "update",
+            "table": table.__table__,
+            "where": [["_uuid", "==", ["uuid", row.uuid]]],
+            "row": {column.name: value},
+        }
         if "error" not in transact_json(base, [update], elapsed_ms=0)[-1]:
             yield column.name, value
             if row.uuid in store.rows(table):
@@ -197,7 +236,10 @@ TABLES = [
 
 @pytest.mark.parametrize(("module", "table"), TABLES, ids=lambda value: getattr(value, "__table__", ""))
 def test_invalid_column_value_affects_only_its_own_row(module, table, host):
-    """`PYOVN_SEEDS` multiplies the number of attempts. The test also fails if any exception is logged; the `ear` fixture checks that."""
+    """`PYOVN_SEEDS` multiplies the number of attempts.
+
+    The test also fails if any exception is logged; the `ear` fixture checks that.
+    """
     for _ in hostility(host, module, table, Random(table.__table__)):
         host.run(0.5)
         for message in host.switch.heard:
@@ -213,19 +255,27 @@ def test_invalid_column_value_affects_only_its_own_row(module, table, host):
 
 DATAGRAMS = {
     67: bytes.fromhex("0101060012345678") + bytes(228) + COOKIE + b"\x35\1\1\xff",
-    547: bytes.fromhex("01123456" "0001000400030001" "0003000c") + bytes(12),
-    53: bytes.fromhex("123401000001000000000000" "0376306d00" "00010001"), 3784: bytes.fromhex("20400318") + bytes(20), 9: b"hello",
-}  # fmt: skip
+    547: bytes.fromhex("0112345600010004000300010003000c") + bytes(12),
+    53: bytes.fromhex("1234010000010000000000000376306d0000010001"),
+    3784: bytes.fromhex("20400318") + bytes(20),
+    9: b"hello",
+}
 MESSAGES = {
-    1: "0800000000000000", 2: "16000000e1000001", 6: "03e800500000006400000000" "5002040000000000", 58: "8700000000000000" + "fd" * 16,
-    132: "03e800500000000000000000" "01000014" + "07" * 16,
-}  # fmt: skip
+    1: "0800000000000000",
+    2: "16000000e1000001",
+    6: "03e8005000000064000000005002040000000000",
+    58: "8700000000000000" + "fd" * 16,
+    132: "03e80050000000000000000001000014" + "07" * 16,
+}
 MACS = bytes.fromhex("00000000000200000000004c")
 
 
 def sane_frames():
     """A valid frame of every kind that ovn-controller's packet-in handlers parse, over IPv4 and IPv6."""
-    heads = {port: b"\x03\xe8" + port.to_bytes(2, "big") + (8 + len(data)).to_bytes(2, "big") for port, data in DATAGRAMS.items()}
+    heads = {
+        port: b"\x03\xe8" + port.to_bytes(2, "big") + (8 + len(data)).to_bytes(2, "big")
+        for port, data in DATAGRAMS.items()
+    }
     udp = [(17, heads[port] + b"\0\0" + data) for port, data in DATAGRAMS.items()]
     for protocol, data in [*udp, *((protocol, bytes.fromhex(text)) for protocol, text in MESSAGES.items())]:
         yield MACS + b"\x08\0" + ipv4(0x0A000002, 0x0A000001, protocol, data)

@@ -16,8 +16,8 @@ from pyovn.schemas import sb, vswitch
 from tests.controller.agree import RECORDED, facts, read
 
 TABLES = (
-    sb.LogicalFlow, sb.LogicalFlow, sb.LogicalDPGroup, sb.DatapathBinding, sb.PortBinding, sb.PortGroup, sb.AddressSet, sb.MulticastGroup,
-    sb.Chassis, vswitch.Interface,
+    sb.LogicalFlow, sb.LogicalFlow, sb.LogicalDPGroup, sb.DatapathBinding, sb.PortBinding, sb.PortGroup, sb.AddressSet,
+    sb.MulticastGroup, sb.Chassis, vswitch.Interface,
 )  # fmt: skip
 RECORDINGS = sorted(RECORDED.glob("*-hv1.json.gz"))
 ROUNDS = 5
@@ -29,7 +29,10 @@ def settled(db: Engine, desired: Desired) -> dict[RuleKey, Content | None]:
 
 
 def anew(rows: dict[str, Fact], numbers: Allocators) -> dict[RuleKey, Content | None]:
-    """The flows that a fresh start computes from `rows`. It shares the allocators, so that group and meter ids are comparable."""
+    """The flows that a fresh start computes from `rows`.
+
+    It shares the allocators, so that group and meter ids are comparable.
+    """
     db = engine(numbers)
     db.feed(rows.values())
     return settled(db, Desired())
@@ -56,7 +59,9 @@ def turned(change: Sequence[Fact]) -> list[Fact]:
 @pytest.mark.parametrize("path", RECORDINGS, ids=lambda path: path.name.removesuffix(".json.gz"))
 def test_incrementally_computed_flows_equal_those_of_a_freshly_started_controller(path: object) -> None:
     recording = read(path)  # type: ignore[arg-type]
-    rows = {fact.uuid: fact for module, name in ((sb, "sb"), (vswitch, "ovs")) for fact in facts(module, recording[name])}
+    rows = {
+        fact.uuid: fact for module, name in ((sb, "sb"), (vswitch, "ovs")) for fact in facts(module, recording[name])
+    }
     draw = random.Random(7)
     numbers = Allocators()
     desired = Desired()

@@ -10,7 +10,10 @@ from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from tests.controller.test_commands import running
 
-TO = "eth.src == 02:00:00:00:00:01 && eth.dst == 02:00:00:00:00:02 && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 && ip.ttl == 64"
+TO = (
+    "eth.src == 02:00:00:00:00:01 && eth.dst == 02:00:00:00:00:02 && ip4.src == 10.0.0.1 && ip4.dst == 10.0.0.2 "
+    "&& ip.ttl == 64"
+)
 
 
 def test_injected_packet_enters_at_the_ofport_of_its_inport() -> None:

@@ -58,8 +58,9 @@ class Bench:
         return MeterMod(MeterCommand.ADD, number, bands=self.bands)
 
     def step(self, *, known_options: bool = False, refuse: tuple[int, ...] = (), now: float = 0.0) -> list[object]:
-        """Run one round, and return the OpenFlow messages that ovn-controller has sent. The bundled messages at the indexes in `refuse`
-        get an error.
+        """Run one round, and return the OpenFlow messages that ovn-controller has sent.
+
+        The bundled messages at the indexes in `refuse` get an error.
         """
         self.switch.listen(now)
         self.switch.flush(now)
@@ -141,7 +142,11 @@ def test_groups_are_added_before_and_deleted_after_their_flows() -> None:
     bench = synced(rule(1))
     bench.switch.want([rule(2, Group(5)), rule(3, Group(5))], ())
     messages = bench.step()
-    assert [type(message) for message in messages if isinstance(message, (FlowMod, GroupMod))] == [GroupMod, FlowMod, FlowMod]
+    assert [type(message) for message in messages if isinstance(message, (FlowMod, GroupMod))] == [
+        GroupMod,
+        FlowMod,
+        FlowMod,
+    ]
     bench.switch.want((), [rule(2, Group(5))])
     assert not any(isinstance(message, GroupMod) for message in bench.step())
     bench.switch.want((), [rule(3, Group(5))])
@@ -150,7 +155,13 @@ def test_groups_are_added_before_and_deleted_after_their_flows() -> None:
 
 @pytest.mark.parametrize(
     "action",
-    [Controller(meter_id=4), Meter(4), Clone((Meter(4),)), Ct(actions=(Controller(meter_id=4),)), WriteActions((Meter(4),))],
+    [
+        Controller(meter_id=4),
+        Meter(4),
+        Clone((Meter(4),)),
+        Ct(actions=(Controller(meter_id=4),)),
+        WriteActions((Meter(4),)),
+    ],
 )
 def test_meters_are_added_before_and_deleted_after_the_bundle(action):
     bench = synced(rule(1))
@@ -194,12 +205,20 @@ def test_error_that_arrives_after_a_later_bundle_skips_only_the_refused_flows():
     # Flows 2 and 3 are invalid. Flow 5 fails only because its group was in their bundle.
     bench.step(refuse=(1, 2, 4))
     assert bench.switch.confirmed < update
-    assert flows(bench.step()) == [(FlowCommand.DELETE, 0), (FlowCommand.ADD, 1), (FlowCommand.ADD, 4), (FlowCommand.ADD, 5)]
+    assert flows(bench.step()) == [
+        (FlowCommand.DELETE, 0),
+        (FlowCommand.ADD, 1),
+        (FlowCommand.ADD, 4),
+        (FlowCommand.ADD, 5),
+    ]
     assert bench.switch.confirmed >= update
 
 
 def test_learned_flows_are_deleted_when_the_learn_action_changes():
-    old, new = ([rule(number, Learn(69, (), priority, cookie=9, flags=DELETE_LEARNED)) for number in (1, 2)] for priority in (7, 8))
+    old, new = (
+        [rule(number, Learn(69, (), priority, cookie=9, flags=DELETE_LEARNED)) for number in (1, 2)]
+        for priority in (7, 8)
+    )
     bench = synced(*old)
     bench.switch.want(new, old)
     assert flows(bench.step()) == [(FlowCommand.DELETE, 9), (FlowCommand.ADD, 1), (FlowCommand.ADD, 2)]
@@ -208,8 +227,9 @@ def test_learned_flows_are_deleted_when_the_learn_action_changes():
 
 
 def restarted(had, wanted, groups=(), meters=(), **odd):
-    """A new session that wants the flows `wanted`, on a bridge that already has the flows `had`. The next `step` reads the bridge's
-    flows.
+    """A new session that wants the flows `wanted`, on a bridge that already has the flows `had`.
+
+    The next `step` reads the bridge's flows.
     """
     bench = Bench()
     dumped = [FlowStats(each.match, each.actions, each.table, each.priority, each.cookie, **odd) for each in had]
@@ -271,8 +291,16 @@ def test_many_flows_are_sent_as_one_bundle_over_several_iterations():
         assert bench.switch.confirmed < update and bench.switch.connected
         turns.append(bench.step())
     assert [len(flows(messages)) for messages in turns] == [FLOWS_A_TURN, FLOWS_A_TURN, 2]
-    others = [getattr(each, "kind", each) for messages in turns for each in messages if isinstance(each, BundleControl | GroupMod)]
-    assert (others, bench.switch.confirmed) == ([BundleKind.OPEN_REQUEST, BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST], update)
+    others = [
+        getattr(each, "kind", each)
+        for messages in turns
+        for each in messages
+        if isinstance(each, BundleControl | GroupMod)
+    ]
+    assert (others, bench.switch.confirmed) == (
+        [BundleKind.OPEN_REQUEST, BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST],
+        update,
+    )
 
 
 def test_a_bundle_that_is_refused_while_it_is_sent_is_not_confirmed():
@@ -292,13 +320,17 @@ def test_flows_cross_a_stream_once_each_unless_one_is_too_long(monkeypatch, acti
     far, near = session((OF15,), (OF15,))
     monkeypatch.setattr("pyovn.controller.ofctrl.installed.log_skipped", lambda what, _: skipped.append(what))
     switch = Switch(near.channel, None, None)
-    switch.want([Rule(0, priority, Match(), (resubmit(1),) * (actions if priority == 2 else 1)) for priority in (1, 2, 3)], [])
+    switch.want(
+        [Rule(0, priority, Match(), (resubmit(1),) * (actions if priority == 2 else 1)) for priority in (1, 2, 3)], []
+    )
     far.channel.send(TlvTableReply(mappings=(OPTION,)))
     pump(far, near)
     switch.listen(0.0)
     switch.flush(0.0)
     pump(far, near)
     received = far.channel.take()
-    flows = [each.message for _, each in received if isinstance(each, BundleAdd) and each.message.command is FlowCommand.ADD]
+    flows = [
+        each.message for _, each in received if isinstance(each, BundleAdd) and each.message.command is FlowCommand.ADD
+    ]
     assert ([flow.priority for flow in flows], len(skipped)) == (expected, 3 - len(expected))
     assert len(dict(received)) == len(received), "each message has its own transaction id"

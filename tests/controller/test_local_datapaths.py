@@ -20,7 +20,16 @@ def network(kind: str = "patch", chassis: str = "hv1") -> Engine:
     ports = (("ls1-r", "r-ls1", LS1), ("r-ls1", "ls1-r", R), ("r-ls2", "ls2-r", R), ("ls2-r", "r-ls2", LS2))
     for number, (name, peer, datapath) in enumerate(ports, 0x50):
         options = {"peer": peer, "l3gateway-chassis": chassis} if kind == "l3gateway" else {"peer": peer}
-        feed(db, sb.PortBinding, uuid(number), logical_port=name, type=kind, datapath=datapath, tunnel_key=number, options=options)
+        feed(
+            db,
+            sb.PortBinding,
+            uuid(number),
+            logical_port=name,
+            type=kind,
+            datapath=datapath,
+            tunnel_key=number,
+            options=options,
+        )
     feed(db, sb.PortBinding, uuid(0x58), logical_port="vm", datapath=LS1, tunnel_key=9)
     feed(db, sb.PortBinding, uuid(0x59), logical_port="other", datapath=ALONE, tunnel_key=9)
     feed(db, vswitch.Interface, uuid(0x61), name="tap", ofport=4, external_ids={"iface-id": "vm"})
@@ -42,7 +51,9 @@ def plug(db: Engine, plugged: bool) -> None:
         ("l3gateway", "hv1", True, {LS1, R, LS2}),
     ],
 )
-def test_datapaths_reachable_from_a_local_port_are_local(kind: str, chassis: str, plugged: bool, local: set[str]) -> None:
+def test_datapaths_reachable_from_a_local_port_are_local(
+    kind: str, chassis: str, plugged: bool, local: set[str]
+) -> None:
     db = network(kind, chassis)
     plug(db, plugged)
     assert local_datapaths(db) == local
@@ -64,9 +75,35 @@ def test_router_peered_with_a_gateway_router_is_local_only_on_the_gateway_chassi
     for key, ref in ((1, R), (2, LS2)):
         feed(db, sb.DatapathBinding, ref, tunnel_key=key)
     gateway = {"peer": "r-gw", "l3gateway-chassis": "hv1"}
-    feed(db, sb.PortBinding, uuid(0x50), logical_port="gw-r", type="l3gateway", datapath=LS2, tunnel_key=1, options=gateway)
-    feed(db, sb.PortBinding, uuid(0x51), logical_port="r-gw", type="patch", datapath=R, tunnel_key=1, options={"peer": "gw-r"})
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0x50),
+        logical_port="gw-r",
+        type="l3gateway",
+        datapath=LS2,
+        tunnel_key=1,
+        options=gateway,
+    )
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0x51),
+        logical_port="r-gw",
+        type="patch",
+        datapath=R,
+        tunnel_key=1,
+        options={"peer": "gw-r"},
+    )
     assert local_datapaths(db) == {R, LS2}
-    feed(db, sb.PortBinding, uuid(0x50), logical_port="gw-r", type="l3gateway", datapath=LS2, tunnel_key=1,
-         options={**gateway, "l3gateway-chassis": "hv2"})  # fmt: skip
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0x50),
+        logical_port="gw-r",
+        type="l3gateway",
+        datapath=LS2,
+        tunnel_key=1,
+        options={**gateway, "l3gateway-chassis": "hv2"},
+    )
     assert local_datapaths(db) == set()

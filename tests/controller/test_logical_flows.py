@@ -20,7 +20,9 @@ GROUPS = [
 
 
 @pytest.mark.parametrize(("groups", "members"), GROUPS)
-def test_port_group_in_a_match_expands_to_its_local_ports_only(groups: dict[str, tuple[str, ...]], members: tuple[str, ...]) -> None:
+def test_port_group_in_a_match_expands_to_its_local_ports_only(
+    groups: dict[str, tuple[str, ...]], members: tuple[str, ...]
+) -> None:
     db = host()
     feed(db, sb.DatapathBinding, uuid(0x50), tunnel_key=7)
     feed(db, sb.PortBinding, uuid(0x51), logical_port="vm", datapath=uuid(0x50), tunnel_key=1, chassis=OURS)
@@ -47,5 +49,13 @@ def test_standby_host_of_an_external_port_has_its_drop_flows():
     feed(db, sb.HAChassis, uuid(0x20), chassis=OURS, priority=1)
     feed(db, sb.HAChassis, uuid(0x21), chassis=chassis(db, 0x10, "hv2", "192.0.2.2"), priority=2)
     feed(db, sb.HAChassisGroup, uuid(0x22), name="g", ha_chassis=(uuid(0x20), uuid(0x21)))
-    feed(db, sb.PortBinding, uuid(0x30), logical_port="ext", type="external", datapath=uuid(0x40), ha_chassis_group=uuid(0x22))
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0x30),
+        logical_port="ext",
+        type="external",
+        datapath=uuid(0x40),
+        ha_chassis_group=uuid(0x22),
+    )
     assert (concerns(db, "ext"), is_resident(db, "ext")) == (True, False)

@@ -1,4 +1,6 @@
-"""Tests the number of round trips to the southbound server that a host needs for a new network, and the rows that it receives."""
+"""Tests the number of round trips to the southbound server that a host needs for a new network, and the rows that it
+receives.
+"""
 
 import pytest
 
@@ -14,17 +16,27 @@ from tests.northd.stores import Pair
 
 def router_link(name, number, **columns):
     network = f"10.{number >> 8}.{number & 255}.1/24"
-    yield Insert(nb.LogicalRouterPort, {"name": f"r{name}", "mac": "02:00:00:00:00:01", "networks": (network,), **columns}, f"r{name}")
+    yield Insert(
+        nb.LogicalRouterPort,
+        {"name": f"r{name}", "mac": "02:00:00:00:00:01", "networks": (network,), **columns},
+        f"r{name}",
+    )
     side = {"name": f"s{name}", "type": "router", "addresses": ("router",), "options": {"router-port": f"r{name}"}}
     yield Insert(nb.LogicalSwitchPort, side, f"s{name}")
 
 
 def tenant(number, gateway="elsewhere"):
-    """The operations for two switches with a VM each, their security group, and a router with a gateway on the provider network."""
+    """The operations for two switches with a VM each, their security group, and a router with a gateway on the provider
+    network.
+    """
     names = f"a{number}", f"b{number}"
     for offset, name in enumerate(names):
         yield from router_link(name, 3 * number + offset)
-        yield Insert(nb.LogicalSwitchPort, {"name": name, "addresses": (f"02:00:00:00:01:01 10.0.{3 * number + offset}.2",)}, name)
+        yield Insert(
+            nb.LogicalSwitchPort,
+            {"name": name, "addresses": (f"02:00:00:00:01:01 10.0.{3 * number + offset}.2",)},
+            name,
+        )
         yield Insert(nb.LogicalSwitch, {"name": name, "ports": (Named(name), Named(f"s{name}"))})
     match = f"outport == @g{number} && ip4.src == $g{number}_ip4"
     yield Insert(nb.ACL, {"direction": "to-lport", "priority": 1, "match": match, "action": "allow-related"}, "acl")
@@ -41,7 +53,9 @@ PROVIDER = "00000000-0000-4000-8000-00000000ffff"
 
 def cloud(tenants):
     pair = Pair()
-    localnet = Insert(nb.LogicalSwitchPort, {"name": "ln", "type": "localnet", "options": {"network_name": "phys"}}, "ln")
+    localnet = Insert(
+        nb.LogicalSwitchPort, {"name": "ln", "type": "localnet", "options": {"network_name": "phys"}}, "ln"
+    )
     pair.say(localnet, Insert(nb.LogicalSwitch, {"ports": (Named("ln"),)}, uuid=PROVIDER))
     for number in range(tenants):
         pair.say(*tenant(number))

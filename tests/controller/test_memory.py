@@ -17,7 +17,12 @@ def test_address_parse_cache_is_cleared_when_the_logical_flows_are_deleted(monke
     host.run()
     host.plug("tap1", "p1", 1)
     addresses = tuple(f"10.9.{number // 250}.{number % 250}" for number in range(1000))
-    flow = {"logical_datapath": port(host).datapath, "pipeline": "ingress", "match": "ip4.src == $s", "actions": "drop;"}
+    flow = {
+        "logical_datapath": port(host).datapath,
+        "pipeline": "ingress",
+        "match": "ip4.src == $s",
+        "actions": "drop;",
+    }
     host.network(Insert(sb.AddressSet, {"name": "s", "addresses": addresses}), Insert(sb.LogicalFlow, flow))
     host.run()
     assert parse_member.cache_info().currsize >= 1000
@@ -33,7 +38,9 @@ def test_parsed_actions_are_forgotten_when_the_logical_flows_are_deleted(monkeyp
     host.run()
     host.plug("tap1", "p1", 1)
     flow = {"logical_datapath": port(host).datapath, "pipeline": "ingress", "match": "1"}
-    host.network(*(Insert(sb.LogicalFlow, flow | {"priority": number, "actions": f"reg0 = {number};"}) for number in range(500)))
+    host.network(
+        *(Insert(sb.LogicalFlow, flow | {"priority": number, "actions": f"reg0 = {number};"}) for number in range(500))
+    )
     host.run()
     assert read_statements.cache_info().currsize >= 500
     host.network(Delete(sb.LogicalFlow, EVERY))

@@ -1,4 +1,6 @@
-"""Tests that the Mirror rows of Open vSwitch are created, changed and removed as ports, sinks and southbound mirrors change."""
+"""Tests that the Mirror rows of Open vSwitch are created, changed and removed as ports, sinks and southbound mirrors
+change.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,7 @@ def host(*mirrors: dict[str, object]) -> tuple[Host, str, list[str]]:
     columns = {"logical_port": "p", "datapath": Named("d"), "tunnel_key": 1, "mirror_rules": tuple(names)}
     done = test_host.network(
         *operations, Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid_name="d"), Insert(sb.PortBinding, columns)
-    )  # fmt: skip
+    )
     refs = [str(result.uuid) for result in done.results]
     test_host.plug("tap", "p", 1)
     test_host.run()
@@ -24,15 +26,23 @@ def host(*mirrors: dict[str, object]) -> tuple[Host, str, list[str]]:
 
 
 def shown(made: Host) -> dict[str, tuple[list[str], list[str], str, str, dict[str, str]]]:
-    """For each Mirror row: its source ports, its destination ports, and the name, type and options of its output interface."""
+    """For each Mirror row: its source ports, its destination ports, and the name, type and options of its output
+    interface.
+    """
     ports = made.ovs.rows(vswitch.Port)
     interfaces = made.ovs.rows(vswitch.Interface)
     mirrors = {}
     for row in made.ovs.rows(vswitch.Mirror).values():
         output = ports[row.output_port] if row.output_port else None
         interface = interfaces[output.interfaces[0]] if output else None
-        sources, destinations = ([ports[ref].name for ref in refs] for refs in (row.select_src_port, row.select_dst_port))
-        mirrors[row.name] = (sources, destinations, *((interface.name, interface.type, interface.options) if interface else ("", "", {})))
+        sources, destinations = (
+            [ports[ref].name for ref in refs] for refs in (row.select_src_port, row.select_dst_port)
+        )
+        mirrors[row.name] = (
+            sources,
+            destinations,
+            *((interface.name, interface.type, interface.options) if interface else ("", "", {})),
+        )
     return mirrors
 
 
@@ -43,13 +53,21 @@ def mirror(name: str, kind: str, sink: str, filter: str = "both", index: int = 0
 
 def test_mirrored_packets_are_sent_through_a_tunnel() -> None:
     hv, _, _ = host(
-        mirror("probe", "gre", "192.0.2.99", index=7), mirror("span", "erspan", "192.0.2.98", "to-lport", 5),
-        mirror("six", "gre", "fd00::9"), mirror("logical", "lport", "q"),
-    )  # fmt: skip
+        mirror("probe", "gre", "192.0.2.99", index=7),
+        mirror("span", "erspan", "192.0.2.98", "to-lport", 5),
+        mirror("six", "gre", "fd00::9"),
+        mirror("logical", "lport", "q"),
+    )
     assert shown(hv) == {
         "probe": (["tap"], ["tap"], "ovn-probe", "gre", {"key": "7", "remote_ip": "192.0.2.99"}),
         "six": (["tap"], ["tap"], "ovn-six", "ip6gre", {"key": "0", "remote_ip": "fd00::9"}),
-        "span": ([], ["tap"], "ovn-span", "erspan", {"erspan_idx": "5", "erspan_ver": "1", "key": "5", "remote_ip": "192.0.2.98"}),
+        "span": (
+            [],
+            ["tap"],
+            "ovn-span",
+            "erspan",
+            {"erspan_idx": "5", "erspan_ver": "1", "key": "5", "remote_ip": "192.0.2.98"},
+        ),
     }
 
 
@@ -75,7 +93,9 @@ def test_local_mirror_uses_the_interface_with_its_mirror_id() -> None:
     hv, _, (ref,) = host(mirror("watch", "local", "ids", "from-lport"))
     assert shown(hv) == {}
     interface = hv.plug("probe", "", 9)
-    hv.configure(Mutate(vswitch.Interface, by_uuid(interface), [Mutation("external_ids", "insert", {"mirror-id": "ids"})]))
+    hv.configure(
+        Mutate(vswitch.Interface, by_uuid(interface), [Mutation("external_ids", "insert", {"mirror-id": "ids"})])
+    )
     hv.run()
     assert shown(hv) == {"watch": (["tap"], [], "probe", "", {})}
     hv.network(Update(sb.Mirror, by_uuid(ref), {"type": "gre", "sink": "192.0.2.9"}))

@@ -21,7 +21,15 @@ from pyovn.controller.host import ct_zones, mirrors, patch, qos
 from pyovn.controller.monitor_conditions import WIDE_S
 from pyovn.controller.needs import MANY
 from pyovn.controller.ofctrl.desired import every_flow
-from pyovn.controller.pinctrl import advertiser, bfd, garp, mcast_snooping, next_hops, prefix_delegation, service_monitor
+from pyovn.controller.pinctrl import (
+    advertiser,
+    bfd,
+    garp,
+    mcast_snooping,
+    next_hops,
+    prefix_delegation,
+    service_monitor,
+)
 from pyovn.controller.rules import take_rules
 from pyovn.controller.subscription import MAX_CLAUSES, Subscription
 from pyovn.controller.tables import OFTable
@@ -78,12 +86,20 @@ class Far(Remote):
         super().__init__(database(sb, 1))
         self.numbers = count(10)
         for key, name in ((1, "a"), (2, "b")):
-            flow = {"logical_datapath": Named("dp"), "pipeline": "ingress", "match": "1", "actions": "next;", "priority": key}
-            self.sb.transact([
-                Insert(sb.DatapathBinding, {"tunnel_key": key, "type": "logical-switch"}, uuid_name="dp"),
-                Insert(sb.PortBinding, {"logical_port": f"vm-{name}", "datapath": Named("dp"), "tunnel_key": 1}),
-                Insert(sb.LogicalFlow, flow),
-            ])  # fmt: skip
+            flow = {
+                "logical_datapath": Named("dp"),
+                "pipeline": "ingress",
+                "match": "1",
+                "actions": "next;",
+                "priority": key,
+            }
+            self.sb.transact(
+                [
+                    Insert(sb.DatapathBinding, {"tunnel_key": key, "type": "logical-switch"}, uuid_name="dp"),
+                    Insert(sb.PortBinding, {"logical_port": f"vm-{name}", "datapath": Named("dp"), "tunnel_key": 1}),
+                    Insert(sb.LogicalFlow, flow),
+                ]
+            )
         self.sb.transact([Insert(sb.SBGlobal, {"nb_cfg": 7})])
 
     @property
@@ -115,7 +131,11 @@ def test_host_monitors_only_the_flows_of_its_datapaths(far: Far) -> None:
 
 def test_ovn_monitor_all_replicates_the_flows_of_all_datapaths(far: Far) -> None:
     (top,) = far.near.ovs.rows(vswitch.OpenvSwitch).values()
-    far.near.configure(Update(vswitch.OpenvSwitch, by_uuid(top.uuid), {"external_ids": {**top.external_ids, "ovn-monitor-all": "true"}}))
+    far.near.configure(
+        Update(
+            vswitch.OpenvSwitch, by_uuid(top.uuid), {"external_ids": {**top.external_ids, "ovn-monitor-all": "true"}}
+        )
+    )
     far.run()
     assert far.copied == {1, 2}
 
@@ -138,7 +158,9 @@ def test_monitor_condition_change_is_sent_before_the_event_loop_sleeps(far: Far)
     far.run()
     for datapath in far.sb.rows(sb.DatapathBinding).values():
         columns = {"logical_port": f"to-{3 - datapath.tunnel_key}", "options": {"peer": f"to-{datapath.tunnel_key}"}}
-        far.sb.transact([Insert(sb.PortBinding, {**columns, "type": "patch", "datapath": datapath.uuid, "tunnel_key": 2})])
+        far.sb.transact(
+            [Insert(sb.PortBinding, {**columns, "type": "patch", "datapath": datapath.uuid, "tunnel_key": 2})]
+        )
     before = far.agent.activity_count - far.agent.written - far.agent.switch.sent
     far.wire.run(0.1)
     far.agent.tick(far.wire.now)
@@ -152,10 +174,12 @@ def test_flow_that_moves_to_a_new_datapath_group_stays_installed(far: Far) -> No
     far.run()
     (flow,) = far.replica.rows(sb.LogicalFlow)
     before = far.switch.bundled
-    moved = far.sb.transact([
-        Insert(sb.LogicalDPGroup, {"datapaths": tuple(far.sb.rows(sb.DatapathBinding))}, uuid_name="g"),
-        Update(sb.LogicalFlow, by_uuid(flow), {"logical_datapath": None, "logical_dp_group": Named("g")}),
-    ])  # fmt: skip
+    moved = far.sb.transact(
+        [
+            Insert(sb.LogicalDPGroup, {"datapaths": tuple(far.sb.rows(sb.DatapathBinding))}, uuid_name="g"),
+            Update(sb.LogicalFlow, by_uuid(flow), {"logical_datapath": None, "logical_dp_group": Named("g")}),
+        ]
+    )
     far.run()
     assert (moved.error, far.copied, far.switch.bundled) == (None, {2}, before)
 
@@ -163,7 +187,13 @@ def test_flow_that_moves_to_a_new_datapath_group_stays_installed(far: Far) -> No
 def guard(far, port, name, addresses):
     """The operations that put a flow with an address set on a port's switch."""
     (row,) = far.sb.find(sb.PortBinding, "logical_port", port)
-    flow = {"logical_datapath": row.datapath, "pipeline": "ingress", "match": f"ip4.src == ${name}", "actions": "drop;", "priority": 77}
+    flow = {
+        "logical_datapath": row.datapath,
+        "pipeline": "ingress",
+        "match": f"ip4.src == ${name}",
+        "actions": "drop;",
+        "priority": 77,
+    }
     return [Insert(sb.AddressSet, {"name": name, "addresses": addresses}), Insert(sb.LogicalFlow, flow)]
 
 
@@ -179,13 +209,18 @@ def test_host_monitors_no_ports_or_address_sets_of_other_datapaths(far):
     assert [row.logical_port for row in far.replica.rows(sb.PortBinding).values()] == ["vm-b"]
     far.near.unplug("tap1")
     far.run()
-    assert not any(far.replica.rows(table) for table in (sb.AddressSet, sb.PortBinding, sb.LogicalFlow, sb.DatapathBinding))
+    assert not any(
+        far.replica.rows(table) for table in (sb.AddressSet, sb.PortBinding, sb.LogicalFlow, sb.DatapathBinding)
+    )
 
 
 def test_ovn_installed_is_set_only_after_the_flows_for_the_ports_address_sets_are_installed(far):
     far.sb.transact(guard(far, "vm-a", "a", ("10.0.0.1", "10.0.0.2")))
     interface = far.near.plug("tap1", "vm-a", 5)
-    seen = [("ovn-installed" in far.near.ovs.rows(vswitch.Interface)[interface].external_ids, guarded(far)) for _ in far.turns()]
+    seen = [
+        ("ovn-installed" in far.near.ovs.rows(vswitch.Interface)[interface].external_ids, guarded(far))
+        for _ in far.turns()
+    ]
     assert set(seen) == {(False, 0), (False, 2), (True, 2)}
 
 
@@ -207,10 +242,12 @@ def test_continuously_plugged_ports_do_not_delay_other_changes(far):
     far.near.plug("tap1", "vm-a", 5)
     far.run()
     for key in range(10, 50):
-        far.sb.transact([
-            Insert(sb.DatapathBinding, {"tunnel_key": key}, uuid_name="dp"),
-            Insert(sb.PortBinding, {"logical_port": f"vm{key}", "datapath": Named("dp"), "tunnel_key": 1}),
-        ])  # fmt: skip
+        far.sb.transact(
+            [
+                Insert(sb.DatapathBinding, {"tunnel_key": key}, uuid_name="dp"),
+                Insert(sb.PortBinding, {"logical_port": f"vm{key}", "datapath": Named("dp"), "tunnel_key": 1}),
+            ]
+        )
     far.sb.transact(guard(far, "vm-a", "a", ("10.0.0.1",)))
     for key, _ in enumerate(far.turns(10), 10):
         far.near.plug(f"tap{key}", f"vm{key}", key)
@@ -219,7 +256,10 @@ def test_continuously_plugged_ports_do_not_delay_other_changes(far):
 
 def flow(datapath, priority, match="1"):
     column = "logical_dp_group" if datapath == Named("g") else "logical_datapath"
-    return Insert(sb.LogicalFlow, {column: datapath, "pipeline": "ingress", "match": match, "actions": "drop;", "priority": priority})
+    return Insert(
+        sb.LogicalFlow,
+        {column: datapath, "pipeline": "ingress", "match": match, "actions": "drop;", "priority": priority},
+    )
 
 
 def binding_of(far, name):
@@ -241,20 +281,36 @@ def new_set(far, number):
 
 def new_group(far, number):
     datapaths = (binding_of(far, "vm-a").datapath,)
-    return [Insert(sb.LogicalDPGroup, {"datapaths": datapaths}, uuid_name="g"), flow(Named("g"), 77, f"tcp.dst == {number}")]
+    return [
+        Insert(sb.LogicalDPGroup, {"datapaths": datapaths}, uuid_name="g"),
+        flow(Named("g"), 77, f"tcp.dst == {number}"),
+    ]
 
 
 def new_router(far, number, *, has_gateway=False):
-    """The operations that add a router to the logical switch of vm-a. The router becomes local on that switch's hosts, unless
-    `has_gateway` gives it a gateway port elsewhere.
+    """The operations that add a router to the logical switch of vm-a.
+
+    The router becomes local on that switch's hosts, unless `has_gateway` gives it a gateway port elsewhere.
     """
-    own = {"type": "patch", "datapath": Named("r"), "tunnel_key": 1, "logical_port": f"r{number}", "options": {"peer": f"a{number}"}}
+    own = {
+        "type": "patch",
+        "datapath": Named("r"),
+        "tunnel_key": 1,
+        "logical_port": f"r{number}",
+        "options": {"peer": f"a{number}"},
+    }
     theirs = {"datapath": binding_of(far, "vm-a").datapath, "tunnel_key": number, "logical_port": f"a{number}"}
     operations = [Insert(sb.DatapathBinding, {"tunnel_key": number}, uuid_name="r"), flow(Named("r"), 5)]
     if has_gateway:
-        operations.append(Insert(sb.PortBinding, own | {"type": "chassisredirect", "logical_port": f"cr{number}", "tunnel_key": 2}))
+        operations.append(
+            Insert(sb.PortBinding, own | {"type": "chassisredirect", "logical_port": f"cr{number}", "tunnel_key": 2})
+        )
         own = own | {"options": {"peer": f"a{number}", "chassis-redirect-port": f"cr{number}"}}
-    return [*operations, Insert(sb.PortBinding, own), Insert(sb.PortBinding, own | theirs | {"options": {"peer": f"r{number}"}})]
+    return [
+        *operations,
+        Insert(sb.PortBinding, own),
+        Insert(sb.PortBinding, own | theirs | {"options": {"peer": f"r{number}"}}),
+    ]
 
 
 def foreign_router(far, number):
@@ -306,13 +362,23 @@ def test_startup_during_changes_waits_for_all_routers_of_a_long_chain(far):
     last = binding_of(far, "vm-a").datapath
     for key in range(1000, 1014):
         ends = ((last, f"to{key}", f"from{key}", 1000), (Named("r"), f"from{key}", f"to{key}", 1))
-        ports = [{"datapath": at, "logical_port": own, "options": {"peer": peer}, "tunnel_key": port} for at, own, peer, port in ends]
-        commit(far, Insert(sb.DatapathBinding, {"tunnel_key": key}, uuid_name="r"), flow(Named("r"), key),
-               *(Insert(sb.PortBinding, {**port, "type": "patch"}) for port in ports))  # fmt: skip
+        ports = [
+            {"datapath": at, "logical_port": own, "options": {"peer": peer}, "tunnel_key": port}
+            for at, own, peer, port in ends
+        ]
+        commit(
+            far,
+            Insert(sb.DatapathBinding, {"tunnel_key": key}, uuid_name="r"),
+            flow(Named("r"), key),
+            *(Insert(sb.PortBinding, {**port, "type": "patch"}) for port in ports),
+        )
         last = binding_of(far, f"from{key}").datapath
     far.near.plug("tap1", "vm-a", 5)
     far.start()
-    assert {(has_flow(far, 1), has_flow(far, 1013)) for _ in busy_turns(far, new_router, 90)} == {(False, False), (True, True)}
+    assert {(has_flow(far, 1), has_flow(far, 1013)) for _ in busy_turns(far, new_router, 90)} == {
+        (False, False),
+        (True, True),
+    }
 
 
 def test_flows_of_a_ports_switch_and_of_its_router_are_installed_together(far):
@@ -322,7 +388,9 @@ def test_flows_of_a_ports_switch_and_of_its_router_are_installed_together(far):
 
 
 def stall(far, *operations):
-    """Commit a transaction, and let the host receive the update but not yet the reply to its resulting condition change."""
+    """Commit a transaction, and let the host receive the update but not yet the reply to its resulting condition
+    change.
+    """
     commit(far, *operations)
     far.wire.run(0.1)
     far.agent.tick(far.wire.now)
@@ -340,7 +408,13 @@ def both(far):
 def test_other_datapaths_and_port_claims_do_not_wait_for_a_missing_address_set(both):
     a, b = (binding_of(both, name) for name in ("vm-a", "vm-b"))
     written = both.agent.sb.count
-    stall(both, *new_set(both, 1), flow(a.datapath, 88), flow(b.datapath, 99), Update(sb.PortBinding, by_uuid(a.uuid), {"chassis": None}))
+    stall(
+        both,
+        *new_set(both, 1),
+        flow(a.datapath, 88),
+        flow(b.datapath, 99),
+        Update(sb.PortBinding, by_uuid(a.uuid), {"chassis": None}),
+    )
     assert (has_flow(both, 88), has_flow(both, 99), both.agent.sb.count) == (False, True, written + 1)
 
 
@@ -349,7 +423,9 @@ def test_flow_updates_of_a_datapath_are_deferred_while_a_datapath_that_shares_th
     commit(both, Insert(sb.LogicalDPGroup, {"datapaths": (a, b)}, uuid_name="g"), flow(Named("g"), 50), flow(b, 88))
     both.run()
     (group,) = both.sb.rows(sb.LogicalDPGroup)
-    moved = Update(sb.LogicalFlow, [Condition("priority", "==", 88)], {"logical_datapath": None, "logical_dp_group": group})
+    moved = Update(
+        sb.LogicalFlow, [Condition("priority", "==", 88)], {"logical_datapath": None, "logical_dp_group": group}
+    )
     stall(both, *new_set(both, 1), moved, flow(b, 99))
     assert (sum(place[1] == 88 for place in both.switch.rules), has_flow(both, 99)) == (1, False)
 
@@ -378,7 +454,11 @@ def test_port_that_moves_here_gets_no_flows_before_the_address_set_of_its_acl_ar
         both.near.plug("tap3", "new", 7)
     both.run()
     before = set(both.switch.rules)
-    stall(both, *new_set(both, 1), Update(sb.PortBinding, by_uuid(binding_of(both, "new").uuid), {"options": {"requested-chassis": names}}))
+    stall(
+        both,
+        *new_set(both, 1),
+        Update(sb.PortBinding, by_uuid(binding_of(both, "new").uuid), {"options": {"requested-chassis": names}}),
+    )
     if not names:
         both.near.plug("tap3", "new", 7)
     seen = {(guarded(both), any(place[0] == 0 for place in set(both.switch.rules) - before)) for _ in both.turns()}
@@ -389,8 +469,13 @@ def test_subport_that_moves_here_gets_no_flows_before_the_address_set_of_its_acl
     a, b = (binding_of(both, name).datapath for name in ("vm-a", "vm-b"))
     commit(
         both,
-        Insert(sb.PortBinding, {"logical_port": "trunk", "datapath": b, "tunnel_key": 9, "options": {"requested-chassis": "other"}}),
-        Insert(sb.PortBinding, {"logical_port": "sub", "datapath": a, "tunnel_key": 9, "parent_port": "trunk", "tag": 7}),
+        Insert(
+            sb.PortBinding,
+            {"logical_port": "trunk", "datapath": b, "tunnel_key": 9, "options": {"requested-chassis": "other"}},
+        ),
+        Insert(
+            sb.PortBinding, {"logical_port": "sub", "datapath": a, "tunnel_key": 9, "parent_port": "trunk", "tag": 7}
+        ),
     )
     both.near.plug("tap3", "trunk", 7)
     both.run()
@@ -400,7 +485,13 @@ def test_subport_that_moves_here_gets_no_flows_before_the_address_set_of_its_acl
 
 
 def test_subport_is_up_only_when_vswitchd_has_confirmed_its_flows(both):
-    port = {"logical_port": "sub", "datapath": binding_of(both, "vm-a").datapath, "tunnel_key": 9, "parent_port": "vm-a", "tag": 7}
+    port = {
+        "logical_port": "sub",
+        "datapath": binding_of(both, "vm-a").datapath,
+        "tunnel_key": 9,
+        "parent_port": "vm-a",
+        "tag": 7,
+    }
     commit(both, Insert(sb.PortBinding, port))
     with mock.patch.object(both.switch, "run"):
         both.run()
@@ -413,14 +504,24 @@ def test_flow_with_a_port_group_stays_while_its_switch_gets_another_tunnel_key(b
     datapath = binding_of(both, "vm-a").datapath
     commit(both, Insert(sb.PortGroup, {"name": "1_g", "ports": ("vm-a",)}), flow(datapath, 88, "inport == @g"))
     both.run()
-    commit(both, Update(sb.DatapathBinding, by_uuid(datapath), {"tunnel_key": 5}), Update(sb.PortGroup, [], {"name": "5_g"}))
+    commit(
+        both,
+        Update(sb.DatapathBinding, by_uuid(datapath), {"tunnel_key": 5}),
+        Update(sb.PortGroup, [], {"name": "5_g"}),
+    )
     assert {has_flow(both, 88) for _ in both.turns()} == {True}
 
 
 def gateway_port(far, name, datapath):
     """The operations that create a gateway port, with a new HA chassis group whose only member is this host."""
     (chassis,) = far.sb.rows(sb.Chassis)
-    port = {"logical_port": name, "type": "chassisredirect", "datapath": datapath, "tunnel_key": 7, "ha_chassis_group": Named("g")}
+    port = {
+        "logical_port": name,
+        "type": "chassisredirect",
+        "datapath": datapath,
+        "tunnel_key": 7,
+        "ha_chassis_group": Named("g"),
+    }
     return (
         Insert(sb.HAChassis, {"chassis": chassis}, uuid_name="m"),
         Insert(sb.HAChassisGroup, {"name": name, "ha_chassis": (Named("m"),)}, uuid_name="g"),
@@ -441,7 +542,9 @@ def test_router_keeps_its_flows_while_its_port_becomes_a_distributed_gateway_por
     commit(both, *new_router(both, 9))
     both.run()
     port = binding_of(both, "r9")
-    redirected = Update(sb.PortBinding, by_uuid(port.uuid), {"options": {**port.options, "chassis-redirect-port": "cr"}})
+    redirected = Update(
+        sb.PortBinding, by_uuid(port.uuid), {"options": {**port.options, "chassis-redirect-port": "cr"}}
+    )
     commit(both, redirected, *gateway_port(both, "cr", port.datapath), *new_set(both, 1))
     assert {has_flow(both, 5) for _ in both.turns()} == {True}
 
@@ -453,7 +556,12 @@ def unanswered():
 
 def localnet(far, port):
     """The operation that makes a port's switch a provider network."""
-    columns = {"logical_port": f"ln-{port}", "type": "localnet", "datapath": binding_of(far, port).datapath, "tunnel_key": 8}
+    columns = {
+        "logical_port": f"ln-{port}",
+        "type": "localnet",
+        "datapath": binding_of(far, port).datapath,
+        "tunnel_key": 8,
+    }
     return Insert(sb.PortBinding, columns)
 
 
@@ -527,7 +635,12 @@ def test_monitor_conditions_do_not_grow_with_the_rows_of_other_tenants(both, cha
 
 def test_stale_igmp_group_of_this_host_is_deleted_even_on_a_nonlocal_datapath(far):
     (chassis,) = far.sb.rows(sb.Chassis)
-    commit(far, Insert(sb.IGMPGroup, {"address": "239.0.0.1", "chassis": chassis, "datapath": binding_of(far, "vm-a").datapath}))
+    commit(
+        far,
+        Insert(
+            sb.IGMPGroup, {"address": "239.0.0.1", "chassis": chassis, "datapath": binding_of(far, "vm-a").datapath}
+        ),
+    )
     far.start()
     far.run()
     assert not far.sb.rows(sb.IGMPGroup)
@@ -535,7 +648,9 @@ def test_stale_igmp_group_of_this_host_is_deleted_even_on_a_nonlocal_datapath(fa
 
 def test_host_that_needs_many_address_sets_monitors_the_whole_table(far):
     far.near.plug("tap1", "vm-a", 5)
-    far.sb.transact([each for number in range(MAX_CLAUSES + 1) for each in guard(far, "vm-a", f"a{number}", ("10.0.0.1",))])
+    far.sb.transact(
+        [each for number in range(MAX_CLAUSES + 1) for each in guard(far, "vm-a", f"a{number}", ("10.0.0.1",))]
+    )
     far.sb.transact(guard(far, "vm-b", "b", ()))
     far.run()
     assert (len(far.replica.rows(sb.AddressSet)), far.agent.interest.met) == (MAX_CLAUSES + 2, True)
@@ -548,21 +663,32 @@ def test_toggling_ovn_monitor_all_changes_no_flows(far):
     far.run()
     before = far.switch.bundled
     for word in ("true", "false", "true", "false"):
-        far.near.configure(Update(vswitch.OpenvSwitch, [], {"external_ids": {**top.external_ids, "ovn-monitor-all": word}}))
+        far.near.configure(
+            Update(vswitch.OpenvSwitch, [], {"external_ids": {**top.external_ids, "ovn-monitor-all": word}})
+        )
         far.run()
         assert (far.copied, far.switch.bundled) == ({1, 2, 77} if word == "true" else {1, 77}, before)
 
 
 WORK = (
-    LOCAL, ct_zones.USERS, ct_zones.LET_THROUGH, patch.WANTED, binding.UNBOUND, binding.CLAIMED, additional.WRONG_ADDITIONAL, ha.SESSIONS,
-    routing.TABLES, neighbors.TABLES, mirrors.WANTED, qos.QUEUES, problems.PROBLEMS, garp.ANNOUNCED, advertiser.ADVERTISED,
-    bfd.WATCHED, next_hops.ASKED, prefix_delegation.WISHES, service_monitor.TARGETS, mcast_snooping.SNOOPED, mcast_snooping.ASKING,
+    LOCAL, ct_zones.USERS, ct_zones.LET_THROUGH, patch.WANTED, binding.UNBOUND, binding.CLAIMED,
+    additional.WRONG_ADDITIONAL, ha.SESSIONS, routing.TABLES, neighbors.TABLES, mirrors.WANTED, qos.QUEUES,
+    problems.PROBLEMS, garp.ANNOUNCED, advertiser.ADVERTISED, bfd.WATCHED, next_hops.ASKED, prefix_delegation.WISHES,
+    service_monitor.TARGETS, mcast_snooping.SNOOPED, mcast_snooping.ASKING,
 )  # fmt: skip
 """The query collections for everything that ovn-controller computes apart from OpenFlow flows."""
 
 NETWORKS = sorted(path.stem for path in differential.recorded_path("").parent.glob("*.json"))
 SEEDS = int(os.environ.get("PYOVN_SEEDS", "0"))
-FEW = ("random_router_1", "random_switches_1", "random_dynamic_13", "several_gateway_ports", "containers", "mirrors", "acls_of_groups")
+FEW = (
+    "random_router_1",
+    "random_switches_1",
+    "random_dynamic_13",
+    "several_gateway_ports",
+    "containers",
+    "mirrors",
+    "acls_of_groups",
+)
 CASES = [(name, seed) for name in NETWORKS for seed in range(SEEDS)] or [*((name, 0) for name in FEW), (FEW[0], 1)]
 
 
@@ -589,7 +715,9 @@ def test_conditional_monitoring_gives_the_same_flows_as_full_monitoring(name, se
     plugged = []
     host.run(6)
     for number in range(1, 7):
-        ports = sorted(row.logical_port for row in host.sb.rows(sb.PortBinding).values() if row.type in ("", "localport"))
+        ports = sorted(
+            row.logical_port for row in host.sb.rows(sb.PortBinding).values() if row.type in ("", "localport")
+        )
         if plugged and random.random() < 0.3:
             host.near.unplug(plugged.pop(random.randrange(len(plugged))))
         elif ports:

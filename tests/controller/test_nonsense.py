@@ -1,4 +1,6 @@
-"""Tests random southbound rows that satisfy only the schema: no exception is raised, and valid rows are still installed."""
+"""Tests random southbound rows that satisfy only the schema: no exception is raised, and valid rows are still
+installed.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +20,9 @@ from tests.ovsdb.nonsense import Nonsense, say
 pytestmark = pytest.mark.long
 
 SOUTHBOUND = (
-    "Datapath_Binding", "Port_Binding", "Port_Binding", "Port_Binding", "Logical_Flow", "Logical_Flow", "Multicast_Group", "Chassis",
-    "Encap", "MAC_Binding", "DHCP_Options", "Address_Set", "Port_Group", "HA_Chassis_Group", "Load_Balancer",
+    "Datapath_Binding", "Port_Binding", "Port_Binding", "Port_Binding", "Logical_Flow", "Logical_Flow",
+    "Multicast_Group", "Chassis", "Encap", "MAC_Binding", "DHCP_Options", "Address_Set", "Port_Group",
+    "HA_Chassis_Group", "Load_Balancer",
 )  # fmt: skip
 SWITCH = ("Interface", "Port", "Bridge")
 PLUGGED = ("p1", "x", "p2", "rp", "router", "", "sw0")
@@ -30,7 +33,13 @@ WANTED = parse_match(f"metadata={KEY:#x},dl_type=0x1234")
 def sane_network(host: Host) -> None:
     """Add a valid port on this host, on its own datapath with one logical flow."""
     host.plug("sane0", "sane", 99)
-    flow = {"pipeline": "ingress", "priority": 7, "match": "eth.type == 0x1234", "actions": "next;", "logical_datapath": Named("d")}
+    flow = {
+        "pipeline": "ingress",
+        "priority": 7,
+        "match": "eth.type == 0x1234",
+        "actions": "next;",
+        "logical_datapath": Named("d"),
+    }
     host.network(
         Insert(sb.DatapathBinding, {"tunnel_key": KEY}, "d"),
         Insert(sb.PortBinding, {"logical_port": "sane", "tunnel_key": 1, "datapath": Named("d")}),

@@ -1,5 +1,5 @@
-"""Tests that the first of two machines with one chassis name keeps the name, and that a chassis whose machine does not answer is taken
-over.
+"""Tests that the first of two machines with one chassis name keeps the name, and that a chassis whose machine does not
+answer is taken over.
 """
 
 import pytest
@@ -34,7 +34,12 @@ def is_bound(host):
 
 
 def keys(host):
-    return [key for row in host.sb.rows(sb.ChassisPrivate).values() for key in row.external_ids if key.startswith(KEY_PREFIX)]
+    return [
+        key
+        for row in host.sb.rows(sb.ChassisPrivate).values()
+        for key in row.external_ids
+        if key.startswith(KEY_PREFIX)
+    ]
 
 
 def reports(host):
@@ -62,7 +67,9 @@ def twin_of(first, ip, started_ms=1):
     return twin
 
 
-@pytest.mark.parametrize(("ip", "started_ms"), [(SECOND, 1), (SECOND, -1), (FIRST, 1)], ids=["other", "other, earlier clock", "clone"])
+@pytest.mark.parametrize(
+    ("ip", "started_ms"), [(SECOND, 1), (SECOND, -1), (FIRST, 1)], ids=["other", "other, earlier clock", "clone"]
+)
 def test_second_host_with_the_same_chassis_name_stops_and_reports_the_conflict(first, ip, started_ms, caplog):
     second = twin_of(first, ip, started_ms)
     run(2 * ELECTION_S, second, first)
@@ -103,7 +110,11 @@ def test_host_that_was_disconnected_regains_its_chassis_name_from_the_second_hos
     second = twin_of(first, SECOND)
     run(3 * ELECTION_S, second)
     run(2 * ELECTION_S, first, second)
-    assert status(second).startswith("failed: ") and (status(first), ips(first), is_bound(first)) == ("ready", [FIRST], True)
+    assert status(second).startswith("failed: ") and (status(first), ips(first), is_bound(first)) == (
+        "ready",
+        [FIRST],
+        True,
+    )
 
 
 def test_election_key_of_a_dead_controller_is_ignored(first):
@@ -144,4 +155,8 @@ def test_first_machine_keeps_its_name_across_a_reboot(first):
     first.start(STARTUP_MS + 2)
     run(2 * ELECTION_S, first, second)
     second.run(VACANCY_S)
-    assert status(second).startswith("failed: ") and (status(first), ips(first), is_bound(first)) == ("ready", [FIRST], True)
+    assert status(second).startswith("failed: ") and (status(first), ips(first), is_bound(first)) == (
+        "ready",
+        [FIRST],
+        True,
+    )

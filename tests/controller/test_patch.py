@@ -21,7 +21,16 @@ def network(**settings: str) -> Engine:
     feed(db, vswitch.Bridge, OUTER, name="br-ex")
     feed(db, sb.DatapathBinding, DATAPATH, tunnel_key=1)
     options = {"network_name": "phys"}
-    feed(db, sb.PortBinding, LOCALNET, logical_port="ln", type="localnet", datapath=DATAPATH, tunnel_key=1, options=options)
+    feed(
+        db,
+        sb.PortBinding,
+        LOCALNET,
+        logical_port="ln",
+        type="localnet",
+        datapath=DATAPATH,
+        tunnel_key=1,
+        options=options,
+    )
     feed(db, sb.PortBinding, uuid(0x42), logical_port="vm", datapath=DATAPATH, tunnel_key=2)
     return db
 
@@ -64,7 +73,14 @@ def test_patch_port_of_another_integration_bridge_is_kept() -> None:
     inner = "patch-br-other-to-ln"
     for number, name, peer in ((0x70, outer, inner), (0x72, inner, outer)):
         feed(db, vswitch.Interface, uuid(number + 1), name=name, type="patch", options={"peer": peer})
-        feed(db, vswitch.Port, uuid(number), name=name, interfaces=(uuid(number + 1),), external_ids={"ovn-localnet-port": "ln"})
+        feed(
+            db,
+            vswitch.Port,
+            uuid(number),
+            name=name,
+            interfaces=(uuid(number + 1),),
+            external_ids={"ovn-localnet-port": "ln"},
+        )
     feed(db, vswitch.Bridge, OUTER, name="br-ex", ports=(uuid(0x70),))
     assert patch_operations(db) == []
 
@@ -85,7 +101,11 @@ def test_existing_patch_port_is_reused() -> None:
     feed(db, vswitch.Port, uuid(0x71), name="patch-br-int-to-ln")
     feed(db, vswitch.Bridge, OUTER, name="br-ex", ports=(uuid(0x70),))
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", datapath_type="system", ports=(uuid(0x60), uuid(0x71)))
-    marked = {str(change.where[0].value): change.mutations[0].value for change in patch_operations(db) if isinstance(change, Mutate)}
+    marked = {
+        str(change.where[0].value): change.mutations[0].value
+        for change in patch_operations(db)
+        if isinstance(change, Mutate)
+    }
     assert marked == {uuid(0x70): {"ovn-localnet-port": "ln"}, uuid(0x71): {"ovn-localnet-port": "ln"}}
 
 
@@ -96,4 +116,7 @@ def test_both_patch_ports_are_deleted_if_only_one_has_ovn_external_ids() -> None
         feed(db, vswitch.Port, uuid(number), name=name, interfaces=(uuid(number + 1),), external_ids=ids)
     feed(db, vswitch.Bridge, BRIDGE, name="br-int", ports=(uuid(0x70),))
     feed(db, vswitch.Bridge, OUTER, name="br-ex", ports=(uuid(0x80),))
-    assert {change.mutations[0].value for change in patch_operations(db) if isinstance(change, Mutate)} == {(uuid(0x70),), (uuid(0x80),)}
+    assert {change.mutations[0].value for change in patch_operations(db) if isinstance(change, Mutate)} == {
+        (uuid(0x70),),
+        (uuid(0x80),),
+    }

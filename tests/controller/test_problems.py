@@ -20,14 +20,23 @@ SENSELESS = 'Open_vSwitch: external_ids:ovn-monitor-all "yes" is neither true no
         ({}, []),
         ({"ovn_encap_ip": ""}, ["Need to specify an encap type and ip"]),
         ({"ovn_encap_type": "geneve,gre"}, ["Unknown tunnel type: gre"]),
-        ({"ovn_encap_ip_default": "9.9.9.9"}, ["ovn-encap-ip-default (9.9.9.9) must be one of the IPs in ovn-encap-ip."]),
-        ({"ovn_encap_ip": "192.0.2.1,192.0.2.2"}, ["'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"]),
+        (
+            {"ovn_encap_ip_default": "9.9.9.9"},
+            ["ovn-encap-ip-default (9.9.9.9) must be one of the IPs in ovn-encap-ip."],
+        ),
+        (
+            {"ovn_encap_ip": "192.0.2.1,192.0.2.2"},
+            ["'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"],
+        ),
         ({"ovn_bridge_mappings": "phys"}, ["Invalid ovn-bridge-mappings configuration: 'phys'"]),
         ({"ovn_bridge_mappings": "phys:br-phys"}, ["Bridge 'br-phys' not found for network 'phys'"]),
         ({"ovn_bridge_mappings": "phys:br-int"}, []),
         ({"ovn_monitor_all": "yes"}, [SENSELESS]),
         ({"ovn_monitor_all_hv1": "yes"}, [SENSELESS]),
-        ({"ovn_monitor_al": "true"}, ["Open_vSwitch: external_ids:ovn-monitor-al has no effect; did you mean ovn-monitor-all?"]),
+        (
+            {"ovn_monitor_al": "true"},
+            ["Open_vSwitch: external_ids:ovn-monitor-al has no effect; did you mean ovn-monitor-all?"],
+        ),
         ({"vm_backup": "x"}, []),
     ],
 )
@@ -47,10 +56,27 @@ def test_invalid_host_settings_are_reported(settings, texts):
 def test_missing_bridge_mapping_is_reported(options, text):
     db = host()
     feed(db, sb.DatapathBinding, uuid(0x20), tunnel_key=1, external_ids={"name": "ls"})
-    feed(db, sb.PortBinding, uuid(0x21), logical_port="ln", datapath=uuid(0x20), type="localnet", tunnel_key=1, options=options)
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0x21),
+        logical_port="ln",
+        datapath=uuid(0x20),
+        type="localnet",
+        tunnel_key=1,
+        options=options,
+    )
     assert db.take(PROBLEMS).gained == ()
-    feed(db, sb.PortBinding, uuid(0x22), logical_port="gw", datapath=uuid(0x20), type="l3gateway", tunnel_key=2,
-         options={"l3gateway-chassis": "hv1"})  # fmt: skip
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(0x22),
+        logical_port="gw",
+        datapath=uuid(0x20),
+        type="l3gateway",
+        tunnel_key=2,
+        options={"l3gateway-chassis": "hv1"},
+    )
     assert [problem.text for problem in db.take(PROBLEMS).gained] == [text]
 
 
@@ -90,7 +116,9 @@ def test_duplicate_encap_ip_is_skipped_and_reported(caplog):
     message = "'hv2' already has encap ip '192.0.2.2' and type 'geneve', cannot duplicate on 'hv1'"
     assert caplog.messages.count(message) == 1
     remedy = "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS"
-    assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [{KEY: message, "ovn-remedies": remedy, "ovn-subjects": "host"}]
+    assert [row.external_ids for row in rows(hv, sb.ChassisPrivate)] == [
+        {KEY: message, "ovn-remedies": remedy, "ovn-subjects": "host"}
+    ]
     # Without a tunnel address of its own, the host removes its Chassis rows.
     set_ips(hv, "192.0.2.2")
     assert [row.name for row in rows(hv, sb.Chassis)] == ["hv2"]
@@ -120,7 +148,8 @@ def test_unencrypted_ipsec_traffic_is_reported():
     (private,) = rows(hv, sb.ChassisPrivate)
     clear = "traffic to other hosts goes in clear, though NB_Global has ipsec=true"
     assert private.external_ids[KEY] == (
-        "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no certificate, private_key, ca_cert"
+        "tunnels cannot be encrypted, though NB_Global has ipsec=true: Open_vSwitch.other_config has no certificate, "
+        "private_key, ca_cert"
     )
     (row,) = hv.ovs.rows(vswitch.OpenvSwitch).values()
     identity = dict.fromkeys(("certificate", "private_key", "ca_cert"), "/etc/keys/x.pem")
@@ -135,7 +164,9 @@ def test_unencrypted_ipsec_traffic_is_reported():
     assert KEY not in private.external_ids
 
 
-@pytest.mark.parametrize(("wanted", "lines"), [("hv1", []), ("hv2", ["Not claiming lport p, chassis hv1 requested-chassis hv2"])])
+@pytest.mark.parametrize(
+    ("wanted", "lines"), [("hv1", []), ("hv2", ["Not claiming lport p, chassis hv1 requested-chassis hv2"])]
+)
 def test_not_claiming_lport_is_logged_at_startup_only_for_a_port_requested_elsewhere(wanted, lines, caplog):
     caplog.set_level("INFO", "binding")
     hv = Host()
@@ -157,7 +188,12 @@ def test_iface_id_ver_is_checked_only_after_the_interface_has_an_ofport():
     hv.network(Insert(sb.DatapathBinding, {"tunnel_key": 1}, "d"), Insert(sb.PortBinding, port))
     # Plug in another port to make the logical switch local, so that the host has the switch's rows.
     hv.plug("other", "q", 1)
-    hv.network(Insert(sb.PortBinding, {"logical_port": "q", "datapath": next(iter(hv.sb.rows(sb.DatapathBinding))), "tunnel_key": 2}))
+    hv.network(
+        Insert(
+            sb.PortBinding,
+            {"logical_port": "q", "datapath": next(iter(hv.sb.rows(sb.DatapathBinding))), "tunnel_key": 2},
+        )
+    )
     interface = hv.plug("tap", "p", -1)
     hv.run()
     assert "Mismatch" not in str(list(hv.agent.db.items(PROBLEMS)))

@@ -1,4 +1,6 @@
-"""Only the members of an HA chassis group download its `ref_chassis`, and BFD sessions and gateway ports do not suffer from that."""
+"""Only the members of an HA chassis group download its `ref_chassis`, and BFD sessions and gateway ports do not suffer
+from that.
+"""
 
 import pytest
 
@@ -17,7 +19,10 @@ COMPUTES = {"c1", "c2"}
 
 
 class Site(Remote):
-    """The host hv1 among two gateways and two compute hosts. It gets one message at a time, and `history` has its states in between."""
+    """The host hv1 among two gateways and two compute hosts.
+
+    It gets one message at a time, and `history` has its states in between.
+    """
 
     def __init__(self):
         super().__init__(database(sb, 1))
@@ -29,7 +34,9 @@ class Site(Remote):
             encap = Insert(sb.Encap, {"type": "geneve", "ip": f"192.0.2.{number}", "chassis_name": name}, "e")
             self.write(encap, Insert(sb.Chassis, {"name": name, "encaps": (Named("e"),)}))
         router = Insert(sb.DatapathBinding, {"tunnel_key": 7, "type": "logical-router"}, "d")
-        port = Insert(sb.PortBinding, {"logical_port": "cr", "type": "chassisredirect", "datapath": Named("d"), "tunnel_key": 1})
+        port = Insert(
+            sb.PortBinding, {"logical_port": "cr", "type": "chassisredirect", "datapath": Named("d"), "tunnel_key": 1}
+        )
         self.write(router, port, Insert(sb.SBGlobal, {}))
         self.start()
         self.run()
@@ -64,7 +71,10 @@ class Site(Remote):
     def group(self, members, listed):
         """Give the gateway port a new group instead of its old one. The first member has the highest priority."""
         self.count += 1
-        rows = [Insert(sb.HAChassis, {"chassis": self.refs([name])[0], "priority": 9 - rank}, name) for rank, name in enumerate(members)]
+        rows = [
+            Insert(sb.HAChassis, {"chassis": self.refs([name])[0], "priority": 9 - rank}, name)
+            for rank, name in enumerate(members)
+        ]
         columns = {"name": f"g{self.count}", "ha_chassis": tuple(map(Named, members)), "ref_chassis": self.refs(listed)}
         use = Update(sb.PortBinding, [], {"ha_chassis_group": Named("g")})
         self.write(Delete(sb.HAChassisGroup, []), *rows, Insert(sb.HAChassisGroup, columns, "g"), use)
@@ -76,7 +86,11 @@ class Site(Remote):
         self.run()
 
     def monitor_all(self):
-        self.near.configure(Mutate(vswitch.OpenvSwitch, [], [Mutation("external_ids", "insert", {str(HostIds.ovn_monitor_all): "true"})]))
+        self.near.configure(
+            Mutate(
+                vswitch.OpenvSwitch, [], [Mutation("external_ids", "insert", {str(HostIds.ovn_monitor_all): "true"})]
+            )
+        )
         self.run()
 
     @property

@@ -1,4 +1,6 @@
-"""Tests that a host acknowledges `nb_cfg` without recomputing anything, and still notices whatever else happens meanwhile."""
+"""Tests that a host acknowledges `nb_cfg` without recomputing anything, and still notices whatever else happens
+meanwhile.
+"""
 
 import pytest
 

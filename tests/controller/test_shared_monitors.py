@@ -1,4 +1,6 @@
-"""ovn-controller's monitor on upstream's ovsdb-server, which crashes if a condition adds a column to a monitor that clients share."""
+"""ovn-controller's monitor on upstream's ovsdb-server, which crashes if a condition adds a column to a monitor that
+clients share.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +14,11 @@ from pyovn.schemas import sb
 
 
 def requests(interests):
-    copy = Copy(sb.SCHEMA, tables_of(sb), {table.__table__: interest for table, interest in interests.items() if table not in PARTS})
+    copy = Copy(
+        sb.SCHEMA,
+        tables_of(sb),
+        {table.__table__: interest for table, interest in interests.items() if table not in PARTS},
+    )
     return copy.requests(schema_of(sb), conditional=True)
 
 

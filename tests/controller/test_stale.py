@@ -71,7 +71,9 @@ def test_reconnected_gateway_sends_no_garp_for_a_nat_address_that_has_moved():
 
     def next_hop():
         assert net.vms["client"].ping("172.16.0.100", 3, sync=False).received
-        return net.must("node1", "ovn-sbctl --bare --columns=mac find mac_binding logical_port=rc-outside ip=172.16.0.100")
+        return net.must(
+            "node1", "ovn-sbctl --bare --columns=mac find mac_binding logical_port=rc-outside ip=172.16.0.100"
+        )
 
     net.wait(20)
     old = next_hop()

@@ -50,7 +50,13 @@ COMPILED = Insert(sb.SBGlobal, {"options": {"northd_internal_version": "any"}})
 def gateway():
     host = Host()
     host.run()
-    port = {"logical_port": "cr", "type": "chassisredirect", "datapath": Named("d"), "tunnel_key": 1, "ha_chassis_group": Named("g")}
+    port = {
+        "logical_port": "cr",
+        "type": "chassisredirect",
+        "datapath": Named("d"),
+        "tunnel_key": 1,
+        "ha_chassis_group": Named("g"),
+    }
     balancer = {"vips": {"10.0.0.1:80": "10.0.0.2:80"}, "options": {"ct_flush": "true"}, "datapaths": (Named("d"),)}
     host.network(
         COMPILED,
@@ -100,7 +106,9 @@ def test_former_gateway_eventually_flushes_its_connections(gateway):
 def switch(key):
     """The operations that create a switch with a load balancer that has `ct_flush`."""
     balancer = {"vips": {"10.0.0.1:80": "10.0.0.2:80"}, "options": {"ct_flush": "true"}, "datapaths": (Named("d"),)}
-    return Insert(sb.DatapathBinding, {"tunnel_key": key, "external_ids": {"name": "s"}}, uuid_name="d"), Insert(sb.LoadBalancer, balancer)
+    return Insert(sb.DatapathBinding, {"tunnel_key": key, "external_ids": {"name": "s"}}, uuid_name="d"), Insert(
+        sb.LoadBalancer, balancer
+    )
 
 
 PORT = Insert(sb.PortBinding, {"logical_port": "vm", "datapath": Named("d"), "tunnel_key": 1})
@@ -119,7 +127,11 @@ def far():
 
 def removal(far):
     port = binding_of(far, "vm")
-    return Delete(sb.LoadBalancer, EVERY), Delete(sb.PortBinding, by_uuid(port.uuid)), Delete(sb.DatapathBinding, by_uuid(port.datapath))
+    return (
+        Delete(sb.LoadBalancer, EVERY),
+        Delete(sb.PortBinding, by_uuid(port.uuid)),
+        Delete(sb.DatapathBinding, by_uuid(port.datapath)),
+    )
 
 
 def test_connections_survive_the_replacement_of_their_datapath(far):
@@ -132,7 +144,9 @@ def test_connections_survive_the_replacement_of_their_datapath(far):
 
 @pytest.mark.parametrize("returns", [False, True])
 def test_connections_are_kept_if_rows_missing_after_a_reconnection_return_in_time(far, returns):
-    """This imitates a southbound database that has been restored from a backup, and that ovn-northd has yet to correct."""
+    """This imitates a southbound database that has been restored from a backup, and that ovn-northd has yet
+    to correct.
+    """
     far.wire.cut()
     commit(far, *removal(far))
     far.run(50)
@@ -180,8 +194,12 @@ def test_host_exchanges_routes_only_for_its_own_gateways_even_without_a_chassis_
     db = rows.host()
     for number, (name, peer) in enumerate((("r-s", "s-r"), ("s-r", "r-s"))):
         options = {"peer": peer, "l3gateway-chassis": chassis, "dynamic-routing": "true"}
-        rows.feed(db, sb.PortBinding, name, logical_port=name, type="l3gateway", datapath=rows.uuid(number), options=options)
-    rows.feed(db, sb.PortBinding, "local", type="l2gateway", datapath=rows.uuid(0), options={"l2gateway-chassis": "hv1"})
+        rows.feed(
+            db, sb.PortBinding, name, logical_port=name, type="l3gateway", datapath=rows.uuid(number), options=options
+        )
+    rows.feed(
+        db, sb.PortBinding, "local", type="l2gateway", datapath=rows.uuid(0), options={"l2gateway-chassis": "hv1"}
+    )
     assert bool(SPEAKERS(db, rows.uuid(0))) is speaks
     db.feed([Fact(sb.Chassis, rows.OURS, db.get(sb.Chassis, rows.OURS), None)])
     assert bool(SPEAKERS(db, rows.uuid(0))) is speaks
@@ -197,12 +215,18 @@ def test_deleted_igmp_group_rows_are_written_again(deleted):
     (before,) = host.sb.rows(sb.IGMPGroup).values()
     host.network(*(Delete(table, EVERY) for table in deleted))
     host.run(1)
-    assert [(row.address, row.chassis) for row in host.sb.rows(sb.IGMPGroup).values()] == [(before.address, *host.sb.rows(sb.Chassis))]
+    assert [(row.address, row.chassis) for row in host.sb.rows(sb.IGMPGroup).values()] == [
+        (before.address, *host.sb.rows(sb.Chassis))
+    ]
 
 
 @pytest.mark.parametrize("restarts", [False, True])
-@pytest.mark.parametrize("keys", [("system-id",), ("ovn-encap-ip",), ("ovn-encap-type",), ("system-id", "ovn-encap-ip", "ovn-encap-type")])
-def test_gateway_keeps_its_tunnels_and_connections_while_its_name_or_tunnel_endpoint_is_missing(gateway, keys, restarts):
+@pytest.mark.parametrize(
+    "keys", [("system-id",), ("ovn-encap-ip",), ("ovn-encap-type",), ("system-id", "ovn-encap-ip", "ovn-encap-type")]
+)
+def test_gateway_keeps_its_tunnels_and_connections_while_its_name_or_tunnel_endpoint_is_missing(
+    gateway, keys, restarts
+):
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.2", "chassis_name": "hv2"}, uuid_name="e")
     gateway.network(Insert(sb.Chassis, {"name": "hv2", "encaps": (Named("e"),)}), encap)
     gateway.run()
@@ -210,7 +234,10 @@ def test_gateway_keeps_its_tunnels_and_connections_while_its_name_or_tunnel_endp
     zones = dict(gateway.agent.zones.of)
     (settings,) = (row.external_ids for row in gateway.ovs.rows(vswitch.OpenvSwitch).values())
     gateway.switch.heard.clear()
-    for ids, status in (({key: settings[key] for key in settings.keys() - keys}, CHASSIS_FAILED), (settings, CHASSIS_READY)):
+    for ids, status in (
+        ({key: settings[key] for key in settings.keys() - keys}, CHASSIS_FAILED),
+        (settings, CHASSIS_READY),
+    ):
         gateway.configure(Update(vswitch.OpenvSwitch, EVERY, {"external_ids": ids}))
         is_waiting = restarts and status == CHASSIS_FAILED
         if is_waiting:

@@ -27,7 +27,9 @@ def test_large_flow_update_spans_several_loop_iterations_and_the_port_is_up_only
         host.agent.tick(0.0)
         host.switch.run()
         (port,) = host.sb.rows(sb.PortBinding).values()
-        seen.append((sum(7000 <= place[1] < 7030 for place in host.switch.rules), bool(port.up), host.agent.due() == 0.0))
+        seen.append(
+            (sum(7000 <= place[1] < 7030 for place in host.switch.rules), bool(port.up), host.agent.due() == 0.0)
+        )
     assert seen[-1] == (900, True, False)
     assert all(is_due and not is_up for flows, is_up, is_due in seen if flows < 900)
     assert seen.count((0, False, True)) > 10 and max(after[0] - before[0] for before, after in pairwise(seen)) == 50

@@ -1,4 +1,7 @@
-"""Tests when the connections of a removed UDP backend are flushed. `tests/lab/test_udp_backends.py` tests the effect on packets."""
+"""Tests when the connections of a removed UDP backend are flushed.
+
+`tests/lab/test_udp_backends.py` tests the effect on packets.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,9 @@ def host_that_loses_a_udp_backend(datapath_version: str, *, answers: bool = True
     network(host)
     host.plug("tap1", "p1", 5)
     datapaths = tuple(host.sb.rows(sb.DatapathBinding))
-    host.network(Insert(sb.LoadBalancer, {"vips": {"10.0.0.9:53": "10.0.0.2:53"}, "protocol": "udp", "datapaths": datapaths}))
+    host.network(
+        Insert(sb.LoadBalancer, {"vips": {"10.0.0.9:53": "10.0.0.2:53"}, "protocol": "udp", "datapaths": datapaths})
+    )
     host.run()
     host.switch.answers = answers
     host.network(Delete(sb.LoadBalancer, EVERY))
@@ -33,7 +38,9 @@ def test_udp_backend_is_not_flushed_on_the_kernel_module(datapath_version: str, 
 
 
 @pytest.mark.parametrize(("is_confirmed", "flushes"), [(True, 1), (False, 2)])
-def test_flush_is_repeated_in_a_new_session_unless_the_switch_has_confirmed_it(is_confirmed: bool, flushes: int) -> None:
+def test_flush_is_repeated_in_a_new_session_unless_the_switch_has_confirmed_it(
+    is_confirmed: bool, flushes: int
+) -> None:
     host = host_that_loses_a_udp_backend("<built-in>", answers=is_confirmed)
     host.switch.answers = True
     host.channel.epoch += 1

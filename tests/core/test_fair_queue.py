@@ -48,6 +48,11 @@ def test_fair_queue_key_ignores_the_source_address_and_vlan_tag():
     frame = udp("10.0.0.1", "10.0.0.2", 1, 2)
     tagged = frame[:12] + b"\x81\x00\x00\x07" + frame[12:]
     assert destination_of(frame) == destination_of(tagged) == destination_of(udp("10.0.0.9", "10.0.0.2", 3, 4))
-    others = udp("10.0.0.1", "10.0.0.3", 1, 2), ipv6("fd00::1", "fd00::2", 59, b""), ipv6("fd00::1", "fd00::3", 59, b""), b""
+    others = (
+        udp("10.0.0.1", "10.0.0.3", 1, 2),
+        ipv6("fd00::1", "fd00::2", 59, b""),
+        ipv6("fd00::1", "fd00::3", 59, b""),
+        b"",
+    )
     assert len({destination_of(each) for each in (frame, *others)}) == 5
     assert destination_of(b"\xff" * 6 + frame[6:]) == destination_of(b"\xff" * 6 + others[0][6:])

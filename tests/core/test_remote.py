@@ -21,7 +21,20 @@ GOOD = [
     ("pssl:6641:[::1]", Remote("pssl", host="::1", port=6641)),
     ("ptcp:6641:[::]", Remote("ptcp", host="::", port=6641)),
 ]
-BAD = ["", "foo", "foo:bar", "tcp:", "tcp:h:x", "tcp:h:65536", "tcp:h:-1", "tcp:[::1", "tcp:[::1]x", "ptcp:1:host", "unix:", "tcp:h:१"]
+BAD = [
+    "",
+    "foo",
+    "foo:bar",
+    "tcp:",
+    "tcp:h:x",
+    "tcp:h:65536",
+    "tcp:h:-1",
+    "tcp:[::1",
+    "tcp:[::1]x",
+    "ptcp:1:host",
+    "unix:",
+    "tcp:h:१",
+]
 
 
 @pytest.mark.parametrize(("text", "remote"), GOOD)

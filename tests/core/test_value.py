@@ -1,4 +1,6 @@
-"""Tests that value classes behave the same in daemons, which use msgspec and `enum`, and in command-line tools, which do not."""
+"""Tests that value classes behave the same in daemons, which use msgspec and `enum`, and in command-line tools, which
+do not.
+"""
 
 from __future__ import annotations
 
@@ -66,7 +68,11 @@ def test_enumerations_support_lookup_by_name_and_value_and_combining_flags(kinds
         UP = 1
         LIVE = 4
 
-    assert Colour((3, 4)) is Colour.BLUE and Colour.BLUE.name == "BLUE" and [each.value for each in Colour] == [(1, 2), (3, 4)]
+    assert (
+        Colour((3, 4)) is Colour.BLUE
+        and Colour.BLUE.name == "BLUE"
+        and [each.value for each in Colour] == [(1, 2), (3, 4)]
+    )
     assert Role(2) is Role.MASTER and Role["EQUAL"] == 1 and f"{Role.MASTER:d}" == "2" and "MASTER" in Role.__members__
     assert Flag.UP | Flag.LIVE == 5 and [flag.name for flag in Flag] == ["UP", "LIVE"] and Flag(5) & Flag.UP
     with pytest.raises(ValueError, match="3"):

@@ -1,4 +1,6 @@
-"""Clients that flood an ovsdb-server process harm only themselves: other clients are served, and the server's memory stays bounded."""
+"""Clients that flood an ovsdb-server process harm only themselves: other clients are served, and the server's memory
+stays bounded.
+"""
 
 from __future__ import annotations
 
@@ -113,7 +115,9 @@ def test_server_buffers_only_one_reply_for_a_client_that_does_not_read(server: F
             stranger.sendall(json.dumps(request).encode())
         assert server.answers()
     assert all(server.answers() for _ in range(20))
-    assert server.memory() - before < 20 * READERS * MEGABYTE, "the server must buffer one reply for each client, not all forty"
+    assert server.memory() - before < 20 * READERS * MEGABYTE, (
+        "the server must buffer one reply for each client, not all forty"
+    )
     for stranger in strangers:
         stranger.close()
 

@@ -53,9 +53,12 @@ def test_listener_that_failed_to_bind_is_retried(server: DatabaseServer, tmp_pat
 def test_listener_is_opened_updated_and_closed_as_its_connection_row_changes(server: DatabaseServer) -> None:
     server.add_remote("db:OVN_Northbound,NB_Global,connections")
     database = server.databases()["OVN_Northbound"]
-    database.transact([
-        Insert(nb.Connection, {"target": "ptcp:0:127.0.0.1"}, uuid_name="c"), Insert(nb.NBGlobal, {"connections": (Named("c"),)}),
-    ])  # fmt: skip
+    database.transact(
+        [
+            Insert(nb.Connection, {"target": "ptcp:0:127.0.0.1"}, uuid_name="c"),
+            Insert(nb.NBGlobal, {"connections": (Named("c"),)}),
+        ]
+    )
     server.endpoints.turn(0)
     first = server.endpoints.open["ptcp:0:127.0.0.1"]
     server.endpoints.turn(0)
@@ -83,7 +86,9 @@ def test_compacting_makes_a_file_small_and_keeps_the_rows(server: DatabaseServer
     assert (tmp_path / "nb.db").stat().st_size < before
     lines = (tmp_path / "nb.db").read_text().splitlines()
     assert len(lines) == 4
-    assert list(json.loads(lines[3])["Logical_Switch"].values()) == [{"name": "a", "external_ids": ["map", [["n", "99"]]]}]
+    assert list(json.loads(lines[3])["Logical_Switch"].values()) == [
+        {"name": "a", "external_ids": ["map", [["n", "99"]]]}
+    ]
 
 
 def test_removing_a_remote_closes_its_sessions(server: DatabaseServer, tmp_path: Path) -> None:
@@ -102,7 +107,11 @@ NAMES = '["OVN_Northbound", {"op": "select", "table": "Logical_Switch", "where":
 
 def insertion(name: str, size: int) -> str:
     """A durable transaction that inserts a logical switch with `size` bytes of external ids."""
-    insert = {"op": "insert", "table": "Logical_Switch", "row": {"name": name, "external_ids": ["map", [["x", "y" * size]]]}}
+    insert = {
+        "op": "insert",
+        "table": "Logical_Switch",
+        "row": {"name": name, "external_ids": ["map", [["x", "y" * size]]]},
+    }
     return json.dumps(["OVN_Northbound", insert, {"op": "commit", "durable": True}])
 
 

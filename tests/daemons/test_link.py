@@ -57,7 +57,13 @@ def remote(request: pytest.FixtureRequest, place: Place) -> Iterator[str]:
         assert place.run("ovsdb-server", *words, "nb.db").returncode == 0
     else:
         # Do not capture upstream's output, because its daemon would keep the pipe open.
-        server = [program("ovsdb-server"), *words, f"--unixctl={place.folder}/ctl", f"--pidfile={place.folder}/ovsdb-server.pid", "nb.db"]
+        server = [
+            program("ovsdb-server"),
+            *words,
+            f"--unixctl={place.folder}/ctl",
+            f"--pidfile={place.folder}/ovsdb-server.pid",
+            "nb.db",
+        ]
         subprocess.run(server, cwd=place.folder, env=place.env, check=True, timeout=120)
     yield f"unix:{place.folder}/db.sock"
     place.stop("ovsdb-server" if request.param == "ours" else f"{place.folder}/ctl")
@@ -89,7 +95,9 @@ def test_replica_sees_another_replicas_transactions_and_cannot_write_without_the
     two = users.add(lock="a_lock")
     users.until(lambda: one.has_lock)
     row = {"name": "a", "ports": (Named("p"),), "external_ids": {"k": "v"}}
-    pending = one.transact([Insert(PORT, {"name": "p1", "addresses": ("unknown",)}, uuid_name="p"), Insert(SWITCH, row)])
+    pending = one.transact(
+        [Insert(PORT, {"name": "p1", "addresses": ("unknown",)}, uuid_name="p"), Insert(SWITCH, row)]
+    )
     users.until(lambda: pending.done and bool(two.rows(PORT)))
     assert pending.error is None
     (switch,) = two.rows(SWITCH).values()
@@ -138,11 +146,17 @@ def server(loop: Loop, place: Place) -> Iterator[DatabaseServer]:
     made.close()
 
 
-def test_output_backlog_stays_bounded_for_a_client_that_does_not_read(loop: Loop, place: Place, server: DatabaseServer) -> None:
+def test_output_backlog_stays_bounded_for_a_client_that_does_not_read(
+    loop: Loop, place: Place, server: DatabaseServer
+) -> None:
     database = server.databases()["OVN_Northbound"]
     deaf = socket.socket(socket.AF_UNIX)
     deaf.connect(str(place.folder / "db.sock"))
-    request = {"id": 1, "method": "monitor_cond", "params": ["OVN_Northbound", 1, {"Logical_Switch": [{"columns": ["name"]}]}]}
+    request = {
+        "id": 1,
+        "method": "monitor_cond",
+        "params": ["OVN_Northbound", 1, {"Logical_Switch": [{"columns": ["name"]}]}],
+    }
     deaf.sendall(json.dumps(request).encode())
     assert loop.run(until=lambda: any(session.watches for session in server.server.sessions.values()), timeout_s=120)
     (session,) = server.server.sessions.values()
@@ -190,7 +204,9 @@ def test_client_with_a_backlog_reads_from_a_server_that_waits_for_that(loop: Loo
     with socket.create_server(str(tmp_path / "s.sock"), family=socket.AF_UNIX) as listener:
         talker = Talker("unix:s.sock")
         loop.add(link := Link(Network(loop, str(tmp_path)), talker))
-        assert loop.run(until=lambda: link.stream is not None and link.stream.backlog > BACKLOG_LIMIT, timeout_s=PATIENCE_S)
+        assert loop.run(
+            until=lambda: link.stream is not None and link.stream.backlog > BACKLOG_LIMIT, timeout_s=PATIENCE_S
+        )
         link.turn(loop.now())
         with listener.accept()[0] as server:
             server.sendall(b"update")

@@ -52,7 +52,9 @@ LEVELS = [
 
 
 @pytest.mark.parametrize(("specifications", "level", "logged"), LEVELS)
-def test_log_level_specs_select_which_messages_are_logged(log: vlog.Log, specifications: list[str], level: str, logged: bool) -> None:
+def test_log_level_specs_select_which_messages_are_logged(
+    log: vlog.Log, specifications: list[str], level: str, logged: bool
+) -> None:
     logger = logging.getLogger("binding")
     for specification in specifications:
         vlog.set_levels(log, specification)
@@ -76,7 +78,10 @@ def test_log_pattern_sets_the_format_of_log_lines(log: vlog.Log, specification: 
 
 
 def test_pattern_for_an_unknown_destination_is_refused(log: vlog.Log) -> None:
-    for specification, message in (("PATTERN:nowhere:%m", 'unknown destination "nowhere"'), ("PATTERN", "missing destination")):
+    for specification, message in (
+        ("PATTERN:nowhere:%m", 'unknown destination "nowhere"'),
+        ("PATTERN", "missing destination"),
+    ):
         with pytest.raises(vlog.VlogError, match=message):
             vlog.set_levels(log, specification)
 
@@ -89,7 +94,9 @@ def test_log_level_spec_with_an_unknown_word_is_refused(log: vlog.Log) -> None:
 def test_log_levels_are_listed_by_module_and_destination(log: vlog.Log) -> None:
     logging.getLogger("binding")
     vlog.set_levels(log, "binding:console:dbg")
-    assert vlog.list_levels(log).startswith("                 console    syslog    file\n                 -------    ------    ------\n")
+    assert vlog.list_levels(log).startswith(
+        "                 console    syslog    file\n                 -------    ------    ------\n"
+    )
     assert "binding            DBG       INFO       INFO\n" in vlog.list_levels(log)
 
 
@@ -113,7 +120,11 @@ def test_syslog_lines_have_upstreams_format_and_priorities(log: vlog.Log, receiv
     logging.getLogger("acl_log").info("first\nsecond")
     vlog.set_levels(log, "FACILITY:local1")
     logging.getLogger("main").critical("third")
-    assert [receiver.recv(999) for _ in range(3)] == [b"<29>ovs|00001|acl_log|INFO|first", b"<29>second", b"<137>ovs|00002|main|EMER|third"]
+    assert [receiver.recv(999) for _ in range(3)] == [
+        b"<29>ovs|00001|acl_log|INFO|first",
+        b"<29>second",
+        b"<137>ovs|00002|main|EMER|third",
+    ]
 
 
 def test_syslog_target_gets_rfc_5424_messages(log: vlog.Log, receiver: socket.socket) -> None:

@@ -33,7 +33,12 @@ def test_detached_daemon_is_ready_when_its_parent_exits(place: Place) -> None:
     assert (place.folder / f"ovsdb-server.{pid}.ctl").exists()
     assert place.run("ovsdb-client", "list-dbs", f"unix:{place.folder}/db.sock").stdout == "_Server\n"
     assert place.appctl("version") == version_text("ovsdb-server")
-    assert (place.folder / "ovsdb-server.log").read_text().splitlines()[0].endswith(f"|opened log file {place.folder}/ovsdb-server.log")
+    assert (
+        (place.folder / "ovsdb-server.log")
+        .read_text()
+        .splitlines()[0]
+        .endswith(f"|opened log file {place.folder}/ovsdb-server.log")
+    )
 
 
 def test_second_instance_is_refused_by_the_pid_file(place: Place) -> None:
@@ -41,7 +46,10 @@ def test_second_instance_is_refused_by_the_pid_file(place: Place) -> None:
     pid = int((place.folder / "ovsdb-server.pid").read_text())
     again = place.run("ovsdb-server", "--no-dbs", "--detach", "--pidfile")
     assert again.returncode == 1
-    assert again.stderr.splitlines()[-1] == f"ovsdb-server: {place.folder}/ovsdb-server.pid: already running as pid {pid}, aborting"
+    assert (
+        again.stderr.splitlines()[-1]
+        == f"ovsdb-server: {place.folder}/ovsdb-server.pid: already running as pid {pid}, aborting"
+    )
 
 
 @pytest.mark.parametrize("how", ["exit", "SIGTERM"])
@@ -70,7 +78,9 @@ def test_monitor_restarts_a_daemon_that_crashed(place: Place) -> None:
     watched = pidfd_open(pid)
     os.kill(pid, signal.SIGSEGV)
     wait_for_end(watched)
-    eventually(lambda: place.run("ovsdb-client", "wait", f"unix:{place.folder}/db.sock", "_Server", "added").returncode == 0)
+    eventually(
+        lambda: place.run("ovsdb-client", "wait", f"unix:{place.folder}/db.sock", "_Server", "added").returncode == 0
+    )
     assert int((place.folder / "ovsdb-server.pid").read_text()) != pid
     logged = (place.folder / "ovsdb-server.log").read_text()
     assert "|backtrace(monitor)|WARN|SIGSEGV detected, backtrace:\n" in logged and "program.py" in logged
@@ -159,7 +169,9 @@ def test_startup_error_prints_one_line(place: Place, words: list[str], line: str
 def test_detached_daemon_reports_a_startup_error_on_stderr_and_leaves_no_pid_file(place: Place) -> None:
     done = place.start("ovsdb-server", "nothing.db")
     assert done.returncode == 1
-    assert done.stderr.splitlines()[-1] == "ovsdb-server: I/O error: nothing.db: open failed (No such file or directory)"
+    assert (
+        done.stderr.splitlines()[-1] == "ovsdb-server: I/O error: nothing.db: open failed (No such file or directory)"
+    )
     assert not (place.folder / "ovsdb-server.pid").exists()
 
 

@@ -83,7 +83,9 @@ def test_replay_fails_if_the_program_diverges_from_the_recording(tmp_path: Path)
     tape.close()
 
 
-@pytest.mark.parametrize(("text", "complaint"), [(None, "No such file"), (b"", "not a recording"), (b'["else", 0]\n', "not a recording")])
+@pytest.mark.parametrize(
+    ("text", "complaint"), [(None, "No such file"), (b"", "not a recording"), (b'["else", 0]\n', "not a recording")]
+)
 def test_missing_or_invalid_recording_is_refused(tmp_path: Path, text: bytes | None, complaint: str) -> None:
     if text is not None:
         (tmp_path / FILE).write_bytes(text)
@@ -112,7 +114,10 @@ def play(tape: Player) -> None:
 
 def rows(file: Path) -> list[dict[str, Any]]:
     """The records of a database file without their time stamps."""
-    return [{name: said for name, said in record.items() if name != "_date"} for record in decode(file.read_bytes(), "f").records]
+    return [
+        {name: said for name, said in record.items() if name != "_date"}
+        for record in decode(file.read_bytes(), "f").records
+    ]
 
 
 def insert(name: str) -> dict[str, Any]:
@@ -120,18 +125,31 @@ def insert(name: str) -> dict[str, Any]:
 
 
 def work(place: Place) -> None:
-    """Exercise a server: transactions, monitors, a lock, a failing wait, an invalid request, a disconnect and management commands."""
+    """Exercise a server: transactions, monitors, a lock, a failing wait, an invalid request, a disconnect and
+    management commands.
+    """
     one, two, rude = (connect(f"unix:{place.folder}/db.sock") for _ in range(3))
     two.call("monitor_cond", [NB, None, {"Logical_Switch": [{}]}])
     one.call("transact", [NB, insert("a"), insert("b")])
     two.call("lock", ["l"])
-    wait = {"op": "wait", "timeout": 20, "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": []}
+    wait = {
+        "op": "wait",
+        "timeout": 20,
+        "table": "Logical_Switch",
+        "where": [],
+        "columns": ["name"],
+        "until": "==",
+        "rows": [],
+    }
     two.call("transact", [NB, wait])
     with pytest.raises(CallError):
         one.call("transact", ["Nonsense"])
     rude.ask("monitor_cond", [NB, None, {"Logical_Switch": [{}]}])
     rude.close()
-    two.call("transact", [NB, {"op": "update", "table": "Logical_Switch", "where": [["name", "==", "b"]], "row": {"name": "c"}}])
+    two.call(
+        "transact",
+        [NB, {"op": "update", "table": "Logical_Switch", "where": [["name", "==", "b"]], "row": {"name": "c"}}],
+    )
     place.appctl("ovsdb-server/compact")
     one.call("transact", [NB, insert("d")])
     place.appctl("ovsdb-server/add-remote", "ptcp:0:127.0.0.1")
@@ -150,7 +168,10 @@ def test_replayed_server_reaches_the_same_state_without_sockets(tmp_path: Path) 
     assert len(wanted) > 2
     shutil.copy(tmp_path / "before.db", tmp_path / "nb.db")
     done = place.run("ovsdb-server", f"--replay={tmp_path}", *words)
-    assert (done.returncode, [line for line in done.stderr.splitlines() if "|WARN|" not in line and "|INFO|" not in line]) == (0, [])
+    assert (
+        done.returncode,
+        [line for line in done.stderr.splitlines() if "|WARN|" not in line and "|INFO|" not in line],
+    ) == (0, [])
     assert rows(tmp_path / "nb.db") == wanted
     assert not (tmp_path / "db.sock").exists()
 

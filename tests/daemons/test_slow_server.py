@@ -69,7 +69,8 @@ def test_client_gives_up_on_a_server_that_never_sends_the_database():
 
 
 @pytest.mark.parametrize(
-    ("remote", "options", "interval_s"), [("unix:b", {}, 0), ("tcp:b", {}, 5), ("tcp:b", {"northd_probe_interval": "60000"}, 60)]
+    ("remote", "options", "interval_s"),
+    [("unix:b", {}, 0), ("tcp:b", {}, 5), ("tcp:b", {"northd_probe_interval": "60000"}, 60)],
 )
 def test_ovn_northd_uses_its_probe_interval_before_it_has_read_the_southbound_database(remote, options, interval_s):
     database = empty_database()

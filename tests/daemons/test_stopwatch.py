@@ -14,9 +14,14 @@ def test_stopwatch_prints_the_statistics_of_its_samples() -> None:
     for ms in (2.0, 4.0, 1.0):
         watch.sample(ms)
     assert watch.shown().splitlines() == [
-        "Statistics for 'loop'", "  Total samples: 3", "  Maximum: 4 msec", "  Minimum: 1 msec",
-        "  95th percentile: 4.000000 msec", "  Short term average: 2.000000 msec", "  Long term average: 2.009800 msec",
-    ]  # fmt: skip
+        "Statistics for 'loop'",
+        "  Total samples: 3",
+        "  Maximum: 4 msec",
+        "  Minimum: 1 msec",
+        "  95th percentile: 4.000000 msec",
+        "  Short term average: 2.000000 msec",
+        "  Long term average: 2.009800 msec",
+    ]
 
 
 def test_stopwatch_commands_show_and_reset_the_statistics() -> None:

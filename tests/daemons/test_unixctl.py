@@ -65,7 +65,10 @@ REFUSALS = [
 
 def test_unixctl_runs_registered_commands_and_lists_them(call: Callable[..., object]) -> None:
     assert call("greet", "you") == "hello you"
-    listing = "The available commands are:\n  fail                    \n  greet                   NAME [NAME]\n  list-commands           \n"
+    listing = (
+        "The available commands are:\n  fail                    \n  greet                   NAME [NAME]\n"
+        "  list-commands           \n"
+    )
     assert call("list-commands") == listing
 
 
@@ -79,7 +82,9 @@ def test_invalid_unixctl_command_gets_an_error_reply(call: Callable[..., object]
 def test_set_options_switches_replies_to_json_and_invalid_json_closes_the_connection() -> None:
     server = ControlServer(commands())
     server.receive(1, Opened("unix#1"), 0)
-    server.receive(1, b'{"id":0,"method":"set-options","params":["--format","json"]}{"id":1,"method":"greet","params":["a"]}', 0)
+    server.receive(
+        1, b'{"id":0,"method":"set-options","params":["--format","json"]}{"id":1,"method":"greet","params":["a"]}', 0
+    )
     server.receive(2, Opened("unix#2"), 0)
     server.receive(2, b"nonsense", 0)
     replies = server.take()
@@ -100,7 +105,9 @@ def test_long_reply_is_sent_over_several_iterations_and_before_the_next_reply(in
     server = ControlServer(made)
     turns = []
     server.receive(1, Opened("peer"), 0.0)
-    server.receive(1, b'{"id":0,"method":"set-options","params":["--format","%s"]}' % (b"json" if in_json else b"text"), 0.0)
+    server.receive(
+        1, b'{"id":0,"method":"set-options","params":["--format","%s"]}' % (b"json" if in_json else b"text"), 0.0
+    )
     server.take()
     for request in (b'{"id":"","method":"long","params":[]}', b'{"id":2,"method":"greet","params":["you"]}'):
         server.receive(1, request, 0.0)

@@ -34,12 +34,15 @@ def test_vlog_close_and_reopen_close_and_reopen_the_log_file(tmp_path: Path) -> 
 @pytest.mark.parametrize(
     ("words", "refused"),
     [
-        (["vlog/set", "jsonrpc:dbg", "info"], ""), (["vlog/set", "nope"], "no destination, level, or module"),
-        (["vlog/set", "FACILITY:local0"], ""), (["vlog/set", "FACILITY:nope"], "invalid facility"),
-        (["vlog/disable-rate-limit"], ""), (["vlog/enable-rate-limit", "jsonrpc"], ""),
+        (["vlog/set", "jsonrpc:dbg", "info"], ""),
+        (["vlog/set", "nope"], "no destination, level, or module"),
+        (["vlog/set", "FACILITY:local0"], ""),
+        (["vlog/set", "FACILITY:nope"], "invalid facility"),
+        (["vlog/disable-rate-limit"], ""),
+        (["vlog/enable-rate-limit", "jsonrpc"], ""),
         (["vlog/disable-rate-limit", "nope"], "unknown module"),
     ],
-)  # fmt: skip
+)
 def test_vlog_commands_accept_valid_arguments_and_refuse_invalid_ones(words: list[str], refused: str) -> None:
     commands = offered(vlog.Log("prog"))
     if not refused:
@@ -78,12 +81,16 @@ def test_syslog_priority_includes_the_facility(tmp_path: Path) -> None:
 @pytest.mark.parametrize(
     ("module", "word", "written"), [("pinctrl", "enable", 100), ("pinctrl", "disable", 150), ("acl_log", "enable", 150)]
 )
-def test_rate_limit_applies_only_to_limited_modules_and_can_be_disabled(tmp_path: Path, module: str, word: str, written: int) -> None:
+def test_rate_limit_applies_only_to_limited_modules_and_can_be_disabled(
+    tmp_path: Path, module: str, word: str, written: int
+) -> None:
     log = vlog.Log("prog", patterns={"file": "%m"})
     vlog.open_log_file(log, str(tmp_path / "prog.log"))
     offered(log).call(f"vlog/{word}-rate-limit", [])
     for at, text in [(100, "flood")] * 150 + [(159, "other"), (160, "flood")]:
-        log.handlers["file"].handle(logging.makeLogRecord({"name": module, "levelno": logging.INFO, "msg": text, "created": at}))
+        log.handlers["file"].handle(
+            logging.makeLogRecord({"name": module, "levelno": logging.INFO, "msg": text, "created": at})
+        )
     vlog.close_log_file(log)
     note = ["Dropped 50 log messages due to excessive rate"] * (written < 150)
     assert (tmp_path / "prog.log").read_text().splitlines()[1:] == [*["flood"] * written, "other", *note, "flood"]

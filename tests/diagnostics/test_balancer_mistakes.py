@@ -12,14 +12,17 @@ pytestmark = pytest.mark.long
 
 GET = "ip netns exec vm1 curl -m 2 http://10.0.9.9/"
 THIRD = (
-    "ls-add third -- lrp-add r1 r1-third 02:00:00:00:05:01 10.0.5.1/24 -- lsp-add-router-port third third-r1 r1-third -- "
-    "lsp-add third vm5 -- set Logical_Switch_Port vm5 external_ids:owner=test"
+    "ls-add third -- lrp-add r1 r1-third 02:00:00:00:05:01 10.0.5.1/24 -- lsp-add-router-port third third-r1 r1-third "
+    "-- lsp-add third vm5 -- set Logical_Switch_Port vm5 external_ids:owner=test"
 )
 
 
 def checked(vip="10.0.9.9:80", mapping="vm3:10.0.1.250", holder="ls-lb-add web"):
     mappings = f"ip_port_mappings:10.0.1.3={mapping}" if mapping else ""
-    check = f"""--id=@h create Load_Balancer_Health_Check 'vip="{vip}"' -- set Load_Balancer lb health_check=@h {mappings}"""
+    check = (
+        f"""--id=@h create Load_Balancer_Health_Check 'vip="{vip}"' """
+        f"""-- set Load_Balancer lb health_check=@h {mappings}"""
+    )
     lab = lab_with(f"lb-add lb 10.0.9.9:80 10.0.1.3:80 -- {holder} lb -- {check}")
     lab.wait(30)
     return lab
@@ -49,7 +52,8 @@ def test_router_that_has_the_load_balancer_may_be_the_source_of_probes():
 
 
 @pytest.mark.parametrize(
-    ("mapping", "question"), [("", "vm1 10.0.9.9 tcp/80"), ("vm3:169.254.169.254", "vm1 10.0.9.9 tcp/80"), ("vm3:10.0.1.2", "vm3 vm1")]
+    ("mapping", "question"),
+    [("", "vm1 10.0.9.9 tcp/80"), ("vm3:169.254.169.254", "vm1 10.0.9.9 tcp/80"), ("vm3:10.0.1.2", "vm3 vm1")],
 )
 def test_why_gives_the_same_sentence_and_fix_as_problems(mapping, question):
     lab = checked(mapping=mapping)
@@ -63,7 +67,9 @@ def test_why_gives_the_same_sentence_and_fix_as_problems(mapping, question):
 
 @pytest.mark.parametrize("vip", ["10.0.9.9", "172.16.0.9"])
 def test_load_balancer_that_one_switch_of_its_router_lacks_is_reported(vip):
-    lab = lab_with(f"{THIRD} -- lb-add lb {vip}:80 10.0.2.2:80 -- lr-lb-add r1 lb -- ls-lb-add db lb -- ls-lb-add third lb")
+    lab = lab_with(
+        f"{THIRD} -- lb-add lb {vip}:80 10.0.2.2:80 -- lr-lb-add r1 lb -- ls-lb-add db lb -- ls-lb-add third lb"
+    )
     (problem,) = problems(lab)
     get = GET.replace("10.0.9.9", vip)
     assert "but not to web" in problem["text"] and lab.sh("node1", get).status
@@ -76,7 +82,10 @@ def test_load_balancer_that_one_switch_of_its_router_lacks_is_reported(vip):
     "difference",
     [
         "lb-add own 10.0.9.9:80 10.0.1.3:80 -- ls-lb-add web own",
-        "lb-add other 10.0.9.8:80 10.0.1.3:80 -- ls-lb-add web other -- set NB_Global . options:install_ls_lb_from_router=true",
+        (
+            "lb-add other 10.0.9.8:80 10.0.1.3:80 -- ls-lb-add web other -- set NB_Global . "
+            "options:install_ls_lb_from_router=true"
+        ),
         "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1",
     ],
     ids=["own load balancer", "taken from the router", "gateway router"],

@@ -18,22 +18,59 @@ LARGE_KEYS = "--wait=hv set NB_Global . options:vxlan_mode=false\n"
 RENAMED = "lsp-set-options vm2 requested-chassis=node2.example -- lsp-set-options vm3 requested-chassis=node2.example"
 FAULTS = {
     "tunnel type": (f"node2# {SET}ovn-encap-type=vxlan", "vm1 vm3", "node2", "ovn-encap-type=geneve"),
-    "transport zone": (f"node2# {SET}ovn-transport-zones=edge", "vm1 vm3", "node2", "they have no transport zone in common"),
-    "address family": (f"node2# {SET}ovn-encap-ip=fd00::2", "vm1 vm3", "node1", "their endpoints are of different address families"),
-    "loopback endpoint": (f"node2# {SET}ovn-encap-ip=127.0.0.1", "vm1 vm3", "node2", "loopback address"),
-    "key of a port": (f"{LARGE_KEYS}{VXLAN}lsp-set-options vm3 requested-tnl-key=3000", "vm1 vm3", "node2", "vm3 has the tunnel key 3000"),
-    "key of a redirect port": (
-        f"{LARGE_KEYS}{VXLAN}node1# ovn-appctl -t ovn-northd pause && ovn-sbctl set Port_Binding cr-r1-outside tunnel_key=3000",
-        "vm3 internet", "node1", "cr-r1-outside has the tunnel key 3000",
+    "transport zone": (
+        f"node2# {SET}ovn-transport-zones=edge",
+        "vm1 vm3",
+        "node2",
+        "they have no transport zone in common",
     ),
-    "bridge mapping": (f"node1# {SET}ovn-bridge-mappings=x:br-ex", "vm1 internet", "node1", "no bridge to the physical network physnet1"),
-    "missing bridge": (f"node1# {SET}ovn-bridge-mappings=physnet1:gone", "vm1 internet", "node1", "ovs-vsctl add-br gone"),
+    "address family": (
+        f"node2# {SET}ovn-encap-ip=fd00::2",
+        "vm1 vm3",
+        "node1",
+        "their endpoints are of different address families",
+    ),
+    "loopback endpoint": (f"node2# {SET}ovn-encap-ip=127.0.0.1", "vm1 vm3", "node2", "loopback address"),
+    "key of a port": (
+        f"{LARGE_KEYS}{VXLAN}lsp-set-options vm3 requested-tnl-key=3000",
+        "vm1 vm3",
+        "node2",
+        "vm3 has the tunnel key 3000",
+    ),
+    "key of a redirect port": (
+        (
+            f"{LARGE_KEYS}{VXLAN}node1# ovn-appctl -t ovn-northd pause "
+            "&& ovn-sbctl set Port_Binding cr-r1-outside tunnel_key=3000"
+        ),
+        "vm3 internet",
+        "node1",
+        "cr-r1-outside has the tunnel key 3000",
+    ),
+    "bridge mapping": (
+        f"node1# {SET}ovn-bridge-mappings=x:br-ex",
+        "vm1 internet",
+        "node1",
+        "no bridge to the physical network physnet1",
+    ),
+    "missing bridge": (
+        f"node1# {SET}ovn-bridge-mappings=physnet1:gone",
+        "vm1 internet",
+        "node1",
+        "ovs-vsctl add-br gone",
+    ),
     "gateway without a host": (
         "lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside gw7",
-        "vm1 internet", "node1", "lrp-set-gateway-chassis r1-outside",
+        "vm1 internet",
+        "node1",
+        "lrp-set-gateway-chassis r1-outside",
     ),
-    "changed hostname": (RENAMED, "vm1 vm3", "node2", "host node2.example now calls itself node2, which disconnects 2 ports"),
-}  # fmt: skip
+    "changed hostname": (
+        RENAMED,
+        "vm1 vm3",
+        "node2",
+        "host node2.example now calls itself node2, which disconnects 2 ports",
+    ),
+}
 
 
 def lab_with(commands):
@@ -46,7 +83,9 @@ def lab_with(commands):
 
 
 def faults(lab, host):
-    return [fault for check in json.loads(lab.sh(host, "pyovn doctor --json").out)["checks"] for fault in check["faults"]]
+    return [
+        fault for check in json.loads(lab.sh(host, "pyovn doctor --json").out)["checks"] for fault in check["faults"]
+    ]
 
 
 def problems(lab):
@@ -124,7 +163,9 @@ def test_clouds_replace_a_fix_because_of_its_type_and_not_its_text():
 
 
 def test_interrupted_restart_is_one_fault():
-    lab = lab_with(f"node2# {SET}ovs-ctl-restores-flows=true other_config:flow-restore-wait=true && ovs-ofctl del-flows br-int")
+    lab = lab_with(
+        f"node2# {SET}ovs-ctl-restores-flows=true other_config:flow-restore-wait=true && ovs-ofctl del-flows br-int"
+    )
     assert [fault["fix"] for fault in faults(lab, "node2")] == ["ovs-ctl start"]
 
 
@@ -145,11 +186,17 @@ def test_device_whose_port_is_just_being_created_is_no_fault(meanwhile, count):
 
 
 def test_floating_ip_that_is_also_the_snat_address_is_undefined_for_all_vms():
-    rule = """type=dnat_and_snat external_ip=172.16.0.1 logical_ip=10.0.2.2 logical_port=vm2 'external_mac="02:00:00:00:aa:01"'"""
+    rule = (
+        """type=dnat_and_snat external_ip=172.16.0.1 logical_ip=10.0.2.2 logical_port=vm2 """
+        """'external_mac="02:00:00:00:aa:01"'"""
+    )
     lab = lab_with(f"--id=@n create NAT {rule} -- add Logical_Router r1 nat @n")
     sentence = "router r1 and the floating IP 172.16.0.1 of vm2 both have the address 172.16.0.1"
     for vm in ("vm1", "vm2", "vm3"):
-        for command in (f"pyovn why --no-preview {vm} 172.16.0.254", f"echo must {vm} 172.16.0.254 icmp | pyovn check -"):
+        for command in (
+            f"pyovn why --no-preview {vm} 172.16.0.254",
+            f"echo must {vm} 172.16.0.254 icmp | pyovn check -",
+        ):
             done = lab.sh("node1", command)
             assert done.status == 2 and sentence in done.out, (command, done)
     (problem,) = problems(lab)
@@ -164,15 +211,21 @@ def test_subjects_of_reports_do_not_depend_on_their_wording():
 
 def test_reports_of_earlier_releases_get_their_subjects():
     texts = (
-        "Bridge 'br-ex' not found for network 'physnet1'\nNot claiming lport vm1, chassis a requested-chassis b\nUnknown tunnel type: gre"
+        "Bridge 'br-ex' not found for network 'physnet1'\nNot claiming lport vm1, chassis a requested-chassis b\n"
+        "Unknown tunnel type: gre"
     )
     assert [report.subject for report in decode({"ovn-problems": texts})] == ["network:physnet1", "port:vm1", "host"]
 
 
-EMPTY_GROUP = "pg-add guests vm1 -- pg-add nobody -- acl-add web from-lport 9 '(inport == @guests || inport == @nobody) && icmp' drop"
+EMPTY_GROUP = (
+    "pg-add guests vm1 -- pg-add nobody -- acl-add web from-lport 9 '(inport == @guests "
+    "|| inport == @nobody) && icmp' drop"
+)
 
 
-@pytest.mark.parametrize(("upstream", "status", "severity"), [("", 1, "warning"), ("node2", 1, "error"), ("node1", 0, "error")])
+@pytest.mark.parametrize(
+    ("upstream", "status", "severity"), [("", 1, "warning"), ("node2", 1, "error"), ("node1", 0, "error")]
+)
 def test_acl_with_an_empty_port_group_is_ignored_only_on_upstreams_hosts(upstream, status, severity):
     lab = lab_with(EMPTY_GROUP)
     if upstream:
@@ -190,7 +243,9 @@ def test_acl_with_an_empty_port_group_is_ignored_only_on_upstreams_hosts(upstrea
     [("web", "vm1", "", True), ("db", "vm2", "", False), ("web", "vm1", "|| outport == @guests", False)],
 )
 def test_drop_by_the_inport_of_a_sender_on_another_host_is_listed(switch, vm, more, is_listed):
-    lab = lab_with(f"pg-add guests {vm} -- acl-add {switch} to-lport 9 '(inport == @guests {more}) && icmp4.type == 8' drop")
+    lab = lab_with(
+        f"pg-add guests {vm} -- acl-add {switch} to-lport 9 '(inport == @guests {more}) && icmp4.type == 8' drop"
+    )
     assert pings(lab, "10.0.1.3")
     assert ["only senders on the receiver's host" in problem["text"] for problem in problems(lab)] == [True] * is_listed
 
@@ -214,12 +269,18 @@ def test_drop_by_the_inport_of_a_remote_sender_is_listed_once_and_its_fix_drops_
     assert not pings(lab, "10.0.1.3") and problems(lab) == []
 
 
-TRAPS = "set Logical_Switch_Port outside-r1 options:arp_proxy=192.0.2.0/24 -- lr-nat-add r1 dnat_and_snat 10.0.2.2 10.0.2.2"
+TRAPS = (
+    "set Logical_Switch_Port outside-r1 options:arp_proxy=192.0.2.0/24 -- lr-nat-add r1 dnat_and_snat 10.0.2.2 10.0.2.2"
+)
 
 
 def test_traps_of_upstreams_northd_are_listed_only_if_it_runs():
     lab = lab_with(TRAPS)
     assert problems(lab) == []
-    lab.must("node1", "ovn-appctl -t ovn-northd pause && ovn-nbctl set NB_Global . options:northd_internal_version=24.03.2-20.33.0-72.6")
+    lab.must(
+        "node1",
+        "ovn-appctl -t ovn-northd pause && ovn-nbctl set NB_Global . "
+        "options:northd_internal_version=24.03.2-20.33.0-72.6",
+    )
     proxy, rule = problems(lab)
     assert "every host answer" in proxy["text"] and "may see a conflict" in rule["text"]

@@ -36,7 +36,10 @@ def test_blank_is_printed_only_if_some_value_can_work():
 
 
 def test_report_of_a_host_has_its_blanks():
-    lines = ["ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS", "ovn-nbctl set Logical_Switch_Port VM-1 options:a=b"]
+    lines = [
+        "ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=ADDRESS",
+        "ovn-nbctl set Logical_Switch_Port VM-1 options:a=b",
+    ]
     reports = decode({ChassisReports.ovn_problems: "one\ntwo", ChassisReports.ovn_remedies: "\n".join(lines)})
     assert [report.remedy for report in reports] == lines
     assert [blanks_of([report.remedy]) for report in reports] == [("ADDRESS",), ()]
@@ -47,8 +50,8 @@ def test_port_whose_name_looks_like_a_placeholder_gets_a_tested_fix():
     lab.node("node1", "192.168.0.1", central=True)
     lab.must(
         "node1",
-        "ovn-nbctl --wait=sb ls-add web -- lsp-add web client -- lsp-set-addresses client '02:00:00:00:00:01 10.0.0.1' -- "
-        "lsp-add web VM-1 -- lsp-set-addresses VM-1 '02:00:00:00:00:02 10.0.0.2' -- lsp-set-enabled VM-1 disabled",
+        "ovn-nbctl --wait=sb ls-add web -- lsp-add web client -- lsp-set-addresses client '02:00:00:00:00:01 10.0.0.1' "
+        "-- lsp-add web VM-1 -- lsp-set-addresses VM-1 '02:00:00:00:00:02 10.0.0.2' -- lsp-set-enabled VM-1 disabled",
     )
     answer = json.loads(lab.sh("node1", "pyovn why --json --no-hosts client VM-1 tcp/80").out)
     assert answer["effect"].startswith("the traffic passes") and answer["opens"] and not answer["blanks"]

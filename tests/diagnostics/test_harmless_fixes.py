@@ -14,7 +14,9 @@ MIGRATION = (
     "lsp-set-options vm3 requested-chassis=node2\n"
     "node1# ovs-vsctl add-port br-int target -- set Interface target type=internal external_ids:iface-id=vm3"
 )
-EMPTY = "ls-add empty -- lrp-add r1 r1-empty 02:00:00:00:05:01 10.0.5.1/24 -- lsp-add-router-port empty empty-r1 r1-empty"
+EMPTY = (
+    "ls-add empty -- lrp-add r1 r1-empty 02:00:00:00:05:01 10.0.5.1/24 -- lsp-add-router-port empty empty-r1 r1-empty"
+)
 INNER = "lb-add inner {vip}:80 10.0.2.2:80 -- ls-lb-add db inner"
 
 
@@ -58,14 +60,17 @@ def test_snat_rule_shows_that_a_switch_is_an_uplink():
 
 
 def test_uplink_is_not_connected_to_an_arbitrary_one_of_several_physical_networks():
-    mappings = "node1# ovs-vsctl add-br br-2 -- set Open_vSwitch . external_ids:ovn-bridge-mappings=admin:br-2,physnet1:br-ex"
+    mappings = (
+        "node1# ovs-vsctl add-br br-2 -- set Open_vSwitch . external_ids:ovn-bridge-mappings=admin:br-2,physnet1:br-ex"
+    )
     answer = why(lab_with(f"{mappings}\nlsp-del outside-physical"), "vm1 internet")
     assert answer["remedy"] == [NEW_LOCALNET]
 
 
 @pytest.mark.parametrize("vip", ["10.0.2.9", "10.96.0.9"])
 @pytest.mark.parametrize(
-    "forward", ["lb-add outer 172.16.0.9:80 {vip}:80 -- lr-lb-add r1 outer", "lr-nat-add r1 dnat_and_snat 172.16.0.9 {vip}"]
+    "forward",
+    ["lb-add outer 172.16.0.9:80 {vip}:80 -- lr-lb-add r1 outer", "lr-nat-add r1 dnat_and_snat 172.16.0.9 {vip}"],
 )
 def test_forward_to_a_vip_is_replaced_by_one_to_its_backends(forward, vip):
     lab = lab_with(f"{INNER} -- {forward}".format(vip=vip))

@@ -57,7 +57,9 @@ def test_group_is_optional_only_if_a_packet_can_match_without_it(match, groups):
     assert optional_groups(match) == groups
 
 
-@pytest.mark.parametrize("actions", ["drop ;", "log(verdict=drop);", "reg0 = 0; reject{ next; };", "ct_commit { ct_label.blocked = 1; };"])
+@pytest.mark.parametrize(
+    "actions", ["drop ;", "log(verdict=drop);", "reg0 = 0; reject{ next; };", "ct_commit { ct_label.blocked = 1; };"]
+)
 def test_flow_that_leads_nowhere_is_a_refusal(actions):
     assert is_refusal(actions)
 

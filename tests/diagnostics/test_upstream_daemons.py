@@ -25,7 +25,15 @@ def test_acls_that_fail_open_and_traps_are_named_on_upstreams_daemons():
     reference = os.environ["PYOVN_REFERENCE"]
     environment = os.environ | {"PATH": f"{reference}/bin:{reference}/sbin:{os.environ['PATH']}"}
     command = [*NAMESPACES, sys.executable, "-m", __name__]
-    done = subprocess.run(command, cwd=Path(__file__).parents[2], env=environment, capture_output=True, text=True, timeout=300, check=False)
+    done = subprocess.run(
+        command,
+        cwd=Path(__file__).parents[2],
+        env=environment,
+        capture_output=True,
+        text=True,
+        timeout=300,
+        check=False,
+    )
     assert done.returncode == 0, done.stderr
 
 
@@ -42,11 +50,19 @@ def main():
     build(net)
     # Upstream's ovn-controller must remove the key, as it does after a migration from pyovn.
     compare(
-        net, f"node1# ovn-sbctl set Chassis node1 other_config:is-pyovn=true\n{EMPTY_GROUP}", passes=True, problem="ignores a whole ACL"
+        net,
+        f"node1# ovn-sbctl set Chassis node1 other_config:is-pyovn=true\n{EMPTY_GROUP}",
+        passes=True,
+        problem="ignores a whole ACL",
     )
     compare(net, "pg-set-ports nobody vm2", passes=True, problem="ignores a whole ACL")
     compare(net, "pg-set-ports nobody vm3", passes=False, problem="")
-    compare(net, "acl-del web -- acl-add web to-lport 9 'inport == @guests && icmp' drop", passes=True, problem="only senders on the")
+    compare(
+        net,
+        "acl-del web -- acl-add web to-lport 9 'inport == @guests && icmp' drop",
+        passes=True,
+        problem="only senders on the",
+    )
     compare(net, f"acl-del web -- {TRAPS}", passes=True, problem="every host answer")
     compare(net, "", passes=True, problem="may see a conflict")
 

@@ -15,7 +15,10 @@ def prose(path):
 
 
 def sections(page):
-    """Yield the heading, language and code of each code block of a page. `page` is a path relative to the repository."""
+    """Yield the heading, language and code of each code block of a page.
+
+    `page` is a path relative to the repository.
+    """
     heading = ""
     for found in re.finditer(rf"{FENCED.pattern}|^#+ (?P<heading>[^\n]*)", (ROOT / page).read_text(), re.M | re.S):
         if found["heading"]:
@@ -25,8 +28,9 @@ def sections(page):
 
 
 def blocks(page, *headings, language="sh"):
-    """The code blocks directly under these headings, in the order of `headings`. Without headings, all blocks of the page in that
-    language.
+    """The code blocks directly under these headings, in the order of `headings`.
+
+    Without headings, all blocks of the page in that language.
     """
     found = [(heading, code) for heading, kind, code in sections(page) if kind == language]
     assert found and set(headings) <= {heading for heading, _ in found}, f"{page} has no such block"

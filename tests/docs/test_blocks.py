@@ -16,7 +16,9 @@ RUN_WHOLE = {
     "docs/guides/probe.md": "tests/diagnostics/probe/test_page.py",
     "docs/guides/troubleshooting.md": "tests/docs/test_examples.py",
 }
-"""For each page that one test file runs completely, that file. For other pages, the tests name the headings whose blocks they run."""
+"""For each page that one test file runs completely, that file. For other pages, the tests name the headings whose
+blocks they run.
+"""
 BY_HEADING = (
     "tests/docs/test_examples.py",
     "tests/docs/test_network_guides.py",
@@ -26,16 +28,27 @@ BY_HEADING = (
     "tests/integration/test_g*.py",
     "tests/integration/test_invited_hosts.py",
 )
-WITH_COMMANDS = [str(page.relative_to(ROOT)) for page in PAGES if page.parent in (ROOT, ROOT / "docs/tutorials", ROOT / "docs/guides")]
+WITH_COMMANDS = [
+    str(page.relative_to(ROOT))
+    for page in PAGES
+    if page.parent in (ROOT, ROOT / "docs/tutorials", ROOT / "docs/guides")
+]
 
 
 def sources_of_tests_for(page):
-    """The test files that name a page, and those that import them. Others do not count, because several pages have the same headings."""
+    """The test files that name a page, and those that import them.
+
+    Others do not count, because several pages have the same headings.
+    """
     files = [file.relative_to(ROOT) for pattern in BY_HEADING for file in ROOT.glob(pattern)]
     texts = {".".join(file.with_suffix("").parts): (ROOT / file).read_text() for file in files}
     marks = [f'"{page}"', *(f"from {module} import" for module, text in texts.items() if f'"{page}"' in text)]
     is_client = page == "docs/guides/clients.md"  # The fixture `machine` of tests/clients/ follows this page.
-    return "".join(text for text in texts.values() if any(mark in text for mark in marks) or (is_client and "tests.clients" in text))
+    return "".join(
+        text
+        for text in texts.values()
+        if any(mark in text for mark in marks) or (is_client and "tests.clients" in text)
+    )
 
 
 @pytest.mark.parametrize("page", WITH_COMMANDS)
@@ -45,4 +58,6 @@ def test_every_code_block_of_the_page_is_run_by_a_test(page):
         return
     tests = sources_of_tests_for(page)
     assert tests
-    assert [heading for heading, _, _ in sections(page) if f'"{heading}"' not in tests and f"'{heading}'" not in tests] == []
+    assert [
+        heading for heading, _, _ in sections(page) if f'"{heading}"' not in tests and f"'{heading}'" not in tests
+    ] == []

@@ -1,4 +1,6 @@
-"""The man pages match the code: the counters and stopwatches that they list exist, and those that they call missing do not."""
+"""The man pages match the code: the counters and stopwatches that they list exist, and those that they call missing do
+not.
+"""
 
 import re
 from fnmatch import filter as matching
@@ -19,9 +21,17 @@ def listed(parts):
 
 def test_counters_page_matches_the_code():
     lines = (line for file in (ROOT / "pyovn").rglob("*.py") for line in file.read_text().splitlines())
-    declared = {name for line in lines if re.search(r"\bcounter\(|Reason\.\w+: \(", line) for name in re.findall(r'"(\w+)"', line)}
+    declared = {
+        name
+        for line in lines
+        if re.search(r"\bcounter\(|Reason\.\w+: \(", line)
+        for name in re.findall(r'"(\w+)"', line)
+    }
     assert listed(COUNTERS) and listed(COUNTERS) <= declared
-    assert listed(MISSING_COUNTERS) and [name for pattern in listed(MISSING_COUNTERS) for name in matching(declared, pattern)] == []
+    assert (
+        listed(MISSING_COUNTERS)
+        and [name for pattern in listed(MISSING_COUNTERS) for name in matching(declared, pattern)] == []
+    )
 
 
 def test_stopwatches_page_matches_the_code():

@@ -28,7 +28,9 @@ def test_readme_command_prints_the_answer_that_the_readme_shows():
 def test_the_make_targets_exist():
     """Only check that the targets exist: `make test` cannot run itself, and tests/lab/test_demo.py runs the demo."""
     (block,) = blocks("README.md", "pyovn")
-    done = subprocess.run(["sh", "-ec", block.replace("make ", "make --question ").replace("#", "|| [ $? = 1 ] #")], cwd=ROOT)
+    done = subprocess.run(
+        ["sh", "-ec", block.replace("make ", "make --question ").replace("#", "|| [ $? = 1 ] #")], cwd=ROOT
+    )
     assert done.returncode == 0
 
 

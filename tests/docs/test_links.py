@@ -11,7 +11,10 @@ LINK = re.compile(r"\]\((?!https?:)([^)#]*)(?:#([^)]*))?\)")
 
 def anchors(path):
     """The anchors that GitHub makes of a page's headings."""
-    return {re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-") for heading in re.findall(r"^#+ (.*)", prose(path), re.M)}
+    return {
+        re.sub(r"[^\w -]", "", heading.lower()).replace(" ", "-")
+        for heading in re.findall(r"^#+ (.*)", prose(path), re.M)
+    }
 
 
 def links(path):
@@ -20,7 +23,11 @@ def links(path):
 
 @pytest.mark.parametrize("page", [*PAGES, ROOT / "CHANGELOG.md"], ids=lambda page: str(page.relative_to(ROOT)))
 def test_links_lead_to_existing_files_and_headings(page):
-    assert [f"{file}#{anchor}" for file, anchor in links(page) if not file.exists() or (anchor and anchor not in anchors(file))] == []
+    assert [
+        f"{file}#{anchor}"
+        for file, anchor in links(page)
+        if not file.exists() or (anchor and anchor not in anchors(file))
+    ] == []
 
 
 def test_the_index_lists_every_page():
@@ -29,7 +36,12 @@ def test_the_index_lists_every_page():
 
 
 def test_pages_that_the_code_names_exist():
-    files = [file for top in ("pyovn", "tests", "bench") for pattern in ("*.py", "*.sh") for file in (ROOT / top).rglob(pattern)]
+    files = [
+        file
+        for top in ("pyovn", "tests", "bench")
+        for pattern in ("*.py", "*.sh")
+        for file in (ROOT / top).rglob(pattern)
+    ]
     named = {(file, name) for file in files for name in re.findall(r"\bdocs/[\w/-]+\.md", file.read_text())}
     assert named
     assert [f"{file}: {name}" for file, name in named if not (ROOT / name).exists()] == []

@@ -1,4 +1,7 @@
-"""The guides to ACLs, to DHCP and DNS, and to diagnosing a cloud, on simulated hosts. Packets confirm what the pages say."""
+"""The guides to ACLs, to DHCP and DNS, and to diagnosing a cloud, on simulated hosts.
+
+Packets confirm what the pages say.
+"""
 
 import os
 import re
@@ -24,7 +27,11 @@ def follow(net, host, page, *headings):
 
 def on_own_machine(directory, script):
     """Run the installed programs in a directory, without any daemon."""
-    own = {"PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}", "OVN_RUNDIR": str(directory), "OVS_RUNDIR": str(directory)}
+    own = {
+        "PATH": f"{Path(sys.executable).parent}:{os.environ['PATH']}",
+        "OVN_RUNDIR": str(directory),
+        "OVS_RUNDIR": str(directory),
+    }
     return subprocess.run(["sh", "-ec", script], cwd=directory, env=own, capture_output=True, text=True, timeout=120)
 
 

@@ -1,4 +1,7 @@
-"""Random eBPF programs give the same results in the kernel and under CPython. `PYOVN_SEEDS` sets the number of programs."""
+"""Random eBPF programs give the same results in the kernel and under CPython.
+
+`PYOVN_SEEDS` sets the number of programs.
+"""
 
 import os
 import random
@@ -53,17 +56,26 @@ class Author:
         return self.dice.choice([name, name, f"data.{self.dice.choice('abcde')}", f"data.words[{name} & 3]"])
 
     def condition(self) -> str:
-        one, other = (f"{self.number(1)} {self.dice.choice(['<', '<=', '==', '!=', '>', '>=', '&'])} {self.number(0)}" for _ in range(2))
+        one, other = (
+            f"{self.number(1)} {self.dice.choice(['<', '<=', '==', '!=', '>', '>=', '&'])} {self.number(0)}"
+            for _ in range(2)
+        )
         low, name, high = self.number(0), self.dice.choice(self.names), self.number(0)
         others = f"{low} <= {name} < {high}", f"{name} not in ({low}, {high})"
         return self.dice.choice([*others, one, f"{one} and not {other}", f"not ({one} or {other})"])
 
     def number(self, depth: int) -> str:
         if not depth:
-            return self.place() if self.dice.random() < 0.8 else f"({self.dice.choice([0, 1, -1, 2**31, -(2**31), 2**32 - 1, 2**62])})"
+            return (
+                self.place()
+                if self.dice.random() < 0.8
+                else f"({self.dice.choice([0, 1, -1, 2**31, -(2**31), 2**32 - 1, 2**62])})"
+            )
         x, y = self.number(depth - 1), self.number(self.dice.randrange(depth))
         forms = [f"wrap({x} {op} {y})" for op in "+-*&|^"] + [x, f"(~{x})", f"({x} if {y} & 1 else {self.place()})"]
-        forms += [f"wrap({x} {op} ({y} & 63))" for op in ("<<", ">>")] + [f"(({x} & 0xFFFFF) {op} ({y} & 255 | 1))" for op in ("%", "//")]
+        forms += [f"wrap({x} {op} ({y} & 63))" for op in ("<<", ">>")] + [
+            f"(({x} & 0xFFFFF) {op} ({y} & 255 | 1))" for op in ("%", "//")
+        ]
         return self.dice.choice([*forms, f"min({x}, {y})", f"max({x}, {y})", f"swap16({x})"])
 
     def block(self, depth: int, in_loop: bool) -> list[str]:
@@ -71,11 +83,23 @@ class Author:
         for _ in range(2):
             match self.dice.randrange(7 if depth else 4):
                 case 0 | 1 if self.level and depth:
-                    lines += [f"{self.place()} ^= f{self.level - 1}(data, {', '.join(self.dice.sample(self.names, 4))})"]
+                    lines += [
+                        f"{self.place()} ^= f{self.level - 1}(data, {', '.join(self.dice.sample(self.names, 4))})"
+                    ]
                 case 2:
-                    lines += [f"if {self.condition()}: {self.dice.choice(['break', 'continue']) if in_loop else 'return ' + self.place()}"]
+                    lines += [
+                        (
+                            f"if {self.condition()}: "
+                            f"{self.dice.choice(['break', 'continue']) if in_loop else 'return ' + self.place()}"
+                        )
+                    ]
                 case 4 | 5:
-                    lines += [f"if {self.condition()}:", *self.block(depth - 1, in_loop), "else:", *self.block(depth - 1, in_loop)]
+                    lines += [
+                        f"if {self.condition()}:",
+                        *self.block(depth - 1, in_loop),
+                        "else:",
+                        *self.block(depth - 1, in_loop),
+                    ]
                 case 6:
                     lines += [f"for {self.dice.choice(self.names)} in range(2):", *self.block(0, True)]
                 case _:
@@ -83,7 +107,10 @@ class Author:
         return ["    " + line for line in lines]
 
     def function(self) -> str:
-        lines = [self.dice.choice(["@separate", ""]), f"def f{self.level}(data: Data, p: int, q: int, r: int, s: int) -> int:"]
+        lines = [
+            self.dice.choice(["@separate", ""]),
+            f"def f{self.level}(data: Data, p: int, q: int, r: int, s: int) -> int:",
+        ]
         for name in "tuvw":
             lines.append(f"    {name} = {self.number(self.dice.randrange(2))}")
             self.names.append(name)
@@ -135,7 +162,15 @@ def test_loop_past_the_end_of_an_array_returns_the_failure_verdict(count, verdic
 
 
 @pytest.mark.parametrize(
-    "line", ["while frame.length: pass", "x = [1]", "x = frame.length or 2", "x = frame.length / 2", "print(1)", "frame.no = 1"]
+    "line",
+    [
+        "while frame.length: pass",
+        "x = [1]",
+        "x = frame.length or 2",
+        "x = frame.length / 2",
+        "print(1)",
+        "frame.no = 1",
+    ],
 )
 def test_unsupported_syntax_is_refused_with_its_line(line, tmp_path):
     with pytest.raises(CompileError, match=rf"source\.py:{LINE}"):

@@ -1,4 +1,7 @@
-"""Counts the objects of a daemon by their owners. It runs in a fork of the daemon, because it frees and clears memory."""
+"""Counts the objects of a daemon by their owners.
+
+It runs in a fork of the daemon, because it frees and clears memory.
+"""
 
 import gc
 import json
@@ -14,10 +17,11 @@ CONTAINERS = (dict, list, set, frozenset, tuple, deque)
 
 
 def take_census(process, bounded_classes):
-    """JSON with the entries and bytes of each owner, the frozen garbage by type, and the number of allocated memory blocks.
+    """JSON with the entries and bytes of each owner, the frozen garbage by type, and the number of allocated memory
+    blocks.
 
-    An object belongs to the nearest attribute or global variable that leads to it. The caches, and instances of the classes named in
-    `bounded_classes`, own all that nothing else leads to.
+    An object belongs to the nearest attribute or global variable that leads to it. The caches, and instances of the
+    classes named in `bounded_classes`, own all that nothing else leads to.
     """
     garbage = _frozen_garbage()
     census = Census(bounded_classes)
@@ -56,7 +60,11 @@ class Census:
         self._bounded = []
 
     def count(self, process):
-        modules = [module for module in sys.modules.values() if isinstance(module, ModuleType) and module is not sys.modules[__name__]]
+        modules = [
+            module
+            for module in sys.modules.values()
+            if isinstance(module, ModuleType) and module is not sys.modules[__name__]
+        ]
         self._seen.update(id(vars(module)) for module in modules)
         self._seen.update(map(id, (self, vars(self), sys.modules[__name__], globals())))
         roots = [("the process", process)]
@@ -106,7 +114,9 @@ _SLOTS = {}
 def _slots_of(kind):
     """The attributes that a class stores without a `__dict__`. mypyc lists those of a compiled class."""
     if kind not in _SLOTS:
-        names = [name for base in kind.__mro__ for name, each in vars(base).items() if isinstance(each, MemberDescriptorType)]
+        names = [
+            name for base in kind.__mro__ for name, each in vars(base).items() if isinstance(each, MemberDescriptorType)
+        ]
         compiled = getattr(kind, "__mypyc_attrs__", ())
         names += [name for name in compiled if isinstance(getattr(kind, name, None), GetSetDescriptorType)]
         _SLOTS[kind] = [name for name in names if not name.startswith("__")]

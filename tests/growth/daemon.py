@@ -1,7 +1,8 @@
 """Runs a daemon as if it were much older: `python -m tests.growth.daemon PROGRAM ARGUMENT…`.
 
-Its bounds are a hundredth of the usual ones, and it freezes its objects after every iteration of the event loop, so that every cycle which
-outlives an iteration would stay for ever. The management command `memory/census` counts its objects.
+Its bounds are a hundredth of the usual ones, and it freezes its objects after every iteration of the event loop, so
+that every cycle which outlives an iteration would stay for ever. The management command `memory/census` counts its
+objects.
 """
 
 import gc

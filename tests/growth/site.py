@@ -8,7 +8,16 @@ from contextlib import closing
 from pathlib import Path
 
 from pyovn.openflow.match import Match
-from pyovn.openflow.message import OF15, BarrierReply, BarrierRequest, BundleAdd, BundleControl, BundleKind, FlowMod, Hello
+from pyovn.openflow.message import (
+    OF15,
+    BarrierReply,
+    BarrierRequest,
+    BundleAdd,
+    BundleControl,
+    BundleKind,
+    FlowMod,
+    Hello,
+)
 from pyovn.openflow.message_codec import decode, encode
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs.client.blocking import connect
@@ -39,7 +48,9 @@ class Site:
         for name in SERVERS:
             eventually((self._folder / f"{name}.sock").exists)
         settings = f"system-id=hv ovn-remote={self._remote('sb')} ovn-encap-type=geneve ovn-encap-ip=127.0.0.1"
-        self._vsctl("--no-wait init -- set Open_vSwitch . " + " ".join(f"external_ids:{each}" for each in settings.split()))
+        self._vsctl(
+            "--no-wait init -- set Open_vSwitch . " + " ".join(f"external_ids:{each}" for each in settings.split())
+        )
         self._start("ovn-northd", "ovn-northd", f"--ovnnb-db={self._remote('nb')}", f"--ovnsb-db={self._remote('sb')}")
         self._start("ovs-vswitchd", "ovs-vswitchd")
         self._start("ovn-controller", "ovn-controller")
@@ -79,7 +90,10 @@ class Site:
         return json.loads(self._call(f"{daemon}.ctl", "memory/census", *bounded_classes))
 
     def add_tenant(self, number):
-        """A router with NAT and a load balancer, a switch with an ACL, and a port that sends packets. All names and addresses are new."""
+        """A router with NAT and a load balancer, a switch with an ACL, and a port that sends packets.
+
+        All names and addresses are new.
+        """
         switch = f"switch{number}"
         router = f"router{number}"
         port = f"port{number}"
@@ -97,7 +111,9 @@ class Site:
         interface = f'type=internal mac="{mac}:02" external_ids:iface-id={port}'
         self._vsctl(f"add-port br-int {port} -- set Interface {port} {interface}")
         self._vsctl(f"wait-until Interface {port} external_ids:ovn-installed=true")
-        script = f"ip link set {port} up; ip address add {subnet}.2/24 dev {port}; ping -q -c 1 -w {PATIENCE_S} {subnet}.1"
+        script = (
+            f"ip link set {port} up; ip address add {subnet}.2/24 dev {port}; ping -q -c 1 -w {PATIENCE_S} {subnet}.1"
+        )
         subprocess.run(["sh", "-ec", script], check=True, stdout=subprocess.DEVNULL)
 
     def delete_tenant(self, number):
@@ -108,7 +124,9 @@ class Site:
         """Write the whole DNS row, as Neutron does."""
         self._first_record += NEW_RECORDS
         numbers = range(self._first_record, self._first_record + RECORDS)
-        records = [[f"vm-{number}.tenant.example.org", f"10.0.{number >> 8 & 255}.{number & 255}"] for number in numbers]
+        records = [
+            [f"vm-{number}.tenant.example.org", f"10.0.{number >> 8 & 255}.{number & 255}"] for number in numbers
+        ]
         update = {"op": "update", "table": "DNS", "where": [], "row": {"records": ["map", records]}}
         assert self._call("nb.sock", "transact", nb.SCHEMA, update) == [{"count": 1}]
 
@@ -134,7 +152,12 @@ class Site:
 
     def _abandon_bundle(self):
         flows = [FlowMod(Match.of({"in_port": number}), ()) for number in range(1, 100)]
-        messages = [Hello(), BundleControl(1, BundleKind.OPEN_REQUEST), *(BundleAdd(1, flow) for flow in flows), BarrierRequest()]
+        messages = [
+            Hello(),
+            BundleControl(1, BundleKind.OPEN_REQUEST),
+            *(BundleAdd(1, flow) for flow in flows),
+            BarrierRequest(),
+        ]
         with self._socket("br-int.mgmt") as client, client.makefile("rb") as replies:
             client.sendall(b"".join(encode(message, OF15, xid=1) for message in messages))
             while True:
@@ -146,7 +169,11 @@ class Site:
     def _abandon_database_session(self, number):
         never = {"op": "wait", "table": "SB_Global", "where": [], "columns": ["nb_cfg"], "until": "==", "rows": []}
         monitored = {"Port_Binding": [{"where": [["logical_port", "==", f"port{number}"]]}]}
-        requests = {"monitor_cond": [sb.SCHEMA, 0, monitored], "lock": [f"lock{number}"], "transact": [sb.SCHEMA, never]}
+        requests = {
+            "monitor_cond": [sb.SCHEMA, 0, monitored],
+            "lock": [f"lock{number}"],
+            "transact": [sb.SCHEMA, never],
+        }
         with self._socket("sb.sock") as client:
             for method, parameters in requests.items():
                 client.sendall(json.dumps({"id": method, "method": method, "params": parameters}).encode())

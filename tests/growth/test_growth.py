@@ -1,7 +1,8 @@
 """Real daemons keep nothing of the tenants, names and clients that have gone.
 
-Resident memory would show a small leak only after days. So this test counts objects by their owners (`census.py`), in daemons with small
-bounds (`daemon.py`), whenever the network is back in its first state. `PYOVN_TENANTS` sets the number of tenants between two counts.
+Resident memory would show a small leak only after days. So this test counts objects by their owners (`census.py`), in
+daemons with small bounds (`daemon.py`), whenever the network is back in its first state. `PYOVN_TENANTS` sets the
+number of tenants between two counts.
 """
 
 import os
@@ -19,7 +20,9 @@ TENANTS = int(os.environ.get("PYOVN_TENANTS", "8"))
 ROUNDS = 5
 """Each round ends with a count."""
 FURTHER_ROUNDS = 3
-"""A count that only fluctuates may rise in every round by chance. These rounds follow if there is a complaint, and must confirm it."""
+"""A count that only fluctuates may rise in every round by chance. These rounds follow if there is a complaint, and must
+confirm it.
+"""
 
 MAX_BYTES = {
     CACHES: 1_000_000,
@@ -29,10 +32,14 @@ MAX_BYTES = {
     "SharedValues": 300_000,
     "Upcalls": 200_000,
 }
-"""The containers that may grow up to a bound, each with the bytes that all its instances may keep alive in one daemon."""
+"""The containers that may grow up to a bound, each with the bytes that all its instances may keep alive in
+one daemon.
+"""
 
 MAX_NEW_BLOCKS = 3000
-"""The memory blocks that a daemon may gain after the second round. They include objects without owner, such as immortal strings."""
+"""The memory blocks that a daemon may gain after the second round. They include objects without owner, such as immortal
+strings.
+"""
 
 
 def live_through_tenant(site, number):

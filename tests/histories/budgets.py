@@ -1,4 +1,7 @@
-"""The budgets of the database servers in a history. With the usual ones, a network this small would never exhaust any."""
+"""The budgets of the database servers in a history.
+
+With the usual ones, a network this small would never exhaust any.
+"""
 
 from contextlib import contextmanager
 from random import Random

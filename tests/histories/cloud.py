@@ -1,11 +1,11 @@
-"""Randomized tests of a whole simulated cloud. Each seed gives a "history": a list of steps in which two tenants change their networks
-while daemons, hosts, cables and disks fail.
+"""Randomized tests of a whole simulated cloud. Each seed gives a "history": a list of steps in which two tenants change
+their networks while daemons, hosts, cables and disks fail.
 
     python -m tests.histories.cloud 0:500
 
-`cloud_rules.py` has the invariants, and `cloud_scenarios.py` checks deadlines and open connections. After all faults end, plugged
-ports must be up, packets must agree with `cloud_model.py`, database writes must stop, and restarted daemons must change no row and
-no flow.
+`cloud_rules.py` has the invariants, and `cloud_scenarios.py` checks deadlines and open connections. After all faults
+end, plugged ports must be up, packets must agree with `cloud_model.py`, database writes must stop, and restarted
+daemons must change no row and no flow.
 """
 
 from __future__ import annotations
@@ -29,14 +29,17 @@ from tests.histories.seeds import Histories, forked
 PATIENCE_S = 60
 QUIET_S = 4
 PROBES = 24
-"""How many test packets between private addresses are sampled after the faults have ended. Test packets that involve NAT fail most
-often, so all of those are sent.
+"""How many test packets between private addresses are sampled after the faults have ended. Test packets that involve
+NAT fail most often, so all of those are sent.
 """
 SERVER = f"databases {CENTRAL}"
 
 
 class History:
-    """Runs steps on a simulated cloud (`Site`) while `Rules` checks the invariants. Each event in `cloud_plan.EVENTS` is a method."""
+    """Runs steps on a simulated cloud (`Site`) while `Rules` checks the invariants.
+
+    Each event in `cloud_plan.EVENTS` is a method.
+    """
 
     def __init__(self):
         self.rules = Rules()
@@ -51,8 +54,9 @@ class History:
             self.back_up(database)
 
     def step(self, key, value):
-        """Change `key` in the plan (the desired state, see `cloud_plan.py`), or run the event `key`. Raises the first violation of an
-        invariant.
+        """Change `key` in the plan (the desired state, see `cloud_plan.py`), or run the event `key`.
+
+        Raises the first violation of an invariant.
         """
         if key in self.plan:
             self.plan[key] = value
@@ -69,7 +73,9 @@ class History:
 
     def traffic(self, vm):
         """Send UDP datagrams from a VM, to populate conntrack entries, neighbor tables and megaflows."""
-        self.site.send([probe for probe in expected(self.plan) if probe.source == vm and probe.kind in ("old", "udp")], 0.05)
+        self.site.send(
+            [probe for probe in expected(self.plan) if probe.source == vm and probe.kind in ("old", "udp")], 0.05
+        )
 
     def reset(self, host):
         """Break the connections of a host's daemons."""
@@ -108,7 +114,10 @@ class History:
             self._backups[database] = self.site.pieces
 
     def restore(self, database):
-        """Restore the latest backup. For the northbound database, then reapply the configuration that the restore lost."""
+        """Restore the latest backup.
+
+        For the northbound database, then reapply the configuration that the restore lost.
+        """
         if self.plan[f"full {CENTRAL}"] or not self.site.is_serving(SERVER):
             return
         self.net.wait(0)
@@ -126,18 +135,36 @@ class History:
                 return
 
     def sync(self, _):
-        """Check that a change reaches the southbound database if either ovn-northd is healthy. The check is skipped while the central
-        ovn-northd is frozen: the server never probes its Unix socket, so it keeps the lock.
+        """Check that a change reaches the southbound database if either ovn-northd is healthy.
+
+        The check is skipped while the central ovn-northd is frozen: the server never probes its Unix socket, so it
+        keeps the lock.
         """
         plan = self.plan
         site = self.site
-        apart = (f"cable {CENTRAL}", f"cable {STANDBY}", f"cut {CENTRAL} {STANDBY}", f"filter {STANDBY} 6641", f"filter {STANDBY} 6642")
-        is_well = site.is_serving(f"ovn-northd {CENTRAL}") or (site.is_serving(f"ovn-northd {STANDBY}") and not any(map(plan.get, apart)))
-        if is_well and site.is_serving(SERVER) and not plan[f"full {CENTRAL}"] and not plan[f"freeze ovn-northd {CENTRAL}"]:
+        apart = (
+            f"cable {CENTRAL}",
+            f"cable {STANDBY}",
+            f"cut {CENTRAL} {STANDBY}",
+            f"filter {STANDBY} 6641",
+            f"filter {STANDBY} 6642",
+        )
+        is_well = site.is_serving(f"ovn-northd {CENTRAL}") or (
+            site.is_serving(f"ovn-northd {STANDBY}") and not any(map(plan.get, apart))
+        )
+        if (
+            is_well
+            and site.is_serving(SERVER)
+            and not plan[f"full {CENTRAL}"]
+            and not plan[f"freeze ovn-northd {CENTRAL}"]
+        ):
             self._arrives("sb", "a healthy ovn-northd takes over")
 
     def _run(self, daemon, line):
-        """Run a command on a daemon's host, unless the daemon is stopped or frozen. Returns whether the command succeeded."""
+        """Run a command on a daemon's host, unless the daemon is stopped or frozen.
+
+        Returns whether the command succeeded.
+        """
         return self.site.is_serving(daemon) and self.net.sh(daemon.split()[1], line).status == 0
 
     def _arrives(self, where, rule):
@@ -175,9 +202,11 @@ class History:
         agents = [self.net.nodes[host].agent for host in HOSTS]
         self.net.world.run_until(lambda: all(agent.sb.store.connected for agent in agents), self.net.now + PATIENCE_S)
         self._arrives("hv", "all hosts catch up")
-        # Wait until every ovn-controller has written the rows that a full disk had rejected; it retries them only after several
-        # seconds.
-        self.net.world.run_until(lambda: not any(agent.ovs.left_out or agent.sb.left_out for agent in agents), self.net.now + PATIENCE_S)
+        # Wait until every ovn-controller has written the rows that a full disk had rejected; it retries them only after
+        # several seconds.
+        self.net.world.run_until(
+            lambda: not any(agent.ovs.left_out or agent.sb.left_out for agent in agents), self.net.now + PATIENCE_S
+        )
         for _ in range(PATIENCE_S // QUIET_S):
             commits.clear()
             self.net.wait(QUIET_S)
@@ -186,8 +215,9 @@ class History:
         self.require("database writes stop", False, commits[-2:])
 
     def _check_physical_switch(self):
-        """Check that the physical switch has learned each gateway's current chassis. This must precede the test packets, which would
-        update its MAC table.
+        """Check that the physical switch has learned each gateway's current chassis.
+
+        This must precede the test packets, which would update its MAC table.
         """
         learned = self.net.lans["outside"].learned
         names = {row.uuid: row.name for row in self.net.rows(sb.Chassis)}
@@ -206,22 +236,32 @@ class History:
         self.flush_neighbors()
         right = expected(self.plan)
         private = [probe for probe in right if probe.to.startswith(("10.0.", "fd00"))]
-        probes = [*self.random.sample(private, min(PROBES, len(private))), *(probe for probe in right if probe not in private)]
+        probes = [
+            *self.random.sample(private, min(PROBES, len(private))),
+            *(probe for probe in right if probe not in private),
+        ]
         answers = self.site.send(probes, 0.9)
-        wrong = [f"{' '.join(probe)}: {got!r}, not {sorted(right[probe])}" for probe, got in answers.items() if got not in right[probe]]
+        wrong = [
+            f"{' '.join(probe)}: {got!r}, not {sorted(right[probe])}"
+            for probe, got in answers.items()
+            if got not in right[probe]
+        ]
         self.require("packets agree with the model", not wrong, wrong)
 
     def start_afresh(self, _):
-        """Check that the state does not depend on earlier steps: a restarted ovn-northd writes nothing, and a restarted ovn-controller
-        and ovs-vswitchd produce the same flows.
+        """Check that the state does not depend on earlier steps: a restarted ovn-northd writes nothing, and a restarted
+        ovn-controller and ovs-vswitchd produce the same flows.
         """
         host = self.random.choice(HOSTS)
         node = self.net.nodes[host]
         commits = self.rules.commits
-        # After two chassis have claimed one port, the hosts keep reporting that conflict for some time, and ovn-northd copies the
-        # report. Wait for it to expire, so that its removal is not counted as a write of the restarted ovn-northd.
+        # After two chassis have claimed one port, the hosts keep reporting that conflict for some time, and ovn-northd
+        # copies the report. Wait for it to expire, so that its removal is not counted as a write of the restarted
+        # ovn-northd.
         reports = self.site.central.sb.tables["Chassis_Private"].rows
-        self.net.world.run_until(lambda: not any("at once" in str(row.external_ids) for row in reports.values()), self.net.now + PATIENCE_S)
+        self.net.world.run_until(
+            lambda: not any("at once" in str(row.external_ids) for row in reports.values()), self.net.now + PATIENCE_S
+        )
         self._arrives("hv", "all hosts catch up")
         before = Tables(node)
         commits.clear()
@@ -236,7 +276,9 @@ class History:
         after = Tables(node)
         lost = before.missing_from(after)
         new = after.missing_from(before)
-        self.require("a restart produces the same flows", not lost and not new, {"host": host, "lost": lost[:3], "new": new[:3]})
+        self.require(
+            "a restart produces the same flows", not lost and not new, {"host": host, "lost": lost[:3], "new": new[:3]}
+        )
 
 
 @cache
@@ -246,8 +288,9 @@ def start():
 
 
 def play(seed, steps):
-    """Run the steps on a forked copy of the initial cloud, then end all faults and check the network. Returns the final time and a
-    digest of the database files.
+    """Run the steps on a forked copy of the initial cloud, then end all faults and check the network.
+
+    Returns the final time and a digest of the database files.
     """
     history = start()
 

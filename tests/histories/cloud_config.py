@@ -21,7 +21,9 @@ from tests.histories.cloud_plan import (
 )
 
 DENY = 1
-"""The priority of the ACL that denies traffic to the members of a port group. The exception has the next higher priority."""
+"""The priority of the ACL that denies traffic to the members of a port group. The exception has the next higher
+priority.
+"""
 
 POLICIES = {
     "members": ("ip", "drop", "(ip4.src == $GROUP_ip4 || ip6.src == $GROUP_ip6)"),
@@ -33,9 +35,10 @@ POLICIES = {
 
 
 class Piece(NamedTuple):
-    """One unit of configuration: the `ovn-nbctl` command that creates it and the command that removes it. `rows` holds the generation
-    numbers of the rows that it depends on, so that it is created again when one of them is. `BORN` in a command is replaced by the
-    configuration's version.
+    """One unit of configuration: the `ovn-nbctl` command that creates it and the command that removes it.
+
+    `rows` holds the generation numbers of the rows that it depends on, so that it is created again when one of them is.
+    `BORN` in a command is replaced by the configuration's version.
     """
 
     rows: object
@@ -81,11 +84,19 @@ def _router(plan, t):
     gateways = plan[f"gateways {t}"].split()
     if not router:
         return
-    yield Piece(router, f"lr-add r{t} -- lrp-add r{t} r{t}x 02:00:00:00:ee:{router}{t} {public(t)}/24", f"lrp-del r{t}x -- lr-del r{t}")
+    yield Piece(
+        router,
+        f"lr-add r{t} -- lrp-add r{t} r{t}x 02:00:00:00:ee:{router}{t} {public(t)}/24",
+        f"lrp-del r{t}x -- lr-del r{t}",
+    )
     yield Piece(router, f"lsp-add-router-port public x{t} r{t}x", f"lsp-del x{t}")
     yield Piece(router, f"set logical_switch_port x{t} options:nat-addresses=router")
     if gateways[0] == "only":
-        yield Piece(router, f"set logical_router r{t} options:chassis={gateways[1]}", f"remove logical_router r{t} options chassis")
+        yield Piece(
+            router,
+            f"set logical_router r{t} options:chassis={gateways[1]}",
+            f"remove logical_router r{t} options chassis",
+        )
     for rank, host in enumerate(gateways) if gateways[0] != "only" else ():
         yield Piece(router, f"lrp-set-gateway-chassis r{t}x {host} {9 - rank}", f"lrp-del-gateway-chassis r{t}x {host}")
     if plan[f"snat {t}"]:
@@ -122,11 +133,17 @@ def _port(plan, vm):
     t = vm[0]
     port = incarnation(plan, vm)
     is_dynamic = plan[f"dynamic {vm}"]
-    own = " ".join([mac(plan, vm), "dynamic" if is_dynamic else address(plan, vm), *[address6(plan, vm)] * has_ipv6(plan, vm)])
-    yield Piece(port, f"lsp-add s{t}{port[0]} {vm} -- set logical_switch_port {vm} external_ids:born=BORN", f"lsp-del {vm}")
+    own = " ".join(
+        [mac(plan, vm), "dynamic" if is_dynamic else address(plan, vm), *[address6(plan, vm)] * has_ipv6(plan, vm)]
+    )
+    yield Piece(
+        port, f"lsp-add s{t}{port[0]} {vm} -- set logical_switch_port {vm} external_ids:born=BORN", f"lsp-del {vm}"
+    )
     yield Piece(port, f"lsp-set-addresses {vm} '{own}'")
     if plan[f"secure {vm}"]:
-        yield Piece(port, f"lsp-set-port-security {vm} '{mac(plan, vm) if is_dynamic else own}'", f"lsp-set-port-security {vm}")
+        yield Piece(
+            port, f"lsp-set-port-security {vm} '{mac(plan, vm) if is_dynamic else own}'", f"lsp-set-port-security {vm}"
+        )
     if plan[f"disabled {vm}"]:
         yield Piece(port, f"lsp-set-enabled {vm} disabled", f"lsp-set-enabled {vm} enabled")
     if plan[f"pinned {vm}"] and plan[f"host {vm}"]:

@@ -1,8 +1,8 @@
 """The desired state of a simulated cloud (a "plan"), and the random steps that change it.
 
-A plan is a dict of settings such as "host a0" or "cut node1 node2". A step changes one setting, and `Site` then updates the network
-to match, so any list of steps is valid. A new feature needs a line in `CHANGES`, its commands in `cloud_config.py`, and its expected
-behavior in `cloud_model.py`.
+A plan is a dict of settings such as "host a0" or "cut node1 node2". A step changes one setting, and `Site` then updates
+the network to match, so any list of steps is valid. A new feature needs a line in `CHANGES`, its commands in
+`cloud_config.py`, and its expected behavior in `cloud_model.py`.
 """
 
 from __future__ import annotations
@@ -16,28 +16,38 @@ VMS = [f"{tenant}{number}" for tenant in TENANTS for number in range(4)]
 FLAG = ("", "on")
 
 _OF_VMS = {
-    "port": ("", *"123"), "host": ("", *HOSTS, *HOSTS), "subnet": "01", "member": FLAG, "backend": FLAG, "secure": FLAG, "pinned": FLAG,
-    "disabled": ("", "", "on"), "dynamic": FLAG,
+    "port": ("", *"123"), "host": ("", *HOSTS, *HOSTS), "subnet": "01", "member": FLAG, "backend": FLAG, "secure": FLAG,
+    "pinned": FLAG, "disabled": ("", "", "on"), "dynamic": FLAG,
 }  # fmt: skip
 _OF_TENANTS = {
-    "switch0": ("", *"123"), "switch1": ("", *"123"), "router": ("", *"123"), "snat": FLAG, "balancer": FLAG, "ipv6": FLAG,
+    "switch0": ("", *"123"),
+    "switch1": ("", *"123"),
+    "router": ("", *"123"),
+    "snat": FLAG,
+    "balancer": FLAG,
+    "ipv6": FLAG,
     "policy": ("", "members", "tcp", "udp", "strangers"),
-    "gateways": [*map(" ".join, (*permutations(HOSTS, 1), *permutations(HOSTS, 2), *permutations(HOSTS))), *(f"only {h}" for h in HOSTS)],
-}  # fmt: skip
+    "gateways": [
+        *map(" ".join, (*permutations(HOSTS, 1), *permutations(HOSTS, 2), *permutations(HOSTS))),
+        *(f"only {h}" for h in HOSTS),
+    ],
+}
 CHANGES = {
     **{f"{kind} {vm}": values for vm in VMS for kind, values in _OF_VMS.items()},
     **{f"{kind} {tenant}": values for tenant in TENANTS for kind, values in _OF_TENANTS.items()},
     **{f"floating {number}": ("", "a central", "a distributed", "b central", "b distributed") for number in range(4)},
     **{f"monitor-all {host}": FLAG for host in HOSTS},
 }
-"""The possible values of each setting. For a switch, router or port, the value is a generation number: changing it deletes and re-creates
-the row.
+"""The possible values of each setting. For a switch, router or port, the value is a generation number: changing it
+deletes and re-creates the row.
 """
 
 DAEMONS = [
     *(f"{daemon} {host}" for host in HOSTS for daemon in ("ovsdb-server", "ovs-vswitchd", "ovn-controller")),
-    f"databases {CENTRAL}", f"ovn-northd {CENTRAL}", f"ovn-northd {STANDBY}",
-]  # fmt: skip
+    f"databases {CENTRAL}",
+    f"ovn-northd {CENTRAL}",
+    f"ovn-northd {STANDBY}",
+]
 FAULTS = {
     "kill": DAEMONS,
     "freeze": DAEMONS,
@@ -51,24 +61,43 @@ FAULTS = {
 HEALTHY = {f"{kind} {victim}": "" for kind, victims in FAULTS.items() for victim in victims}
 
 EVENTS = {
-    "reset": (CENTRAL, *HOSTS), "chassis-del": HOSTS, "del-flows": HOSTS, "compact": (CENTRAL, *HOSTS), "back-up": ("nb", "sb"),
-    "restore": ("nb", "sb"), "hand-over": ("",), "sync": ("",),
-}  # fmt: skip
+    "reset": (CENTRAL, *HOSTS),
+    "chassis-del": HOSTS,
+    "del-flows": HOSTS,
+    "compact": (CENTRAL, *HOSTS),
+    "back-up": ("nb", "sb"),
+    "restore": ("nb", "sb"),
+    "hand-over": ("",),
+    "sync": ("",),
+}
 """The instantaneous events, each a method of `History`, with their possible arguments."""
 
 ACCIDENTS = ("kill ovn-controller", "freeze ovn-controller", "kill ovsdb-server", "chassis-del", "exit", "reset")
 """Faults of a host's control plane that must not disturb any connection between VMs."""
 
 START = {
-    **dict.fromkeys(CHANGES, ""), **HEALTHY,
-    **{f"{kind} {vm}": value for n, vm in enumerate(VMS) for kind, value in {
-        "port": "1", "host": HOSTS[n // 2 % 3], "subnet": str(n // 2 % 2), "member": FLAG[n % 2], "backend": FLAG[n % 4 == 3],
-        "dynamic": FLAG[n % 4 == 2],
-    }.items()},
+    **dict.fromkeys(CHANGES, ""),
+    **HEALTHY,
+    **{
+        f"{kind} {vm}": value
+        for n, vm in enumerate(VMS)
+        for kind, value in {
+            "port": "1",
+            "host": HOSTS[n // 2 % 3],
+            "subnet": str(n // 2 % 2),
+            "member": FLAG[n % 2],
+            "backend": FLAG[n % 4 == 3],
+            "dynamic": FLAG[n % 4 == 2],
+        }.items()
+    },
     **{f"{kind} {tenant}": "1" for tenant in TENANTS for kind in ("switch0", "switch1", "router", "snat", "balancer")},
-    "gateways a": "node2 node3", "gateways b": "node3", "policy a": "members", "policy b": "strangers", "ipv6 a": "on",
+    "gateways a": "node2 node3",
+    "gateways b": "node3",
+    "policy a": "members",
+    "policy b": "strangers",
+    "ipv6 a": "on",
     "floating 0": "a distributed",
-}  # fmt: skip
+}
 
 PAUSES_S = (0.003, 0.003, 0.03, 0.03, 0.3, 0.3, 3, 12)
 
@@ -107,16 +136,25 @@ def draw(random, length=100):
 def _split_gateways(random):
     first, second = random.sample(HOSTS, 2)
     cut = "cut " + " ".join(sorted((first, second)))
-    return [[f"gateways {random.choice(TENANTS)}", f"{first} {second}"], ["wait", 20], [cut, "on"], ["wait", random.choice((5, 20))]]
+    return [
+        [f"gateways {random.choice(TENANTS)}", f"{first} {second}"],
+        ["wait", 20],
+        [cut, "on"],
+        ["wait", random.choice((5, 20))],
+    ]
 
 
 def port_returns_while_disconnected(random):
     vm = random.choice(VMS)
     host = random.choice(HOSTS)
-    # Move all VMs and gateways off `host`, so that it gets no updates about the tenant and its latest transaction id is older than the
-    # port's deletion.
+    # Move all VMs and gateways off `host`, so that it gets no updates about the tenant and its latest transaction id is
+    # older than the port's deletion.
     other = next(each for each in HOSTS if each != host)
-    away = [*([f"host {each}", other] for each in VMS), *([f"gateways {tenant}", other] for tenant in TENANTS), [f"monitor-all {host}", ""]]
+    away = [
+        *([f"host {each}", other] for each in VMS),
+        *([f"gateways {tenant}", other] for tenant in TENANTS),
+        [f"monitor-all {host}", ""],
+    ]
     deleted = [[f"port {vm}", "1"], ["wait", 20], [f"port {vm}", ""], ["wait", 1], [f"host {vm}", host], ["wait", 1]]
     return [*away, *deleted, [f"filter {host} 6642", "on"], ["reset", host], [f"port {vm}", "1"], ["wait", 1]]
 
@@ -131,8 +169,8 @@ def _accidents(random):
 
 
 SCENARIOS = (_split_gateways, port_returns_while_disconnected, _busy_cloud, _accidents)
-"""Step sequences that random steps would rarely form. One of them is appended to each seed's steps, and runs in the network that those
-steps have built.
+"""Step sequences that random steps would rarely form. One of them is appended to each seed's steps, and runs in the
+network that those steps have built.
 """
 
 
@@ -159,8 +197,9 @@ def incarnation(plan, vm):
 
 
 def mac(plan, vm):
-    """The VM's MAC address, which changes with its port's generation. Both tenants use the same addresses, so that a leak between
-    tenants is noticed.
+    """The VM's MAC address, which changes with its port's generation.
+
+    Both tenants use the same addresses, so that a leak between tenants is noticed.
     """
     return f"02:00:00:00:0{plan[f'port {vm}'] or 1}:1{vm[1]}"
 
@@ -176,7 +215,10 @@ def address6(plan, vm):
 
 
 def public(tenant, offset=0):
-    """The address of a tenant's router on the physical network. With `offset` 1, the tenant's public load balancer VIP."""
+    """The address of a tenant's router on the physical network.
+
+    With `offset` 1, the tenant's public load balancer VIP.
+    """
     return f"172.16.0.{10 + 10 * TENANTS.index(tenant) + offset}"
 
 

@@ -20,8 +20,9 @@ ACL_PRIORITY = 1000 + DENY
 
 
 class Rules:
-    """Checks the invariants of a simulated cloud (`Site`). It observes every commit, every frame that reaches a VM, and every flow that
-    ovn-controller sends.
+    """Checks the invariants of a simulated cloud (`Site`).
+
+    It observes every commit, every frame that reaches a VM, and every flow that ovn-controller sends.
     """
 
     def __init__(self):
@@ -71,8 +72,9 @@ class Rules:
             self.went_back()
 
     def went_back(self):
-        """Called when a database has lost its latest commits. Tunnel keys may then be reassigned while hosts still use the earlier
-        keys.
+        """Called when a database has lost its latest commits.
+
+        Tunnel keys may then be reassigned while hosts still use the earlier keys.
         """
         self._keys.clear()
         self._owners.clear()
@@ -91,7 +93,9 @@ class Rules:
                 self._guarded.pop(vm, None)
 
     def restored(self):
-        """Called when the northbound database has acknowledged a restored backup, or other changes that are not from the plan."""
+        """Called when the northbound database has acknowledged a restored backup, or other changes that are not from
+        the plan.
+        """
         self._acknowledged = self._northbound()
 
     def healed(self):
@@ -109,7 +113,10 @@ class Rules:
         return top.external_ids.get("version"), {name: set(data.rows) for name, data in tables.items()}
 
     def _guard(self, vm):
-        """The configuration version that created a VM's port, and the ACL policy that protects it. None if it has no such policy."""
+        """The configuration version that created a VM's port, and the ACL policy that protects it.
+
+        None if it has no such policy.
+        """
         plan = self.site.plan
         if not (exists(plan, vm) and plan[f"member {vm}"] and plan[f"policy {vm[0]}"]):
             return None
@@ -129,7 +136,11 @@ class Rules:
             for sign, name in SETS.findall(row.match) if row else ():
                 table = sb.AddressSet if sign == "$" else sb.PortGroup
                 names = [agent.db.get(table, ref).name for ref in agent.db.every(table)]
-                self.require("a flow waits for its sets", any(each.endswith(name) for each in names), f"{sign}{name} is not among {names}")
+                self.require(
+                    "a flow waits for its sets",
+                    any(each.endswith(name) for each in names),
+                    f"{sign}{name} is not among {names}",
+                )
         return send(message, xid)
 
     def _committed(self, host, committed):
@@ -143,7 +154,9 @@ class Rules:
                     self._sets[int(new.uuid[:8], 16)] = new.uuid
             elif type(new) is sb.DatapathBinding:
                 self._keeps(new.nb_uuid, new.tunnel_key)
-                self.require("no tunnel key is reused", self._owners.setdefault(new.tunnel_key, new.nb_uuid) == new.nb_uuid, new)
+                self.require(
+                    "no tunnel key is reused", self._owners.setdefault(new.tunnel_key, new.nb_uuid) == new.nb_uuid, new
+                )
             elif type(old) is sb.DatapathBinding and not self.site.central.sb.tables["Chassis"].rows:
                 # With no chassis registered, no host can still be using the key, so it may be reassigned.
                 self._owners.pop(old.tunnel_key, None)
@@ -158,7 +171,11 @@ class Rules:
                 self._unplugged_at[host, old.name] = self.site.net.now
 
     def _keeps(self, owner, key):
-        self.require("a port or datapath keeps its key", self._keys.setdefault(owner, key) == key, (owner, self._keys[owner], key))
+        self.require(
+            "a port or datapath keeps its key",
+            self._keys.setdefault(owner, key) == key,
+            (owner, self._keys[owner], key),
+        )
 
     def _bound(self, old, new):
         now_ms = int(1000 * self.site.net.now)
@@ -166,16 +183,18 @@ class Rules:
             self._created_ms[new.logical_port] = now_ms
         elif new.up and not old.up and new.chassis:
             host = self.site.central.sb.tables["Chassis"].rows[new.chassis].name
-            # Skip the check if the VM was just unplugged: the host may have reported the port up before it learned of that.
+            # Skip the check if the VM was just unplugged: the host may have reported the port up before it learned of
+            # that.
             known_at = self.site.net.now - self.site.server_delay_s - 2 * max(LATENCIES_S)
             if self._unplugged_at.get((host, new.logical_port), 0) < known_at:
                 self._installed(host, new.logical_port, now_ms)
 
     def _installed(self, host, vm, reported_ms):
-        """Check that a port reported as up or installed has its ACL's flows, if the ACL existed before the host could know of the port.
+        """Check that a port reported as up or installed has its ACL's flows, if the ACL existed before the host could
+        know of the port.
 
-        Reports about an earlier port of the same name are exempt. So are hosts whose ovs-vswitchd was restarted after the VM was
-        plugged in.
+        Reports about an earlier port of the same name are exempt. So are hosts whose ovs-vswitchd was restarted after
+        the VM was plugged in.
         """
         if reported_ms < self._created_ms.get(vm, 0):
             return
@@ -189,7 +208,11 @@ class Rules:
             keys = datapath.tunnel_key, port.tunnel_key
             acls = (flow.match for flow in flows_of(node) if flow.priority == ACL_PRIORITY)
             found = {(match.get(FIELDS["metadata"])[0], match.get(FIELDS["reg15"])[0]) for match in acls}
-            self.require("a port is up or installed only with its ACLs", keys in found, f"{vm} on {host} has {keys}, the ACL {found}")
+            self.require(
+                "a port is up or installed only with its ACLs",
+                keys in found,
+                f"{vm} on {host} has {keys}, the ACL {found}",
+            )
 
 
 def _is_installed(interface):

@@ -1,5 +1,5 @@
-"""`Site`: a simulated network (`pyovn.lab`) that is kept equal to a plan (see `cloud_plan.py`): its faults, its configuration and its
-VMs.
+"""`Site`: a simulated network (`pyovn.lab`) that is kept equal to a plan (see `cloud_plan.py`): its faults, its
+configuration and its VMs.
 """
 
 from __future__ import annotations
@@ -13,7 +13,20 @@ from typing import NamedTuple
 from pyovn.lab import Network
 from pyovn.schemas import nb
 from tests.histories.cloud_config import changes, pieces
-from tests.histories.cloud_plan import CENTRAL, DAEMONS, FAULTS, HOSTS, OUTSIDE, PORT, STANDBY, START, VMS, address, address6, mac
+from tests.histories.cloud_plan import (
+    CENTRAL,
+    DAEMONS,
+    FAULTS,
+    HOSTS,
+    OUTSIDE,
+    PORT,
+    STANDBY,
+    START,
+    VMS,
+    address,
+    address6,
+    mac,
+)
 
 LATENCIES_S = (0.0, 0.0, 0.0002, 0.002, 0.002, 0.02)
 OLD_PORT = 5000
@@ -30,10 +43,11 @@ class Place(NamedTuple):
 
 
 class Site:
-    """A simulated cloud: a central node with ovn-northd, three hosts of which one runs a standby ovn-northd, and an external machine.
+    """A simulated cloud: a central node with ovn-northd, three hosts of which one runs a standby ovn-northd, and an
+    external machine.
 
-    It calls these methods of `observer`: `started(name)`, `lost_power(host)`, `configured()`, `restored()` and `plugged(place,
-    guest)`.
+    It calls these methods of `observer`: `started(name)`, `lost_power(host)`, `configured()`, `restored()` and
+    `plugged(place, guest)`.
     """
 
     def __init__(self, observer):
@@ -47,7 +61,8 @@ class Site:
         net.connect_outside(f"{OUTSIDE}/24")
         net.lans["outside"].learned = {}
         self.central = net.node(CENTRAL, "192.168.0.9", central=True).central
-        # Give the remotes on the command line, because Connection rows would have their status written every few seconds.
+        # Give the remotes on the command line, because Connection rows would have their status written every few
+        # seconds.
         self.central.databases.stop()
         self.central.databases.words += ["--remote=ptcp:6641", "--remote=ptcp:6642", "--keep-history"]
         self.central.databases.start()
@@ -60,9 +75,13 @@ class Site:
         self.daemons = {name: self._daemon(*name.split()) for name in DAEMONS}
         self.outside = _serving("outside", net.machines["outside"].guests["eth0"])
         self.guests = {}
-        """The simulated VMs, keyed by `Place`. A moved VM exists on two hosts while its old host's database is unavailable."""
+        """The simulated VMs, keyed by `Place`. A moved VM exists on two hosts while its old host's database is
+        unavailable.
+        """
         self.pieces, self.version = [], 0
-        """The configuration that the northbound database has acknowledged, and the number of transactions that built it."""
+        """The configuration that the northbound database has acknowledged, and the number of transactions that built
+        it.
+        """
         self._monitors_all = dict.fromkeys(HOSTS, "")
         self._ports = cycle(range(10000, 60000))
         self.server_delay_s = 0.0
@@ -110,7 +129,9 @@ class Site:
                 self.observer.started(name)
             if daemon.process.loop.is_frozen != bool(plan[f"freeze {name}"]):
                 daemon.freeze(frozen=bool(plan[f"freeze {name}"]))
-        cuts, filters = ([victim.split() for victim in FAULTS[kind] if plan[f"{kind} {victim}"]] for kind in ("cut", "filter"))
+        cuts, filters = (
+            [victim.split() for victim in FAULTS[kind] if plan[f"{kind} {victim}"]] for kind in ("cut", "filter")
+        )
         net.underlay.cut = {frozenset(net.nodes[host].address for host in pair) for pair in cuts}
         net.underlay.filtered = {(net.nodes[host].address, int(port)) for host, port in filters}
 
@@ -149,7 +170,11 @@ class Site:
         plan = self.plan
         node = self.net.nodes[host]
         commands = []
-        wanted = [Place(host, vm, mac(plan, vm), address(plan, vm), address6(plan, vm)) for vm in VMS if plan[f"host {vm}"] == host]
+        wanted = [
+            Place(host, vm, mac(plan, vm), address(plan, vm), address6(plan, vm))
+            for vm in VMS
+            if plan[f"host {vm}"] == host
+        ]
         for place in [place for place in self.guests if place.host == host and place not in wanted]:
             node.devices.remove(self.guests.pop(place))
             self.net.must(host, f"ip netns del {place.vm}; ovs-vsctl --no-wait del-port {place.vm}")
@@ -160,7 +185,9 @@ class Site:
             self.observer.plugged(place, self.guests[place])
         if self._monitors_all[host] != plan[f"monitor-all {host}"]:
             self._monitors_all[host] = plan[f"monitor-all {host}"]
-            commands.append(f"set open . external_ids:ovn-monitor-all={'true' if self._monitors_all[host] else 'false'}")
+            commands.append(
+                f"set open . external_ids:ovn-monitor-all={'true' if self._monitors_all[host] else 'false'}"
+            )
         if commands:
             self.net.must(host, " -- ".join(["ovs-vsctl --no-wait", *commands]))
             self.make_durable(node.databases, "Open_vSwitch")
@@ -170,22 +197,30 @@ class Site:
         gateway = f"{place.address.rpartition('.')[0]}.1"
         gateway6 = f"{place.address6[:-2]}1"
         lines = (
-            f"netns add {vm}", f"link add {vm} type veth peer name eth0 netns {vm}", f"link set {vm} up",
-            f"-n {vm} link set eth0 address {place.mac} up", f"-n {vm} addr add {place.address}/24 dev eth0",
+            f"netns add {vm}",
+            f"link add {vm} type veth peer name eth0 netns {vm}",
+            f"link set {vm} up",
+            f"-n {vm} link set eth0 address {place.mac} up",
+            f"-n {vm} addr add {place.address}/24 dev eth0",
             f"-n {vm} addr add {place.address6}/64 dev eth0 nodad",
             *(f"-n {vm} route add default via {via}" for via in (gateway, gateway6)),
-        )  # fmt: skip
+        )
         node = self.net.nodes[place.host]
         for line in lines:
             assert not (outcome := node.shell.call(["ip", *line.split()])).status, outcome
         (guest,) = node.devices.within(vm)
-        # Avoid the TCP source ports that an earlier instance of this VM used, because peers may still have connection state for them.
+        # Avoid the TCP source ports that an earlier instance of this VM used, because peers may still have connection
+        # state for them.
         guest.stack.tcp.opened = int(self.net.now) * 10
         return _serving(vm, guest)
 
     def guest(self, name):
         """The simulated VM `name`, which must exist on only one host, or the external machine for "outside"."""
-        return self.outside if name == "outside" else next(guest for place, guest in self.guests.items() if place.vm == name)
+        return (
+            self.outside
+            if name == "outside"
+            else next(guest for place, guest in self.guests.items() if place.vm == name)
+        )
 
     def send(self, probes, seconds):
         """Send all probes, wait `seconds`, and return the answer to each."""
@@ -201,7 +236,9 @@ class Site:
                 streams[probe] = guest.open_tcp(to, PORT)
                 streams[probe].send(text, self.net.now)
             else:
-                sockets[probe] = guest.stack.udp.open(OLD_PORT + int(to) % 65536 % 4096 if probe.kind == "old" else next(self._ports))
+                sockets[probe] = guest.stack.udp.open(
+                    OLD_PORT + int(to) % 65536 % 4096 if probe.kind == "old" else next(self._ports)
+                )
                 guest.send_udp(sockets[probe], (to, PORT), text)
         self.net.wait(seconds)
         for probe, stream in streams.items():

@@ -1,10 +1,10 @@
-"""Randomized tests of an active and a standby ovn-northd: `python -m tests.histories.compiler SEEDS`. Each seed gives a "history", a
-list of edits and faults.
+"""Randomized tests of an active and a standby ovn-northd: `python -m tests.histories.compiler SEEDS`. Each seed gives a
+"history", a list of edits and faults.
 
-At all times: unchanged rows keep their uuid, tunnel key, address and tag; no client's change is undone; `nb_cfg` covers only
-committed changes; no rejected transaction is repeated. Whenever ovn-northd has caught up: no address or tag is assigned twice, and
-each drop ACL has its flow. After all faults end: a change takes effect, the result equals a fresh compilation, and nothing more is
-written.
+At all times: unchanged rows keep their uuid, tunnel key, address and tag; no client's change is undone; `nb_cfg` covers
+only committed changes; no rejected transaction is repeated. Whenever ovn-northd has caught up: no address or tag is
+assigned twice, and each drop ACL has its flow. After all faults end: a change takes effect, the result equals a fresh
+compilation, and nothing more is written.
 """
 
 from __future__ import annotations
@@ -26,7 +26,14 @@ from tests.histories.releases import converted
 from tests.histories.seeds import Histories
 from tests.northd.random_rows import RandomRows
 
-STARTS = (("26.03", "26.03"), ("26.03", "26.03"), ("26.03", None), ("23.03", "23.03"), ("23.03", "23.03"), ("22.03", "22.03"))
+STARTS = (
+    ("26.03", "26.03"),
+    ("26.03", "26.03"),
+    ("26.03", None),
+    ("23.03", "23.03"),
+    ("23.03", "23.03"),
+    ("22.03", "22.03"),
+)
 """The releases that wrote the initial northbound and southbound files (None: empty). The seed selects one pair."""
 
 PATIENCE_S = 40.0
@@ -37,13 +44,16 @@ DATABASES = ("nb", "sb")
 PAUSES_S = (0, 0, 0.003, 0.01, 0.03, 0.3, 0.3, 2)
 
 REFUSABLE = (
-    "Logical_Flow", "Logical_Flow", "Logical_DP_Group", "Port_Binding", "Datapath_Binding", "Address_Set", "Port_Group", "Load_Balancer",
-    "Multicast_Group", "HA_Chassis", "MAC_Binding", "Logical_Switch_Port", "NB_Global",
+    "Logical_Flow", "Logical_Flow", "Logical_DP_Group", "Port_Binding", "Datapath_Binding", "Address_Set", "Port_Group",
+    "Load_Balancer", "Multicast_Group", "HA_Chassis", "MAC_Binding", "Logical_Switch_Port", "NB_Global",
 )  # fmt: skip
 
 
 class History:
-    """Two ovn-northd instances started on the given database files. The methods after `follow` are the steps of a history."""
+    """Two ovn-northd instances started on the given database files.
+
+    The methods after `follow` are the steps of a history.
+    """
 
     def __init__(self, seed, files):
         self.watch = Watch(seed, files)
@@ -104,7 +114,10 @@ class History:
 
     def refuse(self, table, one_in, is_named):
         """From now on, the server rejects ovn-northd's changes to one in `one_in` rows of the table."""
-        self.site.servers["nb" if table in ("Logical_Switch_Port", "NB_Global") else "sb"].refused[table] = one_in, is_named
+        self.site.servers["nb" if table in ("Logical_Switch_Port", "NB_Global") else "sb"].refused[table] = (
+            one_in,
+            is_named,
+        )
 
     def back_up(self, database):
         server = self.site.servers[database]
@@ -172,16 +185,18 @@ def _accident(random):
     role = random.choice(ROLES)
     database = random.choice(DATABASES)
     return random.choice((
-        [["cut", role, database]], [["stall", role, database]], [["freeze", role]], [["kill", role]], [["restart", role]],
-        [["hand_over"]], [["hand_over"]], [["restart_server", database]], [["fill_disk", database]], [["back_up", database]],
-        [["restore", database, random.random() < 0.5]], [["restore", "sb", True]],
-        [["stall", "standby", "nb"], ["edit", "forbid", 0], ["sync"], ["kill", "active"]], [["heal"]], [["heal"]], [["heal"]],
+        [["cut", role, database]], [["stall", role, database]], [["freeze", role]], [["kill", role]],
+        [["restart", role]], [["hand_over"]], [["hand_over"]], [["restart_server", database]],
+        [["fill_disk", database]], [["back_up", database]], [["restore", database, random.random() < 0.5]],
+        [["restore", "sb", True]], [["stall", "standby", "nb"], ["edit", "forbid", 0], ["sync"], ["kill", "active"]],
+        [["heal"]], [["heal"]], [["heal"]],
     ))  # fmt: skip
 
 
 def draw(random):
-    """Choose random steps. A few edits are favored so that they interact, and for one seed in three the server rejects some
-    transactions.
+    """Choose random steps.
+
+    A few edits are favored so that they interact, and for one seed in three the server rejects some transactions.
     """
     steps = []
     edits = [edit.__name__ for edit in (*NORTHBOUND, *SOUTHBOUND)]

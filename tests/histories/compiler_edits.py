@@ -1,7 +1,7 @@
 """Edits by clients, hosts and careless operators that affect ovn-northd's allocation of keys, addresses and tags.
 
-Each edit takes `site`, the simulated database servers and daemons, and a random generator, and returns OVSDB operations. It raises
-`IndexError` if there is no suitable row.
+Each edit takes `site`, the simulated database servers and daemons, and a random generator, and returns OVSDB
+operations. It raises `IndexError` if there is no suitable row.
 """
 
 from __future__ import annotations
@@ -29,7 +29,9 @@ def _remove(table, column, *atoms):
 
 
 def _set(row, column, key, value):
-    return _update(row, **{column: {name: text for name, text in (getattr(row, column) | {key: value}).items() if text}})
+    return _update(
+        row, **{column: {name: text for name, text in (getattr(row, column) | {key: value}).items() if text}}
+    )
 
 
 def _some(server, table, random, test=lambda row: True):
@@ -52,7 +54,10 @@ def add_vm(site, random):
     switch, network = _subnet(site, random)
     address = f"{network}.{random.randint(2, 7)}"
     addresses = random.choice(("dynamic", "dynamic", f"dynamic {address}", f"02:00:00:00:01:01 {address}"))
-    return [Insert(Port, {"name": f"vm{random.randrange(14)}", "addresses": (addresses,)}, "new"), _add(switch, "ports", Named("new"))]
+    return [
+        Insert(Port, {"name": f"vm{random.randrange(14)}", "addresses": (addresses,)}, "new"),
+        _add(switch, "ports", Named("new")),
+    ]
 
 
 def delete_vm(site, random):
@@ -61,12 +66,18 @@ def delete_vm(site, random):
 
 def pass_on_address(site, random):
     """One port releases its dynamic address, and the ports without addresses request one."""
-    idle = (_update(row, addresses=("dynamic",)) for row in site.nb.rows(Port) if row.name.startswith("vm") and not row.addresses)
+    idle = (
+        _update(row, addresses=("dynamic",))
+        for row in site.nb.rows(Port)
+        if row.name.startswith("vm") and not row.addresses
+    )
     return [_update(_vm(site, random), addresses=()), *idle]
 
 
 def pass_on_tag(site, random):
-    """One container port releases its dynamic tag or requests a fixed one, and the other container ports request dynamic tags."""
+    """One container port releases its dynamic tag or requests a fixed one, and the other container ports request
+    dynamic tags.
+    """
     containers = [row for row in site.nb.rows(Port) if row.parent_name]
     idle = (_update(row, tag_request=0) for row in containers if row.tag_request != 0)
     return [*idle, _update(random.choice(containers), tag_request=random.choice((None, None, 1, 2)))]
@@ -89,11 +100,16 @@ def renumber_router(site, random):
 
 def request_key(site, random):
     table, column = random.choice(((Port, "options"), (Port, "options"), (Switch, "other_config"), (Router, "options")))
-    return [_set(_some(site.nb, table, random), column, "requested-tnl-key", random.choice(("", "", "1", "2", "3", "4")))]
+    return [
+        _set(_some(site.nb, table, random), column, "requested-tnl-key", random.choice(("", "", "1", "2", "3", "4")))
+    ]
 
 
 def toggle_key(site, random):
-    """Add or remove a port's requested tunnel key. Applied twice with the same seed, it leaves the port with a new key but no request."""
+    """Add or remove a port's requested tunnel key.
+
+    Applied twice with the same seed, it leaves the port with a new key but no request.
+    """
     port = _vm(site, random)
     return [_set(port, "options", "requested-tnl-key", "" if "requested-tnl-key" in port.options else "50")]
 
@@ -108,8 +124,15 @@ def strand_route(site, random):
     """Move a static route's output port to another router, and disable the router that had the port."""
     name = _some(site.nb, nb.LogicalRouterStaticRoute, random, lambda row: row.output_port).output_port
     port = _some(site.nb, nb.LogicalRouterPort, random, lambda row: row.name == name).uuid
-    old, new = (_some(site.nb, Router, random, lambda row, has=has: (port in row.ports) is has) for has in (True, False))
-    return [_remove(Router, "ports", port), _add(new, "ports", port), _update(old, enabled=False), _update(new, enabled=True)]
+    old, new = (
+        _some(site.nb, Router, random, lambda row, has=has: (port in row.ports) is has) for has in (True, False)
+    )
+    return [
+        _remove(Router, "ports", port),
+        _add(new, "ports", port),
+        _update(old, enabled=False),
+        _update(new, enabled=True),
+    ]
 
 
 def replace_switch(site, random):
@@ -134,12 +157,16 @@ def forbid(site, random):
     acl = Insert(nb.ACL, {"direction": "to-lport", "priority": 2000, "match": match, "action": "drop"}, "new")
     addresses = {"addresses": (f"203.0.113.{random.randrange(100)}",)}
     sets = [_update(row, **addresses) for row in site.nb.rows(nb.AddressSet) if row.name == "blocked"]
-    return [acl, _add(_some(site.nb, Switch, random), "acls", Named("new")), *(sets or [Insert(nb.AddressSet, {"name": "blocked"})])]
+    return [
+        acl,
+        _add(_some(site.nb, Switch, random), "acls", Named("new")),
+        *(sets or [Insert(nb.AddressSet, {"name": "blocked"})]),
+    ]
 
 
 def set_global(site, random):
-    """Change NB_Global: either set an invalid option, which makes ovn-northd update its problem count in `external_ids`, or set keys
-    that belong to a client.
+    """Change NB_Global: either set an invalid option, which makes ovn-northd update its problem count in
+    `external_ids`, or set keys that belong to a client.
     """
     row = _some(site.nb, nb.NBGlobal, random)
     if random.random() < 0.4:
@@ -150,7 +177,9 @@ def set_global(site, random):
 def choose_own(site, random):
     """A client overwrites a port's dynamic address or tag with a valid value of its own choice."""
     switch, network = _subnet(site, random)
-    port = _some(site.nb, Port, random, lambda row: row.uuid in switch.ports and (row.dynamic_addresses or row.tag_request == 0))
+    port = _some(
+        site.nb, Port, random, lambda row: row.uuid in switch.ports and (row.dynamic_addresses or row.tag_request == 0)
+    )
     number = random.randrange(100, 200)
     if port.tag_request == 0:
         return [_update(port, tag=number)]
@@ -158,8 +187,8 @@ def choose_own(site, random):
 
 
 NORTHBOUND = (
-    add_vm, add_vm, delete_vm, pass_on_address, pass_on_tag, add_container, resize_subnet, renumber_router, request_key, move_port,
-    strand_route, replace_switch, attach_balancers, attach_balancers, forbid, forbid, set_global, choose_own,
+    add_vm, add_vm, delete_vm, pass_on_address, pass_on_tag, add_container, resize_subnet, renumber_router, request_key,
+    move_port, strand_route, replace_switch, attach_balancers, attach_balancers, forbid, forbid, set_global, choose_own,
 )  # fmt: skip
 
 # Edits of the southbound database
@@ -170,7 +199,11 @@ def join(site, random):
     number = random.randrange(2, 5)
     name = f"hv{number}"
     config = dict.fromkeys(FEATURES.values(), "true") | ({"is-remote": "true"} if number == 4 else {})
-    encap = Insert(sb.Encap, {"type": "vxlan" if number == 3 else "geneve", "ip": f"192.0.2.{number}", "chassis_name": name}, "encap")
+    encap = Insert(
+        sb.Encap,
+        {"type": "vxlan" if number == 3 else "geneve", "ip": f"192.0.2.{number}", "chassis_name": name},
+        "encap",
+    )
     chassis = Insert(sb.Chassis, {"name": name, "other_config": config, "encaps": (Named("encap"),)}, "chassis")
     return [encap, chassis, Insert(sb.ChassisPrivate, {"name": name, "chassis": Named("chassis")})]
 
@@ -209,7 +242,9 @@ def report_status(site, random):
 
 def damage(site, random):
     """Delete, duplicate or modify one of ovn-northd's rows, as a careless operator might."""
-    table = random.choice((sb.LogicalFlow, sb.LogicalFlow, sb.MulticastGroup, sb.LogicalDPGroup, sb.DHCPOptions, sb.HAChassisGroup))
+    table = random.choice(
+        (sb.LogicalFlow, sb.LogicalFlow, sb.MulticastGroup, sb.LogicalDPGroup, sb.DHCPOptions, sb.HAChassisGroup)
+    )
     row = _some(site.sb, table, random)
     other = _some(site.sb, table, random)
     column = random.choice(list(values_of(row)))
@@ -219,4 +254,8 @@ def damage(site, random):
 
 SOUTHBOUND = (join, join, leave, claim, claim, learn, learn, report_status, damage)
 
-EDITS = {edit.__name__: (name, edit) for name, edits in (("nb", (*NORTHBOUND, toggle_key)), ("sb", SOUTHBOUND)) for edit in edits}
+EDITS = {
+    edit.__name__: (name, edit)
+    for name, edits in (("nb", (*NORTHBOUND, toggle_key)), ("sb", SOUTHBOUND))
+    for edit in edits
+}

@@ -1,4 +1,6 @@
-"""Simulates two ovn-northd instances and the northbound and southbound servers, each on its own host, with faults that can be injected."""
+"""Simulates two ovn-northd instances and the northbound and southbound servers, each on its own host, with faults that
+can be injected.
+"""
 
 from __future__ import annotations
 
@@ -57,7 +59,10 @@ def _copy_on(host, module):
 
 
 def _empty_copy(host, module, seed):
-    """Return an emptied `Copy`. Creating one is slow, so each simulated process reuses the `Copy` of the previous process on its host."""
+    """Return an emptied `Copy`.
+
+    Creating one is slow, so each simulated process reuses the `Copy` of the previous process on its host.
+    """
     copy = _copy_on(host, module)
     copy.replace_all({}, form="update2")
     copy.random.seed(seed)
@@ -75,7 +80,9 @@ def hurried():
 
 
 class Connection(Replica):
-    """ovn-northd's replica, with an assertion that a rejected transaction is not repeated unless the database has changed."""
+    """ovn-northd's replica, with an assertion that a rejected transaction is not repeated unless the database has
+    changed.
+    """
 
     last = None
 
@@ -111,8 +118,9 @@ class Compiler:
 
 
 class Server:
-    """The server of the database `name`, initialized from the bytes `file` or empty. `on_commit` is called with the database's name,
-    each commit's changes, and whether ovn-northd made the commit.
+    """The server of the database `name`, initialized from the bytes `file` or empty.
+
+    `on_commit` is called with the database's name, each commit's changes, and whether ovn-northd made the commit.
     """
 
     def __init__(self, site, name, file, on_commit):
@@ -123,8 +131,8 @@ class Server:
         self._world = site.simulation.world(self.disk, schemas.classes_for)
         write_new(self.disk, name, file) if file else create_file(self._world, name, schema_of(MODULES[name]))
         self.refused = {}
-        """For each table: (N, is_named). ovn-northd's changes to one in N rows are rejected, and `is_named` says whether the error names
-        the row.
+        """For each table: (N, is_named). ovn-northd's changes to one in N rows are rejected, and `is_named` says
+        whether the error names the row.
         """
         self._is_client = False
         self.process = self.backup = None
@@ -135,18 +143,24 @@ class Server:
         if self.process is not None:
             self.process.kill()
         self.process = Process(self._site.simulation, self.name)
-        server = DatabaseServer(self._site.wires.network_of(self.process), world=self._world, remembers=self.name == "sb")
+        server = DatabaseServer(
+            self._site.wires.network_of(self.process), world=self._world, remembers=self.name == "sb"
+        )
         name = server.add_file(self.name)
         server.add_remote("ptcp:6641")
         self.database = server.databases()[name]
         self._journal, self.database.journal = self.database.journal, self._check
-        self.database.listeners.append(lambda committed: self._on_commit(self.name, committed.changes, not self._is_client))
+        self.database.listeners.append(
+            lambda committed: self._on_commit(self.name, committed.changes, not self._is_client)
+        )
 
     def _check(self, committed):
         for change in () if self._is_client else sorted(committed.changes, key=lambda change: change.uuid):
             one_in, is_named = self.refused.get(change.table.__table__, (0, False))
             if one_in and zlib.crc32(change.uuid.encode()) % one_in == 0:
-                raise OvsdbError("constraint violation", f"row {change.uuid} is refused" if is_named else "something is refused")
+                raise OvsdbError(
+                    "constraint violation", f"row {change.uuid} is refused" if is_named else "something is refused"
+                )
         self._journal(committed)
 
     def rows(self, table):
@@ -155,7 +169,10 @@ class Server:
         return [rows[uuid] for uuid in sorted(rows)]
 
     def as_client(self, change, *arguments):
-        """Call a function that changes the database as a client would. The simulated full disk and row rejections do not apply to it."""
+        """Call a function that changes the database as a client would.
+
+        The simulated full disk and row rejections do not apply to it.
+        """
         is_full, self.disk.is_full, self._is_client = self.disk.is_full, False, True
         try:
             return change(*arguments)
@@ -172,8 +189,9 @@ class Server:
         return [row for data in self.database.tables.values() for row in self.rows(data.table)]
 
     def restore(self, rows, uuids):
-        """Replace all rows in one transaction, as `ovsdb-client restore` does. `uuids` maps old uuids to new ones, or is empty to keep
-        them.
+        """Replace all rows in one transaction, as `ovsdb-client restore` does.
+
+        `uuids` maps old uuids to new ones, or is empty to keep them.
         """
         tables = self.database.tables
         gone = [(data, uuid, None) for data in tables.values() for uuid in sorted(data.rows)]
@@ -206,7 +224,10 @@ class Site:
 
     def host(self, role):
         """The host of the ovn-northd whose role is `active` or `standby`."""
-        by_lock = sorted(self.compilers, key=lambda host: not (self.compilers[host].sb.has_lock and self.compilers[host].process.alive))
+        by_lock = sorted(
+            self.compilers,
+            key=lambda host: not (self.compilers[host].sb.has_lock and self.compilers[host].process.alive),
+        )
         return by_lock[role == "standby"]
 
     def _paths(self):
@@ -214,9 +235,13 @@ class Site:
 
     @property
     def is_well(self):
-        """Whether an ovn-northd is running and no fault, other than rejected rows, can keep a change from taking effect."""
+        """Whether an ovn-northd is running and no fault, other than rejected rows, can keep a change from taking
+        effect.
+        """
         running = [each for each in self.compilers.values() if each.process.alive and not each.machine.paused]
-        is_held_up = any(path.stalled for path in self._paths()) or any(server.disk.is_full for server in self.servers.values())
+        is_held_up = any(path.stalled for path in self._paths()) or any(
+            server.disk.is_full for server in self.servers.values()
+        )
         return not is_held_up and any(not each.process.frozen for each in running)
 
     def heal(self, hosts):

@@ -1,4 +1,6 @@
-"""The invariants that must hold at every commit of ovn-northd, and whenever it has caught up with the northbound database."""
+"""The invariants that must hold at every commit of ovn-northd, and whenever it has caught up with the northbound
+database.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +25,9 @@ COMPILERS_KEYS = (
 
 
 class Watch:
-    """Checks each commit in the simulated databases (`Site`) against the keys, addresses and tags that ovn-northd has allocated so far."""
+    """Checks each commit in the simulated databases (`Site`) against the keys, addresses and tags that ovn-northd has
+    allocated so far.
+    """
 
     def __init__(self, seed, files):
         self.site = Site(seed, files, self._committed)
@@ -32,8 +36,8 @@ class Watch:
         """The row changes that ovn-northd has committed."""
         self._wrong = []
         self._held = {}
-        """The allocations that must not change, keyed by (kind, holder). Each is (value, result of `Grounds.of`), and is dropped when a
-        client changes those northbound settings.
+        """The allocations that must not change, keyed by (kind, holder). Each is (value, result of `Grounds.of`), and
+        is dropped when a client changes those northbound settings.
         """
         self._learned = {}
         """The (switch, port) that each FDB row pointed to when ovn-northd last caught up."""
@@ -44,7 +48,9 @@ class Watch:
 
     def _watch(self, values):
         grounds = Grounds(self.site)
-        self._held |= {key: (value, why) for key, value in values.items() if (why := grounds.of(*key, value)) is not None}
+        self._held |= {
+            key: (value, why) for key, value in values.items() if (why := grounds.of(*key, value)) is not None
+        }
 
     def raise_if_wrong(self):
         """Raise the first failure recorded at a commit. Raising it there would only have ended the server's session."""
@@ -59,29 +65,41 @@ class Watch:
 
     def _by_client(self, database, changes):
         (first, *others) = changes
-        self._is_asked = not others and first.table is nb.NBGlobal and first.new.nb_cfg == self.last_cfg != first.old.nb_cfg
+        self._is_asked = (
+            not others and first.table is nb.NBGlobal and first.new.nb_cfg == self.last_cfg != first.old.nb_cfg
+        )
         if database == "sb":
             return
         now = holdings(self.site)
         grounds = Grounds(self.site)
-        self._held = {key: held for key, held in self._held.items() if (now.get(key), grounds.of(*key, held[0])) == held}
+        self._held = {
+            key: held for key, held in self._held.items() if (now.get(key), grounds.of(*key, held[0])) == held
+        }
         if not others and first.table is nb.LogicalSwitchPort and first.old and first.new:
-            # From now on, also check a tag or address that the client chose itself. It cannot conflict, because dynamic allocation
-            # never reaches such high numbers.
+            # From now on, also check a tag or address that the client chose itself. It cannot conflict, because dynamic
+            # allocation never reaches such high numbers.
             chosen = {("tag", first.uuid): first.old.tag, ("address", first.uuid): first.old.dynamic_addresses}
             self._watch({key: now[key] for key, old in chosen.items() if key in now and str(now[key]) not in str(old)})
 
     def _by_compiler(self, changes):
         self.written += changes
-        if any(change.table in (nb.LogicalSwitchPort, sb.DatapathBinding, sb.PortBinding, sb.BFD) for change in changes):
+        if any(
+            change.table in (nb.LogicalSwitchPort, sb.DatapathBinding, sb.PortBinding, sb.BFD) for change in changes
+        ):
             now = holdings(self.site)
             lost = {key: (value, now.get(key)) for key, (value, _) in self._held.items() if now.get(key) != value}
             assert not lost, f"untouched rows have changed: {lost}"
-            moved = {uuid: port for uuid, port in self._ports_of_fdb().items() if port and self._learned.get(uuid, port) != port}
+            moved = {
+                uuid: port
+                for uuid, port in self._ports_of_fdb().items()
+                if port and self._learned.get(uuid, port) != port
+            }
             assert not moved, f"FDB rows have passed to other ports: {moved}"
         for _, _, old, new in changes:
             if isinstance(old, nb.NBGlobal):
-                undone = (old.options.items() - new.options.items()) | (old.external_ids.items() - new.external_ids.items())
+                undone = (old.options.items() - new.options.items()) | (
+                    old.external_ids.items() - new.external_ids.items()
+                )
                 assert all(key in COMPILERS_KEYS for key, _ in undone), f"a client's keys are undone: {undone}"
             if isinstance(old, sb.SBGlobal) and new.nb_cfg != old.nb_cfg:
                 assert new.nb_cfg >= self._landed_cfg, "an old copy of the northbound database was compiled"
@@ -91,16 +109,24 @@ class Watch:
     def _ports_of_fdb(self):
         keys = {row.uuid: row.tunnel_key for row in self.site.sb.rows(sb.DatapathBinding)}
         owner = owners(self.site)
-        ports = {(keys[row.datapath], row.tunnel_key): (owner[row.datapath], row.logical_port) for row in self.site.sb.rows(sb.PortBinding)}
+        ports = {
+            (keys[row.datapath], row.tunnel_key): (owner[row.datapath], row.logical_port)
+            for row in self.site.sb.rows(sb.PortBinding)
+        }
         return {row.uuid: ports.get((row.dp_key, row.port_key)) for row in self.site.sb.rows(sb.FDB)}
 
     @contextmanager
     def restoring(self, database, uuids, *, is_older):
-        """Wrap the restore of a database. Southbound rows must keep their keys under their new uuids, unless the backup is older than the
-        current state.
+        """Wrap the restore of a database.
+
+        Southbound rows must keep their keys under their new uuids, unless the backup is older than the current state.
         """
         if database == "sb":
-            rows = {key: ((uuids.get(held[0], held[0]), held[1]), why) for key, (held, why) in self._held.items() if type(held) is tuple}
+            rows = {
+                key: ((uuids.get(held[0], held[0]), held[1]), why)
+                for key, (held, why) in self._held.items()
+                if type(held) is tuple
+            }
             self._held = {key: held for key, held in self._held.items() if key not in rows} | ({} if is_older else rows)
             self._learned = {}
         if is_older:
@@ -109,8 +135,8 @@ class Watch:
         self._is_asked = False
 
     def landed(self):
-        """Check the invariants that hold once `sb_cfg` has reached `nb_cfg`, and record the current allocations as values that must not
-        change.
+        """Check the invariants that hold once `sb_cfg` has reached `nb_cfg`, and record the current allocations as
+        values that must not change.
         """
         self._check_complete()
         assert not held_twice(self.site), f"held twice: {held_twice(self.site)}"
@@ -123,8 +149,9 @@ class Watch:
         self._watch(holdings(self.site))
 
     def held_back(self):
-        """Called when `sb_cfg` has not reached `nb_cfg` in time. Check that rejected rows explain this, and that ovn-northd reports
-        those rows to clients.
+        """Called when `sb_cfg` has not reached `nb_cfg` in time.
+
+        Check that rejected rows explain this, and that ovn-northd reports those rows to clients.
         """
         site = self.site
         running = [each.machine for each in site.compilers.values() if each.process.alive and not each.process.frozen]
@@ -132,14 +159,18 @@ class Watch:
         assert lines, "no change lands, and nothing is left out"
         assert site.nb.refused or site.sb.refused, f"a valid row is left out: {lines}"
         if not site.nb.refused:
-            assert site.nb.rows(nb.NBGlobal)[0].external_ids.get("ovn-left-out"), "ovn-left-out does not report the rejected rows"
+            assert site.nb.rows(nb.NBGlobal)[0].external_ids.get("ovn-left-out"), (
+                "ovn-left-out does not report the rejected rows"
+            )
         if not any("everything is left out" in line for line in lines):
             self._check_forbidden(may_be_closed=True)
 
     def _check_complete(self):
         names = {row.logical_port for row in self.site.sb.rows(sb.PortBinding)}
         in_use = {port for row in self.site.nb.rows(nb.LogicalSwitch) for port in row.ports}
-        missing = [row.name for row in self.site.nb.rows(nb.LogicalSwitchPort) if row.uuid in in_use and row.name not in names]
+        missing = [
+            row.name for row in self.site.nb.rows(nb.LogicalSwitchPort) if row.uuid in in_use and row.name not in names
+        ]
         assert not missing, f"nb_cfg claims more than has landed: no bindings of {missing}"
         self._check_forbidden(may_be_closed=False)
 
@@ -148,13 +179,34 @@ class Watch:
         site = self.site
         datapath_of = {owner: datapath for datapath, owner in owners(site).items()}
         groups = {row.uuid: row.datapaths for row in site.sb.rows(sb.LogicalDPGroup)}
-        flows = [row for row in site.sb.rows(sb.LogicalFlow) if "acl" in row.external_ids.get("stage-name", "") or REASON in row.actions]
-        drops = {row.uuid: row.match for row in site.nb.rows(nb.ACL) if row.action == "drop" and not row.network_function_group}
-        wanted, there = ({row.name: row.addresses for row in rows} for rows in (site.nb.rows(nb.AddressSet), site.sb.rows(sb.AddressSet)))
+        flows = [
+            row
+            for row in site.sb.rows(sb.LogicalFlow)
+            if "acl" in row.external_ids.get("stage-name", "") or REASON in row.actions
+        ]
+        drops = {
+            row.uuid: row.match
+            for row in site.nb.rows(nb.ACL)
+            if row.action == "drop" and not row.network_function_group
+        }
+        wanted, there = (
+            {row.name: row.addresses for row in rows}
+            for rows in (site.nb.rows(nb.AddressSet), site.sb.rows(sb.AddressSet))
+        )
         for switch in site.nb.rows(nb.LogicalSwitch):
-            here = [row for row in flows if datapath_of.get(switch.uuid) in groups.get(row.logical_dp_group, (row.logical_datapath,))]
-            if may_be_closed and (switch.uuid not in datapath_of or any(REASON in row.actions and row.match == "1" for row in here)):
+            here = [
+                row
+                for row in flows
+                if datapath_of.get(switch.uuid) in groups.get(row.logical_dp_group, (row.logical_datapath,))
+            ]
+            if may_be_closed and (
+                switch.uuid not in datapath_of or any(REASON in row.actions and row.match == "1" for row in here)
+            ):
                 continue
             for match in filter(None, map(drops.get, switch.acls)):
-                has_sets = all(there.get(name) == wanted[name] for name in re.findall(r"\$(\w+)", match) if name in wanted)
-                assert has_sets and any(f"({match})" in row.match for row in here), f"{switch.name} does not drop {match}"
+                has_sets = all(
+                    there.get(name) == wanted[name] for name in re.findall(r"\$(\w+)", match) if name in wanted
+                )
+                assert has_sets and any(f"({match})" in row.match for row in here), (
+                    f"{switch.name} does not drop {match}"
+                )

@@ -1,5 +1,5 @@
-"""The simulated hosts for the randomized tests of database servers (`databases.py`): servers, clients that stay connected, and
-`ovsdb-client`.
+"""The simulated hosts for the randomized tests of database servers (`databases.py`): servers, clients that stay
+connected, and `ovsdb-client`.
 """
 
 from __future__ import annotations
@@ -41,7 +41,9 @@ class Host:
 
 
 class ServerHost(Host):
-    """A database server. `databases` maps file or relay names to configurations. It listens on `FIXED_PORT` and on the ports in Connection
+    """A database server.
+
+    `databases` maps file or relay names to configurations. It listens on `FIXED_PORT` and on the ports in Connection
     rows.
     """
 
@@ -88,8 +90,9 @@ class _Replica(Replica):
 
 
 class ClientHost(Host):
-    """A client with a replica of the database, connected to one port of a server. `mirror` holds the rows that result from the replica's
-    reported changes.
+    """A client with a replica of the database, connected to one port of a server.
+
+    `mirror` holds the rows that result from the replica's reported changes.
     """
 
     def __init__(self, wires, name, server, port, **how):
@@ -103,7 +106,9 @@ class ClientHost(Host):
         super().start()
         self.copy = Copy(NAME, classes_for(NEW), dict.fromkeys(NEW.tables, EVERYTHING))
         self.mirror = {}
-        self.replica = self.wires.link(self.process, _Replica(self.copy, [f"tcp:{self.server}:{self.port}"], **self._how))
+        self.replica = self.wires.link(
+            self.process, _Replica(self.copy, [f"tcp:{self.server}:{self.port}"], **self._how)
+        )
 
 
 class Lost(Exception):
@@ -111,8 +116,10 @@ class Lost(Exception):
 
 
 class Command:
-    """One run of `ovsdb-client`. This object is both the stream's state machine and the command's `RpcClient`. While a call waits for
-    its reply, the function `run` advances the simulation.
+    """One run of `ovsdb-client`.
+
+    This object is both the stream's state machine and the command's `RpcClient`. While a call waits for its reply, the
+    function `run` advances the simulation.
     """
 
     def __init__(self, wires, server, run):

@@ -1,5 +1,5 @@
-"""The small database for the randomized tests of database servers: two schema versions, initial rows, the clients' transactions, and
-comparable snapshots of its state.
+"""The small database for the randomized tests of database servers: two schema versions, initial rows, the clients'
+transactions, and comparable snapshots of its state.
 """
 
 from __future__ import annotations
@@ -44,7 +44,10 @@ def _schema(version, **more):
         "Connection": {"columns": {**connection, "is_connected": {**BOOLEAN, "ephemeral": True}}},
         "RBAC_Role": _root(name=STRING, permissions=_many("string", _reference("RBAC_Permission", "weak"))),
         "RBAC_Permission": _root(authorization=_many("string"), insert_delete=BOOLEAN, update=_many("string")),
-        "Switch": {**_root(name=STRING, acls=_many(_reference("ACL")), tags=_many("string"), text=STRING, **more), "indexes": [["name"]]},
+        "Switch": {
+            **_root(name=STRING, acls=_many(_reference("ACL")), tags=_many("string"), text=STRING, **more),
+            "indexes": [["name"]],
+        },
         "ACL": {"columns": {"name": STRING}},
         "Chassis": _root(name=STRING, value=STRING),
     }
@@ -73,7 +76,12 @@ def insert(table, uuid_name=None, **row):
 
 def on(table, op, where=(), **members):
     """An operation as JSON on the rows whose columns have the values in `where`."""
-    return {"op": op, "table": table, "where": [[column, "==", value] for column, value in dict(where).items()], **members}
+    return {
+        "op": op,
+        "table": table,
+        "where": [[column, "==", value] for column, value in dict(where).items()],
+        **members,
+    }
 
 
 FIRST_ROWS = [
@@ -104,11 +112,16 @@ WRITES = {
     "change own chassis": lambda word, who: [on("Chassis", "update", {"name": who}, row={"value": word})],
     "change free chassis": lambda word, who: [on("Chassis", "update", {"value": "free"}, row={"value": word})],
     "delete chassis": lambda word, who: [on("Chassis", "delete")],
-    "revoke": lambda word, who: [on("RBAC_Permission", "update", row={"insert_delete": False}), insert("Switch", name=word)],
+    "revoke": lambda word, who: [
+        on("RBAC_Permission", "update", row={"insert_delete": False}),
+        insert("Switch", name=word),
+    ],
     "probe": lambda word, who: [on("Connection", "mutate", mutations=[["inactivity_probe", "+=", 1]])],
     "secret": lambda word, who: [insert("Secret", name=word)],
 }
-"""The clients' transactions, keyed by name. Each function takes a string that is unique to the transaction, and the client's name."""
+"""The clients' transactions, keyed by name. Each function takes a string that is unique to the transaction, and the
+client's name.
+"""
 
 WAITS = {
     "for a free chassis": on("Chassis", "wait", {"value": "free"}, columns=["name"], until="!=", rows=[]),
@@ -118,13 +131,20 @@ WAITS = {
 
 
 def state_of(tables):
-    """All rows as one value. Columns that hold their defaults are left out, so that it does not depend on the schema."""
-    return frozenset((name, uuid, _values(data, row)) for name, data in tables.items() for uuid, row in data.rows.items())
+    """All rows as one value.
+
+    Columns that hold their defaults are left out, so that it does not depend on the schema.
+    """
+    return frozenset(
+        (name, uuid, _values(data, row)) for name, data in tables.items() for uuid, row in data.rows.items()
+    )
 
 
 def _values(data, row):
     values = ((column, getattr(row, column)) for column in _sorted(data.table))
-    return tuple((column, tuple(value.items()) if isinstance(value, dict) else value) for column, value in values if value)
+    return tuple(
+        (column, tuple(value.items()) if isinstance(value, dict) else value) for column, value in values if value
+    )
 
 
 @cache
@@ -134,7 +154,9 @@ def _sorted(table):
 
 def without(state, *columns):
     """Remove the given columns from a result of `state_of`."""
-    return frozenset((name, uuid, tuple(pair for pair in values if pair[0] not in columns)) for name, uuid, values in state)
+    return frozenset(
+        (name, uuid, tuple(pair for pair in values if pair[0] not in columns)) for name, uuid, values in state
+    )
 
 
 def stored(state):
@@ -144,4 +166,7 @@ def stored(state):
 
 def restorable(state):
     """The part of a state that a restore preserves in either schema: the rows' values, without uuids and references."""
-    return sorted((name, values) for name, _, values in without(state, "is_connected", "note", "acls", "connections", "permissions"))
+    return sorted(
+        (name, values)
+        for name, _, values in without(state, "is_connected", "note", "acls", "connections", "permissions")
+    )

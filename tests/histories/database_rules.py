@@ -1,5 +1,6 @@
-"""The invariants for the randomized tests of database servers. `databases.Site` reports each event to `Rules`, which raises
-`AssertionError` on a violation.
+"""The invariants for the randomized tests of database servers.
+
+`databases.Site` reports each event to `Rules`, which raises `AssertionError` on a violation.
 """
 
 from __future__ import annotations
@@ -29,8 +30,9 @@ class Write:
 
 
 class Rules(logging.Handler):
-    """Checks the invariants against a record of every state that the source server's database has had. It is also a log handler, to
-    learn which connections the servers drop.
+    """Checks the invariants against a record of every state that the source server's database has had.
+
+    It is also a log handler, to learn which connections the servers drop.
     """
 
     def __init__(self, simulation):
@@ -62,19 +64,25 @@ class Rules(logging.Handler):
     def opened(self, database, *, after_power_cut):
         """Check that the source lost no acknowledged commit when it reopened its file."""
         allowed = self.states[self._durable :] if after_power_cut else self.states[-1:]
-        assert not allowed or stored(state_of(database.tables)) in map(stored, allowed), "an acknowledged commit is lost"
+        assert not allowed or stored(state_of(database.tables)) in map(stored, allowed), (
+            "an acknowledged commit is lost"
+        )
         self.had(database, is_durable=after_power_cut)
 
     def committed(self, database, committed):
-        """Check a commit at the source server: its transaction ran only once, was permitted, and did not run long after its client had
-        died.
+        """Check a commit at the source server: its transaction ran only once, was permitted, and did not run long after
+        its client had died.
         """
         write = self.writes.get(committed.comment)
         if write is not None:
             assert write.position is None, "a transaction ran twice"
-            assert all(self._has_right(write.client, change) for change in committed.changes), f"{write.client.name} lacks the right"
+            assert all(self._has_right(write.client, change) for change in committed.changes), (
+                f"{write.client.name} lacks the right"
+            )
             is_late = write.abandoned_at is not None and self._simulation.now > write.abandoned_at + 1
-            assert not is_late or self._had_fault(write.sent_at, kinds=DELAYS), "a transaction ran long after its client had left"
+            assert not is_late or self._had_fault(write.sent_at, kinds=DELAYS), (
+                "a transaction ran long after its client had left"
+            )
             write.position = len(self.states) if database.schema.name == NAME else 0
         if database.schema.name == NAME:
             self.had(database, is_durable=committed.durable)
@@ -87,16 +95,24 @@ class Rules(logging.Handler):
         return client.port != ROLE_PORT or (is_own and (len(rows) == 2 or self._may_insert))
 
     def answered(self, word, reply):
-        """Check that a transaction's reply agrees with whether it committed, and arrived after the monitor update for that commit."""
+        """Check that a transaction's reply agrees with whether it committed, and arrived after the monitor update for
+        that commit.
+        """
         write = self.writes[word]
         if reply.error == "canceled":
-            assert write.position is None or self._had_fault(write.sent_at - AFTERMATH_S), "a commit was not acknowledged"
+            assert write.position is None or self._had_fault(write.sent_at - AFTERMATH_S), (
+                "a commit was not acknowledged"
+            )
         elif reply.error is not None or any(result is None or "error" in result for result in reply.result):
             assert write.position is None, "a transaction that was refused has run"
         elif write.position is None:
-            assert not any(result.get("count") or "uuid" in result for result in reply.result), "an acknowledged transaction has not run"
+            assert not any(result.get("count") or "uuid" in result for result in reply.result), (
+                "an acknowledged transaction has not run"
+            )
         else:
-            assert self._positions.get(state_of(write.client.copy.tables), -1) >= write.position, "a reply came before its update"
+            assert self._positions.get(state_of(write.client.copy.tables), -1) >= write.position, (
+                "a reply came before its update"
+            )
 
     # Checks of relays, backups and replicas
 
@@ -108,10 +124,14 @@ class Rules(logging.Handler):
         seen = (database, database.last_transaction_id)
         if self._seen.get(host) != seen:
             self._seen[host] = seen
-            assert state_of(database.tables) in self._positions, f"the {host.name} serves a state that the source never had"
+            assert state_of(database.tables) in self._positions, (
+                f"the {host.name} serves a state that the source never had"
+            )
 
     def check_client(self, host):
-        """Check that a replica has only states that the source had, reports each change, and drops no working connection."""
+        """Check that a replica has only states that the source had, reports each change, and drops no working
+        connection.
+        """
         changes = host.replica.take_changes()
         for change in changes:
             assert host.mirror.pop(change.uuid, None) is change.old, "a replica has changed without a report"
@@ -128,7 +148,9 @@ class Rules(logging.Handler):
 
     def _check_silent(self, peer):
         since = self._simulation.now - AFTERMATH_S
-        is_explained = self._had_fault(since, (peer,), ("freeze", "power cut")) or self._had_fault(since, kinds=("stall",))
+        is_explained = self._had_fault(since, (peer,), ("freeze", "power cut")) or self._had_fault(
+            since, kinds=("stall",)
+        )
         assert is_explained, f"the connection to {peer} was given up, though it was alive"
 
     def emit(self, record):
@@ -142,7 +164,9 @@ class Rules(logging.Handler):
 
     def check_restored(self, database, since):
         """Check that the source has had the backup's rows at or after the state with index `since`."""
-        assert restorable(state_of(database.tables)) in map(restorable, self.states[since:]), "a restore did not restore"
+        assert restorable(state_of(database.tables)) in map(restorable, self.states[since:]), (
+            "a restore did not restore"
+        )
 
     # Bookkeeping of faults
 

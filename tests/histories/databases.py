@@ -1,5 +1,5 @@
-"""Randomized tests of a database server (the "source") with a relay, a backup server and clients, under faults. Each seed gives a
-"history", a list of steps. `database_rules.py` has the invariants.
+"""Randomized tests of a database server (the "source") with a relay, a backup server and clients, under faults. Each
+seed gives a "history", a list of steps. `database_rules.py` has the invariants.
 
     python -m tests.histories.databases 1000
 
@@ -25,7 +25,17 @@ from pyovn.ovsdb.storage.log import decode
 from tests.histories import database_rows as rows
 from tests.histories.budgets import server_budgets
 from tests.histories.database_hosts import ClientHost, Command, Lost, ServerHost
-from tests.histories.database_rows import FIXED_PORT, NAME, OTHER, PLAIN_PORT, READ_ONLY_PORT, ROLE_PORT, WAITS, WRITES, state_of
+from tests.histories.database_rows import (
+    FIXED_PORT,
+    NAME,
+    OTHER,
+    PLAIN_PORT,
+    READ_ONLY_PORT,
+    ROLE_PORT,
+    WAITS,
+    WRITES,
+    state_of,
+)
 from tests.histories.database_rules import Rules, Write
 from tests.histories.network import Wires
 from tests.histories.seeds import Histories
@@ -35,10 +45,15 @@ FILE = "site.db"
 LOCK = "the_lock"
 SERVERS = ("source", "relay", "backup")
 CLIENTS = {
-    "admin": ("source", PLAIN_PORT), "standby": ("source", FIXED_PORT), "reader": ("source", READ_ONLY_PORT),
-    "alice": ("source", ROLE_PORT), "far-admin": ("relay", PLAIN_PORT), "far-reader": ("relay", READ_ONLY_PORT),
-    "bob": ("relay", ROLE_PORT), "watcher": ("backup", FIXED_PORT),
-}  # fmt: skip
+    "admin": ("source", PLAIN_PORT),
+    "standby": ("source", FIXED_PORT),
+    "reader": ("source", READ_ONLY_PORT),
+    "alice": ("source", ROLE_PORT),
+    "far-admin": ("relay", PLAIN_PORT),
+    "far-reader": ("relay", READ_ONLY_PORT),
+    "bob": ("relay", ROLE_PORT),
+    "watcher": ("backup", FIXED_PORT),
+}
 SOURCES = ((["source"], ["source"]), (["source"], ["relay"]), (["source", "backup"], ["source"]))
 """The choices of (the relay's sources, the backup's sources)."""
 
@@ -60,9 +75,13 @@ class Site:
             "relay": {NAME: DatabaseConfig(RELAY, remotes[0], options)},
             "backup": {FILE: DatabaseConfig(ACTIVE_BACKUP, remotes[1], options, backup=True)},
         }
-        self.servers = {name: ServerHost(self.wires, name, each, remembers=random.random() < 0.7) for name, each in configurations.items()}
+        self.servers = {
+            name: ServerHost(self.wires, name, each, remembers=random.random() < 0.7)
+            for name, each in configurations.items()
+        }
         self.clients = {
-            name: ClientHost(self.wires, name, *where, probe_interval_s=random.choice((0, 5))) for name, where in CLIENTS.items()
+            name: ClientHost(self.wires, name, *where, probe_interval_s=random.choice((0, 5)))
+            for name, where in CLIENTS.items()
         }
         self.hosts, self.source = self.servers | self.clients, self.servers["source"]
         self.backups = []
@@ -103,12 +122,14 @@ class Site:
             operations = [*([WAITS[wait]] if wait and what != "secret" else []), *WRITES[what](word, name)]
             operations += [{"op": "comment", "comment": word}, {"op": "commit", "durable": durable}]
             self.rules.writes[word] = Write(client, self.simulation.now)
-            client.replica.forward("transact", [OTHER if what == "secret" else NAME, *operations], lambda r: self.rules.answered(word, r))
+            client.replica.forward(
+                "transact", [OTHER if what == "secret" else NAME, *operations], lambda r: self.rules.answered(word, r)
+            )
             client.process.wake(self.simulation.now)
 
     def burst(self, name, count):
-        """Make client `name` write `count` times, once after each loop iteration of the source server, so that commits happen in the
-        middle of the next step.
+        """Make client `name` write `count` times, once after each loop iteration of the source server, so that commits
+        happen in the middle of the next step.
         """
         self._burst = (name, count)
 
@@ -116,7 +137,9 @@ class Site:
         self.clients[name].replica.want_lock(LOCK if wanted else None)
 
     def be_plain(self, name):
-        """Make a client send `set_db_change_aware` with false, so that it is not notified when databases are added or removed."""
+        """Make a client send `set_db_change_aware` with false, so that it is not notified when databases are added or
+        removed.
+        """
         if self.clients[name].replica.connected:
             self.clients[name].replica.forward("set_db_change_aware", [False], lambda reply: None)
 
@@ -134,7 +157,9 @@ class Site:
             self.rules.check_backup(self._read(self.backups[-1]))
 
     def copy_file(self):
-        """Take a copy of the source server's database file as a backup, unless a crash has left an incomplete record in it."""
+        """Take a copy of the source server's database file as a backup, unless a crash has left an incomplete record in
+        it.
+        """
         data = self.source.disk.read(FILE)
         self.backups += [] if decode(data, FILE).warning else [data]
 
@@ -156,7 +181,9 @@ class Site:
     def convert(self, server, is_new):
         self.rules.fault(server, "conversion", lasts=True)
         with suppress(*FAILURES):
-            self._command(server, "convert", "schema", stdin=json.dumps((rows.NEW if is_new else rows.OLD).to_json()).encode())
+            self._command(
+                server, "convert", "schema", stdin=json.dumps((rows.NEW if is_new else rows.OLD).to_json()).encode()
+            )
         self.rules.fault(server, "conversion")
 
     def compact(self, name):
@@ -245,8 +272,10 @@ class Site:
     # The final checks
 
     def heal(self):
-        """End all faults. Then check that all copies converge to the source's database, and that exactly one of the clients that want
-        the lock holds it.
+        """End all faults.
+
+        Then check that all copies converge to the source's database, and that exactly one of the clients that want the
+        lock holds it.
         """
         self._burst = (None, 0)
         for name in self.hosts:
@@ -266,22 +295,37 @@ class Site:
 
     def _unhealed(self):
         wanted = self.rules.states[-1]
-        lagging = [name for name, host in self.servers.items() if host.database is None or state_of(host.database.tables) != wanted]
+        lagging = [
+            name
+            for name, host in self.servers.items()
+            if host.database is None or state_of(host.database.tables) != wanted
+        ]
         for name, host in self.clients.items():
-            # Skip a client without inactivity probes whose server has lost power, because it cannot notice that its connection is
-            # dead.
+            # Skip a client without inactivity probes whose server has lost power, because it cannot notice that its
+            # connection is dead.
             if host.replica.reconnect.probe_interval_s or not self.rules.had_power_cut(host.server):
                 lagging += [] if host.replica.connected and state_of(host.copy.tables) == wanted else [name]
-        contenders = [host for host in self.clients.values() if host.server == "source" and host.port != ROLE_PORT and host.replica.lock]
-        assert not self.clients["alice"].replica.lock or not self.clients["alice"].replica.has_lock, "a role has a lock of all databases"
-        if contenders and not self.rules.had_power_cut("source") and sum(host.replica.has_lock for host in contenders) != 1:
+        contenders = [
+            host
+            for host in self.clients.values()
+            if host.server == "source" and host.port != ROLE_PORT and host.replica.lock
+        ]
+        assert not self.clients["alice"].replica.lock or not self.clients["alice"].replica.has_lock, (
+            "a role has a lock of all databases"
+        )
+        if (
+            contenders
+            and not self.rules.had_power_cut("source")
+            and sum(host.replica.has_lock for host in contenders) != 1
+        ):
             lagging.append(LOCK)
         return lagging
 
 
 def play(seed, steps):
-    """Run the steps, then end all faults and check the result. Returns the next random number, which serves as a digest of everything
-    that happened.
+    """Run the steps, then end all faults and check the result.
+
+    Returns the next random number, which serves as a digest of everything that happened.
     """
     with server_budgets(seed):
         return _play_on(Site(seed), steps)
@@ -343,8 +387,8 @@ MAX_LARGE_WRITES = 2
 
 
 def draw(random):
-    """Choose random steps from one entry of `THEMES` and a few other kinds, on a few hosts and with one set of pauses, so that the
-    steps often interact.
+    """Choose random steps from one entry of `THEMES` and a few other kinds, on a few hosts and with one set of pauses,
+    so that the steps often interact.
     """
     methods, writes = random.choice(THEMES)
     methods = [*methods, *methods, *random.sample(sorted(STEPS), random.randint(1, 3))]
@@ -355,7 +399,13 @@ def draw(random):
     steps = []
     for _ in range(random.randint(15, 40)):
         if random.random() < 0.5:
-            step = ["write", random.choice(clients), random.choice(writes), random.choice(("", "", "", *WAITS)), random.random() < 0.3]
+            step = [
+                "write",
+                random.choice(clients),
+                random.choice(writes),
+                random.choice(("", "", "", *WAITS)),
+                random.random() < 0.3,
+            ]
         else:
             method = random.choice(methods)
             step = [method, *(random.choice(choices.get(each, each)) for each in STEPS[method])]

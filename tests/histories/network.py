@@ -1,7 +1,7 @@
 """Byte streams between simulated processes, with latency, limited speed, stalls and connection resets.
 
-Only sockets are simulated: the streams, `Link`s and `Service`s above them are the daemons' real code. A process listens on
-`ptcp:PORT`, and others reach it at `tcp:HOST:PORT`. Each host has a certificate with its name.
+Only sockets are simulated: the streams, `Link`s and `Service`s above them are the daemons' real code. A process listens
+on `ptcp:PORT`, and others reach it at `tcp:HOST:PORT`. Each host has a certificate with its name.
 """
 
 from __future__ import annotations
@@ -18,7 +18,9 @@ from pyovn.runtime.io import stream as stream_module
 from pyovn.runtime.io.network import Network
 
 Stream = runpy.run_path(str(Path(stream_module.__file__).with_name("stream.py")))["Stream"]
-"""Always from the source, because the compiled class accepts only real loops and sockets. All layers above it may be compiled."""
+"""Always from the source, because the compiled class accepts only real loops and sockets. All layers above it may be
+compiled.
+"""
 
 BUFFER_SIZE = 64 * 1024
 """How many unread bytes a connection holds in each direction."""
@@ -48,7 +50,10 @@ class Wires:
         return _Network(process, "", wires=self)
 
     def link(self, process, machine, carry=None):
-        """Run a state machine that opens a stream, such as a `Replica`, in a simulated process. Returns the state machine."""
+        """Run a state machine that opens a stream, such as a `Replica`, in a simulated process.
+
+        Returns the state machine.
+        """
         process.add(Link(self.network_of(process), machine, carry))
         return machine
 
@@ -65,7 +70,10 @@ class Wires:
 
 
 class _Socket:
-    """One end of a connection. `incoming` queues (arrival time, segment); a segment of b"" means end of stream, and None a reset."""
+    """One end of a connection.
+
+    `incoming` queues (arrival time, segment); a segment of b"" means end of stream, and None a reset.
+    """
 
     def __init__(self, process, path):
         self.process = process
@@ -100,7 +108,9 @@ class _Socket:
 
     def expect(self, data):
         simulation = self.process.simulation
-        earliest = max(simulation.now + simulation.random.choice(LATENCIES_S), self.incoming[-1][0] if self.incoming else 0.0)
+        earliest = max(
+            simulation.now + simulation.random.choice(LATENCIES_S), self.incoming[-1][0] if self.incoming else 0.0
+        )
         self.incoming.append((earliest + len(data or b"") / self.path.bytes_per_s, data))
         self.process.wake(self.readable_at())
 
@@ -135,7 +145,10 @@ class _Stream(Stream):
 
 
 class _Attempt:
-    """A connection that is being opened. It poses as a socket that becomes readable as soon as the path is not stalled."""
+    """A connection that is being opened.
+
+    It poses as a socket that becomes readable as soon as the path is not stalled.
+    """
 
     def __init__(self, wires, stream, remote):
         self._wires = wires

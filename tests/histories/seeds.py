@@ -1,8 +1,8 @@
-"""The framework for randomized tests. A "history" is a list of steps that is generated from a seed and then run. A failing list is
-shrunk to a few steps.
+"""The framework for randomized tests. A "history" is a list of steps that is generated from a seed and then run. A
+failing list is shrunk to a few steps.
 
-A step is a list of JSON values. Every list of steps must be valid, because shrinking removes steps: a step that does not apply, such
-as crashing a stopped process, does nothing. The outcome depends only on the seed and the steps.
+A step is a list of JSON values. Every list of steps must be valid, because shrinking removes steps: a step that does
+not apply, such as crashing a stopped process, does nothing. The outcome depends only on the seed and the steps.
 """
 
 from __future__ import annotations
@@ -24,7 +24,10 @@ VARIABLE = "PYOVN_HISTORIES"
 
 
 class Broken(AssertionError):
-    """An invariant was violated. The arguments are the rule's name and the details; shrinking keeps only failures of the same rule."""
+    """An invariant was violated.
+
+    The arguments are the rule's name and the details; shrinking keeps only failures of the same rule.
+    """
 
 
 def seeds(default):
@@ -38,8 +41,10 @@ def _range(text):
 
 @dataclass(frozen=True)
 class Histories:
-    """One family of randomized tests. `draw(random)` generates steps. `play(seed, steps)` runs them, and raises if an invariant is
-    violated. `module` names the module that calls `main` when it is run by `python -m`.
+    """One family of randomized tests.
+
+    `draw(random)` generates steps. `play(seed, steps)` runs them, and raises if an invariant is violated. `module`
+    names the module that calls `main` when it is run by `python -m`.
     """
 
     module: str
@@ -47,7 +52,10 @@ class Histories:
     play: Callable[[int, list[list]], object]
 
     def failure(self, seed, steps):
-        """Run the steps, and return the exception that they raise, or None. An exception that a daemon caught and logged counts too."""
+        """Run the steps, and return the exception that they raise, or None.
+
+        An exception that a daemon caught and logged counts too.
+        """
         try:
             with _no_logged_exceptions():
                 self.play(seed, steps)
@@ -56,18 +64,25 @@ class Histories:
         return None
 
     def check(self, seed):
-        """Run a seed's steps. On failure, shrink them and raise `AssertionError` with the command that reproduces the failure."""
+        """Run a seed's steps.
+
+        On failure, shrink them and raise `AssertionError` with the command that reproduces the failure.
+        """
         steps = self.draw(Random(seed))
         error = self.failure(seed, steps)
         if error is not None:
             steps = shrunk(steps, lambda fewer: _kind(self.failure(seed, fewer)) == _kind(error))
-            raise AssertionError(f"python -m {self.module} {seed} --replay '{json.dumps(steps)}'") from self.failure(seed, steps)
+            raise AssertionError(f"python -m {self.module} {seed} --replay '{json.dumps(steps)}'") from self.failure(
+                seed, steps
+            )
 
     def main(self):
         """The command line; returns the exit status."""
         parser = argparse.ArgumentParser(f"python -m {self.module}")
         parser.add_argument("seeds", help="COUNT or FIRST:END; with --replay, the seed")
-        parser.add_argument("--replay", metavar="STEPS", type=json.loads, help="play these steps, with the daemons' logs")
+        parser.add_argument(
+            "--replay", metavar="STEPS", type=json.loads, help="play these steps, with the daemons' logs"
+        )
         parser.add_argument("--no-shrink", action="store_true", help="only name the seeds that fail")
         options = parser.parse_args()
         if options.replay is not None:
@@ -108,14 +123,22 @@ def shrunk(steps, fails):
 
 
 def _kind(error):
-    """The identity of a failure for shrinking: the violated rule, or else the exception's class and the line that raised it."""
+    """The identity of a failure for shrinking: the violated rule, or else the exception's class and the line that
+    raised it.
+    """
     if isinstance(error, Broken):
         return error.args[0]
-    return error and (type(error), [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)[-1:]])
+    return error and (
+        type(error),
+        [(frame.filename, frame.lineno) for frame in traceback.extract_tb(error.__traceback__)[-1:]],
+    )
 
 
 def forked(play):
-    """Call `play()` in a forked child, so that many seeds can share one expensive setup. A failure in the child is raised as `Broken`."""
+    """Call `play()` in a forked child, so that many seeds can share one expensive setup.
+
+    A failure in the child is raised as `Broken`.
+    """
     reader, writer = os.pipe()
     child = os.fork()
     if not child:
@@ -142,7 +165,10 @@ def _outcome(play):
     except Broken as error:
         return None, error.args
     except Exception as error:
-        return None, (f"no exception, but {_kind(error)}", f"{error}\n" + "".join(traceback.format_tb(error.__traceback__, limit=-6)))
+        return None, (
+            f"no exception, but {_kind(error)}",
+            f"{error}\n" + "".join(traceback.format_tb(error.__traceback__, limit=-6)),
+        )
 
 
 class _ErrorCollector(logging.Handler):
@@ -159,8 +185,10 @@ class _ErrorCollector(logging.Handler):
 
 @contextmanager
 def _no_logged_exceptions():
-    """Raise the first exception that was logged in the block. Meanwhile the test suite's handler on the `failure` logger is removed; it
-    would end the test at once, before the steps are shrunk.
+    """Raise the first exception that was logged in the block.
+
+    Meanwhile the test suite's handler on the `failure` logger is removed; it would end the test at once, before the
+    steps are shrunk.
     """
     collector = _ErrorCollector()
     left_out = logging.getLogger("failure")

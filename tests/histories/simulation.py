@@ -1,4 +1,7 @@
-"""Processes in simulated time. A `Process` replaces `pyovn.runtime.io.loop.Loop`, so it runs the same tasks as a real daemon."""
+"""Processes in simulated time.
+
+A `Process` replaces `pyovn.runtime.io.loop.Loop`, so it runs the same tasks as a real daemon.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +13,8 @@ from pyovn.ovsdb.storage.database_file import World
 from pyovn.runtime.io.loop import READ_SIZE
 
 TURN_S = 0.001
-"""The simulated duration of one event loop iteration. It is nonzero, so that work that takes many iterations overlaps with other
-events.
+"""The simulated duration of one event loop iteration. It is nonzero, so that work that takes many iterations overlaps
+with other events.
 """
 
 MAX_BUSY_TURNS = 30_000
@@ -36,13 +39,18 @@ class Simulation:
         return World(disk, self.new_uuid, lambda: int(self.now * 1000), classes)
 
     def run(self, seconds, until=None):
-        """Advance the clock by `seconds`, or until `until()` is true; returns whether it became true. Exceptions of processes propagate."""
+        """Advance the clock by `seconds`, or until `until()` is true; returns whether it became true.
+
+        Exceptions of processes propagate.
+        """
         end = self.now + seconds
         # Wake every process, because the caller may have given any of them work.
         for process in self.processes:
             process.wake(self.now)
         while until is None or not until():
-            first = min((each for each in self.processes if not each.frozen), key=lambda each: each.wake_at, default=None)
+            first = min(
+                (each for each in self.processes if not each.frozen), key=lambda each: each.wake_at, default=None
+            )
             if first is None or first.wake_at > end:
                 self.now = end
                 return False
@@ -78,7 +86,10 @@ class Process:
         return self in self.simulation.processes
 
     def kill(self, *, silently=False):
-        """End the process as SIGKILL does. With `silently`, simulate a power cut: peers get no notice that the connections ended."""
+        """End the process as SIGKILL does.
+
+        With `silently`, simulate a power cut: peers get no notice that the connections ended.
+        """
         self.simulation.processes.remove(self)
         for socket in tuple(self.sockets):
             socket.close(silently=silently)
@@ -104,7 +115,15 @@ class Process:
         due = now if is_busy else min((task.due() for task in self._tasks), default=NEVER)
         self._busy_turns = self._busy_turns + 1 if due <= now else 0
         assert self._busy_turns < MAX_BUSY_TURNS, f"a process on {self.host} never sleeps"
-        self.wake(min([due, *(each.readable_at() for each in self._readers), *(now for each in self._writers if each.is_writable())]))
+        self.wake(
+            min(
+                [
+                    due,
+                    *(each.readable_at() for each in self._readers),
+                    *(now for each in self._writers if each.is_writable()),
+                ]
+            )
+        )
 
     # The part of `Loop`'s interface that tasks and streams use
 

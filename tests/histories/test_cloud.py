@@ -1,4 +1,6 @@
-"""Randomized tests of a whole simulated cloud (`cloud.py`), and a check that a seed gives the same result every time."""
+"""Randomized tests of a whole simulated cloud (`cloud.py`), and a check that a seed gives the same result
+every time.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,10 @@ def test_random_changes_and_faults_keep_the_invariants(seed):
 
 FOUND = {
     "five packets wait for one next hop": (155, [["gateways a", "only node3"], ["router a", "3"]]),
-    "a VM without a port keeps an address that is given again": (168, [["port a2", ""], ["dynamic a0", "on"], ["subnet a0", "1"]]),
+    "a VM without a port keeps an address that is given again": (
+        168,
+        [["port a2", ""], ["dynamic a0", "on"], ["subnet a0", "1"]],
+    ),
     "a port is created again while its interface is reported": (209, draw(Random(209))),
     "a problem expires while the compiler restarts": (276, draw(Random(276))),
     "zones are stored as soon as the host's database is back": (324, draw(Random(324))),
@@ -33,13 +38,28 @@ FOUND = {
     "gateways lose each other for a while": (1, [["wait", 20], ["cut node2 node3", "on"], ["wait", 20]]),
     "a port returns while its host is disconnected": (1, port_returns_while_disconnected(Random(1))),
     "other tenants keep the server busy": (1, [["busy-cloud", "a1 node2"]]),
-    "a host is without its chassis": (1, [["pinned a0", "on"], ["accident", "chassis-del:node1"], ["accident", "exit:node1"]]),
-    "a router leaves after a restore": (376, [["gateways a", "node1 node2"], ["restore", "sb"], ["port b2", ""], ["ipv6 b", "on"]]),
-    "a port leaves while its host is disconnected": (274, [
-        ["host a1", "node3"], ["off central", "on"], ["wait", 0.003], ["wait", 0.003], ["freeze ovn-controller node3", "on"],
-        ["host a1", ""], ["host b3", "node3"], ["wait", 0.3],
-    ]),
-}  # fmt: skip
+    "a host is without its chassis": (
+        1,
+        [["pinned a0", "on"], ["accident", "chassis-del:node1"], ["accident", "exit:node1"]],
+    ),
+    "a router leaves after a restore": (
+        376,
+        [["gateways a", "node1 node2"], ["restore", "sb"], ["port b2", ""], ["ipv6 b", "on"]],
+    ),
+    "a port leaves while its host is disconnected": (
+        274,
+        [
+            ["host a1", "node3"],
+            ["off central", "on"],
+            ["wait", 0.003],
+            ["wait", 0.003],
+            ["freeze ovn-controller node3", "on"],
+            ["host a1", ""],
+            ["host b3", "node3"],
+            ["wait", 0.3],
+        ],
+    ),
+}
 """Regression cases that random seeds have found, as (seed, steps)."""
 
 

@@ -33,12 +33,16 @@ def test_databases_of_every_recorded_release_are_used_as_initial_state():
 
 SHORT = {
     "a standby whose northbound connection is dead": (
-        0, [["stall", "standby", "nb"], ["edit", "forbid", 0], ["sync"], ["kill", "active"], ["wait", 3]],
+        0,
+        [["stall", "standby", "nb"], ["edit", "forbid", 0], ["sync"], ["kill", "active"], ["wait", 3]],
     ),
     "a restore under a running compiler": (0, [["sync"], ["restore", "sb", True], ["sync"]]),
     "a router that is disabled with a stale route": (0, [["edit", "strand_route", 0], ["sync"]]),
-    "a change of nb_cfg while nothing can land": (10, [["refuse", "Logical_Flow", 10, True], ["edit", "attach_balancers", 6130], ["sync"]]),
-}  # fmt: skip
+    "a change of nb_cfg while nothing can land": (
+        10,
+        [["refuse", "Logical_Flow", 10, True], ["edit", "attach_balancers", 6130], ["sync"]],
+    ),
+}
 
 
 @pytest.mark.parametrize("name", SHORT)
@@ -59,6 +63,8 @@ print(history.site.simulation.now, hashlib.sha256(repr(rows).encode()).hexdigest
 def test_database_contents_do_not_depend_on_the_python_hash_seed():
     def digest(hash_seed):
         environment = os.environ | {"PYTHONHASHSEED": hash_seed}
-        return subprocess.run([sys.executable, "-c", DIGEST, "10"], env=environment, capture_output=True, text=True, check=True).stdout
+        return subprocess.run(
+            [sys.executable, "-c", DIGEST, "10"], env=environment, capture_output=True, text=True, check=True
+        ).stdout
 
     assert digest("1") == digest("2")

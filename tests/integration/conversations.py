@@ -1,8 +1,8 @@
-"""Sends random TCP, UDP and ICMP conversations between the ports p1 and p2 of br0, through random OpenFlow flows, from fixed seeds. All
-datapaths must produce the same frames and conntrack entries.
+"""Sends random TCP, UDP and ICMP conversations between the ports p1 and p2 of br0, through random OpenFlow flows, from
+fixed seeds. All datapaths must produce the same frames and conntrack entries.
 
-As a program, it compares the datapath providers in its arguments (`module` must come last), using the `ovs-vsctl`, `ovs-ofctl` and
-`ovs-appctl` on PATH.
+As a program, it compares the datapath providers in its arguments (`module` must come last), using the `ovs-vsctl`,
+`ovs-ofctl` and `ovs-appctl` on PATH.
 """
 
 from __future__ import annotations
@@ -40,12 +40,36 @@ TALKS = (
     (SYN, "error", SYN, SYN | ACK, ACK, ACK),
     (SYN, RST | ACK),
 )
-"""The possible conversations. The items alternate between client and server. Each is a set of TCP flags, or "error" for an ICMP error
-about the previous packet.
+"""The possible conversations. The items alternate between client and server. Each is a set of TCP flags, or "error" for
+an ICMP error about the previous packet.
 """
-STAGES = ["tcp_syn_sent", "tcp_fin_wait", "tcp_close_wait", "tcp_time_wait", "tcp_close", "udp_first", "icmp_first", "icmp_reply"]
-DATAPATH_ROW = ["--", "--id=@d", "create", "datapath", "datapath_version=0", "--", "set", "open_vswitch", ".", "datapaths:system=@d"]
-POLICIES = [word for zone in (1, 2) for word in ("--", "add-zone-tp", "system", f"zone={zone}", *(f"{each}=3600" for each in STAGES))]
+STAGES = [
+    "tcp_syn_sent",
+    "tcp_fin_wait",
+    "tcp_close_wait",
+    "tcp_time_wait",
+    "tcp_close",
+    "udp_first",
+    "icmp_first",
+    "icmp_reply",
+]
+DATAPATH_ROW = [
+    "--",
+    "--id=@d",
+    "create",
+    "datapath",
+    "datapath_version=0",
+    "--",
+    "set",
+    "open_vswitch",
+    ".",
+    "datapaths:system=@d",
+]
+POLICIES = [
+    word
+    for zone in (1, 2)
+    for word in ("--", "add-zone-tp", "system", f"zone={zone}", *(f"{each}=3600" for each in STAGES))
+]
 """`ovs-vsctl` arguments for conntrack timeouts so long that no connection expires during a test."""
 
 
@@ -59,7 +83,8 @@ class Passage(NamedTuple):
 
 
 def as_in_the_module(entry):
-    """Adjust an expected `Passage` for the kernel module, which sets `+snat` after DNAT even if the source is unchanged.
+    """Adjust an expected `Passage` for the kernel module, which sets `+snat` after DNAT even if the source is
+    unchanged.
 
     ovs-fields(7) says that the bit means that the source was translated, and the other datapaths follow that.
     """
@@ -93,10 +118,21 @@ def raw_socket(device):
 
 
 def random_flows(dice):
-    """Random flows with NAT in two zones. They copy ct_state, ct_mark and ct_label into the source MAC address, to make them visible."""
-    show = "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15],move:ct_label[100..107]->eth_src[16..23]"
+    """Random flows with NAT in two zones.
+
+    They copy ct_state, ct_mark and ct_label into the source MAC address, to make them visible.
+    """
+    show = (
+        "move:ct_state[0..7]->eth_src[0..7],move:ct_mark[0..7]->eth_src[8..15],move:ct_label[100..107]->eth_src[16..23]"
+    )
     marks = f"exec(set_field:{dice.randrange(256)}->ct_mark,load:{dice.randrange(256)}->ct_label[100..107])"
-    changes = ["dec_ttl", "mod_nw_tos:32", "mod_vlan_vid:9", "mod_dl_dst:02:00:00:00:00:09", "clone(mod_vlan_vid:5,mod_nw_ttl:9)"]
+    changes = [
+        "dec_ttl",
+        "mod_nw_tos:32",
+        "mod_vlan_vid:9",
+        "mod_dl_dst:02:00:00:00:00:09",
+        "clone(mod_vlan_vid:5,mod_nw_ttl:9)",
+    ]
     flows = []
     for ip, backend, outside in (("ip", "10.0.0.9", "10.9.9.9"), ("ipv6", "[fd00::9]", "[fd09::9]")):
         port = dice.choice(["", ":8080"])
@@ -114,8 +150,15 @@ def random_flows(dice):
             balance = f"ct(commit,zone=1,nat(dst={backend}{port}),{marks},table=2)"
             flows.append(f"table=1,priority=3,{ip},nw_proto={protocol},ct_state=+trk+new actions={balance}")
         for priority in range(1, 9):
-            match = dice.choice([f"nw_proto={dice.choice([TCP, UDP])},tp_src={dice.randrange(16)}/{dice.randrange(16)}", "ct_state=+est"])
-            flows.append(f"table=3,priority={priority},{ip},{match} actions={','.join(dice.sample(changes, 2))},output:p2")
+            match = dice.choice(
+                [
+                    f"nw_proto={dice.choice([TCP, UDP])},tp_src={dice.randrange(16)}/{dice.randrange(16)}",
+                    "ct_state=+est",
+                ]
+            )
+            flows.append(
+                f"table=3,priority={priority},{ip},{match} actions={','.join(dice.sample(changes, 2))},output:p2"
+            )
     return flows
 
 
@@ -130,7 +173,11 @@ def converse(dice, port, sockets):
         if what == SYN:
             numbers[side] = 1000
         segment = numbers[side], numbers[1 - side], what
-        packet = answer(family, arrived, segment) if side else summed(family, ends, protocol, transport(protocol, (port, 80), segment))
+        packet = (
+            answer(family, arrived, segment)
+            if side
+            else summed(family, ends, protocol, transport(protocol, (port, 80), segment))
+        )
         numbers[side] += what != "error" and bool(what & (SYN | FIN))
         sockets[side].send(MACS + (b"\x08\x00" if family == 4 else b"\x86\xdd") + packet)
         frame, beside, _, _ = sockets[1 - side].recvmsg(2000, 64)
@@ -141,7 +188,12 @@ def converse(dice, port, sockets):
 def ip_packet(family, ends, protocol, payload):
     src, dst = ends
     if family == 6:
-        return struct.pack(">IHBB", 6 << 28 | 0x1234, len(payload), protocol, 64) + src.to_bytes(16) + dst.to_bytes(16) + payload
+        return (
+            struct.pack(">IHBB", 6 << 28 | 0x1234, len(payload), protocol, 64)
+            + src.to_bytes(16)
+            + dst.to_bytes(16)
+            + payload
+        )
     header = struct.pack(">BBHHHBBHII", 0x45, 0, 20 + len(payload), 7, 0, 64, protocol, 0, src, dst)
     return header[:10] + checksum(header).to_bytes(2) + header[12:] + payload
 
@@ -158,7 +210,9 @@ def answer(family, packet, segment):
     ends = (int.from_bytes(packet[at + size : at + 2 * size]), int.from_bytes(packet[at : at + size]))
     payload = packet[at + 2 * size :]
     if segment[2] == "error":
-        return summed(family, ends, ICMP if family == 4 else ICMPV6, bytes((3 if family == 4 else 1, 3)) + bytes(6) + packet)
+        return summed(
+            family, ends, ICMP if family == 4 else ICMPV6, bytes((3 if family == 4 else 1, 3)) + bytes(6) + packet
+        )
     if protocol in (TCP, UDP):
         return summed(family, ends, protocol, transport(protocol, struct.unpack(">HH", payload[:4])[::-1], segment))
     return summed(family, ends, protocol, bytes((0 if family == 4 else 129, 0, 0, 0)) + payload[4:])
@@ -191,7 +245,9 @@ def main(providers):
         got = list(record(seeds, set_flows, lambda word: run("ovs-appctl", word), 40))
         first = first or got
         expected = list(map(as_in_the_module, first)) if provider == "module" else first
-        assert got == expected, "\n".join(islice(unified_diff([*map(str, expected)], [*map(str, got)], providers[0], provider, n=0), 40))
+        assert got == expected, "\n".join(
+            islice(unified_diff([*map(str, expected)], [*map(str, got)], providers[0], provider, n=0), 40)
+        )
     frames = sum(isinstance(each, Passage) for each in first)
     assert frames >= 80 * seeds
     print(f"{', '.join(providers)} agree in {frames} frames and {len(first) - frames} connections")

@@ -1,8 +1,10 @@
-"""`device_churn PROVIDER SEED ROUNDS`: randomly creates, deletes, renames and moves devices, and adds and removes their bridge ports.
+"""`device_churn PROVIDER SEED ROUNDS`: randomly creates, deletes, renames and moves devices, and adds and removes their
+bridge ports.
 
-It runs in the network namespace of an ovs-vswitchd whose run directory is OVS_RUNDIR. Names and ifindexes are reused, often while
-the daemon is paused. After each round, every device that is a port must exchange frames with the bridge under its own port number,
-and be hidden from the host's stack. Every other device must reach the stack of its namespace, and not the bridge.
+It runs in the network namespace of an ovs-vswitchd whose run directory is OVS_RUNDIR. Names and ifindexes are reused,
+often while the daemon is paused. After each round, every device that is a port must exchange frames with the bridge
+under its own port number, and be hidden from the host's stack. Every other device must reach the stack of its
+namespace, and not the bridge.
 """
 
 import fcntl
@@ -44,7 +46,9 @@ class Device:
 
 
 def run(*words, text=None):
-    return subprocess.run(words, input=text, text=True, stdout=subprocess.PIPE, check=True, timeout=4 * PATIENCE_S).stdout
+    return subprocess.run(
+        words, input=text, text=True, stdout=subprocess.PIPE, check=True, timeout=4 * PATIENCE_S
+    ).stdout
 
 
 def add_port(name, number):
@@ -52,8 +56,8 @@ def add_port(name, number):
 
 
 def listener(namespace, name=None):
-    """A packet socket that sees only the frames that reach the namespace's IP stack, that is, frames that no eBPF program, nftables
-    rule or openvswitch module has taken.
+    """A packet socket that sees only the frames that reach the namespace's IP stack, that is, frames that no eBPF
+    program, nftables rule or openvswitch module has taken.
     """
     with within(namespace):
         made = socket.socket(socket.AF_PACKET, socket.SOCK_RAW | socket.SOCK_NONBLOCK, socket.htons(ETH_TYPE))
@@ -67,8 +71,9 @@ def descriptor(wire):
 
 
 def received(wire, token):
-    """Read the queued frames. For each frame that contains `token`, return the port number in the last byte of its destination MAC
-    address.
+    """Read the queued frames.
+
+    For each frame that contains `token`, return the port number in the last byte of its destination MAC address.
     """
     numbers = []
     with suppress(OSError):
@@ -79,7 +84,9 @@ def received(wire, token):
 
 def send(wire, number, token):
     with suppress(OSError):
-        os.write(descriptor(wire), bytes((2, 0, 0, 0, 0, number, 2, 0, 0, 0, 1, 1)) + ETH_TYPE.to_bytes(2) + token.ljust(50))
+        os.write(
+            descriptor(wire), bytes((2, 0, 0, 0, 0, number, 2, 0, 0, 0, 1, 1)) + ETH_TYPE.to_bytes(2) + token.ljust(50)
+        )
 
 
 class Churn:
@@ -95,7 +102,9 @@ class Churn:
         self.witness = self._veth("witness", INDEXES.stop)
 
     def _namespace(self, cleanup):
-        holder = subprocess.Popen(["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE)
+        holder = subprocess.Popen(
+            ["unshare", "--net", "sh", "-c", "echo; exec cat"], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+        )
         cleanup.enter_context(holder).stdout.readline()
         return f"/proc/{holder.pid}/ns/net"
 
@@ -105,7 +114,10 @@ class Churn:
 
     def _veth(self, name, index):
         serial = next(self.serial)
-        self.ip("", f"link add {name} index {index} up type veth peer name far{serial} index {1000 + serial} netns {self.far}")
+        self.ip(
+            "",
+            f"link add {name} index {index} up type veth peer name far{serial} index {1000 + serial} netns {self.far}",
+        )
         self.ip(self.far, f"link set far{serial} up")
         return listener(self.far, f"far{serial}")
 
@@ -135,18 +147,27 @@ class Churn:
 
     def rename(self, device):
         if unused := self._unused(device.is_away):
-            self.ip(self.away * device.is_away, f"link set {device.name} down", f"link set {device.name} name {unused[0]} up")
+            self.ip(
+                self.away * device.is_away,
+                f"link set {device.name} down",
+                f"link set {device.name} name {unused[0]} up",
+            )
             device.name = unused[0]
 
     def move(self, device):
         """Move a device to the other namespace. It keeps its ifindex, which a later port may then also have."""
         if all(
-            each is device or each.is_away == device.is_away or (each.name != device.name and each.index != device.index)
+            each is device
+            or each.is_away == device.is_away
+            or (each.name != device.name and each.index != device.index)
             for each in self.devices
         ):
             target = f"/proc/{os.getpid()}/ns/net" if device.is_away else self.away
             with open(target) as namespace:
-                self.ip(self.away * device.is_away, f"link set {device.name} netns /proc/{os.getpid()}/fd/{namespace.fileno()}")
+                self.ip(
+                    self.away * device.is_away,
+                    f"link set {device.name} netns /proc/{os.getpid()}/fd/{namespace.fileno()}",
+                )
             device.is_away = not device.is_away
             self.ip(self.away * device.is_away, f"link set {device.name} up")
 
@@ -175,8 +196,9 @@ class Churn:
             os.kill(self.switch, signal.SIGCONT)
 
     def faults(self):
-        """Send a frame from each device, and a frame from the fixed port `witness` to each port. Returns a description of each wrong
-        delivery.
+        """Send a frame from each device, and a frame from the fixed port `witness` to each port.
+
+        Returns a description of each wrong delivery.
         """
         tokens = {device: b"<%d>" % next(self.serial) for device in self.devices}
         problems = []
@@ -197,7 +219,9 @@ class Churn:
 
     def _wrong_rows(self):
         here = {device.name for device in self.devices if not device.is_away}
-        rows = run("ovs-vsctl", "--format=csv", "--data=bare", "--columns=name,ofport,error", "list", "interface").splitlines()
+        rows = run(
+            "ovs-vsctl", "--format=csv", "--data=bare", "--columns=name,ofport,error", "list", "interface"
+        ).splitlines()
         missing = "{0},-1,could not open network device {0} (No such device)"
         wanted = {f"{name},{PORTS[name]}," if name in here else missing.format(name) for name in self.ports}
         return [f"{row} is not among {rows}" for row in wanted - {row.replace('"', "") for row in rows}]
@@ -206,13 +230,24 @@ class Churn:
 def main(provider, seed, rounds):
     with ExitStack() as cleanup:
         churn = Churn(seed, cleanup)
-        bridge = f"set open_vswitch . other_config:datapath-provider={provider} -- add-br churn -- set-fail-mode churn secure"
-        run("ovs-vsctl", "--no-wait", *bridge.split(), *(word for name in PORTS for word in add_port(name, PORTS[name])))
+        bridge = (
+            f"set open_vswitch . other_config:datapath-provider={provider} -- add-br churn "
+            "-- set-fail-mode churn secure"
+        )
+        run(
+            "ovs-vsctl", "--no-wait", *bridge.split(), *(word for name in PORTS for word in add_port(name, PORTS[name]))
+        )
         cleanup.callback(run, "ovs-vsctl", f"--timeout={PATIENCE_S}", "del-br", "churn")
         run("ovs-vsctl", *add_port("witness", WITNESS))
         target = os.environ.get("SWITCH_SOCKET", "ovs-vswitchd")
         assert run("ovs-appctl", "-t", target, "dpif/show-provider").startswith(DESCRIPTIONS[provider])
-        run("ovs-ofctl", "add-flows", "churn", "-", text="".join(FLOWS.format(number, WITNESS) for number in PORTS.values()))
+        run(
+            "ovs-ofctl",
+            "add-flows",
+            "churn",
+            "-",
+            text="".join(FLOWS.format(number, WITNESS) for number in PORTS.values()),
+        )
         for _ in range(rounds):
             churn.play_round()
             try:

@@ -1,4 +1,7 @@
-"""All daemons on one host, as real processes, with rows in every table of their databases. It needs a network namespace of its own."""
+"""All daemons on one host, as real processes, with rows in every table of their databases.
+
+It needs a network namespace of its own.
+"""
 
 from __future__ import annotations
 
@@ -25,9 +28,13 @@ SWITCH = "Open_vSwitch"
 VTEP = "hardware_vtep"
 
 REMOTES = (
-    f"{NB},NB_Global,connections", f"{SB},SB_Global,connections", f"{IC_NB},IC_NB_Global,connections", f"{IC_SB},IC_SB_Global,connections",
-    f"{SWITCH},Open_vSwitch,manager_options", f"{VTEP},Global,managers",
-)  # fmt: skip
+    f"{NB},NB_Global,connections",
+    f"{SB},SB_Global,connections",
+    f"{IC_NB},IC_NB_Global,connections",
+    f"{IC_SB},IC_SB_Global,connections",
+    f"{SWITCH},Open_vSwitch,manager_options",
+    f"{VTEP},Global,managers",
+)
 DAEMONS = {
     "ovs-vswitchd": "{db}",
     "ovn-northd": "--ovnnb-db={db} --ovnsb-db={db}",
@@ -69,7 +76,7 @@ ovn-ic-sbctl --db={db} init -- set-connection ptcp:6646:127.0.0.1
 vtep-ctl --db={db} add-ps top -- set physical_switch top tunnel_ips=192.168.0.8 -- add-port top p0 -- add-ls ls -- bind-ls top p0 5 ls
     -- add-ucast-local ls 02:00:00:00:08:01 192.168.0.8 -- add-mcast-local ls unknown-dst 192.168.0.8 -- set-manager ptcp:6644:127.0.0.1
 ovn-nbctl --db={db} lsp-add ls-1 vtep -- lsp-set-type vtep vtep -- lsp-set-options vtep vtep-physical-switch=top vtep-logical-switch=ls
-"""
+"""  # noqa: E501
 EXAMPLES = {
     "MAC_Binding": {"logical_port": "lrp-0", "ip": "10.0.0.40", "mac": "00:00:00:00:00:40"},
     "FDB": {"mac": "00:00:00:00:00:41"},
@@ -98,7 +105,9 @@ class Host:
         self.remote = f"unix:{folder}/db.sock"
         self.processes: dict[str, subprocess.Popen] = {}
         self.is_northd_paused = False
-        self._environment = os.environ | {f"OV{p}_{kind}DIR": str(folder) for p in "SN" for kind in ("RUN", "LOG", "DB", "SYSCONF")}
+        self._environment = os.environ | {
+            f"OV{p}_{kind}DIR": str(folder) for p in "SN" for kind in ("RUN", "LOG", "DB", "SYSCONF")
+        }
         self._environment["PATH"] = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
         self._numbers = count(1)
         self._read = dict[str, int]()
@@ -115,7 +124,10 @@ class Host:
         for name in files:
             self.run(f"ovsdb-tool create {name}.db {name}")
         remotes = [f"--remote=db:{remote}" for remote in REMOTES]
-        keys = [f"--{column.replace('_', '-')}=db:{SWITCH},SSL,{column}" for column in ("private_key", "certificate", "ca_cert")]
+        keys = [
+            f"--{column.replace('_', '-')}=db:{SWITCH},SSL,{column}"
+            for column in ("private_key", "certificate", "ca_cert")
+        ]
         self._spawn("ovsdb-server", f"--remote=p{self.remote}", *remotes, *keys, *(f"{name}.db" for name in files))
         eventually(lambda: self._server.connect_ex(f"{self.folder}/db.sock") == 0)
         self._server.settimeout(2 * PATIENCE_S)
@@ -142,10 +154,19 @@ class Host:
     def _spawn(self, name: str, *arguments: str) -> None:
         with open(self.folder / f"{name}.out", "a") as output:
             command = [name, "--pidfile", "--overwrite-pidfile", "-vsyslog:off", "-vconsole:err", *arguments]
-            self.processes[name] = subprocess.Popen(command, env=self._environment, cwd=self.folder, stdout=output, stderr=output)
+            self.processes[name] = subprocess.Popen(
+                command, env=self._environment, cwd=self.folder, stdout=output, stderr=output
+            )
 
     def run(self, line: str) -> None:
-        done = subprocess.run(shlex.split(line), env=self._environment, cwd=self.folder, capture_output=True, text=True, timeout=PATIENCE_S)
+        done = subprocess.run(
+            shlex.split(line),
+            env=self._environment,
+            cwd=self.folder,
+            capture_output=True,
+            text=True,
+            timeout=PATIENCE_S,
+        )
         assert done.returncode == 0, f"{line}: {done.stderr}"
 
     def close(self) -> None:
@@ -179,7 +200,9 @@ class Host:
 
     def fill(self, database: str, table: str) -> bool:
         """Give an empty table a row. Returns whether it has one, although a daemon may delete it at once."""
-        return bool(self.rows(database, table, "_version")) or self.succeeds(database, *self._new_row(database, table, "new"))
+        return bool(self.rows(database, table, "_version")) or self.succeeds(
+            database, *self._new_row(database, table, "new")
+        )
 
     def _new_row(self, database: str, name: str, uuid_name: str) -> list[dict]:
         """The operations that insert a row, and refer to it unless its table is a root."""
@@ -194,7 +217,11 @@ class Host:
             elif column.type.min and (key.enum or key.low):
                 row[column.name] = key.enum[0] if key.enum else key.low
         insertion = {"op": "insert", "table": name, "uuid-name": uuid_name, "row": row | EXAMPLES.get(name, {})}
-        return [insertion] if tables[name].is_root else [insertion, *self._reference(database, name, ["named-uuid", uuid_name])]
+        return (
+            [insertion]
+            if tables[name].is_root
+            else [insertion, *self._reference(database, name, ["named-uuid", uuid_name])]
+        )
 
     def _reference(self, database: str, name: str, uuid: list) -> list[dict]:
         for table in declared_schema(database).tables.values():
@@ -213,7 +240,10 @@ class Host:
         self.is_northd_paused = True
 
     def settle(self, timeout_s: float) -> bool:
-        """Send packets, and wait until the daemons have applied all changes. Returns whether that has happened in time."""
+        """Send packets, and wait until the daemons have applied all changes.
+
+        Returns whether that has happened in time.
+        """
         with socket.socket(socket.AF_PACKET, socket.SOCK_RAW) as sock:
             for name in DEVICES:
                 sock.sendto(FRAME, (f"{name}-peer", 0))
@@ -221,15 +251,28 @@ class Host:
         network = (SB, "SB_Global") if self.is_northd_paused else (NB, "NB_Global")
         for database, table, column in ((SWITCH, SWITCH, "next_cfg"), (*network, "nb_cfg")):
             self.must(database, {"op": "update", "table": table, "where": [], "row": {column: number}})
-        for database, table, where, column in ((SWITCH, SWITCH, [], "cur_cfg"), (SB, "Chassis_Private", [["name", "==", "hv0"]], "nb_cfg")):
+        for database, table, where, column in (
+            (SWITCH, SWITCH, [], "cur_cfg"),
+            (SB, "Chassis_Private", [["name", "==", "hv0"]], "nb_cfg"),
+        ):
             # ovn-controller may raise `next_cfg` further.
-            wait = {"op": "wait", "table": table, "where": [*where, [column, ">=", number]], "columns": [], "until": "!=", "rows": []}
+            wait = {
+                "op": "wait",
+                "table": table,
+                "where": [*where, [column, ">=", number]],
+                "columns": [],
+                "until": "!=",
+                "rows": [],
+            }
             if not self.succeeds(database, {**wait, "timeout": int(1000 * timeout_s)}):
                 return False
         return True
 
     def faults(self) -> list[str]:
-        """The exceptions that the daemons have logged since the last call. A daemon that has ended is reported, and started again."""
+        """The exceptions that the daemons have logged since the last call.
+
+        A daemon that has ended is reported, and started again.
+        """
         found = []
         for name, process in list(self.processes.items()):
             has_ended = process.poll() is not None

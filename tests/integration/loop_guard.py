@@ -1,6 +1,8 @@
-"""Runs inside ovs-vswitchd, and records each call of the main thread that can wait for the kernel's RTNL lock or for a disk.
+"""Runs inside ovs-vswitchd, and records each call of the main thread that can wait for the kernel's RTNL lock or for a
+disk.
 
-SIGUSR1 starts the recording. It looks at calls into C, so that it also notices code that bypasses the wrappers in `pyovn.runtime`.
+SIGUSR1 starts the recording. It looks at calls into C, so that it also notices code that bypasses the wrappers in
+`pyovn.runtime`.
 """
 
 import _socket
@@ -36,13 +38,19 @@ def install(report_file):
             os.write(report, f"{what} in {' < '.join(callers[:8])}\n".encode())
 
     def audit(event, arguments):
-        if event in AUDITED and threading.get_ident() == main and not (event == "fcntl.ioctl" and arguments[1] == SIOCGSTAMP):
+        if (
+            event in AUDITED
+            and threading.get_ident() == main
+            and not (event == "fcntl.ioctl" and arguments[1] == SIOCGSTAMP)
+        ):
             record(f"{event} {arguments[0]}", sys._getframe(1))
 
     def profile(frame, event, function):
         if event == "c_call" and _can_wait(function):
             record(function.__qualname__, frame)
-        elif event == "call" and frame.f_code.co_name in THROUGH_CTYPES.get(frame.f_code.co_filename.rpartition("/")[2], ()):
+        elif event == "call" and frame.f_code.co_name in THROUGH_CTYPES.get(
+            frame.f_code.co_filename.rpartition("/")[2], ()
+        ):
             record("a call", frame)
 
     def begin(*_):

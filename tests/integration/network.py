@@ -80,7 +80,9 @@ class Network:
     def logs(self) -> str:
         """The end of every log."""
         files = sorted((self.folder / "run").glob("*/*.log"))
-        return "".join(f"\n--- {file.parent.name}/{file.name}\n" + "\n".join(file.read_text().splitlines()[-15:]) for file in files)
+        return "".join(
+            f"\n--- {file.parent.name}/{file.name}\n" + "\n".join(file.read_text().splitlines()[-15:]) for file in files
+        )
 
     def close(self) -> None:
         """End all daemons and remove all namespaces."""

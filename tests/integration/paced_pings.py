@@ -1,7 +1,7 @@
 """`paced_pings.py INTERVAL ADDRESS`: pings until SIGTERM, then prints how many requests were not answered.
 
-Unlike ping(8), it pauses while too many replies are outstanding. It therefore cannot overflow the queue of an ovs-vswitchd that is
-waiting for a CPU, and any lost request must have been dropped by a flow.
+Unlike ping(8), it pauses while too many replies are outstanding. It therefore cannot overflow the queue of an
+ovs-vswitchd that is waiting for a CPU, and any lost request must have been dropped by a flow.
 """
 
 import select
@@ -60,7 +60,9 @@ def main(interval_s, address):
     pings = Pings(address)
     signal.signal(signal.SIGTERM, lambda number, frame: stopped.append(number))
     print("pinging", flush=True)
-    while (not stopped or pings.sent < MIN_REQUESTS) and pings.wait(lambda: pings.sent - pings.latest_answered >= WINDOW):
+    while (not stopped or pings.sent < MIN_REQUESTS) and pings.wait(
+        lambda: pings.sent - pings.latest_answered >= WINDOW
+    ):
         pings.send()
         time.sleep(interval_s)
     pings.wait(lambda: pings.unanswered)

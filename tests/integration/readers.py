@@ -9,7 +9,13 @@ from tests.docs.pages import blocks
 from tests.integration import needs
 from tests.waiting import PATIENCE_S
 
-WITHOUT_SYSTEMD = ("Start the central node", "Make the machine a host", "Connect two VMs", "Add a second host", "Add a load balancer")
+WITHOUT_SYSTEMD = (
+    "Start the central node",
+    "Make the machine a host",
+    "Connect two VMs",
+    "Add a second host",
+    "Add a load balancer",
+)
 
 
 @contextmanager
@@ -26,13 +32,18 @@ def machines(*names):
 
 
 def run(hosts, host, script):
-    """Run a shell script on a host, stopping at the first failure. /etc/ovn becomes /run/ovn, which is private to the host."""
-    return hosts.must(host, shlex.join(["timeout", str(2 * PATIENCE_S), "sh", "-ec", script.replace("/etc/ovn", "/run/ovn")]))
+    """Run a shell script on a host, stopping at the first failure. /etc/ovn becomes /run/ovn, which is private to the
+    host.
+    """
+    return hosts.must(
+        host, shlex.join(["timeout", str(2 * PATIENCE_S), "sh", "-ec", script.replace("/etc/ovn", "/run/ovn")])
+    )
 
 
 def follow(hosts, code):
-    """Run each code block on the machines that its first line (`# on NAME…`) names, and return the output. The word TOKEN in a block is
-    replaced by the last join token that was printed.
+    """Run each code block on the machines that its first line (`# on NAME…`) names, and return the output.
+
+    The word TOKEN in a block is replaced by the last join token that was printed.
     """
     printed = ""
     for block in code:

@@ -1,4 +1,5 @@
-"""The eBPF programs must not move payload within a GSO buffer, because the kernel panics if an SCTP buffer's fragment list has shifted.
+"""The eBPF programs must not move payload within a GSO buffer, because the kernel panics if an SCTP buffer's fragment
+list has shifted.
 
 The test uses UDP instead of SCTP, because a shifted UDP buffer does no harm.
 """
@@ -25,7 +26,9 @@ HEADERS = 14 + 20 + 8
 
 
 def linear_length(veths, sender: str, receiver: str, address: str) -> int | None:
-    """The length of the linear part of a GSO buffer when it reaches the receiver's IP stack; None if it came in segments."""
+    """The length of the linear part of a GSO buffer when it reaches the receiver's IP stack; None if it came in
+    segments.
+    """
     with traffic.datagrams(f"{veths.name}-{sender}", f"{veths.name}-{receiver}", address) as (near, far):
         with traffic.inside(f"{veths.name}-{receiver}"):
             listener = socket.socket(socket.AF_PACKET, socket.SOCK_RAW, socket.htons(ETH_P_IP))
@@ -48,6 +51,7 @@ def test_gso_buffers_of_guests_and_of_the_host_keep_their_payload_out_of_the_lin
     if linear_length(veths, "b", "a", "192.0.2.1") is None:
         pytest.skip("veth pairs do not pass GSO buffers of UDP")
     assert linear_length(veths, "g1", "g3", "10.0.0.3") == HEADERS
-    # Without a kernel Geneve device, tunnel traffic makes ovs-vswitchd attach its eBPF program to the underlay interface.
+    # Without a kernel Geneve device, tunnel traffic makes ovs-vswitchd attach its eBPF program to the underlay
+    # interface.
     with exchange(veths, "g1", "g2", "10.0.0.2"):
         assert linear_length(veths, "b", "a", "192.0.2.1") == HEADERS

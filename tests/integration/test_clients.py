@@ -49,7 +49,9 @@ def theirs(tmp_path: Path) -> Iterator[Place]:
         assert place.run("ovsdb-tool", "create", f"{name}.db", f"{name}.ovsschema").returncode == 0
     remotes = [f"--remote=punix:{tmp_path}/ovn{name}_db.sock" for name in ("nb", "sb")]
     # Run the server in the foreground, because a detached one would keep the output pipes open.
-    server = subprocess.Popen([OVSDB_SERVER, *remotes, f"--unixctl={tmp_path}/ctl", "-vconsole:off", "nb.db", "sb.db"], cwd=tmp_path)
+    server = subprocess.Popen(
+        [OVSDB_SERVER, *remotes, f"--unixctl={tmp_path}/ctl", "-vconsole:off", "nb.db", "sb.db"], cwd=tmp_path
+    )
     eventually(lambda: place.run("ovn-sbctl", "show").returncode == 0 or server.poll() is not None)
     yield place
     place.end()
@@ -140,8 +142,11 @@ def test_debians_tools_can_use_pyovns_ovsdb_server(central: Place) -> None:
     assert nbctl("show") == central.run("ovn-nbctl", "show").stdout
     ask = '["OVN_Northbound",{"op":"select","table":"Logical_Switch","where":[],"columns":["name"]}]'
     for words in (
-        ["list-dbs", remote], ["transact", remote, ask], ["dump", remote, "OVN_Northbound", "Logical_Switch"],
-        ["get-schema-version", remote, "OVN_Northbound"],    ):  # fmt: skip
+        ["list-dbs", remote],
+        ["transact", remote, ask],
+        ["dump", remote, "OVN_Northbound", "Logical_Switch"],
+        ["get-schema-version", remote, "OVN_Northbound"],
+    ):
         assert done(central.program([CLIENT, *words])) == done(central.run("ovsdb-client", *words)), words
     backup = central.folder / "backup.db"
     backup.write_text(done(central.program([CLIENT, "backup", remote, "OVN_Northbound"])))
@@ -153,7 +158,11 @@ def test_pyovns_tools_can_use_debians_ovsdb_server(theirs: Place) -> None:
     done(theirs.run("ovn-nbctl", "--wait=sb", "--timeout=120", "ls-add", "sw0", "--", "lsp-add", "sw0", "p0"))
     assert done(theirs.run("ovn-sbctl", "--bare", "--columns=logical_port", "list", "Port_Binding")) == "p0\n"
     remote = f"unix:{theirs.folder}/ovnnb_db.sock"
-    assert sorted(done(theirs.run("ovsdb-client", "list-dbs", remote)).split()) == ["OVN_Northbound", "OVN_Southbound", "_Server"]
+    assert sorted(done(theirs.run("ovsdb-client", "list-dbs", remote)).split()) == [
+        "OVN_Northbound",
+        "OVN_Southbound",
+        "_Server",
+    ]
     assert "sw0" in done(theirs.run("ovsdb-client", "dump", remote, "OVN_Northbound", "Logical_Switch", "name"))
     backup = theirs.folder / "backup.db"
     backup.write_text(done(theirs.run("ovsdb-client", "backup", remote, "OVN_Northbound")))

@@ -65,8 +65,15 @@ def end(pid_file: Path, how: signal.Signals = signal.SIGKILL) -> None:
 
 def make_cluster(place: Place) -> str:
     """Run cluster.sh, which starts the servers and ovn-northd, and return its output."""
-    env = {**place.env, "PATH": f"{place.folder}/bin:{os.environ['PATH']}", "REAL_SERVER": OVSDB_SERVER, "REAL_TOOL": TOOL}
-    done = subprocess.run(["sh", "-e", SCRIPT], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False)
+    env = {
+        **place.env,
+        "PATH": f"{place.folder}/bin:{os.environ['PATH']}",
+        "REAL_SERVER": OVSDB_SERVER,
+        "REAL_TOOL": TOOL,
+    }
+    done = subprocess.run(
+        ["sh", "-e", SCRIPT], env=env, cwd=place.folder, capture_output=True, text=True, timeout=PATIENCE_S, check=False
+    )
     assert done.returncode == 0, done.stderr
     return done.stdout
 
@@ -128,7 +135,9 @@ def test_acknowledged_writes_survive_the_death_of_the_leader(place: Place) -> No
 
 
 def compiled(place: Place, switches: set[str]) -> None:
-    """Check that ovn-northd, whose connection to the old leader broke too, has created a Datapath_Binding for every logical switch."""
+    """Check that ovn-northd, whose connection to the old leader broke too, has created a Datapath_Binding for every
+    logical switch.
+    """
     servers = ",".join(f"unix:{place.folder}/{n}.sock" for n in NUMBERS)
     done = place.run("ovn-nbctl", f"--db={servers}", "--wait=sb", "--timeout=120", "sync")
     assert done.returncode == 0, done.stderr

@@ -29,25 +29,36 @@ try:
     print(cni(Faulty(ThisHost(os.environ), int(sys.argv[1]), "killed"), "ADD", sys.argv[2], os.environ, timeout=int(sys.argv[3])))
 except Killed:
     os.kill(os.getpid(), 9)
-"""
+"""  # noqa: E501
 
 
 class Runtime:
-    """A stand-in for a container runtime: a host that is its own OVN central node, with two network namespaces as containers."""
+    """A stand-in for a container runtime: a host that is its own OVN central node, with two network namespaces as
+    containers.
+    """
 
     def __init__(self, folder):
         self.place = Place(folder)
         path = f"{Path(sys.executable).parent}:{os.environ['PATH']}"
         self.env = {**self.place.env, "OVS_SYSCONFDIR": str(folder), "PATH": path}
         self.a, self.b = (f"pycni{os.getpid()}{letter}" for letter in "ab")
-        self.sh(f"ip link set lo up; ip netns add {self.a}; ip netns add {self.b}; ovn-ctl start_northd; ovn-ctl join\n{NETWORK}")
+        self.sh(
+            f"ip link set lo up; ip netns add {self.a}; ip netns add {self.b}; ovn-ctl start_northd; ovn-ctl join\n"
+            f"{NETWORK}"
+        )
 
     def sh(self, script):
         return subprocess.run(["sh", "-ec", script], env=self.env, stdout=subprocess.PIPE, text=True, check=True).stdout
 
     def cni(self, command, container, namespace="", interface="eth0", **fields):
         namespace = namespace or f"/run/netns/{container}"
-        env = {**self.env, "CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": interface, "CNI_NETNS": namespace}
+        env = {
+            **self.env,
+            "CNI_COMMAND": command,
+            "CNI_CONTAINERID": container,
+            "CNI_IFNAME": interface,
+            "CNI_NETNS": namespace,
+        }
         config = json.dumps({"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", "timeout": PATIENCE_S, **fields})
         done = subprocess.run(["ovn-cni"], env=env, input=config, capture_output=True, text=True)
         answer = json.loads(done.stdout or "{}")
@@ -57,7 +68,10 @@ class Runtime:
     def remains(self):
         devices = [name for name in self.sh("ip -br link").split() if name.startswith("cni")]
         return (
-            devices + self.sh("ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; ovs-vsctl list-ports br-int").split()
+            devices
+            + self.sh(
+                "ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; ovs-vsctl list-ports br-int"
+            ).split()
         )
 
 
@@ -72,7 +86,9 @@ def runtime(own_namespace, tmp_path):
 def test_cni_add_connects_containers_and_cni_check_detects_a_removed_route(runtime):
     a = runtime.a
     b = runtime.b
-    runtime.sh("ip link add up0 mtu 4000 type veth; ip address add 192.0.2.1/24 dev up0; ovn-ctl join --encap-ip=192.0.2.1")
+    runtime.sh(
+        "ip link add up0 mtu 4000 type veth; ip address add 192.0.2.1/24 dev up0; ovn-ctl join --encap-ip=192.0.2.1"
+    )
     first = runtime.cni("ADD", a)
     _ = runtime.cni("ADD", b)
     for address in (*(each["address"].partition("/")[0] for each in first["ips"]), "10.5.0.1", "fd05::1"):
@@ -80,7 +96,10 @@ def test_cni_add_connects_containers_and_cni_check_detects_a_removed_route(runti
     (link,) = json.loads(runtime.sh(f"ip -j -n {a} link show eth0"))
     assert first["interfaces"][1] == {"name": "eth0", "mac": link["address"], "mtu": 3942, "sandbox": f"/run/netns/{a}"}
     assert link["mtu"] == 3942 and "inet" not in runtime.sh(f"ip address show dev {first['interfaces'][0]['name']}")
-    assert runtime.sh(f"ip netns exec {a} sysctl -n net.ipv6.conf.eth0.accept_ra net.ipv6.conf.eth0.accept_dad") == "0\n0\n"
+    assert (
+        runtime.sh(f"ip netns exec {a} sysctl -n net.ipv6.conf.eth0.accept_ra net.ipv6.conf.eth0.accept_dad")
+        == "0\n0\n"
+    )
     assert runtime.cni("CHECK", a, prevResult=first) == runtime.cni("STATUS", a) == {}
     runtime.sh(f"ip -n {a} -6 route del default")
     assert runtime.cni("CHECK", a, prevResult=first)["msg"] == "eth0 lacks the route to ::/0"
@@ -89,7 +108,9 @@ def test_cni_add_connects_containers_and_cni_check_detects_a_removed_route(runti
     assert {each["ips"][0]["address"] for each in together} == {f"10.5.0.{number}/24" for number in range(4, 10)}
     assert runtime.cni("DEL", a) == runtime.cni("GC", a, **{"cni.dev/valid-attachments": []}) == {}
     assert runtime.remains() == []
-    assert [runtime.cni("ADD", a, file)["code"] for file in ("/proc/self/ns/net", "/proc/self/ns/uts", "/dev/null", "/none")] == [4] * 4
+    assert [
+        runtime.cni("ADD", a, file)["code"] for file in ("/proc/self/ns/net", "/proc/self/ns/uts", "/dev/null", "/none")
+    ] == [4] * 4
 
 
 def test_cni_del_cleans_up_after_an_add_that_was_killed_at_any_step(runtime):
@@ -115,14 +136,21 @@ def test_concurrent_cni_adds_share_one_host_gateway_and_never_get_the_same_addre
     (gateway,) = {answer["ips"][0]["gateway"] for answer in answers if "ips" in answer}
     runtime.sh(f"ip netns exec {runtime.a} ping -c 1 -w {PATIENCE_S} {gateway}")
     runtime.sh(f"ip netns del {runtime.a}; ip netns add {runtime.a}; ip link del gw-net0")
-    eventually(lambda: runtime.sh("""echo '{"type": "ovn-cni"}' | ovn-cni reclaim /dev/stdin""") == "" and runtime.remains() == [])
+    eventually(
+        lambda: (
+            runtime.sh("""echo '{"type": "ovn-cni"}' | ovn-cni reclaim /dev/stdin""") == "" and runtime.remains() == []
+        )
+    )
 
 
 def test_cni_check_reports_a_lost_route_of_the_host_gateway_and_the_next_add_repairs_it(runtime):
     result = runtime.cni("ADD", runtime.a, hostGateway=True)
     for subnet in ("10.5.0.0/24", "fd05::/64"):
         runtime.sh(f"ip {'-6' * (':' in subnet)} route del {subnet} dev gw-net0")
-        assert runtime.cni("CHECK", runtime.a, prevResult=result)["msg"] == f"the host lacks the route to {subnet} on gw-net0"
+        assert (
+            runtime.cni("CHECK", runtime.a, prevResult=result)["msg"]
+            == f"the host lacks the route to {subnet} on gw-net0"
+        )
         assert "code" not in runtime.cni("ADD", runtime.b, hostGateway=True)
         assert runtime.cni("CHECK", runtime.a, prevResult=result) == runtime.cni("DEL", runtime.b) == {}
         for each in result["ips"]:
@@ -136,7 +164,9 @@ def test_cni_add_error_names_an_expired_ca_certificate(runtime, tmp_path):
     pki.request(f"{tmp_path}/nb", pki.BITS, force=False, is_unique=True)
     pki.sign(f"{tmp_path}/nb", tmp_path / "pki", "switch", force=False)
     valid = f"{tmp_path}/pki/switchca/cacert.pem"
-    pki.openssl("x509", "-in", valid, "-signkey", f"{tmp_path}/pki/switchca/private/cakey.pem", "-days", "0", "-out", authority)
+    pki.openssl(
+        "x509", "-in", valid, "-signkey", f"{tmp_path}/pki/switchca/private/cakey.pem", "-days", "0", "-out", authority
+    )
     runtime.sh(f"ovn-nbctl set-ssl {key} {certificate} {valid} -- set-connection pssl:6641:127.0.0.1")
     fields = {"northbound": "ssl:127.0.0.1:6641", "privateKey": key, "certificate": certificate}
     eventually(lambda: runtime.cni("STATUS", runtime.a, caCert=valid, **fields) == {})

@@ -1,4 +1,6 @@
-"""One zone or client cannot fill the conntrack table and keep others from opening connections, on the eBPF and Python datapaths."""
+"""One zone or client cannot fill the conntrack table and keep others from opening connections, on the eBPF and Python
+datapaths.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,10 @@ MARKER = bytes.fromhex("02000000000902000000000188b5") + bytes(50)
 
 
 class Bridge:
-    """A bridge that forwards all packets from p1 to p2. Connections to `REMOTE` are also tracked in the conntrack zone `SHARED`."""
+    """A bridge that forwards all packets from p1 to p2.
+
+    Connections to `REMOTE` are also tracked in the conntrack zone `SHARED`.
+    """
 
     def __init__(self, lab, provider, near, far):
         self.lab = lab
@@ -48,7 +53,9 @@ class Bridge:
         out = (port, 80)
         back = (80, port)
         handshake = (client, server, out, SYN, 1), (server, client, back, SYN | ACK, 1), (client, server, out, ACK, 2)
-        return all(self.passes(tcp(4, src, dst, ports, flags, seq=seq, ack=2)) for src, dst, ports, flags, seq in handshake)
+        return all(
+            self.passes(tcp(4, src, dst, ports, flags, seq=seq, ack=2)) for src, dst, ports, flags, seq in handshake
+        )
 
     def fill(self, ports, client=GREEDY):
         return sum(self.connect(client, port, REMOTE) for port in ports)
@@ -60,25 +67,43 @@ class Bridge:
         return appctl(self.lab, "a", "dpctl/dump-conntrack", f"zone={zone}").count(f"orig=(src=10.0.0.{client},")
 
     def established(self):
-        return Counter(map(int, re.findall(r"zone=(\d+).*ASSURED", appctl(self.lab, "a", "dpctl/dump-conntrack", "-m"))))
+        return Counter(
+            map(int, re.findall(r"zone=(\d+).*ASSURED", appctl(self.lab, "a", "dpctl/dump-conntrack", "-m")))
+        )
 
 
 @pytest.fixture(params=["ebpf", "python"])
 def bridge(hosts, request):  # noqa: F811
-    hosts.vsctl("a", "set", "open_vswitch", ".", f"other_config:datapath-provider={request.param}", "other_config:max-idle=600000")
+    hosts.vsctl(
+        "a",
+        "set",
+        "open_vswitch",
+        ".",
+        f"other_config:datapath-provider={request.param}",
+        "other_config:max-idle=600000",
+    )
     for number in (1, 2):
         silent_port(hosts, f"p{number}")
-    lines = ["priority=0 actions=output:p2", "priority=1,ip actions=resubmit(,1)", "table=1,priority=0 actions=output:p2"]
+    lines = [
+        "priority=0 actions=output:p2",
+        "priority=1,ip actions=resubmit(,1)",
+        "table=1,priority=0 actions=output:p2",
+    ]
     for client in (GREEDY, QUIET, BEHIND_ROUTER):
         lines += [f"ip,nw_{end}=10.0.0.{client} actions=ct(commit,zone={client},table=1)" for end in ("src", "dst")]
-    lines += [f"table=1,ip,nw_{end}=10.0.0.{REMOTE} actions=ct(commit,zone={SHARED}),output:p2" for end in ("src", "dst")]
+    lines += [
+        f"table=1,ip,nw_{end}=10.0.0.{REMOTE} actions=ct(commit,zone={SHARED}),output:p2" for end in ("src", "dst")
+    ]
     set_flows(hosts, "a", lines)
     with traffic.inside(f"{hosts.name}-a"), raw_socket("p1-peer") as near, raw_socket("p2-peer") as far:
         # Install all megaflows first, so that later packets stay in the datapath and cannot overtake each other.
         for client in (GREEDY, QUIET, BEHIND_ROUTER, FAR_GREEDY, FAR_QUIET, CROWD[0], CROWD[-1]):
             frames = [udp(4, client, SERVER, 2000, 53), MARKER]
             for server in (SERVER, REMOTE):
-                frames += [tcp(4, client, server, (2000, 80), SYN), tcp(4, server, client, (80, 2000), SYN | ACK, ack=2)]
+                frames += [
+                    tcp(4, client, server, (2000, 80), SYN),
+                    tcp(4, server, client, (80, 2000), SYN | ACK, ack=2),
+                ]
             for frame in frames:
                 near.send(frame)
                 far.recv(2000)
@@ -106,13 +131,15 @@ def test_established_connections_of_one_zone_leave_conntrack_space_for_other_zon
     assert bridge.fill(range(3000, 3040), BEHIND_ROUTER) == 40
     assert all(bridge.connect(QUIET, port) for port in range(3000, 3010))
     assert bridge.established() == {GREEDY: taken, QUIET: 30, BEHIND_ROUTER: 40, SHARED: taken + 40}
-    eventually(lambda: counter(bridge.lab, "ebpf_drop_conntrack_full" if bridge.prefix else "conntrack_full") >= TABLE - taken)
+    eventually(
+        lambda: counter(bridge.lab, "ebpf_drop_conntrack_full" if bridge.prefix else "conntrack_full") >= TABLE - taken
+    )
 
 
 def test_syn_flood_does_not_evict_other_clients_handshakes_in_a_shared_zone(bridge):
     assert bridge.fill(range(2000, 2350)) == 350
-    # After this flood, the client has used up its share of the table, but has few unanswered connections of its own that could be
-    # evicted.
+    # After this flood, the client has used up its share of the table, but has few unanswered connections of its own
+    # that could be evicted.
     bridge.flood(range(3000, 3100))
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3010))
     bridge.flood(range(5000, 5300))
@@ -120,7 +147,9 @@ def test_syn_flood_does_not_evict_other_clients_handshakes_in_a_shared_zone(brid
 
 
 def test_zone_cannot_gain_conntrack_entries_by_evicting_those_of_its_routers_zone(bridge):
-    """Otherwise each query by a neighbor would hand a free conntrack entry to the greedy zone, until no entry is left."""
+    """Otherwise each query by a neighbor would hand a free conntrack entry to the greedy zone, until no
+    entry is left.
+    """
     assert all(bridge.passes(tcp(4, BEHIND_ROUTER, REMOTE, (port, 80), SYN)) for port in range(3000, 3020))
     assert bridge.fill(range(2000, 2000 + TABLE // 2)) < TABLE // 2
     assert bridge.count(SHARED, BEHIND_ROUTER) == 20
@@ -147,7 +176,9 @@ def test_one_client_cannot_use_all_conntrack_entries_of_its_zone(bridge):
 
 
 def test_flooding_client_loses_entries_when_other_clients_open_connections(bridge):
-    """Otherwise the flooding client could later turn all the conntrack entries that it once held into established connections."""
+    """Otherwise the flooding client could later turn all the conntrack entries that it once held into established
+    connections.
+    """
     bridge.flood(range(2000, 2500))
     assert bridge.fill(range(2000, 2045), BEHIND_ROUTER) == 45
     bridge.fill(range(3000, 3500))

@@ -1,5 +1,6 @@
-"""The eBPF and Python datapaths track connections as Linux does. `PYOVN_CONNTRACK_SEEDS=0:5000` selects the seeds of the random packet
-sequences.
+"""The eBPF and Python datapaths track connections as Linux does.
+
+`PYOVN_CONNTRACK_SEEDS=0:5000` selects the seeds of the random packet sequences.
 """
 
 from __future__ import annotations
@@ -21,7 +22,10 @@ from tests.integration.test_system_ports import Veths
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 SEEDS = range(*map(int, os.environ.get("PYOVN_CONNTRACK_SEEDS", "0:500").split(":")))
-KNOWN_DIFFERENCES = {2839: "Python chooses the same SNAT port again", 4027: "the source of an ICMP error about a ping that collided"}
+KNOWN_DIFFERENCES = {
+    2839: "Python chooses the same SNAT port again",
+    4027: "the source of an ICMP error about a ping that collided",
+}
 """Seeds that hit a known difference from Linux, which pyovn-differences(7) lists."""
 RST = 4
 ACK = 16
@@ -35,10 +39,14 @@ INEXACT_RESET = Script(
     ],
     1,
 )
-"""The connection stays established. Some kernels then keep it for `CLOSE_TIMEOUT_S`, and others for 300 s, as pyovn does."""
+"""The connection stays established. Some kernels then keep it for `CLOSE_TIMEOUT_S`, and others for 300 s, as pyovn
+does.
+"""
 CLOSE_TIMEOUT_S = 10
 STRAY_SYN_ACK = 493
-"""A seed on which Linux 6.18.44, one of the former, also differs: after a stray SYN-ACK, it stays in SYN_SENT despite the genuine one."""
+"""A seed on which Linux 6.18.44, one of the former, also differs: after a stray SYN-ACK, it stays in SYN_SENT despite
+the genuine one.
+"""
 
 
 @pytest.fixture
@@ -62,7 +70,9 @@ def ours(lab):
 
 def without_resets(script):
     """The script up to its first TCP reset."""
-    return script._replace(steps=list(takewhile(lambda step: not (isinstance(step, Step) and step.flags & RST), script.steps)))
+    return script._replace(
+        steps=list(takewhile(lambda step: not (isinstance(step, Step) and step.flags & RST), script.steps))
+    )
 
 
 def compare(oracle, others):
@@ -75,7 +85,9 @@ def compare(oracle, others):
     if failures := list(islice(reports, 5)):
         pytest.fail("\n\n".join(failures), pytrace=False)
     if expires_early:
-        pytest.xfail(f"this kernel has another timeout after an inexact reset; resets and seed {STRAY_SYN_ACK} were not compared")
+        pytest.xfail(
+            f"this kernel has another timeout after an inexact reset; resets and seed {STRAY_SYN_ACK} were not compared"
+        )
 
 
 def test_conntrack_of_the_ebpf_and_python_datapaths_agrees_with_nftables(lab):
@@ -83,7 +95,9 @@ def test_conntrack_of_the_ebpf_and_python_datapaths_agrees_with_nftables(lab):
 
 
 def test_conntrack_of_the_ebpf_and_python_datapaths_agrees_with_the_openvswitch_module(lab):
-    """Unlike nftables, the module can pass a packet through `ct` twice, and makes TCP window tracking liberal by itself."""
+    """Unlike nftables, the module can pass a packet through `ct` twice, and makes TCP window tracking liberal by
+    itself.
+    """
     if not os.path.exists("/sys/module/openvswitch"):
         pytest.skip("the openvswitch module is not loaded")
     module = Module(lab[0], "m", lab[1])

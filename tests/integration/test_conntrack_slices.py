@@ -1,5 +1,5 @@
-"""Conntrack dumps, counts and flushes find the right entries, and pause regularly for the event loop, in the Python, eBPF and Linux
-connection trackers.
+"""Conntrack dumps, counts and flushes find the right entries, and pause regularly for the event loop, in the Python,
+eBPF and Linux connection trackers.
 """
 
 from __future__ import annotations
@@ -51,7 +51,9 @@ def connections(now):
     for number in range(COUNT):
         family, protocol = random.choice([(4, TCP), (4, UDP), (4, ICMP), (6, TCP), (6, UDP)])
         ports = (1030 + number % 2, 8) if protocol == ICMP else (1024 + number, random.choice((80, 81, 8)))
-        key = Key(number % 3, family, protocol, SERVERS[family] + 256 + number, SERVERS[family] + random.randrange(2), *ports)
+        key = Key(
+            number % 3, family, protocol, SERVERS[family] + 256 + number, SERVERS[family] + random.randrange(2), *ports
+        )
         connection = CtEntry(key, reversed_key(key), Stage.UDP_MULTIPLE, now, now + 900)
         connection.replied, connection.mark = True, random.randrange(4)
         yield connection
@@ -75,7 +77,9 @@ def in_ebpf(own_namespace):
             raise
         pytest.skip(str(error))
     tracker = ebpf.KernelConnections(kernel)
-    tracker.adopt(b"".join(ebpf.pack([each]).ljust(40 * ebpf.SLOT_SIZE, b"\0") for each in connections(time.monotonic())))
+    tracker.adopt(
+        b"".join(ebpf.pack([each]).ljust(40 * ebpf.SLOT_SIZE, b"\0") for each in connections(time.monotonic()))
+    )
     yield tracker
     kernel.close(is_final=True)
 
@@ -84,7 +88,11 @@ def in_ebpf(own_namespace):
 def in_linux(own_namespace):
     def creation(each):
         tuples = (attribute(kind | 0x8000, module._tuple(key)) for kind, key in ((1, each.original), (2, each.reply)))
-        numbers = attribute(7, (900).to_bytes(4)) + attribute(8, each.mark.to_bytes(4)) + attribute(18, each.original.zone.to_bytes(2))
+        numbers = (
+            attribute(7, (900).to_bytes(4))
+            + attribute(8, each.mark.to_bytes(4))
+            + attribute(18, each.original.zone.to_bytes(2))
+        )
         return 0x100, CREATE, module._head(each.original.family) + b"".join(tuples) + numbers
 
     try:
@@ -103,7 +111,14 @@ def test_dump_count_and_flush_find_the_matching_entries_and_a_dump_pauses_regula
     tracker = request.getfixturevalue(name)
     now = time.monotonic()
     left = list(connections(now))
-    assert max(len(list(run)) for is_pause, run in groupby(tracker.dump(None, now), lambda each: each is None) if not is_pause) <= MAX_SLICE
+    assert (
+        max(
+            len(list(run))
+            for is_pause, run in groupby(tracker.dump(None, now), lambda each: each is None)
+            if not is_pause
+        )
+        <= MAX_SLICE
+    )
     assert sum(each is not None for each in tracker.dump(1, now)) == COUNT // 3
     for flush in REQUESTS:
         list(tracker.flush(flush))

@@ -1,4 +1,6 @@
-"""Every command of ovn-ctl and ovs-ctl, with real daemons, including the output that scripts parse. ovs-vswitchd uses dummy devices."""
+"""Every command of ovn-ctl and ovs-ctl, with real daemons, including the output that scripts parse. ovs-vswitchd uses
+dummy devices.
+"""
 
 import re
 import subprocess
@@ -16,8 +18,11 @@ pytestmark = [pytest.mark.long, pytest.mark.integration]
 DAEMONS = {
     **{what: [f"ovsdb-server-{name}"] for what, name in SERVERS.items()},
     **{what: [f"ovsdb-server-{SERVERS[each]}" for each in members] for what, members in GROUPS.items()},
-    "northd": ["ovn-northd"], "ic": ["ovn-ic"], "controller": ["ovn-controller"], "controller_vtep": ["ovn-controller-vtep"],
-}  # fmt: skip
+    "northd": ["ovn-northd"],
+    "ic": ["ovn-ic"],
+    "controller": ["ovn-controller"],
+    "controller_vtep": ["ovn-controller-vtep"],
+}
 DUMMY = "--ovs-vswitchd-options=--enable-dummy"
 
 
@@ -32,7 +37,9 @@ class Machine(Place):
         return done.stdout
 
     def ovn(self, *words):
-        return self.must("ovn-ctl", "--ovn-manage-ovsdb=no", "--no-monitor", f"--db-sb-relay-remote=unix:{self.folder}/none", *words)
+        return self.must(
+            "ovn-ctl", "--ovn-manage-ovsdb=no", "--no-monitor", f"--db-sb-relay-remote=unix:{self.folder}/none", *words
+        )
 
 
 @pytest.fixture
@@ -53,10 +60,14 @@ def test_ovn_ctl_starts_reports_and_stops_each_daemon(place, what):
 @pytest.mark.parametrize(("role", "name"), ROLES.items())
 def test_ovn_ctl_demotes_and_promotes_a_database_server_that_runs_in_the_foreground(place, role, name):
     what = f"{name.replace('-', '_')}_ovsdb"
-    server = subprocess.Popen([*command("ovn-ctl"), f"run_{what}"], env=place.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL)
+    server = subprocess.Popen(
+        [*command("ovn-ctl"), f"run_{what}"], env=place.env, stdout=subprocess.DEVNULL, stderr=subprocess.DEVNULL
+    )
     try:
         eventually(lambda: place.run("ovn-ctl", f"status_{role}").stdout == "running/active\n")
-        place.ovn(f"demote_{role}", f"--db-{name}-sync-from-proto=unix", f"--db-{name}-sync-from-addr={place.folder}/none")
+        place.ovn(
+            f"demote_{role}", f"--db-{name}-sync-from-proto=unix", f"--db-{name}-sync-from-addr={place.folder}/none"
+        )
         assert place.ovn(f"status_{role}") == "running/backup\n"
         place.ovn(f"promote_{role}")
         assert place.ovn(f"status_{role}") == "running/active\n"
@@ -69,13 +80,27 @@ def test_ovs_ctl_starts_reports_and_stops_the_host_daemons(place):
     def vsctl(*words):
         return place.must("ovs-vsctl", "--no-wait", *words).strip()
 
-    assert re.findall(r"Starting (\S+)\.", place.must("ovs-ctl", "restart", DUMMY, "--system-id=h1")) == ["ovsdb-server", "ovs-vswitchd"]
+    assert re.findall(r"Starting (\S+)\.", place.must("ovs-ctl", "restart", DUMMY, "--system-id=h1")) == [
+        "ovsdb-server",
+        "ovs-vswitchd",
+    ]
     assert place.must("ovs-ctl", "status").count("is running with pid") == 2
     assert vsctl("get", "open", ".", "db_version") == f'"{schema_of(vswitch).version}"'
     place.ovn("start_sb_ovsdb")
     assert place.ovn("join").endswith("VMs can be added to br-int.\n")
     place.must("ovn-appctl", "-t", "ovn-controller", "exit", "--restart")
-    vsctl("add-port", "br-int", "p", "other_config:transient=true", "--", "remove", "open", ".", "external_ids", "hostname")
+    vsctl(
+        "add-port",
+        "br-int",
+        "p",
+        "other_config:transient=true",
+        "--",
+        "remove",
+        "open",
+        ".",
+        "external_ids",
+        "hostname",
+    )
     for word in ("delete-transient-ports", "record-hostname-if-not-set", "includes"):
         assert place.must("ovs-ctl", word) == ""
     assert vsctl("list-ports", "br-int") == "" and vsctl("get", "open", ".", "external_ids:hostname")

@@ -47,8 +47,9 @@ def ends(hosts):  # noqa: F811
 
 
 def datagram(family, data, number=7, target=(2, 53), extension=b""):
-    """A frame with a UDP datagram. `number` is the IPv4 identification. For IPv6, `extension` is the content of a hop-by-hop options
-    header.
+    """A frame with a UDP datagram.
+
+    `number` is the IPv4 identification. For IPv6, `extension` is the content of a hop-by-hop options header.
     """
     addresses = NETWORKS[family] + 1, NETWORKS[family] + target[0]
     packet = summed(family, addresses, UDP, struct.pack(">4H", 1000, target[1], 8 + len(data), 0) + data)
@@ -79,7 +80,11 @@ def arriving(sock):
 
 def is_last(frame):
     packet = Packet(frame)
-    return not (frame[20] & 0x20 if packet.flow[slot.ETH_TYPE] == ETH_IPV4 else frame[fragment_header(frame, packet.layers) + 3] & 1)
+    return not (
+        frame[20] & 0x20
+        if packet.flow[slot.ETH_TYPE] == ETH_IPV4
+        else frame[fragment_header(frame, packet.layers) + 3] & 1
+    )
 
 
 def warm(ends, family=4):
@@ -91,7 +96,10 @@ def warm(ends, family=4):
 @pytest.mark.parametrize("family", [4, 6])
 def test_fragments_of_any_size_and_order_are_translated_in_the_kernel(hosts, ends, family):  # noqa: F811
     ip, backend = ("ip", "10.0.0.9") if family == 4 else ("ipv6", "[fd00::9]")
-    balance = f"table=1,{ip},nw_proto=17,nw_frag=no,udp_dst=53 actions=ct(commit,zone=1,nat(dst={backend}:54)),output:p2,output:p3"
+    balance = (
+        f"table=1,{ip},nw_proto=17,nw_frag=no,udp_dst=53 actions=ct(commit,zone=1,nat(dst={backend}:54)),"
+        "output:p2,output:p3"
+    )
     set_flows(hosts, "a", [f"{ip} actions=ct(zone=1,table=1)", balance])
     warm(ends, family)
     arriving(ends[2])
@@ -137,7 +145,9 @@ def test_overlapping_and_malformed_fragments_are_counted_and_treated_as_in_linux
             marker = datagram(family, bytes(2000), 12)
             send(ends[0], [*(any_fragment(family, *part, ident=number) for part in parts), *pieces(marker)])
             if family in delivered:
-                assert whole(arriving(ends[1])) == whole([any_fragment(family, *part, ident=number) for part in (ONE, TWO, THREE)]), case
+                assert whole(arriving(ends[1])) == whole(
+                    [any_fragment(family, *part, ident=number) for part in (ONE, TWO, THREE)]
+                ), case
             assert whole(arriving(ends[1])) == marker, case
 
 
@@ -155,8 +165,8 @@ def test_ipf_set_min_frag_and_max_nfrags_take_effect(hosts, ends):  # noqa: F811
 
 
 def test_datagrams_are_reassembled_correctly_when_two_cpus_receive_their_fragments(hosts, ends):  # noqa: F811
-    """The test requires only most datagrams to arrive, because a CPU drops a fragment if the other CPU is descheduled while it holds
-    the lock, as happens in VMs.
+    """The test requires only most datagrams to arrive, because a CPU drops a fragment if the other CPU is descheduled
+    while it holds the lock, as happens in VMs.
     """
     set_flows(hosts, "a", PLAIN)
     warm(ends)
@@ -203,8 +213,9 @@ def test_fragment_flood_on_one_port_does_not_evict_the_fragments_of_another_port
 
 @pytest.mark.parametrize("family", [4, 6])
 def test_each_copy_of_a_flooded_datagram_is_reassembled_in_its_zone(hosts, ends, family):  # noqa: F811
-    """A flooded datagram passes one zone per port when each port has ACLs. The first copy is complete while the second still needs the
-    last fragment.
+    """A flooded datagram passes one zone per port when each port has ACLs.
+
+    The first copy is complete while the second still needs the last fragment.
     """
     ip = "ip" if family == 4 else "ipv6"
     copies = (f"clone(ct(commit,zone={number}),output:p{number})" for number in (2, 3))
@@ -217,7 +228,9 @@ def test_each_copy_of_a_flooded_datagram_is_reassembled_in_its_zone(hosts, ends,
 
 def test_upcalls_carry_reassembled_packets_and_free_their_reassembly_buffers(hosts, ends):  # noqa: F811
     """The flow pushes an MPLS label because the eBPF datapath cannot, so every packet goes to the daemon."""
-    set_flows(hosts, "a", ["ip actions=ct(zone=1,table=1)", "table=1,ip actions=push_mpls:0x8847,pop_mpls:0x0800,output:p2"])
+    set_flows(
+        hosts, "a", ["ip actions=ct(zone=1,table=1)", "table=1,ip actions=push_mpls:0x8847,pop_mpls:0x0800,output:p2"]
+    )
     for number in range(10, 10 + 2 * DATAGRAMS.length):
         wanted = datagram(4, number.to_bytes(2) * 2000, number)
         send(ends[0], pieces(wanted))
@@ -232,7 +245,9 @@ def test_transport_header_outside_the_linear_area_is_parsed(hosts, ends):  # noq
     for number in range(10, 13):
         plain = datagram(6, bytes(1000))
         wanted = plain[:14] + ip_packet(6, (NETWORKS[6] + 1, NETWORKS[6] + 2), 60, options + plain[54:])
-        cut = pieces(plain[:14] + ip_packet(6, (NETWORKS[6] + 1, NETWORKS[6] + 2), 59, options + plain[54:]), number=number)
+        cut = pieces(
+            plain[:14] + ip_packet(6, (NETWORKS[6] + 1, NETWORKS[6] + 2), 59, options + plain[54:]), number=number
+        )
         send(ends[0], (each[:54] + bytes((60,)) + each[55:] for each in cut))
         assert whole(arriving(ends[1])) == wanted
 
@@ -242,10 +257,17 @@ def test_long_pings_pass_connection_tracking_on_both_sides_of_a_tunnel(hosts, ki
     connect(hosts, kind=kind)
     for host, guest in (("a", "g1"), ("b", "g2")):
         hosts.run("ip", "link", "set", "eth0", "mtu", "1400", host=guest)
-        set_flows(hosts, host, ["arp actions=normal", "ip actions=ct(commit,zone=1,table=1)", "table=1,ip,nw_frag=no actions=normal"])
+        set_flows(
+            hosts,
+            host,
+            ["arp actions=normal", "ip actions=ct(commit,zone=1,table=1)", "table=1,ip,nw_frag=no actions=normal"],
+        )
     for size in (2000, 30000):
         eventually(
             lambda size=size: (
-                hosts.run("sh", "-c", f"ping -c 5 -i 0.02 -W 3 -s {size} 10.0.0.2 || true", host="g1").count("bytes from") == 5
+                hosts.run("sh", "-c", f"ping -c 5 -i 0.02 -W 3 -s {size} 10.0.0.2 || true", host="g1").count(
+                    "bytes from"
+                )
+                == 5
             )
         )

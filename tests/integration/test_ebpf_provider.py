@@ -1,4 +1,6 @@
-"""The eBPF datapath on its host: counters, daemon restarts, upgrades, switching to the Python datapath and back, and other tools."""
+"""The eBPF datapath on its host: counters, daemon restarts, upgrades, switching to the Python datapath and back, and
+other tools.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,18 @@ from tests.api.test_stored import LAYOUT_6, RESTART, slots_of_layout_6
 from tests.integration import traffic
 from tests.integration.needs import need
 from tests.integration.test_system_ports import Veths, send_bulk, veths  # noqa: F401
-from tests.integration.two_switches import FEW, appctl, ending, exchange, ip, need_fast_path, start_with, stop_switch, to_daemon, tunnel
+from tests.integration.two_switches import (
+    FEW,
+    appctl,
+    ending,
+    exchange,
+    ip,
+    need_fast_path,
+    start_with,
+    stop_switch,
+    to_daemon,
+    tunnel,
+)
 from tests.vswitch.test_daemon import our
 from tests.waiting import PATIENCE_S, eventually
 
@@ -112,8 +125,9 @@ def add_flows(veths, text):  # noqa: F811
 
 @contextmanager
 def exchange_by_nat(pair):
-    """Yield both sockets of a SNATed UDP connection that has a two-minute timeout. If its conntrack entry were lost, the next packet
-    would get another source port.
+    """Yield both sockets of a SNATed UDP connection that has a two-minute timeout.
+
+    If its conntrack entry were lost, the next packet would get another source port.
     """
     with ExitStack() as stack:
         ends = []
@@ -122,7 +136,9 @@ def exchange_by_nat(pair):
                 ends.append(stack.enter_context(socket.socket(type=socket.SOCK_DGRAM)))
         ends[1].bind(("", 53))
         ends[0].connect(("10.0.0.2", 53))
-        eventually(lambda: traffic.answered(*ends) and re.search(r"timeout=1\d\d", ask(pair, "dpctl/dump-conntrack", "-s")))
+        eventually(
+            lambda: traffic.answered(*ends) and re.search(r"timeout=1\d\d", ask(pair, "dpctl/dump-conntrack", "-s"))
+        )
         yield ends
 
 
@@ -132,7 +148,12 @@ def test_connections_and_zone_limits_survive_each_reconfiguration_of_the_datapat
     setting = "set", "open_vswitch", "."
     changes = [
         (lambda: pair.vsctl("a", *setting, "other_config:fast-path=false"), "Python (other_config:fast-path=false"),
-        (lambda: pair.vsctl("a", *setting, "other_config:fast-path=true", "other_config:datapath-provider=shortcuts"), "eBPF ("),
+        (
+            lambda: pair.vsctl(
+                "a", *setting, "other_config:fast-path=true", "other_config:datapath-provider=shortcuts"
+            ),
+            "eBPF (",
+        ),
         (lambda: ask(pair, "dpctl/ct-enable-tcp-seq-chk"), "eBPF ("),
         (lambda: pair.vsctl("a", *setting, "other_config:flow-limit=210000"), "eBPF ("),
         (lambda: ask(pair, "dpctl/ct-set-maxconns", str(DEFAULT_SLOTS + 1000)), "eBPF ("),
@@ -151,7 +172,16 @@ def test_connections_and_zone_limits_survive_each_reconfiguration_of_the_datapat
 def test_structures_of_the_maps_that_upgrades_reuse_keep_the_offsets_of_layout_7():
     """A change to these structures needs a conversion in `leftovers`, because upgrades reuse the maps."""
     offsets = [(name, offsetof(Connection, name)) for name, _ in Connection._fields_]
-    expected = {"state": 0, "tuples": 8, "label": 88, "mark": 104, "began_s": 108, "lock": 112, "exists": 120, "is_replied": 121}
+    expected = {
+        "state": 0,
+        "tuples": 8,
+        "label": 88,
+        "mark": 104,
+        "began_s": 108,
+        "lock": 112,
+        "exists": 120,
+        "is_replied": 121,
+    }
     expected |= {"nat": 122, "is_assured": 123, "is_listed": 124, "is_spared": 125, "client": 126, "tcp": 128}
     assert (dict(offsets), sizeof(Connection)) == (expected, 192)
     assert (offsetof(Zone, "limit"), sizeof(Zone), offsetof(Settings, "default_zone_limit")) == (8, 16, 96)
@@ -178,7 +208,9 @@ def test_daemon_with_a_newer_map_layout_takes_over_the_connections_and_zone_limi
 
 
 def test_upgrade_from_the_first_release_keeps_devices_and_connections(pair):
-    """The first release is imitated by an eBPF program that has its name and its conntrack map, and drops all frames."""
+    """The first release is imitated by an eBPF program that has its name and its conntrack map, and drops
+    all frames.
+    """
     stored = RESTART["connections"][0]
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
     stop_switch(pair, "a")
@@ -195,7 +227,9 @@ def test_upgrade_from_the_first_release_keeps_devices_and_connections(pair):
         pair.start_switch("a")
         eventually(lambda: not bpf.attached(socket.if_nametoindex("lo")))
         assert len(bpf.attached(socket.if_nametoindex("g1"))) == 1
-    assert re.search(r"sport=40000,dport=80\),reply=.*sport=8080.*zone=7,mark=2,.*ESTABLISHED", ask(pair, "dpctl/dump-conntrack"))
+    assert re.search(
+        r"sport=40000,dport=80\),reply=.*sport=8080.*zone=7,mark=2,.*ESTABLISHED", ask(pair, "dpctl/dump-conntrack")
+    )
     assert "3 received" in pair.ping("g1", "10.0.0.2")
 
 
@@ -204,7 +238,15 @@ def test_upgrade_from_ebpf_map_layout_6_keeps_the_connections(pair, provider):
     """The earlier release is imitated by an eBPF program with a copy of its conntrack table."""
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false")
     stop_switch(pair, "a")
-    pair.vsctl("a", "--no-wait", "set", "open_vswitch", ".", "other_config:fast-path=true", f"other_config:datapath-provider={provider}")
+    pair.vsctl(
+        "a",
+        "--no-wait",
+        "set",
+        "open_vswitch",
+        ".",
+        "other_config:fast-path=true",
+        f"other_config:datapath-provider={provider}",
+    )
     with traffic.inside(f"{pair.name}-a"), closing(open_tap(kernel.UPCALL_TAP_NAME)) as upcall_tap:
         upcall_tap.persist(True)
         table = bpf.create_map(bpf.ARRAY, 4, 128, 64, "ov_6ct_slots")
@@ -233,17 +275,26 @@ def test_damaged_internal_devices_are_repaired(pair):
 
 
 def test_tc_filters_and_other_ebpf_programs_see_a_ports_frames_before_the_datapath(pair):
-    """The test attaches a tc mirror and an eBPF program that accepts everything. The host's IP stack must still receive nothing."""
+    """The test attaches a tc mirror and an eBPF program that accepts everything.
+
+    The host's IP stack must still receive nothing.
+    """
     ip(pair, "a", "link add copy up type veth peer name copied", "link set copied up")
     need("tc", "nft")
     mirror = "tc filter add dev g1 parent ffff: protocol ip u32 match u32 0 0 action mirred egress mirror dev copy"
     if RELEASE < [6, 9] or pair.run("sh", "-c", f"tc qdisc add dev g1 ingress && {mirror} || echo no", host="a"):
         pytest.skip("the kernel has no such filters, or no lasting tables")
-    with traffic.inside(f"{pair.name}-a"), open(bpf.load_program(struct.pack("<B7xB7x", 0xB7, 0x95), "accept")) as program:
+    with (
+        traffic.inside(f"{pair.name}-a"),
+        open(bpf.load_program(struct.pack("<B7xB7x", 0xB7, 0x95), "accept")) as program,
+    ):
         bpf.attach(program.fileno(), socket.if_nametoindex(near_end("m2")))
     eventually(lambda: pair.run("nft", "list", "ruleset", host="a").count("fwd to") == 2)
     send_bulk(pair, "g1", "m2", "10.0.0.2")
-    assert int(re.search(r"Sent (\d+) bytes", pair.run("tc", "-s", "filter", "show", "dev", "g1", "ingress", host="a"))[1]) > 20_000_000
+    assert (
+        int(re.search(r"Sent (\d+) bytes", pair.run("tc", "-s", "filter", "show", "dev", "g1", "ingress", host="a"))[1])
+        > 20_000_000
+    )
     assert to_daemon(pair, "a") < FEW
     assert re.search(r"Ip: \d+ \d+ 0 ", pair.run("cat", "/proc/net/snmp", host="a"))
     pair.run("tc", "qdisc", "del", "dev", "g1", "ingress", host="a")
@@ -263,8 +314,24 @@ def test_a_tunnel_works_once_its_udp_port_is_free(pair, fast):
     pair.vsctl("a", "set", "open_vswitch", ".", f"other_config:fast-path={fast}")
     with traffic.inside(f"{pair.name}-a"), socket.socket(type=socket.SOCK_DGRAM) as holder:
         holder.bind(("", 4789))
-        pair.vsctl("a", "--no-wait", "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=vxlan", "options:remote_ip=127.0.0.2")
-        eventually(lambda: "Address already in use" in pair.vsctl("a", "show") + (pair.folder / "a/ovs-vswitchd.log").read_text())
+        pair.vsctl(
+            "a",
+            "--no-wait",
+            "add-port",
+            "br0",
+            "tun",
+            "--",
+            "set",
+            "interface",
+            "tun",
+            "type=vxlan",
+            "options:remote_ip=127.0.0.2",
+        )
+        eventually(
+            lambda: (
+                "Address already in use" in pair.vsctl("a", "show") + (pair.folder / "a/ovs-vswitchd.log").read_text()
+            )
+        )
     ip(pair, "a", "link add any type veth")
     eventually(lambda: ":4789" in pair.run("ss", "-4lun", host="a") and "error" not in pair.vsctl("a", "show"))
 
@@ -305,7 +372,18 @@ def test_daemon_without_ebpf_removes_the_previous_programs(pair):
     with traffic.datagrams(f"{pair.name}-g1", f"{pair.name}-m2", "10.0.0.2") as (near, far):
         assert traffic.answered(near, far, PATIENCE_S)
         kill(pair, "ovs-vswitchd")
-        pair.vsctl("a", "--no-wait", "set", "open_vswitch", ".", "other_config:fast-path=false", "--", "set-fail-mode", "br0", "secure")
+        pair.vsctl(
+            "a",
+            "--no-wait",
+            "set",
+            "open_vswitch",
+            ".",
+            "other_config:fast-path=false",
+            "--",
+            "set-fail-mode",
+            "br0",
+            "secure",
+        )
         pair.start_switch("a")
         near.send(b"forbidden")
         with pytest.raises(TimeoutError):
@@ -325,7 +403,9 @@ def test_second_daemon_that_gets_the_database_lock_takes_over_ports_and_ebpf_pro
         pair.daemon("a", "ovs_vswitchd", "second", f"unix:{folder}/db.sock")
     finally:
         os.kill(first, signal.SIGCONT)
-    eventually(lambda: "eBPF (" in pair.program("ovs_appctl", "-t", f"{folder}/second.ctl", "dpif/show-provider", host="a"))
+    eventually(
+        lambda: "eBPF (" in pair.program("ovs_appctl", "-t", f"{folder}/second.ctl", "dpif/show-provider", host="a")
+    )
     send_bulk(pair, "g1", "m2", "10.0.0.2")
     assert to_daemon(pair, "a") < FEW
     assert "NORMAL" in pair.program("ovs_ofctl", "dump-flows", "br0", host="a")
@@ -347,7 +427,9 @@ def test_daemon_without_bpf_permission_logs_it_and_still_forwards(pair):
 def test_arm64_gets_ebpf_only_on_request(pair):
     stop_switch(pair, "a", "--cleanup")
     start_with(
-        pair, "import types, pyovn.vswitch.host.choice as choice; choice.platform = types.SimpleNamespace(machine=lambda: 'aarch64')"
+        pair,
+        "import types, pyovn.vswitch.host.choice as choice; "
+        "choice.platform = types.SimpleNamespace(machine=lambda: 'aarch64')",
     )
     eventually(lambda: re.match(r"Python \(.*untested on Arm64", ask(pair, "dpif/show-provider")))
     pair.vsctl("a", "set", "open_vswitch", ".", "other_config:datapath-provider=ebpf")
@@ -356,6 +438,8 @@ def test_arm64_gets_ebpf_only_on_request(pair):
 
 def test_a_real_time_kernel_gets_the_python_datapath(pair):
     stop_switch(pair, "a", "--cleanup")
-    start_with(pair, "import platform; platform.version, platform.release = lambda: '#1 SMP PREEMPT_RT', lambda: '6.18.0'")
+    start_with(
+        pair, "import platform; platform.version, platform.release = lambda: '#1 SMP PREEMPT_RT', lambda: '6.18.0'"
+    )
     eventually(lambda: re.match(r"Python \(.*real-time kernel", ask(pair, "dpif/show-provider")))
     assert "ovs-uplink" not in pair.run("ip", "-brief", "link", host="a")

@@ -1,4 +1,6 @@
-"""A whole network starts, forwards and stops in a user namespace, and on Python builds that lack some functions of `os`."""
+"""A whole network starts, forwards and stops in a user namespace, and on Python builds that lack some functions of
+`os`.
+"""
 
 import os
 import select
@@ -33,7 +35,7 @@ ovs-vsctl show
 ovn-ctl stop_controller; ovs-ctl stop; ovn-ctl stop_northd
 test -z "$(find /run -name '*.pid')"
 ! grep -E 'Traceback|[|](ERR|EMER)[|]' /run/*/LOG/*.log
-"""
+"""  # noqa: E501
 
 PORTABLE_PYTHON = """
 import os, socket
@@ -46,7 +48,9 @@ vars(socket).pop("TCP_NOTSENT_LOWAT", None)
 def run_network(*namespaces, programs=Path(sys.executable).parent, **variables):
     private = ["unshare", *namespaces, "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     env = {"PATH": f"{programs}:{SYSTEM_PATH}", "PINGS": str(Path(__file__).with_name("pings.sh")), **variables}
-    done = subprocess.run([*private, "sh", "-ec", NETWORK], env=env, capture_output=True, text=True, timeout=5 * PATIENCE_S, check=False)
+    done = subprocess.run(
+        [*private, "sh", "-ec", NETWORK], env=env, capture_output=True, text=True, timeout=5 * PATIENCE_S, check=False
+    )
     assert done.returncode == 0 and "error:" not in done.stdout, done.stdout + done.stderr
 
 
@@ -64,8 +68,8 @@ def test_network_runs_without_the_names_that_portable_builds_of_python_lack(tmp_
 
 
 def test_process_exit_is_detected_without_pidfd_open(monkeypatch):
-    """The launchers of ovn-ctl and ovs-ctl ignore PYTHONPATH, so the previous test does not cover their fallback for a missing
-    `os.pidfd_open`.
+    """The launchers of ovn-ctl and ovs-ctl ignore PYTHONPATH, so the previous test does not cover their fallback for a
+    missing `os.pidfd_open`.
     """
     monkeypatch.delattr(os, "pidfd_open", raising=False)
     with subprocess.Popen(["cat"], stdin=subprocess.PIPE) as child, open(pidfd_open(child.pid)) as process:

@@ -1,6 +1,8 @@
-"""No value that a schema allows ends a real daemon, or makes it log an exception. Afterwards the daemons apply changes again.
+"""No value that a schema allows ends a real daemon, or makes it log an exception. Afterwards the daemons apply changes
+again.
 
-Each column and each declared setting gets its limits and a few random values in turn. `PYOVN_SEEDS=10` draws more of them.
+Each column and each declared setting gets its limits and a few random values in turn. `PYOVN_SEEDS=10` draws more of
+them.
 """
 
 import os
@@ -24,7 +26,9 @@ TEXTS = [word for word in WORDS if len(word) <= 5000]
 ROWS = 12
 """The most rows of a table that change together."""
 GLANCE_S = 0.5
-"""How long a value stays if the daemons do not report it as applied. Some values, such as a wrong `ovn-remote`, rightly prevent that."""
+"""How long a value stays if the daemons do not report it as applied. Some values, such as a wrong `ovn-remote`, rightly
+prevent that.
+"""
 
 
 def numbers(low, high, random):
@@ -37,7 +41,11 @@ def atoms(base, random):
     if base.enum:
         return [random.choice(base.enum)]
     if base.kind == "integer":
-        return numbers(INTEGER_RANGE[0] if base.low is None else base.low, INTEGER_RANGE[1] if base.high is None else base.high, random)
+        return numbers(
+            INTEGER_RANGE[0] if base.low is None else base.low,
+            INTEGER_RANGE[1] if base.high is None else base.high,
+            random,
+        )
     if base.kind == "string":
         return [text[: base.high] for text in ("", *random.sample(TEXTS, 2)) if len(text) >= (base.low or 0)]
     return [False, True] if base.kind == "boolean" else []
@@ -51,7 +59,9 @@ def values(type_, random):
         return atoms(type_.key, random) + [["set", []]] * (type_.min == 0)
     key = random.choice(atoms(type_.key, random))
     extremes = atoms(type_.value, random)
-    return [["map", [[key, value]]] for value in (extremes[-1:] if type_.value.kind == "string" else extremes)] + [["map", []]]
+    return [["map", [[key, value]]] for value in (extremes[-1:] if type_.value.kind == "string" else extremes)] + [
+        ["map", []]
+    ]
 
 
 def texts(setting, random):
@@ -107,10 +117,13 @@ def try_values(host, database, table, change, random):
 
 @pytest.mark.parametrize("seed", SEEDS)
 @pytest.mark.parametrize(
-    ("database", "pauses_northd"), [(SWITCH, False), (NB, False), (SB, False), (SB, True), (IC_NB, False), (IC_SB, False), (VTEP, False)]
+    ("database", "pauses_northd"),
+    [(SWITCH, False), (NB, False), (SB, False), (SB, True), (IC_NB, False), (IC_SB, False), (VTEP, False)],
 )
 def test_daemons_survive_extreme_values(own_namespace, tmp_path_factory, database, pauses_northd, seed):
-    """ovn-northd overwrites most southbound values at once, so ovn-controller is sure to see them only while that is paused."""
+    """ovn-northd overwrites most southbound values at once, so ovn-controller is sure to see them only while that is
+    paused.
+    """
     random = Random(seed)
     faults = []
     with closing(Host(tmp_path_factory.mktemp("host"))) as host:

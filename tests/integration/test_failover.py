@@ -1,5 +1,5 @@
-"""Gateway failover when one of two gateway chassis is cut off. A third host sends traffic through them, and runs pyovn's or upstream's
-ovs-vswitchd.
+"""Gateway failover when one of two gateway chassis is cut off. A third host sends traffic through them, and runs
+pyovn's or upstream's ovs-vswitchd.
 
 `tests/lab/test_faults.py` tests in simulated time how soon the second gateway takes over.
 """

@@ -19,9 +19,16 @@ pytestmark = [pytest.mark.integration, pytest.mark.long]
 def play(directory, scenario, **settings):
     need()
     write(directory / "schemas")
-    environment = {"PATH": f"{OURS}:{SYSTEM_PATH}", "HOME": str(directory), "SCHEMAS": str(directory / "schemas"), **settings}
+    environment = {
+        "PATH": f"{OURS}:{SYSTEM_PATH}",
+        "HOME": str(directory),
+        "SCHEMAS": str(directory / "schemas"),
+        **settings,
+    }
     command = ["sh", HERE / "gateway_upgrade.sh", f"pyovn{os.getpid()}", directory / "run", scenario]
-    done = subprocess.run(command, env=environment, text=True, timeout=LIMIT_S, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    done = subprocess.run(
+        command, env=environment, text=True, timeout=LIMIT_S, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+    )
     assert done.returncode == 0, done.stdout + logs(directory)
     printed = done.stdout.partition(f"== {scenario}\n")[2]
     print(printed)
@@ -43,7 +50,9 @@ def test_no_probe_is_lost_with_upstream_on_the_other_hosts(tmp_path):
     assert lost_without_a_controller(play(tmp_path, "commands", OTHERS=str(mixed(tmp_path, ())))) == [0, 0]
 
 
-@pytest.mark.skipif("PYOVN_EARLIER" not in os.environ, reason="needs PYOVN_EARLIER, the directory of an earlier release's programs")
+@pytest.mark.skipif(
+    "PYOVN_EARLIER" not in os.environ, reason="needs PYOVN_EARLIER, the directory of an earlier release's programs"
+)
 @pytest.mark.parametrize("way", ["commands", "units"])
 def test_no_probe_is_lost_in_an_upgrade_from_an_earlier_release(tmp_path, way):
     assert lost_without_a_controller(play(tmp_path, way, EARLIER=os.environ["PYOVN_EARLIER"])) == [0, 0]

@@ -89,7 +89,10 @@ def test_guide_works_on_the_module_with_open_vswitch_as_peer(hosts):
     assert in_vm(hosts, FIRST, "vm1", CLIENT).strip() == "intact"
 
     run(
-        hosts, SECOND, f"ovs-ctl --no-ovsdb-server stop; {needs.OPEN_VSWITCH} --pidfile --detach -vconsole:off; ip -n vm3 route flush cache"
+        hosts,
+        SECOND,
+        f"ovs-ctl --no-ovsdb-server stop; {needs.OPEN_VSWITCH} --pidfile --detach -vconsole:off; "
+        "ip -n vm3 route flush cache",
     )
     assert "pyovn" not in run(hosts, SECOND, "ovs-appctl version")
     run(hosts, FIRST, "ip -n vm1 route flush cache; ovn-nbctl --wait=hv sync")

@@ -41,12 +41,17 @@ def test_guides_for_provider_network_firewall_tls_and_host_replacement_work_in_s
 
         chassis = run(hosts, "host1", CHASSIS)
         follow(hosts, blocks(TLS, "Invite a host", "Close the unencrypted port", "Renew certificates"))
-        assert run(hosts, "host1", "ovn-nbctl --wait=hv sync; ovn-sbctl --bare --columns=target list Connection") == "pssl:6652:192.0.2.1\n"
+        assert (
+            run(hosts, "host1", "ovn-nbctl --wait=hv sync; ovn-sbctl --bare --columns=target list Connection")
+            == "pssl:6652:192.0.2.1\n"
+        )
         assert run(hosts, "host1", CHASSIS) == chassis
         run(hosts, "outside", FLOATING_IP)
 
         follow(hosts, blocks(REPLACE, "Remove the host"))
-        eventually(lambda: "no connection to the southbound database" in run(hosts, "host2", "ovn-ctl status_controller"))
+        eventually(
+            lambda: "no connection to the southbound database" in run(hosts, "host2", "ovn-ctl status_controller")
+        )
         follow(hosts, blocks(REPLACE, "Stop the old machine", "Join the new host"))
         assert hostnames(hosts) == ["host1", "host3"]
         run(hosts, "outside", FLOATING_IP)
@@ -56,7 +61,12 @@ def test_dhcp_guide_continues_the_tutorial_in_one_shell():
     needs.need("dhclient", "dig")
     with machines("host1", "host2") as hosts:
         # The guide writes to /etc, which the machines share with the real one.
-        run(hosts, "host1", "mkdir /run/upper /run/work; mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work etc /etc")
+        run(
+            hosts,
+            "host1",
+            "mkdir /run/upper /run/work; "
+            "mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work etc /etc",
+        )
         follow_tutorial(hosts)
         printed = run(hosts, "host1", "".join(blocks("docs/guides/dhcp-dns.md")))
         assert "10.0.0.100" in printed and printed.split()[-1] == "10.0.0.3"

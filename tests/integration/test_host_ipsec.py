@@ -1,4 +1,7 @@
-"""Tunnels obey the IPsec policies of their hosts. The tests install no keys, so a policy that requires ESP blocks all matching traffic."""
+"""Tunnels obey the IPsec policies of their hosts.
+
+The tests install no keys, so a policy that requires ESP blocks all matching traffic.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +9,17 @@ import pytest
 
 from tests.integration import traffic
 from tests.integration.test_system_ports import veths as veths
-from tests.integration.two_switches import UNDERLAYS, appctl, connect, exchange, into_kernel, ip, need_fast_path, passes, stop_switch
+from tests.integration.two_switches import (
+    UNDERLAYS,
+    appctl,
+    connect,
+    exchange,
+    into_kernel,
+    ip,
+    need_fast_path,
+    passes,
+    stop_switch,
+)
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
@@ -26,7 +39,9 @@ def ends(veths, version, kind):
 
 
 def xfrm(veths, host, *lines):
-    """Change IPsec policies, and wait for two iterations of ovs-vswitchd's event loop, so that it has noticed the change."""
+    """Change IPsec policies, and wait for two iterations of ovs-vswitchd's event loop, so that it has noticed the
+    change.
+    """
     ip(veths, host, *(f"xfrm policy {line}" for line in lines))
     for _ in range(2):
         appctl(veths, host, "version")
@@ -70,7 +85,9 @@ def test_ipsec_policies_for_other_traffic_do_not_take_tunnels_off_the_fast_path(
 @pytest.mark.parametrize("kind", ["geneve"])
 @pytest.mark.parametrize(("host", "version", "is_stopped"), [("a", 6, True), ("b", 4, False)])
 def test_ipsec_policy_also_blocks_the_megaflows_left_by_a_previous_daemon(veths, ends, host, is_stopped):
-    """The bridge has no flows after the restart, so the previous daemon's megaflows would otherwise stay for a while."""
+    """The bridge has no flows after the restart, so the previous daemon's megaflows would otherwise stay
+    for a while.
+    """
     policy = "add src {} dst {} dir {} tmpl proto esp".format(*ends, DIRECTIONS[host])
     with exchange(veths, "g1", "g2", "10.0.0.2") as (near, far):
         stop_switch(veths, host)

@@ -24,12 +24,15 @@ PROTOCOLS = {"ARP", "IPv4", "IPv6"}
 
 
 def machine(veths: Veths, kind: str) -> object:
-    """Create the device `nic` as a veth or, to imitate a physical NIC, as a TAP device. Returns its other end, for sending and
-    receiving frames.
+    """Create the device `nic` as a veth or, to imitate a physical NIC, as a TAP device.
+
+    Returns its other end, for sending and receiving frames.
     """
     if kind == "veth":
         veths.namespace("g")
-        veths.run("ip", "link", "add", "nic", "type", "veth", "peer", "name", "eth0", "netns", f"{veths.name}-g", host="a")
+        veths.run(
+            "ip", "link", "add", "nic", "type", "veth", "peer", "name", "eth0", "netns", f"{veths.name}-g", host="a"
+        )
         veths.run("ip", "link", "set", "eth0", "up", host="g")
         with inside(f"{veths.name}-g"):
             end = open_packet("eth0")
@@ -50,7 +53,13 @@ def answered(end, mac: int) -> set[str]:
     ends = [socket.inet_pton(socket.AF_INET6, text) for text in ("2001:db8::1", "2001:db8::9")]
     sums = pseudo_header(*(int.from_bytes(each, "big") for each in ends), 58, len(echo))
     echo[2:4] = checksum(bytes(echo), sums).to_bytes(2, "big")
-    question = struct.pack(">HHBBH", 1, 0x0800, 6, 4, 1) + GUEST.to_bytes(6, "big") + address("10.0.0.1") + bytes(6) + address("192.0.2.9")
+    question = (
+        struct.pack(">HHBBH", 1, 0x0800, 6, 4, 1)
+        + GUEST.to_bytes(6, "big")
+        + address("10.0.0.1")
+        + bytes(6)
+        + address("192.0.2.9")
+    )
     end.read()
     end.write(ethernet(GUEST, mac, 0x0806, question))
     end.write(ethernet(GUEST, mac, 0x0800, icmp("10.0.0.1", "192.0.2.9", 8)[14:]))
@@ -61,7 +70,11 @@ def answered(end, mac: int) -> set[str]:
     while time.monotonic() < until and replied != PROTOCOLS:
         time.sleep(0.02)
         frames = [frame for frame in end.read() if isinstance(frame, bytes)]
-        replied |= {kinds.get(int.from_bytes(frame[12:14], "big"), "") for frame in frames if frame[:6] == GUEST.to_bytes(6, "big")}
+        replied |= {
+            kinds.get(int.from_bytes(frame[12:14], "big"), "")
+            for frame in frames
+            if frame[:6] == GUEST.to_bytes(6, "big")
+        }
     return replied
 
 
@@ -75,7 +88,8 @@ def test_host_stack_receives_no_frames_from_a_device_while_it_is_a_switch_port(v
         eventually(lambda: answered(end, mac) == PROTOCOLS)
         veths.vsctl("a", "add-port", "br0", "nic")
         assert answered(end, mac) == set()
-        # The host's stack must still get no frames after its nftables rules are flushed, and while ovs-vswitchd restarts.
+        # The host's stack must still get no frames after its nftables rules are flushed, and while ovs-vswitchd
+        # restarts.
         veths.run("nft", "flush", "ruleset", host="a", check=False)
         assert answered(end, mac) == set()
         stop_switch(veths, "a")

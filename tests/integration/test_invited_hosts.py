@@ -29,7 +29,12 @@ def test_invited_hosts_bind_their_ports(hosts):
     for number, host in enumerate((FIRST, SECOND), 1):
         token = run(hosts, FIRST, f"ovn-ctl invite compute{number} 2>/dev/null").strip()
         run(hosts, host, f"echo {token} | ovn-ctl join - {VM.format(number)}")
-        run(hosts, FIRST, f"ovn-nbctl lsp-add net0 vm{number} -- lsp-set-addresses vm{number} '02:00:00:00:00:0{number} 10.0.0.{number}'")
+        run(
+            hosts,
+            FIRST,
+            f"ovn-nbctl lsp-add net0 vm{number} -- lsp-set-addresses vm{number} '02:00:00:00:00:0{number} "
+            f"10.0.0.{number}'",
+        )
         run(hosts, FIRST, f"ovn-nbctl wait-until Logical_Switch_Port vm{number} up=true")
     run(hosts, FIRST, f"ovn-nbctl --wait=hv sync; ip netns exec vm1 ping -c 1 -w {PATIENCE_S} 10.0.0.2")
     assert sorted(run(hosts, FIRST, "ovn-sbctl --bare --columns=name list Chassis").split()) == ["compute1", "compute2"]
@@ -54,7 +59,9 @@ def remotes(method, port):
 def options(member):
     each = [f"cluster-local-addr={MEMBERS[member]}", "create-insecure-remote=yes"]
     each += [] if member == "central1" else ["cluster-remote-addr=192.0.2.1"]
-    return f"--cluster-server={OVSDB_SERVER} " + " ".join(f"--db-{database}-{option}" for database in ("nb", "sb") for option in each)
+    return f"--cluster-server={OVSDB_SERVER} " + " ".join(
+        f"--db-{database}-{option}" for database in ("nb", "sb") for option in each
+    )
 
 
 def copy(cluster, member, files):
@@ -67,7 +74,9 @@ def copy(cluster, member, files):
 
 @pytest.fixture
 def cluster():
-    """Three central nodes as docs/guides/clusters.md starts them, with ovn-northd on the last, and a machine with nothing running."""
+    """Three central nodes as docs/guides/clusters.md starts them, with ovn-northd on the last, and a machine with
+    nothing running.
+    """
     need("unshare", "nsenter", OVSDB_SERVER)
     with closing(RealNetwork(uses_own=True)) as network:
         machines = MEMBERS | {FIRST: "192.0.2.4"}
@@ -91,12 +100,19 @@ def test_host_invited_by_one_cluster_member_can_use_all_members(cluster):
         copy(cluster, name, COPIED)
         run(cluster, name, f"ovn-ctl restart_sb_ovsdb {options(name)}")
     run(cluster, FIRST, f"ovn-ctl join {token} {VM.format(1)}")
-    files = "-p $OVN_SYSCONFDIR/ovn/host-privkey.pem -c $OVN_SYSCONFDIR/ovn/host-cert.pem -C $OVN_SYSCONFDIR/ovn/central-cacert.pem"
+    files = (
+        "-p $OVN_SYSCONFDIR/ovn/host-privkey.pem -c $OVN_SYSCONFDIR/ovn/host-cert.pem -C "
+        "$OVN_SYSCONFDIR/ovn/central-cacert.pem"
+    )
     for remote in remotes("ssl", 6652).split(","):
         write = f"! ovn-sbctl --no-leader-only --db={remote} {files} set SB_Global . nb_cfg=7 2>&1"
         eventually(lambda write=write: "permission error" in run(cluster, FIRST, write))
     run(cluster, "central2", "ovn-ctl stop_ovsdb")
-    run(cluster, "central3", f"{nbctl} ls-add net0 -- lsp-add net0 vm1; {nbctl} wait-until Logical_Switch_Port vm1 up=true")
+    run(
+        cluster,
+        "central3",
+        f"{nbctl} ls-add net0 -- lsp-add net0 vm1; {nbctl} wait-until Logical_Switch_Port vm1 up=true",
+    )
 
 
 def test_invitation_for_a_cluster_warns_if_only_one_member_can_use_the_listener(cluster):
@@ -127,17 +143,32 @@ def test_host_joins_a_cluster_that_has_only_ipv6_addresses(hosts, existing, port
     need(OVSDB_SERVER)
     for number, host in enumerate((FIRST, SECOND), 1):
         device = "$(ip -o address show to 192.0.2.0/24 | cut -d' ' -f2)"
-        run(hosts, host, f"nic={device}; ip address flush dev $nic; ip address add 2001:db8::{number}/64 dev $nic nodad")
+        run(
+            hosts, host, f"nic={device}; ip address flush dev $nic; ip address add 2001:db8::{number}/64 dev $nic nodad"
+        )
     addresses = "--db-nb-cluster-local-addr=2001:db8::1 --db-sb-cluster-local-addr=2001:db8::1"
     run(hosts, FIRST, f"ovn-ctl start_northd --cluster-server={OVSDB_SERVER} {addresses}")
     if existing:
-        run(hosts, FIRST, "ovn-ctl invite compute2 2>&1; ovn-sbctl del-connection; until ! ss -ltn | grep -q :6642; do sleep 0.1; done")
-        run(hosts, FIRST, f"ovn-sbctl set-connection role=ovn-controller {existing}; until ss -ltn | grep -q :6642; do sleep 0.1; done")
+        run(
+            hosts,
+            FIRST,
+            "ovn-ctl invite compute2 2>&1; ovn-sbctl del-connection; until ! ss -ltn | grep -q :6642; "
+            "do sleep 0.1; done",
+        )
+        run(
+            hosts,
+            FIRST,
+            f"ovn-sbctl set-connection role=ovn-controller {existing}; until ss -ltn | grep -q :6642; "
+            "do sleep 0.1; done",
+        )
     token = run(hosts, FIRST, "ovn-ctl invite compute1 2>/dev/null").strip()
     assert f"pssl:{port}:[::]" in run(hosts, FIRST, "ovn-sbctl get-connection")
     run(hosts, SECOND, f"ovn-ctl join {token}")
     assert "is not a remote" in run(hosts, SECOND, f"! ovn-ctl join ssl:2001:db8::1:{port} 2>&1")
-    assert run(hosts, SECOND, "ovs-vsctl get open_vswitch . external_ids:ovn-remote").strip() == f'"ssl:[2001:db8::1]:{port}"'
+    assert (
+        run(hosts, SECOND, "ovs-vsctl get open_vswitch . external_ids:ovn-remote").strip()
+        == f'"ssl:[2001:db8::1]:{port}"'
+    )
 
 
 def test_doctor_and_metrics_report_a_cluster_without_a_majority(cluster):
@@ -163,6 +194,8 @@ def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
     for name in ("central1", "central3"):
         copy(cluster, name, (*COPIED, "northd-privkey.pem", "northd-cert.pem", "pki/controllerca/cacert.pem"))
     for name in MEMBERS:
-        run(cluster, name, f"ovn-ctl restart_ovsdb {options(name).replace('insecure-remote=yes', 'insecure-remote=no')}")
+        run(
+            cluster, name, f"ovn-ctl restart_ovsdb {options(name).replace('insecure-remote=yes', 'insecure-remote=no')}"
+        )
     run(cluster, "central3", f"ovn-ctl start_northd --ovn-manage-ovsdb=no {added}")
     run(cluster, "central3", f"ovn-nbctl --no-leader-only --timeout={PATIENCE_S} --wait=sb sync")

@@ -30,7 +30,11 @@ def test_ovn_ctl_join_fails_until_the_host_is_a_reachable_chassis(hosts):
     assert taken in run(hosts, SECOND, "ovn-ctl status_controller")
     assert taken in run(hosts, SECOND, "ovn-nbctl --db=tcp:192.0.2.1:6641 problems")
     run(hosts, FIRST, "ovn-sbctl chassis-del old")
-    run(hosts, SECOND, "until ovn-appctl -t ovn-controller chassis-status | grep -qx ready; do sleep 0.1; done; ovn-ctl join")
+    run(
+        hosts,
+        SECOND,
+        "until ovn-appctl -t ovn-controller chassis-status | grep -qx ready; do sleep 0.1; done; ovn-ctl join",
+    )
 
     assert "which is the loopback address 127.0.0.1" in run(hosts, FIRST, "ovn-nbctl problems")
     assert "cannot reach the tunnel endpoint 127.0.0.1" in refusal(hosts, FIRST, "")
@@ -40,7 +44,9 @@ def test_ovn_ctl_join_fails_until_the_host_is_a_reachable_chassis(hosts):
 
     assert "192.0.2.77 is not one of its addresses" in refusal(hosts, SECOND, "--encap-ip=192.0.2.77")
     assert "of the same IP version as fd00::2" in refusal(hosts, SECOND, "--encap-ip=fd00::2")
-    assert "no other chassis uses the tunnel type vxlan" in refusal(hosts, SECOND, "--encap-ip=192.0.2.2 --encap-type=vxlan")
+    assert "no other chassis uses the tunnel type vxlan" in refusal(
+        hosts, SECOND, "--encap-ip=192.0.2.2 --encap-type=vxlan"
+    )
     run(hosts, SECOND, "ovn-ctl join --encap-type=geneve,vxlan")
 
 
@@ -49,7 +55,11 @@ def test_join_with_a_new_remote_keeps_the_encap_ip_while_the_host_still_has_that
         run(hosts, SECOND, f"ovn-ctl join {words} --timeout=0")
         return run(hosts, SECOND, "ovs-vsctl get Open_vSwitch . external_ids:ovn-encap-ip").strip('"\n')
 
-    run(hosts, SECOND, "ip link add tunnels type veth; ip address add 203.0.113.2/24 dev tunnels; ip link set tunnels up")
+    run(
+        hosts,
+        SECOND,
+        "ip link add tunnels type veth; ip address add 203.0.113.2/24 dev tunnels; ip link set tunnels up",
+    )
     assert endpoint_after(f"{REMOTE} --encap-ip=203.0.113.2") == "203.0.113.2"
     assert endpoint_after("tcp:192.0.2.1:16642") == "203.0.113.2"
     run(hosts, SECOND, "ip link delete tunnels")
@@ -58,7 +68,8 @@ def test_join_with_a_new_remote_keeps_the_encap_ip_while_the_host_still_has_that
 
 
 @pytest.mark.parametrize(
-    "word", ["192.0.2.1:6642", "ptcp:6642", "--encap-ip=eth0", "--encap-ip=0.0.0.0", "--encap-type=gre", "--timeout=soon"]
+    "word",
+    ["192.0.2.1:6642", "ptcp:6642", "--encap-ip=eth0", "--encap-ip=0.0.0.0", "--encap-type=gre", "--timeout=soon"],
 )
 def test_join_with_a_bad_argument_starts_no_daemon(tmp_path, word):
     done = Place(tmp_path).run("ovn-ctl", "join", word)

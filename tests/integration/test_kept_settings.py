@@ -1,4 +1,7 @@
-"""No start, restart or `join` changes what the operator has set. The whole database is compared, also with upstream's ovs-ctl."""
+"""No start, restart or `join` changes what the operator has set.
+
+The whole database is compared, also with upstream's ovs-ctl.
+"""
 
 import json
 import os
@@ -15,9 +18,12 @@ UPSTREAM = Path(os.environ.get("PYOVN_REFERENCE") or DEBIAN)
 SCHEMA = UPSTREAM / "share/openvswitch/vswitch.ovsschema"
 ONLY_THE_DATABASE = ("--no-ovs-vswitchd", "--no-monitor", "--ovsdb-server-priority=0", "--no-full-hostname")
 HOST_SETTINGS = {
-    "external_ids:hostname": "c3.cloud.test", "external_ids:ovn-encap-ip": "127.0.0.1", "external_ids:ovn-encap-type": "vxlan",
-    "external_ids:ovn-bridge-mappings": "physnet1:br-ex", "other_config:max-idle": "20000",
-}  # fmt: skip
+    "external_ids:hostname": "c3.cloud.test",
+    "external_ids:ovn-encap-ip": "127.0.0.1",
+    "external_ids:ovn-encap-type": "vxlan",
+    "external_ids:ovn-bridge-mappings": "physnet1:br-ex",
+    "other_config:max-idle": "20000",
+}
 BRIDGE = """
 -- add-br br-ex -- set bridge br-ex fail_mode=standalone other_config:hwaddr=02:00:00:00:00:01
 -- add-port br-ex vm1 tag=7 other_config:transient=true -- set interface vm1 external_ids:iface-id=vm1 mtu_request=1400
@@ -35,7 +41,9 @@ class Host(Machine):
     def cells(self):
         """Every value of the database, by table, row and column."""
         cells = {}
-        for table in map(json.loads, self.must("ovsdb-client", "--format=json", "dump", f"unix:{self.folder}/db.sock").splitlines()):
+        for table in map(
+            json.loads, self.must("ovsdb-client", "--format=json", "dump", f"unix:{self.folder}/db.sock").splitlines()
+        ):
             for values in table["data"]:
                 row = dict(zip(table["headings"], values, strict=True))
                 cells |= {(table["caption"], row["_uuid"][1], column): value for column, value in row.items()}
@@ -45,11 +53,16 @@ class Host(Machine):
 class UpstreamHost(Host):
     @property
     def env(self):
-        folders = {"OVS_BINDIR": f"{UPSTREAM}/bin", "OVS_SBINDIR": f"{UPSTREAM}/sbin", "OVS_PKGDATADIR": str(SCHEMA.parent)}
+        folders = {
+            "OVS_BINDIR": f"{UPSTREAM}/bin",
+            "OVS_SBINDIR": f"{UPSTREAM}/sbin",
+            "OVS_PKGDATADIR": str(SCHEMA.parent),
+        }
         return super().env | folders | {"PATH": f"{UPSTREAM}/sbin:{UPSTREAM}/bin:{SYSTEM_PATH}"}
 
     def ovs_ctl(self, *words):
-        # The script would record the hostname in the background, so do that in a second step. Debian 12's script would overwrite it.
+        # The script would record the hostname in the background, so do that in a second step. Debian 12's script would
+        # overwrite it.
         script = [str(SCHEMA.parent / "scripts/ovs-ctl"), *ONLY_THE_DATABASE]
         done = self.program([*script, "--no-record-hostname", *words])
         assert done.returncode == 0, done.stdout + done.stderr
@@ -71,7 +84,9 @@ def changes(before, after):
 
 
 @pytest.mark.skipif(not SCHEMA.exists(), reason="needs Open vSwitch's own ovs-ctl")
-@pytest.mark.parametrize("options", [["--system-id=random"], ["--system-id=h2", "--external-id=hostname=h2", "--delete-transient-ports"]])
+@pytest.mark.parametrize(
+    "options", [["--system-id=random"], ["--system-id=h2", "--external-id=hostname=h2", "--delete-transient-ports"]]
+)
 def test_start_changes_the_same_values_as_upstreams_script(host, options):
     upstream = UpstreamHost(host.folder)
     database = host.folder / "conf.db"

@@ -1,4 +1,6 @@
-"""BFD and LACP on real devices survive a stall of ovs-vswitchd, but do not hide a switch that is stopped, dead or stalled for good."""
+"""BFD and LACP on real devices survive a stall of ovs-vswitchd, but do not hide a switch that is stopped, dead or
+stalled for good.
+"""
 
 from __future__ import annotations
 
@@ -56,7 +58,16 @@ def pair(veths, request):
     for number, host in enumerate("ab", 1):
         ip(veths, host, f"addr add 192.0.2.{number}/24 dev underlay")
         commands = ["--may-exist", "add-br", "br0", "--", "set-fail-mode", "br0", "secure"]
-        commands += ["--", "add-bond", "br0", "bond", "member1", "member2", "lacp=active", "other_config:lacp-time=fast"]
+        commands += [
+            "--",
+            "add-bond",
+            "br0",
+            "bond",
+            "member1",
+            "member2",
+            "lacp=active",
+            "other_config:lacp-time=fast",
+        ]
         for name in SESSIONS:
             tunnel = () if name == "wire" else (f"type={name}", f"options:remote_ip=192.0.2.{3 - number}")
             commands += ["--", "add-port", "br0", name, "--", "set", "interface", name, *tunnel, *BFD]
@@ -88,12 +99,18 @@ def is_gone(pid):
 
 def working(veths, host):
     """The numbers of a host's BFD sessions that are up at both ends, and of its LACP members that may carry traffic."""
-    return appctl(veths, host, "bfd/show").count("Remote Session State: up"), appctl(veths, host, "lacp/show").count("may_enable: true")
+    return appctl(veths, host, "bfd/show").count("Remote Session State: up"), appctl(veths, host, "lacp/show").count(
+        "may_enable: true"
+    )
 
 
 def wait_until_up(veths):
     eventually(lambda: working(veths, "a") == working(veths, "b") == (len(SESSIONS), 2))
-    eventually(lambda: all(len(re.findall(r"[ {]state=up", veths.vsctl(host, "list", "interface"))) == len(SESSIONS) for host in "ab"))
+    eventually(
+        lambda: all(
+            len(re.findall(r"[ {]state=up", veths.vsctl(host, "list", "interface"))) == len(SESSIONS) for host in "ab"
+        )
+    )
 
 
 def logged_changes(veths):
@@ -192,7 +209,10 @@ def test_many_sessions_survive_a_stall_without_their_megaflows(veths):
 
 
 def test_working_tunnel_needs_no_arp_probes(pair):
-    """If the tunnel's address were on a bridge, the probes would wait for a stalled switch. Here the peer just ignores them."""
+    """If the tunnel's address were on a bridge, the probes would wait for a stalled switch.
+
+    Here the peer just ignores them.
+    """
     before = history(pair)
     ip(pair, "b", "neighbor change 192.0.2.1 dev underlay nud permanent")
     pair.run("sysctl", "-w", "net.ipv4.conf.underlay.arp_ignore=8", host="b")
@@ -257,7 +277,14 @@ def test_sessions_survive_the_death_of_the_link_process_and_end_with_their_peer(
 
 def test_link_process_follows_the_configuration(pair):
     def packets(direction):
-        return sum(map(int, re.findall(rf"{direction} pkts=(\d+)", pair.program("ovs_ofctl", "dump-ports", "br0", "vxlan", host="a"))))
+        return sum(
+            map(
+                int,
+                re.findall(
+                    rf"{direction} pkts=(\d+)", pair.program("ovs_ofctl", "dump-ports", "br0", "vxlan", host="a")
+                ),
+            )
+        )
 
     received = packets("rx")
     sent = packets("tx")

@@ -1,4 +1,6 @@
-"""`dpctl/show` counts every packet that arrives at a port or tunnel: either as received, or as lost on its way to the daemon."""
+"""`dpctl/show` counts every packet that arrives at a port or tunnel: either as received, or as lost on its way to the
+daemon.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +40,10 @@ def stalled(veths):
 def counted(veths):
     """The lost, received and dropped packet counts of `dpctl/show -s`."""
     shown = appctl(veths, "a", "dpctl/show", "-s")
-    return [sum(map(int, re.findall(pattern, shown))) for pattern in (r"lost:(\d+)", r"RX packets:(\d+)", r"RX .* dropped:(\d+)")]
+    return [
+        sum(map(int, re.findall(pattern, shown)))
+        for pattern in (r"lost:(\d+)", r"RX packets:(\d+)", r"RX .* dropped:(\d+)")
+    ]
 
 
 @pytest.mark.parametrize(

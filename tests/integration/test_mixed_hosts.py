@@ -20,8 +20,14 @@ NETWORK = (
     "for name in central hv1; do ip netns exec $ID-$name ethtool -K eth0 tx off >/dev/null; done",
     f"VSWITCHD={OPEN_VSWITCH} DATAPATH=netdev; host hv2 192.168.209.112",
     'nb() { on central ovn-nbctl "$@"; }',
-    "nb ls-add ls -- acl-add ls to-lport 1001 'ip4.src == 10.0.0.0/24' allow-related -- acl-add ls to-lport 1000 ip drop",
-    'port() { nb lsp-add ls $1 -- lsp-set-addresses $1 "$2 $3"; vm $4 $1 $1 $2 $3 10.0.0.1; ip -n $ID-$1 link set $1 mtu 1400; }',
+    (
+        "nb ls-add ls -- acl-add ls to-lport 1001 'ip4.src == 10.0.0.0/24' allow-related "
+        "-- acl-add ls to-lport 1000 ip drop"
+    ),
+    (
+        'port() { nb lsp-add ls $1 -- lsp-set-addresses $1 "$2 $3"; vm $4 $1 $1 $2 $3 10.0.0.1; '
+        "ip -n $ID-$1 link set $1 mtu 1400; }"
+    ),
     "port vm2 02:00:00:00:00:02 10.0.0.2 hv2; port vm4 02:00:00:00:00:04 10.0.0.4 hv2",
     "VSWITCHD=ovs-vswitchd DATAPATH=",
     "port vm1 02:00:00:00:00:01 10.0.0.11 hv1; port vm3 02:00:00:00:00:03 10.0.0.3 hv1",

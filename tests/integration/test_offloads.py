@@ -1,4 +1,6 @@
-"""GSO frames and partial checksums pass between hosts on a veth, with each combination of the eBPF and Python datapaths."""
+"""GSO frames and partial checksums pass between hosts on a veth, with each combination of the eBPF and Python
+datapaths.
+"""
 
 import random
 import socket
@@ -24,7 +26,12 @@ def join(pair, underlay, kind="vxlan"):  # noqa: F811
         pair.run("ip", "link", "set", "wire", "mtu", "1600", "up", host=host)
         if underlay != "wire":
             pair.vsctl(host, "add-br", underlay, "--", "add-port", underlay, "wire")
-        pair.run("sh", "-ec", f"ip addr add 192.0.2.{number}/24 dev {underlay}; ip link set {underlay} mtu 1600 up", host=host)
+        pair.run(
+            "sh",
+            "-ec",
+            f"ip addr add 192.0.2.{number}/24 dev {underlay}; ip link set {underlay} mtu 1600 up",
+            host=host,
+        )
         tunnel(pair, host, f"192.0.2.{3 - number}", kind)
 
 
@@ -65,7 +72,10 @@ def test_gso_and_checksum_offloads_work_through_tunnels_between_hosts(pair, unde
 def test_gso_and_checksum_offloads_work_in_a_tunnel_that_the_guest_terminates(pair, kind):  # noqa: F811
     join(pair, "wire", kind)
     for own, other in ((1, 3), (3, 1)):
-        made = f"ip link add own up type vxlan id 1 remote 10.0.0.{other} dstport 4789 dev eth0 && ip addr add 10.1.0.{own}/24 dev own"
+        made = (
+            f"ip link add own up type vxlan id 1 remote 10.0.0.{other} dstport 4789 dev eth0 "
+            f"&& ip addr add 10.1.0.{own}/24 dev own"
+        )
         if pair.run("sh", "-c", f"{made} || echo missing", host=f"g{own}"):
             pytest.skip("the kernel has no VXLAN devices")
     for _ in every_mixture(pair):

@@ -1,5 +1,6 @@
-"""During a flood, the eBPF datapath reserves slow-path capacity for other guests and for BFD. It also selects load balancer backends
-without upcalls.
+"""During a flood, the eBPF datapath reserves slow-path capacity for other guests and for BFD.
+
+It also selects load balancer backends without upcalls.
 """
 
 from __future__ import annotations
@@ -34,7 +35,9 @@ def wire(hosts):  # noqa: F811
 
 
 def packets_of(hosts, match):  # noqa: F811
-    return sum(map(int, re.findall(r"n_packets=(\d+)", hosts.program("ovs_ofctl", "dump-flows", "br0", match, host="a"))))
+    return sum(
+        map(int, re.findall(r"n_packets=(\d+)", hosts.program("ovs_ofctl", "dump-flows", "br0", match, host="a")))
+    )
 
 
 def test_flood_to_one_guest_leaves_upcall_capacity_for_another_guest_and_for_bfd(hosts, wire):  # noqa: F811
@@ -50,19 +53,32 @@ def test_flood_to_one_guest_leaves_upcall_capacity_for_another_guest_and_for_bfd
             wire.write(udp("10.0.0.1", "10.0.0.3", port, 9))
             wire.write(udp("169.254.1.0", "169.254.1.1", 49152, 3784))
     eventually(lambda: packets_of(hosts, "udp,nw_dst=10.0.0.3") == 20)
-    eventually(lambda: counter(hosts, "ebpf_lost_over_budget") == 3 * BUDGET - packets_of(hosts, "udp,nw_dst=10.0.0.2") > BUDGET)
+    eventually(
+        lambda: (
+            counter(hosts, "ebpf_lost_over_budget") == 3 * BUDGET - packets_of(hosts, "udp,nw_dst=10.0.0.2") > BUDGET
+        )
+    )
     assert counter(hosts, "ebpf_upcall_protocol") > 20
 
 
 def udp6(source, target, source_port, port):
-    return ipv6(source, target, 17, build(Udp(source_port, port, b""), int(ip_address(source)), int(ip_address(target))))
+    return ipv6(
+        source, target, 17, build(Udp(source_port, port, b""), int(ip_address(source)), int(ip_address(target)))
+    )
 
 
 def test_ebpf_datapath_hashes_select_group_fields_like_the_python_datapath(hosts, wire):  # noqa: F811
-    buckets = "".join(f",bucket=bucket_id:{each},actions=ct(commit,zone=1,exec(set_field:{each}->ct_mark))" for each in range(1, 28))
-    group = f"group_id=1,type=select,selection_method=hash,fields(ip_src,ip_dst,ipv6_src,ipv6_dst,nw_proto,udp_src,udp_dst){buckets}"
+    buckets = "".join(
+        f",bucket=bucket_id:{each},actions=ct(commit,zone=1,exec(set_field:{each}->ct_mark))" for each in range(1, 28)
+    )
+    group = (
+        "group_id=1,type=select,selection_method=hash,fields(ip_src,ip_dst,ipv6_src,ipv6_dst,nw_proto,udp_src,"
+        f"udp_dst){buckets}"
+    )
     hosts.program("ovs_ofctl", "-O", "OpenFlow15", "add-group", "br0", group, host="a")
-    set_flows(hosts, "a", [f"{kind} actions=ct(zone=1,table=1)" for kind in ("udp", "udp6")] + ["table=1,ip actions=group:1"])
+    set_flows(
+        hosts, "a", [f"{kind} actions=ct(zone=1,table=1)" for kind in ("udp", "udp6")] + ["table=1,ip actions=group:1"]
+    )
     hosts.program("ovs_ofctl", "-O", "OpenFlow15", "add-flow", "br0", "table=1,ipv6 actions=group:1", host="a")
     frames = [udp(f"10.0.{number}.1", "10.0.0.2", 1000 + number, 9) for number in range(50)]
     frames += [udp6(f"fd00:{number}::1", "fd00::2", 1024 + number, 9) for number in range(50)]

@@ -1,4 +1,6 @@
-"""ovn-ctl with a real server: started twice, with an old schema, with a damaged file, a port that is taken or a silent peer."""
+"""ovn-ctl with a real server: started twice, with an old schema, with a damaged file, a port that is taken or a silent
+peer.
+"""
 
 import errno
 import json
@@ -81,12 +83,16 @@ def test_conversion_on_a_full_disk_leaves_no_copy(place, monkeypatch, step):
 
 @pytest.fixture
 def unit_options(place, monkeypatch):
-    """The options file of an active `ovn-central`. systemd is replaced by the command with which it starts the northbound server."""
+    """The options file of an active `ovn-central`. systemd is replaced by the command with which it starts the
+    northbound server.
+    """
     file = place.folder / "ovn-central"
 
     def systemctl(verb, *_):
         if verb == "start":
-            place.run("ovn-ctl", "--supervised=ovsdb-server-nb", "start_ovsdb", *options_in(file.read_text(), "ovn-central"))
+            place.run(
+                "ovn-ctl", "--supervised=ovsdb-server-nb", "start_ovsdb", *options_in(file.read_text(), "ovn-central")
+            )
 
     monkeypatch.setattr(systemd, "_unit_for", lambda daemon, settings: "ovn-ovsdb-server-nb")
     monkeypatch.setattr(systemd, "_show", lambda unit, name: "active")
@@ -134,9 +140,19 @@ def test_server_of_a_stopped_group_starts_with_its_options_unless_the_group_is_d
 
 
 def test_commands_find_a_server_at_the_paths_of_its_unit(place, unit_options, capfd):
-    paths = (f"--db-nb-{name}={place.folder}/other.{end}" for name, end in (("pidfile", "pid"), ("ctrl-sock", "ctl"), ("sock", "sock")))
+    paths = (
+        f"--db-nb-{name}={place.folder}/other.{end}"
+        for name, end in (("pidfile", "pid"), ("ctrl-sock", "ctl"), ("sock", "sock"))
+    )
     unit_options.write_text(f'OVN_CTL_OPTS="{" ".join(paths)}"\n')
-    for command in ("start_nb_ovsdb", "restart_nb_ovsdb", "status_nb_ovsdb", "promote_ovnnb", "status_ovnnb", "stop_nb_ovsdb"):
+    for command in (
+        "start_nb_ovsdb",
+        "restart_nb_ovsdb",
+        "status_nb_ovsdb",
+        "promote_ovnnb",
+        "status_ovnnb",
+        "stop_nb_ovsdb",
+    ):
         assert ovn_ctl.run([command], place.env) == 0, command
     assert "running/active" in capfd.readouterr().out
     assert not (place.folder / "other.pid").exists()
@@ -145,7 +161,12 @@ def test_commands_find_a_server_at_the_paths_of_its_unit(place, unit_options, ca
 def test_ovs_ctl_uses_the_database_and_chassis_name_of_its_unit(place, unit_options, monkeypatch):
     def systemctl(verb, *_):
         if verb == "start":
-            place.run("ovs-ctl", "--supervised=ovsdb-server", "start", *options_in(unit_options.read_text(), "openvswitch-switch"))
+            place.run(
+                "ovs-ctl",
+                "--supervised=ovsdb-server",
+                "start",
+                *options_in(unit_options.read_text(), "openvswitch-switch"),
+            )
 
     unit_options.write_text(f'OVS_CTL_OPTS="--db-file={place.folder}/other.db --system-id=host1 --delete-bridges"\n')
     monkeypatch.setattr(systemd, "_unit_for", lambda daemon, settings: "ovsdb-server")
@@ -154,18 +175,38 @@ def test_ovs_ctl_uses_the_database_and_chassis_name_of_its_unit(place, unit_opti
     place.run("ovs-vsctl", "--no-wait", "add-br", "br0")
     # `ovn-ctl join` runs this while the switch is in use.
     assert ovs_ctl.run(["start", "--no-ovs-vswitchd"], place.env) == 0
-    assert place.run("ovs-vsctl", "get", "Open_vSwitch", ".", "external_ids:system-id", "--", "list-br").stdout == "host1\nbr0\n"
+    assert (
+        place.run("ovs-vsctl", "get", "Open_vSwitch", ".", "external_ids:system-id", "--", "list-br").stdout
+        == "host1\nbr0\n"
+    )
 
 
 @pytest.mark.parametrize(
     ("group", "before", "options", "after"),
     [
-        ("ovn-central", "--db-nb-file=/a --db-nb-create-insecure-remote=yes", "--rotate=1M", "--db-nb-file=/a --rotate=1M"),
-        ("ovn-central", "--db-nb-file=/a --db-sb-sock=/s", "--db-nb-file=/b -- -vdbg", "--db-sb-sock=/s --db-nb-file=/b -- -vdbg"),
-        ("openvswitch-switch", "--ovs-user=ovn --no-monitor --db-file=/a", "--monitor=yes", "--ovs-user=ovn --db-file=/a --monitor=yes"),
+        (
+            "ovn-central",
+            "--db-nb-file=/a --db-nb-create-insecure-remote=yes",
+            "--rotate=1M",
+            "--db-nb-file=/a --rotate=1M",
+        ),
+        (
+            "ovn-central",
+            "--db-nb-file=/a --db-sb-sock=/s",
+            "--db-nb-file=/b -- -vdbg",
+            "--db-sb-sock=/s --db-nb-file=/b -- -vdbg",
+        ),
+        (
+            "openvswitch-switch",
+            "--ovs-user=ovn --no-monitor --db-file=/a",
+            "--monitor=yes",
+            "--ovs-user=ovn --db-file=/a --monitor=yes",
+        ),
     ],
 )
-def test_enable_keeps_the_paths_of_databases_and_the_options_of_the_switch(unit_options, monkeypatch, *, group, before, options, after):
+def test_enable_keeps_the_paths_of_databases_and_the_options_of_the_switch(
+    unit_options, monkeypatch, *, group, before, options, after
+):
     unit_options.write_text(with_options("", group, before.split()))
     monkeypatch.setattr(systemd, "is_running", lambda: True)
     monkeypatch.setattr(systemd, "install_units", lambda folder: [])
@@ -189,7 +230,10 @@ def test_enable_stores_absolute_paths_because_the_unit_has_another_working_direc
     files = "--db-nb-file=nb.db --ovn-northd-ssl-key=key.pem --ovn-nb-logfile=nb.log"
     others = "--ovn-nb-db-ssl-ca-cert=none --ovn-sb-db-ssl-key=db:OVN_Southbound,SSL,private_key --db-sb-config-file="
     ovn_ctl.run(["--enable", "start_northd", *files.split(), *others.split()], place.env)
-    assert options_in(unit_options.read_text(), "ovn-central") == f"{files.replace('=', f'={place.folder}/')} {others}".split()
+    assert (
+        options_in(unit_options.read_text(), "ovn-central")
+        == f"{files.replace('=', f'={place.folder}/')} {others}".split()
+    )
 
 
 @pytest.mark.usefixtures("enabling")
@@ -270,8 +314,17 @@ def test_damaged_database_file_is_reported_and_not_modified(place):
 def test_tcp_port_in_use_is_reported_and_bind_is_retried(place, reserved_port):
     port = reserved_port
     with socket.create_server(("127.0.0.1", port)):
-        place.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-create-insecure-remote", "--db-nb-addr=127.0.0.1", f"--db-nb-port={port}")
-        assert f"ptcp:{port}:127.0.0.1: Address already in use; it keeps trying" in place.run("ovn-ctl", "status_nb_ovsdb").stdout
+        place.run(
+            "ovn-ctl",
+            "start_nb_ovsdb",
+            "--db-nb-create-insecure-remote",
+            "--db-nb-addr=127.0.0.1",
+            f"--db-nb-port={port}",
+        )
+        assert (
+            f"ptcp:{port}:127.0.0.1: Address already in use; it keeps trying"
+            in place.run("ovn-ctl", "status_nb_ovsdb").stdout
+        )
     eventually(lambda: "in use" not in place.run("ovn-ctl", "status_nb_ovsdb").stdout)
     assert place.run("ovn-nbctl", f"--db=tcp:127.0.0.1:{port}", "show").returncode == 0
 
@@ -285,7 +338,9 @@ def test_status_northd_reports_a_missing_database_connection(place):
 
 
 def test_enable_option_waits_until_the_daemons_have_connected(place, monkeypatch, capsys):
-    """A fake `systemd.enable` starts ovn-northd at once, but its databases only after it has reported "not connected"."""
+    """A fake `systemd.enable` starts ovn-northd at once, but its databases only after it has reported "not
+    connected".
+    """
     ask = service.ask
     started = []
 
@@ -337,11 +392,19 @@ def test_promotion_and_demotion_survive_a_reload_of_the_unit(place, monkeypatch,
     monkeypatch.setattr(systemd, "options_file", lambda group: str(file))
 
     def role_after_reload():
-        place.run("ovn-ctl", "--supervised=ovsdb-server-nb", "restart_ovsdb", *options_in(file.read_text(), "ovn-central"))
+        place.run(
+            "ovn-ctl", "--supervised=ovsdb-server-nb", "restart_ovsdb", *options_in(file.read_text(), "ovn-central")
+        )
         return place.run("ovn-ctl", "status_ovnnb").stdout
 
     try:
-        old.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-create-insecure-remote", "--db-nb-addr=127.0.0.1", f"--db-nb-port={reserved_port}")
+        old.run(
+            "ovn-ctl",
+            "start_nb_ovsdb",
+            "--db-nb-create-insecure-remote",
+            "--db-nb-addr=127.0.0.1",
+            f"--db-nb-port={reserved_port}",
+        )
         assert role_after_reload() == "running/backup\n"
         assert ovn_ctl.run(["promote_ovnnb"], place.env) == 0
         assert place.run("ovn-nbctl", "ls-add", "after").returncode == 0
@@ -359,14 +422,18 @@ def test_promotion_outside_systemd_says_how_to_keep_it_and_survives_a_crash(plac
     assert "without --db-nb-sync-from-addr" in place.run("ovn-ctl", "promote_ovnnb").stdout
     pidfile = place.folder / "ovnnb_db.pid"
     os.kill(int(pid := pidfile.read_text()), signal.SIGABRT)
-    eventually(lambda: pid.strip() not in (text := place.run("ovn-ctl", "status_nb_ovsdb").stdout) and "is running" in text)
+    eventually(
+        lambda: pid.strip() not in (text := place.run("ovn-ctl", "status_nb_ovsdb").stdout) and "is running" in text
+    )
     assert eventually(lambda: place.run("ovn-ctl", "status_ovnnb").stdout) == "running/active\n"
 
 
 def test_demotion_accepts_an_ipv6_address_without_brackets(place, reserved_port):
     place.run("ovn-ctl", "start_nb_ovsdb")
     place.run("ovn-ctl", "demote_ovnnb", "--db-nb-sync-from-addr=::1", f"--db-nb-sync-from-port={reserved_port}")
-    assert f"tcp:[::1]:{reserved_port}" in place.appctl("ovsdb-server/sync-status", target=f"{place.folder}/ovnnb_db.ctl")
+    assert f"tcp:[::1]:{reserved_port}" in place.appctl(
+        "ovsdb-server/sync-status", target=f"{place.folder}/ovnnb_db.ctl"
+    )
 
 
 def test_a_daemon_gets_its_umask_and_oom_score(place):
@@ -382,7 +449,11 @@ def member(name):
     """The ovn-ctl options that start the database `name` as a one-member RAFT cluster on a Unix socket."""
     if not Path(OVSDB_SERVER).exists():
         pytest.skip(f"needs Open vSwitch's {OVSDB_SERVER}")
-    return [f"--cluster-server={OVSDB_SERVER}", f"--db-{name}-cluster-local-proto=unix", f"--db-{name}-cluster-local-addr=raft"]
+    return [
+        f"--cluster-server={OVSDB_SERVER}",
+        f"--db-{name}-cluster-local-proto=unix",
+        f"--db-{name}-cluster-local-addr=raft",
+    ]
 
 
 def test_standalone_database_becomes_a_cluster_with_its_rows_and_the_current_schema(place):
@@ -391,7 +462,10 @@ def test_standalone_database_becomes_a_cluster_with_its_rows_and_the_current_sch
     (place.folder / "old.ovsschema").write_text(json.dumps({**old, "version": "7.0.0"}))
     place.run("ovsdb-tool", "create", "ovnnb_db.db", "old.ovsschema")
     place.run(
-        "ovsdb-tool", "transact", "ovnnb_db.db", '["OVN_Northbound", {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}]'
+        "ovsdb-tool",
+        "transact",
+        "ovnnb_db.db",
+        '["OVN_Northbound", {"op": "insert", "table": "Logical_Switch", "row": {"name": "a"}}]',
     )
     before = (place.folder / "ovnnb_db.db").read_bytes()
     started = place.run("ovn-ctl", "start_nb_ovsdb", *member("nb"))
@@ -404,7 +478,13 @@ def test_standalone_database_becomes_a_cluster_with_its_rows_and_the_current_sch
 
 def test_sb_cluster_state_reset_lets_the_daemons_connect_to_a_recreated_cluster(place):
     place.run("ovn-ctl", "start_northd", *member("sb"))
-    place.run("ovs-ctl", "start", "--no-ovs-vswitchd", "--system-id=h1", f"--external-id=ovn-remote=unix:{place.folder}/ovnsb_db.sock")
+    place.run(
+        "ovs-ctl",
+        "start",
+        "--no-ovs-vswitchd",
+        "--system-id=h1",
+        f"--external-id=ovn-remote=unix:{place.folder}/ovnsb_db.sock",
+    )
     place.run("ovn-ctl", "start_controller")
     asks = {"ovn-northd": "sb-connection-status", "ovn-controller": "connection-status"}
 
@@ -419,7 +499,11 @@ def test_sb_cluster_state_reset_lets_the_daemons_connect_to_a_recreated_cluster(
     place.run("ovn-ctl", "start_sb_ovsdb", *member("sb"))
     eventually(lambda: all("behind another server" in (place.folder / f"{daemon}.log").read_text() for daemon in asks))
     assert all_are("not connected")
-    fixes = {fault["fix"].partition("  #")[0] for check in ("ovn-controller", "central daemons") for fault in faults(place, check)}
+    fixes = {
+        fault["fix"].partition("  #")[0]
+        for check in ("ovn-controller", "central daemons")
+        for fault in faults(place, check)
+    }
     assert fixes >= {f"ovn-appctl -t {daemon} sb-cluster-state-reset" for daemon in asks}
     for daemon in asks:
         assert place.appctl("sb-cluster-state-reset", target=daemon) == ""
@@ -459,7 +543,9 @@ def test_pidof_finds_ovsdb_server_by_name_and_db_version_has_the_schema_version(
     pid = (place.folder / "ovsdb-server.pid").read_text().strip()
     monitor = Path(f"/proc/{pid}/stat").read_text().split()[3]
     for finder in (["pidof"], ["pgrep", "-x"]):
-        eventually(lambda finder=finder: {pid, monitor} & set(place.program([*finder, "ovsdb-server"]).stdout.split()) == {pid})
+        eventually(
+            lambda finder=finder: {pid, monitor} & set(place.program([*finder, "ovsdb-server"]).stdout.split()) == {pid}
+        )
     assert Path(f"/proc/{pid}/cmdline").read_text().startswith(f"ovsdb-server\0{place.folder}/conf.db\0")
     place.run("ovs-ctl", "stop")
 
@@ -467,13 +553,18 @@ def test_pidof_finds_ovsdb_server_by_name_and_db_version_has_the_schema_version(
 def test_northd_counts_its_transactions_for_exporters(place):
     place.run("ovn-ctl", "start_northd")
     assert place.run("ovn-nbctl", "--wait=sb", "ls-add", "net0").returncode == 0
-    done, failed = (int(place.appctl("coverage/read-counter", name, target="ovn-northd")) for name in ("txn_success", "txn_error"))
+    done, failed = (
+        int(place.appctl("coverage/read-counter", name, target="ovn-northd")) for name in ("txn_success", "txn_error")
+    )
     place.run("ovn-ctl", "stop_northd")
     assert done > 0 and failed == 0
 
 
 def test_controller_reports_its_openflow_and_schema_versions(place):
-    assert place.run("ovn-controller", "--version").stdout.splitlines()[2:] == ["OpenFlow versions 0x6:0x6", f"SB DB Schema {sb.VERSION}"]
+    assert place.run("ovn-controller", "--version").stdout.splitlines()[2:] == [
+        "OpenFlow versions 0x6:0x6",
+        f"SB DB Schema {sb.VERSION}",
+    ]
 
 
 IPTABLES = """#!/bin/sh
@@ -508,7 +599,12 @@ def test_restore_keeps_uuids_and_refuses_bad_backups(place):
     listed = place.run("ovn-nbctl", "ls-list").stdout
     backups = {name: place.run("ovsdb-client", "backup", f"unix:ovn{name}_db.sock").stdout for name in ("nb", "sb")}
     backups["schema"] = "".join(backups["nb"].splitlines(keepends=True)[:2])
-    for name, text in {**backups, "cut": backups["nb"][:-9], "damaged": backups["nb"].replace("kept", "kelp"), "empty": ""}.items():
+    for name, text in {
+        **backups,
+        "cut": backups["nb"][:-9],
+        "damaged": backups["nb"].replace("kept", "kelp"),
+        "empty": "",
+    }.items():
         (place.folder / name).write_text(text)
     place.run("ovn-nbctl", "ls-del", "kept")
     pid = (place.folder / "ovnnb_db.pid").read_text()

@@ -19,8 +19,20 @@ pytestmark = [pytest.mark.integration, pytest.mark.long]
 def dumping(veths, *words):
     """Run ovs-tcpdump during the block. Yields the process and either its "listening" line or its error message."""
     need("tcpdump")
-    command = ["ip", "netns", "exec", f"{veths.name}-a", *our("ovs_tcpdump"), "--db-sock", f"unix:{veths.folder}/a/db.sock", "-nl", *words]
-    with subprocess.Popen(command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True) as program:
+    command = [
+        "ip",
+        "netns",
+        "exec",
+        f"{veths.name}-a",
+        *our("ovs_tcpdump"),
+        "--db-sock",
+        f"unix:{veths.folder}/a/db.sock",
+        "-nl",
+        *words,
+    ]
+    with subprocess.Popen(
+        command, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True, start_new_session=True
+    ) as program:
         try:
             yield program, next(line for line in program.stderr if line.startswith(("listening", "ovs-tcpdump")))
         finally:

@@ -1,7 +1,7 @@
 """Queues and policing with real traffic: the traffic uses the right queue and never exceeds its rate.
 
-Whether a rate is reached depends on the machine's load. So these tests check the kernel's qdisc configuration and upper bounds, and
-`tests/vswitch/test_qos.py` checks ovs-vswitchd's own policing in simulated time.
+Whether a rate is reached depends on the machine's load. So these tests check the kernel's qdisc configuration and upper
+bounds, and `tests/vswitch/test_qos.py` checks ovs-vswitchd's own policing in simulated time.
 """
 
 from __future__ import annotations
@@ -58,13 +58,18 @@ QOS = (
 
 
 def classes(shown):
-    """Parse the output of `tc -s class show`. For each class, returns its rate and ceiling, and the bytes that it has sent."""
+    """Parse the output of `tc -s class show`.
+
+    For each class, returns its rate and ceiling, and the bytes that it has sent.
+    """
     found = re.findall(r"class htb (\S+) .* rate (\S+) (?:overhead \d+ )?ceil (\S+) .*\n Sent (\d+) bytes", shown)
     return {name: ((rate, ceiling), int(sent)) for name, rate, ceiling, sent in found}
 
 
 def test_port_and_queue_rates_are_enforced(veths):
-    """A port's rate limits all its queues together, a queue's rate limits the traffic assigned to it, and other ports are unaffected."""
+    """A port's rate limits all its queues together, a queue's rate limits the traffic assigned to it, and other ports
+    are unaffected.
+    """
     for number in (1, 2, 3, 4):
         veths.guest("a", f"g{number}", f"10.0.0.{number}")
     veths.vsctl("a", "set", "port", "g4", "qos=@qos", "--", *QOS.split())
@@ -76,8 +81,10 @@ def test_port_and_queue_rates_are_enforced(veths):
     numbers = {name: interface(veths, name, "ofport") for name in ("g1", "g2", "g4")}
     to_g4 = "priority=9,ip,nw_dst=10.0.0.4,in_port"
     add_rules(
-        veths, f"{to_g4}={numbers['g1']},actions=set_queue:1,normal", f"{to_g4}={numbers['g2']},actions=enqueue:{numbers['g4']}:2",
-    )  # fmt: skip
+        veths,
+        f"{to_g4}={numbers['g1']},actions=set_queue:1,normal",
+        f"{to_g4}={numbers['g2']},actions=enqueue:{numbers['g4']}:2",
+    )
     send_bulk(veths, "g2", "g4", "10.0.0.4")
     with datagrams(f"{veths.name}-g1", f"{veths.name}-g4", "10.0.0.4") as (near, far):
         assert 0 < shower(near, far, 1042) < 10.5
@@ -101,7 +108,8 @@ def test_tunnel_traffic_uses_the_queues_of_the_egress_device(veths):
         tunnel = ["set", "interface", "tunnel", "type=geneve", f"options:remote_ip=192.0.2.{3 - number}"]
         veths.vsctl(host, "--may-exist", "add-br", "br0", "--", "add-port", "br0", "tunnel", "--", *tunnel)
         veths.guest(host, f"g{number}", f"10.0.0.{number}")
-    # Shape the underlay device with tc, as an administrator would. Class 1:6 is the class that ovs-vswitchd selects for queue 5.
+    # Shape the underlay device with tc, as an administrator would. Class 1:6 is the class that ovs-vswitchd selects for
+    # queue 5.
     veths.run("tc", "qdisc", "add", "dev", "wire", "root", "handle", "1:", "htb", host="a")
     veths.run("tc", "class", "add", "dev", "wire", "parent", "1:", "classid", "1:6", "htb", "rate", "10mbit", host="a")
     number = interface(veths, "g1", "ofport")
@@ -122,8 +130,9 @@ def test_policing_drops_traffic_beyond_the_rate(veths):
 
 
 def shower(near, far, size):
-    """Send datagrams of 1,000 bytes as fast as possible. Returns the Mbit/s that arrive, counting each datagram as `size` bytes on the
-    wire.
+    """Send datagrams of 1,000 bytes as fast as possible.
+
+    Returns the Mbit/s that arrive, counting each datagram as `size` bytes on the wire.
     """
     eventually(lambda: is_drained(near, far))
     began = time.monotonic()
@@ -135,7 +144,10 @@ def shower(near, far, size):
 
 
 def is_drained(near, far):
-    """Send a marker and read all pending datagrams. Returns whether the last was a marker, so that no earlier burst is still queued."""
+    """Send a marker and read all pending datagrams.
+
+    Returns whether the last was a marker, so that no earlier burst is still queued.
+    """
     near.send(b"mark")
     last = b""
     while select.select([far], [], [], 0)[0]:

@@ -27,7 +27,8 @@ def topology(tmp_path):
 
 
 def test_vms_of_the_real_lab_reach_each_other_and_the_external_network(topology):
-    # Resolve the neighbors first with a ping that has a long deadline, because `pingall` waits only a second for each reply.
+    # Resolve the neighbors first with a ping that has a long deadline, because `pingall` waits only a second for each
+    # reply.
     reaching = ("a ping -c 2 -w 120 b", "pingall", "a ping -c 1 -W 60 172.16.0.1")
     lines = (*reaching, "links b down", "a ping -c 1 -W 0.2 b", "node1 ovn-sbctl show")
     command = [*LAB, "--yes", *(word for line in lines for word in ("-c", line)), str(topology)]
@@ -55,7 +56,8 @@ def test_real_lab_runs_a_tutorial_page_on_a_read_only_file_system(topology, tmp_
     page = tmp_path / "page.txt"
     page.write_text(
         "box:~$ sudo apt-get install ovn-host && systemctl is-active ovn-host | grep -x active\n"
-        "box:~$ ip netns add one; ip -n one link set lo up; echo hello > index.html; ip netns exec one python3 -m http.server\n"
+        "box:~$ ip netns add one; ip -n one link set lo up; echo hello > index.html; "
+        "ip netns exec one python3 -m http.server\n"
         "box:~$ for n in $(seq 120); do ip netns exec one curl -s 127.0.0.1:8000 && break; sleep 1; done\nhello\n"
         f"box:~$ ovsdb-tool create /.{tmp_path}/new.db 2>&1 | grep -c Read-only\n1\n"
     )
@@ -73,8 +75,13 @@ def test_container_can_act_as_a_vm(topology):
 
 
 def test_real_lab_asks_for_confirmation(topology):
-    done = subprocess.run([*LAB, str(topology)], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=ENOUGH_S, check=False)
+    done = subprocess.run(
+        [*LAB, str(topology)], stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=ENOUGH_S, check=False
+    )
     assert done.returncode == 1
-    assert """  node1# ovn-nbctl ls-add web -- set Logical_Switch web 'external_ids:lab-subnets="10.0.0.0/24"'\n""" in done.stderr
+    assert (
+        """  node1# ovn-nbctl ls-add web -- set Logical_Switch web 'external_ids:lab-subnets="10.0.0.0/24"'\n"""
+        in done.stderr
+    )
     assert "namespaces for each of: node1, outside." in done.stderr
     assert "--yes" in done.stderr

@@ -1,5 +1,6 @@
-"""`pyovn doctor`, `pyovn metrics` and `ovn-ctl` when a cluster, backup server or relay loses its peers. Clusters run upstream's
-ovsdb-server, on loopback.
+"""`pyovn doctor`, `pyovn metrics` and `ovn-ctl` when a cluster, backup server or relay loses its peers.
+
+Clusters run upstream's ovsdb-server, on loopback.
 """
 
 import json
@@ -67,7 +68,13 @@ class Member(Place):
 
     def create_cluster(self):
         """Create the file of a new cluster without ovn-ctl, which would wait for the members of an existing one."""
-        words = ("--election-timer=2000", "create-cluster", "ovnnb_db.db", "/usr/share/pyovn/ovn-nb.ovsschema", self.address)
+        words = (
+            "--election-timer=2000",
+            "create-cluster",
+            "ovnnb_db.db",
+            "/usr/share/pyovn/ovn-nb.ovsschema",
+            self.address,
+        )
         self.run("ovsdb-tool", *words).check_returncode()
 
     def lose_disk(self):
@@ -155,7 +162,11 @@ def test_refusal_of_a_second_cluster_lasts_until_the_member_joins(members):
     assert first.start_server().returncode == 1
     kick(first, others)
     refused = first.start_server()
-    assert refused.returncode == 1 and "ovnnb_db.db.existing-cluster" in refused.stderr and not (first.folder / "ovnnb_db.db").exists()
+    assert (
+        refused.returncode == 1
+        and "ovnnb_db.db.existing-cluster" in refused.stderr
+        and not (first.folder / "ovnnb_db.db").exists()
+    )
     first.start_server(others[0]).check_returncode()
     eventually(lambda: has_members(members, 3))
     assert not list(first.folder.glob("*.existing-cluster"))
@@ -164,9 +175,15 @@ def test_refusal_of_a_second_cluster_lasts_until_the_member_joins(members):
 def test_removed_first_member_asks_the_servers_of_its_northd_for_an_existing_cluster(members, reserved_port):
     first, others = lose_first_disk(members)
     kick(first, others)
-    others[1].appctl("ovsdb-server/add-remote", f"ptcp:{reserved_port}:127.0.0.1", target=f"{others[1].folder}/ovnnb_db.ctl")
+    others[1].appctl(
+        "ovsdb-server/add-remote", f"ptcp:{reserved_port}:127.0.0.1", target=f"{others[1].folder}/ovnnb_db.ctl"
+    )
     refused = first.start_server(None, f"--ovn-northd-nb-db=tcp:127.0.0.1:{first.port},tcp:127.0.0.1:{reserved_port}")
-    assert refused.returncode == 1 and f"tcp:127.0.0.1:{reserved_port}" in refused.stderr and not (first.folder / "ovnnb_db.db").exists()
+    assert (
+        refused.returncode == 1
+        and f"tcp:127.0.0.1:{reserved_port}" in refused.stderr
+        and not (first.folder / "ovnnb_db.db").exists()
+    )
 
 
 def test_member_that_lacks_a_certificate_of_its_cluster_is_reported(members):
@@ -214,7 +231,9 @@ def test_member_without_a_majority_reports_itself_and_blames_no_other_member(mem
 
 
 def test_member_cannot_be_demoted_to_a_backup_server(members):
-    refused = members[0].run("ovn-ctl", "demote_ovnnb", "--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={members[1].port}")
+    refused = members[0].run(
+        "ovn-ctl", "demote_ovnnb", "--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={members[1].port}"
+    )
     assert (refused.returncode, refused.stderr) == (1, "ovn-ctl: a member of a cluster cannot be a backup server\n")
 
 
@@ -246,15 +265,31 @@ def pair(tmp_path):
 @pytest.mark.parametrize(
     ("what", "options", "problem"),
     [
-        ("sb_relay_ovsdb", "--db-sb-relay-remote=tcp:127.0.0.1:{}", "the relay is not connected to its source tcp:127.0.0.1:"),
-        ("sb_ovsdb", "--db-sb-sync-from-addr=127.0.0.1 --db-sb-sync-from-port={}", "the backup server of OVN_Southbound does not"),
+        (
+            "sb_relay_ovsdb",
+            "--db-sb-relay-remote=tcp:127.0.0.1:{}",
+            "the relay is not connected to its source tcp:127.0.0.1:",
+        ),
+        (
+            "sb_ovsdb",
+            "--db-sb-sync-from-addr=127.0.0.1 --db-sb-sync-from-port={}",
+            "the backup server of OVN_Southbound does not",
+        ),
     ],
 )
 def test_relay_or_backup_server_without_its_source_is_reported(pair, reserved_port, what, options, problem):
     source, copy = pair
-    source.run("ovn-ctl", "start_sb_ovsdb", "--db-sb-create-insecure-remote", "--db-sb-addr=127.0.0.1", f"--db-sb-port={reserved_port}")
+    source.run(
+        "ovn-ctl",
+        "start_sb_ovsdb",
+        "--db-sb-create-insecure-remote",
+        "--db-sb-addr=127.0.0.1",
+        f"--db-sb-port={reserved_port}",
+    )
     copy.run("ovn-ctl", f"start_{what}", *options.format(reserved_port).split()).check_returncode()
-    assert faults(copy, "replication") == [] and metric(copy, "ovn_replication_connected") == metric(copy, "ovn_daemon_up") == [1]
+    assert faults(copy, "replication") == [] and metric(copy, "ovn_replication_connected") == metric(
+        copy, "ovn_daemon_up"
+    ) == [1]
     assert metric(source, "ovn_replication_connected") == []
     source.run("ovn-ctl", "stop_sb_ovsdb")
     eventually(lambda: metric(copy, "ovn_replication_connected") == [0])
@@ -265,14 +300,26 @@ def test_relay_or_backup_server_without_its_source_is_reported(pair, reserved_po
 @pytest.mark.parametrize("what", ["nb_ovsdb", "northd"])
 def test_healthy_backup_server_has_no_fault_with_or_without_northd(pair, reserved_port, what):
     source, copy = pair
-    source.run("ovn-ctl", "start_nb_ovsdb", "--db-nb-create-insecure-remote", "--db-nb-addr=127.0.0.1", f"--db-nb-port={reserved_port}")
+    source.run(
+        "ovn-ctl",
+        "start_nb_ovsdb",
+        "--db-nb-create-insecure-remote",
+        "--db-nb-addr=127.0.0.1",
+        f"--db-nb-port={reserved_port}",
+    )
     try:
-        copy.run("ovn-ctl", f"start_{what}", "--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={reserved_port}")
+        copy.run(
+            "ovn-ctl", f"start_{what}", "--db-nb-sync-from-addr=127.0.0.1", f"--db-nb-sync-from-port={reserved_port}"
+        )
         if what == "northd":
             eventually(lambda: "read only" in copy.run("ovn-appctl", "-t", "ovn-northd", "debug/left-out").stdout)
         doctor = copy.program([PYOVN, "doctor", "--timeout=60"])
         assert doctor.returncode == 0, doctor.stdout
-        assert all(metric(copy, "ovn_daemon_up") + metric(copy, "ovn_collector_success") + metric(copy, "ovn_database_connected"))
+        assert all(
+            metric(copy, "ovn_daemon_up")
+            + metric(copy, "ovn_collector_success")
+            + metric(copy, "ovn_database_connected")
+        )
         assert not any(metric(copy, "ovn_daemon_refused_rows"))
         if what == "northd":
             copy.run("ovn-ctl", "stop_sb_ovsdb")
@@ -284,11 +331,16 @@ def test_healthy_backup_server_has_no_fault_with_or_without_northd(pair, reserve
 
 def test_certificate_and_crash_of_a_relay_are_reported(pair):
     relay = pair[1]
-    words = "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=relay -days 10 -keyout key.pem -out cert.pem"
+    words = (
+        "req -x509 -newkey ec -pkeyopt ec_paramgen_curve:P-256 -nodes -subj /CN=relay -days 10 -keyout "
+        "key.pem -out cert.pem"
+    )
     relay.program(["openssl", *words.split()]).check_returncode()
     files = {"key": "key.pem", "cert": "cert.pem", "ca-cert": "cert.pem"}
     tls = (f"--ovn-sb-relay-db-ssl-{option}={relay.folder}/{name}" for option, name in files.items())
-    relay.run("ovn-ctl", "start_sb_relay_ovsdb", "--db-sb-relay-remote=unix:nowhere", "--no-monitor", *tls).check_returncode()
+    relay.run(
+        "ovn-ctl", "start_sb_relay_ovsdb", "--db-sb-relay-remote=unix:nowhere", "--no-monitor", *tls
+    ).check_returncode()
     assert "cert.pem expires in 9 days" in faults(relay, "certificates")[0]["problem"]
     assert len(metric(relay, "ovn_certificate_expiry_timestamp_seconds")) == 1
     os.kill(int((relay.folder / "ovnsb_relay_db.pid").read_text()), signal.SIGKILL)

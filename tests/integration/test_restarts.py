@@ -1,4 +1,6 @@
-"""A restarted ovs-vswitchd takes over its predecessor's devices and kernel megaflows, and revalidates them against the new flows."""
+"""A restarted ovs-vswitchd takes over its predecessor's devices and kernel megaflows, and revalidates them against the
+new flows.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,17 @@ from pyovn.vswitch.host.devices import open_packet
 from tests.integration import traffic
 from tests.integration.test_system_ports import send_bulk
 from tests.integration.test_system_ports import veths as veths
-from tests.integration.two_switches import FRAME, appctl, exchange, ip, need_fast_path, passes, silent_port, start_with, stop_switch
+from tests.integration.two_switches import (
+    FRAME,
+    appctl,
+    exchange,
+    ip,
+    need_fast_path,
+    passes,
+    silent_port,
+    start_with,
+    stop_switch,
+)
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
@@ -22,13 +34,17 @@ pytestmark = [pytest.mark.integration, pytest.mark.long, pytest.mark.essential]
 
 @pytest.fixture
 def connection(veths):
-    """Both sockets of a UDP connection that kernel megaflows keep forwarding while ovs-vswitchd is stopped. After the next start, br0
-    and a second bridge have no OpenFlow flows.
+    """Both sockets of a UDP connection that kernel megaflows keep forwarding while ovs-vswitchd is stopped.
+
+    After the next start, br0 and a second bridge have no OpenFlow flows.
     """
     need_fast_path(veths)
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
-    unused = "add-br unused -- set-fail-mode unused secure -- add-port unused t -- set interface t type=vxlan options:remote_ip=127.0.0.2"
+    unused = (
+        "add-br unused -- set-fail-mode unused secure -- add-port unused t "
+        "-- set interface t type=vxlan options:remote_ip=127.0.0.2"
+    )
     veths.vsctl("a", *unused.split())
     with exchange(veths, "g1", "g2", "10.0.0.2") as ends:
         stop_switch(veths, "a")
@@ -37,17 +53,33 @@ def connection(veths):
 
 
 def devices(veths, host):
-    """The ifindex, up flag and IPv4 addresses of each device in a namespace, by name, except `lo` and the datapath's internal devices."""
+    """The ifindex, up flag and IPv4 addresses of each device in a namespace, by name, except `lo` and the datapath's
+    internal devices.
+    """
     found = json.loads(veths.run("ip", "-json", "address", host=host))
-    return {each["ifname"]: (each["ifindex"], "UP" in each["flags"], [at["local"] for at in each["addr_info"] if at["family"] == "inet"])
-            for each in found if not each["ifname"].startswith(("ovs", "lo"))}  # fmt: skip
+    return {
+        each["ifname"]: (
+            each["ifindex"],
+            "UP" in each["flags"],
+            [at["local"] for at in each["addr_info"] if at["family"] == "inet"],
+        )
+        for each in found
+        if not each["ifname"].startswith(("ovs", "lo"))
+    }
 
 
 def test_internal_and_tap_devices_survive_restarts_until_exit_with_cleanup(veths):
     veths.vsctl("a", "set", "open_vswitch", ".", "other_config:fast-path=false", "--", "del-br", "br0")
     veths.vsctl("a", "add-br", "br0", "--", "add-port", "br0", "tap0", "--", "set", "interface", "tap0", "type=tap")
     veths.machine("a", "m1", "10.0.0.1")
-    ip(veths, "a", "addr add 10.0.0.2/24 dev br0", "link set br0 up", "addr add 10.0.1.2/24 dev tap0", "link set tap0 up")
+    ip(
+        veths,
+        "a",
+        "addr add 10.0.0.2/24 dev br0",
+        "link set br0 up",
+        "addr add 10.0.1.2/24 dev tap0",
+        "link set tap0 up",
+    )
     ip(veths, "m1", "addr add 10.0.1.1/24 dev m1")
     veths.run("sh", "-c", "echo 1 >/proc/sys/net/ipv4/conf/all/arp_ignore", host="a")
     before = devices(veths, "a"), devices(veths, "m1")
@@ -88,7 +120,9 @@ def test_frames_received_during_a_restart_are_counted_on_their_own_port(veths):
 
 
 def start_waiting(veths, seconds):
-    """Start ovs-vswitchd so that it keeps inherited megaflows for at most `seconds` while it waits for OpenFlow flows."""
+    """Start ovs-vswitchd so that it keeps inherited megaflows for at most `seconds` while it waits for
+    OpenFlow flows.
+    """
     start_with(veths, f"import {takeover.__name__} as module; module.MAX_WAIT_S = {seconds}")
 
 
@@ -110,7 +144,9 @@ def test_a_new_port_does_not_get_the_inherited_megaflows_of_a_deleted_port(veths
         """Whether the kernel forwards a frame, which it does before `write` returns."""
 
         def sent():
-            return json.loads(veths.run("ip", "-json", "-s", "link", "show", target, host="a"))[0]["stats64"]["tx"]["packets"]
+            return json.loads(veths.run("ip", "-json", "-s", "link", "show", target, host="a"))[0]["stats64"]["tx"][
+                "packets"
+            ]
 
         before = sent()
         with traffic.inside(f"{veths.name}-a"), closing(open_packet(f"{source}-peer", send_only=True)) as peer:
@@ -158,7 +194,9 @@ STATEFUL = (
 def test_inherited_megaflows_are_revalidated_in_place_against_the_new_flows(veths, tmp_path, is_allowed):
     def install(*flows):
         (tmp_path / "flows").write_text("\n".join(flows))
-        veths.program("ovs_ofctl", "-OOpenFlow15", "--bundle", "replace-flows", "br0", str(tmp_path / "flows"), host="a")
+        veths.program(
+            "ovs_ofctl", "-OOpenFlow15", "--bundle", "replace-flows", "br0", str(tmp_path / "flows"), host="a"
+        )
 
     def ip_megaflows():
         return appctl(veths, "a", "dpctl/dump-flows").count("eth_type(0x0800)")
@@ -166,7 +204,9 @@ def test_inherited_megaflows_are_revalidated_in_place_against_the_new_flows(veth
     need_fast_path(veths)
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
-    veths.vsctl("a", *["set-fail-mode", "br0", "secure", "--", "set", "Open_vSwitch", ".", "other_config:max-idle=3600000"])
+    veths.vsctl(
+        "a", *["set-fail-mode", "br0", "secure", "--", "set", "Open_vSwitch", ".", "other_config:max-idle=3600000"]
+    )
     install(*STATEFUL)
     with exchange(veths, "g1", "g2", "10.0.0.2") as ends:
         assert passes(*ends)

@@ -1,4 +1,6 @@
-"""Dynamic routing with real daemons: OVN's routes are advertised to the host's kernel, and the kernel's BGP routes are learned."""
+"""Dynamic routing with real daemons: OVN's routes are advertised to the host's kernel, and the kernel's BGP routes are
+learned.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,7 @@ on central ovn-nbctl ls-add net0 -- lrp-add r r-net0 02:00:00:00:00:01 10.0.0.1/
 on central ovn-nbctl ls-add out -- lrp-add r r-out 02:00:00:00:00:02 10.1.0.1/24 -- lsp-add-router-port out out-r r-out
 on central ovn-nbctl set Logical_Router_Port r-out options:dynamic-routing-redistribute=connected -- lrp-set-gateway-chassis r-out hv1
 on central ovn-nbctl --wait=hv --timeout=120 sync
-"""
+"""  # noqa: E501
 TABLE = 'ip -n "$ID-hv1" route show table 1337'
 
 

@@ -1,4 +1,6 @@
-"""A restart by ovs-ctl or ovn-ctl either runs to completion, or is refused before it stops anything. ovs-vswitchd uses dummy devices."""
+"""A restart by ovs-ctl or ovn-ctl either runs to completion, or is refused before it stops anything. ovs-vswitchd uses
+dummy devices.
+"""
 
 import os
 import signal
@@ -42,7 +44,9 @@ def central(tmp_path):
 
 
 def begin(place, name, *words):
-    return subprocess.Popen([*command(name), *words], env=place.env, stdout=subprocess.PIPE, text=True, start_new_session=True)
+    return subprocess.Popen(
+        [*command(name), *words], env=place.env, stdout=subprocess.PIPE, text=True, start_new_session=True
+    )
 
 
 def read_until(process, text):
@@ -158,7 +162,13 @@ def test_switch_keeps_running_and_no_saved_flows_grow_old_if_the_server_does_not
 
 
 def test_restart_is_refused_if_a_daemon_would_refuse_its_options(host):
-    for option in ("--db-schema=missing", "--db-file=/proc/none/db", "--db-sock=/proc/none/s", "--rotate=x", "--ovsdb-server-options=--x"):
+    for option in (
+        "--db-schema=missing",
+        "--db-file=/proc/none/db",
+        "--db-sock=/proc/none/s",
+        "--rotate=x",
+        "--ovsdb-server-options=--x",
+    ):
         assert_refused(host.ctl("restart", option), option.partition("=")[2])
 
 

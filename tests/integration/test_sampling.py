@@ -46,7 +46,12 @@ def test_observe_prints_a_drop_and_leaves_no_sample_behind(veths, send):
                 observer.terminate()
         output.seek(0)
         event = json.loads(output.readline())
-    assert (event["from"]["address"], event["traffic"], event["verdict"], observer.returncode) == ("10.0.0.1", "udp/53", "dropped", 0)
+    assert (event["from"]["address"], event["traffic"], event["verdict"], observer.returncode) == (
+        "10.0.0.1",
+        "udp/53",
+        "dropped",
+        0,
+    )
     assert "cookie 0x77" in event["cause"]["text"]
     eventually(lambda: "observe" not in appctl(veths, "a", "dpctl/dump-flows"))
 
@@ -62,14 +67,25 @@ def test_ipfix_collector_receives_a_sampled_share_of_the_packets(veths, send):
         collector.settimeout(PATIENCE_S)
         collector.bind(("127.0.0.1", 4739))
         rows = (
-            "--id=@b get bridge br0 -- --id=@i create ipfix targets=127.0.0.1 -- create flow_sample_collector_set id=1 bridge=@b ipfix=@i"
+            "--id=@b get bridge br0 -- --id=@i create ipfix targets=127.0.0.1 "
+            "-- create flow_sample_collector_set id=1 bridge=@b ipfix=@i"
         )
         veths.vsctl("a", *rows.split())
-        veths.program("ovs_ofctl", "add-flow", "br0", "udp,actions=sample(probability=16384,collector_set_id=1,obs_domain_id=9)", host="a")
+        veths.program(
+            "ovs_ofctl",
+            "add-flow",
+            "br0",
+            "udp,actions=sample(probability=16384,collector_set_id=1,obs_domain_id=9)",
+            host="a",
+        )
         eventually(lambda: ([send() for _ in range(100)], counted(r"n_packets=(\d+)", "dump-flows br0 udp") >= 400)[1])
         message = collector.recv(2000)
     assert (message[:2], message[12:16]) == (b"\0\x0a", (9).to_bytes(4))
-    assert 0 < counted(r"sampled pkts=(\d+)", "dump-ipfix-flow br0") < counted(r"n_packets=(\d+)", "dump-flows br0 udp") / 2
+    assert (
+        0
+        < counted(r"sampled pkts=(\d+)", "dump-ipfix-flow br0")
+        < counted(r"n_packets=(\d+)", "dump-flows br0 udp") / 2
+    )
 
 
 def test_sflow_collector_receives_the_frame_and_its_interface(veths, send):
@@ -81,7 +97,18 @@ def test_sflow_collector_receives_the_frame_and_its_interface(veths, send):
         collector.settimeout(PATIENCE_S)
         collector.bind(("127.0.0.1", 6343))
         veths.vsctl(
-            "a", "--id=@s", "create", "sflow", "targets=127.0.0.1", "sampling=1", "polling=0", "--", "set", "bridge", "br0", "sflow=@s"
+            "a",
+            "--id=@s",
+            "create",
+            "sflow",
+            "targets=127.0.0.1",
+            "sampling=1",
+            "polling=0",
+            "--",
+            "set",
+            "bridge",
+            "br0",
+            "sflow=@s",
         )
         for _ in range(3):
             send()
@@ -98,6 +125,8 @@ def test_bridge_learns_the_groups_that_a_linux_guest_joins_and_leaves(veths, sen
     with inside(f"{veths.name}-g1"):
         listener = socket.socket(type=socket.SOCK_DGRAM)
     with listener:
-        listener.setsockopt(socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton("239.1.1.1") + socket.inet_aton("10.0.0.1"))
+        listener.setsockopt(
+            socket.IPPROTO_IP, socket.IP_ADD_MEMBERSHIP, socket.inet_aton("239.1.1.1") + socket.inet_aton("10.0.0.1")
+        )
         eventually(lambda: "IGMPv3    239.1.1.1" in appctl(veths, "a", "mdb/show", "br0"))
     eventually(lambda: "239.1.1.1" not in appctl(veths, "a", "mdb/show", "br0"))

@@ -1,5 +1,5 @@
-"""`ovs-ctl restart` and `save-flows` preserve the flows, groups, meters and TLV maps of all bridges, also when switching to and from
-Open vSwitch. ovs-vswitchd uses dummy devices.
+"""`ovs-ctl restart` and `save-flows` preserve the flows, groups, meters and TLV maps of all bridges, also when
+switching to and from Open vSwitch. ovs-vswitchd uses dummy devices.
 """
 
 import os
@@ -33,7 +33,9 @@ group_id=3,type=ff,bucket=watch_port:1,actions=group:1
 
 class Host(Machine):
     def ctl(self, *words):
-        return self.run("ovs-ctl", "--no-monitor", "--ovs-vswitchd-priority=0", f"--ovs-vswitchd-options={' '.join(DUMMY)}", *words)
+        return self.run(
+            "ovs-ctl", "--no-monitor", "--ovs-vswitchd-priority=0", f"--ovs-vswitchd-options={' '.join(DUMMY)}", *words
+        )
 
     def ofctl(self, line, text=None):
         done = self.run("ovs-ofctl", "-OOpenFlow10,OpenFlow15", *shlex.split(line), text=text)
@@ -58,7 +60,9 @@ def host(tmp_path):
     made = Host(tmp_path)
     assert made.ctl("start").returncode == 0
     made.vsctl("add-br br0 -- add-port br0 p1 -- add-br emptied -- add-br old -- set bridge old protocols=OpenFlow10")
-    made.ofctl("add-tlv-map br0 {class=0x102,type=0x80,len=4}->tun_metadata1,{class=0xffff,type=0,len=8}->tun_metadata5")
+    made.ofctl(
+        "add-tlv-map br0 {class=0x102,type=0x80,len=4}->tun_metadata1,{class=0xffff,type=0,len=8}->tun_metadata5"
+    )
     made.ofctl("add-meter br0 meter=4,pktps,burst,stats,band=type=drop,rate=10,burst_size=5")
     made.ofctl("add-groups br0 -", GROUPS)
     made.ofctl("add-flows br0 -", FLOWS)
@@ -93,13 +97,18 @@ def test_restart_keeps_the_meaning_of_openflow_1_0_actions(host):
     assert host.ctl("restart").stderr == ""
     assert results() == before
     assert host.ctl("stop").returncode == host.ctl("start").returncode == 0
-    assert host.program(["env", f"PATH={os.path.dirname(sys.executable)}:/usr/bin:/bin", "sh", "kept/restore"]).stderr == ""
+    assert (
+        host.program(["env", f"PATH={os.path.dirname(sys.executable)}:/usr/bin:/bin", "sh", "kept/restore"]).stderr
+        == ""
+    )
     assert results() == before
 
 
 def test_restart_keeps_push_vlan_of_openflow_1_1(host):
     for match in ("ip", "table=5,arp"):
-        host.must("ovs-ofctl", "-OOpenFlow11", "add-flow", "br0", f"{match},actions=push_vlan:0x8100,mod_vlan_vid:5,LOCAL")
+        host.must(
+            "ovs-ofctl", "-OOpenFlow11", "add-flow", "br0", f"{match},actions=push_vlan:0x8100,mod_vlan_vid:5,LOCAL"
+        )
     host.must("ovs-ofctl", "add-flow", "br0", "table=5,ip,actions=mod_vlan_vid:5,LOCAL")
     assert host.ctl("restart").stderr == ""
     assert host.appctl("bridge/dump-flows", "br0", target="ovs-vswitchd").count("push_vlan") == 2
@@ -107,7 +116,10 @@ def test_restart_keeps_push_vlan_of_openflow_1_1(host):
 
 def test_overlapping_flows_are_restored(host):
     for table, first, second in ((10, "ip", "in_port=1"), (11, "in_port=1", "ip")):
-        host.ofctl("add-flows br0 -", f"table={table},check_overlap,{first},actions=drop\ntable={table},{second},actions=drop\n")
+        host.ofctl(
+            "add-flows br0 -",
+            f"table={table},check_overlap,{first},actions=drop\ntable={table},{second},actions=drop\n",
+        )
     assert host.ctl("save-flows").returncode == host.ctl("stop").returncode == 0
     file = host.folder / "saved-flows/br0.flows"
     file.write_text("".join(reversed(file.read_text().splitlines(keepends=True))))
@@ -115,9 +127,13 @@ def test_overlapping_flows_are_restored(host):
 
 
 def test_controller_that_connected_before_the_restore_is_disconnected(host):
-    """Otherwise the controller would assume that the switch still has the flows that it installed before the restore."""
+    """Otherwise the controller would assume that the switch still has the flows that it installed before
+    the restore.
+    """
     assert host.ctl("save-flows").returncode == host.ctl("--no-ovsdb-server", "stop").returncode == 0
-    host.vsctl("--no-wait set Open_vSwitch . other_config:flow-restore-wait=true external_ids:ovs-ctl-restores-flows=true")
+    host.vsctl(
+        "--no-wait set Open_vSwitch . other_config:flow-restore-wait=true external_ids:ovs-ctl-restores-flows=true"
+    )
     assert host.start("ovs-vswitchd", *DUMMY).returncode == 0
     assert "`ovs-ctl start` completes" in host.ctl("status").stdout
     with socket.socket(socket.AF_UNIX) as controller:
@@ -144,7 +160,11 @@ def test_saved_flows_can_be_restored_to_open_vswitch_and_back(host):
     script = ["env", f"PATH={DEBIAN}/bin:/usr/bin:/bin", "sh", "kept/restore"]
     assert host.ctl("save-flows", "kept").returncode == host.ctl("--no-ovsdb-server", "stop").returncode == 0
     host.vsctl("--no-wait clear bridge br0 datapath_id -- clear interface br0 mac_in_use")
-    for words in ([*script, "wait"], [OPEN_VSWITCH, *DUMMY, "--detach", "--no-chdir", "--pidfile", "-vconsole:off"], script):
+    for words in (
+        [*script, "wait"],
+        [OPEN_VSWITCH, *DUMMY, "--detach", "--no-chdir", "--pidfile", "-vconsole:off"],
+        script,
+    ):
         done = host.program(words)
         assert (done.returncode, done.stderr) == (0, "")
     host.assert_complete()
@@ -169,7 +189,9 @@ def test_invalid_saved_flows_are_reported_and_the_others_are_restored(host):
 def test_interrupted_flow_restore_is_completed_by_the_next_start(host):
     before = host.tables()
     assert host.ctl("save-flows").returncode == host.ctl("--no-ovsdb-server", "stop").returncode == 0
-    waiting = "--no-wait set Open_vSwitch . other_config:flow-restore-wait=true external_ids:ovs-ctl-restores-flows=true"
+    waiting = (
+        "--no-wait set Open_vSwitch . other_config:flow-restore-wait=true external_ids:ovs-ctl-restores-flows=true"
+    )
     host.vsctl(waiting)
     assert host.start("ovs-vswitchd", *DUMMY).returncode == host.ctl("restart").returncode == 0
     assert host.tables() == before

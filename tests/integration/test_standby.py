@@ -39,7 +39,8 @@ def grow(client: BlockingClient, turn: int, numbers: range = range(SWITCHES)) ->
     for number in numbers:
         names = [f"s{turn}-{number}-{port}" for port in range(PORTS)]
         ports: list[dict[str, Any]] = [
-            {"op": "insert", "table": "Logical_Switch_Port", "row": {"name": name}, "uuid-name": f"p{at}"} for at, name in enumerate(names)
+            {"op": "insert", "table": "Logical_Switch_Port", "row": {"name": name}, "uuid-name": f"p{at}"}
+            for at, name in enumerate(names)
         ]
         held = ["set", [["named-uuid", f"p{at}"] for at in range(PORTS)]]
         switch = {"op": "insert", "table": "Logical_Switch", "row": {"name": f"s{turn}-{number}", "ports": held}}
@@ -52,7 +53,11 @@ def settle(client: BlockingClient) -> None:
     read = {"op": "select", "table": "NB_Global", "where": [], "columns": ["nb_cfg"]}
     number = rows_of(transact(client, "OVN_Northbound", count, read))[0]["nb_cfg"]
     rows = {"columns": ["sb_cfg"], "until": "==", "rows": [{"sb_cfg": number}]}
-    transact(client, "OVN_Northbound", {"op": "wait", "table": "NB_Global", "where": [], "timeout": 1000 * PATIENCE_S, **rows})
+    transact(
+        client,
+        "OVN_Northbound",
+        {"op": "wait", "table": "NB_Global", "where": [], "timeout": 1000 * PATIENCE_S, **rows},
+    )
 
 
 def versions(client: BlockingClient) -> dict[str, str]:

@@ -44,7 +44,9 @@ class Manager:
         parser.read_string(dict(units(str(PROGRAMS)))[f"{unit}.service"])
         watchdog = {"WATCHDOG_USEC": "3000000", "WATCHDOG_PID": "1"} if key == "ExecStart" else {}
         words = shlex.split(re.sub(r"\$\w+", options, parser["Service"][key]))
-        return subprocess.run(words, env=self.env | watchdog, capture_output=True, timeout=PATIENCE_S, check=False).returncode
+        return subprocess.run(
+            words, env=self.env | watchdog, capture_output=True, timeout=PATIENCE_S, check=False
+        ).returncode
 
     def _read(self):
         while message := self.socket.recv(100):
@@ -52,7 +54,9 @@ class Manager:
 
     def hear(self, beginning):
         """Wait for the next notification that starts with `beginning`."""
-        return next(text for text in iter(lambda: self.messages.get(timeout=PATIENCE_S), None) if text.startswith(beginning))
+        return next(
+            text for text in iter(lambda: self.messages.get(timeout=PATIENCE_S), None) if text.startswith(beginning)
+        )
 
     def pid(self, name):
         return int((self.place.folder / f"{name}.pid").read_text())
@@ -88,7 +92,10 @@ def test_systemd_unit_runs_one_daemon_that_reports_its_pid_and_readiness(manager
 
 @pytest.mark.parametrize(
     ("unit", "pidfile", "by_hand"),
-    [("ovsdb-server", "ovsdb-server", "ovs-ctl --no-ovs-vswitchd start"), ("ovn-ovsdb-server-sb", "ovnsb_db", "ovn-ctl start_sb_ovsdb")],
+    [
+        ("ovsdb-server", "ovsdb-server", "ovs-ctl --no-ovs-vswitchd start"),
+        ("ovn-ovsdb-server-sb", "ovnsb_db", "ovn-ctl start_sb_ovsdb"),
+    ],
 )
 def test_a_unit_restarts_a_daemon_that_was_started_by_hand(manager, unit, pidfile, by_hand):
     program, *words = by_hand.split()
@@ -122,7 +129,9 @@ def test_foreground_daemon_reports_readiness_and_logs_a_watchdog_traceback(manag
 @pytest.mark.skipif(not shutil.which("systemd-analyze"), reason="needs systemd-analyze")
 def test_systemd_analyze_accepts_the_units(tmp_path):
     assert Place(tmp_path).program([str(PROGRAMS / "ovn-ctl"), "install-units", str(tmp_path)]).returncode == 0
-    done = subprocess.run(["systemd-analyze", "verify", *tmp_path.glob("*.service")], capture_output=True, text=True, check=False)
+    done = subprocess.run(
+        ["systemd-analyze", "verify", *tmp_path.glob("*.service")], capture_output=True, text=True, check=False
+    )
     assert (done.returncode, [line for line in done.stderr.splitlines() if "ovn" in line or "ovs" in line]) == (0, [])
 
 
@@ -130,7 +139,10 @@ def test_daemon_raises_its_open_file_limit_to_the_hard_limit(tmp_path):
     place = Place(tmp_path)
     words = [*command("ovsdb-server"), "--no-dbs", "--detach", "--pidfile"]
     assert place.program(["sh", "-c", 'ulimit -Sn 256; ulimit -Hn 2000; exec "$@"', "sh", *words]).returncode == 0
-    assert re.search(r"Max open files +2000 +2000", Path(f"/proc/{(tmp_path / 'ovsdb-server.pid').read_text().strip()}/limits").read_text())
+    assert re.search(
+        r"Max open files +2000 +2000",
+        Path(f"/proc/{(tmp_path / 'ovsdb-server.pid').read_text().strip()}/limits").read_text(),
+    )
 
 
 PRIVATE_MACHINE = """
@@ -142,7 +154,7 @@ for closed in "$@"; do
 done
 mkdir /run/dev; mknod -m 666 /run/dev/tun c 10 200; mount --bind /run/dev /dev/net
 for project in OVS OVN; do for kind in RUN LOG DB SYSCONF; do export "${project}_${kind}DIR=/run/$project/$kind"; done; done
-"""
+"""  # noqa: E501
 AS_NOBODY = """
 ovn-ctl --ovn-user=nobody:nogroup start_northd
 ovs-ctl --ovs-user=nobody:nogroup start
@@ -166,12 +178,14 @@ ovs-appctl dpif/show-provider
 for file in /run/*/RUN/*.pid; do echo "${file##*/}" $(awk '/^(Uid|CapEff|CapPrm)/ { print $2 }' "/proc/$(cat "$file")/status"); done
 grep -h 'Permission denied\\|not permitted' /run/*/LOG/*.log || true
 find /run/*/RUN /run/*/DB -name '*lock*' ! -user nobody -printf '%p is denied to the user\\n'
-"""
+"""  # noqa: E501
 
 
 def closed_folders():
     """The directories above Python and the package that other users cannot enter."""
-    above = {parent for path in (sys.base_prefix, sys.prefix, pyovn.__file__) for parent in Path(path).resolve().parents}
+    above = {
+        parent for path in (sys.base_prefix, sys.prefix, pyovn.__file__) for parent in Path(path).resolve().parents
+    }
     return sorted(str(folder) for folder in above if not folder.stat().st_mode & 1)
 
 
@@ -181,7 +195,9 @@ def on_private_machine(script):
     private = ["unshare", "--net", "--mount", "--pid", "--fork", "--kill-child", "--mount-proc"]
     env = {"PATH": f"{PROGRAMS}:{SYSTEM_PATH}", "PINGS": str(Path(__file__).with_name("pings.sh"))}
     line = [*private, "sh", "-ec", PRIVATE_MACHINE + script, "sh", *closed_folders()]
-    done = subprocess.run(line, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=5 * PATIENCE_S, check=False)
+    done = subprocess.run(
+        line, env=env, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=5 * PATIENCE_S, check=False
+    )
     assert done.returncode == 0, done.stdout
     return done.stdout
 
@@ -205,7 +221,9 @@ def test_change_of_the_switch_user_hands_over_its_lock_file():
 
 def test_join_refuses_a_user_that_cannot_reach_the_switch():
     output = on_private_machine("ovs-ctl start; if ovn-ctl --ovn-user=nobody:nogroup --timeout=0 join; then exit 1; fi")
-    assert "First restart the switch with --ovs-user=nobody:nogroup" in output and "Starting ovn-controller" not in output
+    assert (
+        "First restart the switch with --ovs-user=nobody:nogroup" in output and "Starting ovn-controller" not in output
+    )
 
 
 WITHOUT_TUN = """
@@ -284,5 +302,7 @@ def test_user_option_gives_a_clear_error_if_that_user_cannot_read_the_installati
     if not closed_folders():
         pytest.skip("everybody can read this Python")
     done = Place(tmp_path).start("ovsdb-server", "--no-dbs", "--user=nobody")
-    assert done.returncode == 1 and re.fullmatch(r"ovsdb-server: user nobody cannot read \S+; install .*\n", done.stderr)
+    assert done.returncode == 1 and re.fullmatch(
+        r"ovsdb-server: user nobody cannot read \S+; install .*\n", done.stderr
+    )
     eventually(lambda: "cannot read pidfile" in Place(tmp_path).appctl("version"))

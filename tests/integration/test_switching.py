@@ -66,14 +66,31 @@ PORTS = {
     "tagged8": ("vlan_mode=native-tagged", "tag=8", "trunks=7"),
 }
 SENT = {
-    "every": (["un", "7:se", "8:ei", "9:ni"], {
-        "eight": ["8:ei"], "access7": ["se"], "access8": ["ei"], "bare7": ["se", "8:ei"], "tagged8": ["7:se", "8:ei"],
-    }),
-    "access7": (["se", "7:no", "8:no"], {"every": ["7:se"], "eight": [], "access8": [], "bare7": ["se"], "tagged8": ["7:se"]}),
-    "bare7": (["se", "8:ei", "9:no"], {
-        "every": ["7:se", "8:ei"], "eight": ["8:ei"], "access7": ["se"], "access8": ["ei"], "tagged8": ["7:se", "8:ei"],
-    }),
-}  # fmt: skip
+    "every": (
+        ["un", "7:se", "8:ei", "9:ni"],
+        {
+            "eight": ["8:ei"],
+            "access7": ["se"],
+            "access8": ["ei"],
+            "bare7": ["se", "8:ei"],
+            "tagged8": ["7:se", "8:ei"],
+        },
+    ),
+    "access7": (
+        ["se", "7:no", "8:no"],
+        {"every": ["7:se"], "eight": [], "access8": [], "bare7": ["se"], "tagged8": ["7:se"]},
+    ),
+    "bare7": (
+        ["se", "8:ei", "9:no"],
+        {
+            "every": ["7:se", "8:ei"],
+            "eight": ["8:ei"],
+            "access7": ["se"],
+            "access8": ["ei"],
+            "tagged8": ["7:se", "8:ei"],
+        },
+    ),
+}
 """For each sender, the frames that it broadcasts and those that each other guest must receive."""
 
 
@@ -82,8 +99,9 @@ def test_trunk_access_and_native_ports_receive_only_the_frames_of_their_vlans(ve
         veths.guest("a", name, f"10.0.0.{number}", *columns)
     for turn, (sender, (frames, expected)) in enumerate(SENT.items()):
         with Wires(veths, *PORTS) as wires:
-            # Frames keep their order only within a port, so another port sends the end marker after all the sender's frames have
-            # arrived. The markers come from new MAC addresses, so that they match no megaflow and cannot overtake earlier upcalls.
+            # Frames keep their order only within a port, so another port sends the end marker after all the sender's
+            # frames have arrived. The markers come from new MAC addresses, so that they match no megaflow and cannot
+            # overtake earlier upcalls.
             wires.send(sender, *frames)
             wires.send(sender, SENT_ALL, source=f"all{turn}")
             received = {"every": wires.heard("every", SENT_ALL)} if sender != "every" else {}
@@ -102,13 +120,28 @@ def test_bond_survives_a_cable_failure(veths, mode):
     veths.run("ip", "link", "set", "lan", "up", host="lan")
     veths.namespace("far")
     for name, owner in (("up1", "a"), ("up2", "a"), ("eth0", "far")):
-        veths.run("ip", "link", "add", f"to-{name}", "type", "veth", "peer", "name", name, "netns", f"{veths.name}-{owner}", host="lan")
+        veths.run(
+            "ip",
+            "link",
+            "add",
+            f"to-{name}",
+            "type",
+            "veth",
+            "peer",
+            "name",
+            name,
+            "netns",
+            f"{veths.name}-{owner}",
+            host="lan",
+        )
         veths.run("ip", "link", "set", f"to-{name}", "master", "lan", "up", host="lan")
         veths.run("ip", "link", "set", name, "up", host=owner)
     veths.run("ip", "addr", "add", "10.0.0.2/24", "dev", "eth0", host="far")
     veths.vsctl("a", "add-bond", "br0", "bond0", "up1", "up2", f"bond_mode={mode}")
     veths.guest("a", "g1", "10.0.0.1")
-    eventually(lambda: forwarding(veths) == 3 and {interface(veths, name, "link_state") for name in ("up1", "up2")} == {"up"})
+    eventually(
+        lambda: forwarding(veths) == 3 and {interface(veths, name, "link_state") for name in ("up1", "up2")} == {"up"}
+    )
     with Wires(veths, "g1", "far") as wires:
         wires.send("g1", "ab", "cd")
         wires.send("g1", LAST, source="end1")
@@ -140,13 +173,20 @@ def is_answered(pinging):
     if select.select([output], [], [], 0)[0]:
         os.read(output, 1 << 20)
     printed = b""
-    while printed.count(b"bytes from") < 3 and select.select([output], [], [], PATIENCE_S)[0] and (more := os.read(output, 1 << 20)):
+    while (
+        printed.count(b"bytes from") < 3
+        and select.select([output], [], [], PATIENCE_S)[0]
+        and (more := os.read(output, 1 << 20))
+    ):
         printed += more
     return printed.count(b"bytes from") >= 3
 
 
 def test_patch_port_does_not_alter_the_frames_of_other_ports(veths):
-    """The bridge behind the patch port rewrites the source MAC and adds a tag. Ports of the first bridge must get the original frame."""
+    """The bridge behind the patch port rewrites the source MAC and adds a tag.
+
+    Ports of the first bridge must get the original frame.
+    """
     veths.vsctl("a", "add-br", "br1")
     for name, peer, bridge in (("m-to0", "m-to1", "br1"), ("m-to1", "m-to0", "br0")):
         veths.vsctl("a", "add-port", bridge, name, "--", "set", "interface", name, "type=patch", f"options:peer={peer}")
@@ -154,7 +194,11 @@ def test_patch_port_does_not_alter_the_frames_of_other_ports(veths):
         veths.guest("a", name, f"10.0.0.{number}")
         if name != "behind":
             veths.vsctl("a", "del-port", name, "--", "add-port", "br1", name)
-    add_rules(veths, f"in_port={interface(veths, 'm-to1', 'ofport')} actions=set_field:02:00:00:00:00:99->eth_src,mod_vlan_vid:5,normal")
+    add_rules(
+        veths,
+        f"in_port={interface(veths, 'm-to1', 'ofport')} actions=set_field:02:00:00:00:00:99->eth_src,"
+        "mod_vlan_vid:5,normal",
+    )
     with Wires(veths, "behind", "left", "right", "sender") as wires:
         wires.send("sender", "ab")
         wires.send("sender", LAST, source="end")

@@ -1,4 +1,6 @@
-"""`make system` provides the tests' packages without removing a package or starting a service. apt-get and dpkg-query are mocks."""
+"""`make system` provides the tests' packages without removing a package or starting a service. apt-get and dpkg-query
+are mocks.
+"""
 
 import os
 import shutil
@@ -20,7 +22,7 @@ case " $* " in
         dpkg-deb --build "$last" "${last}_1.deb" >/dev/null;;
     *" install "*) /usr/sbin/policy-rc.d some-service start; echo "policy=$? $*" >>"$LOG";;
 esac
-"""
+"""  # noqa: E501
 
 
 def test_make_system_unpacks_debians_ovs_and_ovn_without_removing_packages_or_starting_services(tmp_path):

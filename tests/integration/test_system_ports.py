@@ -37,7 +37,9 @@ print(hashlib.sha256(data).hexdigest())
 
 
 COMPILED_PROGRAMS = {}
-"""The files with the eBPF programs that the first switch of this test run has compiled. A switch rejects those that do not fit it."""
+"""The files with the eBPF programs that the first switch of this test run has compiled. A switch rejects those that do
+not fit it.
+"""
 
 
 class Veths(Lab):
@@ -54,7 +56,9 @@ class Veths(Lab):
     def guest(self, host, name, address, *columns):
         """Create a guest namespace with the device `eth0`. `columns` are settings for its Port row."""
         self.namespace(name)
-        self.run("ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", f"{self.name}-{name}", host=host)
+        self.run(
+            "ip", "link", "add", name, "type", "veth", "peer", "name", "eth0", "netns", f"{self.name}-{name}", host=host
+        )
         self.run("ip", "link", "set", name, "up", host=host)
         self.run("ip", "addr", "add", f"{address}/24", "dev", "eth0", host=name)
         self.run("ip", "link", "set", "eth0", "up", host=name)
@@ -166,7 +170,8 @@ def test_deleted_device_is_reopened_when_it_is_recreated(veths, fast):
     eventually(lambda: interface(veths, "g2", "error") == "[]")
     veths.run("ip", "neigh", "flush", "dev", "eth0", host="g1")
     assert "3 received" in veths.ping("g1", "10.0.0.2")
-    # Delete the namespace of an internal port. ovs-vswitchd must create the device again, and must not busy-loop afterwards.
+    # Delete the namespace of an internal port. ovs-vswitchd must create the device again, and must not busy-loop
+    # afterwards.
     veths.run("ip", "netns", "del", f"{veths.name}-m3")
     eventually(lambda: "m3" in veths.run("ip", "-o", "link", host="a"))
     pid = (veths.folder / "a/ovs-vswitchd.pid").read_text().strip()
@@ -201,9 +206,13 @@ def test_mtu_request_changes_the_device_and_an_invalid_one_is_reported(veths):
 def test_port_mod_down_sets_the_device_down(veths):
     veths.guest("a", "g1", "10.0.0.1")
     for state in ("down", "up"):
-        veths.program("ovs_ofctl", "-O", "OpenFlow13", "mod-port", f"unix:{veths.folder}/a/br0.mgmt", "g1", state, host="a")
+        veths.program(
+            "ovs_ofctl", "-O", "OpenFlow13", "mod-port", f"unix:{veths.folder}/a/br0.mgmt", "g1", state, host="a"
+        )
         eventually(lambda state=state: interface(veths, "g1", "admin_state") == state)
-        assert ("UP" in veths.run("ip", "link", "show", "g1", host="a").partition(">")[0].split("<")[1].split(",")) == (state == "up")
+        assert ("UP" in veths.run("ip", "link", "show", "g1", host="a").partition(">")[0].split("<")[1].split(",")) == (
+            state == "up"
+        )
 
 
 SEND_UNSUMMED = """
@@ -216,8 +225,22 @@ with socket.socket(socket.AF_INET6, socket.SOCK_DGRAM) as sock:
 
 def test_ipv6_tunnel_accepts_udp_datagrams_with_a_zero_checksum(veths):
     veths.run("ip", "addr", "add", "fd00::1/64", "dev", "lo", "nodad", host="a")
-    veths.vsctl("a", "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=geneve", "options:remote_ip=fd00::1", "options:key=5")
-    veths.run(sys.executable, "-c", SEND_UNSUMMED, "0000655800000500" + "ffffffffffff02000000000188b5" + "00" * 46, host="a")
+    veths.vsctl(
+        "a",
+        "add-port",
+        "br0",
+        "tun",
+        "--",
+        "set",
+        "interface",
+        "tun",
+        "type=geneve",
+        "options:remote_ip=fd00::1",
+        "options:key=5",
+    )
+    veths.run(
+        sys.executable, "-c", SEND_UNSUMMED, "0000655800000500" + "ffffffffffff02000000000188b5" + "00" * 46, host="a"
+    )
     eventually(lambda: "rx_packets=1" in interface(veths, "tun", "statistics"))
 
 
@@ -235,7 +258,9 @@ def test_unavailable_ports_report_an_error_without_affecting_other_ports(veths):
         veths.vsctl("a", "--no-wait", "add-port", "br0", name, "--", "set", "interface", name, *columns)
     veths.guest("a", "g1", "10.0.0.1")
     veths.guest("a", "g2", "10.0.0.2")
-    assert {name: interface(veths, name, "error").strip('"') for name in wrong} == {name: text for name, (_, text) in wrong.items()}
+    assert {name: interface(veths, name, "error").strip('"') for name in wrong} == {
+        name: text for name, (_, text) in wrong.items()
+    }
     assert "3 received" in veths.ping("g1", "10.0.0.2")
     veths.run("ip", "link", "set", "taken", "nomaster", host="a")
     eventually(lambda: interface(veths, "taken", "error") == "[]")
@@ -244,8 +269,14 @@ def test_unavailable_ports_report_an_error_without_affecting_other_ports(veths):
 
 
 def test_tunnel_without_a_route_reports_an_error(veths):
-    veths.vsctl("a", "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=geneve", "options:remote_ip=198.51.100.1")
-    eventually(lambda: "there is no route to remote_ip 198.51.100.1 (Network is unreachable)" in interface(veths, "tun", "error"))
+    veths.vsctl(
+        "a", "add-port", "br0", "tun", "--", "set", "interface", "tun", "type=geneve", "options:remote_ip=198.51.100.1"
+    )
+    eventually(
+        lambda: (
+            "there is no route to remote_ip 198.51.100.1 (Network is unreachable)" in interface(veths, "tun", "error")
+        )
+    )
     veths.run("ip", "route", "add", "198.51.100.0/24", "dev", "lo", host="a")
     eventually(lambda: "tunnel_egress_iface=lo" in interface(veths, "tun", "status"))
     assert interface(veths, "tun", "error") == "[]"
@@ -255,7 +286,9 @@ def test_interface_row_and_port_description_report_driver_speed_and_link_state(v
     veths.guest("a", "g1", "10.0.0.1")
     eventually(lambda: "driver_name=veth" in interface(veths, "g1", "status"))
     assert interface(veths, "g1", "link_speed") == "10000000000" and interface(veths, "g1", "duplex") == "full"
-    assert "current:    10GB-FD COPPER\n     speed: 10000 Mbps now" in veths.program("ovs_ofctl", "dump-ports-desc", "br0", "g1", host="a")
+    assert "current:    10GB-FD COPPER\n     speed: 10000 Mbps now" in veths.program(
+        "ovs_ofctl", "dump-ports-desc", "br0", "g1", host="a"
+    )
     eventually(lambda: "rx_crc_err=0" in interface(veths, "g1", "statistics"))
     veths.run("ip", "link", "set", "eth0", "down", host="g1")
     eventually(lambda: interface(veths, "g1", "link_resets") == "1")

@@ -33,7 +33,9 @@ def run_script(directory: Path, programs: Path = OURS, **settings: str) -> str:
         **settings,
     }
     command = ["sh", str(HERE / "two_hosts.sh"), f"pyovn{os.getpid()}", str(directory / "run")]
-    done = subprocess.run(command, env=environment, text=True, timeout=LIMIT_S, stdout=subprocess.PIPE, stderr=subprocess.STDOUT)
+    done = subprocess.run(
+        command, env=environment, text=True, timeout=LIMIT_S, stdout=subprocess.PIPE, stderr=subprocess.STDOUT
+    )
     assert done.returncode == 0, done.stdout + logs(directory)
     return done.stdout
 
@@ -52,12 +54,14 @@ def mixed(directory: Path, ours: tuple[str, ...]) -> Path:
 def logs(directory: Path) -> str:
     """The last lines of every log, for the message of a failed assertion."""
     files = sorted((directory / "run").glob("*/*.log"))
-    return "".join(f"\n--- {file.parent.name}/{file.name}\n" + "\n".join(file.read_text().splitlines()[-15:]) for file in files)
+    return "".join(
+        f"\n--- {file.parent.name}/{file.name}\n" + "\n".join(file.read_text().splitlines()[-15:]) for file in files
+    )
 
 
 def check(printed: str) -> None:
-    """Check the script's output: all pings were answered with the right TTL, all DHCP leases were bound, and no packet was lost while
-    programs were restarted.
+    """Check the script's output: all pings were answered with the right TTL, all DHCP leases were bound, and no packet
+    was lost while programs were restarted.
     """
     assert printed.count("\n0 of 3 lost") >= 5
     assert printed.count("64 bytes from 172.18.100.10: icmp_seq=3 ttl=63") == 1
@@ -94,9 +98,11 @@ def test_vms_communicate_with_each_pyovn_program_among_upstream_programs(tmp_pat
 @pytest.mark.long
 @pytest.mark.reference
 def test_upstream_and_pyovn_controllers_replace_each_other_without_packet_loss(tmp_path: Path) -> None:
-    """Upstream's ovn-controller is replaced by pyovn's and back. No packet is lost, and pyovn's changes no OpenFlow flow.
+    """Upstream's ovn-controller is replaced by pyovn's and back. No packet is lost, and pyovn's changes no OpenFlow
+    flow.
 
-    The flows after the change back are not compared, because upstream's ovn-controller assigns new conntrack zones at every start.
+    The flows after the change back are not compared, because upstream's ovn-controller assigns new conntrack zones at
+    every start.
     """
     need()
     printed = run_script(tmp_path, mixed(tmp_path, ()), DATAPATH="netdev", AFTER=str(HERE / "swap.sh"), OTHER=str(OURS))

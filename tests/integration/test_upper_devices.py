@@ -1,4 +1,6 @@
-"""Devices on top of a switch port, such as the macvlan devices of containers, keep their traffic with either datapath."""
+"""Devices on top of a switch port, such as the macvlan devices of containers, keep their traffic with
+either datapath.
+"""
 
 from __future__ import annotations
 
@@ -73,7 +75,12 @@ def test_macvlan_guest_and_the_bridge_carry_bulk_tcp_after_a_restart(host):
 
 def test_macvlan_guest_works_beside_a_tc_filter(host):
     add_lan(host)
-    if host.run("sh", "-c", "tc qdisc add dev nic ingress && tc filter add dev nic ingress u32 match u32 0 0 || echo no", host="a"):
+    if host.run(
+        "sh",
+        "-c",
+        "tc qdisc add dev nic ingress && tc filter add dev nic ingress u32 match u32 0 0 || echo no",
+        host="a",
+    ):
         pytest.skip("the kernel has no such filters")
     add_guest(host, "macvlan")
     host.vsctl("a", "add-port", "br0", "nic")

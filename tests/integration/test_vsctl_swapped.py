@@ -1,5 +1,6 @@
-"""pyovn's ovs-vsctl edits a database on upstream's ovsdb-server, and upstream's ovs-vsctl edits a database on pyovn's. Both databases
-end up the same.
+"""pyovn's ovs-vsctl edits a database on upstream's ovsdb-server, and upstream's ovs-vsctl edits a database on pyovn's.
+
+Both databases end up the same.
 """
 
 from __future__ import annotations
@@ -31,7 +32,13 @@ COMMANDS = (
     "del-port br-int vm2",
     "set-controller br-int tcp:127.0.0.1:6653",
 )
-QUESTIONS = ("show", "list-br", "list-ports br-int", "get interface vm1 external_ids:iface-id", "--columns=external_ids list open_vswitch")
+QUESTIONS = (
+    "show",
+    "list-br",
+    "list-ports br-int",
+    "get interface vm1 external_ids:iface-id",
+    "--columns=external_ids list open_vswitch",
+)
 
 pytestmark = pytest.mark.integration
 
@@ -44,7 +51,12 @@ def database(tool: Path, server: Path, folder: Path) -> Iterator[str]:
     environment = {**os.environ, "OVS_RUNDIR": str(folder)}
     subprocess.run([tool, "create", folder / "conf.db", folder / "vswitch.ovsschema"], check=True, env=environment)
     flags = ["--detach", "--no-chdir", f"--pidfile={folder}/pid", f"--unixctl={folder}/ctl", f"--log-file={folder}/log"]
-    subprocess.run([server, *flags, f"--remote=punix:{folder}/db.sock", folder / "conf.db"], check=True, env=environment, timeout=120)
+    subprocess.run(
+        [server, *flags, f"--remote=punix:{folder}/db.sock", folder / "conf.db"],
+        check=True,
+        env=environment,
+        timeout=120,
+    )
     try:
         yield f"unix:{folder}/db.sock"
     finally:
@@ -72,5 +84,9 @@ def test_vsctl_of_each_implementation_can_use_the_server_of_the_other(tmp_path: 
         for words in COMMANDS:
             assert run(OURS / "ovs-vsctl", their_remote, words) == run(vsctl, our_remote, words)
         for words in QUESTIONS:
-            answers = {run(program, remote, words) for program in (OURS / "ovs-vsctl", vsctl) for remote in (their_remote, our_remote)}
+            answers = {
+                run(program, remote, words)
+                for program in (OURS / "ovs-vsctl", vsctl)
+                for remote in (their_remote, our_remote)
+            }
             assert len(answers) == 1, (words, answers)

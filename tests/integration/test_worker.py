@@ -1,4 +1,6 @@
-"""ovs-vswitchd leaves to its worker all calls that can wait for the kernel's RTNL lock or a disk, and still reports only finished work."""
+"""ovs-vswitchd leaves to its worker all calls that can wait for the kernel's RTNL lock or a disk, and still reports
+only finished work.
+"""
 
 import os
 import signal
@@ -31,9 +33,20 @@ def change_ports(veths):
     vsctl(veths, "--no-wait add-port br0 tap -- set interface tap type=tap -- add-port br0 late -- add-br br1")
     eventually(lambda: "No such device" in interface(veths, "late", "error"))
     await_configuration(veths)
-    ip(veths, "a", "link set tap up", "link add late type veth", "link add link g1 name upper type macvlan", "link del upper")
+    ip(
+        veths,
+        "a",
+        "link set tap up",
+        "link add late type veth",
+        "link add link g1 name upper type macvlan",
+        "link del upper",
+    )
     eventually(lambda: interface(veths, "late", "error") == "[]")
-    vsctl(veths, f"set interface late mtu_request=1400 bfd:enable=true ingress_policing_rate=1000 -- set port g1 qos=@qos -- {QOS}")
+    vsctl(
+        veths,
+        "set interface late mtu_request=1400 bfd:enable=true ingress_policing_rate=1000 "
+        f"-- set port g1 qos=@qos -- {QOS}",
+    )
     assert "Queue 1:" in appctl(veths, "a", "qos/show", "g1")
     eventually(lambda: "BFD and LACP run in process" in (veths.folder / "a/ovs-vswitchd.log").read_text())
     ofctl(veths, "mod-port", "late", "up")

@@ -1,4 +1,7 @@
-"""Traffic generators and sinks for network namespaces. They batch their system calls, so that the network is the bottleneck."""
+"""Traffic generators and sinks for network namespaces.
+
+They batch their system calls, so that the network is the bottleneck.
+"""
 
 from __future__ import annotations
 
@@ -157,8 +160,8 @@ def drain(ends: Sequence[socket.socket], going: Going) -> int:
 
 
 def knock(addresses: Sequence[str], rate: int, going: Going) -> int:
-    """Start `rate` TCP connections a second without waiting for them, like a port scan: each port is tried on every address before the
-    next port. Returns the number of connections.
+    """Start `rate` TCP connections a second without waiting for them, like a port scan: each port is tried on every
+    address before the next port. Returns the number of connections.
     """
     began = time.monotonic()
     count = 0
@@ -194,7 +197,9 @@ class _Batch:
     def __init__(self, size: int) -> None:
         self.room = ctypes.create_string_buffer(size)
         self.piece = (ctypes.c_size_t * 2)(ctypes.addressof(self.room), size)
-        self.messages = (_Message * BATCH)(*(_Message(pieces=ctypes.addressof(self.piece), piece_count=1) for _ in range(BATCH)))
+        self.messages = (_Message * BATCH)(
+            *(_Message(pieces=ctypes.addressof(self.piece), piece_count=1) for _ in range(BATCH))
+        )
 
 
 @contextlib.contextmanager
@@ -251,7 +256,8 @@ def pace(end: socket.socket, rate: int, going: Going) -> int:
     count = 0
     while going():
         while count < (time.monotonic() - began) * rate:
-            with contextlib.suppress(OSError):  # Ignore errors, because the device may be missing while ovs-vswitchd restarts.
+            # Ignore errors, because the device may be missing while ovs-vswitchd restarts.
+            with contextlib.suppress(OSError):
                 end.send(bytes(64))
             count += 1
         time.sleep(0.0005)
@@ -269,6 +275,20 @@ def catch(end: socket.socket, going: Going) -> int:
 
 def ping(client: str, address: str, seconds: float) -> list[float]:
     """The sorted round-trip times in µs of ping(8), at one packet per millisecond."""
-    command = ["ip", "netns", "exec", client, "ping", "-n", "-i", "0.001", "-c", str(int(seconds * 1000)), "-W", "1", address]
+    command = [
+        "ip",
+        "netns",
+        "exec",
+        client,
+        "ping",
+        "-n",
+        "-i",
+        "0.001",
+        "-c",
+        str(int(seconds * 1000)),
+        "-W",
+        "1",
+        address,
+    ]
     printed = subprocess.run(command, capture_output=True, text=True, check=False).stdout
     return sorted(float(found) * 1000 for found in re.findall(r"time=([0-9.]+) ms", printed))

@@ -1,4 +1,6 @@
-"""Helpers that build two hosts without OVN: a guest on each, and a tunnel between their bridges that the eBPF datapath can carry."""
+"""Helpers that build two hosts without OVN: a guest on each, and a tunnel between their bridges that the eBPF datapath
+can carry.
+"""
 
 from __future__ import annotations
 
@@ -18,9 +20,13 @@ from tests.waiting import PATIENCE_S, eventually
 
 UNDERLAYS = {4: ("192.0.2.{}", 24), 6: ("fd00::{}", 64)}
 FRAME = bytes.fromhex("02000000000902000000000188b5") + bytes(1000)
-KEEP_NEIGHBORS = "ip -4 neigh | while read -r address _ device _; do ip neigh change $address dev $device nud permanent; done"
+KEEP_NEIGHBORS = (
+    "ip -4 neigh | while read -r address _ device _; do ip neigh change $address dev $device nud permanent; done"
+)
 FEW = 100
-"""An upper bound on upcalls: more than neighbor discovery and a few handshakes need, but far fewer than the packets of 20 MB."""
+"""An upper bound on upcalls: more than neighbor discovery and a few handshakes need, but far fewer than the packets of
+20 MB.
+"""
 
 
 def appctl(veths: Veths, host: str, *words: str) -> str:
@@ -31,7 +37,9 @@ def appctl(veths: Veths, host: str, *words: str) -> str:
 def need_fast_path(veths: Veths) -> None:
     provider = appctl(veths, "a", "dpif/show-provider")
     if not provider.startswith("eBPF"):
-        assert re.search("^Linux|not permitted|not implemented|ordering of .* is not supported|untested on Arm64", provider), provider
+        assert re.search(
+            "^Linux|not permitted|not implemented|ordering of .* is not supported|untested on Arm64", provider
+        ), provider
         pytest.skip(provider)
 
 
@@ -82,8 +90,9 @@ def into_kernel(veths: Veths, near: socket.socket, far: socket.socket) -> None:
 
 @contextmanager
 def exchange(veths: Veths, client: str, server: str, address: str) -> Iterator[tuple[socket.socket, socket.socket]]:
-    """Yield both sockets of a UDP connection that the kernel forwards without upcalls. The guests' neighbor entries are made permanent,
-    because ARP would need the daemon.
+    """Yield both sockets of a UDP connection that the kernel forwards without upcalls.
+
+    The guests' neighbor entries are made permanent, because ARP would need the daemon.
     """
     with traffic.datagrams(f"{veths.name}-{client}", f"{veths.name}-{server}", address) as ends:
         into_kernel(veths, *ends)
@@ -132,15 +141,26 @@ def second_host(veths: Veths) -> None:
 
 
 def tunnel(veths: Veths, host: str, remote: str, kind: str = "vxlan") -> None:
-    """Add the tunnel port `tun`, on VXLAN's UDP port whatever its `kind`. On a kernel that has VXLAN devices but no Geneve devices,
-    `kind` thus selects whether a kernel tunnel device is used.
+    """Add the tunnel port `tun`, on VXLAN's UDP port whatever its `kind`.
+
+    On a kernel that has VXLAN devices but no Geneve devices, `kind` thus selects whether a kernel tunnel device is
+    used.
     """
-    options = f"type={kind}", "options:dst_port=4789", f'options:remote_ip="{remote}"', "options:key=5", "options:csum=false"
+    options = (
+        f"type={kind}",
+        "options:dst_port=4789",
+        f'options:remote_ip="{remote}"',
+        "options:key=5",
+        "options:csum=false",
+    )
     veths.vsctl(host, "add-port", "br0", "tun", "--", "set", "interface", "tun", *options)
 
 
 def connect(veths: Veths, version: int = 4, kind: str = "vxlan") -> None:
-    """Connect hosts a and b by a veth pair and a tunnel. Their underlay addresses end in 1 and 2, and every MTU is 1500."""
+    """Connect hosts a and b by a veth pair and a tunnel.
+
+    Their underlay addresses end in 1 and 2, and every MTU is 1500.
+    """
     second_host(veths)
     cable(veths, "a", "b")
     address, length = UNDERLAYS[version]

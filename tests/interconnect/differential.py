@@ -1,6 +1,7 @@
 """Runs the same commands on upstream's availability zones and on pyovn's, and compares the resulting databases.
 
-`PYOVN_REFERENCE=DIR python -m tests.interconnect.differential SEED [COUNT]` runs random commands and prints the first difference.
+`PYOVN_REFERENCE=DIR python -m tests.interconnect.differential SEED [COUNT]` runs random commands and prints the first
+difference.
 """
 
 from __future__ import annotations
@@ -28,9 +29,34 @@ COMPARED: dict[str, dict[str, tuple[str, ...]]] = {
         "Availability_Zone": ("name",),
         "Gateway": ("name", "availability_zone", "hostname", "encaps"),
         "Datapath_Binding": ("transit_switch", "type", "nb_ic_uuid", "tunnel_key"),
-        "Port_Binding": ("logical_port", "transit_switch", "availability_zone", "gateway", "address", "type", "nb_ic_uuid", "external_ids"),
-        "Route": ("transit_switch", "availability_zone", "route_table", "ip_prefix", "nexthop", "origin", "external_ids"),
-        "Service_Monitor": ("logical_port", "ip", "port", "source_availability_zone", "target_availability_zone", "options", "status"),
+        "Port_Binding": (
+            "logical_port",
+            "transit_switch",
+            "availability_zone",
+            "gateway",
+            "address",
+            "type",
+            "nb_ic_uuid",
+            "external_ids",
+        ),
+        "Route": (
+            "transit_switch",
+            "availability_zone",
+            "route_table",
+            "ip_prefix",
+            "nexthop",
+            "origin",
+            "external_ids",
+        ),
+        "Service_Monitor": (
+            "logical_port",
+            "ip",
+            "port",
+            "source_availability_zone",
+            "target_availability_zone",
+            "options",
+            "status",
+        ),
     },
     "nb": {
         "Logical_Switch": ("name", "other_config", "ports"),
@@ -48,14 +74,16 @@ COMPARED: dict[str, dict[str, tuple[str, ...]]] = {
 """The tables and columns that are compared, by database."""
 
 NAMES: dict[str, tuple[str, ...]] = {
-    "Encap": ("type", "ip", "options"), "Route": ("transit_switch", "route_table", "ip_prefix", "nexthop"),
-    "Logical_Router_Static_Route": ("route_table", "ip_prefix", "nexthop"), "Port_Binding": ("logical_port",),
-}  # fmt: skip
+    "Encap": ("type", "ip", "options"),
+    "Route": ("transit_switch", "route_table", "ip_prefix", "nexthop"),
+    "Logical_Router_Static_Route": ("route_table", "ip_prefix", "nexthop"),
+    "Port_Binding": ("logical_port",),
+}
 """The columns that identify a row in each table that has no `name` column."""
 
 MOVED = "set Transit_Router_Port"
-"""Commands that contain this text are skipped. pyovn moves a transit router port to its new chassis's zone, while upstream leaves it in
-neither zone.
+"""Commands that contain this text are skipped. pyovn moves a transit router port to its new chassis's zone, while
+upstream leaves it in neither zone.
 """
 LEARNED = "ic-learned-route"
 UUID = re.compile(r"[0-9a-f]{8}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{4}-[0-9a-f]{12}")
@@ -89,11 +117,17 @@ def normal(value: Any, names: dict[str, str]) -> Any:
 def routers_on(dumps: Dumps, transit: str | None = None) -> set[str]:
     """The UUIDs of the routers that zones advertise on a transit switch, or on any if `transit` is None."""
     bindings = [row for row in dumps["ic_sb"]["Port_Binding"].values() if row["address"] != "unknown"]
-    return {dict(row["external_ids"][1]).get("router-id", "") for row in bindings if transit in (None, row["transit_switch"])}
+    return {
+        dict(row["external_ids"][1]).get("router-id", "")
+        for row in bindings
+        if transit in (None, row["transit_switch"])
+    }
 
 
 def is_stale(row: dict[str, Any], dumps: Dumps) -> bool:
-    """Whether upstream has failed to clean up a row: a deleted transit router port, or a route of a router that left the transit switch."""
+    """Whether upstream has failed to clean up a row: a deleted transit router port, or a route of a router that left
+    the transit switch.
+    """
     if row.get("type") == "transit-router-port":
         return all(row["logical_port"] != port["name"] for port in dumps["ic_nb"]["Transit_Router_Port"].values())
     ids = dict(row.get("external_ids", ["map", []])[1])
@@ -130,7 +164,9 @@ def lines_of(place: str, dump: Dump, dumps: Dumps, names: dict[str, str]) -> Ite
 
 
 class World:
-    """Availability zones that run upstream's daemons, connected by upstream's `ovn-ic` or by the program `joined_by`."""
+    """Availability zones that run upstream's daemons, connected by upstream's `ovn-ic` or by the program
+    `joined_by`.
+    """
 
     def __init__(self, folder: Path, names: Sequence[str], joined_by: str | None = None) -> None:
         self.joined_by = joined_by or str(program("ovn-ic"))
@@ -156,11 +192,15 @@ class World:
         """Run a command given as "ZONE: COMMAND", and return its exit status."""
         name, _, words = line.partition(": ")
         remotes = {
-            "OVN_NB_DB": self.zones[name].remote("nb"), "OVN_SB_DB": self.zones[name].remote("sb"),
-            "OVN_IC_NB_DB": self.shared.remote("ic-nb"), "OVN_IC_SB_DB": self.shared.remote("ic-sb"),
-        }  # fmt: skip
+            "OVN_NB_DB": self.zones[name].remote("nb"),
+            "OVN_SB_DB": self.zones[name].remote("sb"),
+            "OVN_IC_NB_DB": self.shared.remote("ic-nb"),
+            "OVN_IC_SB_DB": self.shared.remote("ic-sb"),
+        }
         command = f"{Path(str(program('ovn-nbctl'))).parent}/{words}"
-        done = subprocess.run(["sh", "-c", command], env=self.shared.environment | remotes, capture_output=True, check=False, timeout=30)
+        done = subprocess.run(
+            ["sh", "-c", command], env=self.shared.environment | remotes, capture_output=True, check=False, timeout=30
+        )
         return done.returncode
 
     def dumps(self) -> Dumps:
@@ -199,12 +239,16 @@ def reference(*names: str, joined_by: str | None = None) -> Iterator[World]:
 
 def ours(zones: Zones) -> list[str]:
     """The compared rows of pyovn's zones."""
-    dumps = {f"{name} {which}": dump_of(getattr(zone, which)) for name, zone in zones.zones.items() for which in ("nb", "sb")}
+    dumps = {
+        f"{name} {which}": dump_of(getattr(zone, which)) for name, zone in zones.zones.items() for which in ("nb", "sb")
+    }
     return shown({"ic_nb": dump_of(zones.ic_nb), "ic_sb": dump_of(zones.ic_sb), **dumps})
 
 
 def differences(lines: Sequence[str]) -> Iterator[str]:
-    """Run the commands on both implementations, and describe the differences after the first command that causes any."""
+    """Run the commands on both implementations, and describe the differences after the first command that
+    causes any.
+    """
     zones = Zones(*ZONES)
     with reference(*ZONES) as world:
         for line in lines:
@@ -222,8 +266,19 @@ def differences(lines: Sequence[str]) -> Iterator[str]:
 
 def is_there() -> bool:
     """Whether all required upstream programs and schemas are available."""
-    programs = ("ovsdb-tool", "ovsdb-server", "ovsdb-client", "ovn-northd", "ovn-ic", "ovn-nbctl", "ovn-sbctl", "ovn-ic-nbctl")
-    return all(map(program, programs)) and all(map(schema, ("ovn-nb.ovsschema", "ovn-ic-nb.ovsschema", "ovn-ic-sb.ovsschema")))
+    programs = (
+        "ovsdb-tool",
+        "ovsdb-server",
+        "ovsdb-client",
+        "ovn-northd",
+        "ovn-ic",
+        "ovn-nbctl",
+        "ovn-sbctl",
+        "ovn-ic-nbctl",
+    )
+    return all(map(program, programs)) and all(
+        map(schema, ("ovn-nb.ovsschema", "ovn-ic-nb.ovsschema", "ovn-ic-sb.ovsschema"))
+    )
 
 
 if __name__ == "__main__":

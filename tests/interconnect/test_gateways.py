@@ -29,11 +29,19 @@ CASES = [
     ),
     (
         "a gateway with one more tunnel",
-        (*HERE, "az1: ovn-sbctl --id=@e create Encap type=vxlan ip=192.0.2.1 chassis_name=gw1 -- add Chassis gw1 encaps @e"),
+        (
+            *HERE,
+            "az1: ovn-sbctl --id=@e create Encap type=vxlan ip=192.0.2.1 chassis_name=gw1 -- add Chassis gw1 encaps @e",
+        ),
         [ONE],
         [("192.0.2.1", "gw1", "geneve"), ("192.0.2.1", "gw1", "vxlan")],
     ),
-    ("the remote chassis is deleted by hand", (*HERE, "az2: ovn-sbctl chassis-del gw1"), [ONE], [("192.0.2.1", "gw1", "geneve")]),
+    (
+        "the remote chassis is deleted by hand",
+        (*HERE, "az2: ovn-sbctl chassis-del gw1"),
+        [ONE],
+        [("192.0.2.1", "gw1", "geneve")],
+    ),
     (
         "a remote chassis without a gateway",
         (*chassis("x", "az2", "192.0.2.7"), "az2: ovn-sbctl set Chassis x other_config=is-remote=true"),
@@ -44,7 +52,9 @@ CASES = [
 
 
 @pytest.mark.parametrize(("lines", "expected", "encaps"), [case[1:] for case in CASES], ids=[case[0] for case in CASES])
-def test_gateway_appears_as_a_chassis_in_the_other_zone(lines: tuple[str, ...], expected: list[object], encaps: list[object]) -> None:
+def test_gateway_appears_as_a_chassis_in_the_other_zone(
+    lines: tuple[str, ...], expected: list[object], encaps: list[object]
+) -> None:
     zones = Zones("az1", "az2")
     zones.run(*lines)
     assert zones.said("az2", sb.Chassis, "name", "hostname", "other_config") == expected

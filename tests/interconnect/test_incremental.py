@@ -1,4 +1,6 @@
-"""Tests that `ovn-ic` converges after random changes, so that a restart writes nothing, and that its work is incremental."""
+"""Tests that `ovn-ic` converges after random changes, so that a restart writes nothing, and that its work is
+incremental.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +44,11 @@ def add_routes(zones: Zones, first: int, count: int) -> None:
     (router,) = [row for row in zones.rows("az1", nb.LogicalRouter) if row.name == "lr1"]
     numbers = range(first, first + count)
     rows = [
-        Insert(nb.LogicalRouterStaticRoute, {"ip_prefix": f"10.{100 + n // 250}.{n % 250}.0/24", "nexthop": "10.9.0.9"}, f"r{n}")
+        Insert(
+            nb.LogicalRouterStaticRoute,
+            {"ip_prefix": f"10.{100 + n // 250}.{n % 250}.0/24", "nexthop": "10.9.0.9"},
+            f"r{n}",
+        )
         for n in numbers
     ]
     joined = Mutation("static_routes", "insert", tuple(Named(f"r{n}") for n in numbers))

@@ -24,7 +24,9 @@ def test_service_monitor_requested_by_one_zone_is_created_in_the_zone_of_the_bac
     zones.run(*BACKEND, *BALANCER)
     assert monitors(zones, "az1") == [("p2", True, False, "00:00:00:00:00:01", None)]
     assert monitors(zones, "az2") == [("p2", False, True, "00:00:00:00:00:02", None)]
-    assert zones.said("az2", ic_sb.ServiceMonitor, "source_availability_zone", "target_availability_zone") == [("az1", "az2")]
+    assert zones.said("az2", ic_sb.ServiceMonitor, "source_availability_zone", "target_availability_zone") == [
+        ("az1", "az2")
+    ]
     (asked,) = zones.rows("az2", sb.ServiceMonitor)
     assert asked.options == {"az-name": "az2", "interval": "7"}
     zones.run("az2: ovn-sbctl set Service_Monitor . status=offline")
@@ -46,7 +48,10 @@ def test_a_backend_without_a_port_is_not_probed() -> None:
 
 def test_a_backend_that_its_own_zone_probes_is_not_probed_twice() -> None:
     zones = Zones("az1", "az2")
-    own = [line.replace("az1: ", "az2: ").replace("sw1", "sw2").replace("ls-add sw2 -- ", "").replace(":az2", "") for line in BALANCER[1:]]
+    own = [
+        line.replace("az1: ", "az2: ").replace("sw1", "sw2").replace("ls-add sw2 -- ", "").replace(":az2", "")
+        for line in BALANCER[1:]
+    ]
     zones.run(*BACKEND, *own, *BALANCER)
     assert monitors(zones, "az2") == [("p2", False, False, "00:00:00:00:00:02", None)]
     zones.run("az2: ovn-sbctl set Service_Monitor . status=offline")

@@ -9,14 +9,17 @@ from tests.interconnect.zones import Zones
 
 
 def start(*names: str) -> Zones:
-    """Create zones with one router each on the transit switch `ts1`, with route advertisement and learning turned on."""
+    """Create zones with one router each on the transit switch `ts1`, with route advertisement and learning
+    turned on.
+    """
     zones = Zones(*names)
     zones.run("az1: ovn-ic-nbctl ts-add ts1")
     for number, name in enumerate(names, 1):
         zones.run(
             f"{name}: ovn-nbctl set NB_Global . options:ic-route-adv=true options:ic-route-learn=true",
             f"{name}: ovn-nbctl lr-add lr{number}",
-            f"{name}: ovn-nbctl lrp-add lr{number} up{number} aa:aa:aa:aa:aa:0{number} 10.9.0.{number}/24 fd09::{number}/64",
+            f"{name}: ovn-nbctl lrp-add lr{number} up{number} aa:aa:aa:aa:aa:0{number} 10.9.0.{number}/24 "
+            f"fd09::{number}/64",
             f"{name}: ovn-nbctl lsp-add-router-port ts1 to{number} up{number}",
         )
     return zones
@@ -43,7 +46,10 @@ CASES: list[tuple[str, tuple[str, ...], list[str]]] = [
     ("IPv6", ("az1: ovn-nbctl lrp-add lr1 in1 00:00:00:00:00:01 fd01::1/64",), ["fd01::1/64 fd09::1 - connected"]),
     (
         "IPv6 of a router without such an address",
-        ("az1: ovn-nbctl set Logical_Router_Port up1 networks=10.9.0.1/24", "az1: ovn-nbctl lrp-add lr1 in1 00:00:00:00:00:01 fd01::1/64"),
+        (
+            "az1: ovn-nbctl set Logical_Router_Port up1 networks=10.9.0.1/24",
+            "az1: ovn-nbctl lrp-add lr1 in1 00:00:00:00:00:01 fd01::1/64",
+        ),
         [],
     ),
     ("link-local", ("az1: ovn-nbctl lrp-add lr1 in1 00:00:00:00:00:01 169.254.7.1/24",), []),
@@ -61,19 +67,45 @@ CASES: list[tuple[str, tuple[str, ...], list[str]]] = [
     ),
     ("the learner has its own route", (STATIC, "az2: ovn-nbctl --ecmp lr-route-add lr2 10.2.0.0/24 10.9.0.8"), []),
     ("a disabled router", (STATIC, "az2: ovn-nbctl set Logical_Router lr2 enabled=false"), []),
-    ("denied by the advertiser", (STATIC, NET, "az1: ovn-nbctl set NB_Global . options:ic-route-denylist=10.1.0.0/16"), [THERE]),
-    ("denied by the learner", (STATIC, NET, "az2: ovn-nbctl set NB_Global . options:ic-route-denylist=10.2.0.0/16"), [CONNECTED]),
-    ("denied by the old option name", (STATIC, NET, "az2: ovn-nbctl set NB_Global . options:ic-route-blacklist=10.2.0.0/16"), [CONNECTED]),
-    ("allowed by a port's filter", (STATIC, NET, "az1: ovn-nbctl lrp-set-options up1 ic-route-filter-adv=10.1.0.0/24"), [CONNECTED]),
+    (
+        "denied by the advertiser",
+        (STATIC, NET, "az1: ovn-nbctl set NB_Global . options:ic-route-denylist=10.1.0.0/16"),
+        [THERE],
+    ),
+    (
+        "denied by the learner",
+        (STATIC, NET, "az2: ovn-nbctl set NB_Global . options:ic-route-denylist=10.2.0.0/16"),
+        [CONNECTED],
+    ),
+    (
+        "denied by the old option name",
+        (STATIC, NET, "az2: ovn-nbctl set NB_Global . options:ic-route-blacklist=10.2.0.0/16"),
+        [CONNECTED],
+    ),
+    (
+        "allowed by a port's filter",
+        (STATIC, NET, "az1: ovn-nbctl lrp-set-options up1 ic-route-filter-adv=10.1.0.0/24"),
+        [CONNECTED],
+    ),
     (
         "allowed by a router's filter",
         (STATIC, NET, "az2: ovn-nbctl set Logical_Router lr2 options:ic-route-filter-learn=10.2.0.0/24"),
         [THERE],
     ),
-    ("a filter without a valid prefix", (NET, "az1: ovn-nbctl set Logical_Router lr1 options:ic-route-filter-adv=nope"), []),
+    (
+        "a filter without a valid prefix",
+        (NET, "az1: ovn-nbctl set Logical_Router lr1 options:ic-route-filter-adv=nope"),
+        [],
+    ),
     (
         "both allowed and denied",
-        (NET, "az1: ovn-nbctl set Logical_Router lr1 options:ic-route-filter-adv=10.1.0.0/24 options:ic-route-deny-adv=10.1.0.0/16"),
+        (
+            NET,
+            (
+                "az1: ovn-nbctl set Logical_Router lr1 options:ic-route-filter-adv=10.1.0.0/24 "
+                "options:ic-route-deny-adv=10.1.0.0/16"
+            ),
+        ),
         [],
     ),
     (
@@ -112,14 +144,30 @@ VIPS: list[tuple[str, tuple[str, ...], list[str]]] = [
     ("a VIP", VIP, ["10.3.0.1/32 10.9.0.1 - loadbalancer"]),
     ("a VIP that is not advertised", (VIP[0], VIP[2]), []),
     ("a VIP that is not learned", VIP[:2], []),
-    ("a VIP of a group", ("az1: ovn-nbctl lb-add lb1 [fd03::1]:80 [fd01::7]:80", GROUP := (
-        "az1: ovn-nbctl --id=@g create Load_Balancer_Group name=g -- add Logical_Router lr1 load_balancer_group @g"
-    ), "az1: ovn-nbctl add Load_Balancer_Group g load_balancer lb1", *VIP[1:]), ["fd03::1/128 fd09::1 - loadbalancer"]),
-    ("a VIP that both zones have", (*VIP, "az2: ovn-nbctl lb-add lb2 10.3.0.1:81 10.1.0.8:80 -- lr-lb-add lr2 lb2"), []),
-]  # fmt: skip
+    (
+        "a VIP of a group",
+        (
+            "az1: ovn-nbctl lb-add lb1 [fd03::1]:80 [fd01::7]:80",
+            GROUP := (
+                "az1: ovn-nbctl --id=@g create Load_Balancer_Group name=g "
+                "-- add Logical_Router lr1 load_balancer_group @g"
+            ),
+            "az1: ovn-nbctl add Load_Balancer_Group g load_balancer lb1",
+            *VIP[1:],
+        ),
+        ["fd03::1/128 fd09::1 - loadbalancer"],
+    ),
+    (
+        "a VIP that both zones have",
+        (*VIP, "az2: ovn-nbctl lb-add lb2 10.3.0.1:81 10.1.0.8:80 -- lr-lb-add lr2 lb2"),
+        [],
+    ),
+]
 
 
-@pytest.mark.parametrize(("lines", "expected"), [case[1:] for case in CASES + VIPS], ids=[case[0] for case in CASES + VIPS])
+@pytest.mark.parametrize(
+    ("lines", "expected"), [case[1:] for case in CASES + VIPS], ids=[case[0] for case in CASES + VIPS]
+)
 def test_routes_are_learned_by_the_other_zone(lines: tuple[str, ...], expected: list[str]) -> None:
     zones = start("az1", "az2")
     for line in lines:
@@ -153,7 +201,8 @@ def test_route_without_a_router_id_is_learned_only_by_other_zones() -> None:
     (zone,) = [row.uuid for row in zones.rows("az1", ic_sb.AvailabilityZone) if row.name == "az1"]
     zones.zones["az1"].ic.paused = True
     zones.run(
-        f"az1: ovn-ic-sbctl create Route availability_zone={zone} transit_switch=ts1 ip_prefix=10.5.0.0/24 nexthop=10.9.0.1 origin=static"
+        f"az1: ovn-ic-sbctl create Route availability_zone={zone} transit_switch=ts1 ip_prefix=10.5.0.0/24 "
+        "nexthop=10.9.0.1 origin=static"
     )
     assert learned(zones, "az2") == ["10.5.0.0/24 10.9.0.1 - static"]
     zones.zones["az1"].ic.paused = False
@@ -171,10 +220,13 @@ def test_routes_from_a_routing_protocol_are_advertised_and_preferred_to_those_of
 
     def taught(number: int) -> None:
         name = f"az{number}"
-        datapath = zones.run(f"{name}: ovn-sbctl --bare --columns=_uuid find Datapath_Binding external_ids:name=lr{number}").strip()
+        datapath = zones.run(
+            f"{name}: ovn-sbctl --bare --columns=_uuid find Datapath_Binding external_ids:name=lr{number}"
+        ).strip()
         port = zones.run(f"{name}: ovn-sbctl --bare --columns=_uuid find Port_Binding logical_port=in{number}").strip()
         zones.run(
-            f"{name}: ovn-sbctl create Learned_Route datapath={datapath} logical_port={port} ip_prefix=10.7.0.0/24 nexthop=10.1.{number}.7"
+            f"{name}: ovn-sbctl create Learned_Route datapath={datapath} logical_port={port} ip_prefix=10.7.0.0/24 "
+            f"nexthop=10.1.{number}.7"
         )
 
     taught(1)

@@ -41,7 +41,9 @@ CASES = [
 
 
 @pytest.mark.parametrize(("lines", "ports", "hosts"), [case[1:] for case in CASES], ids=[case[0] for case in CASES])
-def test_port_appears_as_remote_in_the_other_zone(lines: tuple[str, ...], ports: list[object], hosts: list[str | None]) -> None:
+def test_port_appears_as_remote_in_the_other_zone(
+    lines: tuple[str, ...], ports: list[object], hosts: list[str | None]
+) -> None:
     zones = Zones("az1", "az2")
     zones.run(*START, *lines)
     assert zones.said("az2", nb.LogicalSwitchPort, "name", "type", "addresses", "options") == ports
@@ -51,7 +53,12 @@ def test_port_appears_as_remote_in_the_other_zone(lines: tuple[str, ...], ports:
 
 def test_remote_port_keeps_its_requested_chassis() -> None:
     zones = Zones("az1", "az2")
-    zones.run(*START, "az2: ovn-nbctl lsp-set-options lsp1 requested-chassis=gw1", *GATEWAY, "az1: ovn-sbctl lsp-unbind cr-lrp1")
+    zones.run(
+        *START,
+        "az2: ovn-nbctl lsp-set-options lsp1 requested-chassis=gw1",
+        *GATEWAY,
+        "az1: ovn-sbctl lsp-unbind cr-lrp1",
+    )
     names: dict[str | None, str] = {row.uuid: row.name for row in zones.rows("az2", sb.Chassis)}
     assert [names.get(row.chassis) for row in zones.rows("az2", sb.PortBinding)] == ["gw1"]
 
@@ -59,7 +66,10 @@ def test_remote_port_keeps_its_requested_chassis() -> None:
 def test_port_keys_are_unique_and_shared_by_all_zones() -> None:
     zones = Zones("az1", "az2")
     zones.run(*START)
-    zones.run("az2: ovn-nbctl lr-add lr2 -- lrp-add lr2 lrp2 aa:aa:aa:aa:aa:02 169.254.100.2/24 -- lsp-add-router-port ts1 lsp2 lrp2")
+    zones.run(
+        "az2: ovn-nbctl lr-add lr2 -- lrp-add lr2 lrp2 aa:aa:aa:aa:aa:02 169.254.100.2/24 "
+        "-- lsp-add-router-port ts1 lsp2 lrp2"
+    )
     keys = [("lsp1", 1), ("lsp2", 2)]
     assert zones.said("az1", ic_sb.PortBinding, "logical_port", "tunnel_key") == keys
     for name in ("az1", "az2"):

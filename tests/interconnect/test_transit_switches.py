@@ -1,4 +1,6 @@
-"""Tests that each zone gets its own copy of a transit switch or router, and that all copies have the same tunnel key."""
+"""Tests that each zone gets its own copy of a transit switch or router, and that all copies have the same
+tunnel key.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,11 @@ SWITCHES = [
     ("one", ("az1: ovn-ic-nbctl ts-add ts1",), [part(16711682)]),
     ("two", ("az1: ovn-ic-nbctl ts-add ts1 -- ts-add ts2",), [part(16711682), part(16711683, name="ts2")]),
     ("deleted", ("az1: ovn-ic-nbctl ts-add ts1", "az1: ovn-ic-nbctl ts-del ts1"), []),
-    ("a zone's copy is deleted by hand", ("az1: ovn-ic-nbctl ts-add ts1", "az2: ovn-nbctl ls-del ts1"), [part(16711682)]),
+    (
+        "a zone's copy is deleted by hand",
+        ("az1: ovn-ic-nbctl ts-add ts1", "az2: ovn-nbctl ls-del ts1"),
+        [part(16711682)],
+    ),
     (
         "a zone's copy is duplicated",
         ("az1: ovn-ic-nbctl ts-add ts1", "az2: ovn-nbctl create Logical_Switch name=ts1 other_config:interconn-ts=ts1"),
@@ -33,7 +39,12 @@ SWITCHES = [
     ("VXLAN mode without a VXLAN gateway", (VXLAN, "az1: ovn-ic-nbctl ts-add ts1"), [part(16711682)]),
     (
         "VXLAN mode is turned off again",
-        (*VXLAN_GATEWAY, VXLAN, "az1: ovn-ic-nbctl ts-add ts1", "az1: ovn-ic-nbctl set IC_NB_Global . options:vxlan_mode=false"),
+        (
+            *VXLAN_GATEWAY,
+            VXLAN,
+            "az1: ovn-ic-nbctl ts-add ts1",
+            "az1: ovn-ic-nbctl set IC_NB_Global . options:vxlan_mode=false",
+        ),
         [part(16711682)],
     ),
 ]
@@ -94,7 +105,9 @@ ROUTER_PORTS = [
 ]
 
 
-@pytest.mark.parametrize(("lines", "expected"), [case[1:] for case in ROUTER_PORTS], ids=[case[0] for case in ROUTER_PORTS])
+@pytest.mark.parametrize(
+    ("lines", "expected"), [case[1:] for case in ROUTER_PORTS], ids=[case[0] for case in ROUTER_PORTS]
+)
 def test_every_zone_has_the_ports_of_a_transit_router(lines: tuple[str, ...], expected: list[object]) -> None:
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw1", "az1", "192.0.2.1"), *chassis("gw2", "az2", "192.0.2.2"), *lines)

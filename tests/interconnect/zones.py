@@ -1,4 +1,7 @@
-"""Several availability zones in one process. Each has two databases, an ovn-northd and an ovn-ic; all share the two IC databases."""
+"""Several availability zones in one process.
+
+Each has two databases, an ovn-northd and an ovn-ic; all share the two IC databases.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,12 @@ from tests.cli.beside import Direct
 
 T = TypeVar("T", bound=Table)
 
-PROGRAMS: dict[str, ModuleType] = {"ovn-nbctl": nbctl, "ovn-sbctl": sbctl, "ovn-ic-nbctl": icnbctl, "ovn-ic-sbctl": icsbctl}
+PROGRAMS: dict[str, ModuleType] = {
+    "ovn-nbctl": nbctl,
+    "ovn-sbctl": sbctl,
+    "ovn-ic-nbctl": icnbctl,
+    "ovn-ic-sbctl": icsbctl,
+}
 
 MAX_TURNS = 50
 """The maximum number of times that all daemons are ticked before they must have stopped writing."""
@@ -33,7 +41,9 @@ class Zone:
         self.sb = zones.new_database(sb)
         self.northd = Northd(Local(self.nb), Local(self.sb))
         self.ic = self.another(zones)
-        self.client = Direct({database.schema.name: database for database in (self.nb, self.sb, zones.ic_nb, zones.ic_sb)})
+        self.client = Direct(
+            {database.schema.name: database for database in (self.nb, self.sb, zones.ic_nb, zones.ic_sb)}
+        )
 
     def another(self, zones: Zones) -> Interconnect:
         """A new ovn-ic instance for the zone, as after a restart."""
@@ -41,7 +51,10 @@ class Zone:
 
 
 class Zones:
-    """A set of zones that runs commands given as `ZONE: PROGRAM …`. After each command, all daemons run until they are idle."""
+    """A set of zones that runs commands given as `ZONE: PROGRAM …`.
+
+    After each command, all daemons run until they are idle.
+    """
 
     def __init__(self, *names: str) -> None:
         numbers = count(1)
@@ -100,4 +113,7 @@ class Zones:
 def chassis(name: str, zone: str, ip: str, *, gateway: bool = True) -> tuple[str, str]:
     """The commands that register a chassis in a zone, as its ovn-controller would."""
     flag = "true" if gateway else "false"
-    return f"{zone}: ovn-sbctl chassis-add {name} geneve {ip}", f"{zone}: ovn-sbctl set Chassis {name} other_config:is-interconn={flag}"
+    return (
+        f"{zone}: ovn-sbctl chassis-add {name} geneve {ip}",
+        f"{zone}: ovn-sbctl set Chassis {name} other_config:is-interconn={flag}",
+    )

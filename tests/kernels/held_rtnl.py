@@ -1,4 +1,5 @@
-"""Holds the kernel's RTNL lock for 10 s, and meanwhile opens TCP connections between two namespaces. Fails unless all of them succeed.
+"""Holds the kernel's RTNL lock for 10 s, and meanwhile opens TCP connections between two namespaces. Fails unless all
+of them succeed.
 
     held_rtnl.py CLIENT SERVER ADDRESS COMMAND…
 
@@ -35,7 +36,10 @@ ETHTOOL_GLINK = 10
 
 @contextmanager
 def rtnl_held():
-    """An ethtool request copies its answer under the lock. Half of this answer lies in a page whose fault nobody handles."""
+    """An ethtool request copies its answer under the lock.
+
+    Half of this answer lies in a page whose fault nobody handles.
+    """
     faults = ctypes.CDLL(None).syscall(USERFAULTFD, os.O_CLOEXEC | os.O_NONBLOCK)
     fcntl.ioctl(faults, UFFDIO_API, struct.pack("=3Q", 0xAA, 0, 0))
     pages = mmap.mmap(-1, 2 * mmap.PAGESIZE, flags=mmap.MAP_PRIVATE)
@@ -79,7 +83,10 @@ def main(client, server, address, *command):
         while time.monotonic() < end:
             times.append(connect(client, address))
             time.sleep(PAUSE_S)
-    print(f"{times.count(None)} of {len(times)} connections failed; the slowest other took {max(filter(None, times), default=0):.3f} s")
+    print(
+        f"{times.count(None)} of {len(times)} connections failed; "
+        f"the slowest other took {max(filter(None, times), default=0):.3f} s"
+    )
     return None in times
 
 

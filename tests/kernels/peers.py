@@ -1,4 +1,7 @@
-"""Traffic between guests that no standard tool generates. Usage: `peers.py FUNCTION ADDRESS`. Both ends run in this process."""
+"""Traffic between guests that no standard tool generates.
+
+Usage: `peers.py FUNCTION ADDRESS`. Both ends run in this process.
+"""
 
 import ctypes
 import select
@@ -57,7 +60,10 @@ def echo_request(number):
 
 
 def keep_busy(network):
-    """Send on three connections and ping vm2, ten times a second. For each line on stdin, check connectivity and print the result."""
+    """Send on three connections and ping vm2, ten times a second.
+
+    For each line on stdin, check connectivity and print the result.
+    """
     ends = (("admin", "host", 1), ("admin", "vm1", 11), ("vm1", "vm2", 12))
     pairs = [connection(client, server, f"{network}{number}", 22) for client, server, number in ends]
     forbidden, allowed = (socket_of(name, 0, socket.SOCK_RAW, socket.IPPROTO_ICMP) for name in ("admin", "vm1"))

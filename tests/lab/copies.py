@@ -48,7 +48,9 @@ def why(databases, *question):
 
 
 def sampled_comparisons(databases, pairs, seed):
-    """For random pairs of VMs: the question, the verdict of `pyovn why`, and whether the packets agree, or None if `why` cannot tell."""
+    """For random pairs of VMs: the question, the verdict of `pyovn why`, and whether the packets agree, or None if
+    `why` cannot tell.
+    """
     chance = random.Random(seed)
     copy = copy_of(databases)
     names = sorted(name for name, _, _ in copy.dormant_vms())

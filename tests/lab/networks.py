@@ -53,7 +53,9 @@ def plan_network(random: Random) -> Plan:
     for router in range(1, plan.routers + 1):
         plan.commands.append(f"lr-add r{router}")
         if random.random() < 0.4:
-            option = random.choice(["always_learn_from_arp_request=false", "dynamic_neigh_routers=true", "mac_binding_age_threshold=300"])
+            option = random.choice(
+                ["always_learn_from_arp_request=false", "dynamic_neigh_routers=true", "mac_binding_age_threshold=300"]
+            )
             plan.commands.append(f"set logical_router r{router} options:{option}")
         for switch in random.sample(range(1, plan.switches + 1), random.randint(1, plan.switches)):
             _attach(plan, router, switch)
@@ -72,19 +74,30 @@ def _machine(plan: Plan, switch: int, number: int) -> None:
     random = plan.random
     name = f"m{switch}-{number}"
     v6 = int(IPv6Address(f"fd00:{switch}::{number}"))
-    machine = Machine(name, random.choice(NODES), switch, _mac(1, switch, number), int(IPv4Address(f"10.0.{switch}.{number}")), v6)
+    machine = Machine(
+        name, random.choice(NODES), switch, _mac(1, switch, number), int(IPv4Address(f"10.0.{switch}.{number}")), v6
+    )
     plan.machines.append(machine)
     mac = ethernet.mac_text(machine.mac)
     v4_text = str(IPv4Address(machine.v4))
     v6_text = str(IPv6Address(v6))
-    shapes = [mac, f"{mac} {v4_text}", f"{mac} {v4_text} {v6_text}", "unknown", f"{mac} {v4_text}' unknown '{mac} {v6_text}"]
+    shapes = [
+        mac,
+        f"{mac} {v4_text}",
+        f"{mac} {v4_text} {v6_text}",
+        "unknown",
+        f"{mac} {v4_text}' unknown '{mac} {v6_text}",
+    ]
     plan.commands += [f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{random.choice(shapes)}'"]
     special = random.random()
-    # Give a localport no port security, because ovn-trace would enforce it but ovs-vswitchd does not, as no chassis binds the port.
+    # Give a localport no port security, because ovn-trace would enforce it but ovs-vswitchd does not, as no chassis
+    # binds the port.
     if special < 0.1:
         plan.commands.append(f"lsp-set-type {name} localport")
     elif special < 0.5:
-        plan.commands.append(f"lsp-set-port-security {name} '{random.choice([mac, f'{mac} {v4_text}', f'{mac} {v4_text} {v6_text}'])}'")
+        plan.commands.append(
+            f"lsp-set-port-security {name} '{random.choice([mac, f'{mac} {v4_text}', f'{mac} {v4_text} {v6_text}'])}'"
+        )
     if random.random() < 0.1:
         plan.commands.append(f"lsp-set-enabled {name} disabled")
 
@@ -120,7 +133,8 @@ def _route(plan: Plan) -> None:
     router = plan.random.randint(1, plan.routers)
     prefix = random.choice(["0.0.0.0/0", "10.0.0.0/16", "10.0.3.0/24", "192.168.0.0/16"])
     hop = random.choice([f"10.1.0.{3 - router}", "discard", f"10.0.{random.randint(1, plan.switches)}.10"])
-    # No src-ip route for 0.0.0.0/0: its flow would have the same priority as the table's default flow, so either could win.
+    # No src-ip route for 0.0.0.0/0: its flow would have the same priority as the table's default flow, so either could
+    # win.
     policy = random.choice(["", "", "--policy=src-ip " if prefix != "0.0.0.0/0" else ""])
     plan.commands.append(f"--may-exist {policy}lr-route-add r{router} {prefix} {hop}")
 
@@ -132,9 +146,15 @@ def _question(plan: Plan) -> str:
     v4 = IPv4Address(machine.v4)
     v6 = IPv6Address(machine.v6)
     one = [
-        f"ip4.src == {v4}", f"ip4.dst == {{{v4}, 10.0.3.0/24}}", f"ip6.dst == {v6}", "udp", "tcp.dst == 80", "icmp4.type == 8", "arp",
+        f"ip4.src == {v4}",
+        f"ip4.dst == {{{v4}, 10.0.3.0/24}}",
+        f"ip6.dst == {v6}",
+        "udp",
+        "tcp.dst == 80",
+        "icmp4.type == 8",
+        "arp",
         "ip.ttl < 10",
-    ]  # fmt: skip
+    ]
     first, second = random.sample(one, 2)
     return random.choice([first, first, f"{first} && {second}", f"{first} || {second}", f"ip && !(ip4.src == {v4})"])
 
@@ -146,7 +166,8 @@ def _acl(plan: Plan) -> None:
     verdict = random.choice(["drop", "drop", "reject", "allow-stateless", "allow"])
     name = f"s{random.randint(1, plan.switches)}"
     match = _question(plan)
-    # Reject only IP packets. For others, ovn-controller sends nothing, but ovn-trace (also upstream's) shows an ICMPv6 error.
+    # Reject only IP packets. For others, ovn-controller sends nothing, but ovn-trace (also upstream's) shows an ICMPv6
+    # error.
     match = f"ip && ({match})" if verdict == "reject" else match
     plan.commands.append(f"--may-exist acl-add {name} {direction} {random.randint(1, 2000)} '{match}' {verdict}")
 
@@ -168,12 +189,16 @@ def frame_of(plan: Plan, machine: Machine) -> bytes:
     gateway = random.choice(gateways) if gateways else (other.mac, other.v4, other.v6)
     near = other.switch == machine.switch and random.random() < 0.8
     dst = random.choice([other.mac if near else gateway[0]] * 6 + [ethernet.BROADCAST, 0x02FFFFFFFFFF, 0x01005E000001])
-    target = random.choice([(other.v4, other.v6)] * 5 + [gateway[1:], (int(IPv4Address("192.168.1.1")), int(IPv6Address("fd09::1")))])
+    target = random.choice(
+        [(other.v4, other.v6)] * 5 + [gateway[1:], (int(IPv4Address("192.168.1.1")), int(IPv6Address("fd09::1")))]
+    )
     ttl = random.choice([64, 64, 64, 0, 1, 2])
     kind = random.choice(["arp", "nd", "udp4", "udp4", "tcp4", "echo4", "echo4", "udp6", "echo6"])
     if kind == "arp":
         message = arp.Arp(random.choice([1, 1, 2]), own.mac, own.v4, 0, target[0])
-        return ethernet.build(Ethernet(random.choice([ethernet.BROADCAST, dst]), machine.mac, ethernet.TYPE_ARP, arp.build(message)))
+        return ethernet.build(
+            Ethernet(random.choice([ethernet.BROADCAST, dst]), machine.mac, ethernet.TYPE_ARP, arp.build(message))
+        )
     if kind == "nd":
         return _solicitation(machine, own, target[1])
     if kind.endswith("4"):
@@ -184,7 +209,9 @@ def frame_of(plan: Plan, machine: Machine) -> bytes:
     if kind == "echo6":
         proto = 58
         payload = icmp6.build(icmp6.Icmp6(128, 0, 1), own.v6, target[1])
-    return ethernet.build(Ethernet(dst, own.mac, 0x86DD, ipv6.build(ipv6.Ipv6(own.v6, target[1], proto, payload, hops=ttl))))
+    return ethernet.build(
+        Ethernet(dst, own.mac, 0x86DD, ipv6.build(ipv6.Ipv6(own.v6, target[1], proto, payload, hops=ttl)))
+    )
 
 
 def _payload4(kind: str, src: int, dst: int) -> tuple[int, bytes]:
@@ -213,6 +240,9 @@ def bring_up(plan: Plan) -> Network:
         network.must(NODES[0], f"ovn-nbctl {command}")
     for machine in plan.machines:
         for words in ("type=internal", f"external_ids:iface-id={machine.name}"):
-            network.must(machine.node, f"ovs-vsctl --may-exist add-port br-int {machine.name} -- set interface {machine.name} {words}")
+            network.must(
+                machine.node,
+                f"ovs-vsctl --may-exist add-port br-int {machine.name} -- set interface {machine.name} {words}",
+            )
     network.must(NODES[0], "ovn-nbctl --wait=hv sync")
     return network

@@ -1,4 +1,7 @@
-"""A test network with two dual-stack guests on two hosts. The guests are on different logical switches, with a router between them."""
+"""A test network with two dual-stack guests on two hosts.
+
+The guests are on different logical switches, with a router between them.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ def routed(*, options: str = "") -> tuple[Network, Guest, Guest]:
     net.must("node1", "ovn-nbctl lr-add r")
     for number in (1, 2):
         port = f"lrp-add r r-net{number} 02:00:00:00:01:0{number} 10.0.{number}.254/24 fd00:{number}::fe/64"
-        net.must("node1", f"ovn-nbctl ls-add net{number} -- {port} -- lsp-add-router-port net{number} net{number}-r r-net{number}")
+        net.must(
+            "node1",
+            f"ovn-nbctl ls-add net{number} -- {port} -- lsp-add-router-port net{number} net{number}-r r-net{number}",
+        )
         if options:
             net.must("node1", f"ovn-nbctl set Logical_Router_Port r-net{number} {options}")
         mac = f"02:00:00:00:00:0{number}"

@@ -1,4 +1,6 @@
-"""ovn-northd, ovn-controller, `ovn-nbctl problems` and `pyovn check` agree on which addresses of a port are in effect."""
+"""ovn-northd, ovn-controller, `ovn-nbctl problems` and `pyovn check` agree on which addresses of a port are
+in effect.
+"""
 
 import pytest
 

@@ -18,7 +18,10 @@ def learned(net, table, *columns):
 
 
 def known(net):
-    """The addresses on the physical network that have a MAC binding. The router also learns the VMs' addresses, but those are left out."""
+    """The addresses on the physical network that have a MAC binding.
+
+    The router also learns the VMs' addresses, but those are left out.
+    """
     return {row.split("\n")[0] for row in learned(net, "MAC_Binding", "ip") if row.startswith("192.0.2.")}
 
 
@@ -47,7 +50,12 @@ def test_neighbor_that_only_receives_is_probed():
     net.must("node1", f"ovn-nbctl --wait=hv set logical_router r1 options:mac_binding_age_threshold={AGE_S}")
     net.sh("node1", "ip netns exec vm1 ping -c 1 -W 1 192.0.2.1")
     assert known(net) == {"192.0.2.1"}
-    asked = listen(net, "node1", "ens9", lambda frame: frame[12:14] == b"\x08\x06" and frame[21] == 1 and frame[28:32] != frame[38:42])
+    asked = listen(
+        net,
+        "node1",
+        "ens9",
+        lambda frame: frame[12:14] == b"\x08\x06" and frame[21] == 1 and frame[28:32] != frame[38:42],
+    )
     # One-way traffic: these datagrams get no reply, so only the router's own ARP probes can refresh the binding.
     datagram = bytes.fromhex("02000000010102000000000108004500001c00010000401100000a000001c00002011111222200080000")
     for _ in range(12):

@@ -1,8 +1,8 @@
 """ovn-trace's interpreter of logical flows and the OpenFlow flows in the hosts' ovs-vswitchd treat every packet alike.
 
-The comparison allows for two things that the interpreter cannot predict. First, ovn-controller chooses the source address and TTL of
-neighbor solicitations and TCP resets. Second, ovn-controller buffers a packet whose next hop is unknown until the neighbor has
-answered.
+The comparison allows for two things that the interpreter cannot predict. First, ovn-controller chooses the source
+address and TTL of neighbor solicitations and TCP resets. Second, ovn-controller buffers a packet whose next hop is
+unknown until the neighbor has answered.
 """
 
 from __future__ import annotations
@@ -32,9 +32,10 @@ NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "12"))
 """The number of random networks. Each comes from a fixed seed, so that a disagreement is reproducible."""
 
 COMPARED = {
-    "eth_src": slot.ETH_SRC, "eth_dst": slot.ETH_DST, "eth_type": slot.ETH_TYPE, "nw_src": slot.NW_SRC, "nw_dst": slot.NW_DST,
-    "ipv6_src": slot.IPV6_SRC, "ipv6_dst": slot.IPV6_DST, "nw_proto": slot.NW_PROTO, "nw_ttl": slot.NW_TTL, "tp_src": slot.TP_SRC,
-    "tp_dst": slot.TP_DST, "arp_sha": slot.ARP_SHA, "arp_tha": slot.ARP_THA, "nd_target": slot.ND_TARGET,
+    "eth_src": slot.ETH_SRC, "eth_dst": slot.ETH_DST, "eth_type": slot.ETH_TYPE, "nw_src": slot.NW_SRC,
+    "nw_dst": slot.NW_DST, "ipv6_src": slot.IPV6_SRC, "ipv6_dst": slot.IPV6_DST, "nw_proto": slot.NW_PROTO,
+    "nw_ttl": slot.NW_TTL, "tp_src": slot.TP_SRC, "tp_dst": slot.TP_DST, "arp_sha": slot.ARP_SHA,
+    "arp_tha": slot.ARP_THA, "nd_target": slot.ND_TARGET,
 }  # fmt: skip
 """The fields of an output packet that are compared."""
 
@@ -54,7 +55,8 @@ def seen(flow: PacketFields) -> tuple[int, ...]:
     solicits = flow[slot.ND_TARGET] and flow[slot.TP_SRC] == NEIGHBOR_SOLICITATION
     hidden = AGENT_S_OWN if solicits or flow[slot.TCP_FLAGS] & RESET else ()
     if (flow[slot.NW_PROTO], flow[slot.TP_SRC]) in UNREACHABLE:
-        # Ignore the ICMP code (host or port unreachable) of a rejection, because neither our ovn-trace nor upstream's shows it.
+        # Ignore the ICMP code (host or port unreachable) of a rejection, because neither our ovn-trace nor upstream's
+        # shows it.
         hidden = (*hidden, slot.TP_DST)
     return tuple(0 if at in hidden else flow[at] for at in COMPARED.values())
 
@@ -65,7 +67,9 @@ def unaddressed(packet: tuple[int, ...]) -> tuple[int, ...]:
 
 
 def told(network: Network, machine: Machine, frame: bytes, plugged: set[str]) -> tuple[Fate, Counter[tuple[int, ...]]]:
-    """The outputs that ovn-trace predicts on the `plugged` ports, and the packets that it expects to be buffered for ARP or ND."""
+    """The outputs that ovn-trace predicts on the `plugged` ports, and the packets that it expects to be buffered for
+    ARP or ND.
+    """
     central = network.nodes[NODES[0]].central
     assert central is not None
     client = central.databases.connect("trace")
@@ -103,7 +107,9 @@ def released(surplus: Fate, held: Counter[tuple[int, ...]]) -> Fate:
 def check(plan: Plan, packets: int = PACKETS) -> None:
     """Assert that random packets have the same outputs in ovn-trace and in ovs-vswitchd."""
     network = bring_up(plan)
-    localports = {machine.name for machine in plan.machines if f"lsp-set-type {machine.name} localport" in plan.commands}
+    localports = {
+        machine.name for machine in plan.machines if f"lsp-set-type {machine.name} localport" in plan.commands
+    }
     held: Counter[tuple[int, ...]] = Counter()
     for _ in range(packets):
         machine = plan.random.choice(plan.machines)
@@ -125,7 +131,9 @@ def test_packets_behave_as_ovn_trace_predicts(seed: int) -> None:
 
 @pytest.mark.parametrize("seed", range(3))
 def test_restarted_northd_writes_nothing(seed: int) -> None:
-    """The southbound that incremental processing has reached, including removals, equals the result of a full recompute."""
+    """The southbound that incremental processing has reached, including removals, equals the result of a full
+    recompute.
+    """
     plan = plan_network(Random(100 + seed))
     network = bring_up(plan)
     central = network.nodes[NODES[0]].central

@@ -30,7 +30,9 @@ OPENSTACK = RECORDINGS / "openstack/databases/24"
 def test_packets_in_the_copy_fare_as_the_probes_in_the_real_cloud(cloud, moment):
     copy = copy_of(RECORDINGS / cloud / "databases" / moment)
     probes = [probe for probe in probes_in(RECORDINGS / cloud) if probe["databases"] == moment]
-    results = [passes(copy, probe["port"], probe["destination"], probe["traffic"], probe.get("size", 0)) for probe in probes]
+    results = [
+        passes(copy, probe["port"], probe["destination"], probe["traffic"], probe.get("size", 0)) for probe in probes
+    ]
     assert results == [probe["passes"] for probe in probes] != []
 
 
@@ -78,7 +80,10 @@ def test_standby_gateway_takes_over_whichever_hosts_have_started(sender):
 @pytest.mark.long
 def test_backends_of_a_load_balancer_serve_although_their_health_checks_begin_before_them(tmp_path):
     cloud = two_hosts()
-    check = "create Load_Balancer_Health_Check vip='\"10.9.9.9:80\"' options:interval=1 options:timeout=1 options:failure_count=1"
+    check = (
+        "create Load_Balancer_Health_Check vip='\"10.9.9.9:80\"' options:interval=1 options:timeout=1 "
+        "options:failure_count=1"
+    )
     cloud.must("node1", "ovn-nbctl lb-add lb0 10.9.9.9:80 10.0.0.2:80 -- ls-lb-add net0 lb0")
     cloud.must("node1", "ovn-nbctl set load_balancer lb0 ip_port_mappings:10.0.0.2=p2:10.0.0.100")
     cloud.must("node2", "ip netns exec vm2 python3 -m http.server 80 &")

@@ -1,4 +1,6 @@
-"""The lab's daemons are set up like the real programs: they obey the same settings and commands, and keep their databases in files."""
+"""The lab's daemons are set up like the real programs: they obey the same settings and commands, and keep their
+databases in files.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +62,9 @@ def test_northd_releases_the_lock_when_it_loses_the_northbound_database(net):
     assert net.must("node1", "ovn-appctl -t ovn-northd status") == "Status: active\n"
 
 
-@pytest.mark.parametrize("deletion", ["{}", "{}; ovn-ctl restart_northd", "ovn-ctl stop_northd; {}; ovn-ctl start_northd"])
+@pytest.mark.parametrize(
+    "deletion", ["{}", "{}; ovn-ctl restart_northd", "ovn-ctl stop_northd; {}; ovn-ctl start_northd"]
+)
 def test_host_with_a_stopped_controller_cannot_reach_a_newly_created_switch(net, deletion):
     sender = net.vms["vm2"]
     assert sender.ping(net.vms["vm1"])
@@ -77,7 +81,9 @@ def test_controllers_are_distributed_over_the_servers_listed_in_ovn_remote():
     net = load("hosts = 12")
     net.must("node1", "ovn-sbctl set-connection ptcp:7001 ptcp:7002 ptcp:7003")
     for host in net.hosts():
-        net.must(host, "ovs-vsctl set open . external_ids:ovn-remote='\"tcp:node1:7001,tcp:node1:7002,tcp:node1:7003\"'")
+        net.must(
+            host, "ovs-vsctl set open . external_ids:ovn-remote='\"tcp:node1:7001,tcp:node1:7002,tcp:node1:7003\"'"
+        )
     assert net.sync()
     assert all(row.is_connected for row in net.rows(sb.Connection))
 
@@ -93,7 +99,9 @@ def test_database_server_restarts_from_its_compacted_file(net):
 
 
 def test_switch_tries_to_reach_its_database_every_second(net, caplog):
-    """A restarted database lacks the ephemeral columns, and ovn-controller answers no packet until the switch has written them again."""
+    """A restarted database lacks the ephemeral columns, and ovn-controller answers no packet until the switch has
+    written them again.
+    """
     caplog.set_level("INFO", "reconnect")
     net.stop("node2", "ovn-controller")
     net.must("node2", "ovs-appctl -t ovsdb-server ovsdb-server/remove-remote punix:db.sock")
@@ -103,7 +111,9 @@ def test_switch_tries_to_reach_its_database_every_second(net, caplog):
 
 def test_power_cut_can_lose_unsynced_commits(net):
     durable = '["OVN_Northbound", {"op": "commit", "durable": true}]'
-    net.must("node1", f"ovn-nbctl ls-add kept; ovsdb-client transact unix:ovnnb_db.sock '{durable}'; ovn-nbctl ls-add lost")
+    net.must(
+        "node1", f"ovn-nbctl ls-add kept; ovsdb-client transact unix:ovnnb_db.sock '{durable}'; ovn-nbctl ls-add lost"
+    )
     net.stop("node1")
     net.nodes["node1"].disk.cut_power(min)
     net.start("node1")
@@ -130,9 +140,13 @@ def test_frozen_controller_is_disconnected_and_catches_up(net):
 def test_memory_does_not_grow_over_create_and_delete_cycles(net):
     def objects_after(cycles):
         for number in cycles:
-            net.must("node1", f"ovn-nbctl ls-add s{number} -- lsp-add s{number} p{number} -- pg-add g{number} p{number}")
+            net.must(
+                "node1", f"ovn-nbctl ls-add s{number} -- lsp-add s{number} p{number} -- pg-add g{number} p{number}"
+            )
             net.must("node1", f"ovn-nbctl acl-add g{number} to-lport 1 ip drop")
-            net.must("node2", f"ovs-vsctl add-port br-int p -- set interface p type=internal external_ids:iface-id=p{number}")
+            net.must(
+                "node2", f"ovs-vsctl add-port br-int p -- set interface p type=internal external_ids:iface-id=p{number}"
+            )
             assert net.sync()
             net.must("node2", "ovs-vsctl del-port p")
             net.nbctl("--wait=hv", "pg-del", f"g{number}", "--", "ls-del", f"s{number}")

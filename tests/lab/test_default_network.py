@@ -24,7 +24,9 @@ def test_doctor_runs_all_its_checks(prompt):
 
 
 def test_route_from_an_own_address_names_that_address(prompt):
-    assert prompt.run("node1 ip route get 192.168.0.2 from 192.168.0.1").out.startswith("192.168.0.2 from 192.168.0.1 dev ens3 uid 0")
+    assert prompt.run("node1 ip route get 192.168.0.2 from 192.168.0.1").out.startswith(
+        "192.168.0.2 from 192.168.0.1 dev ens3 uid 0"
+    )
 
 
 @pytest.mark.parametrize("question", ["outside vm1", "vm1 outside"])

@@ -16,13 +16,23 @@ def test_demo_checks_the_tutorials_and_then_shows_a_connection_that_is_dropped_a
     assert demo.main([]) == 0
     printed = capsys.readouterr().out
     assert "\n  Two availability zones\n64 commands on 2 simulated hosts, all as written" in printed
-    story = ("router r1", "DHCPACK of 10.0.1.2", "2 received", "timed out", "no: ACL to-lport 1000", "lab> ovn-nbctl acl-add", "succeeded")
+    story = (
+        "router r1",
+        "DHCPACK of 10.0.1.2",
+        "2 received",
+        "timed out",
+        "no: ACL to-lport 1000",
+        "lab> ovn-nbctl acl-add",
+        "succeeded",
+    )
     assert re.search(".*".join(story), printed, re.DOTALL), printed
 
 
 def test_demo_fails_if_the_network_does_not_do_what_it_says(monkeypatch, capsys):
     monkeypatch.setattr(demo, "PAGES", ())
-    monkeypatch.setattr(demo, "showcase", lambda: [Shown("A ping", "vm1 ping vm2", Outcome(status=1), should_succeed=True)])
+    monkeypatch.setattr(
+        demo, "showcase", lambda: [Shown("A ping", "vm1 ping vm2", Outcome(status=1), should_succeed=True)]
+    )
     assert demo.main([]) == 1
     assert "should have succeeded" in capsys.readouterr().out
 

@@ -28,15 +28,28 @@ class Server:
 
     def hear(self, device, frame):
         """Record a relayed DHCP message, and queue the reply."""
-        if device != "ens9" or frame[12:14] != b"\x08\0" or frame[23] != 17 or frame[30:34] != SERVER.to_bytes(4, "big"):
+        if (
+            device != "ens9"
+            or frame[12:14] != b"\x08\0"
+            or frame[23] != 17
+            or frame[30:34] != SERVER.to_bytes(4, "big")
+        ):
             return
         message = dhcp4.parse(frame[42:])
         self.asked.append((frame[26:30], frame[34:38], message.message_type, message.giaddr, message.hops))
         kind = {1: b"\2", 3: b"\5"}[message.message_type]
-        options = {53: kind, 54: SERVER.to_bytes(4, "big"), 1: b"\xff\xff\xff\0", 51: b"\0\0\x0e\x10", 3: RELAY.to_bytes(4, "big")}
+        options = {
+            53: kind,
+            54: SERVER.to_bytes(4, "big"),
+            1: b"\xff\xff\xff\0",
+            51: b"\0\0\x0e\x10",
+            3: RELAY.to_bytes(4, "big"),
+        }
         reply = dhcp4.build(Dhcp4(2, message.xid, message.chaddr, options, yiaddr=GIVEN, giaddr=message.giaddr))
         packet = ipv4.build(Ipv4(SERVER, RELAY, 17, udp.build(Udp(67, 67, reply), SERVER, RELAY)))
-        self.answers.append(ethernet.build(Ethernet(ROUTER, int.from_bytes(frame[:6], "big"), ethernet.TYPE_IPV4, packet)))
+        self.answers.append(
+            ethernet.build(Ethernet(ROUTER, int.from_bytes(frame[:6], "big"), ethernet.TYPE_IPV4, packet))
+        )
 
     def tick(self):
         """Send the queued replies."""
@@ -51,7 +64,11 @@ def test_vm_gets_its_address_from_a_relayed_server(node):
     server = Server(net.nodes["node1"])
     vm = {"node1": "vm1", "node2": "vm2"}[node]
     net.must("node1", "ovn-nbctl set logical_switch net other_config:dhcp_relay_port=net-r1")
-    net.must("node1", "ovn-nbctl -- --id=@r create DHCP_Relay name=far servers=192.0.2.1 -- set logical_router_port r1-net dhcp_relay=@r")
+    net.must(
+        "node1",
+        "ovn-nbctl -- --id=@r create DHCP_Relay name=far servers=192.0.2.1 "
+        "-- set logical_router_port r1-net dhcp_relay=@r",
+    )
     settle(net)
     client = net.nodes[node].guests[vm].start_dhcp()
     for _ in range(50):

@@ -44,7 +44,10 @@ def test_example_of_a_vm_on_a_port_matches_the_output():
 @pytest.mark.long
 def test_example_of_a_copy_matches_the_output():
     (session,) = blocks("docs/reference/lab.md", "A copy of a real cloud", language="")
-    play(Prompt(copy_of(RECORDINGS / "openstack/databases/24"), None), session.replace("$ pyovn lab --nb=databases/", "lab> show"))
+    play(
+        Prompt(copy_of(RECORDINGS / "openstack/databases/24"), None),
+        session.replace("$ pyovn lab --nb=databases/", "lab> show"),
+    )
 
 
 def test_topology_examples_load(capsys):

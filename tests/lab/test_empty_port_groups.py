@@ -1,4 +1,6 @@
-"""An ACL that names a port group without members on its switch still applies to its other groups, and the tools agree."""
+"""An ACL that names a port group without members on its switch still applies to its other groups, and the
+tools agree.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +8,10 @@ import pytest
 
 from tests.lab.provider import answers, provider_network, settle
 
-PING = 'inport == "p1" && eth.src == 02:00:00:00:00:01 && eth.dst == 02:00:00:00:00:02 && ip4.dst == 10.0.0.2 && icmp4.type == 8'
+PING = (
+    'inport == "p1" && eth.src == 02:00:00:00:00:01 && eth.dst == 02:00:00:00:00:02 && ip4.dst == 10.0.0.2 '
+    "&& icmp4.type == 8"
+)
 
 
 def with_acl(match, other_group):

@@ -1,4 +1,6 @@
-"""Hosts with several encap IPs: a packet is tunneled from the sending interface's `encap-ip` to the receiving interface's."""
+"""Hosts with several encap IPs: a packet is tunneled from the sending interface's `encap-ip` to the receiving
+interface's.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +34,9 @@ class Heard:
 
 
 def network() -> tuple[Network, list[tuple[str, str]]]:
-    """A network with two VMs on each host, and the list that collects the (source, destination) of its tunnel datagrams."""
+    """A network with two VMs on each host, and the list that collects the (source, destination) of its tunnel
+    datagrams.
+    """
     net = Network()
     for node, (first, second) in ADDRESSES.items():
         net.underlay.nodes[int(IPv4Address(second))] = net.node(node, first, central=node == "node1")
@@ -42,7 +46,11 @@ def network() -> tuple[Network, list[tuple[str, str]]]:
         net.underlay.nodes[address] = Heard(node, ways)
     net.must("node1", "ovn-nbctl ls-add net0")
     for node, ips in ADDRESSES.items():
-        net.must(node, f"ovs-vsctl set open_vswitch . external_ids:ovn-encap-ip={','.join(ips)} external_ids:ovn-encap-ip-default={ips[0]}")
+        net.must(
+            node,
+            "ovs-vsctl set open_vswitch . "
+            f"external_ids:ovn-encap-ip={','.join(ips)} external_ids:ovn-encap-ip-default={ips[0]}",
+        )
         for number in (1, 2):
             octet = int(node[-1]) * 10 + number
             name = f"vm{octet}"
@@ -77,9 +85,17 @@ def test_removed_encap_ip_is_no_longer_used() -> None:
 
 def test_tunnel_to_a_gateway_chassis_uses_its_default_encap_ip() -> None:
     net, ways = network()
-    net.must("node1", "ovn-nbctl lr-add r -- lrp-add r in 02:00:00:00:01:01 10.0.0.254/24 -- lsp-add-router-port net0 to-in in")
-    net.must("node1", "ovn-nbctl ls-add up -- lrp-add r out 02:00:00:00:01:02 192.0.2.1/24 -- lsp-add-router-port up to-out out")
-    net.must("node1", "ovn-nbctl lrp-set-gateway-chassis out node2 -- static-mac-binding-add out 192.0.2.9 02:00:00:00:00:09")
+    net.must(
+        "node1",
+        "ovn-nbctl lr-add r -- lrp-add r in 02:00:00:00:01:01 10.0.0.254/24 -- lsp-add-router-port net0 to-in in",
+    )
+    net.must(
+        "node1",
+        "ovn-nbctl ls-add up -- lrp-add r out 02:00:00:00:01:02 192.0.2.1/24 -- lsp-add-router-port up to-out out",
+    )
+    net.must(
+        "node1", "ovn-nbctl lrp-set-gateway-chassis out node2 -- static-mac-binding-add out 192.0.2.9 02:00:00:00:00:09"
+    )
     net.must("node1", "ip netns exec vm11 ip route add default via 10.0.0.254")
     for default in ADDRESSES["node2"]:
         net.must("node2", f"ovs-vsctl set open_vswitch . external_ids:ovn-encap-ip-default={default}")

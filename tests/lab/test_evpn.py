@@ -22,9 +22,17 @@ class Lab:
         for number in (1, 2):
             names = {name: f"{name}-{VNI}" for name in ("bridge", "vxlan", "advertise")}
             config = [f"other_config:dynamic-routing-{name}-ifname={device}" for name, device in names.items()]
-            self.nb(f"ls-add net{number} -- set Logical_Switch net{number} other_config:dynamic-routing-vni={VNI} {' '.join(config)}")
-            self.nb(f"lsp-add net{number} p{number} -- lsp-set-addresses p{number} '02:00:00:00:00:0{number} 10.0.0.{number}'")
-            self.net.guest(f"node{number}", f"vm{number}", f"02:00:00:00:00:0{number}", f"10.0.0.{number}/24", port=f"p{number}")
+            self.nb(
+                f"ls-add net{number} -- set Logical_Switch net{number} other_config:dynamic-routing-vni={VNI} "
+                f"{' '.join(config)}"
+            )
+            self.nb(
+                f"lsp-add net{number} p{number} -- lsp-set-addresses p{number} '02:00:00:00:00:0{number} "
+                f"10.0.0.{number}'"
+            )
+            self.net.guest(
+                f"node{number}", f"vm{number}", f"02:00:00:00:00:0{number}", f"10.0.0.{number}/24", port=f"p{number}"
+            )
             settings = f"external_ids:ovn-evpn-vxlan-ports=4789 external_ids:ovn-evpn-local-ip=192.168.0.{number}"
             self.net.must(f"node{number}", f"ovs-vsctl set Open_vSwitch . {settings}")
         self.nb("--wait=hv sync")
@@ -44,7 +52,11 @@ class Lab:
     def known(self) -> list[str]:
         """The actions of node1's OpenFlow flows that look up the other VM's MAC address."""
         flows = "".join(dump_rules(self.net.nodes["node1"].switch, ["br-int"], 0.0)).splitlines()
-        return [flow.partition("actions=")[2] for flow in flows if "table_id=87," in flow and "dl_dst=02:00:00:00:00:02" in flow]
+        return [
+            flow.partition("actions=")[2]
+            for flow in flows
+            if "table_id=87," in flow and "dl_dst=02:00:00:00:00:02" in flow
+        ]
 
     def tables(self, number: int) -> set[Table]:
         return set(self.net.nodes[f"node{number}"].agent.db.items(TABLES))
@@ -70,18 +82,24 @@ def test_packets_cross_the_evpn_fabric() -> None:
 @pytest.mark.long
 def test_evpn_advertises_local_macs_and_ips_as_the_redistribute_option_specifies() -> None:
     lab = Lab()
-    bare = {Table(Family.FDB, "vxlan-10", ()), Table(Family.FDB, "advertise-10", ()), Table(Family.IPV4, "bridge-10", ()),
-            Table(Family.IPV6, "bridge-10", ())}  # fmt: skip
+    bare = {
+        Table(Family.FDB, "vxlan-10", ()),
+        Table(Family.FDB, "advertise-10", ()),
+        Table(Family.IPV4, "bridge-10", ()),
+        Table(Family.IPV6, "bridge-10", ()),
+    }
     assert lab.tables(1) == bare
     lab.nb("set Logical_Switch net1 other_config:dynamic-routing-redistribute=fdb,ip")
     lab.nb("lsp-add net1 elsewhere -- lsp-set-addresses elsewhere '02:00:00:00:00:09 10.0.0.9'")
     lab.nb("--wait=hv sync")
     vm = "02:00:00:00:00:01"
     router = "02:00:00:00:01:00"
-    assert lab.tables(1) - bare == {Table(Family.FDB, "advertise-10", (Address(vm),)),
-                                    Table(Family.IPV4, "bridge-10", (Address(vm, "10.0.0.1"),))}  # fmt: skip
-    # A router's address is advertised only by its gateway chassis, so it is not advertised until the router port has a gateway
-    # chassis.
+    assert lab.tables(1) - bare == {
+        Table(Family.FDB, "advertise-10", (Address(vm),)),
+        Table(Family.IPV4, "bridge-10", (Address(vm, "10.0.0.1"),)),
+    }
+    # A router's address is advertised only by its gateway chassis, so it is not advertised until the router port has a
+    # gateway chassis.
     lab.nb(f"lr-add r -- lrp-add r r-net1 {router} 10.0.0.254/24 fd00::1/64 -- lsp-add-router-port net1 net1-r r-net1")
     lab.nb("--wait=hv sync")
     assert (Table(Family.FDB, "advertise-10", (Address(vm),))) in lab.tables(1)

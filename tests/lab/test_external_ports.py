@@ -15,7 +15,10 @@ GROUP = 0xEF010101
 
 @pytest.fixture
 def net():
-    """The external port is bound to node1. Each host has a VM on the provider switch, which has a stateful ACL and IGMP snooping."""
+    """The external port is bound to node1.
+
+    Each host has a VM on the provider switch, which has a stateful ACL and IGMP snooping.
+    """
     net = provider_network()
     for number in (1, 2):
         mac = f"02:00:00:00:03:0{number}"
@@ -24,8 +27,8 @@ def net():
         net.guest(f"node{number}", f"guest{number}", mac, f"{address}/24", port=f"g{number}")
     for line in (
         "acl-add up to-lport 1000 ip4 allow-related",
-        "set Logical_Switch up other_config:mcast_snoop=true other_config:mcast_querier=false -- set Logical_Switch_Port wire"
-        " options:mcast_flood_reports=true",
+        "set Logical_Switch up other_config:mcast_snoop=true other_config:mcast_querier=false "
+        "-- set Logical_Switch_Port wire options:mcast_flood_reports=true",
         "ha-chassis-group-add g -- ha-chassis-group-add-chassis g node1 20",
         f"lsp-add up metal -- lsp-set-type metal external -- lsp-set-addresses metal '{format_mac(METAL)} 192.0.2.1'",
         "--id=@g get HA_Chassis_Group g -- set Logical_Switch_Port metal ha_chassis_group=@g",

@@ -120,7 +120,8 @@ def test_restarted_northd_compiles_missed_changes(ends: Ends) -> None:
 
 def test_gateway_fails_over_and_fails_back() -> None:
     net = provider_network()
-    # Add a third host, because a gateway whose BFD sessions are all down assumes that it is itself at fault and does not take over.
+    # Add a third host, because a gateway whose BFD sessions are all down assumes that it is itself at fault and does
+    # not take over.
     net.node("node3", "192.168.0.3")
     net.must("node3", "ovs-vsctl set open . external_ids:ovn-encap-type=geneve external_ids:ovn-encap-ip=192.168.0.3")
     net.must("node3", "ovs-vsctl set open . external_ids:ovn-remote=tcp:192.168.0.1:6642 external_ids:system-id=node3")
@@ -133,7 +134,9 @@ def test_gateway_fails_over_and_fails_back() -> None:
     vm = net.nodes["node1"].guests["vm1"]
 
     def gateway() -> str:
-        chassis = net.must("node1", "ovn-sbctl --bare --columns=chassis find Port_Binding logical_port=cr-r1-up").strip()
+        chassis = net.must(
+            "node1", "ovn-sbctl --bare --columns=chassis find Port_Binding logical_port=cr-r1-up"
+        ).strip()
         return net.must("node1", f"ovn-sbctl --bare --columns=name list Chassis {chassis}").strip()
 
     assert vm.ping(outside).received == 1 and gateway() == "node2"
@@ -166,7 +169,9 @@ def test_an_unbound_port_with_a_running_vms_address_does_not_get_its_packets(end
     # Install the flows of the duplicate port first, which can also happen when ovn-controller starts.
     net.must("node1", "ovn-nbctl --wait=hv lsp-set-addresses p2")
     net.must("node1", f"ovn-nbctl --wait=hv lsp-add net2 clone -- lsp-set-addresses clone '{addresses}'")
-    net.must("node1", """ovn-nbctl --wait=hv set Logical_Switch_Port p2 'addresses="02:00:00:00:00:02 10.0.2.1 fd00:2::1"'""")
+    net.must(
+        "node1", """ovn-nbctl --wait=hv set Logical_Switch_Port p2 'addresses="02:00:00:00:00:02 10.0.2.1 fd00:2::1"'"""
+    )
     for _ in range(2):
         assert [guest.ping(to).received for guest in (client, neighbor) for to in (THERE, "fd00:2::1")] == [1, 1, 1, 1]
         net.nodes["node1"].stop("ovn-controller")

@@ -33,10 +33,18 @@ def test_ovn_marker_sets_the_topology_of_the_fixture(ovn):
 def test_pytest_does_not_compile_the_package_again(tmp_path):
     # Request assertion rewriting, as pytest itself does for a plugin package that is not installed as editable.
     (tmp_path / "conftest.py").write_text("import pytest; pytest.register_assert_rewrite('pyovn.packet')")
-    test = "def test():\n    from pyovn.packet import arp\n    assert type(arp.__loader__).__name__ == 'SourceFileLoader'"
+    test = (
+        "def test():\n    from pyovn.packet import arp\n    assert type(arp.__loader__).__name__ == 'SourceFileLoader'"
+    )
     (tmp_path / "test_it.py").write_text(test)
     env = {**os.environ, "PYTEST_DISABLE_PLUGIN_AUTOLOAD": "1"}
-    subprocess.run([sys.executable, "-m", "pytest", "-p", "pyovn.pytest_plugin"], cwd=tmp_path, env=env, check=True, timeout=PATIENCE_S)
+    subprocess.run(
+        [sys.executable, "-m", "pytest", "-p", "pyovn.pytest_plugin"],
+        cwd=tmp_path,
+        env=env,
+        check=True,
+        timeout=PATIENCE_S,
+    )
 
 
 def test_ovsdb_clients_connect_to_the_lab_sockets(ovn, ovn_sockets, monkeypatch, request):
@@ -48,7 +56,16 @@ def test_ovsdb_clients_connect_to_the_lab_sockets(ovn, ovn_sockets, monkeypatch,
     api.ls_add("web").execute(check_error=True)
     api.lsp_add("web", "p1").execute(check_error=True)
     assert "port p1" in ovn.must("node1", "ovn-nbctl show")
-    command = [sys.executable, "-m", "pyovn.programs.ovn_nbctl", f"--db={ovn_sockets.northbound}", "--wait=hv", "lsp-add", "web", "p2"]
+    command = [
+        sys.executable,
+        "-m",
+        "pyovn.programs.ovn_nbctl",
+        f"--db={ovn_sockets.northbound}",
+        "--wait=hv",
+        "lsp-add",
+        "web",
+        "p2",
+    ]
     subprocess.run(command, check=True, timeout=PATIENCE_S)
     eventually(lambda: {port.name for port in api.lsp_list("web").execute(check_error=True)} == {"p1", "p2"})
 

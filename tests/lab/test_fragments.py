@@ -30,12 +30,19 @@ class Served:
         self.net.overlay()
         chassis = self.net.must("node1", "ovs-vsctl get Open_vSwitch . external_ids:system-id").strip().strip('"')
         self.ask(f"lr-add lr -- set logical_router lr options:chassis={chassis}")
-        for switch, mac, subnet in (("public", "00:00:01:01:02:03", "192.168.1"), ("internal", "00:00:01:01:02:04", "172.16.1")):
+        for switch, mac, subnet in (
+            ("public", "00:00:01:01:02:03", "192.168.1"),
+            ("internal", "00:00:01:01:02:04", "172.16.1"),
+        ):
             port = f"lr-{switch}"
-            self.ask(f"ls-add {switch} -- lrp-add lr {port} {mac} {subnet}.1/24 -- lsp-add-router-port {switch} {switch}-lr {port}")
+            self.ask(
+                f"ls-add {switch} -- lrp-add lr {port} {mac} {subnet}.1/24 "
+                f"-- lsp-add-router-port {switch} {switch}-lr {port}"
+            )
         for name, switch, mac, address in (
-            ("client", "public", "f0:00:00:01:02:03", "192.168.1.2"), ("server", "internal", "f0:00:0f:01:02:03", "172.16.1.2"),
-        ):  # fmt: skip
+            ("client", "public", "f0:00:00:01:02:03", "192.168.1.2"),
+            ("server", "internal", "f0:00:0f:01:02:03", "172.16.1.2"),
+        ):
             self.ask(f"lsp-add {switch} {name} -- lsp-set-addresses {name} '{mac} {address}'")
             self.net.guest("node1", name, mac, f"{address}/24", port=name)
         self.net.nodes["node1"].taps.append(lambda device, frame: self.heard.append((device, frame)))
@@ -44,11 +51,21 @@ class Served:
         self.net.must("node1", f"ovn-nbctl --wait=hv {words}")
 
     def ends(self) -> list[tuple[int, bytes]]:
-        """Send a datagram in two fragments to the VIP. Returns the destination and payload of each fragment that the server gets."""
+        """Send a datagram in two fragments to the VIP.
+
+        Returns the destination and payload of each fragment that the server gets.
+        """
         whole = udp.build(Udp(4000, 4242, PAYLOAD), CLIENT, VIP)
         self.heard.clear()
         for start, end in ((0, 880), (880, len(whole))):
-            packet = Ipv4(CLIENT, VIP, ipv4.UDP, whole[start:end], ident=7, fragment=start // 8 | (MORE if end < len(whole) else 0))
+            packet = Ipv4(
+                CLIENT,
+                VIP,
+                ipv4.UDP,
+                whole[start:end],
+                ident=7,
+                fragment=start // 8 | (MORE if end < len(whole) else 0),
+            )
             frame = ethernet.build(Ethernet(ROUTER, CLIENT_MAC, ethernet.TYPE_IPV4, ipv4.build(packet)))
             self.net.nodes["node1"].inject("client", frame)
         self.net.world.run(0.1)
@@ -64,7 +81,9 @@ def served() -> Served:
 
 @pytest.mark.parametrize(("vip", "backend"), [("172.16.1.20", "172.16.1.2"), ("172.16.1.20:4242", "172.16.1.2:4242")])
 @pytest.mark.parametrize(("kind", "place"), [("lr", "lr"), ("ls", "public")])
-def test_both_fragments_of_a_datagram_to_a_vip_reach_the_backend(served: Served, kind: str, place: str, vip: str, backend: str) -> None:
+def test_both_fragments_of_a_datagram_to_a_vip_reach_the_backend(
+    served: Served, kind: str, place: str, vip: str, backend: str
+) -> None:
     protocol = "udp" if ":" in vip else ""
     served.ask(f"lb-add lb1 {vip} {backend} {protocol} -- {kind}-lb-add {place} lb1")
     arrived = served.ends()

@@ -18,7 +18,9 @@ def net():
     net.switch("web", "10.0.1.0/24")
     net.vm("vm1", "web", host="node1")
     net.router("r1", "web", outside="172.16.0.10/24", gateway="node2")
-    net.must("node1", "ovn-nbctl lrp-set-gateway-chassis r1-outside node2 20 -- lrp-set-gateway-chassis r1-outside node3 10")
+    net.must(
+        "node1", "ovn-nbctl lrp-set-gateway-chassis r1-outside node2 20 -- lrp-set-gateway-chassis r1-outside node3 10"
+    )
     net.wait(8)
     return net
 

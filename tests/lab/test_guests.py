@@ -18,7 +18,9 @@ def ends() -> Ends:
     return routed()[1:]
 
 
-FAMILIES = pytest.mark.parametrize(("there", "router"), [("10.0.2.1", "10.0.1.254"), ("fd00:2::1", "fd00:1::fe")], ids=["IPv4", "IPv6"])
+FAMILIES = pytest.mark.parametrize(
+    ("there", "router"), [("10.0.2.1", "10.0.1.254"), ("fd00:2::1", "fd00:1::fe")], ids=["IPv4", "IPv6"]
+)
 
 
 @FAMILIES
@@ -109,9 +111,14 @@ def test_controller_encodes_a_dhcp_option_that_only_the_southbound_database_defi
         net.wait(1)
         return net.must("node1", "ovs-ofctl -O OpenFlow15 dump-flows br-int")
 
-    options = 'options:server_id=10.0.1.254 options:server_mac=02:00:00:00:01:01 options:lease_time=60 options:example=\'"\\"abc\\""\''
+    options = (
+        "options:server_id=10.0.1.254 options:server_mac=02:00:00:00:01:01 options:lease_time=60 "
+        'options:example=\'"\\"abc\\""\''
+    )
     net.must(
-        "node1", f"ovn-nbctl --wait=sb --id=@o create DHCP_Options cidr=0.0.0.0/0 {options} -- set Logical_Switch_Port p1 dhcpv4_options=@o"
+        "node1",
+        f"ovn-nbctl --wait=sb --id=@o create DHCP_Options cidr=0.0.0.0/0 {options} "
+        "-- set Logical_Switch_Port p1 dhcpv4_options=@o",
     )
     net.stop("node1", "ovn-northd")
     row = net.must("node1", "ovn-sbctl create DHCP_Options name=example code=224 type=str").strip()

@@ -78,7 +78,11 @@ def test_bfd_route_is_used_only_while_its_next_hop_answers() -> None:
         router = f"gw{number}"
         net.must("node1", f"ovn-nbctl create Logical_Router name={router} options:chassis=node{number}")
         net.must("node1", f"ovn-nbctl lrp-add {router} {router}-join 02:00:00:00:01:0{number} 10.1.0.{number}/24")
-    net.must("node1", "ovn-nbctl ls-add join -- lsp-add-router-port join join-gw1 gw1-join -- lsp-add-router-port join join-gw2 gw2-join")
+    net.must(
+        "node1",
+        "ovn-nbctl ls-add join -- lsp-add-router-port join join-gw1 gw1-join "
+        "-- lsp-add-router-port join join-gw2 gw2-join",
+    )
     net.must("node1", "ovn-nbctl --bfd lr-route-add gw1 10.2.0.0/24 10.1.0.2 gw1-join")
     net.must("node1", "ovn-nbctl --bfd lr-route-add gw2 10.3.0.0/24 10.1.0.1 gw2-join")
     net.must("node1", "ovn-nbctl --wait=hv sync")
@@ -118,7 +122,9 @@ def test_vms_receive_periodic_router_advertisements() -> None:
     net.must("node1", "ovn-nbctl lrp-del r0-net0 -- lrp-add r0 r0-net0 02:00:00:00:00:fe 10.0.0.254/24 fd00::1/64")
     heard: list[str] = []
     for name, node in net.nodes.items():
-        node.taps.append(lambda device, frame, name=name: heard.append(f"{name} {device}") if frame[54:55] == b"\x86" else None)  # type: ignore[misc]
+        node.taps.append(
+            lambda device, frame, name=name: heard.append(f"{name} {device}") if frame[54:55] == b"\x86" else None
+        )  # type: ignore[misc]
     configs = "ipv6_ra_configs:address_mode=slaac ipv6_ra_configs:send_periodic=true ipv6_ra_configs:max_interval=100"
     net.must("node1", f"ovn-nbctl --wait=hv set Logical_Router_Port r0-net0 {configs}")
     net.world.run(40)

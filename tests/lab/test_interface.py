@@ -38,7 +38,10 @@ def test_vms_send_and_capture_frames(ovn):
     with b.capture("tcp") as frames, ovn.capture("node2", "udp.dst == 6081") as tunneled:
         a.send("ip6 && tcp.dst == 22 && tcp.flags == 2", to=b)
     a.send(frames[0].data)
-    assert [(each["ip6.src"], each["eth.src"], each.outwards) for each in frames] == [("fd00::2", a.mac, False), ("fd00::3", b.mac, True)]
+    assert [(each["ip6.src"], each["eth.src"], each.outwards) for each in frames] == [
+        ("fd00::2", a.mac, False),
+        ("fd00::3", b.mac, True),
+    ]
     assert "Flags [R.]" in str(frames[1])
     assert any(frame.payload.endswith(frames[0].data) for frame in tunneled)
     assert [each.frame for each in pcap.parse(frames.pcap())] == [frame.data for frame in frames]

@@ -1,4 +1,6 @@
-"""The lab's shell and tools give the same output and exit status as bash and the real tools, or refuse with a one-line error."""
+"""The lab's shell and tools give the same output and exit status as bash and the real tools, or refuse with a one-line
+error.
+"""
 
 import os
 import shutil
@@ -65,7 +67,7 @@ printf '%c %b \101\x42 %5.1f %03d\n' xy 'a\tb' 1.5 7; echo -e 'a\tb\x41'
 echo ab > f; echo c > g; grep -H a f; grep -c a f g; grep -lv a f g; grep -on b f; grep -c x f g
 echo a > f; sed -i.old s/a/b/ f; cat f f.old; awk -v 's=a\tb' 'BEGIN { print s }'
 mkdir -p d/e; touch d/.h; ls d; ls -A d; ls -d d; rmdir d 2>/dev/null || rmdir d/e; rm -r d; chmod +x none 2>/dev/null; echo $?
-""".strip().splitlines()
+""".strip().splitlines()  # noqa: E501
 
 REFUSED = r"""
 set -v
@@ -188,19 +190,23 @@ def net():
 @pytest.mark.parametrize(
     ("line", "match"),
     [
-        ("nc -z -w1 -p 443 10.0.1.3 22", "tcp.src == 443"), ("nc -z -w1 -s 10.0.1.9 10.0.1.3 22", "tcp && ip4.src == 10.0.1.9"),
+        ("nc -z -w1 -p 443 10.0.1.3 22", "tcp.src == 443"),
+        ("nc -z -w1 -s 10.0.1.9 10.0.1.3 22", "tcp && ip4.src == 10.0.1.9"),
         ("nc -uz -p 53 -s 10.0.1.9 10.0.1.3 9", "udp.src == 53 && ip4.src == 10.0.1.9"),
         ("ping -c1 -I 10.0.1.9 10.0.1.3", "icmp4.type == 0 && ip4.dst == 10.0.1.9"),
-        ("arping -c1 -s 10.0.1.9 10.0.1.3", "arp.op == 1 && arp.spa == 10.0.1.9"), ("arping -A -c1 10.0.1.9", "arp.op == 2"),
+        ("arping -c1 -s 10.0.1.9 10.0.1.3", "arp.op == 1 && arp.spa == 10.0.1.9"),
+        ("arping -A -c1 10.0.1.9", "arp.op == 2"),
     ],
-)  # fmt: skip
+)
 def test_source_address_and_port_options_of_network_tools_apply_to_the_packets(net, line, match):
     with net.vms["a"].capture(match) as frames:
         net.sh("a", line)
     assert len(frames) == 1
 
 
-@pytest.mark.parametrize("server", ["nc -lk 10.0.1.9 80", "nc -lk -s 10.0.1.9 -p 80", "python3 -m http.server -b 10.0.1.9 80"])
+@pytest.mark.parametrize(
+    "server", ["nc -lk 10.0.1.9 80", "nc -lk -s 10.0.1.9 -p 80", "python3 -m http.server -b 10.0.1.9 80"]
+)
 def test_server_bound_to_one_address_accepts_no_connections_on_another(net, server):
     net.must("a", f"{server} &")
     assert [net.sh("b", f"nc -z {address} 80").status for address in ("10.0.1.9", "10.0.1.2")] == [0, 1]
@@ -221,6 +227,9 @@ def test_ip_route_flush_and_ip_address_show_apply_their_filters(net):
 
 
 def test_systemctl_reports_service_states(net):
-    lines = "systemctl mask --now ovn-host; systemctl is-enabled ovn-host; systemctl -q is-active ovn-host || systemctl start ovn-host"
+    lines = (
+        "systemctl mask --now ovn-host; systemctl is-enabled ovn-host; systemctl -q is-active ovn-host "
+        "|| systemctl start ovn-host"
+    )
     outcome = net.sh("node1", lines)
     assert (outcome.out, outcome.status, "is masked" in outcome.err) == ("masked\n", 1, True)

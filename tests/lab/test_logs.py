@@ -26,7 +26,9 @@ def test_each_daemon_logs_on_its_own_host(ovn):
     assert ovn.must("node1", "ls /var/log/ovn").split() == ["ovn-controller.log", "ovn-northd.log", "ovsdb-server.log"]
     for vm in ovn.vms.values():
         claims = ovn.must(vm.host, "grep 'Claiming lport' /var/log/ovn/ovn-controller.log")
-        assert re.fullmatch(rf"[\dT:.-]{{23}}Z\|\d{{5}}\|binding\|INFO\|Claiming lport {vm.name} for this chassis.\n", claims)
+        assert re.fullmatch(
+            rf"[\dT:.-]{{23}}Z\|\d{{5}}\|binding\|INFO\|Claiming lport {vm.name} for this chassis.\n", claims
+        )
         assert f"added interface {vm.name} " in ovn.must(vm.host, "cat /var/log/openvswitch/ovs-vswitchd.log")
 
 
@@ -84,7 +86,8 @@ def test_recent_transactions_leave_out_the_waits_for_hosts(ovn):
 def test_report_of_a_failed_test_has_transactions_and_warnings(tmp_path):
     (tmp_path / "test_it.py").write_text(
         "def test_fails(ovn):\n"
-        "    ovn.nbctl('ls-add', 'red', '--', 'lsp-add', 'red', 'p', '--', 'set', 'Logical_Switch_Port', 'p', 'addresses=nonsense')\n"
+        "    ovn.nbctl('ls-add', 'red', '--', 'lsp-add', 'red', 'p', '--', 'set', 'Logical_Switch_Port', 'p', "
+        "'addresses=nonsense')\n"
         "    ovn.wait(10)\n"
         "    assert False\n"
         "def test_passes(ovn):\n"

@@ -83,9 +83,12 @@ def test_vm_migration_loses_no_packet(strategy: str, physical: bool) -> None:
     net, old = network(physical=physical)
     net.must("node1", "ovn-nbctl lsp-set-options p1 requested-chassis=node1")
     net.must("node1", "ovn-nbctl --wait=hv sync")
-    net.wait(2)  # Both hosts had claimed the port, so wait for the next GARP, which corrects the physical network's MAC table.
+    # Both hosts had claimed the port, so wait for the next GARP, which corrects the physical network's MAC table.
+    net.wait(2)
     assert ping(net, 20) == "20 packets transmitted, 20 received, 0% packet loss, time 190ms"
-    net.must("node1", f"ovn-nbctl --wait=hv lsp-set-options p1 requested-chassis=node1,node2 activation-strategy={strategy}")
+    net.must(
+        "node1", f"ovn-nbctl --wait=hv lsp-set-options p1 requested-chassis=node1,node2 activation-strategy={strategy}"
+    )
     # Until it is activated, the migration target gets no packets.
     receivers = []
     net.nodes["node2"].taps.append(lambda interface, frame: receivers.append(interface))
@@ -170,10 +173,15 @@ def announce_virtual_ip(net: Network, node: str, guest: str) -> None:
 
 
 def migration_with_virtual_port(strategy: str) -> Network:
-    """The migrating VM of `migration_with_floating_ip`, which is the only parent of a virtual port that nobody has claimed yet."""
+    """The migrating VM of `migration_with_floating_ip`, which is the only parent of a virtual port that nobody has
+    claimed yet.
+    """
     net, _ = migration_with_floating_ip(strategy)
     net.must("node1", "ovn-nbctl lsp-add net vip -- lsp-set-addresses vip '02:00:00:00:00:64 10.0.0.100'")
-    net.must("node1", "ovn-nbctl --wait=hv lsp-set-type vip virtual -- lsp-set-options vip virtual-ip=10.0.0.100 virtual-parents=p5")
+    net.must(
+        "node1",
+        "ovn-nbctl --wait=hv lsp-set-type vip virtual -- lsp-set-options vip virtual-ip=10.0.0.100 virtual-parents=p5",
+    )
     return net
 
 

@@ -71,7 +71,11 @@ def test_mirror_copies_to_a_host_interface(which: str) -> None:
 @pytest.mark.parametrize("kind", ["gre", "erspan"])
 def test_mirror_copies_through_a_tunnel(kind: str) -> None:
     net = network()
-    net.must("node3", f"ovs-vsctl add-br br-mon -- add-port br-mon t0 -- set Interface t0 type={kind} options:remote_ip=flow options:key=7")
+    net.must(
+        "node3",
+        "ovs-vsctl add-br br-mon -- add-port br-mon t0 "
+        f"-- set Interface t0 type={kind} options:remote_ip=flow options:key=7",
+    )
     net.must("node3", "ovs-vsctl add-port br-mon probe -- set Interface probe type=internal")
     # Mirror everything to the probe, because a learning bridge would soon stop flooding the copies to it.
     everything = "ovs-vsctl -- --id=@p get port probe -- --id=@m create mirror name=all select_all=true output_port=@p"

@@ -13,8 +13,9 @@ GROUP_MAC = 0x01005E010101
 
 
 def three_machines() -> tuple[Network, list[str]]:
-    """A logical switch with IGMP snooping and a querier, one VM on node1 and two on node2. Returns it with a list that logs each IGMP
-    or data packet that a VM receives.
+    """A logical switch with IGMP snooping and a querier, one VM on node1 and two on node2.
+
+    Returns it with a list that logs each IGMP or data packet that a VM receives.
     """
     net = Network()
     net.node("node1", "192.168.0.1", central=True)
@@ -22,7 +23,10 @@ def three_machines() -> tuple[Network, list[str]]:
     net.overlay()
     net.must("node1", "ovn-nbctl ls-add net0")
     config = "other_config:mcast_snoop=true other_config:mcast_querier=true other_config:mcast_query_interval=30"
-    source = "other_config:mcast_eth_src=02:00:00:00:00:aa other_config:mcast_ip4_src=10.0.0.100 other_config:mcast_idle_timeout=60"
+    source = (
+        "other_config:mcast_eth_src=02:00:00:00:00:aa other_config:mcast_ip4_src=10.0.0.100 "
+        "other_config:mcast_idle_timeout=60"
+    )
     net.must("node1", f"ovn-nbctl set Logical_Switch net0 {config} {source}")
     for number, node in ((1, "node1"), (2, "node2"), (3, "node2")):
         mac = f"02:00:00:00:00:0{number}"
@@ -32,7 +36,11 @@ def three_machines() -> tuple[Network, list[str]]:
     log: list[str] = []
     for host in net.nodes.values():
         # Log only IPv4, because the VMs also send IPv6 router solicitations.
-        host.taps.append(lambda device, frame: frame[12:14] == IPV4 and log.append(f"{device} {'asked' if frame[23] == 2 else 'data'}"))
+        host.taps.append(
+            lambda device, frame: (
+                frame[12:14] == IPV4 and log.append(f"{device} {'asked' if frame[23] == 2 else 'data'}")
+            )
+        )
     return net, log
 
 
@@ -48,7 +56,9 @@ def hearers(net: Network, log: list[str]) -> set[str]:
     """The VMs that receive a datagram which vm1 sends to the group."""
     log.clear()
     packet = ipv4.build(ipv4.Ipv4(1, GROUP, ipv4.UDP, udp.build(udp.Udp(5, 5, b"x"), 1, GROUP)))
-    net.nodes["node1"].inject("vm1", ethernet.build(ethernet.Ethernet(GROUP_MAC, 0x020000000001, ethernet.TYPE_IPV4, packet)))
+    net.nodes["node1"].inject(
+        "vm1", ethernet.build(ethernet.Ethernet(GROUP_MAC, 0x020000000001, ethernet.TYPE_IPV4, packet))
+    )
     net.world.run(1)
     return {line.split()[0] for line in log if line.endswith("data")}
 
@@ -88,20 +98,32 @@ def test_switch_sends_its_own_igmp_queries() -> None:
         ("mcast_snoop=false", "mcast_flood=true", False),
         ("mcast_snoop=true", "mcast_flood_reports=true", True),
         pytest.param(
-            "mcast_snoop=true", "mcast_flood=true options:mcast_flood_reports=true", True,
-            marks=pytest.mark.xfail(reason="Beside a relaying router, each of the two options sends a copy, as in OVN."),
+            "mcast_snoop=true",
+            "mcast_flood=true options:mcast_flood_reports=true",
+            True,
+            marks=pytest.mark.xfail(
+                reason="Beside a relaying router, each of the two options sends a copy, as in OVN."
+            ),
         ),
     ],
-)  # fmt: skip
+)
 def test_physical_network_gets_one_copy_before_and_after_a_vm_joins(config: str, options: str, relays: bool) -> None:
     net, log = three_machines()
     net.lan("prov", ("node1", "ens9"), ("node2", "ens9"))
     for node in net.nodes:
-        net.must(node, "ovs-vsctl add-br br-ex -- add-port br-ex ens9 -- set open . external_ids:ovn-bridge-mappings=prov:br-ex")
+        net.must(
+            node,
+            "ovs-vsctl add-br br-ex -- add-port br-ex ens9 -- set open . external_ids:ovn-bridge-mappings=prov:br-ex",
+        )
     if relays:
         net.must("node1", "ovn-nbctl lr-add r -- set Logical_Router r options:mcast_relay=true")
-        net.must("node1", "ovn-nbctl lrp-add r r-net0 02:00:00:00:01:01 10.0.0.254/24 -- lsp-add-router-port net0 net0-r r-net0")
-    net.must("node1", f"ovn-nbctl lsp-add-localnet-port net0 wire prov -- set Logical_Switch_Port wire options:{options}")
+        net.must(
+            "node1",
+            "ovn-nbctl lrp-add r r-net0 02:00:00:00:01:01 10.0.0.254/24 -- lsp-add-router-port net0 net0-r r-net0",
+        )
+    net.must(
+        "node1", f"ovn-nbctl lsp-add-localnet-port net0 wire prov -- set Logical_Switch_Port wire options:{options}"
+    )
     net.must("node1", f"ovn-nbctl --wait=hv set Logical_Switch net0 other_config:{config}")
     hearers(net, log)
     assert log.count("ens9 data") == 1

@@ -43,7 +43,9 @@ def forward(net: Network, vip: str, backend: str) -> None:
 
 @pytest.mark.parametrize("common_zone", ["false", "true"])
 @pytest.mark.parametrize("gateway", ["node1", "node2"])
-@pytest.mark.parametrize(("vip", "backend", "port"), [("192.0.2.30:2222", "10.0.0.2:80", 2222), ("192.0.2.30", "10.0.0.2", 80)])
+@pytest.mark.parametrize(
+    ("vip", "backend", "port"), [("192.0.2.30:2222", "10.0.0.2:80", 2222), ("192.0.2.30", "10.0.0.2", 80)]
+)
 def test_backend_answers_at_both_its_floating_ip_and_the_vip(vip, backend, port, gateway, common_zone):
     net = provider_network()
     net.must("node1", f"ovn-nbctl lrp-del-gateway-chassis r1-up node1 -- lrp-set-gateway-chassis r1-up {gateway}")
@@ -57,7 +59,10 @@ def test_backend_answers_at_both_its_floating_ip_and_the_vip(vip, backend, port,
 def test_snat_address_can_also_be_a_vip_without_an_l4_port(gateway):
     net = provider_network()
     if gateway == "router":
-        net.must("node1", "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1")
+        net.must(
+            "node1",
+            "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1",
+        )
     if gateway == "common zone":
         net.must("node1", "ovn-nbctl set NB_Global . options:use_common_zone=true")
     net.must("node1", "ovn-nbctl lr-nat-add r1 snat 192.0.2.33 10.0.0.2")
@@ -69,7 +74,9 @@ def test_snat_address_can_also_be_a_vip_without_an_l4_port(gateway):
 
 @pytest.mark.parametrize("gateway", ["node1", "node2"])
 @pytest.mark.parametrize(
-    "floating", ["", "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2", FLOATING], ids=["snat", "central", "distributed"]
+    "floating",
+    ["", "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2", FLOATING],
+    ids=["snat", "central", "distributed"],
 )
 def test_fragmented_reply_of_a_backend_gets_the_vip_and_other_fragments_keep_their_nat_address(floating, gateway):
     net = provider_network()
@@ -106,8 +113,8 @@ def test_fragmented_ipv6_reply_of_a_backend_gets_the_vip():
 
 
 def bridged_network() -> Network:
-    """A provider network with `redirect-type=bridged`: the VMs' logical switch is a VLAN, and packets reach the gateway on a third host
-    through the physical network.
+    """A provider network with `redirect-type=bridged`: the VMs' logical switch is a VLAN, and packets reach the gateway
+    on a third host through the physical network.
     """
     net = provider_network()
     add_gateway_host(net)
@@ -119,7 +126,9 @@ def bridged_network() -> Network:
     return net
 
 
-@pytest.mark.parametrize("second", [FLOATING, "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2"], ids=["distributed", "central"])
+@pytest.mark.parametrize(
+    "second", [FLOATING, "lr-nat-add r1 dnat_and_snat 192.0.2.22 10.0.0.2"], ids=["distributed", "central"]
+)
 @pytest.mark.parametrize("first", ["dnat_and_snat", "snat"])
 def test_nat_addresses_reach_each_other_with_bridged_redirection(first, second):
     net = bridged_network()
@@ -143,9 +152,15 @@ def test_port_forwarding_and_floating_ip_work_with_bridged_redirection():
 def test_floating_ips_reach_each_other_with_bridged_redirection_and_a_second_router_on_the_provider_network():
     net = bridged_network()
     provider = net.must("node1", "ovn-nbctl --bare --columns=name find Logical_Switch name!=net").strip()
-    net.must("node1", "ovn-nbctl lr-add r2 -- lrp-add r2 r2-up 00:00:00:00:00:01 192.0.2.99/24 -- lrp-set-gateway-chassis r2-up node3")
     net.must(
-        "node1", f"ovn-nbctl lsp-add-router-port {provider} up-r2 r2-up -- lr-nat-add r1 dnat_and_snat 192.0.2.21 10.0.0.1 -- {FLOATING}"
+        "node1",
+        "ovn-nbctl lr-add r2 -- lrp-add r2 r2-up 00:00:00:00:00:01 192.0.2.99/24 "
+        "-- lrp-set-gateway-chassis r2-up node3",
+    )
+    net.must(
+        "node1",
+        f"ovn-nbctl lsp-add-router-port {provider} up-r2 r2-up -- lr-nat-add r1 dnat_and_snat 192.0.2.21 10.0.0.1 "
+        f"-- {FLOATING}",
     )
     settle(net)
     serve(net, "vm1", "vm2")
@@ -153,7 +168,9 @@ def test_floating_ips_reach_each_other_with_bridged_redirection_and_a_second_rou
     assert answers(net, "vm2", "192.0.2.21") == ("vm1", "vm1 192.0.2.22")
 
 
-@pytest.mark.parametrize(("outer", "inner"), [("192.0.2.32", "10.0.0."), ("2001:db8:1::32", "fd00::")], ids=["IPv4", "IPv6"])
+@pytest.mark.parametrize(
+    ("outer", "inner"), [("192.0.2.32", "10.0.0."), ("2001:db8:1::32", "fd00::")], ids=["IPv4", "IPv6"]
+)
 def test_physical_network_follows_a_floating_ip_to_another_mac_address_at_once(outer, inner):
     net = provider_network()
     net.must("out", "ip addr add 2001:db8:1::1/64 dev eth0")

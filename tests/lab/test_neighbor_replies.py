@@ -65,7 +65,9 @@ def test_only_the_gateway_answers_the_physical_network_for_an_arp_proxy(gateway)
 
 
 @pytest.mark.parametrize("gateway", ["port", "router"])
-@pytest.mark.parametrize(("address", "nobody", "outside"), [("10.0.0.2", "0.0.0.0", "192.0.2.1"), ("fd00::2", "::", "2001:db8:1::1")])
+@pytest.mark.parametrize(
+    ("address", "nobody", "outside"), [("10.0.0.2", "0.0.0.0", "192.0.2.1"), ("fd00::2", "::", "2001:db8:1::1")]
+)
 def test_router_does_not_claim_the_address_of_a_vm_that_nat_maps_to_itself(address, nobody, outside, gateway):
     net = provider_network()
     if gateway == "router":

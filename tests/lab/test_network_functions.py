@@ -1,4 +1,7 @@
-"""Network functions: packets are redirected through a middlebox while its health check passes. The middlebox here is just a cable."""
+"""Network functions: packets are redirected through a middlebox while its health check passes.
+
+The middlebox here is just a cable.
+"""
 
 from __future__ import annotations
 
@@ -11,8 +14,9 @@ ENDS = ("nf-in", "nf-out")
 
 
 class Redirected:
-    """A logical switch with a VM on each of two hosts, and a network function on one host. `entered` logs the ports through which
-    packets enter the function.
+    """A logical switch with a VM on each of two hosts, and a network function on one host.
+
+    `entered` logs the ports through which packets enter the function.
     """
 
     def __init__(self, host: str, acl: str) -> None:
@@ -39,7 +43,9 @@ class Redirected:
         self.net.must("node1", f"ovn-nbctl {words}")
 
     def ping(self) -> tuple[bool, list[str]]:
-        """Whether vm1's ping to vm2 is answered, and the ports by which the request and the reply entered the function."""
+        """Whether vm1's ping to vm2 is answered, and the ports by which the request and the reply entered
+        the function.
+        """
         command = "ip netns exec vm1 ping -c 1 -W 1 10.0.0.2"
         self.net.sh("node1", command)
         self.entered.clear()
@@ -54,7 +60,9 @@ class Redirected:
         ("to-lport 1000 'outport == \"p2\" && ip4'", ["nf-out", "nf-in"]),
     ],
 )
-def test_requests_and_replies_enter_the_network_function_by_opposite_ports(host: str, acl: str, entered: list[str]) -> None:
+def test_requests_and_replies_enter_the_network_function_by_opposite_ports(
+    host: str, acl: str, entered: list[str]
+) -> None:
     assert Redirected(host, acl).ping() == (True, entered)
 
 
@@ -64,7 +72,9 @@ def test_network_function_that_fails_its_health_check_gets_no_traffic() -> None:
     pace = "options:interval=1 options:timeout=1"
     row = setup.net.must("node1", "ovn-nbctl --bare --columns=_uuid find network_function name=f").strip()
     group = setup.net.must("node1", "ovn-nbctl --bare --columns=_uuid find network_function_group name=g").strip()
-    setup.nbctl(f"--id=@h create network_function_health_check name=h {pace} -- set network_function {row} health_check=@h")
+    setup.nbctl(
+        f"--id=@h create network_function_health_check name=h {pace} -- set network_function {row} health_check=@h"
+    )
     setup.net.world.run(4)
     assert setup.ping()[0]
     ends = dict(setup.cable.ends)

@@ -32,9 +32,21 @@ def test_every_installed_program_is_available_in_the_labs_shell(net):
     [
         ("ovs-ofctl show br-int", 0, "(vm1): addr:"),
         ("ovs-ofctl show nosuch", 1, "ovs-ofctl: nosuch is not a bridge or a socket"),
-        ("ovs-vsctl add-br br0; echo arp,actions=drop > f; ovs-ofctl add-flows br0 f; ovs-ofctl dump-flows br0", 0, "arp actions=drop"),
-        ("ovs-vsctl add-br br1; ovs-ofctl monitor br1 watch: & ovs-ofctl add-flow br1 tcp,actions=1; fg", 0, "tcp actions=output:1"),
-        ("ovs-ofctl snoop br-int & ovn-nbctl --wait=hv acl-add web to-lport 1 tcp.dst==4321 drop; fg", 0, "tp_dst=4321"),
+        (
+            "ovs-vsctl add-br br0; echo arp,actions=drop > f; ovs-ofctl add-flows br0 f; ovs-ofctl dump-flows br0",
+            0,
+            "arp actions=drop",
+        ),
+        (
+            "ovs-vsctl add-br br1; ovs-ofctl monitor br1 watch: & ovs-ofctl add-flow br1 tcp,actions=1; fg",
+            0,
+            "tcp actions=output:1",
+        ),
+        (
+            "ovs-ofctl snoop br-int & ovn-nbctl --wait=hv acl-add web to-lport 1 tcp.dst==4321 drop; fg",
+            0,
+            "tp_dst=4321",
+        ),
         ("ovn-sbctl --ovs lflow-list web", 0, "actions=resubmit"),
         (TRACE, 0, "Datapath actions: set(tunnel("),
         (f"{TRACE} | ovn-detrace", 0, 'Logical datapath: "web"'),
@@ -48,32 +60,56 @@ def test_every_installed_program_is_available_in_the_labs_shell(net):
         ("ovs-vswitchd --version", 0, "(Open vSwitch) 3.7"),
         ("ovsdb-client dump Bridge name", 0, "br-int"),
         ("ovsdb-client dump tcp:node1:6642 Chassis name", 0, "node2"),
-        ("ovsdb-client list-dbs tcp:nobody:1", 1, 'ovsdb-client: failed to connect to "tcp:nobody:1" (Connection refused)'),
+        (
+            "ovsdb-client list-dbs tcp:nobody:1",
+            1,
+            'ovsdb-client: failed to connect to "tcp:nobody:1" (Connection refused)',
+        ),
         (f"ovsdb-client monitor {NB} Logical_Switch name & ovn-nbctl ls-add later; fg", 0, "insert later"),
-        (f"ovsdb-client backup {NB} > nb.db; ovsdb-tool compact nb.db && ovsdb-tool db-name nb.db", 0, "OVN_Northbound"),
+        (
+            f"ovsdb-client backup {NB} > nb.db; ovsdb-tool compact nb.db && ovsdb-tool db-name nb.db",
+            0,
+            "OVN_Northbound",
+        ),
         ("ovsdb-tool db-name /var/lib/ovn/ovnsb_db.db", 0, "OVN_Southbound"),
         (f"ovsdb-tool db-name {__file__}", 1, "No such file or directory"),
-        ("vtep-ctl add-ps rack -- set Physical_Switch rack tunnel_ips=192.168.0.9; ovn-ctl start_controller_vtep; sleep 1;"
-         " ovn-sbctl show; ovn-ctl stop_controller_vtep; ovn-sbctl chassis-del rack", 0, "Chassis rack"),
+        (
+            "vtep-ctl add-ps rack -- set Physical_Switch rack tunnel_ips=192.168.0.9; ovn-ctl start_controller_vtep; "
+            "sleep 1; ovn-sbctl show; ovn-ctl stop_controller_vtep; ovn-sbctl chassis-del rack",
+            0,
+            "Chassis rack",
+        ),
         ("ovn-nbctl ls-add oops; pyovn undo last && ! ovn-nbctl ls-list | grep oops", 0, "Reverted."),
         ("pyovn why vm1 vm2", 0, "yes: "),
-        ("ovn-nbctl ls-add x -- set Logical_Switch x other_config:subnt=1; pyovn problems; ovn-nbctl ls-del x", 0, "subnt has no effect"),
+        (
+            "ovn-nbctl ls-add x -- set Logical_Switch x other_config:subnt=1; pyovn problems; ovn-nbctl ls-del x",
+            0,
+            "subnt has no effect",
+        ),
         ("pyovn problems extra", 1, "pyovn problems: 'extra' is not understood"),
         ("pyovn problems --nb=tcp:nobody:1", 1, "pyovn problems: tcp:nobody:1: database connection failed"),
         ("pyovn problems --help", 0, "usage: pyovn problems"),
         ("pyovn preview --all --if-exists lsp-del vm2 -- ls-add y && pyovn why vm1 vm2", 0, "lost for 2 pairs"),
         (f"pyovn preview --nb={NB} --sb=tcp:nobody:1 --json lsp-del vm2", 0, "(OVN_SB_DB) is unreachable"),
-        ("echo must vm1 vm2 > gate; pyovn preview --check gate lsp-del vm2", 1, "pyovn preview: 1 line of gate would newly fail"),
+        (
+            "echo must vm1 vm2 > gate; pyovn preview --check gate lsp-del vm2",
+            1,
+            "pyovn preview: 1 line of gate would newly fail",
+        ),
         ("pyovn preview -- --all destroy ACL", 0, "Nothing"),
         ("pyovn preview --detach", 1, "pyovn preview: unrecognized option '--detach'"),
         ("pyovn preview", 1, "pyovn preview: missing command name"),
         ("pyovn graph hosts", 0, "host node2"),
         ("pyovn graph -o net.svg; cat net.svg", 0, "<svg"),
         ("ss -tlnp | grep 6642", 0, "ovsdb-server"),
-        ("tcpdump -i genev_sys_6081 -w in.pcap & ip netns exec vm1 ping -c1 10.0.0.3; tcpdump -nr in.pcap; fg", 0, "ICMP echo reply"),
+        (
+            "tcpdump -i genev_sys_6081 -w in.pcap & ip netns exec vm1 ping -c1 10.0.0.3; tcpdump -nr in.pcap; fg",
+            0,
+            "ICMP echo reply",
+        ),
         ("tcpdump -ni ens3 > seen & ip netns exec vm1 ping -c1 10.0.0.3; kill $!; cat seen", 0, "Geneve"),
     ],
-)  # fmt: skip
+)
 def test_ovn_and_ovs_commands_in_the_lab_give_the_expected_output_and_status(net, line, status, part):
     outcome = net.sh("node1", line)
     assert outcome.status == status and part in outcome.out + outcome.err, outcome
@@ -93,7 +129,10 @@ def test_join_and_restart_keep_the_operators_settings():
     net = load("hosts = 2")
     net.must("node2", "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan external_ids:ovn-encap-ip=192.168.0.77")
     net.must("node1", "ovn-sbctl --inactivity-probe=30000 set-connection ptcp:6642 ptcp:16642")
-    reads = (("node2", "ovs-vsctl list open"), ("node1", "ovn-sbctl --columns=_uuid,target,inactivity_probe list Connection"))
+    reads = (
+        ("node2", "ovs-vsctl list open"),
+        ("node1", "ovn-sbctl --columns=_uuid,target,inactivity_probe list Connection"),
+    )
     before = [re.sub(r"\w+_cfg .*", "", net.must(*each)) for each in reads]
     net.must("node2", "ovn-ctl join; ovs-ctl restart")
     net.must("node1", "ovn-ctl restart_northd --db-sb-create-insecure-remote=yes")

@@ -90,7 +90,9 @@ def test_hash_sign_is_recognized_as_a_prompt_or_a_comment() -> None:
         ("", "ovn-nbctl ls-add a", ()),
         ("", "ovn-nbctl ls-list", ("1 (a)",)),
     ]
-    assert commands("```\n# ovn-nbctl makes a switch\novn-nbctl ls-add a\n#ovn-nbctl ls-add b\n```") == [("", "ovn-nbctl ls-add a", ())]
+    assert commands("```\n# ovn-nbctl makes a switch\novn-nbctl ls-add a\n#ovn-nbctl ls-add b\n```") == [
+        ("", "ovn-nbctl ls-add a", ())
+    ]
 
 
 def test_typographic_quotes_and_dashes_are_normalized() -> None:
@@ -137,7 +139,9 @@ On node2:
         ("a (b) [c]", "a (b) [c]\n", True),
     ],
 )
-def test_output_comparison_for_lab_pages_ignores_only_line_order_uuids_and_wildcards(expected: str, printed: str, same: bool) -> None:
+def test_output_comparison_for_lab_pages_ignores_only_line_order_uuids_and_wildcards(
+    expected: str, printed: str, same: bool
+) -> None:
     assert matches(tuple(expected.splitlines()), printed) is same
 
 
@@ -145,7 +149,13 @@ def test_output_comparison_for_lab_pages_ignores_only_line_order_uuids_and_wildc
     ("expected", "printed", "missing", "added", "why"),
     [
         ('hostname: "node3"', "hostname: node3", "", "", ""),
-        ("64 bytes from 10.0.0.1: icmp_seq=1 ttl=63 time=1.97 ms", "64 bytes from 10.0.0.1: icmp_seq=1 ttl=63 time=0.2 ms", "", "", ""),
+        (
+            "64 bytes from 10.0.0.1: icmp_seq=1 ttl=63 time=1.97 ms",
+            "64 bytes from 10.0.0.1: icmp_seq=1 ttl=63 time=0.2 ms",
+            "",
+            "",
+            "",
+        ),
         ("a\n...\nd", "a\nb\nd", "", "", ""),
         ("port p1   # <- here it is", "port p1", "", "", ""),
         ("name : a", "name : a\npeer : []", "", "peer : []", "the lab also prints the columns peer"),

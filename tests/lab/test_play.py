@@ -51,7 +51,7 @@ On node2:
 # ip netns add vm1
 # ovs-vsctl add-port br-int vm1 -- set interface vm1 type=internal
 ```
-"""
+"""  # noqa: E501
 
 
 def write(folder: Path, data: bytes, name: str = "page.md") -> str:
@@ -82,22 +82,53 @@ def test_page_is_run_and_each_command_gets_a_verdict(tmp_path: Path, capsys: pyt
 SWITCH = "$ ovn-nbctl --wait=sb ls-add s -- lsp-add s p\n"
 REPLY = "64 bytes from 127.0.0.1: icmp_seq={} ttl=64 time=0.5 ms\n"
 PING = "$ ping 127.0.0.1\nPING 127.0.0.1 (127.0.0.1) 56(84) bytes of data.\n"
-END = "^C\n--- 127.0.0.1 ping statistics ---\n6 packets transmitted, {} received, {}% packet loss, time 5ms\nrtt min/avg/max/mdev = 1\n"
+END = (
+    "^C\n--- 127.0.0.1 ping statistics ---\n6 packets transmitted, {} received, {}% packet loss, time 5ms\n"
+    "rtt min/avg/max/mdev = 1\n"
+)
 JUDGED = {
     "invented flows": (f"{SWITCH}$ ovn-sbctl lflow-list s\nbananas are yellow", 1, "a guess: OVN's flows"),
-    "an invented column": (f"{SWITCH}$ ovn-nbctl --columns=name list logical_switch\nname : s\nbanana : yellow", 1, "a guess: "),
-    "more columns": (f"{SWITCH}$ ovn-nbctl --columns=name,acls list logical_switch\nname : s", 0, "also prints the columns acls"),
-    "another value": (f"{SWITCH}$ ovn-nbctl --columns=name,acls,copp list logical_switch\nname : s\nacls : [a]", 1, "differs"),
-    "a port that stays down": (f"{SWITCH}$ ovn-nbctl lsp-get-up p\ndown\n$ ovn-nbctl lsp-get-up p\nup", 1, "a guess: the page shows this"),
+    "an invented column": (
+        f"{SWITCH}$ ovn-nbctl --columns=name list logical_switch\nname : s\nbanana : yellow",
+        1,
+        "a guess: ",
+    ),
+    "more columns": (
+        f"{SWITCH}$ ovn-nbctl --columns=name,acls list logical_switch\nname : s",
+        0,
+        "also prints the columns acls",
+    ),
+    "another value": (
+        f"{SWITCH}$ ovn-nbctl --columns=name,acls,copp list logical_switch\nname : s\nacls : [a]",
+        1,
+        "differs",
+    ),
+    "a port that stays down": (
+        f"{SWITCH}$ ovn-nbctl lsp-get-up p\ndown\n$ ovn-nbctl lsp-get-up p\nup",
+        1,
+        "a guess: the page shows this",
+    ),
     "a ping that is cut short": (PING + REPLY.format(1), 0, "Pings: 1 shown, 1 run, 1 answered."),
-    "a ping that is interrupted": (PING + "".join(map(REPLY.format, range(1, 7))) + END.format(6, 0), 0, "all as written"),
+    "a ping that is interrupted": (
+        PING + "".join(map(REPLY.format, range(1, 7))) + END.format(6, 0),
+        0,
+        "all as written",
+    ),
     "a ping with losses": (PING + "".join(map(REPLY.format, range(1, 4))) + END.format(3, 50), 1, "differs"),
     "a ping of another distance": (PING + REPLY.format(1).replace("ttl=64", "ttl=63"), 1, "differs"),
-    "a failure that the page leaves out": ("$ ping -c 1 -s 2000 -M do -t 1 192.0.2.9\n...", 1, "Pings: 1 shown, 0 run, 0 answered."),
-    "a silence that the page leaves out": ("$ ip route add 192.0.2.0/24 dev ens3\n$ ping -c 1 192.0.2.9\n...", 1, "1 run, 0 answered."),
+    "a failure that the page leaves out": (
+        "$ ping -c 1 -s 2000 -M do -t 1 192.0.2.9\n...",
+        1,
+        "Pings: 1 shown, 0 run, 0 answered.",
+    ),
+    "a silence that the page leaves out": (
+        "$ ip route add 192.0.2.0/24 dev ens3\n$ ping -c 1 192.0.2.9\n...",
+        1,
+        "1 run, 0 answered.",
+    ),
     "a ping without output": ("$ ping -c 1 127.0.0.1 > /dev/null", 0, "Pings: 1 shown, 1 run, 1 answered."),
     "a time limit": ("$ timeout 2 tcpdump", 0, "all as written"),
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("name", JUDGED)
@@ -111,7 +142,11 @@ def test_page_passes_only_if_its_output_matches_or_the_difference_is_verified(na
 @pytest.mark.parametrize(
     ("rest", "status", "texts"),
     [
-        ("Test:\n\n    # the other one\n\n    root@a:~# ping -c 1 127.0.0.1\n", 0, ["Pings: 1 shown, 1 run, 1 answered."]),
+        (
+            "Test:\n\n    # the other one\n\n    root@a:~# ping -c 1 127.0.0.1\n",
+            0,
+            ["Pings: 1 shown, 1 run, 1 answered."],
+        ),
         ("Test:\n    root@a:~# ping -c 1 127.0.0.1\n", 1, ["Pings: 1 shown, 0 run", "left out: line 6"]),
         ("```yaml\novn-nbctl ls-add t\n```\n", 1, ["left out: line 6", "from the block at line 6"]),
         ("```\nsome output\n```\n", 0, ["all as written", "from the block at line 6"]),
@@ -124,7 +159,9 @@ def test_skipped_parts_of_a_page_are_reported(rest, status, texts, *, tmp_path, 
 
 
 def test_last_sentence_above_a_block_selects_the_host(tmp_path, capsys):
-    page = "```\nhostA# true\nhostB# true\n```\n\nThe server runs on hostB. From hostA:\n\n```\n$ hostname\nhostA\n```\n"
+    page = (
+        "```\nhostA# true\nhostB# true\n```\n\nThe server runs on hostB. From hostA:\n\n```\n$ hostname\nhostA\n```\n"
+    )
     assert main(["-q", write(tmp_path, page.encode())]) == 0, capsys.readouterr().out
 
 
@@ -144,7 +181,9 @@ FORMS = {
 
 
 @pytest.mark.parametrize("form", FORMS)
-def test_page_gives_the_same_results_in_every_file_format(form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_page_gives_the_same_results_in_every_file_format(
+    form: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     main(["-q", write(tmp_path, FORMS[form], "PAGE.MD")])
     assert "PAGE.MD: 10 commands on 2 hosts: 8 as written, 1 refused, 1 unsupported." in capsys.readouterr().out
 
@@ -159,20 +198,25 @@ def test_page_gives_the_same_results_in_every_file_format(form: str, tmp_path: P
         (bytes(range(32)) * 100, "this is not text; save the page as text, Markdown or HTML"),
     ],
 )
-def test_a_file_without_commands_fails(data: bytes, message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
+def test_a_file_without_commands_fails(
+    data: bytes, message: str, tmp_path: Path, capsys: pytest.CaptureFixture[str]
+) -> None:
     assert main([write(tmp_path, data)]) == 1
     printed = capsys.readouterr()
     assert message in printed.out + printed.err
 
 
 def test_commands_that_never_terminate_are_stopped(tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> None:
-    page = "```\nnode1# while true; do echo a; done\nnode1# x=aaaa; while :; do x=$x$x; done\nnode1# sleep infinity\n```"
+    page = (
+        "```\nnode1# while true; do echo a; done\nnode1# x=aaaa; while :; do x=$x$x; done\nnode1# sleep infinity\n```"
+    )
     assert main(["-q", write(tmp_path, page.encode())]) == 1
     assert capsys.readouterr().out.count("stopped:") >= 3
 
 
 @pytest.mark.parametrize(
-    ("name", "size"), [("zones.md", "19 commands on 2"), ("functions.html", "13 commands on 2"), ("router.txt", "19 commands on 1")]
+    ("name", "size"),
+    [("zones.md", "19 commands on 2"), ("functions.html", "13 commands on 2"), ("router.txt", "19 commands on 1")],
 )
 def test_markdown_html_and_plain_text_pages_are_run(name, size, capsys):
     status = main(["-q", str(Path(__file__).with_name("pages") / name)])
@@ -183,10 +227,14 @@ def test_markdown_html_and_plain_text_pages_are_run(name, size, capsys):
 @pytest.mark.parametrize(
     ("text", "encodings"),
     [
-        ("在所有节点上运行这个命令", "gbk utf-16-be"), ("在每個節點上的命令", "big5"), ("すべてのノードで実行します", "cp932 euc_jp"),
-        ("모든 노드에서 실행합니다", "cp949"), ("на каждом узле установите", "cp1251 koi8_r"), ("Führe „dies“ aus", "cp1252"),
+        ("在所有节点上运行这个命令", "gbk utf-16-be"),
+        ("在每個節點上的命令", "big5"),
+        ("すべてのノードで実行します", "cp932 euc_jp"),
+        ("모든 노드에서 실행합니다", "cp949"),
+        ("на каждом узле установите", "cp1251 koi8_r"),
+        ("Führe „dies“ aus", "cp1252"),
     ],
-)  # fmt: skip
+)
 def test_undeclared_encodings_are_detected(text, encodings):
     page = f"{text}\n# ovn-nbctl show\n"
     assert {decode(page.encode(encoding)) for encoding in encodings.split()} == {page}
@@ -195,11 +243,17 @@ def test_undeclared_encodings_are_detected(text, encodings):
 @pytest.mark.parametrize(
     ("line", "limits", "why"),
     [
-        ("while :; do ping -f -c 60000 127.0.0.1 > /dev/null; done", (1.5, 1000), "it did not end within 1.5 s of CPU time"),
+        (
+            "while :; do ping -f -c 60000 127.0.0.1 > /dev/null; done",
+            (1.5, 1000),
+            "it did not end within 1.5 s of CPU time",
+        ),
         ("x=a; for n in $(seq 19); do x=$x$x; done; echo ${x//a/$x}", (20, 200), "it needs more than 200 MB of memory"),
     ],
 )
-def test_command_that_exceeds_the_cpu_or_memory_limit_stops_the_page(line, limits, why, *, tmp_path, capsys, monkeypatch):
+def test_command_that_exceeds_the_cpu_or_memory_limit_stops_the_page(
+    line, limits, why, *, tmp_path, capsys, monkeypatch
+):
     monkeypatch.setattr(lab_pages, "LIMITS", limits)
     assert main([write(tmp_path, f"[root@a ~]# {line}\n[root@a ~]# echo later".encode())]) == 1
     printed = capsys.readouterr().out
@@ -209,8 +263,9 @@ def test_command_that_exceeds_the_cpu_or_memory_limit_stops_the_page(line, limit
 def test_page_cannot_touch_real_files_or_send_escape_codes_to_the_terminal(tmp_path, capsys):
     (own := tmp_path / "own").write_text("untouched")
     lines = (
-        f"cat {own}", f"sed -i s/u/x/ {own}", f"rm -rf {own}", f"awk 'BEGIN {{ system(\"rm {own}\") }}'", f"tcpdump -w {own}",
-        f"pyovn graph -o {own}", f"ovsdb-tool create {own}.db", f"ovn-nbctl --log-file={own} ls-add a", "echo $'\\e[2J'",
+        f"cat {own}", f"sed -i s/u/x/ {own}", f"rm -rf {own}", f"awk 'BEGIN {{ system(\"rm {own}\") }}'",
+        f"tcpdump -w {own}", f"pyovn graph -o {own}", f"ovsdb-tool create {own}.db",
+        f"ovn-nbctl --log-file={own} ls-add a", "echo $'\\e[2J'",
     )  # fmt: skip
     main([write(tmp_path, "".join(f"[root@a ~]# {line}\n" for line in lines).encode())])
     printed = capsys.readouterr().out

@@ -28,7 +28,12 @@ class Server:
 
     def hear(self, device, frame):
         """Record a DHCPv6 request, and queue the reply."""
-        if device != "ens9" or frame[12:14] != b"\x86\xdd" or frame[20] != 17 or frame[56:58] != (547).to_bytes(2, "big"):
+        if (
+            device != "ens9"
+            or frame[12:14] != b"\x86\xdd"
+            or frame[20] != 17
+            or frame[56:58] != (547).to_bytes(2, "big")
+        ):
             return
         options = dict(parse_options(frame[66:]))
         self.asked.append((frame[62], options[1][-6:].hex()))
@@ -36,7 +41,11 @@ class Server:
         given = format_option(26, (80).to_bytes(4, "big") + (100).to_bytes(4, "big") + b"\x40" + prefix)
         association = options[25][:4] + (40).to_bytes(4, "big") + (64).to_bytes(4, "big") + given
         reply_options = {1: options[1], 2: b"\0\3\0\1me", 25: association}
-        body = bytes((ANSWERS[frame[62]],)) + frame[63:66] + b"".join(format_option(*option) for option in reply_options.items())
+        body = (
+            bytes((ANSWERS[frame[62]],))
+            + frame[63:66]
+            + b"".join(format_option(*option) for option in reply_options.items())
+        )
         to = int.from_bytes(frame[22:38], "big")
         length = 8 + len(body)
         datagram = b"\x02\x23\x02\x22" + length.to_bytes(2, "big") + b"\0\0" + body
@@ -61,7 +70,10 @@ def prefix(net, port):
 def test_router_ports_get_delegated_prefixes_and_renew_them(gateway):
     net = provider_network()
     if gateway == "router":
-        net.must("node1", "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1")
+        net.must(
+            "node1",
+            "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1",
+        )
     server = Server(net, "node1")
     net.must("node1", "ovn-nbctl set logical_router_port r1-up options:prefix_delegation=true options:prefix=true")
     net.must("node1", "ovn-nbctl set logical_router_port r1-net options:prefix=true")

@@ -43,7 +43,9 @@ def test_name_lookup_fails_without_a_name_server(prompt):
 
 
 def test_invalid_commands_get_a_specific_error(prompt):
-    assert prompt.run("vm9 ping vm1").err.startswith("vm9: not a host, VM or command; the hosts and VMs are node1, node2, outside, vm1")
+    assert prompt.run("vm9 ping vm1").err.startswith(
+        "vm9: not a host, VM or command; the hosts and VMs are node1, node2, outside, vm1"
+    )
     assert prompt.run("vm1").err == "vm1: a command is required, for example `vm1 ip addr`\n"
     assert prompt.run("wait long").err == "wait takes a number of seconds, at most a day\n"
 

@@ -13,7 +13,9 @@ from tests.lab.provider import add_gateway_host, answers, listen, provider_netwo
 pytestmark = [pytest.mark.long, pytest.mark.essential]
 
 UDP4 = bytes.fromhex("08004500001c00010000401100000a000001c63364011111222200080000")
-UDP6 = bytes.fromhex("86dd6000000000081140fd00000000000000000000000000000120010db80009000000000000000000011111222200080001")
+UDP6 = bytes.fromhex(
+    "86dd6000000000081140fd00000000000000000000000000000120010db80009000000000000000000011111222200080001"
+)
 OUT = physical_mac("out", "eth0").to_bytes(6, "big")
 SIX = bytes.fromhex("20010db8000100000000000000000001")
 FOUR = bytes((192, 0, 2, 1))
@@ -71,12 +73,17 @@ def is_advertisement(frame):
 def test_only_the_gateway_host_sends_advertisements_to_the_physical_network(gateway):
     net = provider_network()
     if gateway == "router":
-        net.must("node1", "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1")
+        net.must(
+            "node1",
+            "ovn-nbctl clear logical_router_port r1-up gateway_chassis -- set logical_router r1 options:chassis=node1",
+        )
     sent = {node: listen(net, node, "ens9", is_advertisement) for node in net.nodes}
     heard = {node: listen(net, node, f"vm{number}", is_advertisement) for number, node in enumerate(net.nodes, 1)}
     pace = "ipv6_ra_configs:send_periodic=true ipv6_ra_configs:max_interval=4 ipv6_ra_configs:min_interval=3"
     for port in ("r1-up", "r1-net"):
-        net.must("node1", f"ovn-nbctl --wait=hv set logical_router_port {port} ipv6_ra_configs:address_mode=slaac {pace}")
+        net.must(
+            "node1", f"ovn-nbctl --wait=hv set logical_router_port {port} ipv6_ra_configs:address_mode=slaac {pace}"
+        )
     net.world.run(20)
     assert len(sent["node1"]) > 3 and not sent["node2"]
     # VMs get the advertisements from their own host's ovn-controller.
@@ -98,7 +105,10 @@ def test_running_vm_keeps_its_traffic_when_another_port_gets_its_address(name, a
     net = provider_network()
     for other in range(4):
         # Try several duplicate ports, so that the result does not depend on the order of UUIDs.
-        net.must("node1", f"ovn-nbctl lsp-add net {name}{other} -- set logical_switch_port {name}{other} 'addresses=\"{addresses}\"'")
+        net.must(
+            "node1",
+            f"ovn-nbctl lsp-add net {name}{other} -- set logical_switch_port {name}{other} 'addresses=\"{addresses}\"'",
+        )
         settle(net)
         assert answers(net, "node2", "10.0.0.1") == 3
         assert answers(net, "node1", "10.0.0.254") == 3
@@ -108,7 +118,9 @@ def test_running_vm_keeps_its_traffic_when_another_port_gets_its_address(name, a
 def test_vm_behind_a_patch_port_is_bound():
     """os-vif's `per_port_bridge` gives each VM its own bridge, and sets `iface-id` on the patch port in br-int."""
     net = provider_network()
-    net.must("node1", "ovs-vsctl del-port br-int vm1 -- add-br pbr -- add-port pbr vm1 -- set Interface vm1 type=internal")
+    net.must(
+        "node1", "ovs-vsctl del-port br-int vm1 -- add-br pbr -- add-port pbr vm1 -- set Interface vm1 type=internal"
+    )
     net.must("node1", "ip link set vm1 netns vm1 address 02:00:00:00:00:01")
     net.must("node1", "ip netns exec vm1 sh -c 'ip addr add 10.0.0.1/24 dev vm1; ip link set vm1 up'")
     inner = "add-port br-int ibp -- set Interface ibp type=patch options:peer=pbp external_ids:iface-id=p1"
@@ -132,8 +144,13 @@ def test_garps_over_the_rate_limit_reach_only_the_physical_network():
     net = provider_network()
     ports = range(40)
     for port in ports:
-        net.must("node1", f"ovs-vsctl add-port br-int v{port} -- set interface v{port} type=internal external_ids:iface-id=v{port}")
-    outside, beside = (listen(net, "node1", device, lambda frame: frame[6:11] == b"\x02\x01\0\0\0") for device in ("ens9", "v0"))
+        net.must(
+            "node1",
+            f"ovs-vsctl add-port br-int v{port} -- set interface v{port} type=internal external_ids:iface-id=v{port}",
+        )
+    outside, beside = (
+        listen(net, "node1", device, lambda frame: frame[6:11] == b"\x02\x01\0\0\0") for device in ("ens9", "v0")
+    )
     adds = (f"-- lsp-add up v{n} -- lsp-set-addresses v{n} '02:01:00:00:00:{n:02x} 192.0.2.{100 + n}'" for n in ports)
     net.must("node1", f"ovn-nbctl --wait=hv {' '.join(adds)}")
     net.world.run(20)
@@ -148,7 +165,10 @@ def test_gateway_chassis_does_not_become_active_until_it_has_flows():
 
     def gateway() -> str:
         net.world.run(10)
-        heard = {node: listen(net, node, "ens9", lambda frame: frame[:6] == OUT and frame[23] == 1) for node in ("node1", "node3")}
+        heard = {
+            node: listen(net, node, "ens9", lambda frame: frame[:6] == OUT and frame[23] == 1)
+            for node in ("node1", "node3")
+        }
         assert answers(net, "node2", "192.0.2.1") == 3
         return " ".join(node for node, pings in heard.items() if pings)
 

@@ -16,7 +16,7 @@ lr-add pr1 -- lrp-add pr1 pr1-public 00:00:02:01:02:04 192.0.2.2/24 -- lsp-add-r
 lrp-set-gateway-chassis pr1-public node1 -- lrp-add pr1 pr1-p1 00:00:03:00:00:01 10.0.0.1/24 -- lsp-add-router-port p1 p1-pr1 pr1-p1
 lr-nat-add pr1 dnat_and_snat 192.0.2.10 10.0.0.2 -- lr-route-add internet 198.51.100.0/24 192.0.2.3
 lsp-add public vif3 -- lsp-set-addresses vif3 "00:00:ff:ff:ff:03 192.0.2.20" -- lsp-add-localnet-port phys phys1 phynet
-"""
+"""  # noqa: E501
 
 
 class Lab:
@@ -29,7 +29,9 @@ class Lab:
         self.net.overlay()
         for line in SETTING.strip().splitlines():
             self.nb(line)
-        self.net.must("node1", "ovs-vsctl add-port br-int vif3 -- set interface vif3 type=internal external_ids:iface-id=vif3")
+        self.net.must(
+            "node1", "ovs-vsctl add-port br-int vif3 -- set interface vif3 type=internal external_ids:iface-id=vif3"
+        )
         self.nb("--wait=hv sync")
         self.agent = self.net.nodes["node1"].agent
 
@@ -53,7 +55,10 @@ def test_routes_are_advertised_by_the_gateway_host_with_a_lower_metric_for_local
     lab = Lab()
     assert lab.announced() == {"192.0.2.0/24": 1000, "198.51.100.0/24": 1000}
     assert not lab.net.nodes["node2"].agent.db.items(TABLES)
-    lab.nb("--wait=hv set Logical_Router_Port internet-public options:dynamic-routing-redistribute=connected-as-host,static,nat")
+    lab.nb(
+        "--wait=hv set Logical_Router_Port internet-public "
+        "options:dynamic-routing-redistribute=connected-as-host,static,nat"
+    )
     near = dict.fromkeys(("192.0.2.1", "192.0.2.2", "192.0.2.10", "192.0.2.20"), 100)
     assert lab.announced() == {**near, "198.51.100.0/24": 1000}
     # Addresses on another host are advertised with a higher metric or, with `local-only`, not at all.
@@ -67,7 +72,9 @@ def test_routes_are_advertised_by_the_gateway_host_with_a_lower_metric_for_local
 
 def test_ipv4_next_hop_for_ipv6_prefixes_is_reported_and_ignored_but_the_reverse_is_valid() -> None:
     lab = Lab()
-    lab.nb("lrp-add internet internet-p2 00:00:02:01:02:05 fd00::1/64 -- lsp-add-router-port p2 p2-internet internet-p2")
+    lab.nb(
+        "lrp-add internet internet-p2 00:00:02:01:02:05 fd00::1/64 -- lsp-add-router-port p2 p2-internet internet-p2"
+    )
     lab.nb("set Logical_Router_Port internet-p2 options:dynamic-routing-redistribute=connected")
     option = "options:dynamic-routing-v{}-prefix-nexthop"
     lab.nb(f"""--wait=hv set Logical_Router internet {option.format(6)}=192.0.2.2 {option.format(4)}='"fd00::2"'""")

@@ -1,4 +1,6 @@
-"""`save FILE.lab` keeps the databases and the machines, and `save FILE.toml` warns of the changes that it cannot keep."""
+"""`save FILE.lab` keeps the databases and the machines, and `save FILE.toml` warns of the changes that it
+cannot keep.
+"""
 
 import json
 
@@ -37,7 +39,9 @@ def rows_of(network):
     dump = "ovsdb-client dump unix:/var/run/ovn/ovnnb_db.sock"
     tables = ("Logical_Switch", "Logical_Switch_Port", "Logical_Router", "NAT", "ACL", "DHCP_Options", "Address_Set")
     northbound = [network.must("node1", f"{dump} {table}") for table in tables]
-    return northbound, network.must("node1", "ovn-sbctl --columns=_uuid,logical_port,tunnel_key,chassis list Port_Binding")
+    return northbound, network.must(
+        "node1", "ovn-sbctl --columns=_uuid,logical_port,tunnel_key,chassis list Port_Binding"
+    )
 
 
 def test_saved_lab_has_the_same_rows_cables_and_reachability(prompt, tmp_path):

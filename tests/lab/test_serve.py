@@ -26,7 +26,14 @@ TOPOLOGY = 'hosts = 2\n[switch.web]\nsubnet = "10.0.0.0/24"\nvms = ["a", "b"]\n'
 
 
 def lab(*words, cwd=None):
-    return subprocess.run([PYOVN, "lab", *words], cwd=cwd, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=2 * PATIENCE_S)
+    return subprocess.run(
+        [PYOVN, "lab", *words],
+        cwd=cwd,
+        stdin=subprocess.DEVNULL,
+        capture_output=True,
+        text=True,
+        timeout=2 * PATIENCE_S,
+    )
 
 
 def is_running(pid):
@@ -103,7 +110,9 @@ def test_terminal_completes_names_and_exit_leaves_the_lab_running(served, tmp_pa
 
 @pytest.mark.long
 def test_files_are_written_in_the_directory_of_the_client(served, tmp_path):
-    done = lab(f"--at={served}", "-c", "copy node2:/var/log/ovn/ovn-controller.log", "-c", "save missing/x.lab", cwd=tmp_path)
+    done = lab(
+        f"--at={served}", "-c", "copy node2:/var/log/ovn/ovn-controller.log", "-c", "save missing/x.lab", cwd=tmp_path
+    )
     assert "Claiming lport" in (tmp_path / "ovn-controller.log").read_text()
     assert (done.returncode, done.stderr) == (1, "missing/x.lab: No such file or directory\n")
     assert "resumes" not in done.stdout
@@ -111,7 +120,9 @@ def test_files_are_written_in_the_directory_of_the_client(served, tmp_path):
 
 @pytest.mark.long
 def test_saved_lab_and_copy_of_a_cloud_can_be_served(served, tmp_path):
-    backups = [f"node1 ovsdb-client backup unix:/var/run/ovn/ovn{name}_db.sock > /tmp/{name}.db" for name in ("nb", "sb")]
+    backups = [
+        f"node1 ovsdb-client backup unix:/var/run/ovn/ovn{name}_db.sock > /tmp/{name}.db" for name in ("nb", "sb")
+    ]
     lines = ["save x.lab", *backups, "copy node1:/tmp/nb.db", "copy node1:/tmp/sb.db"]
     assert lab(f"--at={served}", *(f"--command={line}" for line in lines), cwd=tmp_path).returncode == 0
     for source in ([tmp_path / "x.lab"], [f"--nb={tmp_path}/nb.db", f"--sb={tmp_path}/sb.db"]):
@@ -217,5 +228,11 @@ def test_srcdir_has_schemas_and_programs_and_can_be_written_again(tmp_path, caps
         assert main([f"--srcdir={tmp_path}"]) == 0
     assert f"export OVN_SRCDIR={tmp_path}\n" in capsys.readouterr().out
     assert json.loads((tmp_path / "ovn-nb.ovsschema").read_text())["name"] == "OVN_Northbound"
-    for program in ("ovsdb/ovsdb-server", "utilities/ovn-nbctl", "vswitchd/ovs-vswitchd", "northd/ovn-northd", "controller/ovn-controller"):
+    for program in (
+        "ovsdb/ovsdb-server",
+        "utilities/ovn-nbctl",
+        "vswitchd/ovs-vswitchd",
+        "northd/ovn-northd",
+        "controller/ovn-controller",
+    ):
         assert os.access(tmp_path / program, os.X_OK)

@@ -1,4 +1,6 @@
-"""ovn-controller's services on simulated networks: ACL logging, virtual ports, controller events and template variables."""
+"""ovn-controller's services on simulated networks: ACL logging, virtual ports, controller events and template
+variables.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,9 @@ def two_machines() -> Network:
 def test_acl_with_log_enabled_logs_each_matching_packet(caplog: pytest.LogCaptureFixture) -> None:
     net = two_machines()
     match = "'outport == \"p2\" && icmp4'"
-    net.must("node1", f"ovn-nbctl --wait=hv --log --name=no-ping --severity=alert acl-add net0 to-lport 1000 {match} drop")
+    net.must(
+        "node1", f"ovn-nbctl --wait=hv --log --name=no-ping --severity=alert acl-add net0 to-lport 1000 {match} drop"
+    )
     with caplog.at_level(logging.INFO, "acl_log(ovn_pinctrl0)"):
         assert net.sh("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.0.2").status == 1
     lines = [record.getMessage() for record in caplog.records if record.name.startswith("acl_log")]
@@ -44,14 +48,20 @@ def speak_for(net: Network, number: int, wait_s: float = 1.5) -> None:
     """Inject a gratuitous ARP for the virtual address from a VM."""
     mac = 0x020000000000 | number
     claim = arp.build(arp.Arp(arp.REQUEST, mac, 0x0A000064, 0, 0x0A000064))
-    net.nodes[f"node{number}"].inject(f"vm{number}", ethernet.build(ethernet.Ethernet(ethernet.BROADCAST, mac, ethernet.TYPE_ARP, claim)))
+    net.nodes[f"node{number}"].inject(
+        f"vm{number}", ethernet.build(ethernet.Ethernet(ethernet.BROADCAST, mac, ethernet.TYPE_ARP, claim))
+    )
     net.world.run(wait_s)
 
 
 def with_virtual_port() -> Network:
     """The network of `two_machines`, with a virtual port for 10.0.0.100 whose parents are both VMs."""
     net = two_machines()
-    net.must("node1", "ovn-nbctl lsp-add net0 vip -- lsp-set-type vip virtual -- lsp-set-addresses vip '02:00:00:00:00:64 10.0.0.100'")
+    net.must(
+        "node1",
+        "ovn-nbctl lsp-add net0 vip -- lsp-set-type vip virtual "
+        "-- lsp-set-addresses vip '02:00:00:00:00:64 10.0.0.100'",
+    )
     net.must("node1", "ovn-nbctl --wait=hv lsp-set-options vip virtual-ip=10.0.0.100 virtual-parents=p1,p2")
     return net
 
@@ -81,7 +91,9 @@ def test_virtual_port_follows_the_vm_that_announces_its_address() -> None:
 
 def test_load_balancer_without_backends_creates_an_event() -> None:
     net = two_machines()
-    net.must("node1", "ovn-nbctl lb-add lb0 10.9.9.9:80 '' -- set Load_Balancer lb0 options:event=true -- ls-lb-add net0 lb0")
+    net.must(
+        "node1", "ovn-nbctl lb-add lb0 10.9.9.9:80 '' -- set Load_Balancer lb0 options:event=true -- ls-lb-add net0 lb0"
+    )
     net.must("node1", "ovn-nbctl --wait=hv set NB_Global . options:controller_event=true")
     for _ in range(2):
         net.sh("node1", "ip netns exec vm1 ip route add 10.9.9.0/24 via 10.0.0.2")

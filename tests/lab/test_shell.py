@@ -22,7 +22,10 @@ PRINTED = [
     ("declare -A ip=([a]=1); ip[b]=2; k=b; echo ${ip[$k]} ${!ip[@]}", "2 a b\n"),
     ("n=1; ((n++)); let n*=3; for ((i=0; i<2; i++)); do n=$((n+i)); done; ((n > 6)) && echo $n", "7\n"),
     ("seq 3 | grep -e 1 -e 3", "1\n3\n"),
-    ("""echo '{"a":[{"n":1},{"n":2}]}' | jq -c '.a | map(.n + 1), length, (.[] | select(.n > 1)), .[5].n'""", '[2,3]\n2\n{"n":2}\nnull\n'),
+    (
+        """echo '{"a":[{"n":1},{"n":2}]}' | jq -c '.a | map(.n + 1), length, (.[] | select(.n > 1)), .[5].n'""",
+        '[2,3]\n2\n{"n":2}\nnull\n',
+    ),
     ("echo a  'b  c' \"d  e\"  # a comment", "a b  c d  e\n"),
     ("name=net0; echo $name ${name}x '$name' \"$name\" $nothing.", "net0 net0x $name net0 .\n"),
     ("echo $(echo a; echo b) `echo c` \"$(echo 'd  e')\"", "a b c d  e\n"),
@@ -37,7 +40,10 @@ PRINTED = [
     ("printf 'a 1\\nb 2\\n' | while read name number; do echo $number$name; done", "1a\n2b\n"),
     ("case eth0 in en*) echo no;; eth?|wlan?) echo yes;; esac", "yes\n"),
     ("greet() { echo hello $1; }; greet you", "hello you\n"),
-    ("host=node1.lab; echo ${host%%.*} ${host#*.} ${#host} ${host/node/vm} ${none:-other}", "node1 lab 9 vm1.lab other\n"),
+    (
+        "host=node1.lab; echo ${host%%.*} ${host#*.} ${#host} ${host/node/vm} ${none:-other}",
+        "node1 lab 9 vm1.lab other\n",
+    ),
     ('name=vm1; cat <<END\n  $name $(echo x) "q"\nEND\necho after', '  vm1 x "q"\nafter\n'),
     ("cat <<'END'\n$name\nEND", "$name\n"),
     ("cat <<< word", "word\n"),
@@ -77,7 +83,18 @@ def test_failing_command_line_prints_one_error_and_sets_the_exit_status(line: st
 
 
 @pytest.mark.parametrize(
-    "text", ["echo 'a", 'x="$(echo a', "echo a \\", "cat <<END\na", "for i in 1 2; do", "if true; then echo", "a &&", "a |", "f() {"]
+    "text",
+    [
+        "echo 'a",
+        'x="$(echo a',
+        "echo a \\",
+        "cat <<END\na",
+        "for i in 1 2; do",
+        "if true; then echo",
+        "a &&",
+        "a |",
+        "f() {",
+    ],
 )
 def test_incomplete_input_asks_for_more_lines(text: str) -> None:
     with pytest.raises(Incomplete):
@@ -93,7 +110,10 @@ def test_programs_see_exported_variables() -> None:
 def test_a_shell_in_a_namespace_stays_until_exit() -> None:
     net = Network()
     net.node("n1", "192.168.0.1", central=True)
-    net.must("n1", "ip netns add vm1; ovs-vsctl add-br br-int; ovs-vsctl add-port br-int vm1 -- set interface vm1 type=internal")
+    net.must(
+        "n1",
+        "ip netns add vm1; ovs-vsctl add-br br-int; ovs-vsctl add-port br-int vm1 -- set interface vm1 type=internal",
+    )
     net.must("n1", "ip link set vm1 netns vm1")
     net.must("n1", "ip netns exec vm1 bash")
     assert "vm1" in net.must("n1", "ip addr")

@@ -34,7 +34,10 @@ def request(method, *params):
 
 
 def call(remote, method, *params):
-    """The reply to a request, or None if the server hangs up. Like `socat`, this client closes its half after the request."""
+    """The reply to a request, or None if the server hangs up.
+
+    Like `socat`, this client closes its half after the request.
+    """
     with connect(remote) as sock, sock.makefile("rb") as replies:
         try:
             sock.sendall(request(method, *params))
@@ -53,13 +56,19 @@ def names_in(remote, database, table):
 
 def run(sockets, host, program, *words):
     command = [Path(sys.executable).with_name(program), *words]
-    return subprocess.run(command, env=sockets.environment(host), check=True, stdout=subprocess.PIPE, text=True, timeout=PATIENCE_S).stdout
+    return subprocess.run(
+        command, env=sockets.environment(host), check=True, stdout=subprocess.PIPE, text=True, timeout=PATIENCE_S
+    ).stdout
 
 
 @pytest.mark.parametrize("tcp", [False, True])
 def test_each_remote_serves_only_its_own_database(ovn, tcp):
     with ovn.sockets(tcp=tcp) as sockets:
-        own = {sockets.northbound: "OVN_Northbound", sockets.southbound: "OVN_Southbound", sockets.hosts["node2"]: "Open_vSwitch"}
+        own = {
+            sockets.northbound: "OVN_Northbound",
+            sockets.southbound: "OVN_Southbound",
+            sockets.hosts["node2"]: "Open_vSwitch",
+        }
         for remote, database in own.items():
             assert remote.startswith("tcp:127.0.0.1:" if tcp else "unix:")
             assert call(remote, "list_dbs")["result"] == [database, "_Server"]
@@ -141,7 +150,9 @@ def test_clients_that_vanish_or_send_nonsense_do_no_harm(ovn, ovn_sockets):
             with connect(f"unix:{file}") as client:
                 client.sendall(data)
     assert call(ovn_sockets.northbound, "echo")["result"] == []
-    eventually(lambda: len(ovn.nodes["node2"].switch.agent.sessions) == sessions and not ovn.nodes["node2"].vswitchd.snoopers)
+    eventually(
+        lambda: len(ovn.nodes["node2"].switch.agent.sessions) == sessions and not ovn.nodes["node2"].vswitchd.snoopers
+    )
     assert ovn.sync()
 
 

@@ -60,7 +60,9 @@ def guarded() -> Guarded:
 
 
 @pytest.mark.parametrize("protocol", [GRE, ESP, AH, OSPF, 0, 4, 41, 255])
-def test_portless_protocol_passes_in_reverse_only_after_the_allowed_side_has_sent(guarded: Guarded, protocol: int) -> None:
+def test_portless_protocol_passes_in_reverse_only_after_the_allowed_side_has_sent(
+    guarded: Guarded, protocol: int
+) -> None:
     assert not guarded.arrives(2, protocol)
     assert guarded.arrives(1, protocol)
     assert guarded.arrives(2, protocol)
@@ -84,7 +86,9 @@ def test_connection_ends_when_an_acl_of_any_tier_blocks_it(tier: int) -> None:
     assert ping.received > 10
     # Keep one stateful ACL, so that the logical switch still tracks connections.
     other = "acl-add net to-lport 1 'outport == \"p1\" && tcp.dst == 9' allow-related"
-    net.must("node1", f"ovn-nbctl --wait=hv acl-del net -- --tier={tier} acl-add net to-lport 1000 {icmp} drop -- {other}")
+    net.must(
+        "node1", f"ovn-nbctl --wait=hv acl-del net -- --tier={tier} acl-add net to-lport 1000 {icmp} drop -- {other}"
+    )
     before = ping.received
     net.world.run(5)
     assert ping.received == before
@@ -92,7 +96,9 @@ def test_connection_ends_when_an_acl_of_any_tier_blocks_it(tier: int) -> None:
 
 def test_ovn_dns_reply_passes_acls():
     net, _, _ = routed()
-    net.must("node1", "ovn-nbctl --id=@d create DNS records:db.example=10.0.9.9 -- add Logical_Switch net1 dns_records @d")
+    net.must(
+        "node1", "ovn-nbctl --id=@d create DNS records:db.example=10.0.9.9 -- add Logical_Switch net1 dns_records @d"
+    )
     net.must("node1", "ovn-nbctl --wait=hv acl-add net1 to-lport 1000 udp drop")
     assert net.must("node1", "ip netns exec vm1 dig +short @10.0.1.254 db.example") == "10.0.9.9\n"
 

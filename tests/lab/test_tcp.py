@@ -51,7 +51,9 @@ class Wire:
         for ends, segment in taken:
             if self.lost and self.lost.pop(0):
                 continue
-            answer = receiver.receive(Ends(ends.remote, ends.remote_port, ends.local, ends.local_port), segment, MTU, self.now)
+            answer = receiver.receive(
+                Ends(ends.remote, ends.remote_port, ends.local, ends.local_port), segment, MTU, self.now
+            )
             if answer is not None:
                 sender.receive(ends, answer, MTU, self.now)
         return bool(taken)

@@ -36,25 +36,62 @@ def datagram(source: int, destination: int, data: bytes, version: int = 4, vlan:
     return frames(version, udp.PROTOCOL, udp.build(udp.Udp(source, destination, data), own, other), vlan)
 
 
-def segment(flags: int, seq: int, ack: int, data: bytes = b"", options: str = "", *, port: int = 80, back: bool = False) -> list[bytes]:
+def segment(
+    flags: int, seq: int, ack: int, data: bytes = b"", options: str = "", *, port: int = 80, back: bool = False
+) -> list[bytes]:
     ports = (port, 1000) if back else (1000, port)
     own, other = map(int, ENDS[4])
-    return frames(4, tcp.PROTOCOL, tcp.build(tcp.Tcp(*ports, seq, ack, flags, 500, data, bytes.fromhex(options)), own, other), back=back)
+    return frames(
+        4,
+        tcp.PROTOCOL,
+        tcp.build(tcp.Tcp(*ports, seq, ack, flags, 500, data, bytes.fromhex(options)), own, other),
+        back=back,
+    )
 
 
 def variety() -> Iterator[bytes]:
     """Sample frames of every protocol that the lab's tcpdump decodes."""
     own, other = map(int, ENDS[4])
-    for message in (arp.Arp(1, OWN, own, 0, other), arp.Arp(1, OWN, own, OTHER, other), arp.Arp(2, OWN, own, OTHER, other)):
+    for message in (
+        arp.Arp(1, OWN, own, 0, other),
+        arp.Arp(1, OWN, own, OTHER, other),
+        arp.Arp(2, OWN, own, OTHER, other),
+    ):
         yield ethernet.build(Ethernet(OTHER, OWN, ethernet.TYPE_ARP, arp.build(message)))
     quoted = datagram(5, 6, b"x" * 20)[0][14:]
-    for kind, code, rest in ((3, 0, 0), (3, 1, 0), (3, 2, 0), (3, 3, 0), (3, 4, 1400), (3, 9, 0), (3, 10, 0), (3, 13, 0), (11, 0, 0),
-                             (11, 1, 0), (5, 1, other), (8, 0, 5), (0, 0, 5)):  # fmt: skip
+    for kind, code, rest in (
+        (3, 0, 0),
+        (3, 1, 0),
+        (3, 2, 0),
+        (3, 3, 0),
+        (3, 4, 1400),
+        (3, 9, 0),
+        (3, 10, 0),
+        (3, 13, 0),
+        (11, 0, 0),
+        (11, 1, 0),
+        (5, 1, other),
+        (8, 0, 5),
+        (0, 0, 5),
+    ):
         yield from frames(4, 1, icmp4.build(icmp4.Icmp4(kind, code, rest, quoted)))
     quoted = datagram(5, 6, b"x" * 20, 6)[0][14:]
     ends = tuple(map(int, ENDS[6]))
-    for kind, code, rest in ((1, 0, 0), (1, 1, 0), (1, 2, 0), (1, 3, 0), (1, 4, 0), (2, 0, 1400), (3, 0, 0), (3, 1, 0), (128, 0, 5),
-                             (133, 0, 0), (131, 0, 0), (132, 0, 0), (130, 0, 0)):  # fmt: skip
+    for kind, code, rest in (
+        (1, 0, 0),
+        (1, 1, 0),
+        (1, 2, 0),
+        (1, 3, 0),
+        (1, 4, 0),
+        (2, 0, 1400),
+        (3, 0, 0),
+        (3, 1, 0),
+        (128, 0, 5),
+        (133, 0, 0),
+        (131, 0, 0),
+        (132, 0, 0),
+        (130, 0, 0),
+    ):
         yield from frames(6, 58, icmp6.build(icmp6.Icmp6(kind, code, rest, quoted), *ends))
     joined = igmp.Igmp(0x22, 0, 0, (igmp.Record(4, 1),))
     for query in (igmp.Igmp(0x11, 100, 0), igmp.Igmp(0x16, 0, other), igmp.Igmp(0x17, 0, other), joined):
@@ -65,13 +102,19 @@ def variety() -> Iterator[bytes]:
     yield from segment(ACK | 1, 9001, 5019, back=True)
     yield from segment(ACK | 4, 77, 88, b"x", port=9)
     yield from datagram(999, 53, dns.build(dns.Dns(7, 0x0100, "web.example", 28)))
-    answers = dns.Answer(1, 5, ENDS[4][0].packed), dns.Answer(28, 5, ENDS[6][0].packed), dns.Answer(5, 5, b"\3abc\xc0\x0c")
+    answers = (
+        dns.Answer(1, 5, ENDS[4][0].packed),
+        dns.Answer(28, 5, ENDS[6][0].packed),
+        dns.Answer(5, 5, b"\3abc\xc0\x0c"),
+    )
     yield from datagram(53, 999, dns.build(dns.Dns(7, 0x8580, "web", 1, answers)))
     yield from datagram(53, 999, dns.build(dns.Dns(7, 0x8183, "nosuch", 1)))
     yield from datagram(49155, 3784, bfd.build(bfd.Bfd(3, 3, 1, 1, 1000000, 1000000, flags=32)))
     inner = datagram(1, 2, b"inside")[0]
     yield from datagram(1, 4789, bytes.fromhex("0800000000000a00") + inner)
-    yield from datagram(1, 6081, geneve.build(geneve.Geneve(5, inner, (geneve.Option(0x102, 0x80, bytes(4)),), geneve.CRITICAL)))
+    yield from datagram(
+        1, 6081, geneve.build(geneve.Geneve(5, inner, (geneve.Option(0x102, 0x80, bytes(4)),), geneve.CRITICAL))
+    )
     yield from frames(4, 47, b"\0\0\x65\x58" + inner)
     yield from datagram(1, 2, b"tagged", vlan=0x200A)
     yield from datagram(1, 2, bytes(3000))
@@ -93,7 +136,9 @@ def test_output_equals_that_of_tcpdump(tmp_path: Path, flags: list[str]) -> None
     seen = [*variety(), *(each.frame for capture in captured for each in capture)]
     file = tmp_path / "seen.pcap"
     file.write_bytes(pcap.build(pcap.Capture(0.0, frame) for frame in seen))
-    real = subprocess.run(["tcpdump", "-ntr", file, *flags], capture_output=True, text=True, check=True, timeout=60).stdout.splitlines()
+    real = subprocess.run(
+        ["tcpdump", "-ntr", file, *flags], capture_output=True, text=True, check=True, timeout=60
+    ).stdout.splitlines()
     printer = Printer(link="-e" in flags)
     ours = [line for frame in seen for line in printer.frame(frame).splitlines()]
     assert not [line for line in difflib.unified_diff(real, ours, n=0, lineterm="") if not line.startswith("@@")]
@@ -102,16 +147,18 @@ def test_output_equals_that_of_tcpdump(tmp_path: Path, flags: list[str]) -> None
 @pytest.mark.parametrize(
     ("text", "count"),
     [
-        ("arp", 3), ("icmp", 13), ("icmp6 and not ip", 13), ("tcp port 80", 4), ("port http or domain", 7), ("src port 80", 2),
-        ("udp and (port 53 or 6081)", 4), ("host 10.0.0.1 and tcp", 5), ("dst net fd00::/16 and udp", 3),
-        ("ether src 02:00:00:00:00:01", 53),
-        ("tcp[tcpflags] & tcp-syn != 0", 2), ("tcp[13] == 18", 1), ("icmp[icmptype] = icmp-echo", 1), ("vlan 10", 1), ("greater 1000", 4),
-        ("!ip && !ip6", 4), ("src or dst port 3784", 1), ("portrange 1-52", 5), ("net 10.0", 36), ("", 53),
-        ("arp or udp and port 53", 3), ("udp and port 53 or arp", 6), ("arp or icmp and tcp or vlan 10", 1),
+        ("arp", 3), ("icmp", 13), ("icmp6 and not ip", 13), ("tcp port 80", 4), ("port http or domain", 7),
+        ("src port 80", 2), ("udp and (port 53 or 6081)", 4), ("host 10.0.0.1 and tcp", 5),
+        ("dst net fd00::/16 and udp", 3), ("ether src 02:00:00:00:00:01", 53),
+        ("tcp[tcpflags] & tcp-syn != 0", 2), ("tcp[13] == 18", 1), ("icmp[icmptype] = icmp-echo", 1), ("vlan 10", 1),
+        ("greater 1000", 4), ("!ip && !ip6", 4), ("src or dst port 3784", 1), ("portrange 1-52", 5), ("net 10.0", 36),
+        ("", 53), ("arp or udp and port 53", 3), ("udp and port 53 or arp", 6), ("arp or icmp and tcp or vlan 10", 1),
     ],
 )  # fmt: skip
 def test_filters_select_the_same_frames_as_tcpdump(text: str, count: int) -> None:
-    """The counts are the real tcpdump's, plus the tagged frame: on Linux, a capture sees frames with their VLAN tags removed."""
+    """The counts are the real tcpdump's, plus the tagged frame: on Linux, a capture sees frames with their VLAN tags
+    removed.
+    """
     wanted = compile_filter(text.split())
     assert sum(map(wanted, variety())) == count
 

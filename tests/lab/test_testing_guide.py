@@ -32,7 +32,14 @@ def shell(tmp_path):
 
 
 def test_every_file_of_the_page_is_run_here():
-    assert set(FILES) == {"tenants.py", "test_tenants.py", "test_with_unittest.py", "test_network.py", "own_hosts.py", "own_daemons.py"}
+    assert set(FILES) == {
+        "tenants.py",
+        "test_tenants.py",
+        "test_with_unittest.py",
+        "test_network.py",
+        "own_hosts.py",
+        "own_daemons.py",
+    }
     assert len(blocks(PAGE)) == 3
 
 

@@ -28,7 +28,10 @@ CASES = [
     ("sed '2,$d'", "2: enp9s0: <BROADCAST,MULTICAST,UP> mtu 1500\n"),
     ("sed -E '1!d; s|([a-z0-9]+): <(.*)> .*|\\2 \\1|'", "2: BROADCAST,MULTICAST,UP enp9s0\n"),
     ("awk '/inet/ { n += length($1); last = $NF } END { printf \"%d %s %.1f\\n\", n, last, n / 4 }'", "9 link 2.2\n"),
-    ("awk 'NR % 2 { split($0, a); print a[1], NF; next } { x[$1]++ } END { for (k in x) print k }' | sort", "2: 5\n3:\ninet\ninet6 4\n"),
+    (
+        "awk 'NR % 2 { split($0, a); print a[1], NF; next } { x[$1]++ } END { for (k in x) print k }' | sort",
+        "2: 5\n3:\ninet\ninet6 4\n",
+    ),
     ("awk '{ gsub(/[^0-9]/, \"\"); print substr($0, 1, 3) }' | sort -n | uniq -c | tail -n 1", "      1 680\n"),
     ("tail -n +4 | tr -d '<>' | tr 'a-z' 'A-Z' | tr -s 'S'", "3: ENS8: BROADCAST,MULTICAST MTU 1500\n"),
     ("head -n 1 | tr ' ' '\\n' | sort -ru | tail -1", "1500\n"),

@@ -1,5 +1,5 @@
-"""Topology files: the built network matches the file, and an invalid file is refused with a line number and a remedy before anything
-starts.
+"""Topology files: the built network matches the file, and an invalid file is refused with a line number and a remedy
+before anything starts.
 """
 
 from __future__ import annotations
@@ -54,7 +54,9 @@ def test_network_matches_its_topology_file():
 
 WEB = "switch:\n  web: {subnet: 10.0.0.0/24, vms: [a, b]}\n"
 MISTAKES = {
-    WEB + "vm:\n  a: {address: 10.0.0.9}\n  b: {address: 10.0.0.9}": "line 5: 10.0.0.9 is needed by both a and b; give one of them another",
+    WEB + ("vm:\n  a: {address: 10.0.0.9}\n  b: {address: 10.0.0.9}"): (
+        "line 5: 10.0.0.9 is needed by both a and b; give one of them another"
+    ),
     WEB + "vm: {a: {address: 10.0.0.1}}\nrouter: {r: {switches: [web]}}": "line 4: 10.0.0.1 is needed by both a and r",
     WEB + "vm: {a: {address: 10.0.0.255}}": "line 3: 10.0.0.255 stands for all of 10.0.0.0/24; choose",
     WEB + "vm: {a: {mac: 'x; true'}}": 'line 3: "x; true" is not a unicast MAC address',
@@ -74,10 +76,16 @@ MISTAKES = {
     "hosts = 1000000000": "line 1: a network has 1 to 250 hosts",
     "hosts = ['a', 'a']": 'line 1: "a" cannot be a name here',
     "[vm.b]\naddress = '10.0.0.1'": 'line 1: VM b is on no switch; add switch = "NAME"',
-    "[switch.web]\nsubnet = '10.0.0.0/30'\nvms = ['a', 'b']": "line 3: switch web: 10.0.0.0/30 has no address left; choose a larger subnet",
+    ("[switch.web]\nsubnet = '10.0.0.0/30'\nvms = ['a', 'b']"): (
+        "line 3: switch web: 10.0.0.0/30 has no address left; choose a larger subnet"
+    ),
     "[switch.web]\n[router.r]\nswitches = ['wep']": "line 2: there is no switch wep; the switches are web",
-    "[switch.web]\n[router.r]\nswitches = ['web']": "line 2: switch web has no subnet, so router r has no address there",
-    "[switch.web]\nsubnet = '10.0.0.0/24'\n[vm.b]\nswitch = 'web'\nhost = 'x'": "line 3: there is no host x; the hosts are node1, node2",
+    "[switch.web]\n[router.r]\nswitches = ['web']": (
+        "line 2: switch web has no subnet, so router r has no address there"
+    ),
+    ("[switch.web]\nsubnet = '10.0.0.0/24'\n[vm.b]\nswitch = 'web'\nhost = 'x'"): (
+        "line 3: there is no host x; the hosts are node1, node2"
+    ),
     "commands = ['nobody ls']": 'line 1: "nobody ls" does not begin with a host or VM',
     "[switch.'a b']": 'line 1: "a b" cannot be a name',
 }
@@ -117,7 +125,9 @@ vm:
     }
 
 
-@pytest.mark.parametrize(("table", "words"), [("{<<: 5}", "line 2: << needs tables"), ("&a {<<: *a}", "nested too deeply")])
+@pytest.mark.parametrize(
+    ("table", "words"), [("{<<: 5}", "line 2: << needs tables"), ("&a {<<: *a}", "nested too deeply")]
+)
 def test_invalid_yaml_merge_is_reported(table, words):
     with pytest.raises(TopologyFileError, match=words):
         parse(f"vm:\n  a: {table}\n")

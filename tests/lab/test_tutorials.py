@@ -18,7 +18,10 @@ def test_every_bundled_tutorial_runs_as_written(capsys: pytest.CaptureFixture[st
 WRONG = [
     ("nowhere.md", "lab: nowhere.md: No such file or directory"),
     ("```topology\nnode\n```\n", "topology: node: not a node, a machine or a lan"),
-    ("```topology\nlan x node1:eth0\n```\n", "topology: lan x node1:eth0: there is no node1; add it above as a node or machine"),
+    (
+        "```topology\nlan x node1:eth0\n```\n",
+        "topology: lan x node1:eth0: there is no node1; add it above as a node or machine",
+    ),
     ("```topology\nmachine a\nlan x a\n```\n", "topology: lan x a: a is not HOST:DEVICE"),
 ]
 

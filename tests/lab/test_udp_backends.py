@@ -15,7 +15,10 @@ FAMILIES = {"ipv4": ("10.0.9.9", "10.0.0.2", "10.0.0.3"), "ipv6": ("fd09::9", "f
 
 
 class Service:
-    """The client `vm1` on node1, and the servers `vm2` and `vm3` on node2. `vip`, `old` and `new` are addresses with port 53."""
+    """The client `vm1` on node1, and the servers `vm2` and `vm3` on node2.
+
+    `vip`, `old` and `new` are addresses with port 53.
+    """
 
     def __init__(self, family="ipv4"):
         self.net = net = provider_network()
@@ -43,7 +46,9 @@ class Service:
         self.nbctl(f"--may-exist lb-add dns {self.vip} {self.new} udp")
 
     def add_tenant(self, vip):
-        """Add an unconnected switch with a VM on the client's host, and a load balancer whose backend has the address `old`."""
+        """Add an unconnected switch with a VM on the client's host, and a load balancer whose backend has the address
+        `old`.
+        """
         self.nbctl(f"ls-add other -- lsp-add other p4 -- lb-add theirs {vip} {self.old} udp -- ls-lb-add other theirs")
         self.net.guest("node1", "vm4", "02:00:00:00:00:04", "10.0.0.2/24", port="p4")
         settle(self.net)
@@ -114,7 +119,9 @@ def test_client_moves_when_a_template_variable_changes(family):
 
 def test_client_moves_although_its_backend_still_serves_another_vip():
     service = connected()
-    service.nbctl(f"{service.add('second', service.old, vip='10.0.9.8:53')} -- {service.add('stream', service.old, 'tcp')}")
+    service.nbctl(
+        f"{service.add('second', service.old, vip='10.0.9.8:53')} -- {service.add('stream', service.old, 'tcp')}"
+    )
     assert service.answerer("10.0.9.8") == "vm2"
     service.replace_backend()
     assert service.is_tracked("10.0.9.8") and service.answerer() == "vm3"

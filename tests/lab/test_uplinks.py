@@ -5,7 +5,11 @@ import pytest
 from pyovn.lab import Network
 
 SETUPS = {
-    "lacp": ("add-bond br0 bond0 eth1 eth2 lacp=active bond_mode=balance-tcp other_config:lacp-time=fast", "bond/show", "eth2: enabled"),
+    "lacp": (
+        "add-bond br0 bond0 eth1 eth2 lacp=active bond_mode=balance-tcp other_config:lacp-time=fast",
+        "bond/show",
+        "eth2: enabled",
+    ),
     "stp": ("set bridge br0 stp_enable=true -- add-port br0 eth1 -- add-port br0 eth2", "stp/show", "blocking"),
     "rstp": ("set bridge br0 rstp_enable=true -- add-port br0 eth1 -- add-port br0 eth2", "rstp/show", "Discarding"),
 }
@@ -20,7 +24,10 @@ def test_redundant_uplink_causes_no_loop_and_takes_over_when_the_first_fails(pro
     for number in (1, 2):
         net.lan(f"cable{number}", ("n1", f"eth{number}"), ("n2", f"eth{number}"))
     for number in (1, 2):
-        net.must(f"n{number}", f"ovs-vsctl add-br br0 -- set bridge br0 other_config:hwaddr=02:00:00:00:00:0{number} -- {setup}")
+        net.must(
+            f"n{number}",
+            f"ovs-vsctl add-br br0 -- set bridge br0 other_config:hwaddr=02:00:00:00:00:0{number} -- {setup}",
+        )
         net.must(f"n{number}", f"ip address add 10.0.0.{number}/24 dev br0; ip link set br0 up")
     net.wait(35)
     assert shown in net.must("n2", f"ovs-appctl {command}")

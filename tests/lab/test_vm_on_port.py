@@ -15,7 +15,9 @@ def net():
     network = load("hosts = 2")
     network.nbctl("ls-add", SWITCH)
     for number, port in enumerate((FIRST, SECOND), 1):
-        network.nbctl("lsp-add", SWITCH, port, "--", "lsp-set-addresses", port, f"fa:16:3e:00:00:0{number} 10.0.0.1{number}")
+        network.nbctl(
+            "lsp-add", SWITCH, port, "--", "lsp-set-addresses", port, f"fa:16:3e:00:00:0{number} 10.0.0.1{number}"
+        )
     return network
 
 
@@ -37,7 +39,9 @@ def test_vms_with_long_names_take_their_ports_addresses_and_obey_an_acl(net):
 def test_vm_gets_its_address_and_classless_routes_by_dhcp(net):
     options = ["lease_time=3600", "router=10.0.0.1", "server_id=10.0.0.1", "server_mac=fa:16:3e:00:00:fe"]
     routes = 'classless_static_route="{169.254.169.254/32,10.0.0.2, 0.0.0.0/0,10.0.0.3}"'
-    dhcp = net.nbctl("create", "DHCP_Options", "cidr=10.0.0.0/24", *(f"options:{each}" for each in (*options, routes))).strip()
+    dhcp = net.nbctl(
+        "create", "DHCP_Options", "cidr=10.0.0.0/24", *(f"options:{each}" for each in (*options, routes))
+    ).strip()
     net.nbctl("lsp-set-dhcpv4-options", FIRST, dhcp)
     vm = net.vm("vm", port=FIRST)
     table = vm.sh("ip route").out
@@ -55,14 +59,24 @@ def test_vm_starts_on_the_requested_chassis_with_a_dynamic_address(net):
 
 def test_prompt_knows_a_vm_on_a_port_like_any_other(net):
     prompt = Prompt(net, None)
-    for line in (f"vm a port={FIRST}", f"vm b port={SECOND} host=node1", "a ping -c 1 b", "links a delay=1ms", "why a b"):
+    for line in (
+        f"vm a port={FIRST}",
+        f"vm b port={SECOND} host=node1",
+        "a ping -c 1 b",
+        "links a delay=1ms",
+        "why a b",
+    ):
         assert prompt.run(line).status == 0, line
     assert f"switch {SWITCH}" in prompt.run("show").out and "a, b" in prompt.run("show").out
 
 
 @pytest.mark.parametrize(
     ("arguments", "message"),
-    [({"port": "absent"}, "no port absent"), ({"port": FIRST}, "has the VM first already"), ({"port": SECOND, "host": "x"}, "no host x")],
+    [
+        ({"port": "absent"}, "no port absent"),
+        ({"port": FIRST}, "has the VM first already"),
+        ({"port": SECOND, "host": "x"}, "no host x"),
+    ],
 )
 def test_wrong_request_for_a_vm_changes_nothing(net, arguments, message):
     net.vm("first", port=FIRST)
@@ -90,4 +104,6 @@ def test_pingall_does_not_count_the_reply_of_another_vm_with_the_same_address(ne
     net.vm("b", port=SECOND)
     net.vm("stranger", net.switch("other", "10.0.0.0/24"), address="10.0.0.12")
     table = Prompt(net, None).run("pingall").out
-    assert "a to stranger: another machine answers at 10.0.0.12" in table and table.endswith("2 of 6 pairs reach each other\n")
+    assert "a to stranger: another machine answers at 10.0.0.12" in table and table.endswith(
+        "2 of 6 pairs reach each other\n"
+    )

@@ -16,7 +16,9 @@ def test_vms_and_a_server_behind_a_vtep_gateway_reach_each_other() -> None:
         net.node(f"node{number}", f"192.168.0.{number}", central=number == 1)
     net.overlay()
     net.node("rack", "192.168.0.9")
-    net.must("node1", "ovn-nbctl ls-add net0 -- lsp-add net0 gw -- lsp-set-type gw vtep -- lsp-set-addresses gw unknown")
+    net.must(
+        "node1", "ovn-nbctl ls-add net0 -- lsp-add net0 gw -- lsp-set-type gw vtep -- lsp-set-addresses gw unknown"
+    )
     net.must("node1", "ovn-nbctl lsp-set-options gw vtep-physical-switch=rack vtep-logical-switch=net0")
     for number in (1, 2):
         node = f"node{number}"
@@ -43,4 +45,7 @@ def test_vms_and_a_server_behind_a_vtep_gateway_reach_each_other() -> None:
     # The logical flows stay the same if a host has no VXLAN tunnel to the gateway.
     net.must("node2", "ovs-vsctl set open . external_ids:ovn-encap-type=geneve")
     net.wait(2)
-    assert (net.sh("node2", "ip netns exec vm2 ping -c 2 10.0.0.9").status, net.sh("node1", "pyovn why vm2 10.0.0.9").status) == (1, 1)
+    assert (
+        net.sh("node2", "ip netns exec vm2 ping -c 2 10.0.0.9").status,
+        net.sh("node1", "pyovn why vm2 10.0.0.9").status,
+    ) == (1, 1)

@@ -24,9 +24,16 @@ _NUMERIC = {
     "vlan.vid": ["0", "5"],
     "ip.frag": ["0", "1", "3"],
 }
-_NOMINAL = {"ip.proto": ["6", "17"], "ip.ttl": ["0", "64"], "eth.type": ["0x800", "0x86dd"], "arp.op": ["1", "2"], "icmp6.type": ["135"]}
+_NOMINAL = {
+    "ip.proto": ["6", "17"],
+    "ip.ttl": ["0", "64"],
+    "eth.type": ["0x800", "0x86dd"],
+    "arp.op": ["1", "2"],
+    "icmp6.type": ["135"],
+}
 _BARE = [
-    "vlan.present", "ct.new", "!ct.est", "flags.loopback", "eth.mcast", "!eth.bcast", "ip.is_frag", "!ip.first_frag", "reg0[3]", "1", "0",
+    "vlan.present", "ct.new", "!ct.est", "flags.loopback", "eth.mcast", "!eth.bcast", "ip.is_frag", "!ip.first_frag",
+    "reg0[3]", "1", "0",
 ]  # fmt: skip
 _POSITIVE = ["ip", "ip4", "ip6", "tcp", "udp", "arp", "icmp4", "nd_ns"]
 _STRINGS = ['"p1"', '"p2"', '"gone"', '{"p1", "p3"}', "@some"]
@@ -71,9 +78,10 @@ def expressions() -> st.SearchStrategy[str]:
 
 _VALUES: dict[str, list[int]] = {
     "ip_src": [0, 0x0A000001, 0x0A000003, 0x0A000006, 0x0A000105, 0x0B000005], "ip_dst": [0x0A000006, 0x0A0000FF, 1],
-    "nw_proto": [0, 1, 6, 17, 58], "tcp_dst": [0, 5, 6, 7, 80, 65535], "tcp_src": [0, 5, 53, 135], "eth_type": [0x800, 0x86DD, 0x806],
-    "nw_ttl": [0, 64, 255], "ip_frag": [0, 1, 3], "vlan_tci": [0, 0x1000, 0x1005, 5], "reg0": [0, 1, 3, 8, 9], "reg1": [0, 0x14, 0xFF],
-    "reg10": [0, 1], "reg14": [0, 1, 2, 0x103], "reg15": [0, 1, 2], "ct_state": [0, 0x21, 0x22, 0x20], "ct_mark": [0, 0x70000],
+    "nw_proto": [0, 1, 6, 17, 58], "tcp_dst": [0, 5, 6, 7, 80, 65535], "tcp_src": [0, 5, 53, 135],
+    "eth_type": [0x800, 0x86DD, 0x806], "nw_ttl": [0, 64, 255], "ip_frag": [0, 1, 3],
+    "vlan_tci": [0, 0x1000, 0x1005, 5], "reg0": [0, 1, 3, 8, 9], "reg1": [0, 0x14, 0xFF], "reg10": [0, 1],
+    "reg14": [0, 1, 2, 0x103], "reg15": [0, 1, 2], "ct_state": [0, 0x21, 0x22, 0x20], "ct_mark": [0, 0x70000],
     "eth_dst": [0, 1, 0xFFFFFFFFFFFF, 0x010000000000],
 }  # fmt: skip
 

@@ -26,7 +26,9 @@ def test_annotated_expression_equals_the_recording(text: str, expected: list[str
 
 
 FAULTY = {"broken": "nosuch", "own_tail": "own_tail != 0", "left": "right != 0", "right": "left != 0"}
-SYMBOLS_THAT_FAIL = SYMBOLS | {name: replace(SYMBOLS["xxreg0"], name=name, needs=needs) for name, needs in FAULTY.items()}
+SYMBOLS_THAT_FAIL = SYMBOLS | {
+    name: replace(SYMBOLS["xxreg0"], name=name, needs=needs) for name, needs in FAULTY.items()
+}
 HEAD = "Error parsing expression `{}' encountered as prerequisite or predicate of initial expression: "
 
 

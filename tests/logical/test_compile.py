@@ -30,7 +30,9 @@ def selects(compiled: Compiled, flow: PacketFields) -> bool:
             met[part.conjunction][part.dimension] = part.dimensions
     complete = {number for number, found in met.items() if set(found) == set(range(next(iter(found.values()))))}
     return any(
-        rule.match.matches(flow) and (rule.conjunction == 0 or rule.conjunction in complete) for rule in compiled.rules if not rule.parts
+        rule.match.matches(flow) and (rule.conjunction == 0 or rule.conjunction in complete)
+        for rule in compiled.rules
+        if not rule.parts
     )
 
 
@@ -40,7 +42,9 @@ def lines(compiled: Compiled) -> list[str]:
         match, parts = number_rule(rule, 0)
         text = format_match(match)
         if parts:
-            text += ": " + ", ".join(f"conjunction({part.conjunction}, {part.dimension}/{part.dimensions})" for part in parts)
+            text += ": " + ", ".join(
+                f"conjunction({part.conjunction}, {part.dimension}/{part.dimensions})" for part in parts
+            )
         found.append(text)
     return sorted(found) or ["(no flows)"]
 
@@ -72,7 +76,11 @@ def test_invalid_match_is_refused() -> None:
 
 def test_time_to_compile_a_negated_address_set_is_proportional_to_its_flows() -> None:
     draw = random.Random(5)
-    text = "ip4 && ip4.src != {" + ", ".join(".".join(str(draw.randrange(256)) for _ in range(4)) for _ in range(500)) + "}"
+    text = (
+        "ip4 && ip4.src != {"
+        + ", ".join(".".join(str(draw.randrange(256)) for _ in range(4)) for _ in range(500))
+        + "}"
+    )
     rules: list[int] = []
     work = lines_run(lambda: rules.append(len(compile_match(text, Lookups()).rules)))
     assert 500 < rules[0] < 20_000

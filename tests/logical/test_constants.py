@@ -12,8 +12,15 @@ from pyovn.logical.constants import BadConstant, Constant, Format, format_consta
 from pyovn.packet.address import format_ipv6, parse_ipv6
 
 WIDTHS = [
-    ("5", 3), ("0x1f", 5), ("10.0.0.1", 32), ("10.0.0.0/8", 32), ("::1", 128), ("::1/::ff", 8), ("00:00:00:00:00:01", 48), ("6/3", 2),
-]  # fmt: skip
+    ("5", 3),
+    ("0x1f", 5),
+    ("10.0.0.1", 32),
+    ("10.0.0.0/8", 32),
+    ("::1", 128),
+    ("::1/::ff", 8),
+    ("00:00:00:00:00:01", 48),
+    ("6/3", 2),
+]
 
 
 @pytest.mark.parametrize(("text", "bits"), WIDTHS)

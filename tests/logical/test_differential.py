@@ -18,13 +18,15 @@ from tests.logical.recorded import PORTS, SCOPE
 
 COUNT = 400
 TERMS = [
-    "ip4", "tcp", "udp.dst == 5", "udp.dst > 3", "udp.dst <= 9", "ip4.src == 10.0.0.0/30", "ip4.src != 10.0.0.1", "ip4.dst == $set1",
-    "reg0 == 5", "reg0[3..7] >= 2", "!reg1[4]", "vlan.present", "!vlan.vid",
+    "ip4", "tcp", "udp.dst == 5", "udp.dst > 3", "udp.dst <= 9", "ip4.src == 10.0.0.0/30", "ip4.src != 10.0.0.1",
+    "ip4.dst == $set1", "reg0 == 5", "reg0[3..7] >= 2", "!reg1[4]", "vlan.present", "!vlan.vid",
     "ct.new && !ct.est", 'inport == {"eth0", "eth1"}', 'outport == "LOCAL"',
-    "eth.mcast", "!eth.bcast", "ip.first_frag", "!ip.is_frag", "ip.ttl == {0, 1}", "1", "0", "flags.loopback", "eth.src == $set3",
+    "eth.mcast", "!eth.bcast", "ip.first_frag", "!ip.is_frag", "ip.ttl == {0, 1}", "1", "0", "flags.loopback",
+    "eth.src == $set3",
 ]  # fmt: skip
 PACKET = (
-    'ip4.src == 10.0.0.2 && ip4.dst == 10.0.0.3 && udp.dst == 5 && reg0 == 45 && ct.new && ip.ttl == 1 && vlan.vid == 0 && inport == "{}"'
+    "ip4.src == 10.0.0.2 && ip4.dst == 10.0.0.3 && udp.dst == 5 && reg0 == 45 && ct.new && ip.ttl == 1 "
+    '&& vlan.vid == 0 && inport == "{}"'
 )
 
 
@@ -39,7 +41,9 @@ def program() -> str:
 
 def ask(*arguments: str, lines: list[str]) -> list[str]:
     command = [program(), "test-ovn", *arguments]
-    answered = subprocess.run(command, input="\n".join(lines) + "\n", capture_output=True, text=True, check=True, timeout=60)
+    answered = subprocess.run(
+        command, input="\n".join(lines) + "\n", capture_output=True, text=True, check=True, timeout=60
+    )
     return answered.stdout.splitlines()
 
 
@@ -59,7 +63,9 @@ def expressions() -> list[str]:
 def test_parsed_and_annotated_expressions_print_as_in_upstream() -> None:
     texts = expressions()
     assert [format_expression(parse(text, SCOPE)) for text in texts] == ask("parse-expr", lines=texts)
-    assert [format_expression(annotate(parse(text, SCOPE), SCOPE)) for text in texts] == ask("annotate-expr", lines=texts)
+    assert [format_expression(annotate(parse(text, SCOPE), SCOPE)) for text in texts] == ask(
+        "annotate-expr", lines=texts
+    )
 
 
 @pytest.mark.reference

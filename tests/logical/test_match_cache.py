@@ -16,14 +16,16 @@ from tests.logical.recorded import PORTS, SCOPE, cases
 
 LOOKUPS = Lookups(PORTS.get, lambda port: port == "eth1", SCOPE)
 ASKED = [
-    "ip4.src == 10.0.0.7", "ip4.dst == 10.0.0.8", "ip4.dst == 10.0.0.9", "eth.src == 02:00:00:00:00:07", "arp.tpa == 10.0.0.1",
-    "arp.op == 1", "ip4.dst == {10.0.0.8}", "nd_ns_mcast", "ip6.dst == ff02::1:ff00:7", "ip4.mcast", "ip4.dst == 224.0.0.0/3",
-    "tcp.dst == 80", "tcp", "udp.src == 53", "icmp4.type == 8", "reg0 == 5", "reg0[3..7] == 2", "reg0[1] == 1", "xreg0[0..47] == 7",
-    "ip.ttl == 1", "vlan.vid == 5", "ct.new", "!ct.est", "ct_mark.blocked == 0", "flags.loopback", "nd_ns", "ip6", "ip4", "ip.proto == 6",
+    "ip4.src == 10.0.0.7", "ip4.dst == 10.0.0.8", "ip4.dst == 10.0.0.9", "eth.src == 02:00:00:00:00:07",
+    "arp.tpa == 10.0.0.1", "arp.op == 1", "ip4.dst == {10.0.0.8}", "nd_ns_mcast", "ip6.dst == ff02::1:ff00:7",
+    "ip4.mcast", "ip4.dst == 224.0.0.0/3", "tcp.dst == 80", "tcp", "udp.src == 53", "icmp4.type == 8", "reg0 == 5",
+    "reg0[3..7] == 2", "reg0[1] == 1", "xreg0[0..47] == 7", "ip.ttl == 1", "vlan.vid == 5", "ct.new", "!ct.est",
+    "ct_mark.blocked == 0", "flags.loopback", "nd_ns", "ip6", "ip4", "ip.proto == 6",
     '((reg0 == 1 && is_chassis_resident("eth1")) || reg0 == 0)', '((tcp && is_chassis_resident("gone")) || reg0 == 0)',
-    'inport == "lsp1"', 'outport == "lsp2"', 'inport == "gone"', 'is_chassis_resident("eth1")', '!is_chassis_resident("eth1")',
-    '(tcp.dst == 5 || udp.dst == 6)', "ip4.src == {10.0.0.1, 10.0.0.2}", "1", "0", "flags == 3", "ip4.src == 10.0.0.7",
-    "ip4.src == 10.0.0.0/24", "ip4.dst == 10.0.0.1/24", "arp.spa == 10.0.0.0/0", "ip6.dst == fe80::1",
+    'inport == "lsp1"', 'outport == "lsp2"', 'inport == "gone"', 'is_chassis_resident("eth1")',
+    '!is_chassis_resident("eth1")', '(tcp.dst == 5 || udp.dst == 6)', "ip4.src == {10.0.0.1, 10.0.0.2}", "1", "0",
+    "flags == 3", "ip4.src == 10.0.0.7", "ip4.src == 10.0.0.0/24", "ip4.dst == 10.0.0.1/24", "arp.spa == 10.0.0.0/0",
+    "ip6.dst == fe80::1",
     "ip6.src == fd00::/64",
     "ip6.src == fd00::5/128", "nd.target == fe80::7", "xxreg0 == fe80::5", "xxreg0 == fe80::/10", "reg1 == 10.0.0.0/31",
     "eth.dst == 02:00:00:00:00:07/40",
@@ -72,5 +74,8 @@ def test_extra_field_matches_are_added_to_cached_flows() -> None:
 def test_action_prerequisites_are_part_of_the_match_cache_key() -> None:
     """The prerequisites of one flow's actions must not leak into another flow with the same match."""
     text = "reg0 == 5"
-    kinds = [compile_alike(text, needs, LOOKUPS) for needs in (None, parse("ip4"), parse("ip6"), conjoin([parse("ip4"), parse("tcp")]))]
+    kinds = [
+        compile_alike(text, needs, LOOKUPS)
+        for needs in (None, parse("ip4"), parse("ip6"), conjoin([parse("ip4"), parse("tcp")]))
+    ]
     assert len({kind.rules for kind in kinds if kind is not None}) == 4

@@ -16,19 +16,25 @@ PACKETS = [
     ('inport == "p"', f"reg14=0x1,{MACS},dl_type=0x0000"),
     ('inport == "p" && !vlan.present', f"reg14=0x1,{MACS},dl_type=0x0000"),
     ("ip4 && tcp.dst == 80", f"tcp,{MACS},nw_src=0.0.0.0,nw_dst=0.0.0.0,{IP},tp_src=0,tp_dst=80,tcp_flags=0"),
-    ("tcp.dst == 80 && ip4.src == 1.2.3.4", f"tcp,{MACS},nw_src=1.2.3.4,nw_dst=0.0.0.0,{IP},tp_src=0,tp_dst=80,tcp_flags=0"),
+    (
+        "tcp.dst == 80 && ip4.src == 1.2.3.4",
+        f"tcp,{MACS},nw_src=1.2.3.4,nw_dst=0.0.0.0,{IP},tp_src=0,tp_dst=80,tcp_flags=0",
+    ),
     ("arp.op == 1 && arp.tpa == 10.0.0.1", f"arp,{MACS},arp_spa=0.0.0.0,arp_tpa=10.0.0.1,{ARP}"),
     ("ct.new && reg0 == 5", f"ct_state=new|trk,reg0=0x5,{MACS},dl_type=0x0000"),
-]  # fmt: skip
+]
 FAULTS = [
     ("ip4 && ip6", "Constraints are contradictory."),
     ("0", "Constraints are contradictory."),
     ('inport == "p" && inport == "q"', "Constraints are contradictory."),
     ("ip", "Constraints are ambiguous: eth.type == 0x800 || eth.type == 0x86dd."),
-    ("ip4.src == {1.1.1.1, 2.2.2.2}", "Constraints are ambiguous: (ip4.src == 0x1010101 || ip4.src == 0x2020202) && eth.type == 0x800."),
+    (
+        "ip4.src == {1.1.1.1, 2.2.2.2}",
+        "Constraints are ambiguous: (ip4.src == 0x1010101 || ip4.src == 0x2020202) && eth.type == 0x800.",
+    ),
     ("reg0 > 5", "Constraints are ambiguous: xxreg0[96..127] > 0x5."),
     ("nosuch", "Syntax error at `nosuch' expecting field name."),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(("text", "expected"), PACKETS)

@@ -29,7 +29,11 @@ SENDS = [
     (f"{MAC} 10.0.0.5", f"{SENDER} && eth.type == 0x88cc", False),
     (f"{MAC} 10.0.0.0/24", f"{SENDER} && ip4.src == 10.0.0.77", True),
     (f"{MAC} 10.0.0.5/24", f"{SENDER} && ip4.src == 10.0.0.77", False),
-    (f"{MAC} 10.0.0.5", f"{SENDER} && ip4.src == 0.0.0.0 && ip4.dst == 255.255.255.255 && udp.src == 68 && udp.dst == 67", True),
+    (
+        f"{MAC} 10.0.0.5",
+        f"{SENDER} && ip4.src == 0.0.0.0 && ip4.dst == 255.255.255.255 && udp.src == 68 && udp.dst == 67",
+        True,
+    ),
     (f"{MAC} 10.0.0.5", f"{SENDER} && arp.op == 1 && arp.sha == {MAC} && arp.spa == 10.0.0.5", True),
     (f"{MAC} 10.0.0.5", f"{SENDER} && arp.op == 1 && arp.sha == {MAC} && arp.spa == 10.0.0.9", False),
     (f"{MAC} 10.0.0.5", f"{SENDER} && arp.op == 1 && arp.sha == 00:00:00:00:00:09 && arp.spa == 10.0.0.5", False),
@@ -38,10 +42,26 @@ SENDS = [
     (f"{MAC} fd00::5", f"{SENDER} && ip6.src == fd00::6", False),
     (MAC, f"{SENDER} && {SOLICITS} && nd.sll == {MAC}", True),
     (MAC, f"{SENDER} && {SOLICITS} && nd.sll == 00:00:00:00:00:09", False),
-    (f"{MAC} fd00::5", f"{SENDER} && ip6.src == fd00::5 && {ADVERTISES} && nd.target == fd00::5 && nd.tll == {MAC}", True),
-    (f"{MAC} fd00::5", f"{SENDER} && ip6.src == fd00::5 && {ADVERTISES} && nd.target == fd00::6 && nd.tll == {MAC}", False),
-    (f"{MAC} fd00::5", f"{SENDER} && ip6.src == :: && ip6.dst == ff02::16 && icmp6.type == 143 && icmp6.code == 0", True),
-    (f"{MAC} fd00::5", f"{SENDER} && ip6.src == :: && ip6.dst == ff05::16 && icmp6.type == 143 && icmp6.code == 0", False),
+    (
+        f"{MAC} fd00::5",
+        f"{SENDER} && ip6.src == fd00::5 && {ADVERTISES} && nd.target == fd00::5 && nd.tll == {MAC}",
+        True,
+    ),
+    (
+        f"{MAC} fd00::5",
+        f"{SENDER} && ip6.src == fd00::5 && {ADVERTISES} && nd.target == fd00::6 && nd.tll == {MAC}",
+        False,
+    ),
+    (
+        f"{MAC} fd00::5",
+        f"{SENDER} && ip6.src == :: && ip6.dst == ff02::16 && icmp6.type == 143 && icmp6.code == 0",
+        True,
+    ),
+    (
+        f"{MAC} fd00::5",
+        f"{SENDER} && ip6.src == :: && ip6.dst == ff05::16 && icmp6.type == 143 && icmp6.code == 0",
+        False,
+    ),
     (f"VRRPv3 {MAC}", SENDER, False),
     (f"VRRPv3 {MAC}", f"{ROUTER4} && ip4.src == 9.9.9.9", True),
     (f"VRRPv3 {MAC} 10.0.0.5", f"{ROUTER4} && ip4.src == 10.0.0.6", False),
@@ -97,8 +117,9 @@ def test_port_security_entry_is_parsed_into_mac_and_ip_addresses(text: str, mac:
     "text",
     [
         "", "10.0.0.1", "00:00:00:00:00", "00:00:00:00:00:00:00", "gg:00:00:00:00:00", "00:00:00:00:00:01/x",
-        "00:00:00:00:00:01 nonsense 10.0.0.1", "VRRPv3 00:00:00:00:00:01 00:00:5e:00:01:00", "VRRPv3 00:00:00:00:00:01 00:00:00:00:00:02",
-        "VRRPv3 00:00:00:00:00:01 00:00:5e:00:01:01/47", "00:00:00:00:00:01 00:00:5e:00:01:01",
+        "00:00:00:00:00:01 nonsense 10.0.0.1", "VRRPv3 00:00:00:00:00:01 00:00:5e:00:01:00",
+        "VRRPv3 00:00:00:00:00:01 00:00:00:00:00:02", "VRRPv3 00:00:00:00:00:01 00:00:5e:00:01:01/47",
+        "00:00:00:00:00:01 00:00:5e:00:01:01",
     ],
 )  # fmt: skip
 def test_invalid_port_security_entry_parses_as_none(text: str) -> None:

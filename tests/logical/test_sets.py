@@ -8,7 +8,18 @@ from collections.abc import Sequence
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pyovn.logical.sets import Cube, absorb, common, complement, except_cube, intersect, merge, to_cubes, to_ranges, top_of
+from pyovn.logical.sets import (
+    Cube,
+    absorb,
+    common,
+    complement,
+    except_cube,
+    intersect,
+    merge,
+    to_cubes,
+    to_ranges,
+    top_of,
+)
 from tests.work import lines_run
 
 BITS = 6

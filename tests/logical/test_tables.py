@@ -20,7 +20,11 @@ def test_tables_of_a_longer_pipeline_are_free_and_move_no_other() -> None:
     places = {pipeline.openflow_table(table): pipeline for pipeline in Pipeline for table in range(ROOM[pipeline])}
     assert len(places) == sum(ROOM.values()) and max(places) < 254
     assert places.keys() & set(Table) == {Table.INGRESS, Table.EGRESS, Table.MORE_INGRESS, Table.MORE_EGRESS}
-    assert all(pipeline_of(table) is places.get(table) for table in range(max(places)) if table in places or table < Table.MORE_INGRESS)
+    assert all(
+        pipeline_of(table) is places.get(table)
+        for table in range(max(places))
+        if table in places or table < Table.MORE_INGRESS
+    )
     assert [Pipeline.INGRESS.openflow_table(table) for table in (33, 34)] == [41, 128]
 
 

@@ -17,7 +17,9 @@ def test_names_in_strings_and_comments_are_not_sets():
     assert match.fields == {"inport", "ip4.src", "outport"}
 
 
-@pytest.mark.parametrize("text", ["tcp.dst == 80", "80==tcp.dst", "!(tcp.dst != 80)", "tcp.dst == {0x50}", "(ip && (tcp.dst == 80))"])
+@pytest.mark.parametrize(
+    "text", ["tcp.dst == 80", "80==tcp.dst", "!(tcp.dst != 80)", "tcp.dst == {0x50}", "(ip && (tcp.dst == 80))"]
+)
 def test_spelling_does_not_matter(text):
     assert match_uses(text).numbers("tcp.dst") == [80]
     assert match_uses(text).requires("tcp.dst == 80")
@@ -63,7 +65,9 @@ def test_unknown_action_does_not_hide_the_others():
 
 
 def test_dhcp_option_of_a_newer_release_does_not_hide_the_others():
-    (action,) = action_uses('reg0[3] = put_dhcp_opts(offerip = 10.0.0.2, color = "red", mtu = 1400); next;').of(PutDhcpOptions)
+    (action,) = action_uses('reg0[3] = put_dhcp_opts(offerip = 10.0.0.2, color = "red", mtu = 1400); next;').of(
+        PutDhcpOptions
+    )
     assert [setting.option.name for setting in action.settings] == ["offerip", "color", "mtu"]
 
 
@@ -79,4 +83,7 @@ def test_drop_is_no_action(text):
 
 
 def test_respelling_keeps_comments_and_white_space():
-    assert respelled('$a  == "$a" /* $a */ ', lambda token: "$b" if token.kind == "$" else token.text) == '$b  == "$a" /* $a */ '
+    assert (
+        respelled('$a  == "$a" /* $a */ ', lambda token: "$b" if token.kind == "$" else token.text)
+        == '$b  == "$a" /* $a */ '
+    )

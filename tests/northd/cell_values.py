@@ -1,5 +1,6 @@
-"""Alternative values for every column of every northbound table. Tests apply them to the first *cell*, one of the identical parts of the
-network in `cells.py`.
+"""Alternative values for every column of every northbound table.
+
+Tests apply them to the first *cell*, one of the identical parts of the network in `cells.py`.
 """
 
 from __future__ import annotations
@@ -14,19 +15,22 @@ from pyovn.schemas.setting import COMPILER, Flag, Settings
 from tests.northd.stores import Pair
 
 ROWS: dict[type[Table], tuple[str, ...]] = {
-    nb.SampleCollector: ("collector-0",), nb.Sample: ("sample-0",), nb.Copp: ("copp-0",), nb.LogicalSwitch: ("ls-0", "fabric-0"),
-    nb.LogicalSwitchPort: ("vm-0", "side-0", "gw-side-0", "afar-0"), nb.LogicalSwitchPortHealthCheck: ("hc-0",),
-    nb.ForwardingGroup: ("fg-0",), nb.AddressSet: ("set-0",), nb.PortGroup: ("pg-0", "everybody"), nb.LoadBalancer: ("lb-0", "service-0"),
-    nb.LoadBalancerGroup: ("lbg-0",), nb.LoadBalancerHealthCheck: ("lb-check-0",), nb.ACL: ("acl-0", "group-acl-0", "acl"),
-    nb.QoS: ("qos-0",), nb.Mirror: ("mirror-0",), nb.MirrorRule: ("mirror-rule-0",), nb.Meter: ("meter-1",), nb.MeterBand: ("band-1",),
+    nb.SampleCollector: ("collector-0",), nb.Sample: ("sample-0",), nb.Copp: ("copp-0",),
+    nb.LogicalSwitch: ("ls-0", "fabric-0"), nb.LogicalSwitchPort: ("vm-0", "side-0", "gw-side-0", "afar-0"),
+    nb.LogicalSwitchPortHealthCheck: ("hc-0",), nb.ForwardingGroup: ("fg-0",), nb.AddressSet: ("set-0",),
+    nb.PortGroup: ("pg-0", "everybody"), nb.LoadBalancer: ("lb-0", "service-0"), nb.LoadBalancerGroup: ("lbg-0",),
+    nb.LoadBalancerHealthCheck: ("lb-check-0",), nb.ACL: ("acl-0", "group-acl-0", "acl"), nb.QoS: ("qos-0",),
+    nb.Mirror: ("mirror-0",), nb.MirrorRule: ("mirror-rule-0",), nb.Meter: ("meter-1",), nb.MeterBand: ("band-1",),
     nb.LogicalRouter: ("gw-0", "edge-0"), nb.LogicalRouterPort: ("lrp-0", "gw-end-0", "edge-end-0"),
     nb.LogicalRouterStaticRoute: ("route-0", "watched-0", "left-0"), nb.LogicalRouterPolicy: ("policy-0", "ways-0"),
     nb.NAT: ("nat-0", "snat-0", "inner-nat-0"), nb.DHCPOptions: ("dhcp-0",), nb.DHCPRelay: ("relay-0",),
-    nb.DNS: ("dns-0",), nb.GatewayChassis: ("gwc-0",), nb.HAChassis: ("member-0",), nb.HAChassisGroup: ("hag-0",), nb.BFD: ("bfd-0",),
-    nb.StaticMACBinding: ("smb-0",), nb.ChassisTemplateVar: ("var-0",), nb.NetworkFunction: ("nf-0",),
-    nb.NetworkFunctionGroup: ("nfg-0",), nb.NetworkFunctionHealthCheck: ("nf-check-0",),
+    nb.DNS: ("dns-0",), nb.GatewayChassis: ("gwc-0",), nb.HAChassis: ("member-0",), nb.HAChassisGroup: ("hag-0",),
+    nb.BFD: ("bfd-0",), nb.StaticMACBinding: ("smb-0",), nb.ChassisTemplateVar: ("var-0",),
+    nb.NetworkFunction: ("nf-0",), nb.NetworkFunctionGroup: ("nfg-0",), nb.NetworkFunctionHealthCheck: ("nf-check-0",),
 }  # fmt: skip
-"""The UUIDs of the rows to change, by table. They belong to the first cell of the network in `cells.py`, or are shared by all cells."""
+"""The UUIDs of the rows to change, by table. They belong to the first cell of the network in `cells.py`, or are shared
+by all cells.
+"""
 
 OTHERWISE: set[type[Table]] = {nb.NBGlobal, nb.SamplingApp, nb.Connection, nb.SSL}
 """Tables that are not tested, because a change to them affects either the whole network or none of it."""
@@ -37,7 +41,16 @@ VALUES: dict[str, tuple[Any, ...]] = {
     "Logical_Switch.load_balancer": (("lb-0",), ("lb-0", "service-1")),
     "Logical_Switch.load_balancer_group": ((), ("services",), ("lbg-0", "lbg-1", "services")),
     "Logical_Switch.acls": ((), ("acl-0", "acl-1")),
-    "Logical_Switch_Port.type": ("localnet", "localport", "virtual", "vtep", "l2gateway", "remote", "external", "switch"),
+    "Logical_Switch_Port.type": (
+        "localnet",
+        "localport",
+        "virtual",
+        "vtep",
+        "l2gateway",
+        "remote",
+        "external",
+        "switch",
+    ),
     "Logical_Switch_Port.addresses": ((), ("unknown",), ("00:00:00:00:00:22 10.0.0.22",), ("dynamic",)),
     "Logical_Switch_Port.port_security": ((), ("00:00:00:00:00:02 10.0.0.2",)),
     "Logical_Switch_Port.tag_request": (0, 5),
@@ -47,7 +60,11 @@ VALUES: dict[str, tuple[Any, ...]] = {
     "Forwarding_Group.child_port": (("afar-0",),),
     "Address_Set.addresses": ((), ("10.0.0.7", "10.0.0.8")),
     "Port_Group.ports": (("afar-0", "vm-0"), ("vm-1",)),
-    "Load_Balancer.vips": ({}, {"172.16.0.1:80": ""}, {"172.16.0.1:80": "10.0.0.2:8081", "[fd00::1]:80": "[fd00::2]:80"}),
+    "Load_Balancer.vips": (
+        {},
+        {"172.16.0.1:80": ""},
+        {"172.16.0.1:80": "10.0.0.2:8081", "[fd00::1]:80": "[fd00::2]:80"},
+    ),
     "Load_Balancer.ip_port_mappings": ({}, {"10.0.0.2": "afar-0:10.0.0.8"}),
     "Load_Balancer_Group.load_balancer": ((), ("lb-0", "lb-1", "service-0")),
     "Load_Balancer_Health_Check.vip": ("172.16.0.1:81",),
@@ -165,18 +182,26 @@ OTHERWISE_SET: dict[str, dict[str, str]] = {
     "Logical_Switch_Port_Health_Check.options": {"interval": "7"},
     "Chassis_Template_Var.variables": {"vip": "10.0.0.92"},
 }
-"""Option values that change the flows, by "TABLE.COLUMN" and key. Boolean options are not listed, because `_turned` inverts them."""
+"""Option values that change the flows, by "TABLE.COLUMN" and key. Boolean options are not listed, because `_turned`
+inverts them.
+"""
 
 
 def _options() -> dict[str, dict[str, str]]:
     declared = settings_for("OVN_Northbound")
-    found = {column: _turned(settings) | OTHERWISE_SET.get(column, {}) for column, settings in declared.items() if column in MAPS}
+    found = {
+        column: _turned(settings) | OTHERWISE_SET.get(column, {})
+        for column, settings in declared.items()
+        if column in MAPS
+    }
     return {**OTHERWISE_SET, **{column: values for column, values in found.items() if values}}
 
 
 def _turned(settings: type[Settings]) -> dict[str, str]:
     """The non-default value of each boolean option that ovn-northd reads."""
-    flags = (setting for setting in settings.every.values() if isinstance(setting, Flag) and COMPILER in setting.readers)
+    flags = (
+        setting for setting in settings.every.values() if isinstance(setting, Flag) and COMPILER in setting.readers
+    )
     return {flag: str(not flag.default).lower() for flag in flags}
 
 

@@ -1,8 +1,8 @@
 """Builds a test network of identical parts, called *cells*.
 
-Each cell has a logical switch with VMs, a port on the central router, a gateway router, and rows of most tables. As in real networks,
-the cells share a router, a switch between the gateway routers, a load balancer group, a port group with ACLs, and a control plane
-protection policy.
+Each cell has a logical switch with VMs, a port on the central router, a gateway router, and rows of most tables. As in
+real networks, the cells share a router, a switch between the gateway routers, a load balancer group, a port group with
+ACLs, and a control plane protection policy.
 """
 
 from __future__ import annotations
@@ -21,41 +21,75 @@ def cell(number: int) -> Iterator[Table]:
     """All northbound rows of one cell. Their names end in `-NUMBER`."""
     yield nb.Meter(f"meter-{number}", name=f"meter-{number}", unit="pktps", bands=(f"band-{number}",))
     yield nb.MeterBand(f"band-{number}", action="drop", rate=100)
-    yield nb.SampleCollector(f"collector-{number}", id=number + 1, name=f"collector-{number}", probability=65535, set_id=number + 1)
+    yield nb.SampleCollector(
+        f"collector-{number}", id=number + 1, name=f"collector-{number}", probability=65535, set_id=number + 1
+    )
     yield nb.Sample(f"sample-{number}", collectors=(f"collector-{number}",), metadata=number + 1)
     yield nb.AddressSet(f"set-{number}", name=f"set{number}", addresses=(f"10.{number}.0.2",))
-    columns: dict[str, Any] = {"match": f"ip4.src == $set{number}", "action": "allow-related", "log": True, "meter": f"meter-{number}"}
+    columns: dict[str, Any] = {
+        "match": f"ip4.src == $set{number}",
+        "action": "allow-related",
+        "log": True,
+        "meter": f"meter-{number}",
+    }
     yield nb.ACL(f"acl-{number}", priority=1000, direction="to-lport", sample_new=f"sample-{number}", **columns)
     columns = {"match": f"inport == @pg{number}", "action": "allow-related", "network_function_group": f"nfg-{number}"}
     yield nb.ACL(f"group-acl-{number}", priority=1001, direction="from-lport", **columns)
     yield nb.PortGroup(f"pg-{number}", name=f"pg{number}", ports=(f"vm-{number}",), acls=(f"group-acl-{number}",))
     yield nb.LoadBalancerHealthCheck(f"lb-check-{number}", vip=f"172.16.{number}.1:80")
     yield nb.LoadBalancer(
-        f"lb-{number}", name=f"lb-{number}", vips={f"172.16.{number}.1:80": f"10.{number}.0.2:8080"}, protocol="tcp",
-        health_check=(f"lb-check-{number}",), ip_port_mappings={f"10.{number}.0.2": f"vm-{number}:10.{number}.0.7"},
-    )  # fmt: skip
-    yield nb.LoadBalancer(f"service-{number}", name=f"service-{number}", vips={f"172.20.{number}.1:80": f"10.{number}.0.2:8080"})
+        f"lb-{number}",
+        name=f"lb-{number}",
+        vips={f"172.16.{number}.1:80": f"10.{number}.0.2:8080"},
+        protocol="tcp",
+        health_check=(f"lb-check-{number}",),
+        ip_port_mappings={f"10.{number}.0.2": f"vm-{number}:10.{number}.0.7"},
+    )
+    yield nb.LoadBalancer(
+        f"service-{number}", name=f"service-{number}", vips={f"172.20.{number}.1:80": f"10.{number}.0.2:8080"}
+    )
     yield nb.LoadBalancerGroup(f"lbg-{number}", name=f"lbg-{number}", load_balancer=(f"lb-{number}",))
-    yield nb.DHCPOptions(f"dhcp-{number}", cidr=f"10.{number}.0.0/24", options={
-        "lease_time": "3600", "router": f"10.{number}.0.1", "server_id": f"10.{number}.0.1", "server_mac": "00:00:00:00:00:01",
-    })  # fmt: skip
+    yield nb.DHCPOptions(
+        f"dhcp-{number}",
+        cidr=f"10.{number}.0.0/24",
+        options={
+            "lease_time": "3600",
+            "router": f"10.{number}.0.1",
+            "server_id": f"10.{number}.0.1",
+            "server_mac": "00:00:00:00:00:01",
+        },
+    )
     yield nb.DNS(f"dns-{number}", records={f"vm{number}": f"10.{number}.0.2"})
     yield nb.ForwardingGroup(
-        f"fg-{number}", name=f"fg-{number}", vip=f"10.{number}.0.90", vmac=f"00:00:00:02:{number:02x}:01", child_port=(f"vm-{number}",)
+        f"fg-{number}",
+        name=f"fg-{number}",
+        vip=f"10.{number}.0.90",
+        vmac=f"00:00:00:02:{number:02x}:01",
+        child_port=(f"vm-{number}",),
     )
-    yield nb.LogicalSwitchPortHealthCheck(f"hc-{number}", protocol="tcp", src_ip=f"10.{number}.0.8", port=80, address=f"10.{number}.0.2")
+    yield nb.LogicalSwitchPortHealthCheck(
+        f"hc-{number}", protocol="tcp", src_ip=f"10.{number}.0.8", port=80, address=f"10.{number}.0.2"
+    )
     yield nb.MirrorRule(f"mirror-rule-{number}", priority=1, match="ip4", action="mirror")
     yield nb.Mirror(
-        f"mirror-{number}", name=f"mirror-{number}", filter="both", type="lport", sink=f"afar-{number}",
+        f"mirror-{number}",
+        name=f"mirror-{number}",
+        filter="both",
+        type="lport",
+        sink=f"afar-{number}",
         mirror_rules=(f"mirror-rule-{number}",),
-    )  # fmt: skip
+    )
     yield nb.ChassisTemplateVar(f"var-{number}", chassis=f"hv{number}", variables={"vip": f"10.{number}.0.91"})
-    yield nb.QoS(f"qos-{number}", priority=100, direction="to-lport", match="ip4", action={"dscp": 10}, bandwidth={"rate": 1000})
+    yield nb.QoS(
+        f"qos-{number}", priority=100, direction="to-lport", match="ip4", action={"dscp": 10}, bandwidth={"rate": 1000}
+    )
     yield nb.HAChassis(f"member-{number}", chassis_name=f"hv{number}", priority=10)
     yield nb.HAChassisGroup(f"hag-{number}", name=f"hag-{number}", ha_chassis=(f"member-{number}",))
     yield nb.NetworkFunctionHealthCheck(f"nf-check-{number}", name=f"nf-check-{number}")
     ports = {"inport": f"nf-in-{number}", "outport": f"nf-out-{number}"}
-    yield nb.NetworkFunction(f"nf-{number}", name=f"nf-{number}", id=number + 1, health_check=f"nf-check-{number}", **ports)
+    yield nb.NetworkFunction(
+        f"nf-{number}", name=f"nf-{number}", id=number + 1, health_check=f"nf-check-{number}", **ports
+    )
     yield nb.NetworkFunction(f"spare-{number}", name=f"spare-{number}", id=number + 101, **ports)
     members = (f"nf-{number}", f"spare-{number}")
     columns = {"name": f"nfg-{number}", "id": number + 1, "mode": "inline", "network_function": members}
@@ -70,23 +104,39 @@ def machines_and_switch(number: int) -> Iterator[Table]:
     """A cell's switch and its ports."""
     lives = (f"00:00:00:00:{number:02x}:02 10.{number}.0.2",)
     yield nb.LogicalSwitchPort(
-        f"vm-{number}", name=f"vm-{number}", addresses=lives, port_security=lives, dhcpv4_options=f"dhcp-{number}",
-        mirror_rules=(f"mirror-{number}",), health_checks=(f"hc-{number}",),
-    )  # fmt: skip
+        f"vm-{number}",
+        name=f"vm-{number}",
+        addresses=lives,
+        port_security=lives,
+        dhcpv4_options=f"dhcp-{number}",
+        mirror_rules=(f"mirror-{number}",),
+        health_checks=(f"hc-{number}",),
+    )
     yield nb.LogicalSwitchPort(
-        f"afar-{number}", name=f"afar-{number}", type="external", addresses=(f"00:00:00:00:{number:02x}:03 10.{number}.0.3",),
+        f"afar-{number}",
+        name=f"afar-{number}",
+        type="external",
+        addresses=(f"00:00:00:00:{number:02x}:03 10.{number}.0.3",),
         ha_chassis_group=f"hag-{number}",
-    )  # fmt: skip
+    )
     for name in (f"nf-in-{number}", f"nf-out-{number}"):
         yield nb.LogicalSwitchPort(name, name=name, options={"is-nf": "true"})
     options = {"router-port": f"lrp-{number}"}
-    yield nb.LogicalSwitchPort(f"side-{number}", name=f"side-{number}", type="router", addresses=("router",), options=options)
+    yield nb.LogicalSwitchPort(
+        f"side-{number}", name=f"side-{number}", type="router", addresses=("router",), options=options
+    )
     ports = tuple(f"{kind}-{number}" for kind in ("afar", "nf-in", "nf-out", "side", "vm"))
     yield nb.LogicalSwitch(
-        f"ls-{number}", name=f"ls-{number}", ports=ports, acls=(f"acl-{number}",),
-        load_balancer_group=(f"lbg-{number}", "services"), forwarding_groups=(f"fg-{number}",), qos_rules=(f"qos-{number}",),
-        dns_records=(f"dns-{number}",), copp="copp",
-    )  # fmt: skip
+        f"ls-{number}",
+        name=f"ls-{number}",
+        ports=ports,
+        acls=(f"acl-{number}",),
+        load_balancer_group=(f"lbg-{number}", "services"),
+        forwarding_groups=(f"fg-{number}",),
+        qos_rules=(f"qos-{number}",),
+        dns_records=(f"dns-{number}",),
+        copp="copp",
+    )
 
 
 def share_of_router(number: int) -> Iterator[Table]:
@@ -94,39 +144,60 @@ def share_of_router(number: int) -> Iterator[Table]:
     for name, priority in ((f"gwc-{number}", 1), (f"second-gwc-{number}", 2)):
         yield nb.GatewayChassis(name, name=name, chassis_name=f"hv{number}", priority=priority)
     yield nb.LogicalRouterPort(
-        f"lrp-{number}", name=f"lrp-{number}", mac=f"00:00:00:01:{number:02x}:01", networks=(f"10.{number}.0.1/24",),
-        gateway_chassis=(f"gwc-{number}", f"second-gwc-{number}"), dhcp_relay=f"relay-{number}",
-    )  # fmt: skip
+        f"lrp-{number}",
+        name=f"lrp-{number}",
+        mac=f"00:00:00:01:{number:02x}:01",
+        networks=(f"10.{number}.0.1/24",),
+        gateway_chassis=(f"gwc-{number}", f"second-gwc-{number}"),
+        dhcp_relay=f"relay-{number}",
+    )
     yield nb.LogicalRouterStaticRoute(
         f"route-{number}", ip_prefix=f"10.{100 + number}.0.0/24", nexthop=f"10.{number}.0.2", route_table=f"t-{number}"
     )
     yield nb.DHCPRelay(f"relay-{number}", name=f"relay-{number}", servers=f"172.18.0.{number}")
     watched = {"nexthop": f"10.{number}.0.2", "bfd": f"bfd-{number}"}
     yield nb.LogicalRouterStaticRoute(f"watched-{number}", ip_prefix=f"10.{100 + number}.1.0/24", **watched)
-    yield nb.LogicalRouterPolicy(f"policy-{number}", priority=number, match=f"ip4.src == 10.{number}.0.9", action="drop")
+    yield nb.LogicalRouterPolicy(
+        f"policy-{number}", priority=number, match=f"ip4.src == 10.{number}.0.9", action="drop"
+    )
     hops = (f"10.{number}.0.2", f"10.{number}.0.3")
-    yield nb.LogicalRouterPolicy(f"ways-{number}", priority=number, match=f"ip4.src == 10.{number}.0.8", action="reroute", nexthops=hops)
+    yield nb.LogicalRouterPolicy(
+        f"ways-{number}", priority=number, match=f"ip4.src == 10.{number}.0.8", action="reroute", nexthops=hops
+    )
     for name, hop in zip((f"left-{number}", f"right-{number}"), hops):
         yield nb.LogicalRouterStaticRoute(name, ip_prefix=f"12.{number}.0.0/24", nexthop=hop)
     columns = {"external_ip": f"172.17.0.{number}", "logical_ip": f"10.{number}.0.2", "gateway_port": f"lrp-{number}"}
     yield nb.NAT(f"nat-{number}", type="dnat_and_snat", **columns)
     yield nb.BFD(f"bfd-{number}", logical_port=f"lrp-{number}", dst_ip=f"10.{number}.0.2")
-    yield nb.StaticMACBinding(f"smb-{number}", logical_port=f"lrp-{number}", ip=f"10.{number}.0.77", mac="00:00:00:00:00:77")
+    yield nb.StaticMACBinding(
+        f"smb-{number}", logical_port=f"lrp-{number}", ip=f"10.{number}.0.77", mac="00:00:00:00:00:77"
+    )
 
 
 def gateway(number: int) -> Iterator[Table]:
     """A cell's gateway router, attached to the shared `join` switch."""
     options = {"router-port": f"gw-end-{number}"}
-    yield nb.LogicalSwitchPort(f"gw-side-{number}", name=f"gw-side-{number}", type="router", addresses=("router",), options=options)
+    yield nb.LogicalSwitchPort(
+        f"gw-side-{number}", name=f"gw-side-{number}", type="router", addresses=("router",), options=options
+    )
     yield nb.LogicalRouterPort(
-        f"gw-end-{number}", name=f"gw-end-{number}", mac=f"00:00:00:03:{number:02x}:01", networks=(f"100.64.{number}.1/16",)
+        f"gw-end-{number}",
+        name=f"gw-end-{number}",
+        mac=f"00:00:00:03:{number:02x}:01",
+        networks=(f"100.64.{number}.1/16",),
     )
     yield nb.NAT(f"snat-{number}", type="snat", external_ip=f"172.18.{number}.1", logical_ip=f"10.{number}.0.0/24")
     yield nb.LogicalRouterStaticRoute(f"default-{number}", ip_prefix="0.0.0.0/0", nexthop="100.64.255.1")
     yield nb.LogicalRouter(
-        f"gw-{number}", name=f"gw-{number}", ports=(f"gw-end-{number}",), nat=(f"snat-{number}",), static_routes=(f"default-{number}",),
-        options={"chassis": f"hv{number}"}, load_balancer_group=("services",), copp=f"copp-{number}",
-    )  # fmt: skip
+        f"gw-{number}",
+        name=f"gw-{number}",
+        ports=(f"gw-end-{number}",),
+        nat=(f"snat-{number}",),
+        static_routes=(f"default-{number}",),
+        options={"chassis": f"hv{number}"},
+        load_balancer_group=("services",),
+        copp=f"copp-{number}",
+    )
     yield nb.Copp(f"copp-{number}", name=f"copp-{number}", meters={"arp": f"meter-{number}"})
 
 
@@ -137,9 +208,13 @@ def fabric(number: int) -> Iterator[Table]:
     yield nb.LogicalRouter(f"edge-{number}", name=f"edge-{number}", ports=(f"edge-end-{number}",), options=options)
     yield nb.NAT(f"inner-nat-{number}", type="snat", external_ip=f"172.19.{number}.1", logical_ip=f"10.{number}.0.0/24")
     yield nb.LogicalRouter(
-        f"inner-{number}", name=f"inner-{number}", ports=(f"inner-end-{number}",), nat=(f"inner-nat-{number}",),
-        options={"chassis": f"hv{number}"}, load_balancer=(f"lb-{number}",),
-    )  # fmt: skip
+        f"inner-{number}",
+        name=f"inner-{number}",
+        ports=(f"inner-end-{number}",),
+        nat=(f"inner-nat-{number}",),
+        options={"chassis": f"hv{number}"},
+        load_balancer=(f"lb-{number}",),
+    )
     for last, name in enumerate(("edge", "inner"), start=1):
         end = f"{name}-end-{number}"
         side = f"{name}-side-{number}"
@@ -157,9 +232,19 @@ def shared(numbers: range) -> Iterator[Table]:
     yield nb.Copp("copp", name="copp", meters={"arp": "meter-0"})
     yield nb.SamplingApp("app", type="acl-new", id=7)
     yield nb.LoadBalancerGroup("services", name="services", load_balancer=_all("service", numbers))
-    yield nb.ACL("acl", priority=1002, direction="to-lport", match="outport == @everybody && tcp.dst == 22", action="allow-related")
-    yield nb.ACL("acl-too", priority=1003, direction="to-lport", match="outport == @everybody && icmp4", action="allow-related")
-    yield nb.ACL("acl-back", priority=1003, direction="from-lport", match="inport == @everybody && icmp4", action="allow-related")
+    yield nb.ACL(
+        "acl",
+        priority=1002,
+        direction="to-lport",
+        match="outport == @everybody && tcp.dst == 22",
+        action="allow-related",
+    )
+    yield nb.ACL(
+        "acl-too", priority=1003, direction="to-lport", match="outport == @everybody && icmp4", action="allow-related"
+    )
+    yield nb.ACL(
+        "acl-back", priority=1003, direction="from-lport", match="inport == @everybody && icmp4", action="allow-related"
+    )
     yield nb.PortGroup("everybody", name="everybody", ports=_all("vm", numbers), acls=("acl", "acl-back", "acl-too"))
     yield nb.LogicalSwitch("join", name="join", ports=tuple(sorted(("join-side", *_all("gw-side", numbers)))))
     options = {"router-port": "join-end", "nat-addresses": "router"}
@@ -168,10 +253,14 @@ def shared(numbers: range) -> Iterator[Table]:
     symmetric = {"ecmp_symmetric_reply": "true"}
     yield nb.LogicalRouterStaticRoute("symmetric", ip_prefix="11.0.0.0/8", nexthop="10.0.0.2", options=symmetric)
     yield nb.LogicalRouter(
-        "lr", name="lr", ports=tuple(sorted(("join-end", *_all("lrp", numbers)))), policies=_all("policy ways", numbers),
-        static_routes=tuple(sorted(("symmetric", *_all("left right route watched", numbers)))), nat=_all("nat", numbers),
+        "lr",
+        name="lr",
+        ports=tuple(sorted(("join-end", *_all("lrp", numbers)))),
+        policies=_all("policy ways", numbers),
+        static_routes=tuple(sorted(("symmetric", *_all("left right route watched", numbers)))),
+        nat=_all("nat", numbers),
         load_balancer=_all("lb", numbers),
-    )  # fmt: skip
+    )
 
 
 def network(cells: int) -> Pair:
@@ -179,7 +268,9 @@ def network(cells: int) -> Pair:
     pair = Pair()
     numbers = range(cells)
     pair.load([*shared(numbers), *(row for number in numbers for row in cell(number))])
-    pair.hear(*(Insert(type(row), values_of(row), uuid=row.uuid) for number in numbers for row in chassis(number)), now=1.0)
+    pair.hear(
+        *(Insert(type(row), values_of(row), uuid=row.uuid) for number in numbers for row in chassis(number)), now=1.0
+    )
     pair.hear(*(operation for number in numbers for operation in learned(pair, number)), now=1.0)
     return pair
 
@@ -188,12 +279,16 @@ def chassis(number: int) -> Iterator[Table]:
     """The southbound rows that register a cell's chassis."""
     features = dict.fromkeys(FEATURES.values(), "true")
     yield sb.Encap(f"encap-{number}", type="geneve", ip=f"192.168.0.{number}", chassis_name=f"hv{number}")
-    yield sb.Chassis(f"hv{number}", name=f"hv{number}", hostname=f"hv{number}", encaps=(f"encap-{number}",), other_config=features)
+    yield sb.Chassis(
+        f"hv{number}", name=f"hv{number}", hostname=f"hv{number}", encaps=(f"encap-{number}",), other_config=features
+    )
     yield sb.ChassisPrivate(f"private-{number}", name=f"hv{number}", chassis=f"hv{number}")
 
 
 def learned(pair: Pair, number: int) -> Iterator[Operation]:
-    """The operations of a cell's ovn-controller: it binds the VM, and learns a MAC binding, an FDB entry and a multicast group."""
+    """The operations of a cell's ovn-controller: it binds the VM, and learns a MAC binding, an FDB entry and a
+    multicast group.
+    """
     datapaths = {str(row.nb_uuid): row for row in pair.southbound(sb.DatapathBinding)}
     bound = {"chassis": f"hv{number}", "up": True}
     binding = binding_of(pair, f"vm-{number}")
@@ -203,7 +298,13 @@ def learned(pair: Pair, number: int) -> Iterator[Operation]:
     yield Insert(sb.MACBinding, {**columns, "datapath": router.uuid}, uuid=f"neighbor-{number}")
     columns = {"mac": "00:00:00:00:00:41", "dp_key": switch.tunnel_key, "port_key": binding.tunnel_key}
     yield Insert(sb.FDB, columns, uuid=f"fdb-{number}")
-    columns = {"address": "225.0.0.1", "datapath": switch.uuid, "chassis": f"hv{number}", "ports": (binding.uuid,), "protocol": "IGMPv2"}
+    columns = {
+        "address": "225.0.0.1",
+        "datapath": switch.uuid,
+        "chassis": f"hv{number}",
+        "ports": (binding.uuid,),
+        "protocol": "IGMPv2",
+    }
     yield Insert(sb.IGMPGroup, columns, uuid=f"heard-{number}")
 
 

@@ -1,10 +1,14 @@
-"""Runs the same northbound history through upstream's ovn-northd and pyovn's, and compares all southbound rows and write-backs.
+"""Runs the same northbound history through upstream's ovn-northd and pyovn's, and compares all southbound rows and
+write-backs.
 
-A history is the northbound contents, plus the southbound data written by chassis, after each command. It is made by running upstream.
-Recordings keep fingerprints of upstream's rows, so that the comparison also runs where upstream is not installed.
+A history is the northbound contents, plus the southbound data written by chassis, after each command. It is made by
+running upstream. Recordings keep fingerprints of upstream's rows, so that the comparison also runs where upstream is
+not installed.
 
-    PYOVN_REFERENCE=/opt/reference python -m tests.northd.differential 'ovn-nbctl ls-add sw0' …    # print the differences
-    PYOVN_REFERENCE=/opt/reference python -m tests.northd.differential --record [NETWORK…]         # record upstream's results
+    PYOVN_REFERENCE=/opt/reference python -m tests.northd.differential 'ovn-nbctl ls-add sw0' …
+        # print the differences
+    PYOVN_REFERENCE=/opt/reference python -m tests.northd.differential --record [NETWORK…]
+        # record upstream's results
 """
 
 from __future__ import annotations
@@ -66,7 +70,9 @@ class Step:
 
 @dataclass(frozen=True, slots=True)
 class History:
-    """The database contents after each command on a test network, and the normalized rows of upstream's databases at the end."""
+    """The database contents after each command on a test network, and the normalized rows of upstream's databases at
+    the end.
+    """
 
     steps: tuple[Step, ...]
     rows: tuple[str, ...]
@@ -106,14 +112,24 @@ def _history(commands: Sequence[Command], done: list[Step]) -> History:
 def foreign(dump: Dump) -> Dump:
     """The parts of a southbound dump that chassis wrote, rather than ovn-northd."""
     names = {uuid: row["logical_port"] for uuid, row in dump["Port_Binding"].items()}
-    bindings = {names[uuid]: {name: row[name] for name in FOREIGN_COLUMNS} | _notes(row) for uuid, row in dump["Port_Binding"].items()}
-    datapaths = {uuid: dict(row["external_ids"][1]).get("logical-router", "") for uuid, row in dump["Datapath_Binding"].items()}
+    bindings = {
+        names[uuid]: {name: row[name] for name in FOREIGN_COLUMNS} | _notes(row)
+        for uuid, row in dump["Port_Binding"].items()
+    }
+    datapaths = {
+        uuid: dict(row["external_ids"][1]).get("logical-router", "") for uuid, row in dump["Datapath_Binding"].items()
+    }
     learned = {uuid: {**row, "datapath": datapaths[row["datapath"][1]]} for uuid, row in dump["MAC_Binding"].items()}
     sessions = {f"{row['logical_port']} {row['dst_ip']}": {"status": row["status"]} for row in dump["BFD"].values()}
     return {
-        **{table: dump[table] for table in FOREIGN}, "MAC_Binding": learned, "Port_Binding": bindings, "BFD": sessions,
-        "IGMP_Group": _heard_groups(dump, names), "Service_Monitor": _found(dump), "Learned_Route": _learned_routes(dump, names),
-    }  # fmt: skip
+        **{table: dump[table] for table in FOREIGN},
+        "MAC_Binding": learned,
+        "Port_Binding": bindings,
+        "BFD": sessions,
+        "IGMP_Group": _heard_groups(dump, names),
+        "Service_Monitor": _found(dump),
+        "Learned_Route": _learned_routes(dump, names),
+    }
 
 
 def _found(dump: Dump) -> dict[str, dict[str, Any]]:
@@ -154,7 +170,9 @@ def outcome(northbound: Dump, southbound: Dump) -> Iterator[str]:
     yield from in_common(normal(southbound))
     for table, columns in WRITE_BACKS.items():
         told = ("name", "dst_ip", "address", *columns)
-        rows = {uuid: {name: row[name] for name in told if name in row} for uuid, row in northbound.get(table, {}).items()}
+        rows = {
+            uuid: {name: row[name] for name in told if name in row} for uuid, row in northbound.get(table, {}).items()
+        }
         yield from in_common(normal({table: rows}))
 
 
@@ -184,11 +202,22 @@ class Ours:
         for row in self.sb.tables["Port_Binding"].rows.values():
             said = step.southbound["Port_Binding"].get(row.logical_port, {})  # type: ignore[attr-defined]
             full = {**row_to_json(row), **said}
-            full["options"] = ["map", [[name, value] for name, value in (dict(full["options"][1]) | dict(full.pop("notes", []))).items()]]
+            full["options"] = [
+                "map",
+                [[name, value] for name, value in (dict(full["options"][1]) | dict(full.pop("notes", []))).items()],
+            ]
             bindings.append(row_from_json(SB_TABLES["Port_Binding"], row.uuid, full))
         sessions = self._sessions(step.southbound.get("BFD", {}))
         monitors = self._monitors(step.southbound.get("Service_Monitor", {}))
-        put(self.sb, {"Port_Binding": bindings, "BFD": sessions, "IGMP_Group": self._heard_groups(step), "Service_Monitor": monitors})
+        put(
+            self.sb,
+            {
+                "Port_Binding": bindings,
+                "BFD": sessions,
+                "IGMP_Group": self._heard_groups(step),
+                "Service_Monitor": monitors,
+            },
+        )
         put(self.sb, {"Learned_Route": self._learned_routes(step.southbound.get("Learned_Route", {}))})
         self.northd.tick(0.0)
         self.past.note()
@@ -196,7 +225,11 @@ class Ours:
     def _learned(self, said: dict[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
         """The recorded MAC_Binding rows, rewritten to refer to this database's datapaths."""
         ours = {row.nb_uuid: uuid for uuid, row in self.sb.tables["Datapath_Binding"].rows.items()}  # type: ignore[attr-defined]
-        return {uuid: {**row, "datapath": ["uuid", ours[row["datapath"]]]} for uuid, row in said.items() if row["datapath"] in ours}
+        return {
+            uuid: {**row, "datapath": ["uuid", ours[row["datapath"]]]}
+            for uuid, row in said.items()
+            if row["datapath"] in ours
+        }
 
     def _learned_routes(self, said: dict[str, dict[str, Any]]) -> list[Table]:
         """The recorded Learned_Route rows, rewritten to refer to this database's datapaths and ports."""
@@ -212,8 +245,8 @@ class Ours:
         return rows
 
     def _sessions(self, said: dict[str, dict[str, Any]]) -> list[Table]:
-        """This database's BFD rows, with the recorded status copied in if a chassis would have set it: a change to up or init, or from
-        these to down.
+        """This database's BFD rows, with the recorded status copied in if a chassis would have set it: a change to up
+        or init, or from these to down.
         """
         sessions = []
         for row in self.sb.tables["BFD"].rows.values():
@@ -227,7 +260,10 @@ class Ours:
     def _monitors(self, said: dict[str, dict[str, Any]]) -> list[Table]:
         """This database's Service_Monitor rows, with the recorded status."""
         own = [(row.uuid, row_to_json(row)) for row in self.sb.tables["Service_Monitor"].rows.values()]
-        return [row_from_json(SB_TABLES["Service_Monitor"], uuid, {**row, **said.get(_probed(row), {})}) for uuid, row in own]
+        return [
+            row_from_json(SB_TABLES["Service_Monitor"], uuid, {**row, **said.get(_probed(row), {})})
+            for uuid, row in own
+        ]
 
     def _heard_groups(self, step: Step) -> list[Table]:
         datapaths = {row.nb_uuid: row.uuid for row in self.sb.tables["Datapath_Binding"].rows.values()}  # type: ignore[attr-defined]
@@ -248,7 +284,9 @@ class Ours:
             kept = {name: getattr(ours, name) if ours else None for name in WRITE_BACKS.get(table, ())}
             if table == "NB_Global":
                 kept = {name: value if ours else 0 for name, value in kept.items()}
-                kept["options"] = {name: value for name, value in columns["options"][1] if name in CHOSEN_AT_RANDOM or name not in MADE}
+                kept["options"] = {
+                    name: value for name, value in columns["options"][1] if name in CHOSEN_AT_RANDOM or name not in MADE
+                }
             if table == "Logical_Router_Port" and ours is None:
                 kept = {"status": {}, "ipv6_prefix": ()}
             made.append(replace(row, **kept) if kept else row)
@@ -311,7 +349,10 @@ def differences(theirs: Iterable[str], ours: Iterable[str]) -> list[str]:
     """The rows that only one side has, marked `-` for upstream and `+` for pyovn."""
     missing = Counter(theirs) - Counter(ours)
     extra = Counter(ours) - Counter(theirs)
-    return sorted([f"- {line}" for line in missing.elements()] + [f"+ {line}" for line in extra.elements()], key=lambda line: line[2:])
+    return sorted(
+        [f"- {line}" for line in missing.elements()] + [f"+ {line}" for line in extra.elements()],
+        key=lambda line: line[2:],
+    )
 
 
 def fingerprints(rows: Iterable[str]) -> list[str]:
@@ -372,7 +413,10 @@ def _applied(before: Dump, changes: dict[str, dict[str, Any]]) -> Dump:
 
 
 def main(arguments: list[str]) -> int:
-    """Print the differences for the given commands, and return 1 if there are any. With `--record`, record the named networks instead."""
+    """Print the differences for the given commands, and return 1 if there are any.
+
+    With `--record`, record the named networks instead.
+    """
     if arguments[:1] == ["--record"]:
         for name in arguments[1:] or NETWORKS:
             record(name, reference_history(commands(name)))

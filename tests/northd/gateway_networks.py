@@ -77,7 +77,7 @@ ovn-nbctl lr-nat-add gw1 dnat_and_snat 172.20.100.1 10.0.0.4
 ovn-nbctl --stateless lr-nat-add gw1 dnat_and_snat 172.20.100.5 10.0.0.5
 ovn-nbctl --match='tcp' lr-nat-add gw1 dnat_and_snat 192.168.208.205 10.0.5.7
 ovn-nbctl set nat $(ovn-nbctl --bare --columns=_uuid find nat external_ip=192.168.208.205) priority=40 options:stateless=true
-"""
+"""  # noqa: E501
 
 PORT_KINDS = """
 ovn-nbctl lsp-set-options public-lr0 router-port=lr0-public nat-addresses=router
@@ -123,7 +123,7 @@ ovn-nbctl lrp-add lr0 lr0-sw9 00:00:20:20:12:19 172.199.0.200/24
 ovn-nbctl lrp-set-gateway-chassis lr0-sw9 hv9
 ovn-nbctl ls-add sw9 -- lsp-add sw9 sw9-lr0 -- lsp-set-type sw9-lr0 router -- lsp-set-addresses sw9-lr0 router \
 -- lsp-set-options sw9-lr0 router-port=lr0-sw9
-"""
+"""  # noqa: E501
 
 BRIDGED = """
 ovn-nbctl set logical_router lr0 options:dnat_force_snat_ip="172.168.0.200" options:lb_force_snat_ip="router_ip"
@@ -218,7 +218,7 @@ ovn-nbctl lrp-add tr tr-far 00:00:00:00:30:03 192.168.100.3/31 fd01::3/64 -- set
 ovn-nbctl lrp-add tr tr-near 00:00:00:00:30:04 192.168.100.4/31 -- set logical_router_port tr-near options:requested-chassis=near
 ovn-nbctl lr-add gw -- set logical_router gw options:chassis=near
 ovn-nbctl lrp-add gw gw-far 00:00:00:00:30:05 192.168.101.4/31 -- set logical_router_port gw-far options:requested-chassis=far
-"""
+"""  # noqa: E501
 
 LENT = """
 ovn-nbctl remove logical_switch_port outside-gw1 options nat-addresses
@@ -231,7 +231,7 @@ ovn-nbctl add logical_router gw1 load_balancer_group \
 $(ovn-nbctl --bare --columns=_uuid find load_balancer_group name=lbg)
 ovn-nbctl ls-add apart -- lsp-add apart vm9
 ovn-nbctl set nb_global . options:install_ls_lb_from_router=true
-"""
+"""  # noqa: E501
 
 ROUTED_ADDRESSES = """
 ovn-nbctl lr-add r -- ls-add uplink -- lsp-add-localnet-port uplink wire physnet1
@@ -240,7 +240,7 @@ ovn-nbctl lrp-set-gateway-chassis out hv1
 ovn-nbctl lsp-set-options side router-port=out 'arp_proxy=10.0.0.0/24 fd00::/64'
 ovn-nbctl --stateless lr-nat-add r dnat_and_snat 10.0.0.2 10.0.0.2 -- --stateless lr-nat-add r dnat_and_snat fd00::2 fd00::2
 ovn-nbctl lb-add dns 192.0.2.30:53 10.0.0.3:53 udp -- lb-add dns '[2001:db8::30]:53' '[fd00::3]:53' udp -- lr-lb-add r dns
-"""
+"""  # noqa: E501
 
 GATEWAY_NETWORKS: dict[str, str] = {
     "nat at a gateway router": AT_A_GATEWAY_ROUTER + KINDS,

@@ -1,4 +1,6 @@
-"""The accepted differences from upstream's ovn-northd: results that depend on hash order or on history, and upstream's bugs."""
+"""The accepted differences from upstream's ovn-northd: results that depend on hash order or on history, and upstream's
+bugs.
+"""
 
 from __future__ import annotations
 
@@ -42,8 +44,9 @@ T = TypeVar("T")
 
 @dataclass(slots=True)
 class Past:
-    """Facts collected from pyovn's query engine over all steps of a test network. The functions in `EXCUSES` use them to decide whether a
-    difference is accepted.
+    """Facts collected from pyovn's query engine over all steps of a test network.
+
+    The functions in `EXCUSES` use them to decide whether a difference is accepted.
     """
 
     db: Engine
@@ -76,8 +79,8 @@ class Past:
 
 
 def inexcusable(lines: Iterable[str], past: Past, excuses: Excuses | None = None) -> list[str]:
-    """The differences in `lines` (`-` upstream, `+` pyovn) that remain after removing each pair of rows that differ only in an accepted
-    way.
+    """The differences in `lines` (`-` upstream, `+` pyovn) that remain after removing each pair of rows that differ
+    only in an accepted way.
     """
     excuses = EXCUSES if excuses is None else excuses
     theirs: list[str] = []
@@ -92,7 +95,10 @@ def inexcusable(lines: Iterable[str], past: Past, excuses: Excuses | None = None
 
 
 def is_refusal_with_group(row: str, past: Past) -> bool:
-    """Whether a flow comes from a `drop` or `reject` ACL with a network function group. Upstream ignores such ACLs, so packets pass."""
+    """Whether a flow comes from a `drop` or `reject` ACL with a network function group.
+
+    Upstream ignores such ACLs, so packets pass.
+    """
     table, text = row.split(" ", 1)
     if table != "Logical_Flow" or "_acl_" not in text:
         return False
@@ -101,12 +107,20 @@ def is_refusal_with_group(row: str, past: Past) -> bool:
 
 
 def has_leftover_match(line: str, past: Past) -> bool:
-    """Whether an upstream flow has a known bug: for stateless NAT with allowed or exempted IPs, its match starts with leftover text."""
+    """Whether an upstream flow has a known bug: for stateless NAT with allowed or exempted IPs, its match starts with
+    leftover text.
+    """
     table, text = line[2:].split(" ", 1)
     row = json.loads(text)
-    if table != "Logical_Flow" or row["priority"] not in (70, 75) or ["stage-name", "lr_in_gw_redirect"] not in row["external_ids"]:
+    if (
+        table != "Logical_Flow"
+        or row["priority"] not in (70, 75)
+        or ["stage-name", "lr_in_gw_redirect"] not in row["external_ids"]
+    ):
         return False
-    return any(flag(nat.options, "stateless") and (nat.allowed_ext_ips or nat.exempted_ext_ips) for nat in past.rows(NAT))
+    return any(
+        flag(nat.options, "stateless") and (nat.allowed_ext_ips or nat.exempted_ext_ips) for nat in past.rows(NAT)
+    )
 
 
 def _is_excused(theirs: str, ours: str, past: Past, excuses: Excuses) -> bool:
@@ -117,7 +131,9 @@ def _is_excused(theirs: str, ours: str, past: Past, excuses: Excuses) -> bool:
     their_row = json.loads(text)
     our_row = json.loads(other_text)
     differing = {name for name in their_row if their_row[name] != our_row[name]}
-    return bool(differing) and any(differing <= columns and excuse(their_row, our_row, past) for columns, excuse in excuses[table])
+    return bool(differing) and any(
+        differing <= columns and excuse(their_row, our_row, past) for columns, excuse in excuses[table]
+    )
 
 
 def _hint(row: Row) -> str:
@@ -125,13 +141,19 @@ def _hint(row: Row) -> str:
 
 
 def chosen_hint(theirs: Row, ours: Row, past: Past) -> bool:
-    """Accept a different `stage-hint` if both hinted northbound rows produce the flow. Upstream names whichever row it processed first."""
+    """Accept a different `stage-hint` if both hinted northbound rows produce the flow.
+
+    Upstream names whichever row it processed first.
+    """
     words = dict(ours["external_ids"])["stage-name"], ours["priority"], ours["match"], ours["actions"]
     return {_hint(theirs), _hint(ours)} <= past.claims.get(words, set())
 
 
 def chosen_way(theirs: Row, ours: Row, past: Past) -> bool:
-    """Accept a different output port if several ports have the next hop in their networks. Upstream picks one by hash order."""
+    """Accept a different output port if several ports have the next hop in their networks.
+
+    Upstream picks one by hash order.
+    """
     (their_hop, their_port), (hop, port) = map(_way, (theirs["actions"], ours["actions"]))
     asked = (row for row in past.rows(LogicalRouterStaticRoute) if row.uuid.startswith(_hint(ours) or "-"))
     if their_hop != hop or not hop or any(row.output_port for row in asked):
@@ -148,24 +170,35 @@ def _way(actions: str) -> tuple[str, str]:
 
 
 def before_chains(theirs: Row, ours: Row, past: Past) -> bool:
-    """Accept that upstream lacks the chain match for a policy without a chain. Upstream adds that match only after it has processed a
-    router with a chain.
+    """Accept that upstream lacks the chain match for a policy without a chain.
+
+    Upstream adds that match only after it has processed a router with a chain.
     """
-    return ours["match"] == f"reg9[16..31] == 0 && ({theirs['match']})" and any(row.chain for row in past.rows(LogicalRouterPolicy))
+    return ours["match"] == f"reg9[16..31] == 0 && ({theirs['match']})" and any(
+        row.chain for row in past.rows(LogicalRouterPolicy)
+    )
 
 
 def lasting_source(theirs: Row, ours: Row, past: Past) -> bool:
-    """Accept stale source addresses of IGMP queries in upstream's row. Upstream does not clear them when the options are removed."""
+    """Accept stale source addresses of IGMP queries in upstream's row.
+
+    Upstream does not clear them when the options are removed.
+    """
     return all(ours[name] in ("", theirs[name]) for name in SOURCES)
 
 
 def used_key(theirs: Row, ours: Row, past: Past) -> bool:
-    """Accept a different port key on a datapath that has lost a port. Upstream reuses the freed key only after a full recompute."""
+    """Accept a different port key on a datapath that has lost a port.
+
+    Upstream reuses the freed key only after a full recompute.
+    """
     return ours["datapath"] in past.losers
 
 
 def common_flow(row: Row) -> Row | None:
-    """Undo pyovn's deliberate differences (see pyovn-differences(7)) in a flow; None if only one implementation has the flow."""
+    """Undo pyovn's deliberate differences (see pyovn-differences(7)) in a flow; None if only one implementation has the
+    flow.
+    """
     stage = dict(row["external_ids"]).get("stage-name")
     if (stage, row["priority"]) in OUR_FLOWS:
         return None
@@ -173,8 +206,8 @@ def common_flow(row: Row) -> Row | None:
         # Upstream answers a VM's probe for its own address if a NAT rule maps that address to itself.
         return None
     if stage == "lr_in_unsnat" and row["match"].endswith(("tcp", "udp", "sctp")):
-        # Ignore upstream's unSNAT flow for a VIP without an L4 port. pyovn omits it, because it mistakes replies to the SNAT address for
-        # new requests.
+        # Ignore upstream's unSNAT flow for a VIP without an L4 port. pyovn omits it, because it mistakes replies to the
+        # SNAT address for new requests.
         return None
     # Reduce the match to source 0.0.0.0, because upstream does not relay the DHCP requests of a client that rebinds.
     return {**row, "match": re.sub(r"ip4\.src == \{0\.0\.0\.0, \S+\}", "ip4.src == 0.0.0.0", row["match"])}
@@ -194,9 +227,14 @@ OUR_FLOWS = {
 }
 """The flows that only pyovn generates, by (stage, priority), with the reason."""
 
-_PLACES = (f'"{stage}".*"priority": {priority},' for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120), ("lr_in_ip_input", 91)))
+_PLACES = (
+    f'"{stage}".*"priority": {priority},'
+    for stage, priority in (*OUR_FLOWS, ("lr_in_unsnat", 120), ("lr_in_ip_input", 91))
+)
 DELIBERATE = re.compile(f"Logical_Flow .*(DHCP_RELAY_REQ|{'|'.join(_PLACES)})")
-"""A regular expression for the flows that `common_flow` may change, and for the flows that may then be equal to them."""
+"""A regular expression for the flows that `common_flow` may change, and for the flows that may then be
+equal to them.
+"""
 
 
 AS_UPSTREAM: dict[str, Callable[..., Any]] = {
@@ -210,8 +248,8 @@ AS_UPSTREAM: dict[str, Callable[..., Any]] = {
     # It does not announce IPv6 addresses of NAT rules.
     "southbound.nat_addresses.belongs": lambda db, rule, port: not rule.external.is_ipv6 and belongs(db, rule, port),
 }
-"""The functions of `pyovn.northd` that correct a fault of upstream, each with a replacement that has the fault. The rows alone do not
-suffice to undo these corrections. Each has its own tests.
+"""The functions of `pyovn.northd` that correct a fault of upstream, each with a replacement that has the fault. The
+rows alone do not suffice to undo these corrections. Each has its own tests.
 """
 
 
@@ -251,7 +289,11 @@ def in_common(lines: Iterable[str]) -> Iterator[str]:
         several = f"group:{','.join(sorted(places))}" if len(places) > 1 else []
         flow = {**json.loads(text), "logical_datapath": [] if several else min(places), "logical_dp_group": several}
         others.append(f"Logical_Flow {json.dumps(flow, sort_keys=True)}")
-    unused = [group.removeprefix("group:").split(",") for group in vacated if not any(json.dumps(group) in line for line in others)]
+    unused = [
+        group.removeprefix("group:").split(",")
+        for group in vacated
+        if not any(json.dumps(group) in line for line in others)
+    ]
     left_out = {f"Logical_DP_Group {json.dumps({'datapaths': datapaths})}" for datapaths in unused}
     yield from (line for line in others if line not in left_out)
 
@@ -267,7 +309,9 @@ EXCUSES: Excuses = {
     "IP_Multicast": ((SOURCES, lasting_source),),
     "Port_Binding": ((frozenset(("tunnel_key",)), used_key),),
 }
-"""By table: the columns in which two rows may differ, each with the function that decides whether the difference is accepted."""
+"""By table: the columns in which two rows may differ, each with the function that decides whether the difference is
+accepted.
+"""
 
 ON_TAKING_OVER: Excuses = {
     table: tuple((columns, excuse) for columns, excuse in excuses if excuse not in (chosen_hint, used_key))

@@ -1,6 +1,7 @@
 """Test networks, as shell commands, for comparing pyovn's ovn-northd with upstream's.
 
-ovn-northd runs after each single command, because upstream assigns keys in an arbitrary order when several rows are new at once.
+ovn-northd runs after each single command, because upstream assigns keys in an arbitrary order when several rows are new
+at once.
 """
 
 from __future__ import annotations
@@ -177,7 +178,7 @@ ovn-nbctl lsp-set-type afar external
 ovn-nbctl lsp-set-addresses afar "00:00:00:00:02:03 10.0.0.33"
 ovn-nbctl lsp-set-dhcpv4-options afar $(ovn-nbctl --bare --columns=_uuid find dhcp_options cidr="10.0.0.0/24")
 ovn-nbctl lsp-add-localnet-port sw wire physnet1
-"""
+"""  # noqa: E501
 
 COMINGS_AND_GOINGS = """
 ovn-sbctl chassis-add hv1 geneve 10.0.0.1 -- chassis-add hv2 geneve 10.0.0.2
@@ -203,7 +204,7 @@ ovn-nbctl lsp-add sw1 sw1-gw
 ovn-nbctl lsp-set-type sw1-gw router
 ovn-nbctl lsp-set-addresses sw1-gw router
 ovn-nbctl lsp-set-options sw1-gw router-port=gw-sw1 nat-addresses=router
-"""
+"""  # noqa: E501
 
 GROUPS = """
 ovn-nbctl ls-add sw0
@@ -232,7 +233,7 @@ ovn-nbctl ha-chassis-group-add-chassis g1 hv1 10
 ovn-nbctl set logical_switch_port afar ha_chassis_group=$(ovn-nbctl --bare --columns=_uuid find ha_chassis_group name=g1)
 ovn-nbctl ha-chassis-group-add-chassis g1 hv2 20
 ovn-nbctl ha-chassis-group-remove-chassis g1 hv1
-"""
+"""  # noqa: E501
 
 ODD_PORTS = """
 ovn-nbctl ls-add sw
@@ -287,7 +288,7 @@ ovn-nbctl lsp-set-addresses r router
 ovn-nbctl lrp-add lr2 lrx 00:00:00:00:ff:09 10.9.0.1/24 10.10.0.1/24
 ovn-nbctl set logical_router_port lrx enabled=false
 ovn-nbctl lsp-add sw1 vm
-"""
+"""  # noqa: E501
 
 ACLS = """
 ovn-nbctl ls-add sw
@@ -358,7 +359,7 @@ ovn-nbctl set acl $(ovn-nbctl --bare --columns _uuid find acl priority=1005) \
 sample_est=$(ovn-nbctl --bare --columns _uuid find sample metadata=55)
 ovn-nbctl create sampling_app type=acl-new id=42
 ovn-nbctl create sampling_app type=acl-est id=43
-"""
+"""  # noqa: E501
 
 BALANCED_SWITCH = """
 ovn-nbctl ls-add sw
@@ -462,7 +463,7 @@ ovn-nbctl lsp-add-router-port sw sw-lr lr-sw
 ovn-nbctl lr-lb-add lr lb1
 ovn-sbctl chassis-add hv1 geneve 10.0.0.1
 ovn-sbctl lsp-bind p1 hv1
-"""
+"""  # noqa: E501
 
 BALANCERS = """
 ovn-nbctl create load_balancer name=north vips:192.168.209.55="172.18.100.10,172.18.200.10"

@@ -1,11 +1,20 @@
-"""Generates random southbound commands that imitate chassis: registering, binding ports, and reporting learned state."""
+"""Generates random southbound commands that imitate chassis: registering, binding ports, and reporting
+learned state.
+"""
 
 from __future__ import annotations
 
 from collections.abc import Callable, Iterator
 from random import Random
 
-FEATURES = ("ct-no-masked-label", "mac-binding-timestamp", "ovn-ct-lb-related", "fdb-timestamp", "ct-commit-nat-v2", "ls-dpg-column")
+FEATURES = (
+    "ct-no-masked-label",
+    "mac-binding-timestamp",
+    "ovn-ct-lb-related",
+    "fdb-timestamp",
+    "ct-commit-nat-v2",
+    "ls-dpg-column",
+)
 """Some of the features that a chassis can announce in `other_config`."""
 
 
@@ -53,12 +62,21 @@ class Chassis:
     def learn_route(self) -> str:
         """Add a learned route to a router port."""
         binding = f"find Port_Binding logical_port=rp{self.number(8)}"
-        where = f"datapath=$(ovn-sbctl --bare --columns datapath {binding}) logical_port=$(ovn-sbctl --bare --columns _uuid {binding})"
-        return f"ovn-sbctl create Learned_Route {where} ip_prefix=172.21.{self.number(3)}.0/24 nexthop=10.0.0.{self.number(9)}"
+        where = (
+            f"datapath=$(ovn-sbctl --bare --columns datapath {binding}) logical_port=$(ovn-sbctl --bare --columns "
+            f"_uuid {binding})"
+        )
+        return (
+            f"ovn-sbctl create Learned_Route {where} ip_prefix=172.21.{self.number(3)}.0/24 "
+            f"nexthop=10.0.0.{self.number(9)}"
+        )
 
     def can(self) -> str:
         """Turn a chassis feature on or off."""
-        return f"ovn-sbctl set Chassis {self.name()} other_config:{self.random.choice(FEATURES)}={self.random.choice(('true', 'false'))}"
+        return (
+            f"ovn-sbctl set Chassis {self.name()} "
+            f"other_config:{self.random.choice(FEATURES)}={self.random.choice(('true', 'false'))}"
+        )
 
     def hear_group(self) -> str:
         """Report that a port has joined a multicast group."""
@@ -67,13 +85,13 @@ class Chassis:
         binding = f"find Port_Binding logical_port={port}"
         chassis = f"$(ovn-sbctl --bare --columns _uuid find Chassis name={name})"
         columns = (
-            f"address=239.0.0.{self.number(3)} datapath=$(ovn-sbctl --bare --columns datapath {binding}) chassis={chassis}"
-            f" chassis_name={name} ports=$(ovn-sbctl --bare --columns _uuid {binding})"
+            f"address=239.0.0.{self.number(3)} datapath=$(ovn-sbctl --bare --columns datapath {binding}) "
+            f"chassis={chassis} chassis_name={name} ports=$(ovn-sbctl --bare --columns _uuid {binding})"
         )
         return f"ovn-sbctl create IGMP_Group {columns}"
 
 
 SAYINGS: tuple[Callable[[Chassis], str], ...] = (
-    Chassis.claim, Chassis.claim, Chassis.claim, Chassis.release, Chassis.take, Chassis.learn_neighbor, Chassis.learn_route, Chassis.can,
-    Chassis.hear_group,
+    Chassis.claim, Chassis.claim, Chassis.claim, Chassis.release, Chassis.take, Chassis.learn_neighbor,
+    Chassis.learn_route, Chassis.can, Chassis.hear_group,
 )  # fmt: skip

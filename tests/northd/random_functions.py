@@ -1,4 +1,6 @@
-"""Generates random networks with network functions, their groups, ACLs and health checks, for comparison with upstream."""
+"""Generates random networks with network functions, their groups, ACLs and health checks, for comparison
+with upstream.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +38,8 @@ def add_function(draft: Draft, name: str) -> Iterator[str]:
     """Add a network function between two ports, usually on the same switch."""
     switch = draft.random.choice(draft.switches)
     ports = [port for holder, port in draft.ports if holder == switch or draft.random.random() < 0.1]
-    # Give each function its own set of outports. If two share one, upstream's health check depends on which was created first.
+    # Give each function its own set of outports. If two share one, upstream's health check depends on which was created
+    # first.
     own = [port for port in ports if int(port[1:]) % len(FUNCTIONS) == FUNCTIONS.index(name)] if ports else []
     if own and len(ports) > 1:
         outport = draft.random.choice(own)
@@ -48,13 +51,15 @@ def group(draft: Draft) -> Iterator[str]:
     """Add a group, add or remove a member, or set the group's fallback."""
     name = some_group(draft)
     member = some_function(draft)
-    yield draft.random.choice([
-        f"ovn-nbctl --may-exist nfg-add {name} {201 + int(name[3:])} inline {member}",
-        f"ovn-nbctl --may-exist nfg-add-nf {name} {member}",
-        f"ovn-nbctl --if-exists nfg-del-nf {name} {member}",
-        f"ovn-nbctl set network_function_group {_found('network_function_group', 'name', name)} "
-        f"fallback={draft.random.choice(['fail-open', 'fail-close'])}",
-    ])  # fmt: skip
+    yield draft.random.choice(
+        [
+            f"ovn-nbctl --may-exist nfg-add {name} {201 + int(name[3:])} inline {member}",
+            f"ovn-nbctl --may-exist nfg-add-nf {name} {member}",
+            f"ovn-nbctl --if-exists nfg-del-nf {name} {member}",
+            f"ovn-nbctl set network_function_group {_found('network_function_group', 'name', name)} "
+            f"fallback={draft.random.choice(['fail-open', 'fail-close'])}",
+        ]
+    )
 
 
 def acl(draft: Draft) -> Iterator[str]:
@@ -63,7 +68,9 @@ def acl(draft: Draft) -> Iterator[str]:
     direction = draft.random.choice(["from-lport", "to-lport"])
     holder = draft.random.choice([draft.random.choice(draft.switches), "pg"])
     action = draft.random.choice(["allow-related", "allow-related", "allow", "drop", "allow-stateless"])
-    option = draft.random.choice(["", "--label=7 ", "--apply-after-lb "] if direction == "from-lport" else ["", "--label=7 "])
+    option = draft.random.choice(
+        ["", "--label=7 ", "--apply-after-lb "] if direction == "from-lport" else ["", "--label=7 "]
+    )
     to = draft.random.choice([some_group(draft), some_group(draft), ""])
     yield f"ovn-nbctl {option}acl-add {holder} {direction} {1000 + number} 'ip4.src == 10.0.0.{number}' {action} {to}"
 
@@ -92,7 +99,10 @@ def check(draft: Draft) -> Iterator[str]:
         yield f"ovn-nbctl clear network_function {row} health_check"
     else:
         columns = f"name=hc{next(draft.numbers)} options:interval=5"
-        yield f"ovn-nbctl --id=@h create network_function_health_check {columns} -- set network_function {row} health_check=@h"
+        yield (
+            f"ovn-nbctl --id=@h create network_function_health_check {columns} "
+            f"-- set network_function {row} health_check=@h"
+        )
 
 
 def status(draft: Draft) -> Iterator[str]:
@@ -111,8 +121,8 @@ def addresses(draft: Draft) -> Iterator[str]:
 
 
 STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
-    add_port, function, function, group, group, acl, acl, acl, ports_of_group, child, child, check, check, status, status, status,
-    addresses,
+    add_port, function, function, group, group, acl, acl, acl, ports_of_group, child, child, check, check, status,
+    status, status, addresses,
 )  # fmt: skip
 
 
@@ -124,8 +134,15 @@ def random_function_commands(seed: int, length: int = 40) -> list[str]:
         found += add_port(draft)
     for name in FUNCTIONS:
         found += add_function(draft, name)
-    found += [f"ovn-nbctl nfg-add {name} {number} inline {member}" for name, number, member in (("nfg0", 201, "nf0"), ("nfg1", 202, "nf1"))]
-    found += ["ovn-nbctl pg-add pg", *ports_of_group(draft), "ovn-nbctl set nb_global . options:svc_monitor_ip=169.254.0.1"]
+    found += [
+        f"ovn-nbctl nfg-add {name} {number} inline {member}"
+        for name, number, member in (("nfg0", 201, "nf0"), ("nfg1", 202, "nf1"))
+    ]
+    found += [
+        "ovn-nbctl pg-add pg",
+        *ports_of_group(draft),
+        "ovn-nbctl set nb_global . options:svc_monitor_ip=169.254.0.1",
+    ]
     for _ in range(length):
         found += draft.random.choice(STEPS)(draft)
     return [f"{command} || true" for command in found]

@@ -1,4 +1,6 @@
-"""Generates random networks of switches, routers and all kinds of ports, including deletions, for comparison with upstream."""
+"""Generates random networks of switches, routers and all kinds of ports, including deletions, for comparison with
+upstream.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +9,9 @@ from collections.abc import Callable, Iterator
 
 
 class Draft:
-    """The state of a random network under construction: the random number generator, and the rows that the commands so far have created."""
+    """The state of a random network under construction: the random number generator, and the rows that the commands so
+    far have created.
+    """
 
     def __init__(self, seed: int) -> None:
         self.random = random.Random(seed)
@@ -44,7 +48,10 @@ def add_switch(draft: Draft) -> Iterator[str]:
     draft.switches.append(name)
     yield f"ovn-nbctl ls-add {name}"
     if draft.random.random() < 0.4:
-        yield f"ovn-nbctl set logical_switch {name} other_config:subnet=10.{next(draft.numbers)}.0.0/28 other_config:ipv6_prefix=fd05::"
+        yield (
+            f"ovn-nbctl set logical_switch {name} other_config:subnet=10.{next(draft.numbers)}.0.0/28 "
+            "other_config:ipv6_prefix=fd05::"
+        )
 
 
 def add_port(draft: Draft) -> Iterator[str]:
@@ -62,7 +69,10 @@ def add_port(draft: Draft) -> Iterator[str]:
         yield f"ovn-nbctl lsp-set-addresses {name} unknown"
         yield f"ovn-nbctl lsp-set-options {name} network_name=physnet"
         return
-    yield f"ovn-nbctl lsp-set-addresses {name} {draft.random.choice([draft.addresses(), draft.addresses(), 'dynamic', 'unknown'])}"
+    yield (
+        f"ovn-nbctl lsp-set-addresses {name} "
+        f"{draft.random.choice([draft.addresses(), draft.addresses(), 'dynamic', 'unknown'])}"
+    )
 
 
 def connect(draft: Draft) -> Iterator[str]:
@@ -106,7 +116,10 @@ def serve_dhcp(draft: Draft) -> Iterator[str]:
             'options=\'lease_time="3600" server_id="10.0.0.254" server_mac="c0:ff:ee:00:00:01"\''
         )
     _, port = draft.random.choice(draft.ports)
-    yield f'ovn-nbctl lsp-set-dhcpv4-options {port} $(ovn-nbctl --bare --columns=_uuid find dhcp_options cidr="10.0.0.0/16")'
+    yield (
+        f"ovn-nbctl lsp-set-dhcpv4-options {port} $(ovn-nbctl --bare --columns=_uuid find dhcp_options "
+        'cidr="10.0.0.0/16")'
+    )
 
 
 def change_port(draft: Draft) -> Iterator[str]:
@@ -139,7 +152,8 @@ def remove(draft: Draft) -> Iterator[str]:
 
 
 STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
-    add_switch, add_port, add_port, add_port, add_port, connect, connect, route, serve_dhcp, change_port, change_port, remove,
+    add_switch, add_port, add_port, add_port, add_port, connect, connect, route, serve_dhcp, change_port, change_port,
+    remove,
 )  # fmt: skip
 
 

@@ -24,7 +24,9 @@ def _of(*words: str) -> Draw:
 
 def _number(low: int, high: int) -> Draw:
     """A generator of numbers from `low` to `high`, which occasionally returns an invalid value."""
-    return lambda drawn: str(drawn.number(low, high)) if drawn.random.random() < 0.95 else drawn.of(("", "-1", "x", "0x10"))
+    return lambda drawn: (
+        str(drawn.number(low, high)) if drawn.random.random() < 0.95 else drawn.of(("", "-1", "x", "0x10"))
+    )
 
 
 def _name(kind: str, count: int) -> Draw:
@@ -32,16 +34,27 @@ def _name(kind: str, count: int) -> Draw:
 
 
 OF_TYPE: dict[str, Draw] = {
-    "ipv4": lambda drawn: drawn.of((drawn.ipv4(), f"{{{drawn.ipv4()}, {drawn.ipv4()}}}")), "ipv6": lambda drawn: drawn.ipv6(),
-    "str": _of("host", "a.b"), "bool": _of("0", "1"), "uint8": _number(1, 9), "uint16": _number(1, 999), "uint32": _number(1, 9999),
-    "static_routes": _of("30.0.0.0/24,10.0.0.10", "{30.0.0.0/24,10.0.0.10,0.0.0.0/0,10.0.0.1}"), "host_id": _of("boot", "10.0.0.9"),
-    "domains": _of("a.org,b.org"), "domain": _of("a.org"), "mac": lambda drawn: drawn.mac(),
-}  # fmt: skip
+    "ipv4": lambda drawn: drawn.of((drawn.ipv4(), f"{{{drawn.ipv4()}, {drawn.ipv4()}}}")),
+    "ipv6": lambda drawn: drawn.ipv6(),
+    "str": _of("host", "a.b"),
+    "bool": _of("0", "1"),
+    "uint8": _number(1, 9),
+    "uint16": _number(1, 999),
+    "uint32": _number(1, 9999),
+    "static_routes": _of("30.0.0.0/24,10.0.0.10", "{30.0.0.0/24,10.0.0.10,0.0.0.0/0,10.0.0.1}"),
+    "host_id": _of("boot", "10.0.0.9"),
+    "domains": _of("a.org,b.org"),
+    "domain": _of("a.org"),
+    "mac": lambda drawn: drawn.mac(),
+}
 """A value generator for each type of DHCP option."""
 
 PROBING: Mapping[str, Draw] = {
-    "interval": _number(1, 9), "timeout": _number(1, 20), "success_count": _number(1, 3), "failure_count": _number(1, 3),
-}  # fmt: skip
+    "interval": _number(1, 9),
+    "timeout": _number(1, 20),
+    "success_count": _number(1, 3),
+    "failure_count": _number(1, 3),
+}
 
 REQUESTED = _number(1, 9)
 """The generator for `requested-tnl-key`."""
@@ -99,7 +112,9 @@ LIKELY: dict[str, Mapping[str, Draw]] = {
         "qos_min_rate": _number(1, 999),
         "qos_burst": _number(1, 999),
         "hostname": _of("host"),
-        "arp_proxy": lambda drawn: drawn.of((drawn.ipv4(), f"{drawn.mac()} {drawn.prefix4()}", f"{drawn.ipv4()} fd02::1")),
+        "arp_proxy": lambda drawn: drawn.of(
+            (drawn.ipv4(), f"{drawn.mac()} {drawn.prefix4()}", f"{drawn.ipv4()} fd02::1")
+        ),
         "pkt_clone_type": _of("mc_unknown", "x"),
         "activation-strategy": _of("rarp", "garp,na", "x"),
         "l2gateway-chassis": _name("hv", 3),
@@ -168,7 +183,9 @@ LIKELY: dict[str, Mapping[str, Draw]] = {
     "HA_Chassis_Group.external_ids": {"note": _of("x")},
     "Chassis_Template_Var.external_ids": {"note": _of("x")},
 }
-"""Generators whose values are likely to have an effect, by "TABLE.COLUMN" and key. Other keys get values of their declared type."""
+"""Generators whose values are likely to have an effect, by "TABLE.COLUMN" and key. Other keys get values of their
+declared type.
+"""
 
 
 def _declared(setting: Setting[object]) -> Draw:
@@ -181,7 +198,8 @@ def _declared(setting: Setting[object]) -> Draw:
 
 
 MAPS: dict[str, Mapping[str, Draw]] = LIKELY | {
-    column: {key: _declared(setting) for key, setting in settings.every.items() if not setting.only_here} | dict(LIKELY.get(column, {}))
+    column: {key: _declared(setting) for key, setting in settings.every.items() if not setting.only_here}
+    | dict(LIKELY.get(column, {}))
     for column, settings in settings_of(nb_settings).items()
     if not column.endswith(".external_ids")
 }

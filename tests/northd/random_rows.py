@@ -1,4 +1,5 @@
-"""Generates random northbound transactions that insert, update and delete rows of every table, with mostly consistent values.
+"""Generates random northbound transactions that insert, update and delete rows of every table, with mostly consistent
+values.
 
 Names, addresses and networks come from small sets, so that rows often refer to each other and sometimes conflict.
 """
@@ -44,7 +45,9 @@ PARENTS: dict[str, tuple[tuple[str, str], ...]] = {
 
 
 STEADY = {"BFD": {"logical_port"}, "HA_Chassis": {"chassis_name"}, "Gateway_Chassis": {"chassis_name"}}
-"""The columns that are not updated unless `RandomRows.strays` is set, because upstream cannot handle changes to them."""
+"""The columns that are not updated unless `RandomRows.strays` is set, because upstream cannot handle
+changes to them.
+"""
 
 MANY = 2000
 """The upper limit for random integers, unless the column's minimum is higher."""
@@ -105,7 +108,10 @@ class RandomRows:
         if table == "Meter":
             band = str(UUID(int=self.random.getrandbits(128), version=4))
             made["row"]["bands"] = ["uuid", band]
-            return [{"op": "insert", "table": "Meter_Band", "uuid": band, "row": self._columns("Meter_Band", 1.0)}, made]
+            return [
+                {"op": "insert", "table": "Meter_Band", "uuid": band, "row": self._columns("Meter_Band", 1.0)},
+                made,
+            ]
         if table == "BFD" and not self.strays:
             ports = self._names("Logical_Router_Port")
             made["row"]["logical_port"] = self.random.choice(ports) if ports else ""
@@ -123,14 +129,19 @@ class RandomRows:
         one = self.database.schema.tables[parent].columns[column].type.max == 1
         if one:
             return [made, {"op": "update", "table": parent, "where": _by(holder), "row": {column: ["uuid", uuid]}}]
-        return [made, {"op": "mutate", "table": parent, "where": _by(holder), "mutations": [[column, "insert", ["uuid", uuid]]]}]
+        return [
+            made,
+            {"op": "mutate", "table": parent, "where": _by(holder), "mutations": [[column, "insert", ["uuid", uuid]]]},
+        ]
 
     def _update(self, table: str) -> Transaction:
         """A transaction that gives some columns of a row new random values."""
         row = self.random.choice(self._rows(table))
         immutable = {name for name, column in self.database.schema.tables[table].columns.items() if not column.mutable}
         immutable |= set() if self.strays else STEADY.get(table, set())
-        columns = {name: value for name, value in self._columns(table, 0.3).items() if name not in immutable and name != "name"}
+        columns = {
+            name: value for name, value in self._columns(table, 0.3).items() if name not in immutable and name != "name"
+        }
         for holder in self._rows("Logical_Switch") if table == "Logical_Switch_Port" else ():
             if row.uuid in holder.ports:  # type: ignore[attr-defined]
                 self._insist(columns, holder)
@@ -142,15 +153,19 @@ class RandomRows:
         return "chassis_name" in columns and any(columns["chassis_name"] == rows[ref].chassis_name for ref in held)  # type: ignore[attr-defined]
 
     def _insist(self, columns: Row, holder: Table) -> None:
-        """Rewrite a port's `dynamic IP` request so that the address is in its switch's subnet. For other addresses, upstream's result
-        changes at each recompute.
+        """Rewrite a port's `dynamic IP` request so that the address is in its switch's subnet.
+
+        For other addresses, upstream's result changes at each recompute.
         """
         addresses = columns.get("addresses")
         if self.strays or not isinstance(addresses, list) or not hasattr(holder, "other_config"):
             return
         subnet = holder.other_config.get("subnet", "")
         insisted = f"dynamic {subnet.rpartition('.')[0]}.{self.random.randint(2, 30)}" if subnet else "dynamic"
-        columns["addresses"] = ["set", sorted({insisted if text.startswith("dynamic ") else text for text in addresses[1]})]
+        columns["addresses"] = [
+            "set",
+            sorted({insisted if text.startswith("dynamic ") else text for text in addresses[1]}),
+        ]
 
     def _names(self, table: str) -> list[str]:
         return [row.name for row in self._rows(table)]  # type: ignore[attr-defined]
@@ -166,7 +181,9 @@ class RandomRows:
         for parent, column in PARENTS[table]:
             held = [holder for holder in self._rows(parent) if row.uuid in (getattr(holder, column) or ())]
             mutations = [[column, "delete", ["uuid", row.uuid]]]
-            operations += [{"op": "mutate", "table": parent, "where": _by(holder), "mutations": mutations} for holder in held]
+            operations += [
+                {"op": "mutate", "table": parent, "where": _by(holder), "mutations": mutations} for holder in held
+            ]
         return operations
 
     # Random column values
@@ -185,12 +202,16 @@ class RandomRows:
                 if value is not None:
                     row[name] = value
         if row.get("type") == "router" and table == "Logical_Switch_Port":
-            # Add `router-port` and the address `router`, because a switch port of type `router` has no effect without them.
+            # Add `router-port` and the address `router`, because a switch port of type `router` has no effect without
+            # them.
             row |= {"options": ["map", [["router-port", self._end()]]], "addresses": "router"}
         return row
 
     def _end(self) -> str:
-        """A value for `router-port`. Unless `strays` is set, no other port has it, because upstream resolves duplicates by hash order."""
+        """A value for `router-port`.
+
+        Unless `strays` is set, no other port has it, because upstream resolves duplicates by hash order.
+        """
         named = {port.options.get("router-port") for port in self._rows("Logical_Switch_Port")}  # type: ignore[attr-defined]
         name = self.drawn.name("rp", 8)
         return name if self.strays or name not in named else self.drawn.name("none", 99)
@@ -205,7 +226,10 @@ class RandomRows:
         if key in WORDS:
             return WORDS[key](self.drawn)
         if key in SETS:
-            return ["set", sorted({SETS[key](self.drawn) for _ in range(self.random.randint(0, 3 if type_.max is None else 1))})]
+            return [
+                "set",
+                sorted({SETS[key](self.drawn) for _ in range(self.random.randint(0, 3 if type_.max is None else 1))}),
+            ]
         if type_.value is not None:
             return None
         if type_.key.kind == "uuid":
@@ -221,7 +245,10 @@ class RandomRows:
         return self.random.randint(low, max(low, min(high, MANY)))
 
     def _references(self, table: str, column: Column) -> Any:
-        """References to existing rows, possibly none. None for a parent's column, which is filled when the child is inserted."""
+        """References to existing rows, possibly none.
+
+        None for a parent's column, which is filled when the child is inserted.
+        """
         target = column.type.key.ref_table or ""
         if (table, column.name) in PARENTS.get(target, ()):
             return None
@@ -233,8 +260,9 @@ class RandomRows:
 
 
 def random_history(seed: int, count: int, database: Database) -> list[Command]:
-    """Random northbound transactions for an empty database, usually mixed with commands that imitate chassis. The same seed gives the same
-    list.
+    """Random northbound transactions for an empty database, usually mixed with commands that imitate chassis.
+
+    The same seed gives the same list.
     """
     transact_json(database, [{"op": "insert", "table": "NB_Global", "row": {}}], elapsed_ms=0)
     rows = RandomRows(seed, database, strays=False)

@@ -1,4 +1,6 @@
-"""Generates random networks with DNS, mirrors, multicast, ARP proxies, queues and health checks, for comparison with upstream."""
+"""Generates random networks with DNS, mirrors, multicast, ARP proxies, queues and health checks, for comparison with
+upstream.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,10 @@ def name(draft: Draft) -> Iterator[str]:
         return
     known = draft.random.choice(['"VM.example"="10.0.0.4 FD00::4"', ""])
     owned = draft.random.choice(["true", "false"])
-    yield f"ovn-nbctl --id=@d create DNS records='{{{known}}}' options:ovn-owned={owned} -- add logical_switch {switch} dns_records @d"
+    yield (
+        f"ovn-nbctl --id=@d create DNS records='{{{known}}}' options:ovn-owned={owned} "
+        f"-- add logical_switch {switch} dns_records @d"
+    )
 
 
 def some_ports(draft: Draft) -> str:
@@ -41,7 +46,9 @@ def mirror(draft: Draft) -> Iterator[str]:
     _, sink = draft.random.choice(draft.ports)
     number = next(draft.numbers)
     way = draft.random.choice(["from-lport", "to-lport", "both"])
-    how = draft.random.choice([f"gre 1 {way} 10.0.0.1", f"local {way} somewhere", f"lport {way} {sink}", f"lport {way} {sink}"])
+    how = draft.random.choice(
+        [f"gre 1 {way} 10.0.0.1", f"local {way} somewhere", f"lport {way} {sink}", f"lport {way} {sink}"]
+    )
     yield f"ovn-nbctl mirror-add m{number} {how}"
     yield f"ovn-nbctl lsp-attach-mirror {port} m{number}"
     if draft.random.random() < 0.5:
@@ -52,16 +59,29 @@ def multicast(draft: Draft) -> Iterator[str]:
     """Set a multicast option of a switch, router or port."""
     choices = [
         f"logical_switch {draft.random.choice(draft.switches)} other_config:mcast_{option}"
-        for option in ("snoop=true", "snoop=false", "flood_unregistered=true", "idle_timeout=20", "querier=false", "table_size=1")
+        for option in (
+            "snoop=true",
+            "snoop=false",
+            "flood_unregistered=true",
+            "idle_timeout=20",
+            "querier=false",
+            "table_size=1",
+        )
     ]
     for table, names in (
-        ("logical_switch_port", [port for _, port in draft.ports]), ("logical_router_port", [port for _, port, _ in draft.router_ports]),
-    ):  # fmt: skip
+        ("logical_switch_port", [port for _, port in draft.ports]),
+        ("logical_router_port", [port for _, port, _ in draft.router_ports]),
+    ):
         if names:
-            choices.append(f"{table} {draft.random.choice(names)} options:mcast_flood={draft.random.choice(['true', 'false'])}")
+            choices.append(
+                f"{table} {draft.random.choice(names)} options:mcast_flood={draft.random.choice(['true', 'false'])}"
+            )
     if draft.ports:
         _, port = draft.random.choice(draft.ports)
-        choices += [f"logical_switch_port {port} options:{option}" for option in ("mcast_flood_reports=true", "receive_multicast=false")]
+        choices += [
+            f"logical_switch_port {port} options:{option}"
+            for option in ("mcast_flood_reports=true", "receive_multicast=false")
+        ]
     if draft.routers:
         choices += [f"logical_router {draft.random.choice(draft.routers)} options:mcast_relay=true"] * 3
     yield f"ovn-nbctl set {draft.random.choice(choices)}"
@@ -72,18 +92,32 @@ def port_options(draft: Draft) -> Iterator[str]:
     if draft.ports:
         _, port = draft.random.choice(draft.ports)
         _, other = draft.random.choice(draft.ports)
-        option = draft.random.choice([
-            "force_fdb_lookup=true", "pkt_clone_type=mc_unknown", "disable_arp_nd_rsp=true", "lsp_learn_fdb=false", "qos_max_rate=1000",
-            "localnet_learn_fdb=true", f"virtual-ip=10.7.0.{next(draft.numbers)} options:virtual-parents={other}", "qos_burst=10",
-        ])  # fmt: skip
+        option = draft.random.choice(
+            [
+                "force_fdb_lookup=true",
+                "pkt_clone_type=mc_unknown",
+                "disable_arp_nd_rsp=true",
+                "lsp_learn_fdb=false",
+                "qos_max_rate=1000",
+                "localnet_learn_fdb=true",
+                f"virtual-ip=10.7.0.{next(draft.numbers)} options:virtual-parents={other}",
+                "qos_burst=10",
+            ]
+        )
         yield f"ovn-nbctl set logical_switch_port {port} options:{option}"
 
 
 def switch_options(draft: Draft) -> Iterator[str]:
     """Set an `other_config` key of a switch."""
-    option = draft.random.choice([
-        "broadcast-arps-to-all-routers=false", "vlan-passthru=true", "interconn-ts=ts", "fdb_age_threshold=100", "ct-zone-limit=7",
-    ])  # fmt: skip
+    option = draft.random.choice(
+        [
+            "broadcast-arps-to-all-routers=false",
+            "vlan-passthru=true",
+            "interconn-ts=ts",
+            "fdb_age_threshold=100",
+            "ct-zone-limit=7",
+        ]
+    )
     yield f"ovn-nbctl set logical_switch {draft.random.choice(draft.switches)} other_config:{option}"
 
 
@@ -93,7 +127,10 @@ def proxy(draft: Draft) -> Iterator[str]:
         _, port, number = draft.random.choice(draft.router_ports)
         mac = draft.random.choice(["", f"{draft.mac()} "])
         side = f"$(ovn-nbctl --bare --columns name find logical_switch_port options:router-port={port})"
-        yield f"ovn-nbctl set logical_switch_port {side} options:arp_proxy='\"{mac}169.254.{number}.0/24 fd99::{number:x}\"'"
+        yield (
+            f"ovn-nbctl set logical_switch_port {side} options:arp_proxy='\"{mac}169.254.{number}.0/24 "
+            f"fd99::{number:x}\"'"
+        )
 
 
 def join(draft: Draft) -> Iterator[str]:
@@ -124,7 +161,10 @@ def acl(draft: Draft) -> Iterator[str]:
     number = next(draft.numbers)
     direction = draft.random.choice(["from-lport", "to-lport"])
     action = draft.random.choice(["allow", "allow-related", "drop", "reject", "allow-stateless", "pass"])
-    yield f"ovn-nbctl acl-add {draft.random.choice(draft.switches)} {direction} {1000 + number} 'ip4.src == 10.0.0.{number}' {action}"
+    yield (
+        f"ovn-nbctl acl-add {draft.random.choice(draft.switches)} {direction} {1000 + number} 'ip4.src == "
+        f"10.0.0.{number}' {action}"
+    )
 
 
 def template(draft: Draft) -> Iterator[str]:
@@ -149,21 +189,32 @@ def health_check(draft: Draft) -> Iterator[str]:
         number = next(draft.numbers)
         yield f"ovn-nbctl lsp-set-addresses {port} '{draft.mac()} 10.6.0.{number}'"
         columns = f"protocol=tcp src_ip=10.6.1.{number} port=80 address=10.6.0.{number}"
-        yield f"ovn-nbctl --id=@h create Logical_Switch_Port_Health_Check {columns} -- add logical_switch_port {port} health_checks @h"
+        yield (
+            f"ovn-nbctl --id=@h create Logical_Switch_Port_Health_Check {columns} "
+            f"-- add logical_switch_port {port} health_checks @h"
+        )
 
 
 def whole_network(draft: Draft) -> Iterator[str]:
     """Set an option of NB_Global."""
-    option = draft.random.choice([
-        "debug_drop_collector_set=5", "debug_drop_collector_set=0", "acl_ct_translation=true", "acl_ct_translation=false",
-        "ignore_lsp_down=false", "default_acl_drop=true", "debug_drop_domain_id=3",
-    ])  # fmt: skip
+    option = draft.random.choice(
+        [
+            "debug_drop_collector_set=5",
+            "debug_drop_collector_set=0",
+            "acl_ct_translation=true",
+            "acl_ct_translation=false",
+            "ignore_lsp_down=false",
+            "default_acl_drop=true",
+            "debug_drop_domain_id=3",
+        ]
+    )
     yield f"ovn-nbctl set nb_global . options:{option}"
 
 
 STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
-    add_switch, add_port, add_port, add_port, connect, change_port, remove, name, forwarding_group, mirror, mirror, multicast, multicast,
-    port_options, port_options, port_options, switch_options, proxy, join, elsewhere, acl, acl, template, health_check, whole_network,
+    add_switch, add_port, add_port, add_port, connect, change_port, remove, name, forwarding_group, mirror, mirror,
+    multicast, multicast, port_options, port_options, port_options, switch_options, proxy, join, elsewhere, acl, acl,
+    template, health_check, whole_network,
 )  # fmt: skip
 
 

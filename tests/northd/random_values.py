@@ -43,14 +43,22 @@ class Drawn:
     def prefix(self) -> str:
         """An IPv4 or IPv6 prefix for a static route."""
         four = ("0.0.0.0/0", f"172.16.{self.number(0, 3)}.0/24", f"10.0.{self.number(0, 3)}.0/24", self.ipv4())
-        return self.of(four) if self.random.random() < 0.7 else self.of(("::/0", f"fd1{self.number(0, 2)}::/64", self.ipv6()))
+        return (
+            self.of(four)
+            if self.random.random() < 0.7
+            else self.of(("::/0", f"fd1{self.number(0, 2)}::/64", self.ipv6()))
+        )
 
     def addresses(self) -> str:
         """An element of a port's addresses."""
         kind = self.random.random()
         if kind < 0.15:
             return self.of(("dynamic", "unknown", "router", "dynamic " + self.ipv4(), self.mac() + " dynamic"))
-        words = [self.mac(), *([self.ipv4()] if self.random.random() < 0.8 else []), *([self.ipv6()] if self.random.random() < 0.3 else [])]
+        words = [
+            self.mac(),
+            *([self.ipv4()] if self.random.random() < 0.8 else []),
+            *([self.ipv6()] if self.random.random() < 0.3 else []),
+        ]
         return " ".join(words)
 
     def match(self) -> str:
@@ -75,7 +83,9 @@ class Drawn:
 
     def kinds(self) -> str:
         """A value for `dynamic-routing-redistribute`."""
-        return ",".join(kind for kind in ("connected", "connected-as-host", "static", "nat", "lb") if self.random.random() < 0.5)
+        return ",".join(
+            kind for kind in ("connected", "connected-as-host", "static", "nat", "lb") if self.random.random() < 0.5
+        )
 
     def backends(self) -> str:
         """Up to three IPv4 backends with L4 ports, separated by commas."""
@@ -87,7 +97,15 @@ Draw = Callable[[Drawn], Any]
 
 def _vips(drawn: Drawn) -> Any:
     if drawn.random.random() < 0.1:
-        return ["map", [[f"^vip{drawn.number(0, 1)}" + drawn.of(("", ":^port", ":80")), drawn.of(("^backends0", "^backends1:^port", ""))]]]
+        return [
+            "map",
+            [
+                [
+                    f"^vip{drawn.number(0, 1)}" + drawn.of(("", ":^port", ":80")),
+                    drawn.of(("^backends0", "^backends1:^port", "")),
+                ]
+            ],
+        ]
     pairs = {drawn.vip(): drawn for _ in range(drawn.number(0, 2))}
     return ["map", [[vip, _backends_of(vip, drawn)] for vip in pairs]]
 
@@ -111,7 +129,13 @@ def _mappings(drawn: Drawn) -> Any:
 def _variables(drawn: Drawn) -> Any:
     """Template variables for the VIPs, ports and backends of template load balancers."""
     backends = f"{drawn.ipv4()}:8080,{drawn.ipv4()}:8081"
-    values = {"vip0": f"172.20.1.{drawn.number(1, 3)}", "vip1": "fd20::99", "port": "80", "backends0": backends, "backends1": drawn.ipv4()}
+    values = {
+        "vip0": f"172.20.1.{drawn.number(1, 3)}",
+        "vip1": "fd20::99",
+        "port": "80",
+        "backends0": backends,
+        "backends1": drawn.ipv4(),
+    }
     return ["map", [[name, value] for name, value in values.items() if drawn.random.random() < 0.7]]
 
 
@@ -124,9 +148,14 @@ WORDS: dict[str, Draw] = {
     "Logical_Switch.name": lambda drawn: drawn.name("sw", 5),
     "Logical_Switch_Port.name": lambda drawn: drawn.name("p", 12),
     "Logical_Switch_Port.type": lambda drawn: drawn.of(
-        ("",) * 8 + ("router",) * 6 + ("localnet", "localport", "external", "virtual", "l2gateway", "vtep", "remote", "switch")
+        ("",) * 8
+        + ("router",) * 6
+        + ("localnet", "localport", "external", "virtual", "l2gateway", "vtep", "remote", "switch")
     ),
-    "Logical_Switch_Port.addresses": lambda drawn: ["set", sorted({drawn.addresses() for _ in range(drawn.number(1, 2))})],
+    "Logical_Switch_Port.addresses": lambda drawn: [
+        "set",
+        sorted({drawn.addresses() for _ in range(drawn.number(1, 2))}),
+    ],
     "Logical_Router.name": lambda drawn: drawn.name("lr", 4),
     "Logical_Router_Port.name": lambda drawn: drawn.name("rp", 8),
     "Logical_Router_Port.mac": lambda drawn: drawn.mac(),
@@ -175,7 +204,10 @@ WORDS: dict[str, Draw] = {
     "Forwarding_Group.name": lambda drawn: drawn.name("fwd", 3),
     "Forwarding_Group.vip": lambda drawn: drawn.ipv4(),
     "Forwarding_Group.vmac": lambda drawn: drawn.mac(),
-    "Forwarding_Group.child_port": lambda drawn: ["set", sorted({drawn.name("p", 12) for _ in range(drawn.number(1, 2))})],
+    "Forwarding_Group.child_port": lambda drawn: [
+        "set",
+        sorted({drawn.name("p", 12) for _ in range(drawn.number(1, 2))}),
+    ],
     "Network_Function.name": lambda drawn: drawn.name("nf", 4),
     "Network_Function_Group.name": lambda drawn: drawn.name("nfg", 3),
     "Network_Function_Health_Check.name": lambda drawn: drawn.name("nfhc", 3),
@@ -216,9 +248,10 @@ SETS: dict[str, Draw] = {
 
 RARELY = frozenset(
     (
-        "Logical_Switch_Port.parent_name", "Logical_Switch_Port.peer", "Logical_Router.enabled", "Logical_Router_Port.enabled",
-        "Logical_Switch_Port.enabled", "Logical_Router_Port.peer", "Logical_Router.options", "Logical_Router_Port.ipv6_ra_configs",
-        "Logical_Router_Policy.chain", "Logical_Switch.copp", "Logical_Router.copp",
+        "Logical_Switch_Port.parent_name", "Logical_Switch_Port.peer", "Logical_Router.enabled",
+        "Logical_Router_Port.enabled", "Logical_Switch_Port.enabled", "Logical_Router_Port.peer",
+        "Logical_Router.options", "Logical_Router_Port.ipv6_ra_configs", "Logical_Router_Policy.chain",
+        "Logical_Switch.copp", "Logical_Router.copp",
         "Logical_Router_Port.dhcp_relay", "Logical_Switch_Port.tag_request",
     )
 )  # fmt: skip
@@ -228,7 +261,12 @@ KEPT_OUT = frozenset(("NB_Global", "Connection", "SSL", "Meter_Band"))
 """The tables for which no separate random transactions are generated."""
 
 SAID_BACK = frozenset(
-    ("BFD.status", "Logical_Switch_Port.up", "Logical_Switch_Port_Health_Check.status", "Network_Function_Group.network_function_active")
+    (
+        "BFD.status",
+        "Logical_Switch_Port.up",
+        "Logical_Switch_Port_Health_Check.status",
+        "Network_Function_Group.network_function_active",
+    )
 )
 """The columns that ovn-northd writes, which random transactions leave alone."""
 

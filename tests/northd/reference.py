@@ -1,4 +1,6 @@
-"""Runs upstream's databases and ovn-northd in a temporary directory, so that tests can send commands and dump the resulting rows."""
+"""Runs upstream's databases and ovn-northd in a temporary directory, so that tests can send commands and dump the
+resulting rows.
+"""
 
 from __future__ import annotations
 
@@ -83,16 +85,26 @@ class Central:
         """Run a program that must succeed, and return its standard output."""
         path = name if "/" in name else program(name)
         assert path is not None, f"{name}: not below PYOVN_REFERENCE"
-        done = subprocess.run([path, *arguments], env=self.environment, capture_output=True, text=True, timeout=30, check=False)
+        done = subprocess.run(
+            [path, *arguments], env=self.environment, capture_output=True, text=True, timeout=30, check=False
+        )
         assert done.returncode == 0, f"{name} {' '.join(arguments)}: {done.stderr}"
         return done.stdout
 
     def shell(self, line: str) -> None:
         """Run a shell command with upstream's programs first on the PATH, connected to these databases."""
-        folders = ":".join(dict.fromkeys(str(Path(path).parent) for name in ("ovn-nbctl", "ovsdb-server") if (path := program(name))))
-        remotes = {"OVN_NB_DB": self.remote("nb"), "OVN_SB_DB": self.remote("sb"), "PATH": f"{folders}:{os.environ['PATH']}"}
+        folders = ":".join(
+            dict.fromkeys(str(Path(path).parent) for name in ("ovn-nbctl", "ovsdb-server") if (path := program(name)))
+        )
+        remotes = {
+            "OVN_NB_DB": self.remote("nb"),
+            "OVN_SB_DB": self.remote("sb"),
+            "PATH": f"{folders}:{os.environ['PATH']}",
+        }
         environment = {**self.environment, **remotes}
-        done = subprocess.run(["sh", "-ec", line], env=environment, capture_output=True, text=True, timeout=30, check=False)
+        done = subprocess.run(
+            ["sh", "-ec", line], env=environment, capture_output=True, text=True, timeout=30, check=False
+        )
         assert done.returncode == 0, f"{line}: {done.stderr}"
 
     def transact(self, operations: list[dict[str, Any]]) -> None:

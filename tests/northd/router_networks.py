@@ -1,4 +1,6 @@
-"""Networks with router advertisements, BFD, ECMP routes and DHCP relays, for comparing pyovn's ovn-northd with upstream's."""
+"""Networks with router advertisements, BFD, ECMP routes and DHCP relays, for comparing pyovn's ovn-northd with
+upstream's.
+"""
 
 from __future__ import annotations
 
@@ -30,9 +32,11 @@ ovn-nbctl lrp-add lr0 lr0-sw3 00:00:00:00:ff:04 fd05::1/64
 ovn-nbctl set logical_router_port lr0-sw3 ipv6_ra_configs:address_mode=none
 ovn-nbctl lrp-add lr0 lr0-sw4 00:00:00:00:ff:05 10.4.0.1/24
 ovn-nbctl set logical_router_port lr0-sw4 ipv6_ra_configs:address_mode=slaac
-"""
+"""  # noqa: E501
 
-PERIODIC = ADVERTISEMENTS + """
+PERIODIC = (
+    ADVERTISEMENTS
+    + """
 ovn-nbctl set logical_router_port lr0-sw0 ipv6_ra_configs:send_periodic=true
 ovn-nbctl set logical_router_port lr0-sw0 ipv6_ra_configs:max_interval=301 ipv6_ra_configs:min_interval=900
 ovn-nbctl set logical_router_port lr0-sw2 ipv6_ra_configs:send_periodic=true ipv6_ra_configs:max_interval=5000 \
@@ -42,16 +46,22 @@ ovn-nbctl lrp-add lr0 lr0-sw5 00:00:00:00:ff:06 fd06::1/64
 ovn-nbctl set logical_router_port lr0-sw5 ipv6_ra_configs:address_mode=slaac ipv6_ra_configs:send_periodic=true \
 ipv6_ra_configs:max_interval=2 ipv6_ra_configs:min_interval=1 ipv6_ra_configs:mtu=1500
 ovn-nbctl set logical_router_port lr0-sw4 ipv6_ra_configs:send_periodic=true
-"""  # fmt: skip
+"""
+)
 
-DELEGATION = AT_A_GATEWAY_PORT + """
+DELEGATION = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl set logical_router_port lr0-public 'networks="172.168.0.200/24","fd33::1/64"' options:prefix_delegation=true
 ovn-nbctl set logical_router_port lr0-sw0 options:prefix=true
 ovn-sbctl set port_binding lr0-sw0 options:ipv6_ra_pd_list="1:aef0::/64,2:aef1::/64"
 ovn-nbctl set logical_router_port lr0-sw1 options:prefix_delegation=true options:prefix=true
-"""  # fmt: skip
+"""
+)
 
-BFD = AT_A_GATEWAY_PORT + """
+BFD = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl create bfd logical_port=lr0-public dst_ip=172.168.0.9
 ovn-nbctl create bfd logical_port=lr0-sw0 dst_ip=10.0.0.9 min_tx=500 min_rx=600 detect_mult=3
 ovn-nbctl create bfd logical_port=lr0-sw1 dst_ip=20.0.0.9
@@ -70,17 +80,25 @@ ovn-sbctl set bfd $(ovn-sbctl --bare --columns=_uuid find bfd dst_ip=172.168.0.2
 ovn-sbctl set bfd $(ovn-sbctl --bare --columns=_uuid find bfd dst_ip=172.168.0.23) status=up
 ovn-nbctl set bfd $(ovn-nbctl --bare --columns=_uuid find bfd dst_ip=172.168.0.9) min_tx=1 detect_mult=9
 ovn-nbctl set bfd $(ovn-nbctl --bare --columns=_uuid find bfd dst_ip=172.168.0.23) status=admin_down
-"""  # fmt: skip
+"""  # noqa: E501
+)
 
 COPP_NAMES = (
-    "arp", "arp-resolve", "dhcpv4-opts", "dhcpv6-opts", "dns", "event-elb", "icmp4-error", "icmp6-error", "igmp", "nd-na", "nd-ns",
-    "nd-ns-resolve", "nd-ra-opts", "tcp-reset", "reject", "svc-monitor", "bfd", "dhcpv4-relay",
+    "arp", "arp-resolve", "dhcpv4-opts", "dhcpv6-opts", "dns", "event-elb", "icmp4-error", "icmp6-error", "igmp",
+    "nd-na", "nd-ns", "nd-ns-resolve", "nd-ra-opts", "tcp-reset", "reject", "svc-monitor", "bfd", "dhcpv4-relay",
 )  # fmt: skip
 
-METERS = "\n".join(f"ovn-nbctl meter-add m-{name} drop {100 + number} pktps 0" for number, name in enumerate(COPP_NAMES))
+METERS = "\n".join(
+    f"ovn-nbctl meter-add m-{name} drop {100 + number} pktps 0" for number, name in enumerate(COPP_NAMES)
+)
 METERED = "\n".join(f"ovn-nbctl copp-add copp {name} m-{name}" for name in COPP_NAMES)
 
-PROTECTED = AT_A_GATEWAY_PORT + METERS + "\n" + METERED + """
+PROTECTED = (
+    AT_A_GATEWAY_PORT
+    + METERS
+    + "\n"
+    + METERED
+    + """
 ovn-nbctl lr-copp-add copp lr0
 ovn-nbctl ls-copp-add copp sw0
 ovn-nbctl ls-copp-add copp public
@@ -110,9 +128,12 @@ ovn-nbctl lr-copp-add copp inside
 ovn-nbctl lrp-add inside inside-sw0 00:00:00:00:ff:31 10.0.0.31/24 fd10::31/64
 ovn-nbctl lsp-add sw0 sw0-inside -- lsp-set-type sw0-inside router -- lsp-set-addresses sw0-inside router \
 -- lsp-set-options sw0-inside router-port=inside-sw0
-"""  # fmt: skip
+"""  # noqa: E501
+)
 
-GROUPS_OF_ROUTES = AT_A_GATEWAY_ROUTER + """
+GROUPS_OF_ROUTES = (
+    AT_A_GATEWAY_ROUTER
+    + """
 ovn-nbctl --ecmp lr-route-add gw1 1.0.0.0/24 192.168.209.1
 ovn-nbctl --ecmp lr-route-add gw1 1.0.0.0/24 192.168.209.2
 ovn-nbctl --ecmp-symmetric-reply lr-route-add gw1 1.0.1.0/24 192.168.209.1
@@ -139,9 +160,12 @@ ovn-nbctl lr-route-add gw1 192.168.192.0/19 172.18.100.9
 ovn-nbctl set logical_router_static_route $(ovn-nbctl --bare --columns=_uuid find logical_router_static_route \
 ip_prefix=192.168.192.0/19) options:origin=connected
 ovn-nbctl lr-route-add gw1 fd98::/64 172.18.100.9
-"""  # fmt: skip
+"""
+)
 
-NEXT_HOPS = AT_A_GATEWAY_ROUTER + """
+NEXT_HOPS = (
+    AT_A_GATEWAY_ROUTER
+    + """
 ovn-nbctl set nb_global . options:ecmp_nexthop_monitor_enable=true
 ovn-nbctl --ecmp-symmetric-reply lr-route-add gw1 1.0.1.0/24 192.168.209.1
 ovn-nbctl --ecmp-symmetric-reply lr-route-add gw1 1.0.1.0/24 192.168.209.2
@@ -149,9 +173,12 @@ ovn-nbctl --ecmp-symmetric-reply lr-route-add gw1 fd99::/64 fd22::9
 ovn-nbctl lr-route-del gw1 1.0.1.0/24 192.168.209.1
 ovn-sbctl create mac_binding logical_port=gw1-outside ip=192.168.209.2 mac='"00:00:00:00:99:02"' \
 datapath=$(ovn-sbctl --bare --columns=_uuid find datapath_binding external_ids:name=gw1)
-"""  # fmt: skip
+"""
+)
 
-ECMP_POLICIES = AT_A_GATEWAY_PORT + """
+ECMP_POLICIES = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl lr-policy-add lr0 13 "ip4.src == 10.0.3.0/24" reroute 172.168.0.9,172.168.0.10
 ovn-nbctl lr-policy-add lr0 14 "ip4.src == 10.0.4.0/24" reroute 172.168.0.9,172.168.0.10 pkt_mark=7
 ovn-nbctl lr-policy-add lr0 15 "ip4.src == 10.0.5.0/24" reroute 10.0.0.5,172.168.0.10 pkt_mark=0x8
@@ -167,9 +194,12 @@ ovn-nbctl set logical_router_policy $(ovn-nbctl --bare --columns=_uuid find logi
 output_port=$(ovn-nbctl --bare --columns=_uuid find logical_router_port name=lr0-public)
 ovn-nbctl --chain=inner lr-policy-add lr0 5 "ip4.dst == 1.1.1.1" jump deeper
 ovn-nbctl --chain=deeper lr-policy-add lr0 5 "ip4.dst == 1.1.1.1" allow pkt_mark=99999999999
-"""  # fmt: skip
+"""
+)
 
-RELAY = AT_A_GATEWAY_PORT + """
+RELAY = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl create dhcp_relay name=relay servers=172.16.1.1
 ovn-nbctl set logical_router_port lr0-sw0 dhcp_relay=$(ovn-nbctl --bare --columns=_uuid find dhcp_relay name=relay)
 ovn-nbctl set logical_switch sw0 other_config:dhcp_relay_port=sw0-lr0
@@ -177,15 +207,21 @@ ovn-nbctl lsp-add sw0 off -- lsp-set-addresses off "00:00:01:00:00:09 10.0.0.9" 
 ovn-nbctl set logical_switch sw1 other_config:dhcp_relay_port=sw1-lr0
 ovn-nbctl create dhcp_options cidr=20.0.0.0/24 options='lease_time="3600" server_id="20.0.0.254" server_mac="c0:ff:ee:00:00:01"'
 ovn-nbctl lsp-set-dhcpv4-options sw1-port1 $(ovn-nbctl --bare --columns=_uuid find dhcp_options cidr="20.0.0.0/24")
-"""  # fmt: skip
+"""  # noqa: E501
+)
 
-RELAY_AT_A_GATEWAY_ROUTER = AT_A_GATEWAY_ROUTER + """
+RELAY_AT_A_GATEWAY_ROUTER = (
+    AT_A_GATEWAY_ROUTER
+    + """
 ovn-nbctl create dhcp_relay name=relay servers=172.16.1.1
 ovn-nbctl set logical_router_port gw1-ls1 dhcp_relay=$(ovn-nbctl --bare --columns=_uuid find dhcp_relay name=relay)
 ovn-nbctl set logical_switch ls1 other_config:dhcp_relay_port=ls1-gw1
-"""  # fmt: skip
+"""
+)
 
-STATELESS_AND_MORE = AT_A_GATEWAY_PORT + """
+STATELESS_AND_MORE = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl --stateless lr-nat-add lr0 dnat_and_snat 172.168.0.205 20.0.0.5
 ovn-nbctl set nat $(ovn-nbctl --bare --columns=_uuid find nat external_ip=172.168.0.205) options:stateless_icmp_helper=true
 ovn-nbctl lr-nat-add lr0 snat 172.168.0.201 20.0.0.0/24
@@ -199,9 +235,12 @@ ovn-nbctl set logical_router lr0 options:disable_garp_rarp=true
 ovn-nbctl set logical_router lr0 options:requested-tnl-key=77
 ovn-nbctl set nb_global . options:use_common_zone=true
 ovn-nbctl set nb_global . options:mac_binding_removal_limit=10 options:fdb_removal_limit=20
-"""  # fmt: skip
+"""  # noqa: E501
+)
 
-COMMIT_ALL = AT_A_GATEWAY_ROUTER + """
+COMMIT_ALL = (
+    AT_A_GATEWAY_ROUTER
+    + """
 ovn-nbctl lr-nat-add gw1 snat 192.168.209.120 172.18.0.0/16
 ovn-nbctl lr-nat-add gw1 dnat_and_snat 192.168.209.123 172.18.100.11
 ovn-nbctl set logical_router gw1 options:ct-commit-all=true
@@ -211,9 +250,12 @@ ovn-nbctl set nat $(ovn-nbctl --bare --columns=_uuid find nat external_ip=192.16
 ovn-nbctl lb-add lb1 192.168.209.30:80 172.18.100.10:80
 ovn-nbctl lr-lb-add gw1 lb1
 ovn-nbctl set logical_router gw1 options:mac_binding_age_threshold="10.0.0.0/8:60;30"
-"""  # fmt: skip
+"""  # noqa: E501
+)
 
-ADD_ROUTE = AT_A_GATEWAY_PORT + """
+ADD_ROUTE = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl lr-add lr9
 ovn-nbctl lrp-add lr9 lr9-public 00:00:20:20:12:99 172.168.0.99/24
 ovn-nbctl lsp-add public public-lr9 -- lsp-set-type public-lr9 router -- lsp-set-addresses public-lr9 router \
@@ -227,30 +269,42 @@ ovn-nbctl set logical_router lr8 options:chassis=hv1
 ovn-nbctl lrp-add lr8 lr8-public 00:00:20:20:12:98 fd98::1/64
 ovn-nbctl lsp-add public public-lr8 -- lsp-set-type public-lr8 router -- lsp-set-addresses public-lr8 router \
 -- lsp-set-options public-lr8 router-port=lr8-public
-"""  # fmt: skip
+"""
+)
 
-ODD_TRANSLATIONS = AT_A_GATEWAY_PORT + """
+ODD_TRANSLATIONS = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl lsp-add sw0 vip -- lsp-set-type vip virtual -- set logical_switch_port vip options:virtual-ip=10.0.0.50 \
 options:virtual-parents=sw0-port1
 ovn-nbctl lr-nat-add lr0 dnat_and_snat 172.168.0.50 10.0.0.50 vip 00:00:00:00:00:50
-"""  # fmt: skip
+"""
+)
 
-ROUTING_DAEMON = AT_A_GATEWAY_PORT + """
+ROUTING_DAEMON = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl lsp-add public daemon -- lsp-set-addresses daemon unknown
 ovn-nbctl set logical_router_port lr0-public options:routing-protocol-redirect=daemon options:routing-protocols=BGP,BFD
 ovn-nbctl create bfd logical_port=lr0-public dst_ip=172.168.0.9
 ovn-nbctl set logical_router_port lr0-sw0 options:routing-protocol-redirect=daemon options:routing-protocols=BGP
 ovn-nbctl set logical_router_port lr0-sw1 options:routing-protocol-redirect=sw1-port1 options:routing-protocols=RIP
-"""  # fmt: skip
+"""
+)
 
-STATIC_MACS = AT_A_GATEWAY_PORT + r"""
+STATIC_MACS = (
+    AT_A_GATEWAY_PORT
+    + r"""
 ovn-nbctl create static_mac_binding logical_port=lr0-public ip=172.168.0.77 mac='"00:00:00:00:00:77"'
 ovn-nbctl create static_mac_binding logical_port=lr0-sw0 ip=10.0.0.78 mac='"00:00:00:00:00:78"' override_dynamic_mac=true
 ovn-nbctl create static_mac_binding logical_port=lr0-sw0 ip="fd00\:\:78" mac='"00:00:00:00:00:79"'
 ovn-nbctl create static_mac_binding logical_port=nowhere ip=10.0.0.99 mac='"00:00:00:00:00:99"'
-"""  # fmt: skip
+"""  # noqa: E501
+)
 
-BALANCERS_OF_A_GATEWAY_PORT = AT_A_GATEWAY_PORT + """
+BALANCERS_OF_A_GATEWAY_PORT = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl lb-add lb1 172.168.0.30:80 10.0.0.3:80,20.0.0.3:80
 ovn-nbctl set load_balancer lb1 ip_port_mappings:10.0.0.3=sw0-port1:10.0.0.8 ip_port_mappings:20.0.0.3=sw1-port1:20.0.0.8
 ovn-nbctl lb-add lb2 172.168.0.31:80 10.0.0.4:80,20.0.0.4:80
@@ -262,9 +316,12 @@ ovn-nbctl set load_balancer lb2 options:affinity_timeout=60
 ovn-nbctl set load_balancer lb3 options:use_stateless_nat=true
 ovn-nbctl set load_balancer lb4 options:use_stateless_nat=true selection_fields=ip_src,tp_src
 ovn-nbctl lr-nat-add lr0 dnat_and_snat 172.168.0.30 20.0.0.6
-"""  # fmt: skip
+"""  # noqa: E501
+)
 
-BALANCERS_WITHOUT_CONNTRACK = AT_A_GATEWAY_PORT + """
+BALANCERS_WITHOUT_CONNTRACK = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl lrp-add lr0 lr0-out2 00:00:20:20:12:14 172.169.0.200/24
 ovn-nbctl lrp-set-gateway-chassis lr0-out2 hv2 20
 ovn-nbctl lb-add lb1 172.168.0.30:80 10.0.0.3:80,20.0.0.3:80
@@ -275,9 +332,12 @@ ovn-nbctl --reject lb-add lb5 172.168.0.34:80 ""
 ovn-nbctl lb-add lb6 [fd33::10]:80 [fd10::3]:80,[fd10::4]:80
 for i in 1 2 3 4 5 6; do ovn-nbctl set load_balancer lb$i options:use_stateless_nat=true -- lr-lb-add lr0 lb$i; done
 ovn-nbctl set load_balancer lb4 selection_fields=ip_src,tp_src
-"""  # fmt: skip
+"""
+)
 
-ANNOUNCED = AT_A_GATEWAY_PORT + """
+ANNOUNCED = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl lsp-set-options public-lr0 router-port=lr0-public nat-addresses=router
 ovn-nbctl lr-nat-add lr0 dnat_and_snat 172.168.0.30 20.0.0.6
 ovn-nbctl lr-nat-add lr0 snat 172.168.0.36 10.0.0.0/24
@@ -287,9 +347,12 @@ ovn-nbctl lsp-set-options sw0-lr0 router-port=lr0-sw0 nat-addresses=router
 ovn-nbctl lsp-set-options sw1-lr0 router-port=lr0-sw1 nat-addresses="00:00:00:00:aa:bb 1.1.1.1"
 ovn-nbctl set logical_router_port lr0-sw1 options:reside-on-redirect-chassis=true
 ovn-nbctl set logical_switch_port public-lr0 options:exclude-router-ips-from-garp=true
-"""  # fmt: skip
+"""
+)
 
-REDIRECTS = AT_A_GATEWAY_PORT + """
+REDIRECTS = (
+    AT_A_GATEWAY_PORT
+    + """
 ovn-nbctl set logical_router_port lr0-sw0 options:reside-on-redirect-chassis=true
 ovn-nbctl lsp-add-localnet-port sw0 ln-sw0 phys2
 ovn-nbctl lrp-set-redirect-type lr0-public overlay
@@ -297,7 +360,8 @@ ovn-nbctl lr-nat-add lr0 snat 172.168.0.201 20.0.0.0/24
 ovn-nbctl lsp-add-localnet-port sw1 ln-sw1 phys3
 ovn-nbctl set logical_router_port lr0-sw1 options:redirect-type=bridged
 ovn-nbctl lrp-set-enabled lr0-sw1 disabled
-"""  # fmt: skip
+"""
+)
 
 CAN_ALL = " ".join(f"other_config:{feature}=true" for feature in FEATURES.values())
 AT_A_GATEWAY_PORT_OF_TODAY = AT_A_GATEWAY_PORT + f"ovn-sbctl set chassis hv1 {CAN_ALL} -- set chassis hv2 {CAN_ALL}\n"
@@ -307,11 +371,17 @@ TRACKED = AT_A_GATEWAY_PORT_OF_TODAY + PORT_KINDS
 
 TRACKED_WITH_CONDITIONS = AT_A_GATEWAY_PORT_OF_TODAY + PORT_CONDITIONS
 
-ALL_COMMITTED = AT_A_GATEWAY_PORT_OF_TODAY + PORT_KINDS + """
+ALL_COMMITTED = (
+    AT_A_GATEWAY_PORT_OF_TODAY
+    + PORT_KINDS
+    + """
 ovn-nbctl set logical_router lr0 options:ct-commit-all=true
-"""  # fmt: skip
+"""
+)
 
-ALL_COMMITTED_AT_A_GATEWAY_ROUTER = AT_A_GATEWAY_ROUTER_OF_TODAY + """
+ALL_COMMITTED_AT_A_GATEWAY_ROUTER = (
+    AT_A_GATEWAY_ROUTER_OF_TODAY
+    + """
 ovn-nbctl lr-nat-add gw1 snat 192.168.209.120 172.18.0.0/16
 ovn-nbctl lr-nat-add gw1 dnat_and_snat 192.168.209.123 172.18.100.11
 ovn-nbctl set logical_router gw1 options:ct-commit-all=true options:snat-ct-zone=11
@@ -319,20 +389,29 @@ ovn-nbctl --stateless lr-nat-add gw1 dnat_and_snat 192.168.209.124 172.18.100.12
 ovn-nbctl lb-add lb1 192.168.209.30:80 172.18.100.10:80
 ovn-nbctl lr-lb-add gw1 lb1
 ovn-nbctl set logical_router gw1 options:mac_binding_age_threshold="10.0.0.0/8:60;30" options:ct-zone-limit=100
-"""  # fmt: skip
+"""
+)
 
-COMMON_ZONE = AT_A_GATEWAY_PORT_OF_TODAY + PORT_KINDS + """
+COMMON_ZONE = (
+    AT_A_GATEWAY_PORT_OF_TODAY
+    + PORT_KINDS
+    + """
 ovn-nbctl set nb_global . options:use_common_zone=true
 ovn-nbctl lb-add lb1 172.168.0.30:80 10.0.0.3:80 -- lr-lb-add lr0 lb1
 ovn-nbctl lr-nat-add lr0 dnat_and_snat 172.168.0.209 20.0.0.9 sw1-port1 00:00:02:00:00:99
 ovn-nbctl --portrange lr-nat-add lr0 snat 172.168.0.202 30.0.0.0/24 5000-6000
 ovn-nbctl lsp-set-options public-lr0 router-port=lr0-public
-"""  # fmt: skip
+"""
+)
 
-MEASURED = AT_A_GATEWAY_PORT_OF_TODAY + GATEWAY_MTU.partition("ovn-nbctl set logical_router_port lr0-sw0")[0] + """
+MEASURED = (
+    AT_A_GATEWAY_PORT_OF_TODAY
+    + GATEWAY_MTU.partition("ovn-nbctl set logical_router_port lr0-sw0")[0]
+    + """
 ovn-nbctl set logical_switch_port ln-public tag_request=7
 ovn-nbctl set logical_router_port lr0-public options:gateway_mtu_bypass=tcp
-"""  # fmt: skip
+"""
+)
 
 LINK_LOCAL_GIVEN = """
 ovn-nbctl ls-add sw

@@ -14,10 +14,17 @@ from pyovn.schemas import nb, sb
 from tests.northd.reference import Dump
 
 NUMBERS = re.compile(r"\b(reg7|reg8\[0\.\.15\]|reg8\[16\.\.31\]|reg9\[16\.\.31\])( ?==? ?)[1-9]\d*\b(?!\.)")
-"""Finds the ids of route tables, ECMP groups, their members and policy chains. Upstream's ids depend on history, so they are masked."""
+"""Finds the ids of route tables, ECMP groups, their members and policy chains. Upstream's ids depend on history, so
+they are masked.
+"""
 NUMBERED = {
-    "lr_in_ip_routing_pre", "lr_in_ip_routing", "lr_in_ip_routing_ecmp", "lr_in_policy", "lr_in_policy_ecmp", "lr_in_defrag",
-}  # fmt: skip
+    "lr_in_ip_routing_pre",
+    "lr_in_ip_routing",
+    "lr_in_ip_routing_ecmp",
+    "lr_in_policy",
+    "lr_in_policy_ecmp",
+    "lr_in_defrag",
+}
 """The stages whose flows contain the ids that `NUMBERS` finds."""
 
 UUID = re.compile(r"[0-9a-f]{8}(?:-[0-9a-f]{4}){3}-[0-9a-f]{12}")
@@ -50,16 +57,23 @@ def row_from_json(table: type[Table], uuid: str, columns: dict[str, Any]) -> Tab
 
 def names_of(dump: Dump) -> dict[str, str]:
     """The name of every row that others refer to, by uuid."""
-    names = {uuid: f"{table}:{name(row)}" for table, name in NATURAL.items() for uuid, row in dump.get(table, {}).items()}
+    names = {
+        uuid: f"{table}:{name(row)}" for table, name in NATURAL.items() for uuid, row in dump.get(table, {}).items()
+    }
     for uuid, row in dump.get("Logical_DP_Group", {}).items():
-        names[uuid] = "group:" + ",".join(sorted(names[member] for member in UUID.findall(json.dumps(row["datapaths"]))))
+        names[uuid] = "group:" + ",".join(
+            sorted(names[member] for member in UUID.findall(json.dumps(row["datapaths"])))
+        )
     for uuid, row in dump.get("HA_Chassis", {}).items():
         names[uuid] = f"HA_Chassis:{row['priority']}"
     return names
 
 
 def normal(dump: Dump, only: Container[str] | None = None) -> Iterator[str]:
-    """Each row, or each row in `only`, as one line of JSON. UUIDs become names; time stamps and a flow's `source` are left out."""
+    """Each row, or each row in `only`, as one line of JSON.
+
+    UUIDs become names; time stamps and a flow's `source` are left out.
+    """
     names = names_of(dump)
     for table, rows in sorted(dump.items()):
         lines = []
@@ -76,8 +90,8 @@ def normal(dump: Dump, only: Container[str] | None = None) -> Iterator[str]:
 
 
 def _without_history(columns: dict[str, Any]) -> dict[str, Any]:
-    """Replacement values for the columns of a flow that, in upstream, depend on the order of earlier changes: ids are masked, and ambiguous
-    stage hints are removed.
+    """Replacement values for the columns of a flow that, in upstream, depend on the order of earlier changes: ids are
+    masked, and ambiguous stage hints are removed.
     """
     ids = dict(map(tuple, columns["external_ids"]))
     text = columns["match"] + columns["actions"]
@@ -85,7 +99,12 @@ def _without_history(columns: dict[str, Any]) -> dict[str, Any]:
     if ids.get("stage-name") in NUMBERED:
         replaced = {name: NUMBERS.sub(r"\1\2N", columns[name]) for name in ("match", "actions")}
     is_announcement = (ids.get("stage-name"), columns["priority"]) == ("ls_in_l2_lkup", 90) and "arp.spa" in text
-    if is_announcement or "ecmp_reply" in text or columns["actions"] == "ct_next;" or ids.get("stage-name", "").endswith("_ecmp"):
+    if (
+        is_announcement
+        or "ecmp_reply" in text
+        or columns["actions"] == "ct_next;"
+        or ids.get("stage-name", "").endswith("_ecmp")
+    ):
         replaced["external_ids"] = [pair for pair in columns["external_ids"] if pair[0] != "stage-hint"]
     return replaced
 

@@ -79,5 +79,9 @@ def differs(pair: Pair) -> str:
         for table in new:
             was = old[table]
             now = new[table]
-            changes += [f"{table} {uuid}: {was.get(uuid)} -> {now.get(uuid)}" for uuid in was | now if was.get(uuid) != now.get(uuid)]
+            changes += [
+                f"{table} {uuid}: {was.get(uuid)} -> {now.get(uuid)}"
+                for uuid in was | now
+                if was.get(uuid) != now.get(uuid)
+            ]
     return "\n".join(changes) or "a transaction that changes nothing"

@@ -1,4 +1,6 @@
-"""Networks with DNS, mirrors, multicast, ARP proxies and health checks, for comparing pyovn's ovn-northd with upstream's."""
+"""Networks with DNS, mirrors, multicast, ARP proxies and health checks, for comparing pyovn's ovn-northd with
+upstream's.
+"""
 
 from __future__ import annotations
 
@@ -272,9 +274,11 @@ ovn-nbctl lsp-add sw deaf
 ovn-nbctl set logical_switch_port deaf options:receive_multicast=false options:lsp_learn_fdb=false
 ovn-nbctl lsp-set-addresses deaf unknown
 ovn-nbctl lsp-add-localnet-port sw wire physnet1
-"""
+"""  # noqa: E501
 
-SNOOPED_LITTLE = SNOOPED + """
+SNOOPED_LITTLE = (
+    SNOOPED
+    + """
 ovn-nbctl set logical_switch sw other_config:mcast_flood_unregistered=true other_config:mcast_idle_timeout=5 other_config:mcast_table_size=0
 ovn-nbctl set logical_switch sw other_config:interconn-ts=sw
 ovn-nbctl lsp-add sw afar
@@ -282,13 +286,17 @@ ovn-nbctl lsp-set-type afar remote
 ovn-nbctl meter-add m1 drop 10 pktps 5
 ovn-nbctl copp-add protected igmp m1
 ovn-nbctl ls-copp-add protected sw
-"""  # fmt: skip
+"""  # noqa: E501
+)
 
-SNOOPED_QUIET = SNOOPED + """
+SNOOPED_QUIET = (
+    SNOOPED
+    + """
 ovn-nbctl lsp-del p4
 ovn-nbctl set logical_switch sw other_config:mcast_snoop=false
 ovn-nbctl set logical_switch_port p1 options:mcast_flood=true
-"""  # fmt: skip
+"""
+)
 
 ROUTERS_AROUND = """
 ovn-nbctl lr-add lr
@@ -302,15 +310,23 @@ ovn-nbctl ls-add sx
 ovn-nbctl lsp-add-router-port sx sx-lr lr-sx
 """
 
-RELAYED = SNOOPED.replace(heard("239.0.1.68", "hv1", "p1"), ROUTERS_AROUND + """
+RELAYED = SNOOPED.replace(
+    heard("239.0.1.68", "hv1", "p1"),
+    ROUTERS_AROUND
+    + """
 ovn-nbctl set logical_router lr options:mcast_relay=true
 ovn-nbctl lrp-set-gateway-chassis lr-sx hv1
-""" + heard("239.0.1.68", "hv1", "p1"))  # fmt: skip
+"""
+    + heard("239.0.1.68", "hv1", "p1"),
+)
 
-RELAYED_AND_FLOODED = RELAYED + """
+RELAYED_AND_FLOODED = (
+    RELAYED
+    + """
 ovn-nbctl set logical_router_port lr-sx options:mcast_flood=true
 ovn-nbctl set logical_switch sx other_config:mcast_snoop=true
-"""  # fmt: skip
+"""
+)
 
 WITHOUT_A_WIRE = """
 ovn-sbctl chassis-add hv1 geneve 10.0.0.1
@@ -356,7 +372,7 @@ options:neighbor_responder=reachable
 ovn-nbctl create load_balancer name=lb9 options:template=true protocol=tcp vips:'"^A:^B:^C"'='"^B:8"'
 for i in 1 2 3 4 5 6 7 8 9; do ovn-nbctl ls-lb-add sw lb$i -- lr-lb-add gw lb$i; done
 ovn-nbctl lr-lb-add dr lb1 -- lr-lb-add dr lb3 -- lr-lb-add dr lb7
-"""
+"""  # noqa: E501
 
 PORTS_PROBED = """
 ovn-sbctl chassis-add hv1 geneve 10.0.0.1
@@ -377,7 +393,7 @@ ovn-nbctl --wait=sb sync
 ovn-nbctl --id=@h create Logical_Switch_Port_Health_Check protocol=udp src_ip=10.0.0.8 port=53 address=10.0.0.12 \
 -- add Logical_Switch_Port p2 health_checks @h
 ovn-nbctl lsp-set-enabled p2 disabled
-"""
+"""  # noqa: E501
 
 DROPS = """
 ovn-nbctl ls-add sw
@@ -392,17 +408,23 @@ ovn-nbctl lsp-add-router-port sw sw-lr lr-sw
 ovn-nbctl acl-add sw to-lport 1002 'ip4 && tcp' drop
 ovn-nbctl lb-add lb1 10.0.0.10:80 "" -- ls-lb-add sw lb1
 ovn-nbctl set nb_global . options:debug_drop_collector_set=123 options:debug_drop_domain_id=1 options:default_acl_drop=true
-"""
+"""  # noqa: E501
 
-DROPS_BY_APP = DROPS + """
+DROPS_BY_APP = (
+    DROPS
+    + """
 ovn-nbctl create sampling_app type=drop id=42
 ovn-nbctl set nb_global . options:debug_drop_domain_id=7
 ovn-nbctl lr-policy-add lr 10 "ip4.src == 10.0.0.0/24" drop
-"""  # fmt: skip
+"""
+)
 
-UNSAMPLED_AGAIN = DROPS + """
+UNSAMPLED_AGAIN = (
+    DROPS
+    + """
 ovn-nbctl set nb_global . options:debug_drop_collector_set=0
-"""  # fmt: skip
+"""
+)
 
 CT_TRANSLATED = """
 ovn-nbctl ls-add sw
@@ -471,7 +493,7 @@ ovn-nbctl ha-chassis-group-add-chassis g1 hv1 10
 ovn-nbctl set logical_switch_port afar ha_chassis_group=$(ovn-nbctl --bare --columns=_uuid find ha_chassis_group name=g1)
 ovn-nbctl set logical_switch_port afar type='""'
 ovn-nbctl lb-add lb1 10.0.0.10:80 10.0.0.2:8080 -- ls-lb-add sw lb1
-"""
+"""  # noqa: E501
 
 KINDS_CHANGED = """
 ovn-sbctl chassis-add hv1 geneve 10.0.0.1
@@ -529,9 +551,11 @@ ovn-nbctl acl-add sw0 from-lport 1007 "ip4.src == 10.0.0.7" allow-stateless nfg1
 ovn-nbctl ls-add sw3 -- acl-add sw3 from-lport 1008 "ip4" allow nfg0 -- acl-add sw3 from-lport 1009 "ip6" reject nfg0
 ovn-nbctl nf-add spare 103 nf-p1 nf-p4
 ovn-nbctl nfg-add empty 203 inline -- acl-add sw1 from-lport 1010 "ip4.dst == 10.0.0.8" allow-related empty
-"""
+"""  # noqa: E501
 
-PROBED_FUNCTIONS = THROUGH_A_FUNCTION + """
+PROBED_FUNCTIONS = (
+    THROUGH_A_FUNCTION
+    + """
 ovn-nbctl set nb_global . options:svc_monitor_ip=169.254.100.10 options:svc_monitor_ip_dst=169.254.100.11
 ovn-nbctl --id=@hc create network_function_health_check name=hc options:interval=5 -- set network_function \
 $(ovn-nbctl --bare --columns=_uuid find network_function name=nf0) health_check=@hc
@@ -547,12 +571,16 @@ ovn-sbctl set service_monitor nf-p2 status=online -- set service_monitor nf-p4 s
 ovn-sbctl set service_monitor nf-p4 status=online
 ovn-sbctl set service_monitor nf-p2 status=offline
 ovn-sbctl set service_monitor nf-p2 status=online
-"""  # fmt: skip
+"""
+)
 
-FAILED_FUNCTIONS = PROBED_FUNCTIONS + """
+FAILED_FUNCTIONS = (
+    PROBED_FUNCTIONS
+    + """
 ovn-sbctl set port_binding nf-p1 up=false
 ovn-sbctl set service_monitor nf-p4 status=error
-"""  # fmt: skip
+"""
+)
 
 SWITCH_NETWORKS: dict[str, str] = {
     "names": NAMES,

@@ -50,8 +50,17 @@ def test_acl_compiles_to_one_flow_on_a_switch_without_stateful_acls(action: str,
 @pytest.mark.parametrize(
     ("action", "expected"),
     [
-        ("allow", ["1001 reg0[7] == 1 && (tcp) -> reg8[16] = 1; next;", "1001 reg0[8] == 1 && (tcp) -> reg8[16] = 1; next;"]),
-        ("drop", [f"1001 reg0[10] == 1 && (tcp) -> reg8[17] = 1; {BLOCK}", "1001 reg0[9] == 1 && (tcp) -> reg8[17] = 1; next;"]),
+        (
+            "allow",
+            ["1001 reg0[7] == 1 && (tcp) -> reg8[16] = 1; next;", "1001 reg0[8] == 1 && (tcp) -> reg8[16] = 1; next;"],
+        ),
+        (
+            "drop",
+            [
+                f"1001 reg0[10] == 1 && (tcp) -> reg8[17] = 1; {BLOCK}",
+                "1001 reg0[9] == 1 && (tcp) -> reg8[17] = 1; next;",
+            ],
+        ),
         ("pass", ["1001 (tcp) -> next;"]),
         ("allow-stateless", ["1001 (tcp) -> reg8[16] = 1; next;", "1001 tcp -> reg0[16] = 1; next;"]),
     ],
@@ -88,17 +97,27 @@ def test_apply_after_lb_acl_uses_separate_stages() -> None:
 
 def test_samples_carry_the_observation_point_and_collector() -> None:
     rows = [
-        *with_acls(acl("a", "drop", sample_new="s")), Sample("s", metadata=5, collectors=("c",)),
-        SampleCollector("c", id=1, probability=10, set_id=3), SamplingApp("app", type="acl-new", id=42),
-    ]  # fmt: skip
+        *with_acls(acl("a", "drop", sample_new="s")),
+        Sample("s", metadata=5, collectors=("c",)),
+        SampleCollector("c", id=1, probability=10, set_id=3),
+        SamplingApp("app", type="acl-new", id=42),
+    ]
     observed = "reg0[13] = 1; reg3 = 5; reg9 = 0; reg8[0..7] = 1; reg8[8..15] = 0; reg8[19..20] = 0; "
     check_among(rows, EVAL, f"1001 (tcp) -> reg8[17] = 1; {observed}next;")
     sample = "sample(probability=10,collector_set=3,obs_domain=42,obs_point=reg3);"
-    check_among(rows, Stage.LS_IN_ACL_SAMPLE, f"900 ip && reg8[0..7] == 1 && reg8[19..20] == 0 -> flags.pkt_sampled = 1; {sample} next;")
+    check_among(
+        rows,
+        Stage.LS_IN_ACL_SAMPLE,
+        f"900 ip && reg8[0..7] == 1 && reg8[19..20] == 0 -> flags.pkt_sampled = 1; {sample} next;",
+    )
 
 
 def test_acl_reject_flow_uses_the_copp_reject_meter() -> None:
-    rows = [*with_acls(acl("a", "drop"), copp="cp"), Copp("cp", name="cp", meters={"reject": "m"}), Meter("m", name="m")]
+    rows = [
+        *with_acls(acl("a", "drop"), copp="cp"),
+        Copp("cp", name="cp", meters={"reject": "m"}),
+        Meter("m", name="m"),
+    ]
     metered = {flow.match for _, flow in engine(rows).items(COMMON_FLOWS) if flow.meter == "m"}
     assert metered == {"reg8[18] == 1"}
 

@@ -22,10 +22,14 @@ def checked(mapping: str, **options: str) -> list[Table]:
         *switch(port("vm"), port("off", enabled=False), load_balancer=("lb",)),
         LoadBalancerHealthCheck("hc", vip="10.0.0.10:80", options={"interval": "5"}),
         LoadBalancer(
-            "lb", name="lb", vips={"10.0.0.10:80": "10.0.0.2:80"}, health_check=("hc",), options=options,
+            "lb",
+            name="lb",
+            vips={"10.0.0.10:80": "10.0.0.2:80"},
+            health_check=("hc",),
+            options=options,
             ip_port_mappings={"10.0.0.2": mapping},
         ),
-    ]  # fmt: skip
+    ]
 
 
 @pytest.mark.parametrize(
@@ -38,7 +42,9 @@ def checked(mapping: str, **options: str) -> list[Table]:
         ("vm", None),
     ],
 )
-def test_ip_port_mappings_set_the_port_and_source_address_of_a_health_check_probe(mapping: str, expected: Probe | None) -> None:
+def test_ip_port_mappings_set_the_port_and_source_address_of_a_health_check_probe(
+    mapping: str, expected: Probe | None
+) -> None:
     db = engine(checked(mapping))
     found = balancer(db, "lb")
     assert found is not None and probe_of(db, found, found.vips[0], BACKEND) == expected
@@ -62,14 +68,21 @@ def test_only_online_backends_get_new_connections(mapping: str, status: str | No
     assert found is not None and available(db, found, found.vips[0]) == expected
 
 
-@pytest.mark.parametrize(("first", "expected"), [("online", "10.0.0.2:80"), (None, "10.0.0.2:80,10.0.0.3:80"), ("offline", "10.0.0.3:80")])
+@pytest.mark.parametrize(
+    ("first", "expected"), [("online", "10.0.0.2:80"), (None, "10.0.0.2:80,10.0.0.3:80"), ("offline", "10.0.0.3:80")]
+)
 def test_backend_without_a_result_waits_only_while_another_is_online(first: str | None, expected: str) -> None:
     mappings = {"10.0.0.2": "vm:10.0.0.8", "10.0.0.3": "new:10.0.0.8"}
-    db = engine([
-        *switch(port("vm"), port("new"), load_balancer=("lb",)), LoadBalancerHealthCheck("hc", vip="10.0.0.10:80"),
-        LoadBalancer("lb", vips={"10.0.0.10:80": "10.0.0.2:80,10.0.0.3:80"}, health_check=("hc",), ip_port_mappings=mappings),
-        ServiceMonitor("m", logical_port="vm", ip="10.0.0.2", port=80, protocol="tcp", status=first),
-    ])  # fmt: skip
+    db = engine(
+        [
+            *switch(port("vm"), port("new"), load_balancer=("lb",)),
+            LoadBalancerHealthCheck("hc", vip="10.0.0.10:80"),
+            LoadBalancer(
+                "lb", vips={"10.0.0.10:80": "10.0.0.2:80,10.0.0.3:80"}, health_check=("hc",), ip_port_mappings=mappings
+            ),
+            ServiceMonitor("m", logical_port="vm", ip="10.0.0.2", port=80, protocol="tcp", status=first),
+        ]
+    )
     found = balancer(db, "lb")
     assert found is not None and available(db, found, found.vips[0]) == expected
 

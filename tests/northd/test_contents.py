@@ -2,7 +2,17 @@
 
 from __future__ import annotations
 
-from pyovn.northd.contents import COMMON_FLOWS, FILTERING, FLOWS, ROUTER, ROUTER_PORT, ROUTING, SWITCH, SWITCH_PORT, SWITCHING
+from pyovn.northd.contents import (
+    COMMON_FLOWS,
+    FILTERING,
+    FLOWS,
+    ROUTER,
+    ROUTER_PORT,
+    ROUTING,
+    SWITCH,
+    SWITCH_PORT,
+    SWITCHING,
+)
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import replace
 from pyovn.schemas.nb import LoadBalancer, LogicalSwitch

@@ -33,12 +33,14 @@ def said(before: dict[str, Any], wanted: dict[str, Any]) -> list[Operation]:
         (MANY, (*MANY, "2.0.0.1"), None, [Mutation("addresses", "insert", ("2.0.0.1",))]),
         ((*MANY, "2.0.0.1"), MANY, None, [Mutation("addresses", "delete", ("2.0.0.1",))]),
         (
-            (*MANY, "2.0.0.1"), (*MANY, "2.0.0.2"), None,
+            (*MANY, "2.0.0.1"),
+            (*MANY, "2.0.0.2"),
+            None,
             [Mutation("addresses", "delete", ("2.0.0.1",)), Mutation("addresses", "insert", ("2.0.0.2",))],
         ),
     ],
     ids=["mostly new", "a small set", "one added", "one removed", "one replaced"],
-)  # fmt: skip
+)
 def test_large_set_with_few_changes_is_mutated_and_any_other_set_is_rewritten(
     before: tuple[str, ...], wanted: tuple[str, ...], whole: object, mutations: list[Mutation]
 ) -> None:
@@ -53,8 +55,13 @@ def test_large_map_with_few_changes_is_mutated_and_any_other_map_is_rewritten() 
         return list(corrections(sb.DNS, ROW, {"records": before}, {"records": wanted}))
 
     records = {f"vm{number}": address for number, address in enumerate(MANY)}
-    mutations = [Mutation("records", "delete", {"vm0": MANY[0]}), Mutation("records", "insert", {"new": "2.0.0.2", "vm0": "2.0.0.1"})]
-    assert operations(records, records | {"vm0": "2.0.0.1", "new": "2.0.0.2"}) == [Mutate(sb.DNS, by_uuid(ROW), mutations)]
+    mutations = [
+        Mutation("records", "delete", {"vm0": MANY[0]}),
+        Mutation("records", "insert", {"new": "2.0.0.2", "vm0": "2.0.0.1"}),
+    ]
+    assert operations(records, records | {"vm0": "2.0.0.1", "new": "2.0.0.2"}) == [
+        Mutate(sb.DNS, by_uuid(ROW), mutations)
+    ]
     assert operations({}, records) == [Update(sb.DNS, by_uuid(ROW), {"records": records})]
     assert operations({"a": "1"}, {"a": "2"}) == [Update(sb.DNS, by_uuid(ROW), {"records": {"a": "2"}})]
 
@@ -104,7 +111,13 @@ def test_generated_update_operations_produce_the_desired_row(before: tuple[str, 
 @pytest.mark.parametrize(
     ("column", "before", "wanted", "meanwhile", "result"),
     [
-        ("options", {"a": "1", "b": "1"}, {"a": "2", "c": "1"}, {"a": "1", "b": "1", "z": "9"}, {"a": "2", "c": "1", "z": "9"}),
+        (
+            "options",
+            {"a": "1", "b": "1"},
+            {"a": "2", "c": "1"},
+            {"a": "1", "b": "1", "z": "9"},
+            {"a": "2", "c": "1", "z": "9"},
+        ),
         ("options", {"a": "1"}, {"a": "2", "c": "1"}, {"a": "9", "c": "9"}, {"a": "9", "c": "9"}),
         ("sb_cfg", 1, 2, 1, 2),
         ("sb_cfg", 1, 2, 9, 9),

@@ -53,7 +53,10 @@ def test_dhcp_relay_without_a_valid_server_or_the_switch_option_has_no_flows(idl
 
 
 def with_two_subnets(**options: str) -> list[Table]:
-    return [replace(row, networks=("10.0.0.1/24", "9.0.0.1/24"), options=options) if row.uuid == "lrp" else row for row in rows()]
+    return [
+        replace(row, networks=("10.0.0.1/24", "9.0.0.1/24"), options=options) if row.uuid == "lrp" else row
+        for row in rows()
+    ]
 
 
 def relay_flows(found: list[Table]) -> set[str]:
@@ -63,7 +66,9 @@ def relay_flows(found: list[Table]) -> set[str]:
 def test_primary_address_chooses_the_subnet_for_which_a_port_relays() -> None:
     usual = relay_flows(rows())
     assert len(usual) == 8 and relay_flows(with_two_subnets()) == usual
-    assert relay_flows(with_two_subnets(dhcpv4_primary_ip="9.0.0.1")) == {flow.replace("10.0.0.", "9.0.0.") for flow in usual}
+    assert relay_flows(with_two_subnets(dhcpv4_primary_ip="9.0.0.1")) == {
+        flow.replace("10.0.0.", "9.0.0.") for flow in usual
+    }
 
 
 @pytest.mark.parametrize("primary", ["9.0.0.2", "nonsense"])

@@ -1,4 +1,5 @@
-"""Tests that the southbound rows equal upstream's exactly: against a running upstream if installed, and against recorded fingerprints.
+"""Tests that the southbound rows equal upstream's exactly: against a running upstream if installed, and against
+recorded fingerprints.
 
 `PYOVN_SEEDS=100` runs more random networks.
 """
@@ -51,8 +52,8 @@ IN_ONE = 40
 
 @pytest.fixture(autouse=True)
 def keys_are_not_retired(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Reuse a deleted datapath's tunnel key at once, as upstream does. pyovn normally delays the reuse; `test_keys.py` and
-    `tests/histories` cover that.
+    """Reuse a deleted datapath's tunnel key at once, as upstream does. pyovn normally delays the reuse; `test_keys.py`
+    and `tests/histories` cover that.
     """
     monkeypatch.setattr(Allotments, "_has_had_hosts", lambda _: False)
 
@@ -116,7 +117,9 @@ def test_rows_of_random_transactions_match_upstream(seed: int) -> None:
 @pytest.mark.reference
 @pytest.mark.parametrize("seed", range(SEEDS))
 def test_takeover_between_pyovn_and_upstream_northd_rewrites_no_rows(seed: int) -> None:
-    imports = "import sys; from pyovn.programs.ovn_northd import main; from tests.northd.leeway import with_upstream_faults"
+    imports = (
+        "import sys; from pyovn.programs.ovn_northd import main; from tests.northd.leeway import with_upstream_faults"
+    )
     ours = (sys.executable, "-c", f"{imports}; sys.exit(with_upstream_faults()(main)())")
     with central() as node:
         node.settle()
@@ -178,11 +181,16 @@ def test_takeover_from_upstream_rewrites_only_deliberate_differences(name: str) 
         dumps = node.dump("nb"), node.dump("sb")
     databases = new_database(nb), new_database(sb)
     for database, dump, tables in zip(databases, dumps, (NB_TABLES, SB_TABLES)):
-        put(database, {table: [row_from_json(tables[table], *row) for row in rows.items()] for table, rows in dump.items()})
+        put(
+            database,
+            {table: [row_from_json(tables[table], *row) for row in rows.items()] for table, rows in dump.items()},
+        )
     before = [dump_of(database) for database in databases]
     northd = Northd(Local(databases[0]), Local(databases[1]))
     with with_upstream_faults():
         northd.tick(0.0)
     after = [dump_of(database) for database in databases]
-    assert json.dumps(after[0]).replace(*MATCHING_VERSIONS) == json.dumps(before[0]), "only the version changes in the northbound"
+    assert json.dumps(after[0]).replace(*MATCHING_VERSIONS) == json.dumps(before[0]), (
+        "only the version changes in the northbound"
+    )
     assert not rewritten(before[1], after[1], after[0], {})

@@ -29,11 +29,20 @@ def test_every_drop_flow_has_a_sample_action() -> None:
 
 
 def test_sampling_app_overrides_the_observation_domain() -> None:
-    check_among(rows(ASKED, SamplingApp("app", type="drop", id=42)), Stage.LS_IN_L2_UNKNOWN, f'50 outport == "none" -> {sample(42)}')
+    check_among(
+        rows(ASKED, SamplingApp("app", type="drop", id=42)),
+        Stage.LS_IN_L2_UNKNOWN,
+        f'50 outport == "none" -> {sample(42)}',
+    )
 
 
 @pytest.mark.parametrize(
-    "options", [{}, *({"debug_drop_collector_set": text} for text in ("0", "x", str(2**32))), {**ASKED, "debug_drop_domain_id": "255"}]
+    "options",
+    [
+        {},
+        *({"debug_drop_collector_set": text} for text in ("0", "x", str(2**32))),
+        {**ASKED, "debug_drop_domain_id": "255"},
+    ],
 )
 def test_drops_are_not_sampled_by_default(options: dict[str, str]) -> None:
     check_among(rows(options), Stage.LS_IN_L2_UNKNOWN, '50 outport == "none" -> drop;')

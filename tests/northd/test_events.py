@@ -1,4 +1,6 @@
-"""Tests that packets to a load balancer without backends create a Controller_Event, if the load balancer or NB_Global enables that."""
+"""Tests that packets to a load balancer without backends create a Controller_Event, if the load balancer or NB_Global
+enables that.
+"""
 
 import pytest
 
@@ -6,7 +8,9 @@ from pyovn.lab import load
 from pyovn.schemas import sb
 
 
-@pytest.mark.parametrize("setting", ["Load_Balancer lb options:event=true", "NB_Global . options:controller_event=true"])
+@pytest.mark.parametrize(
+    "setting", ["Load_Balancer lb options:event=true", "NB_Global . options:controller_event=true"]
+)
 def test_packet_to_a_vip_without_backends_creates_an_event_that_names_the_vip(setting):
     net = load("switch: {web: {subnet: 10.0.0.0/24, vms: [vm1, vm2]}}")
     net.must("node1", "ovn-nbctl lb-add lb 10.0.0.3:80 '' -- ls-lb-add web lb")

@@ -11,9 +11,11 @@ from tests.northd.compiled import engine, router, router_port, switch
 MAC = "00:00:00:00:00:01"
 ODD = {"dynamic-routing-redistribute": "nat,odd,,lb"}
 COMPLETE = {
-    "dynamic-routing-vni": "7", "dynamic-routing-bridge-ifname": "br", "dynamic-routing-vxlan-ifname": "vx4,vx6",
+    "dynamic-routing-vni": "7",
+    "dynamic-routing-bridge-ifname": "br",
+    "dynamic-routing-vxlan-ifname": "vx4,vx6",
     "dynamic-routing-advertise-ifname": "lo",
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize(

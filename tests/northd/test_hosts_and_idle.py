@@ -1,4 +1,6 @@
-"""Tests of the problems that `ovn-nbctl problems` reports about missing chassis, and about northbound rows that have no effect yet."""
+"""Tests of the problems that `ovn-nbctl problems` reports about missing chassis, and about northbound rows that have no
+effect yet.
+"""
 
 from __future__ import annotations
 
@@ -24,19 +26,51 @@ def found(commands: str) -> dict[str, tuple[str, str]]:
 @pytest.mark.parametrize(
     ("commands", "row", "fact"),
     [
-        ("ovn-nbctl lrp-set-gateway-chassis r1-public hv8", "Logical_Router_Port r1-public", 'chassis "hv8" does not exist; did you'),
-        ("ovn-nbctl lrp-set-gateway-chassis r1-public node2", "Logical_Router_Port r1-public", "the name of its chassis is hv2"),
-        ("ovn-nbctl lr-add r2 -- set Logical_Router r2 options:chassis=far", "Logical_Router r2", 'chassis "far" does not exist'),
-        ("ovn-nbctl ha-chassis-group-add g -- ha-chassis-group-add-chassis g far 1", "HA_Chassis_Group g", 'chassis "far" does not exist'),
-        ("ovn-nbctl set Logical_Switch_Port vm1 options:requested-chassis=far", "Logical_Switch_Port vm1", 'chassis "far" does not exist'),
+        (
+            "ovn-nbctl lrp-set-gateway-chassis r1-public hv8",
+            "Logical_Router_Port r1-public",
+            'chassis "hv8" does not exist; did you',
+        ),
+        (
+            "ovn-nbctl lrp-set-gateway-chassis r1-public node2",
+            "Logical_Router_Port r1-public",
+            "the name of its chassis is hv2",
+        ),
+        (
+            "ovn-nbctl lr-add r2 -- set Logical_Router r2 options:chassis=far",
+            "Logical_Router r2",
+            'chassis "far" does not exist',
+        ),
+        (
+            "ovn-nbctl ha-chassis-group-add g -- ha-chassis-group-add-chassis g far 1",
+            "HA_Chassis_Group g",
+            'chassis "far" does not exist',
+        ),
+        (
+            "ovn-nbctl set Logical_Switch_Port vm1 options:requested-chassis=far",
+            "Logical_Switch_Port vm1",
+            'chassis "far" does not exist',
+        ),
         ("ovn-nbctl lsp-set-options ln network_name=physnt", "Logical_Switch_Port ln", "did you mean physnet?"),
         ("ovn-nbctl lsp-add web vm4", "Logical_Switch_Port vm4", "its interface needs external_ids:iface-id=vm4"),
-        ("ovn-nbctl lsp-set-enabled vm1 disabled", "Logical_Switch_Port vm1", "is disabled, although its VM is attached to a host"),
+        (
+            "ovn-nbctl lsp-set-enabled vm1 disabled",
+            "Logical_Switch_Port vm1",
+            "is disabled, although its VM is attached to a host",
+        ),
         ("ovn-nbctl dhcp-options-create 10.0.1.0/24", "DHCP_Options 10.0.1.0/24", "no port uses these options"),
         ("ovn-nbctl lb-add lb0 10.0.1.99 10.0.1.10", "Load_Balancer lb0", "is not attached to a switch or router"),
         ("ovn-nbctl pg-add pg -- acl-add pg to-lport 1 ip4 drop", "Port_Group pg", "has ACLs but no ports"),
-        ("ovn-nbctl lrp-add r1 r1-new 02:00:00:00:00:09 10.0.9.1/24", "Logical_Router_Port r1-new", "nothing is connected to it"),
-        ("ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10'", "Logical_Switch_Port vm1", "routers (10.0.1.0/24)"),
+        (
+            "ovn-nbctl lrp-add r1 r1-new 02:00:00:00:00:09 10.0.9.1/24",
+            "Logical_Router_Port r1-new",
+            "nothing is connected to it",
+        ),
+        (
+            "ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10'",
+            "Logical_Switch_Port vm1",
+            "routers (10.0.1.0/24)",
+        ),
     ],
 )
 def test_references_to_missing_chassis_and_incomplete_rows_are_reported_with_a_fix(commands, row, fact):
@@ -48,7 +82,11 @@ def test_references_to_missing_chassis_and_incomplete_rows_are_reported_with_a_f
 
 @pytest.mark.parametrize(
     ("match", "is_reported"),
-    [("inport == @g && outport == @g", True), ("(inport == @g || outport == @g)", False), ("(outport == @g) || (inport == @g)", False)],
+    [
+        ("inport == @g && outport == @g", True),
+        ("(inport == @g || outport == @g)", False),
+        ("(outport == @g) || (inport == @g)", False),
+    ],
 )
 def test_acl_for_either_port_of_a_group_is_not_taken_for_one_between_its_members(match, is_reported):
     problems = found(f"ovn-sbctl lsp-bind vm2 hv2\novn-nbctl pg-add g vm1 vm2 -- acl-add g to-lport 0 '{match}' drop")
@@ -89,32 +127,50 @@ def test_working_rows_and_rows_managed_by_a_cms_are_not_reported(commands):
     ],
 )
 def test_unbound_subport_must_request_the_host_of_its_parent(parent, requested, then, fact):
-    problems = found(f"ovn-nbctl lsp-add web sub {parent} 5 -- lsp-set-options sub requested-chassis={requested}\n{then}")
+    problems = found(
+        f"ovn-nbctl lsp-add web sub {parent} 5 -- lsp-set-options sub requested-chassis={requested}\n{then}"
+    )
     expected = fact, "ovn-nbctl set Logical_Switch_Port sub options:requested-chassis=hv1"
     assert problems == ({"Logical_Switch_Port sub": expected} if fact else {})
 
 
 def test_network_without_hosts_reports_no_unbound_ports():
-    made = Databases("ovn-nbctl ls-add web -- lsp-add web vm1 -- set Logical_Switch_Port vm1 options:requested-chassis=hv1")
+    made = Databases(
+        "ovn-nbctl ls-add web -- lsp-add web vm1 -- set Logical_Switch_Port vm1 options:requested-chassis=hv1"
+    )
     assert shown([*made.nb.take_changes(), *made.sb.take_changes()]) == []
 
 
 def test_unreachable_and_shared_tunnel_endpoints_are_reported():
-    assert "which is the loopback address 127.0.0.1" in found("ovn-sbctl chassis-add hv3 geneve 127.0.0.1")["Chassis hv3"][0]
+    assert (
+        "which is the loopback address 127.0.0.1"
+        in found("ovn-sbctl chassis-add hv3 geneve 127.0.0.1")["Chassis hv3"][0]
+    )
     for ip in ("0.0.0.0", "224.0.0.1", "255.255.255.255", "ff02::1"):
-        assert found(f"ovn-sbctl chassis-add hv3 geneve {ip}")["Chassis hv3"][0] == f"tunnel endpoint {ip} is not a unicast IP address"
+        assert (
+            found(f"ovn-sbctl chassis-add hv3 geneve {ip}")["Chassis hv3"][0]
+            == f"tunnel endpoint {ip} is not a unicast IP address"
+        )
     shared = found("ovn-sbctl chassis-add hv3 vxlan 192.0.2.2")
-    assert shared["Chassis hv3"][0] == "tunnel endpoint 192.0.2.2 is also that of chassis hv2" and "Chassis hv2" in shared
+    assert (
+        shared["Chassis hv3"][0] == "tunnel endpoint 192.0.2.2 is also that of chassis hv2" and "Chassis hv2" in shared
+    )
 
 
 def test_shared_tunnel_endpoint_is_reported_however_its_ipv6_address_is_written():
     shared = found("ovn-sbctl chassis-add hv3 geneve fd00:0::5 -- chassis-add hv4 geneve fd00::5")
-    assert shared["Chassis hv3"][0] == "tunnel endpoint fd00:0::5 is also that of chassis hv4" and "Chassis hv4" in shared
+    assert (
+        shared["Chassis hv3"][0] == "tunnel endpoint fd00:0::5 is also that of chassis hv4" and "Chassis hv4" in shared
+    )
 
 
-@pytest.mark.parametrize(("kind", "is_reported"), [("localnet", False), ("l2gateway", False), ("vtep", False), ("localport", True)])
+@pytest.mark.parametrize(
+    ("kind", "is_reported"), [("localnet", False), ("l2gateway", False), ("vtep", False), ("localport", True)]
+)
 def test_vm_outside_the_routers_networks_may_use_a_physical_router(kind, is_reported):
-    problems = found(f"ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10' -- lsp-add web wire -- lsp-set-type wire {kind}")
+    problems = found(
+        f"ovn-nbctl lsp-set-addresses vm1 '02:00:00:00:01:01 10.9.1.10' -- lsp-add web wire -- lsp-set-type wire {kind}"
+    )
     assert ("Logical_Switch_Port vm1" in problems) == is_reported
 
 
@@ -131,8 +187,17 @@ def test_provider_network_with_two_subnets_segments_and_tenant_routers_has_no_pr
 @pytest.mark.parametrize(
     ("commands", "row"),
     [
-        ("lrp-add r2 gw MAC 172.16.0.9/24 -- lsp-add-router-port public side gw -- lrp-set-gateway-chassis gw hv2", "side"),
-        ("lrp-add r2 gw MAC 172.16.0.9/24 -- lsp-add-router-port public side gw -- set Logical_Router r2 options:chassis=hv2", "side"),
+        (
+            "lrp-add r2 gw MAC 172.16.0.9/24 -- lsp-add-router-port public side gw -- lrp-set-gateway-chassis gw hv2",
+            "side",
+        ),
+        (
+            (
+                "lrp-add r2 gw MAC 172.16.0.9/24 -- lsp-add-router-port public side gw "
+                "-- set Logical_Router r2 options:chassis=hv2"
+            ),
+            "side",
+        ),
         ("lrp-add r2 gw MAC 172.16.0.9/24 -- lsp-add-router-port web side gw -- lrp-set-gateway-chassis gw hv2", ""),
         ("lsp-add public guest -- lsp-set-addresses guest MAC\novn-sbctl lsp-bind guest hv2", "guest"),
         ("lsp-add public guest -- lsp-set-addresses guest MAC", ""),

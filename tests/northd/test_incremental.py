@@ -35,8 +35,13 @@ def started() -> Pair:
     pair = Pair()
     pair.load([nb.NBGlobal("00000000-0000-4000-8000-00000000000a")])
     for number in range(3):
-        encap = Insert(sb.Encap, {"type": "geneve", "ip": f"192.0.2.{number}", "chassis_name": f"hv{number}"}, f"e{number}")
-        pair.hear(encap, Insert(sb.Chassis, {"name": f"hv{number}", "hostname": f"hv{number}", "encaps": (Named(f"e{number}"),)}))
+        encap = Insert(
+            sb.Encap, {"type": "geneve", "ip": f"192.0.2.{number}", "chassis_name": f"hv{number}"}, f"e{number}"
+        )
+        pair.hear(
+            encap,
+            Insert(sb.Chassis, {"name": f"hv{number}", "hostname": f"hv{number}", "encaps": (Named(f"e{number}"),)}),
+        )
     return pair
 
 
@@ -46,14 +51,21 @@ def claim(pair: Pair, random: Random) -> None:
     chassis = pair.southbound(sb.Chassis)
     if bindings:
         owner = random.choice([None, *(row.uuid for row in chassis)])
-        pair.hear(Update(sb.PortBinding, by_uuid(random.choice(bindings).uuid), {"chassis": owner, "up": owner is not None}))
+        pair.hear(
+            Update(sb.PortBinding, by_uuid(random.choice(bindings).uuid), {"chassis": owner, "up": owner is not None})
+        )
 
 
 def take_part(pair: Pair, random: Random) -> None:
     """Change the dynamic routing options of a random router, router port or switch."""
     said = {"dynamic-routing-redistribute": ",".join(kind for kind in KINDS if random.random() < 0.5)}
-    on = {"dynamic-routing": random.choice(["true", "true", "false"]), "dynamic-routing-vni": random.choice(["7", "7", "none"])}
-    table, column = random.choice([(nb.LogicalRouter, "options"), (nb.LogicalRouterPort, "options"), (nb.LogicalSwitch, "other_config")])
+    on = {
+        "dynamic-routing": random.choice(["true", "true", "false"]),
+        "dynamic-routing-vni": random.choice(["7", "7", "none"]),
+    }
+    table, column = random.choice(
+        [(nb.LogicalRouter, "options"), (nb.LogicalRouterPort, "options"), (nb.LogicalSwitch, "other_config")]
+    )
     rows = pair.northbound(table)
     if rows:
         row = random.choice(rows)

@@ -27,7 +27,9 @@ def given_out(rows: Iterable[Table]) -> dict[str, str | None]:
 
 
 def check(config: dict[str, str], ports: dict[str, str], expected: dict[str, str | None]) -> None:
-    """Assert the `dynamic_addresses` of ports with the `addresses` in `ports`, on a switch whose `other_config` is `config`."""
+    """Assert the `dynamic_addresses` of ports with the `addresses` in `ports`, on a switch whose `other_config` is
+    `config`.
+    """
     rows = switch(*(port(name, text) for name, text in ports.items()), other_config=config)
     assert given_out(rows) == expected
 
@@ -49,14 +51,24 @@ def test_dynamic_mac_is_derived_from_the_ipv4_address() -> None:
 @pytest.mark.parametrize("prefix", ["0a:00:00:00:00:00", "0A:00:00", "a:0:0"])
 def test_only_the_first_three_octets_of_mac_prefix_are_used(prefix: str) -> None:
     pair = Pair()
-    pair.load([nb.NBGlobal("global", options={"mac_prefix": prefix}), *switch(port("a", "dynamic"), other_config={"mac_only": "true"})])
+    pair.load(
+        [
+            nb.NBGlobal("global", options={"mac_prefix": prefix}),
+            *switch(port("a", "dynamic"), other_config={"mac_only": "true"}),
+        ]
+    )
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == ["0a:00:00:00:00:01"]
 
 
 @pytest.mark.parametrize("prefix", ["00:00:00", "00:00:00:00:00:00", "0a:00", ""])
 def test_zero_or_invalid_mac_prefix_is_replaced_by_a_generated_one(prefix: str) -> None:
     pair = Pair()
-    pair.load([nb.NBGlobal("global", options={"mac_prefix": prefix}), *switch(port("a", "dynamic"), other_config={"mac_only": "true"})])
+    pair.load(
+        [
+            nb.NBGlobal("global", options={"mac_prefix": prefix}),
+            *switch(port("a", "dynamic"), other_config={"mac_only": "true"}),
+        ]
+    )
     (generated,) = (row.options["mac_prefix"] for row in pair.northbound(nb.NBGlobal))
     assert generated != prefix
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == [f"{generated}:00:00:01"]
@@ -88,8 +100,9 @@ def test_mac_only_option_is_ignored_if_the_switch_has_a_subnet() -> None:
 @pytest.mark.parametrize(
     "config",
     [
-        {}, {"subnet": "nonsense"}, {"subnet": "10.0.0.0"}, {"subnet": "10.0.0.0/32"}, {"subnet": "10.0.0.0/-69"}, {"subnet": "fd05::/64"},
-        {"ipv6_prefix": "fd05g::"}, {"ipv6_prefix": "fd05::/900"}, {"ipv6_prefix": "fd05::/32"}, {"ipv6_prefix": "fd05::/128"},
+        {}, {"subnet": "nonsense"}, {"subnet": "10.0.0.0"}, {"subnet": "10.0.0.0/32"}, {"subnet": "10.0.0.0/-69"},
+        {"subnet": "fd05::/64"}, {"ipv6_prefix": "fd05g::"}, {"ipv6_prefix": "fd05::/900"},
+        {"ipv6_prefix": "fd05::/32"}, {"ipv6_prefix": "fd05::/128"},
     ],
     ids=str,
 )  # fmt: skip
@@ -117,7 +130,9 @@ def test_switch_without_a_subnet_assigns_nothing(config: dict[str, str]) -> None
         ("10.0.0.0/31", "", ""),
     ],
 )
-def test_only_host_addresses_of_the_subnet_that_are_not_excluded_are_assigned(subnet: str, excluded: str, given: str) -> None:
+def test_only_host_addresses_of_the_subnet_that_are_not_excluded_are_assigned(
+    subnet: str, excluded: str, given: str
+) -> None:
     ports = {str(number): f"00:00:00:00:00:0{number} dynamic" for number in range(6)}
     config = {"subnet": subnet, "exclude_ips": excluded}
     rest = [f" 10.0.0.{number}" for number in given.split()] + [""] * 6
@@ -131,7 +146,9 @@ def test_ipv6_prefix_is_truncated_to_64_bits() -> None:
 
 def test_port_in_a_full_subnet_gets_only_its_mac_until_an_ip_address_is_free() -> None:
     pair = Pair()
-    pair.load([GLOBAL, *switch(port("a", "dynamic"), port("b", f"{MAC} dynamic"), other_config={"subnet": "10.0.0.0/30"})])
+    pair.load(
+        [GLOBAL, *switch(port("a", "dynamic"), port("b", f"{MAC} dynamic"), other_config={"subnet": "10.0.0.0/30"})]
+    )
     given = {row.name: row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)}
     assert given == {"a": "0a:00:00:00:00:03 10.0.0.2", "b": MAC}
     assert [problem.row for problem in pair.northd.problems] == ["b"]
@@ -157,7 +174,9 @@ def test_dynamic_addresses_survive_a_northd_restart() -> None:
 
 
 def ipv4_of(pair: Pair) -> dict[str, str]:
-    return {row.name: "".join((row.dynamic_addresses or "").split()[1:2]) for row in pair.northbound(nb.LogicalSwitchPort)}
+    return {
+        row.name: "".join((row.dynamic_addresses or "").split()[1:2]) for row in pair.northbound(nb.LogicalSwitchPort)
+    }
 
 
 def with_ports(subnet: str, *names: str) -> Pair:
@@ -186,7 +205,9 @@ def test_requested_address_is_not_taken_from_its_current_holder() -> None:
     pair = with_ports("10.0.0.0/24", "z", "a")
     ask(pair, a="dynamic 10.0.0.2")
     assert ipv4_of(pair) == {"z": "10.0.0.2", "a": "10.0.0.3"}
-    assert [problem.fact for problem in pair.northd.problems] == ["addresses: another port has 10.0.0.2; 10.0.0.3 is used instead"]
+    assert [problem.fact for problem in pair.northd.problems] == [
+        "addresses: another port has 10.0.0.2; 10.0.0.3 is used instead"
+    ]
     assert not differs(pair)
     ask(pair, z="unknown")
     assert ipv4_of(pair) == {"z": "", "a": "10.0.0.2"}
@@ -213,7 +234,9 @@ def test_a_routers_address_displaces_a_dynamic_one() -> None:
     assert ipv4_of(pair)["a"] == "10.0.0.3"
 
 
-@pytest.mark.parametrize(("chosen", "kept"), [("10.0.0.77", "10.0.0.77"), ("10.0.0.3", "10.0.0.2"), ("10.9.9.9", "10.0.0.2")])
+@pytest.mark.parametrize(
+    ("chosen", "kept"), [("10.0.0.77", "10.0.0.77"), ("10.0.0.3", "10.0.0.2"), ("10.9.9.9", "10.0.0.2")]
+)
 def test_dynamic_address_written_by_a_client_is_kept_if_valid(chosen: str, kept: str) -> None:
     pair = with_ports("10.0.0.0/24", "a", "b")
     pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"dynamic_addresses": f"0a:00:00:00:00:03 {chosen}"}))
@@ -234,7 +257,10 @@ def test_no_address_is_assigned_twice(history: list[tuple[str, str]]) -> None:
         there = {row.name: row.uuid for row in pair.northbound(nb.LogicalSwitchPort)}
         addresses = (wish,) if wish else ()
         if wish == "gone":
-            pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", tuple(there.values()))]), Delete(nb.DNS, []))
+            pair.say(
+                Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", tuple(there.values()))]),
+                Delete(nb.DNS, []),
+            )
         elif name in there:
             pair.say(Update(nb.LogicalSwitchPort, by_uuid(there[name]), {"addresses": addresses}))
         else:

@@ -18,7 +18,10 @@ LAST = "ovn-last-tunnel-key"
 def with_host(encap="geneve", **columns):
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(port("a"), **columns)])
-    pair.hear(Insert(sb.Encap, {"type": encap, "ip": "192.0.2.1"}, "e"), Insert(sb.Chassis, {"name": "hv", "encaps": (Named("e"),)}))
+    pair.hear(
+        Insert(sb.Encap, {"type": encap, "ip": "192.0.2.1"}, "e"),
+        Insert(sb.Chassis, {"name": "hv", "encaps": (Named("e"),)}),
+    )
     return pair
 
 
@@ -28,7 +31,10 @@ def keys(pair):
 
 
 def add(pair, name):
-    pair.say(Insert(nb.LogicalSwitchPort, {"name": name}, uuid=name), Mutate(nb.LogicalSwitch, [], [Mutation("ports", "insert", (name,))]))
+    pair.say(
+        Insert(nb.LogicalSwitchPort, {"name": name}, uuid=name),
+        Mutate(nb.LogicalSwitch, [], [Mutation("ports", "insert", (name,))]),
+    )
     return keys(pair)[name]
 
 
@@ -67,7 +73,9 @@ def test_key_of_a_port_that_was_deleted_while_no_northd_ran_is_not_reused():
     assert add(pair, "b") == 2
 
 
-@pytest.mark.parametrize(("config", "expected"), [({}, {"sw": 2, "a": 1}), ({"requested-tnl-key": "7"}, {"sw": 7, "a": 2})])
+@pytest.mark.parametrize(
+    ("config", "expected"), [({}, {"sw": 2, "a": 1}), ({"requested-tnl-key": "7"}, {"sw": 7, "a": 2})]
+)
 def test_new_northd_fills_a_lost_southbound_database_with_unused_keys(config, expected):
     pair = with_host(other_config=config)
     empty_southbound(pair)
@@ -101,7 +109,9 @@ def test_port_does_not_get_its_former_key_back_if_another_binding_has_it_now(nam
 @pytest.mark.parametrize(("encap", "expected"), [("geneve", {"sw": 4096, "a": 2048}), ("vxlan", {"sw": 1, "a": 1})])
 def test_keys_fit_vxlan_before_the_hosts_have_returned_to_a_lost_database(encap, expected):
     pair = with_host(encap, external_ids={LAST: "2047"})
-    pair.nb.transact([Update(nb.NBGlobal, [], {"external_ids": pair.northbound(nb.NBGlobal)[0].external_ids | {LAST: "4095"}})])
+    pair.nb.transact(
+        [Update(nb.NBGlobal, [], {"external_ids": pair.northbound(nb.NBGlobal)[0].external_ids | {LAST: "4095"}})]
+    )
     empty_southbound(pair)
     restart(pair)
     assert keys(pair) == expected
@@ -135,13 +145,18 @@ def test_upstream_northd_keeps_the_positions_and_ours_continues_after_its_keys()
         for command in commands:
             node.shell(f"ovn-nbctl --wait=sb {command}")
         (row,) = node.dump("nb")["Logical_Switch"].values()
-        return dict(row["external_ids"][1]), {row["logical_port"]: row["tunnel_key"] for row in node.dump("sb")["Port_Binding"].values()}
+        return dict(row["external_ids"][1]), {
+            row["logical_port"]: row["tunnel_key"] for row in node.dump("sb")["Port_Binding"].values()
+        }
 
     ours = str(Path(sys.executable).with_name("ovn-northd"))
     with central() as node:
         node.shell("ovn-sbctl chassis-add hv geneve 192.0.2.1")
         assert turn(ours, ["ls-add sw -- lsp-add sw a"]) == ({LAST: "1"}, {"a": 1})
-        assert turn(program("ovn-northd"), ["lsp-add sw b", "lsp-add sw c", "lsp-del b"]) == ({LAST: "1"}, {"a": 1, "c": 3})
+        assert turn(program("ovn-northd"), ["lsp-add sw b", "lsp-add sw c", "lsp-del b"]) == (
+            {LAST: "1"},
+            {"a": 1, "c": 3},
+        )
         assert [dict(row["external_ids"][1])[LAST] for row in node.dump("nb")["NB_Global"].values()] == ["1"]
         assert turn(ours, ["lsp-add sw d"]) == ({LAST: "4"}, {"a": 1, "c": 3, "d": 4})
         assert not re.findall(r"\|(?:WARN|ERR)\|(?!terminating).*", (node.folder / "northd.log").read_text())

@@ -68,7 +68,10 @@ def test_requested_key_is_granted_first_and_a_second_request_for_it_is_reported(
 
 def test_requested_datapath_key_beyond_24_bits_is_reported() -> None:
     keys = Keys(nothing_known, lowest=True)
-    assert allot(keys, ask("transit", 16711683, scope=""), ask("sw", 1 << 24, scope="")) == {"transit": 16711683, "sw": 1}
+    assert allot(keys, ask("transit", 16711683, scope=""), ask("sw", 1 << 24, scope="")) == {
+        "transit": 16711683,
+        "sw": 1,
+    }
     assert [problem.row for problem in keys.problems.values()] == ["sw"]
 
 

@@ -1,4 +1,6 @@
-"""Tests that a logical switch or router without a tunnel key gets no southbound rows, and the rest of the network is still compiled."""
+"""Tests that a logical switch or router without a tunnel key gets no southbound rows, and the rest of the network is
+still compiled.
+"""
 
 from __future__ import annotations
 
@@ -18,10 +20,21 @@ from tests.northd.stores import Pair
 
 NETWORK: list[Table] = [
     *switch(
-        port("vm", "00:00:00:00:00:01 10.0.0.2"), towards("side", "end"), acls=("acl",), qos_rules=("qos",), dns_records=("dns",),
-        load_balancer=("lb",), forwarding_groups=("fg",), other_config={"ic-vxlan_mode": "true"},
+        port("vm", "00:00:00:00:00:01 10.0.0.2"),
+        towards("side", "end"),
+        acls=("acl",),
+        qos_rules=("qos",),
+        dns_records=("dns",),
+        load_balancer=("lb",),
+        forwarding_groups=("fg",),
+        other_config={"ic-vxlan_mode": "true"},
     ),
-    *router(router_port("end", "00:00:00:00:00:09", "10.0.0.1/24"), load_balancer=("lb",), nat=("nat",), policies=("policy",)),
+    *router(
+        router_port("end", "00:00:00:00:00:09", "10.0.0.1/24"),
+        load_balancer=("lb",),
+        nat=("nat",),
+        policies=("policy",),
+    ),
     nb.ACL("acl", priority=1, direction="to-lport", match="ip4", action="allow-related"),
     nb.QoS("qos", priority=1, direction="to-lport", match="ip4", action={"dscp": 1}),
     nb.DNS("dns", records={"vm": "10.0.0.2"}),
@@ -30,7 +43,7 @@ NETWORK: list[Table] = [
     nb.NAT("nat", type="snat", logical_ip="10.0.0.0/24", external_ip="10.0.0.1"),
     nb.LogicalRouterPolicy("policy", priority=1, match="ip4", action="drop"),
     nb.PortGroup("group", name="group", ports=("vm",), acls=("acl",)),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize("name", ["sw", "lr"])

@@ -17,8 +17,8 @@ from tests.northd.stores import Pair
 from tests.ovsdb.nonsense import Nonsense, say
 
 FAVOURITES = (
-    "Logical_Switch", "Logical_Switch_Port", "Logical_Switch_Port", "Logical_Router", "Logical_Router_Port", "Logical_Router_Static_Route",
-    "NAT", "DHCP_Options", "ACL", "Load_Balancer", "Port_Group",
+    "Logical_Switch", "Logical_Switch_Port", "Logical_Switch_Port", "Logical_Router", "Logical_Router_Port",
+    "Logical_Router_Static_Route", "NAT", "DHCP_Options", "ACL", "Load_Balancer", "Port_Group",
 )  # fmt: skip
 SANE = "00:00:00:00:ab:01"
 
@@ -65,12 +65,16 @@ CONTRADICTIONS = {
         ("Logical_Router_Port", "p", {"name": "p", "mac": MAC}),
     ),
     "a name that two kinds of ports share": rows(
-        ("Logical_Router", "r", {"name": "r", "ports": held("p", "q")}), ("Logical_Router_Port", "p", {"name": "p", "mac": MAC}),
-        ("Logical_Router_Port", "q", {"name": "q", "mac": MAC}), ("Logical_Switch", "s", {"name": "s", "ports": held("x", "y")}),
-        ("Logical_Switch_Port", "x", {"name": "p"}), ("Logical_Switch_Port", "y", {"name": ""}),
+        ("Logical_Router", "r", {"name": "r", "ports": held("p", "q")}),
+        ("Logical_Router_Port", "p", {"name": "p", "mac": MAC}),
+        ("Logical_Router_Port", "q", {"name": "q", "mac": MAC}),
+        ("Logical_Switch", "s", {"name": "s", "ports": held("x", "y")}),
+        ("Logical_Switch_Port", "x", {"name": "p"}),
+        ("Logical_Switch_Port", "y", {"name": ""}),
     ),
     "a port that two switches have": rows(
-        ("Logical_Switch", "s", {"name": "s", "ports": held("x")}), ("Logical_Switch", "t", {"name": "t", "ports": held("x")}),
+        ("Logical_Switch", "s", {"name": "s", "ports": held("x")}),
+        ("Logical_Switch", "t", {"name": "t", "ports": held("x")}),
         ("Logical_Switch_Port", "x", {"name": "x"}),
     ),
     "routers that are each other's peer, and their own": rows(
@@ -78,7 +82,7 @@ CONTRADICTIONS = {
         ("Logical_Router_Port", "p", {"name": "p", "mac": MAC, "peer": "p", "networks": "10.0.0.1/24"}),
         ("Logical_Router_Port", "q", {"name": "q", "mac": MAC, "peer": "p", "networks": "10.0.0.1/24"}),
     ),
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("what", CONTRADICTIONS)
@@ -95,4 +99,8 @@ def test_router_port_gets_the_binding_if_a_switch_port_has_the_same_name() -> No
     pair = Pair()
     transact_json(pair.nb_database, CONTRADICTIONS["a name that two kinds of ports share"], elapsed_ms=0)
     pair.northd.tick(0.0)
-    assert {row.logical_port: row.type for row in pair.southbound(sb.PortBinding)} == {"p": "patch", "q": "patch", "": ""}
+    assert {row.logical_port: row.type for row in pair.southbound(sb.PortBinding)} == {
+        "p": "patch",
+        "q": "patch",
+        "": "",
+    }

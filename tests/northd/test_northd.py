@@ -105,7 +105,9 @@ def test_southbound_row_changed_by_another_client_is_repaired() -> None:
     before = dump_of(pair.sb_database)
     flow = pair.southbound(sb.LogicalFlow)[0]
     binding = pair.southbound(sb.PortBinding)[0]
-    pair.hear(Delete(sb.LogicalFlow, by_uuid(flow.uuid)), Update(sb.PortBinding, by_uuid(binding.uuid), {"mac": ("bad",)}))
+    pair.hear(
+        Delete(sb.LogicalFlow, by_uuid(flow.uuid)), Update(sb.PortBinding, by_uuid(binding.uuid), {"mac": ("bad",)})
+    )
     assert dump_of(pair.sb_database) == before
 
 
@@ -160,7 +162,13 @@ def test_northd_that_regains_the_lock_keeps_the_keys_tags_and_addresses_assigned
     ports = port("p", "dynamic", parent_name="vm", tag_request=0), port("q", parent_name="vm")
     pair.load([nb.NBGlobal("global"), *switch(*ports, other_config={"subnet": "10.0.0.0/24"})])
     first = pair.hand_over(pair.another_northd())
-    pair.say(Update(nb.LogicalSwitchPort, by_uuid("p"), {"addresses": (), "tag_request": None, "options": {"requested-tnl-key": "7"}}))
+    pair.say(
+        Update(
+            nb.LogicalSwitchPort,
+            by_uuid("p"),
+            {"addresses": (), "tag_request": None, "options": {"requested-tnl-key": "7"}},
+        )
+    )
     for name in "qp":
         pair.say(Update(nb.LogicalSwitchPort, by_uuid(name), asking))
     before = holdings()
@@ -182,7 +190,10 @@ def test_nothing_is_written_without_a_connection_to_the_northbound_database() ->
 def test_southbound_connection_rows_survive_the_deletion_of_nb_global() -> None:
     pair = Pair()
     pair.load(NETWORK)
-    pair.hear(Insert(sb.Connection, {"target": "ptcp:6642"}, uuid="remote"), Update(sb.SBGlobal, [], {"connections": ("remote",)}))
+    pair.hear(
+        Insert(sb.Connection, {"target": "ptcp:6642"}, uuid="remote"),
+        Update(sb.SBGlobal, [], {"connections": ("remote",)}),
+    )
     pair.say(Delete(nb.NBGlobal, []))
     assert pair.southbound(sb.Connection)
 
@@ -212,8 +223,9 @@ def test_long_running_standby_frees_the_state_of_deleted_rows(monkeypatch) -> No
 
 
 def test_replaced_switch_and_its_port_bindings_change_in_one_transaction() -> None:
-    """A restore of the northbound database replaces all rows. A chassis that saw an intermediate state without the port would flush the
-    port's conntrack entries.
+    """A restore of the northbound database replaces all rows.
+
+    A chassis that saw an intermediate state without the port would flush the port's conntrack entries.
     """
     pair = Pair()
     pair.load([*switch(port("vm", f"{MAC} 10.0.0.2")), nb.NBGlobal("global")])

@@ -12,7 +12,9 @@ MAC = "00:00:00:00:00:01"
 
 
 def rows(address: str = "10.0.0.2") -> list[Table]:
-    check = nb.LogicalSwitchPortHealthCheck("hc", protocol="tcp", src_ip="10.0.0.9", port=80, address=address, options={"interval": "5"})
+    check = nb.LogicalSwitchPortHealthCheck(
+        "hc", protocol="tcp", src_ip="10.0.0.9", port=80, address=address, options={"interval": "5"}
+    )
     return [nb.NBGlobal("global"), check, *switch(port("vm", f"{MAC} 10.0.0.2 fd00::2", health_checks=("hc",)))]
 
 
@@ -21,8 +23,13 @@ def test_health_check_of_a_ports_own_address_creates_a_monitor_and_reports_its_s
     pair.load(rows())
     (monitor,) = pair.southbound(sb.ServiceMonitor)
     assert (monitor.type, monitor.logical_port, monitor.ip, monitor.port, monitor.src_ip, monitor.options) == (
-        "logical-switch-port", "vm", "10.0.0.2", 80, "10.0.0.9", {"interval": "5"},
-    )  # fmt: skip
+        "logical-switch-port",
+        "vm",
+        "10.0.0.2",
+        80,
+        "10.0.0.9",
+        {"interval": "5"},
+    )
     assert any(flow.match == "arp.tpa == 10.0.0.9 && arp.op == 1" for flow in pair.southbound(sb.LogicalFlow))
     pair.hear(Update(sb.ServiceMonitor, by_uuid(monitor.uuid), {"status": "error"}))
     assert [check.status for check in pair.northbound(nb.LogicalSwitchPortHealthCheck)] == ["error"]

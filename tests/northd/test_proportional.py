@@ -1,6 +1,7 @@
 """Tests that the cost of a change does not grow with the network.
 
-The cost is the number of query runs and reads. Counting reads catches a query that scans all ports of a router to handle one.
+The cost is the number of query runs and reads. Counting reads catches a query that scans all ports of a router to
+handle one.
 """
 
 from __future__ import annotations
@@ -83,7 +84,9 @@ CHANGES: dict[str, list[Operation]] = {
     "session deleted": [Delete(nb.BFD, by_uuid("bfd-0"))],
     "watched route": update(nb.LogicalRouterStaticRoute, "watched-0", bfd=None),
     "symmetric route": update(nb.LogicalRouterStaticRoute, "route-0", options={"ecmp_symmetric_reply": "true"}),
-    "advertisements": update(nb.LogicalRouterPort, "lrp-0", ipv6_ra_configs={"address_mode": "slaac", "send_periodic": "true"}),
+    "advertisements": update(
+        nb.LogicalRouterPort, "lrp-0", ipv6_ra_configs={"address_mode": "slaac", "send_periodic": "true"}
+    ),
     "relay": update(nb.DHCPRelay, "relay-0", servers="172.18.1.1"),
     "relaying switch": update(nb.LogicalSwitch, "ls-0", other_config={"dhcp_relay_port": "side-0"}),
     "policy's chain": update(nb.LogicalRouterPolicy, "policy-0", jump_chain="c", action="jump"),
@@ -91,13 +94,15 @@ CHANGES: dict[str, list[Operation]] = {
     "announced translation": update(nb.NAT, "inner-nat-0", external_ip="172.19.1.1"),
     "announced service": update(nb.LoadBalancer, "lb-0", vips={"172.16.0.9:80": "10.0.0.2:8080"}),
     "announced neighbor": update(nb.LogicalRouterPort, "inner-end-0", networks=("10.200.0.9/24",)),
-    "redistributed route types": update(nb.LogicalRouterPort, "edge-end-0", options={"dynamic-routing-redistribute": "nat"}),
+    "redistributed route types": update(
+        nb.LogicalRouterPort, "edge-end-0", options={"dynamic-routing-redistribute": "nat"}
+    ),
     "dynamic routing disabled": update(nb.LogicalRouter, "edge-0", options={}),
     "switch's VPN": update(nb.LogicalSwitch, "fabric-0", other_config={"dynamic-routing-vni": "7"}),
     "nb_cfg": update(nb.NBGlobal, "global", nb_cfg=7),
     "global option": [Mutate(nb.NBGlobal, by_uuid("global"), [Mutation("options", "insert", {"note": "n"})])],
     "router's balancers": [Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("load_balancer", "delete", ("lb-0",))])],
-}  # fmt: skip
+}
 """Northbound changes to the first cell (one copy of the sample topology), keyed by description."""
 
 
@@ -168,26 +173,31 @@ def _taken_back(changes: list[Change]) -> Iterator[Operation]:
         elif old is None:
             yield Delete(table, by_uuid(uuid))
         else:
-            yield Update(table, by_uuid(uuid), {name: value for name, value in columns.items() if getattr(new, name) != value})
+            yield Update(
+                table, by_uuid(uuid), {name: value for name, value in columns.items() if getattr(new, name) != value}
+            )
 
 
 def growth(small: Cost, large: Cost) -> dict[str, int]:
-    """The queries that run more often in the larger network, or that make more reads in the same number of runs, each with the
-    increase.
+    """The queries that run more often in the larger network, or that make more reads in the same number of runs, each
+    with the increase.
 
     If the change writes more rows in the larger network, that many extra runs are allowed.
     """
     more_rows = max(large.rows - small.rows, 0)
     runs = {query: more for query, more in (large.runs - small.runs).items() if more > more_rows}
-    reads = {query: more for query, more in (large.reads - small.reads).items() if large.runs[query] == small.runs[query]}
+    reads = {
+        query: more for query, more in (large.reads - small.reads).items() if large.runs[query] == small.runs[query]
+    }
     found = runs | {query: more for query, more in reads.items() if more > more_rows and query not in LISTS}
     more_looks = large.looks - small.looks
     return found | ({"looks": more_looks} if more_looks > 8 * more_rows else {})
 
 
 def grown(measure: Callable[[Pair], Cost]) -> dict[str, int]:
-    """How much more a change costs in the larger network; see `growth`. Any growth is measured again, because the first use of an index
-    scans all rows.
+    """How much more a change costs in the larger network; see `growth`.
+
+    Any growth is measured again, because the first use of an index scans all rows.
     """
     return growth(*map(measure, networks())) and growth(*map(measure, networks()))
 
@@ -200,7 +210,10 @@ LISTS = {
 }
 """Queries that are allowed to read more, because their result is a list in one row that grows with the network."""
 
-BY_GROUP = ("looks", *(f"switch.acl_policy.{query}" for query in ("_traits_by_group", "_place_by_group", "member_by_group")))
+BY_GROUP = (
+    "looks",
+    *(f"switch.acl_policy.{query}" for query in ("_traits_by_group", "_place_by_group", "member_by_group")),
+)
 
 LOOKED_AT = {
     "Port_Group.acls of everybody 0": BY_GROUP,
@@ -208,7 +221,9 @@ LOOKED_AT = {
     "ACL.tier of acl 0": ("contents.switch_port_flows",),
     "ACL.network_function_group of acl 0": (*BY_GROUP, "switch.acl_policy.policy", "contents.redirected"),
 }
-"""For some test cases, the queries whose cost may grow, because the change affects an ACL that applies on every logical switch."""
+"""For some test cases, the queries whose cost may grow, because the change affects an ACL that applies on every logical
+switch.
+"""
 
 
 @pytest.mark.parametrize("change", CHANGES)
@@ -230,7 +245,9 @@ NEWS: dict[str, Callable[[Pair], list[Operation]]] = {
     "group": lambda pair: update(sb.IGMPGroup, "heard-0", address="225.0.0.2"),
     "group deleted": lambda pair: [Delete(sb.IGMPGroup, by_uuid("heard-0"))],
     "session": lambda pair: update(sb.BFD, _first(pair, sb.BFD, "logical_port", "lrp-0"), status="up"),
-    "backend": lambda pair: update(sb.ServiceMonitor, _first(pair, sb.ServiceMonitor, "type", "load-balancer"), status="offline"),
+    "backend": lambda pair: update(
+        sb.ServiceMonitor, _first(pair, sb.ServiceMonitor, "type", "load-balancer"), status="offline"
+    ),
     "number": lambda pair: update(sb.SBGlobal, _first(pair, sb.SBGlobal, "ipsec", False), nb_cfg=7),
 }
 """Southbound changes that the first cell's chassis makes, by description."""
@@ -265,4 +282,6 @@ def test_measured_changes_cover_every_table_and_column() -> None:
     assert set(tables_of(nb).values()) == set(ROWS) | OTHERWISE
     changed = {(table, case.column) for table in ROWS for case in cases(networks()[0], table)}
     there = {(table, column) for table in ROWS for column in table.__columns__}
-    assert there - changed == {(nb.NetworkFunctionGroup, "mode"), (nb.MeterBand, "action")}, "these columns have only one valid value"
+    assert there - changed == {(nb.NetworkFunctionGroup, "mode"), (nb.MeterBand, "action")}, (
+        "these columns have only one valid value"
+    )

@@ -1,5 +1,6 @@
-"""Tests of rows that a database rejects: ovn-northd writes the other rows and reports the rejected ones. A logical switch whose ACL
-data is rejected drops packets (fails closed).
+"""Tests of rows that a database rejects: ovn-northd writes the other rows and reports the rejected ones.
+
+A logical switch whose ACL data is rejected drops packets (fails closed).
 """
 
 from __future__ import annotations
@@ -28,7 +29,10 @@ NETWORK = [
 ]
 
 NEXT_CFG = Mutate(nb.NBGlobal, EVERY, [Mutation("nb_cfg", "+=", 1)])
-NEW_RECORD = Insert(nb.DNS, {"records": {"vm": "10.0.0.2"}}, uuid=DNS), Update(nb.LogicalSwitch, by_uuid(RED), {"dns_records": (DNS,)})
+NEW_RECORD = (
+    Insert(nb.DNS, {"records": {"vm": "10.0.0.2"}}, uuid=DNS),
+    Update(nb.LogicalSwitch, by_uuid(RED), {"dns_records": (DNS,)}),
+)
 
 
 def new_port(switch, *addresses):
@@ -61,13 +65,17 @@ class Refusing(Pair):
     def closed(self):
         """The (switch name, match) of each flow that drops packets because of a refusal."""
         names = {row.uuid: row.external_ids["name"] for row in self.southbound(sb.DatapathBinding)}
-        return sorted((names[row.logical_datapath], row.match) for row in self.southbound(sb.LogicalFlow) if REASON in row.actions)
+        return sorted(
+            (names[row.logical_datapath], row.match) for row in self.southbound(sb.LogicalFlow) if REASON in row.actions
+        )
 
     def relent(self):
         """Stop refusing, and assert that the next change after `OLD_FAULT_S` writes all rows that were left out."""
         self.test = lambda change: False
         self.say(NEXT_CFG, now=2 * OLD_FAULT_S)
-        assert not self.northd.left_out and not self.closed() and self.sb_cfg() == self.northbound(nb.NBGlobal)[0].nb_cfg
+        assert (
+            not self.northd.left_out and not self.closed() and self.sb_cfg() == self.northbound(nb.NBGlobal)[0].nb_cfg
+        )
         assert not differs(self)
 
 
@@ -137,15 +145,32 @@ WHOLE_RED = [("red", "1"), ("red", "1")]
         (flows_with("$blocked", "old"), Update(nb.ACL, EVERY, {"match": "tcp"}), WHOLE_RED),
         (of(sb.AddressSet), Update(nb.AddressSet, EVERY, {"addresses": ("10.0.0.9",)}), WHOLE_RED),
         (of(sb.PortGroup), Update(nb.PortGroup, EVERY, {"ports": ()}), WHOLE_RED),
-        (of(sb.DatapathBinding), Update(nb.LogicalSwitch, by_uuid(RED), {"other_config": {"requested-tnl-key": "9"}}), WHOLE_RED),
         (
-            lambda change: getattr(change.old, "logical_port", "") == "vm", Update(nb.LogicalSwitch, by_uuid(RED), {"ports": ()}),
+            of(sb.DatapathBinding),
+            Update(nb.LogicalSwitch, by_uuid(RED), {"other_config": {"requested-tnl-key": "9"}}),
+            WHOLE_RED,
+        ),
+        (
+            lambda change: getattr(change.old, "logical_port", "") == "vm",
+            Update(nb.LogicalSwitch, by_uuid(RED), {"ports": ()}),
             [("red", 'inport == "vm"'), ("red", 'outport == "vm"')],
         ),
-        (flows_with("eth.dst == 02:00:00:00:00:01", "new"), Update(nb.LogicalSwitchPort, EVERY, {"addresses": ("02:00:00:00:00:01",)}), []),
+        (
+            flows_with("eth.dst == 02:00:00:00:00:01", "new"),
+            Update(nb.LogicalSwitchPort, EVERY, {"addresses": ("02:00:00:00:00:01",)}),
+            [],
+        ),
     ],
-    ids=["a new rule", "a former rule", "an address set", "a port group", "a tunnel key", "a former port", "a flow of no rule"],
-)  # fmt: skip
+    ids=[
+        "a new rule",
+        "a former rule",
+        "an address set",
+        "a port group",
+        "a tunnel key",
+        "a former port",
+        "a flow of no rule",
+    ],
+)
 def test_switch_fails_closed_if_its_acl_data_is_refused(test, change, closed):
     pair = Refusing(test)
     pair.say(change, *new_port(BLUE), NEXT_CFG)
@@ -195,21 +220,29 @@ def test_refused_northbound_write_delays_sb_cfg_but_blocks_no_southbound_row():
     pair = Refusing(lambda change: getattr(change.new, "dynamic_addresses", None))
     pair.say(*new_port(RED, "dynamic"), NEXT_CFG)
     (line,) = pair.northd.left_out
-    assert line.startswith(f"northbound database: the change of dynamic_addresses, up in Logical_Switch_Port {NEW} (new) is left out")
+    assert line.startswith(
+        f"northbound database: the change of dynamic_addresses, up in Logical_Switch_Port {NEW} (new) is left out"
+    )
     assert pair.northbound(nb.NBGlobal)[0].external_ids["ovn-left-out"] == line
     assert (pair.ports(), pair.sb_cfg()) == ({"vm", "new"}, 0)
     pair.relent()
 
 
-@pytest.mark.parametrize(("results", "culprit"), [([Result(uuid="a")], "b"), ([Result(count=2)], "c")], ids=["a server", "this process"])
+@pytest.mark.parametrize(
+    ("results", "culprit"), [([Result(uuid="a")], "b"), ([Result(count=2)], "c")], ids=["a server", "this process"]
+)
 def test_failed_operation_of_a_transaction_is_identified_from_the_number_of_results(results, culprit):
     sent = [InsertRows(sb.ACLID, [("a", (1,)), ("b", (2,))]), Delete(sb.DNS, by_uuid("c"))]
-    fault = faults.blame(sent, Pending(True, results, OvsdbError("unknown table")), faults.by_subject(sent), [], Pair().sb)
+    fault = faults.blame(
+        sent, Pending(True, results, OvsdbError("unknown table")), faults.by_subject(sent), [], Pair().sb
+    )
     assert [subject.uuid for subject in fault.operations] == [culprit]
 
 
 def test_refused_problem_report_causes_no_retry_loop():
-    pair = Refusing(lambda change: change.table is sb.DNS or (change.table is nb.NBGlobal and change.new.external_ids), '"{}"')
+    pair = Refusing(
+        lambda change: change.table is sb.DNS or (change.table is nb.NBGlobal and change.new.external_ids), '"{}"'
+    )
     pair.say(*NEW_RECORD)
     refusals = pair.refusals
     pair.northd.tick(30.0)
@@ -221,4 +254,6 @@ def test_accepted_transaction_that_changed_nothing_is_retried_only_after_a_delay
     monkeypatch.setattr(pair.northd.sb, "transact", lambda operations: Pending(done=True))
     pair.say(*NEW_RECORD)
     assert pair.northd.due() == 1.0
-    assert pair.northd.left_out == ["southbound database: everything is left out: a transaction was accepted and changed nothing"]
+    assert pair.northd.left_out == [
+        "southbound database: everything is left out: a transaction was accepted and changed nothing"
+    ]

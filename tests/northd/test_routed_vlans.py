@@ -1,4 +1,6 @@
-"""`ovn-nbctl problems` reports a VLAN-backed logical switch exactly when its load balancer and ACLs drop routed TCP replies."""
+"""`ovn-nbctl problems` reports a VLAN-backed logical switch exactly when its load balancer and ACLs drop routed TCP
+replies.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +19,9 @@ FACT = "drops routed TCP replies"
 
 def balanced_vlan(change: str) -> Network:
     net = bridged_network()
-    net.must("node1", "ovn-nbctl lr-nat-add r1 snat 192.0.2.10 10.0.0.0/24 -- acl-add net from-lport 1000 ip allow-related")
+    net.must(
+        "node1", "ovn-nbctl lr-nat-add r1 snat 192.0.2.10 10.0.0.0/24 -- acl-add net from-lport 1000 ip allow-related"
+    )
     net.must("node1", "ovn-nbctl lb-add lb 192.0.2.30:2222 10.0.0.2:80 -- lr-lb-add r1 lb -- ls-lb-add net lb")
     net.must("node1", f"ovn-nbctl {change}")
     serve(net, "out")

@@ -30,7 +30,13 @@ def shadowed(*acls):
         (["acl-add web to-lport 9 'tcp.dst < 1024' allow-related"], True),
         (["acl-add web to-lport 9 'ip4.src == $few' allow"], True),
         (["acl-add g to-lport 9 'outport == @g && ip4' allow"], True),
-        (["acl-add web to-lport 9 'ip4.src == 10.0.0.0/25' allow", "acl-add web to-lport 8 'ip4.src != 10.0.0.0/26' allow"], True),
+        (
+            [
+                "acl-add web to-lport 9 'ip4.src == 10.0.0.0/25' allow",
+                "acl-add web to-lport 8 'ip4.src != 10.0.0.0/26' allow",
+            ],
+            True,
+        ),
         (["acl-add web to-lport 9 ip pass"], True),
         (["--tier=1 acl-add web to-lport 9 ip allow"], False),
         (["acl-add web to-lport 9 'ip4.src == 10.0.0.0/25' allow"], False),
@@ -43,7 +49,9 @@ def shadowed(*acls):
     ],
 )
 def test_shadowed_drop_is_reported(others, is_shadowed):
-    network, found = shadowed("""acl-add web to-lport 5 'outport == "vm1" && ip4.src == 10.0.0.0/24 && tcp.dst == 22' drop""", *others)
+    network, found = shadowed(
+        """acl-add web to-lport 5 'outport == "vm1" && ip4.src == 10.0.0.0/24 && tcp.dst == 22' drop""", *others
+    )
     assert [each.is_idle for each in found] == [False] * is_shadowed
     for problem in found:
         network.run(problem.remedy)
@@ -54,7 +62,9 @@ def test_port_group_acl_is_reported_only_if_shadowed_on_all_its_switches():
     acls = "acl-add g to-lport 5 'outport == @g && udp' drop", """acl-add web to-lport 9 'outport == "vm1"' allow"""
     assert shadowed(*acls)[1] == []
     (problem,) = shadowed(*acls, "acl-add db to-lport 7 udp allow")[1]
-    assert problem.fact.startswith('to-lport 5 drop "outport == @g && udp" has no effect: it is shadowed by ACL to-lport')
+    assert problem.fact.startswith(
+        'to-lport 5 drop "outport == @g && udp" has no effect: it is shadowed by ACL to-lport'
+    )
     assert problem.remedy.endswith(" priority=10")
 
 
@@ -83,5 +93,7 @@ def test_acl_is_shadowed_exactly_when_others_cover_all_its_packets():
 
 
 def test_shadowed_default_deny_rule_gets_no_advice_to_raise_its_priority():
-    (problem,) = shadowed(*(f"acl-add g from-lport {rule}" for rule in ("1 'inport == @g && ip' drop", "2 'inport == @g && ip' allow")))[1]
+    (problem,) = shadowed(
+        *(f"acl-add g from-lport {rule}" for rule in ("1 'inport == @g && ip' drop", "2 'inport == @g && ip' allow"))
+    )[1]
     assert problem.is_idle and not problem.remedy

@@ -45,7 +45,11 @@ ADD_ROUTER = [Insert(nb.LogicalRouter, {"name": "lr"})]
         (ADD_ROUTER, ("datapath_logical_router", "datapath_sync"), ("datapath_logical_switch", "port_group")),
         ([Insert(nb.AddressSet, {"name": "s"})], ("sync_to_sb_addr_set",), ("lflow", "northd")),
         ([Delete(nb.LogicalSwitch, by_uuid("sw"))], ("datapath_logical_switch", "lflow"), ("datapath_logical_router",)),
-        ([Update(nb.LogicalSwitchPort, by_uuid("vm"), {"external_ids": {"a": "b"}})], ("sync_to_sb_pb",), ("lflow", "lr_nat")),
+        (
+            [Update(nb.LogicalSwitchPort, by_uuid("vm"), {"external_ids": {"a": "b"}})],
+            ("sync_to_sb_pb",),
+            ("lflow", "lr_nat"),
+        ),
     ],
 )
 def test_engine_node_counts_a_compute_only_for_changes_that_affect_it(
@@ -63,11 +67,18 @@ def test_learned_route_increments_only_the_counters_of_the_route_and_flow_engine
     options = {"dynamic-routing": "true", "dynamic-routing-redistribute": "connected"}
     pair.load([nb.NBGlobal("global"), *router(router_port("lrp", "00:00:00:00:00:01", "10.0.0.1/24"), options=options)])
     binding = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")
-    columns = {"datapath": binding.datapath, "logical_port": binding.uuid, "ip_prefix": "172.16.0.0/24", "nexthop": "10.0.0.9"}
+    columns = {
+        "datapath": binding.datapath,
+        "logical_port": binding.uuid,
+        "ip_prefix": "172.16.0.0/24",
+        "nexthop": "10.0.0.9",
+    }
     for news in (Insert(sb.LearnedRoute, columns, uuid="learned"), Delete(sb.LearnedRoute, by_uuid("learned"))):
         statistics.clear()
         pair.hear(news)
-        assert {numbers(statistics, node) for node in ("learned_route_sync", "group_ecmp_route", "lflow")} == {("0", "1")}
+        assert {numbers(statistics, node) for node in ("learned_route_sync", "group_ecmp_route", "lflow")} == {
+            ("0", "1")
+        }
         assert {numbers(statistics, node) for node in ("northd", "routes", "advertised_route_sync")} == {("0", "0")}
 
 
@@ -102,7 +113,9 @@ def test_show_stats_prints_the_recompute_compute_and_cancel_counters_of_a_node()
 
 def test_every_engine_node_maps_to_existing_queries() -> None:
     names = {
-        f"{module.name}.{name}" for module in walk_packages(northd.__path__, "pyovn.northd.") for name in vars(import_module(module.name))
+        f"{module.name}.{name}"
+        for module in walk_packages(northd.__path__, "pyovn.northd.")
+        for name in vars(import_module(module.name))
     }
     for node, parts in NODES.items():
         for part in parts:

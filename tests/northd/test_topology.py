@@ -49,7 +49,12 @@ def test_change_of_an_unused_column_leaves_the_parsed_switch_and_port_unchanged(
     db = engine(rows)
     before = topology.switch_port(db, "vm"), topology.switch(db, "sw")
     up = replace(vm, up=True)
-    db.feed([Change(type(vm), vm.uuid, vm, up), Change(type(holder), holder.uuid, holder, replace(holder, ports=("other", "vm")))])
+    db.feed(
+        [
+            Change(type(vm), vm.uuid, vm, up),
+            Change(type(holder), holder.uuid, holder, replace(holder, ports=("other", "vm"))),
+        ]
+    )
     ran: list[str] = []
     db.on_run = lambda function, args: ran.append(function.__name__)
     after = topology.switch_port(db, "vm"), topology.switch(db, "sw")

@@ -84,7 +84,12 @@ def test_hv_cfg_ignores_remote_chassis() -> None:
 
 def containers(**requests: int) -> Pair:
     pair = Pair()
-    pair.load([nb.NBGlobal("global"), *switch(*(port(name, parent_name="vm", tag_request=tag) for name, tag in requests.items()))])
+    pair.load(
+        [
+            nb.NBGlobal("global"),
+            *switch(*(port(name, parent_name="vm", tag_request=tag) for name, tag in requests.items())),
+        ]
+    )
     return pair
 
 
@@ -100,7 +105,9 @@ def test_requested_vlan_tag_displaces_an_automatically_assigned_one() -> None:
 
 def test_tag_without_a_request_is_kept_and_is_not_assigned_to_another_container() -> None:
     pair = Pair()
-    pair.load([nb.NBGlobal("global"), *switch(port("a", parent_name="vm", tag_request=0), port("b", parent_name="vm", tag=1))])
+    pair.load(
+        [nb.NBGlobal("global"), *switch(port("a", parent_name="vm", tag_request=0), port("b", parent_name="vm", tag=1))]
+    )
     assert tags(pair) == {"a": 2, "b": 1}
 
 

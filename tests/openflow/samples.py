@@ -17,7 +17,9 @@ VERSIONS = (m.OF10, m.OF13, m.OF14, m.OF15)
 
 
 class Recorded(NamedTuple):
-    """A flow_mod that `ovs-ofctl add-flow` sent, with the match and actions that `ovs-ofctl ofp-print` printed for it."""
+    """A flow_mod that `ovs-ofctl add-flow` sent, with the match and actions that `ovs-ofctl ofp-print`
+    printed for it.
+    """
 
     version: int
     data: bytes
@@ -28,7 +30,11 @@ class Recorded(NamedTuple):
 def _recorded(line: str) -> Recorded:
     version, data, text = line.split(" ", 2)
     match, _, actions = text.removeprefix("ADD ").partition("actions=")
-    words = [word for word in match.split() if not word.startswith(("table:", "cookie:", "idle:", "hard:", "importance:", "send_flow"))]
+    words = [
+        word
+        for word in match.split()
+        if not word.startswith(("table:", "cookie:", "idle:", "hard:", "importance:", "send_flow"))
+    ]
     number = {"10": m.OF10, "13": m.OF13, "14": m.OF14, "15": m.OF15}[version]
     return Recorded(number, bytes.fromhex(data), " ".join(words), actions)
 
@@ -36,7 +42,9 @@ def _recorded(line: str) -> Recorded:
 RECORDED = [_recorded(line) for line in (Path(__file__).parent / "flow_mods.txt").read_text().splitlines()]
 
 PLAIN = [field for field in ALL_FIELDS if field.nxm or field.oxm]
-WRITABLE = [field for field in PLAIN if field.writable and not (field.nxm or field.oxm or field.headers[0]).experimenter]
+WRITABLE = [
+    field for field in PLAIN if field.writable and not (field.nxm or field.oxm or field.headers[0]).experimenter
+]
 """Fields that actions may write and whose headers have 32 bits."""
 
 
@@ -49,7 +57,19 @@ def integers(bits: int) -> st.SearchStrategy[int]:
 def matches(draw: st.DrawFn) -> Match:
     """A strategy for matches that include their fields' prerequisites."""
     eth_type = draw(st.sampled_from((0x0800, 0x86DD, 0x0806, 0x1234)))
-    names = ["reg0", "reg14", "metadata", "tun_id", "ct_mark", "ct_label", "eth_src", "eth_dst", "pkt_mark", "reg20", "ct_state"]
+    names = [
+        "reg0",
+        "reg14",
+        "metadata",
+        "tun_id",
+        "ct_mark",
+        "ct_label",
+        "eth_src",
+        "eth_dst",
+        "pkt_mark",
+        "reg20",
+        "ct_state",
+    ]
     asked: dict[str, tuple[int, int]] = {"eth_type": (eth_type, 0xFFFF)}
     if eth_type == 0x0806:
         names += ["arp_spa", "arp_tpa", "arp_sha", "arp_tha"]
@@ -60,7 +80,9 @@ def matches(draw: st.DrawFn) -> Match:
     if eth_type in (0x0800, 0x86DD):
         protocol = draw(st.sampled_from((6, 17, 132)))
         asked["nw_proto"] = (protocol, 0xFF)
-        names += {6: ["tcp_src", "tcp_dst", "tcp_flags"], 17: ["udp_src", "udp_dst"], 132: ["sctp_src", "sctp_dst"]}[protocol]
+        names += {6: ["tcp_src", "tcp_dst", "tcp_flags"], 17: ["udp_src", "udp_dst"], 132: ["sctp_src", "sctp_dst"]}[
+            protocol
+        ]
     for name in draw(st.sets(st.sampled_from(names))):
         field = FIELDS[name]
         mask = draw(st.sampled_from((field.full, field.full & ~1, 1)))
@@ -91,7 +113,11 @@ def moves(draw: st.DrawFn) -> a.Move:
 @st.composite
 def set_fields(draw: st.DrawFn) -> a.SetField:
     """A strategy for `SetField` actions without a partial mask."""
-    field = draw(st.sampled_from([field for field in WRITABLE if "port" not in field.name and field.full == (1 << field.bits) - 1]))
+    field = draw(
+        st.sampled_from(
+            [field for field in WRITABLE if "port" not in field.name and field.full == (1 << field.bits) - 1]
+        )
+    )
     return a.SetField(field, draw(integers(1 if field.name == "tun_flags" else field.bits)), field.full)
 
 
@@ -115,18 +141,53 @@ SIMPLE = st.one_of(
     st.builds(a.Note, st.sampled_from((b"abcdef", b"x" * 14))),
     st.builds(a.Conjunction, integers(32), st.just(1), st.integers(2, 64)),
     st.builds(a.CheckPktLarger, integers(16), subfields(limit=1)),
-    st.builds(a.Controller, integers(16), integers(16), st.integers(0, 5), st.binary(max_size=20), st.booleans(), st.none() | integers(32)),
+    st.builds(
+        a.Controller,
+        integers(16),
+        integers(16),
+        st.integers(0, 5),
+        st.binary(max_size=20),
+        st.booleans(),
+        st.none() | integers(32),
+    ),
     st.builds(a.OutputTruncated, st.integers(0, 0xFEFF), st.integers(14, 0xFFFFFFFF)),
     st.builds(a.FinTimeout, integers(16), integers(16)),
-    st.builds(a.Sample, st.integers(1, 0xFFFF), integers(32), integers(32) | subfields(limit=32), integers(32), PORTS, st.integers(0, 2)),
+    st.builds(
+        a.Sample,
+        st.integers(1, 0xFFFF),
+        integers(32),
+        integers(32) | subfields(limit=32),
+        integers(32),
+        PORTS,
+        st.integers(0, 2),
+    ),
     st.builds(a.DeleteField, st.just(FIELDS["tun_metadata3"])),
-    st.builds(a.Multipath, st.just("symmetric_l4"), integers(16), st.just("hrw"), st.integers(1, 100), integers(32), HALVES),
-    st.builds(a.Bundle, st.just("nw_src"), integers(16), st.just("active_backup"), st.tuples(PORTS, PORTS), st.none() | subfields()),
+    st.builds(
+        a.Multipath, st.just("symmetric_l4"), integers(16), st.just("hrw"), st.integers(1, 100), integers(32), HALVES
+    ),
+    st.builds(
+        a.Bundle,
+        st.just("nw_src"),
+        integers(16),
+        st.just("active_backup"),
+        st.tuples(PORTS, PORTS),
+        st.none() | subfields(),
+    ),
 )
 NATS = st.one_of(
     st.builds(a.Nat, st.sampled_from(("", "src", "dst"))),
-    st.builds(a.Nat, st.just("src"), st.just("10.0.0.1"), st.sampled_from(("", "10.0.0.9")), integers(16), st.just(0), st.booleans()),
-    st.builds(a.Nat, st.just("dst"), st.just("fd00::1"), st.just(""), st.just(0), st.just(0), st.just(False), st.booleans()),
+    st.builds(
+        a.Nat,
+        st.just("src"),
+        st.just("10.0.0.1"),
+        st.sampled_from(("", "10.0.0.9")),
+        integers(16),
+        st.just(0),
+        st.booleans(),
+    ),
+    st.builds(
+        a.Nat, st.just("dst"), st.just("fd00::1"), st.just(""), st.just(0), st.just(0), st.just(False), st.booleans()
+    ),
 )
 LEARNS = st.builds(
     a.Learn,

@@ -6,7 +6,16 @@ import pytest
 from hypothesis import given, settings
 from hypothesis import strategies as st
 
-from pyovn.openflow.action import Actions, ClearActions, GotoTable, Meter, Output, SetVlanVid, WriteActions, WriteMetadata
+from pyovn.openflow.action import (
+    Actions,
+    ClearActions,
+    GotoTable,
+    Meter,
+    Output,
+    SetVlanVid,
+    WriteActions,
+    WriteMetadata,
+)
 from pyovn.openflow.actions.codec import decode_actions, decode_instructions, encode_actions, encode_instructions
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.message import OF10, OF13, OF15
@@ -18,7 +27,8 @@ from tests.openflow.samples import ACTIONS, VERSIONS
 @given(ACTIONS, st.sampled_from(VERSIONS))
 def test_actions_round_trip(actions: Actions, version: int) -> None:
     once = decode_actions(encode_actions(actions, version), version)
-    # OpenFlow 1.0 encodes most Set-Field actions as loads, so the first round trip may change the actions. The second must not.
+    # OpenFlow 1.0 encodes most Set-Field actions as loads, so the first round trip may change the actions. The second
+    # must not.
     assert decode_actions(encode_actions(once, version), version) == once
     if version == OF15:
         assert once == actions
@@ -41,7 +51,11 @@ INSTRUCTIONS: list[tuple[Actions, int, str]] = [
     ((Output(3), GotoTable(7)), OF13, "0004001800000000000000100000000300000000000000000001000807000000"),
     ((Meter(5), Output(3)), OF13, "0006000800000005000400180000000000000010000000030000000000000000"),
     ((Meter(5),), OF15, "0004001000000000001d000800000005"),
-    ((ClearActions(), WriteMetadata(5, 0xFF)), OF15, "00050008000000000002001800000000000000000000000500000000000000ff"),
+    (
+        (ClearActions(), WriteMetadata(5, 0xFF)),
+        OF15,
+        "00050008000000000002001800000000000000000000000500000000000000ff",
+    ),
     ((WriteActions((Output(3),)),), OF15, "000300180000000000000010000000030000000000000000"),
 ]
 
@@ -57,7 +71,9 @@ def test_enqueue_becomes_set_queue_output_and_pop_queue() -> None:
     assert encode_actions((enqueue,), OF10).hex() == "000b0010000200000000000000000005"
     assert decode_actions(encode_actions((enqueue,), OF10), OF10) == (enqueue,)
     for version in (OF13, OF15):
-        assert decode_actions(encode_actions((enqueue,), version), version) == parse_actions("set_queue:5,output:2,pop_queue")
+        assert decode_actions(encode_actions((enqueue,), version), version) == parse_actions(
+            "set_queue:5,output:2,pop_queue"
+        )
 
 
 REFUSED = [
@@ -87,10 +103,17 @@ def test_set_vlan_pushes_a_tag_after_openflow_1_0() -> None:
     assert encode_actions((SetVlanVid(5),), OF15).hex() == "00110008810000000019001080000c021005000000000000"
 
 
-@pytest.mark.parametrize(("old", "new"), [
-    ("set_tunnel:5", "set_field:5->tun_id"), ("set_tunnel64:5", "set_field:5->tun_id"), ("mod_nw_tos:16", "set_field:4->ip_dscp"),
-    ("set_mpls_label(7)", "set_field:7->mpls_label"), ("set_mpls_ttl(7)", "set_mpls_ttl(7)"), ("strip_vlan", "pop_vlan"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("old", "new"),
+    [
+        ("set_tunnel:5", "set_field:5->tun_id"),
+        ("set_tunnel64:5", "set_field:5->tun_id"),
+        ("mod_nw_tos:16", "set_field:4->ip_dscp"),
+        ("set_mpls_label(7)", "set_field:7->mpls_label"),
+        ("set_mpls_ttl(7)", "set_mpls_ttl(7)"),
+        ("strip_vlan", "pop_vlan"),
+    ],
+)
 def test_openflow_1_0_actions_are_converted_for_later_versions(old: str, new: str) -> None:
     for version, expected in ((OF10, old), (OF13, new)):
         assert decode_actions(encode_actions(parse_actions(old), version), version) == parse_actions(expected)

@@ -1,4 +1,6 @@
-"""Corrupts every length and enumeration of every message, and checks that decoding raises only `OpenFlowError` and leaks no memory."""
+"""Corrupts every length and enumeration of every message, and checks that decoding raises only `OpenFlowError` and
+leaks no memory.
+"""
 
 from __future__ import annotations
 

@@ -27,7 +27,9 @@ def test_fixed_format_matches_round_trip(text: str, version: int, size: int) -> 
     assert decode_fixed(encode_fixed(match, version), 0, version) == (match, size)
 
 
-@pytest.mark.parametrize("text", ["metadata=1/3", "ip,nw_src=10.0.0.1/255.0.255.0", "mpls,mpls_label=5", "vlan_tci=0x1000/0x1000"])
+@pytest.mark.parametrize(
+    "text", ["metadata=1/3", "ip,nw_src=10.0.0.1/255.0.255.0", "mpls,mpls_label=5", "vlan_tci=0x1000/0x1000"]
+)
 def test_some_match_fields_can_be_encoded_in_openflow_1_1_but_not_in_1_0(text: str) -> None:
     match = parse_match(text)
     assert [decode_fixed(encode_fixed(match, version), 0, version)[0] == match for version in (1, 2)] == [False, True]

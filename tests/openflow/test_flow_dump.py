@@ -29,7 +29,9 @@ def check(flows: list[FlowStats], version: int, stats: bool) -> None:
 
 
 @settings(max_examples=80)
-@given(matches(), ACTIONS, st.lists(st.integers(0, 3), min_size=13, max_size=13), st.sampled_from(VERSIONS), st.booleans())
+@given(
+    matches(), ACTIONS, st.lists(st.integers(0, 3), min_size=13, max_size=13), st.sampled_from(VERSIONS), st.booleans()
+)
 def test_fast_printer_matches_the_general_formatter_on_random_flows(
     match: Match, actions: Actions, numbers: list[int], version: int, stats: bool
 ) -> None:

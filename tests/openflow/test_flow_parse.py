@@ -1,4 +1,6 @@
-"""The caches of the flow parser change no result: they hold neither names, nor positions, nor anything of another flow's match."""
+"""The caches of the flow parser change no result: they hold neither names, nor positions, nor anything of another
+flow's match.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +19,7 @@ ip ipv6 tcp udp6 icmp6 arp eth dl_type=0x86dd nw_proto=6 nw_dst=10.0.0.0/8 nw_sr
 reg0=1 reg0=0/0 reg0=* reg0[0..3]=5 xxreg0=0x1/0x1 reg3=2 metadata=1 in_port=1 in_port=eth0 dl_vlan=0xffff dl_vlan=5 dl_vlan_pcp=2
 nw_tos=4 nw_ecn=1 tun_ttl=3 packet_type=(1,0x800) table=1 table=255 priority=5 priority=x cookie=1 cookie=2/3 send_flow_rem reset_counts
 importance=2 out_port=1 out_group=2 duration=1.5s nonsense
-"""
+"""  # noqa: E501
 
 
 def outcome(text, command=FlowCommand.ADD, names=None):
@@ -31,7 +33,10 @@ def outcome(text, command=FlowCommand.ADD, names=None):
 def test_cached_words_give_the_same_flow_as_reading_them_in_order(command, monkeypatch):
     chance = random.Random(command)
     tail = " actions=drop" * (command < FlowCommand.DELETE)
-    lines = [chance.choice([",", " ", ", ", "\t"]).join(chance.sample(WORDS.split(), chance.randrange(6))) + tail for _ in range(2000)]
+    lines = [
+        chance.choice([",", " ", ", ", "\t"]).join(chance.sample(WORDS.split(), chance.randrange(6))) + tail
+        for _ in range(2000)
+    ]
     found = [outcome(line, command, {7: "eth0"}) for line in lines]
     monkeypatch.setattr(flow_parse, "_read_head_quickly", lambda head, command: None)
     assert found == [outcome(line, command, {7: "eth0"}) for line in lines]
@@ -41,7 +46,11 @@ def test_names_are_looked_up_for_each_switch():
     line = "ip,in_port=eth0,actions=clone(output:eth0),ct(table=next)"
     for number in (1, 2):
         flow, _ = parse_flow(line, names={number: "eth0", TABLE_NAMES + number: "next"})
-        assert (flow.match.terms[0][1], flow.actions[0].actions, flow.actions[1].table) == (number, (Output(number),), number)
+        assert (flow.match.terms[0][1], flow.actions[0].actions, flow.actions[1].table) == (
+            number,
+            (Output(number),),
+            number,
+        )
     assert outcome(line) == ("eth0: invalid or unknown port for in_port", 3)
 
 

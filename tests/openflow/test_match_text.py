@@ -25,9 +25,15 @@ PRINTED = [  # (input, the text that upstream prints for it)
     ("ip,nw_src=10.0.0.0/24,nw_dst=10.0.0.1/255.0.255.0", "ip,nw_src=10.0.0.0/24,nw_dst=10.0.0.0/255.0.255.0"),
     ("tcp,tcp_flags=0x012", "tcp,tcp_flags=syn|ack"),
     ("tcp6,tp_dst=0x1f0/0xfff0", "tcp6,tp_dst=0x1f0/0xfff0"),
-    ("ip,nw_proto=50,nw_tos=16,nw_ecn=2,nw_ttl=3,nw_frag=later", "ip,nw_proto=50,nw_tos=16,nw_ecn=2,nw_ttl=3,nw_frag=later"),
+    (
+        "ip,nw_proto=50,nw_tos=16,nw_ecn=2,nw_ttl=3,nw_frag=later",
+        "ip,nw_proto=50,nw_tos=16,nw_ecn=2,nw_ttl=3,nw_frag=later",
+    ),
     ("ipv6,ipv6_src=::ffff:1.2.3.4,ipv6_dst=::1.2.3.4", "ipv6,ipv6_src=::ffff:1.2.3.4,ipv6_dst=::1.2.3.4"),
-    ("dl_type=0x1234,dl_dst=01:00:00:00:00:00/01:00:00:00:00:00", "dl_dst=01:00:00:00:00:00/01:00:00:00:00:00,dl_type=0x1234"),
+    (
+        "dl_type=0x1234,dl_dst=01:00:00:00:00:00/01:00:00:00:00:00",
+        "dl_dst=01:00:00:00:00:00/01:00:00:00:00:00,dl_type=0x1234",
+    ),
     ("ct_zone=5", "ct_zone=5"),
     ("ip,nw_src=1.1.1.1,nw_src=2.2.2.0/24", "ip,nw_src=2.2.2.0/24"),
     ("ip,nw_src=1.1.1.1,nw_src=0.0.0.0/0", "ip"),
@@ -59,16 +65,16 @@ FRAMES = [  # (frame, the text that `ovs-ofctl parse-packet` prints for it)
         "nw_tos=0,nw_ecn=0,nw_ttl=64,nw_frag=no,tp_src=68,tp_dst=67",
     ),
     (
-        "50540000000150540000000286dd6a00000500203a4000000000000000000000000000000001000000000000000000000000000000028700000000000000"
-        "000000000000000000000000000000050101000102030405",
-        "icmp6,vlan_tci=0x0000,dl_src=50:54:00:00:00:02,dl_dst=50:54:00:00:00:01,ipv6_src=::1,ipv6_dst=::2,ipv6_label=0x00005,"
-        "nw_tos=160,nw_ecn=0,nw_ttl=64,nw_frag=no,icmp_type=135,icmp_code=0,nd_target=::5,nd_sll=00:01:02:03:04:05,"
-        "nd_tll=00:00:00:00:00:00",
+        "50540000000150540000000286dd6a00000500203a400000000000000000000000000000000100000000000000000000"
+        "0000000000028700000000000000000000000000000000000000000000050101000102030405",
+        "icmp6,vlan_tci=0x0000,dl_src=50:54:00:00:00:02,dl_dst=50:54:00:00:00:01,ipv6_src=::1,ipv6_dst=::2,"
+        "ipv6_label=0x00005,nw_tos=160,nw_ecn=0,nw_ttl=64,nw_frag=no,icmp_type=135,icmp_code=0,nd_target=::5,"
+        "nd_sll=00:01:02:03:04:05,nd_tll=00:00:00:00:00:00",
     ),
     (
         "50540000000150540000000288a800058100000608004500001c00010000401100000a0000010a0000020044004300080000",
-        "udp,dl_vlan=5,dl_vlan_pcp=0,dl_vlan1=6,dl_vlan_pcp1=0,dl_src=50:54:00:00:00:02,dl_dst=50:54:00:00:00:01,nw_src=10.0.0.1,"
-        "nw_dst=10.0.0.2,nw_tos=0,nw_ecn=0,nw_ttl=64,nw_frag=no,tp_src=68,tp_dst=67",
+        "udp,dl_vlan=5,dl_vlan_pcp=0,dl_vlan1=6,dl_vlan_pcp1=0,dl_src=50:54:00:00:00:02,dl_dst=50:54:00:00:00:01,"
+        "nw_src=10.0.0.1,nw_dst=10.0.0.2,nw_tos=0,nw_ecn=0,nw_ttl=64,nw_frag=no,tp_src=68,tp_dst=67",
     ),
 ]
 

@@ -1,4 +1,6 @@
-"""The message codec: every message round-trips in each of its versions, and truncated or corrupted bytes raise only `OpenFlowError`."""
+"""The message codec: every message round-trips in each of its versions, and truncated or corrupted bytes raise only
+`OpenFlowError`.
+"""
 
 from __future__ import annotations
 
@@ -55,7 +57,10 @@ SESSION: list[tuple[Message, set[int]]] = [
     (m.RoleStatus(m.Role.SLAVE, 0, 7), NEW),
     (m.FeaturesRequest(), ALL),
     (m.FeaturesReply(5, 254, 0, 1, 0x4F, 0), NEW),
-    (m.FeaturesReply(5, 254, 0, 0, 0x4F, 0xFFF, (replace(PORT, state=0, current_speed_kbps=0, max_speed_kbps=0),)), {OF10}),
+    (
+        m.FeaturesReply(5, 254, 0, 0, 0x4F, 0xFFF, (replace(PORT, state=0, current_speed_kbps=0, max_speed_kbps=0),)),
+        {OF10},
+    ),
     (m.GetConfigRequest(), ALL),
     (m.GetConfigReply(1, 2), ALL),
     (m.SetConfig(0, 65535), ALL),
@@ -84,7 +89,10 @@ COMMANDS: list[tuple[Message, set[int]]] = [
     (m.FlowMod(UDP, (), m.FlowCommand.DELETE, 5, 100, 0xCD, 0xFF, out_port=7), EXTENSIBLE),
     (m.FlowMod(ANY, (), m.FlowCommand.DELETE_STRICT, m.ALL_TABLES, out_group=5), NEW),
     (m.FlowMod(ANY, (), importance=5), {OF14, OF15}),
-    (m.FlowMod(UDP, (load(parse_subfield("reg15[0..3]"), 5), Controller(userdata=b"x")), table=3, cookie=5), {OF10, OF13, OF14}),
+    (
+        m.FlowMod(UDP, (load(parse_subfield("reg15[0..3]"), 5), Controller(userdata=b"x")), table=3, cookie=5),
+        {OF10, OF13, OF14},
+    ),
     (m.FlowRemoved(UDP, 100, m.RemovedReason.DELETE, 5, 0xABCD, 1, 2, 3, 0, 5, 6), EXTENSIBLE),
     (m.FlowRemoved(UDP, 100, m.RemovedReason.HARD_TIMEOUT, 5, 0xABCD, 1, 2, 3, 4, 5, 6), NEW),
     (PACKET, ALL),
@@ -122,7 +130,10 @@ STATISTICS: list[tuple[Message, set[int]]] = [
     (m.TableFeaturesRequest(), NEW),
     (
         m.TableFeaturesReply(
-            (m.TableFeatures(1, "t", properties=((0, b"\0\1\0\4"), (2, b""))), m.TableFeatures(2, properties=((2, b""),))),
+            (
+                m.TableFeatures(1, "t", properties=((0, b"\0\1\0\4"), (2, b""))),
+                m.TableFeatures(2, properties=((2, b""),)),
+            ),
         ),
         NEW,
     ),
@@ -151,7 +162,10 @@ STATISTICS: list[tuple[Message, set[int]]] = [
 PLAIN = parse_match("tcp,in_port=LOCAL,dl_vlan=5,nw_src=10.0.0.0/8,tp_dst=80")
 TABLE = m.TableDesc(3, 12, 2, (20, 80, 50))
 QUEUES = (m.QueueConfig(3, 1, 500), m.QueueConfig(3, 2, max_rate=1001))
-UPDATES = (m.FlowUpdate(m.FlowEvent.DELETED, UDP, (Output(7),), 1, 2, 3, 4, 5, 2), m.FlowUpdate(m.FlowEvent.ABBREV, xid=9))
+UPDATES = (
+    m.FlowUpdate(m.FlowEvent.DELETED, UDP, (Output(7),), 1, 2, 3, 4, 5, 2),
+    m.FlowUpdate(m.FlowEvent.ABBREV, xid=9),
+)
 EXPORTER = m.IpfixStats(tuple(range(10)), 4)
 OTHERS: list[tuple[Message, set[int]]] = [
     (m.FlowMod(PLAIN, (Output(7),), cookie=5), ALL),
@@ -178,13 +192,20 @@ OTHERS: list[tuple[Message, set[int]]] = [
     (m.FlowMonitorRequest((m.FlowMonitor(1, match=UDP, table=2, out_port=3), m.FlowMonitor(2))), ALL),
     (m.FlowMonitorReply(UPDATES), ALL),
     (m.FlowMonitorReply((m.FlowUpdate(m.FlowEvent.PAUSED),)), {OF14, OF15}),
-    *((message, ALL - {OF14, OF15}) for message in (m.FlowMonitorCancel(1), m.FlowMonitorPaused(), m.FlowMonitorResumed())),
+    *(
+        (message, ALL - {OF14, OF15})
+        for message in (m.FlowMonitorCancel(1), m.FlowMonitorPaused(), m.FlowMonitorResumed())
+    ),
     (m.RequestForward(m.GroupMod(m.GroupCommand.ADD, 5)), ALL),
     (m.RequestForward(m.MeterMod(m.MeterCommand.ADD, 5)), NEW),
     *((message, ALL) for message in (m.IpfixBridgeRequest(), m.IpfixBridgeReply(EXPORTER))),
     *((message, ALL) for message in (m.IpfixFlowRequest(), m.IpfixFlowReply((EXPORTER,)))),
 ]
-CASES = [(message, version) for message, versions in (*SESSION, *COMMANDS, *STATISTICS, *OTHERS) for version in sorted(versions)]
+CASES = [
+    (message, version)
+    for message, versions in (*SESSION, *COMMANDS, *STATISTICS, *OTHERS)
+    for version in sorted(versions)
+]
 
 
 def check(message: Message, version: int) -> bytes:

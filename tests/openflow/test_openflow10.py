@@ -1,4 +1,6 @@
-"""OpenFlow 1.0, the default of `ovs-ofctl`: actions that it cannot express, and the defaults that its flow_mods imply."""
+"""OpenFlow 1.0, the default of `ovs-ofctl`: actions that it cannot express, and the defaults that its
+flow_mods imply.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +47,9 @@ def test_set_tun_metadata_is_encoded_like_open_vswitch() -> None:
 
 
 def received_by_switch(*messages: Message) -> list[Message]:
-    """Send messages to the ovs-vswitchd end of an OpenFlow 1.0 session, and return them as that session delivers them."""
+    """Send messages to the ovs-vswitchd end of an OpenFlow 1.0 session, and return them as that session
+    delivers them.
+    """
     session = Connection.accepted()
     session.receive(None, Opened("peer"), 0.0)
     for message in (Hello((1,)), *messages):
@@ -79,9 +83,15 @@ def test_flow_stats_reply_without_nicira_extensions_uses_the_fixed_match() -> No
     assert format_match(decode_fixed(data, 16, 1)[0]) == "tcp,nw_src=10.0.0.0/8,tp_dst=80"
 
 
-@pytest.mark.parametrize("fault", [
-    Fault.OFPBMC_BAD_PREREQ, Fault.OFPBAC_BAD_SET_ARGUMENT, Fault.OFPGMFC_UNKNOWN_GROUP, Fault.OFPFMFC_OVERLAP,
-])  # fmt: skip
+@pytest.mark.parametrize(
+    "fault",
+    [
+        Fault.OFPBMC_BAD_PREREQ,
+        Fault.OFPBAC_BAD_SET_ARGUMENT,
+        Fault.OFPGMFC_UNKNOWN_GROUP,
+        Fault.OFPFMFC_OVERLAP,
+    ],
+)
 def test_error_codes_round_trip_in_openflow_1_0(fault: Fault) -> None:
     kind, code, experimenter = fault.value
     assert decode(encode(Error(kind, code, b"", experimenter), 1, 1))[2] == Error(kind, code, b"", experimenter)

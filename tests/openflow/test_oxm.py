@@ -75,10 +75,14 @@ def test_invalid_oxm_fields_are_refused(data: str, fault: Fault) -> None:
 
 
 def test_loose_decoding_skips_unknown_fields() -> None:
-    assert decode_fields(bytes.fromhex("777700040000000000010004000000058000140106"), loose=True) == Match.of({"reg0": 5, "nw_proto": 6})
+    assert decode_fields(bytes.fromhex("777700040000000000010004000000058000140106"), loose=True) == Match.of(
+        {"reg0": 5, "nw_proto": 6}
+    )
 
 
-@pytest.mark.parametrize("name", [field.name for field in PLAIN if field.need is Need.NONE and field.name != "metadata"])
+@pytest.mark.parametrize(
+    "name", [field.name for field in PLAIN if field.need is Need.NONE and field.name != "metadata"]
+)
 def test_cached_match_encoding_uses_the_metadata_of_each_datapath(name: str) -> None:
     for datapath in (1, 2):
         match = Match.of({name: 1, "metadata": datapath})

@@ -20,8 +20,8 @@ from tests.waiting import PATIENCE_S
 
 
 def _is_private(message: Message) -> bool:
-    """Whether upstream cannot decode the sample: the format of continuations is specific to each implementation, and upstream rejects
-    partial table features.
+    """Whether upstream cannot decode the sample: the format of continuations is specific to each implementation, and
+    upstream rejects partial table features.
     """
     packet = message.packet if isinstance(message, Resume) else message
     return isinstance(packet, TableFeaturesReply) or (isinstance(packet, PacketIn) and bool(packet.continuation))
@@ -38,8 +38,12 @@ def test_every_message_prints_like_upstream_ovs_ofctl(tmp_path: Path) -> None:
     cases = [case for case in CASES if not _is_private(case[0]) and (IS_REFERENCE or not _is_recent(case[0]))]
     messages = b"".join(encode(message, version, number) for number, (message, version) in enumerate(cases))
     (tmp_path / "messages").write_bytes(messages)
-    printed = subprocess.run([ofctl, "ofp-parse", str(tmp_path / "messages")], capture_output=True, text=True, timeout=PATIENCE_S)
-    ours = "".join(format_bytes(encode(message, version, number), Printing(2)) for number, (message, version) in enumerate(cases))
+    printed = subprocess.run(
+        [ofctl, "ofp-parse", str(tmp_path / "messages")], capture_output=True, text=True, timeout=PATIENCE_S
+    )
+    ours = "".join(
+        format_bytes(encode(message, version, number), Printing(2)) for number, (message, version) in enumerate(cases)
+    )
     assert ours.splitlines() == printed.stdout.splitlines()
 
 
@@ -47,5 +51,7 @@ def test_every_message_prints_like_upstream_ovs_ofctl(tmp_path: Path) -> None:
 def test_every_frame_parses_like_upstream_ovs_ofctl() -> None:
     ofctl = program("ovs-ofctl")
     for frame in FRAMES:
-        printed = subprocess.run([ofctl, "parse-packet"], input=frame, capture_output=True, timeout=PATIENCE_S).stdout.decode()
+        printed = subprocess.run(
+            [ofctl, "parse-packet"], input=frame, capture_output=True, timeout=PATIENCE_S
+        ).stdout.decode()
         assert format_flow(parse_flow(frame, vlan_limit=2)) == printed.split("\n")[0].split(" ")[0]

@@ -30,8 +30,10 @@ class Inode:
 
 @dataclass(eq=False)
 class CrashStorage:
-    """A `Storage` in memory. `files` is the directory's current contents, and `kept` its contents at the last sync. `steps` logs the
-    operations, and `fault` is injected at step number `fault_at`.
+    """A `Storage` in memory.
+
+    `files` is the directory's current contents, and `kept` its contents at the last sync. `steps` logs the operations,
+    and `fault` is injected at step number `fault_at`.
     """
 
     files: dict[str, Inode] = field(default_factory=dict)
@@ -88,7 +90,9 @@ class CrashStorage:
         return CrashStorage({path: Inode(bytearray(inode.data)) for path, inode in self.files.items()})
 
     def after_power_cut(self) -> Iterator[CrashStorage]:
-        """The possible files after a power cut: the synced or the current directory, with none, half or all of the unsynced bytes."""
+        """The possible files after a power cut: the synced or the current directory, with none, half or all of the
+        unsynced bytes.
+        """
         for names in (self.kept, self.files):
             for part in (0.0, 0.5, 1.0):
                 yield CrashStorage({path: Inode(_survivor(inode, part)) for path, inode in names.items()})

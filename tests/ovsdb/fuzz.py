@@ -1,4 +1,5 @@
-"""A fuzzer for the database server's inputs: byte streams, transactions, monitor requests and files. Each input is generated from a number.
+"""A fuzzer for the database server's inputs: byte streams, transactions, monitor requests and files. Each input is
+generated from a number.
 
     python -m tests.ovsdb.fuzz [--count N] [--first NUMBER] [TARGET...]
 
@@ -22,21 +23,32 @@ from pyovn.ovsdb.serving.server import Server
 from pyovn.ovsdb.storage.database_file import World, create_file, load, open_file
 from pyovn.ovsdb.storage.log import Total
 from tests.ovsdb.memory_storage import MemoryStorage
-from tests.ovsdb.sample import SCHEMA, TABLES, check_integrity, contents, counting_uuids, run, sample_database, sample_schema
+from tests.ovsdb.sample import (
+    SCHEMA,
+    TABLES,
+    check_integrity,
+    contents,
+    counting_uuids,
+    run,
+    sample_database,
+    sample_schema,
+)
 from tests.ovsdb.wires import new_server
 
 INPUTS_A_SERVER = 200
 """How many inputs one server receives, so that later inputs meet the state that earlier inputs left."""
 
 STRANGE: tuple[Any, ...] = (
-    None, True, False, 0, 1, -1, 2**31, 2**63 - 1, 2**63, -(2**63), 10**30, 0.5, 1e308, "", "x", "_uuid", "_version", "no", "\x01", "é☃",
-    '"}{', [], {}, [[]], [None], ["set"], ["set", []], ["set", [1, 1]], ["set", ["a", ["map", []]]], ["map", []], ["map", [["a", "b"]]],
-    ["map", [["a", "b"], ["a", "c"]]], ["map", [["a"]]], ["map", ["ab"]], ["uuid", "x"], ["uuid", "00000000-0000-0000-0000-000000000001"],
-    ["uuid", []], ["named-uuid", "h"], ["named-uuid", "no"], ["named-uuid", ""], {"a": {"b": {}}}, [[[[[[[[]]]]]]]],
+    None, True, False, 0, 1, -1, 2**31, 2**63 - 1, 2**63, -(2**63), 10**30, 0.5, 1e308, "", "x", "_uuid", "_version",
+    "no", "\x01", "é☃", '"}{', [], {}, [[]], [None], ["set"], ["set", []], ["set", [1, 1]], ["set", ["a", ["map", []]]],
+    ["map", []], ["map", [["a", "b"]]], ["map", [["a", "b"], ["a", "c"]]], ["map", [["a"]]], ["map", ["ab"]],
+    ["uuid", "x"], ["uuid", "00000000-0000-0000-0000-000000000001"], ["uuid", []], ["named-uuid", "h"],
+    ["named-uuid", "no"], ["named-uuid", ""], {"a": {"b": {}}}, [[[[[[[[]]]]]]]],
 )  # fmt: skip
 VALUES: tuple[Any, ...] = (
     "a", "b", "red", "", 0, 1, 5, 1.5, ["set", []], ["set", [1, 2]], ["set", ["a"]], ["map", [["k", "v"]]], ["map", []],
-    ["named-uuid", "h"], ["named-uuid", "r"], ["set", [["named-uuid", "r"]]], ["uuid", "00000000-0000-0000-0000-000000000002"],
+    ["named-uuid", "h"], ["named-uuid", "r"], ["set", [["named-uuid", "r"]]],
+    ["uuid", "00000000-0000-0000-0000-000000000002"],
 )  # fmt: skip
 BYTES = (b"", b'"', b"\\", b"{", b"}", b"[", b"\xff", b"\xc3", b"0", b"\x00", b" ")
 COLUMNS = {name: (*table.__columns__, "_uuid") for name, table in TABLES.items()}
@@ -57,7 +69,11 @@ def _corrupted(random: Random, value: Any, odds: float = 0.04) -> Any:
         return random.choice(STRANGE)
     if isinstance(value, dict):
         kept = {name: _corrupted(random, part, odds) for name, part in value.items() if random.random() > odds / 2}
-        return kept | ({random.choice(("x", "table", "op", "where", "uuid")): random.choice(STRANGE)} if random.random() < odds else {})
+        return kept | (
+            {random.choice(("x", "table", "op", "where", "uuid")): random.choice(STRANGE)}
+            if random.random() < odds
+            else {}
+        )
     if isinstance(value, list):
         parts = [_corrupted(random, part, odds) for part in value if random.random() > odds / 2]
         return parts + (parts[-1:] if random.random() < odds else [])
@@ -69,24 +85,50 @@ def _row(random: Random, table: str) -> dict[str, Any]:
 
 
 def _where(random: Random, table: str) -> list[Any]:
-    conditions = [[random.choice(COLUMNS[table]), random.choice(FUNCTIONS), random.choice(VALUES)] for _ in range(random.randint(0, 2))]
+    conditions = [
+        [random.choice(COLUMNS[table]), random.choice(FUNCTIONS), random.choice(VALUES)]
+        for _ in range(random.randint(0, 2))
+    ]
     return conditions if random.random() < 0.95 else [random.random() < 0.5]
 
 
 def _operation(random: Random) -> Any:
     table = random.choice(tuple(TABLES))
     on = {"table": table, "where": _where(random, table)}
-    operation: dict[str, Any] = random.choice((
-        {"op": "insert", "table": table, "row": _row(random, table), "uuid-name": random.choice("hrx")},
-        {"op": "insert", "table": "House", "row": {"name": random.choice("abcdefgh"), "rooms": ["named-uuid", "r"]}, "uuid-name": "h"},
-        {"op": "insert", "table": "Room", "row": {"number": random.randint(0, 9)}, "uuid-name": "r"},
-        {"op": "select", "columns": list(random.sample(COLUMNS[table], 2)), **on},
-        {"op": "update", "row": _row(random, table), **on},
-        {"op": "mutate", "mutations": [[random.choice(COLUMNS[table]), random.choice(MUTATORS), random.choice(VALUES)]], **on},
-        {"op": "delete", **on},
-        {"op": "wait", "until": random.choice(("==", "!=")), "rows": [_row(random, table)], "timeout": 0, "columns": ["name"], **on},
-        {"op": random.choice(("abort", "commit", "comment", "assert")), "durable": True, "comment": "c", "lock": "l"},
-    ))  # fmt: skip
+    operation: dict[str, Any] = random.choice(
+        (
+            {"op": "insert", "table": table, "row": _row(random, table), "uuid-name": random.choice("hrx")},
+            {
+                "op": "insert",
+                "table": "House",
+                "row": {"name": random.choice("abcdefgh"), "rooms": ["named-uuid", "r"]},
+                "uuid-name": "h",
+            },
+            {"op": "insert", "table": "Room", "row": {"number": random.randint(0, 9)}, "uuid-name": "r"},
+            {"op": "select", "columns": list(random.sample(COLUMNS[table], 2)), **on},
+            {"op": "update", "row": _row(random, table), **on},
+            {
+                "op": "mutate",
+                "mutations": [[random.choice(COLUMNS[table]), random.choice(MUTATORS), random.choice(VALUES)]],
+                **on,
+            },
+            {"op": "delete", **on},
+            {
+                "op": "wait",
+                "until": random.choice(("==", "!=")),
+                "rows": [_row(random, table)],
+                "timeout": 0,
+                "columns": ["name"],
+                **on,
+            },
+            {
+                "op": random.choice(("abort", "commit", "comment", "assert")),
+                "durable": True,
+                "comment": "c",
+                "lock": "l",
+            },
+        )
+    )
     return operation
 
 
@@ -99,16 +141,18 @@ def _monitor(random: Random) -> list[Any]:
         request["select"] = {random.choice(("initial", "insert", "delete", "modify")): random.random() < 0.5}
     ident = random.choice(("m", "n", 1, None, ["x"]))
     requests = {table: request if random.random() < 0.5 else [request]}
-    return random.choice((
-        ["monitor", SCHEMA, ident, {table: {"columns": request["columns"]}}],
-        ["monitor_cond", SCHEMA, ident, requests],
-        ["monitor_cond_since", SCHEMA, ident, requests, "00000000-0000-0000-0000-000000000000"],
-        ["monitor_cond_change", ident, ident, {table: [{"where": _where(random, table)}]}],
-        ["monitor_cancel", ident],
-        [random.choice(("lock", "steal", "unlock")), "l"],
-        ["set_db_change_aware", True],
-        ["get_schema", SCHEMA],
-    ))  # fmt: skip
+    return random.choice(
+        (
+            ["monitor", SCHEMA, ident, {table: {"columns": request["columns"]}}],
+            ["monitor_cond", SCHEMA, ident, requests],
+            ["monitor_cond_since", SCHEMA, ident, requests, "00000000-0000-0000-0000-000000000000"],
+            ["monitor_cond_change", ident, ident, {table: [{"where": _where(random, table)}]}],
+            ["monitor_cancel", ident],
+            [random.choice(("lock", "steal", "unlock")), "l"],
+            ["set_db_change_aware", True],
+            ["get_schema", SCHEMA],
+        )
+    )
 
 
 # The fuzz targets. Each returns a function that tries one input.
@@ -204,7 +248,10 @@ def streams() -> Callable[[Random], None]:
 
 
 def _frames(data: bytes, cuts: list[int]) -> list[Any] | None:
-    """The messages of a stream that is fed in pieces split at `cuts`. None if it is invalid or ends within a message."""
+    """The messages of a stream that is fed in pieces split at `cuts`.
+
+    None if it is invalid or ends within a message.
+    """
     framer = Framer()
     decoded = list[Any]()
     try:
@@ -230,7 +277,9 @@ def files() -> Callable[[Random], None]:
         data = bytearray(whole)
         for _ in range(random.randint(1, 3)):
             at = random.randrange(len(data))
-            data[at : at + random.choice((0, 1, 4, 100))] = random.choice((b"", bytes([random.randrange(256)]), data[:at][-50:]))
+            data[at : at + random.choice((0, 1, 4, 100))] = random.choice(
+                (b"", bytes([random.randrange(256)]), data[:at][-50:])
+            )
         if random.random() < 0.7:
             data[:] = _with_valid_hashes(bytes(data))
         storage.files["damaged"] = data
@@ -255,12 +304,18 @@ def _with_valid_hashes(data: bytes) -> bytes:
 
 
 TARGETS: dict[str, Callable[[], Callable[[Random], None]]] = {
-    "transactions": transactions, "monitors": monitors, "streams": streams, "files": files,
-}  # fmt: skip
+    "transactions": transactions,
+    "monitors": monitors,
+    "streams": streams,
+    "files": files,
+}
 
 
 def fuzz(target: str, first: int, count: int) -> None:
-    """Try `count` inputs. `Failure` reports the number of the first failing input, and of the first input that its server received."""
+    """Try `count` inputs.
+
+    `Failure` reports the number of the first failing input, and of the first input that its server received.
+    """
     logging.disable(logging.CRITICAL)
     try:
         for number in range(first, first + count):

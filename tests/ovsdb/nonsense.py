@@ -10,43 +10,187 @@ from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.protocol.wire import transact_json
 
 WORDS = (
-    "", " ", "x", "sw0", "p1", "p2", "lr0", "rp", "sw1", "router", "unknown", "dynamic", "localnet", "l2gateway", "vtep", "virtual",
-    "external", "localport", "patch", "switch", "remote", "l3gateway", "chassisredirect", "cr-rp", "hv1", "hv2", "none", "true", "false",
-    "geneve", "vxlan", "00:00:00:00:00:01", "00:00:00:00:00:01 10.0.0.1", "00:00:00:00:00:0g", "ff:ff:ff:ff:ff:ff",
-    "00:00:00:00:00:01 10.0.0.256", "00:00:00:00:00:01 10.0.0.1/99 fd00::1", "router 10.0.0.1", "dynamic 10.0.0.1 10.0.0.2",
-    "00:00:00:00:00:01 dynamic", "unknown 1.2.3.4", "10.0.0.0/24", "10.0.0.1/24", "10.0.0.1/33", "0.0.0.0/0", "10.0.0.1", "10.0.0.1:80",
-    "10.0.0.1:99999", "255.255.255.255", "fd00::1/64", "fd00::/129", "::", "fe80::1", "[fd00::1]:80", "[fd00::1", ":80",
-    "10.0.0.1..10.0.0.9", "10.0.0.9..10.0.0.1 x", "224.0.0.1", "1", "0", "ip", "-1", "65536", "4294967296", "99999999999999999999999",
-    "1.5", "0x10", "1e9", "NaN", "1,2,3", ",,,", "1-4", "9-1", "ip4.src == 10.0.0.1", "ip4.src ==", "(((((", "ip4 && ip6",
-    "inport == \"p1\"", "tcp.dst == 99999", "ip4.src == $nope", "nope == 1", "ip4.src == {10.0.0.1, 10.0.0.2}", "outport == @nope",
-    "!" * 50, "(" * 200, "ip4 || " * 40 + "ip6", "\"", "\\", "\x01", "ü☃", "a\nb", "{}", "{", "next;", "drop;", "output;", "next(",
-    "ct_lb();", "put_dhcp_opts(", "reg0 = ;", "ip.ttl--; next;", "clone { output; };", "x" * 3000, "10.0.0.1/24,10.0.1.1/24", "fip4",
-    "snat", "dnat", "physnet", "2001:db8::/32 10.0.0.0/8", "p1 p2", "src-ip", "dst-ip", "force_snat_ip",
+    "",
+    " ",
+    "x",
+    "sw0",
+    "p1",
+    "p2",
+    "lr0",
+    "rp",
+    "sw1",
+    "router",
+    "unknown",
+    "dynamic",
+    "localnet",
+    "l2gateway",
+    "vtep",
+    "virtual",
+    "external",
+    "localport",
+    "patch",
+    "switch",
+    "remote",
+    "l3gateway",
+    "chassisredirect",
+    "cr-rp",
+    "hv1",
+    "hv2",
+    "none",
+    "true",
+    "false",
+    "geneve",
+    "vxlan",
+    "00:00:00:00:00:01",
+    "00:00:00:00:00:01 10.0.0.1",
+    "00:00:00:00:00:0g",
+    "ff:ff:ff:ff:ff:ff",
+    "00:00:00:00:00:01 10.0.0.256",
+    "00:00:00:00:00:01 10.0.0.1/99 fd00::1",
+    "router 10.0.0.1",
+    "dynamic 10.0.0.1 10.0.0.2",
+    "00:00:00:00:00:01 dynamic",
+    "unknown 1.2.3.4",
+    "10.0.0.0/24",
+    "10.0.0.1/24",
+    "10.0.0.1/33",
+    "0.0.0.0/0",
+    "10.0.0.1",
+    "10.0.0.1:80",
+    "10.0.0.1:99999",
+    "255.255.255.255",
+    "fd00::1/64",
+    "fd00::/129",
+    "::",
+    "fe80::1",
+    "[fd00::1]:80",
+    "[fd00::1",
+    ":80",
+    "10.0.0.1..10.0.0.9",
+    "10.0.0.9..10.0.0.1 x",
+    "224.0.0.1",
+    "1",
+    "0",
+    "ip",
+    "-1",
+    "65536",
+    "4294967296",
+    "99999999999999999999999",
+    "1.5",
+    "0x10",
+    "1e9",
+    "NaN",
+    "1,2,3",
+    ",,,",
+    "1-4",
+    "9-1",
+    "ip4.src == 10.0.0.1",
+    "ip4.src ==",
+    "(((((",
+    "ip4 && ip6",
+    'inport == "p1"',
+    "tcp.dst == 99999",
+    "ip4.src == $nope",
+    "nope == 1",
+    "ip4.src == {10.0.0.1, 10.0.0.2}",
+    "outport == @nope",
+    "!" * 50,
+    "(" * 200,
+    "ip4 || " * 40 + "ip6",
+    '"',
+    "\\",
+    "\x01",
+    "ü☃",
+    "a\nb",
+    "{}",
+    "{",
+    "next;",
+    "drop;",
+    "output;",
+    "next(",
+    "ct_lb();",
+    "put_dhcp_opts(",
+    "reg0 = ;",
+    "ip.ttl--; next;",
+    "clone { output; };",
+    "x" * 3000,
+    "10.0.0.1/24,10.0.1.1/24",
+    "fip4",
+    "snat",
+    "dnat",
+    "physnet",
+    "2001:db8::/32 10.0.0.0/8",
+    "p1 p2",
+    "src-ip",
+    "dst-ip",
+    "force_snat_ip",
     # Strings that only some Python functions accept as a number, name or address, and strings that are too long.
-    "²", "٣", "+5", "1_000", "9" * 5000, "1e999", "inf", "-0", "a" * 300, "a." * 200, "." * 5, "a" * 70 + ".example", "x" * 70000,
-    "::ffff:10.0.0.1", "fe80::1%eth0", "010.0.0.1", "10.0.0.1/255.0.255.0", "10.0.0.1/²", "00:00:00:00:00:٣٣", ", ".join(["10.0.0.1"] * 70),
-    "00:00:00:00:00:01 fe80::1%eth0", "10.0.0.1:²", "1-²", "80:90:²",
-)  # fmt: skip
+    "²",
+    "٣",
+    "+5",
+    "1_000",
+    "9" * 5000,
+    "1e999",
+    "inf",
+    "-0",
+    "a" * 300,
+    "a." * 200,
+    "." * 5,
+    "a" * 70 + ".example",
+    "x" * 70000,
+    "::ffff:10.0.0.1",
+    "fe80::1%eth0",
+    "010.0.0.1",
+    "10.0.0.1/255.0.255.0",
+    "10.0.0.1/²",
+    "00:00:00:00:00:٣٣",
+    ", ".join(["10.0.0.1"] * 70),
+    "00:00:00:00:00:01 fe80::1%eth0",
+    "10.0.0.1:²",
+    "1-²",
+    "80:90:²",
+)
 KEYS = (
-    "router-port", "requested-tnl-key", "ovn-chassis-id", "requested-chassis", "network_name", "vxlan_mode", "vlan-passthru", "server_id",
-    "route_table", "nat-addresses", "mac_prefix", "l3gateway-chassis", "iface-id", "dynamic_neigh_routers", "disable_garp_rarp",
-    "chassis", "always_learn_from_arp_request", "svc_monitor_mac", "server_mac", "peer", "mcast_table_size", "mcast_snoop",
-    "mcast_querier", "mcast_query_interval", "mcast_ip4_src", "mcast_ip6_src", "mcast_eth_src", "mcast_idle_timeout",
-    "mcast_query_max_response", "max_tunid", "mac_only", "localnet_learn_fdb", "ipv6_prefix", "subnet", "exclude_ips", "encap-ip",
-    "ecmp_symmetric_reply", "distributed-port", "dhcpv6_stateless", "ct_zero_snat", "arp_cache_timeout", "lease_time", "router",
-    "dns_server", "netmask", "mtu", "redirect-chassis", "redirect-type", "gateway_mtu", "gateway_mtu_bypass",
-    "reside-on-redirect-chassis", "lb_force_snat_ip", "dnat_force_snat_ip", "qos_max_rate", "qos_burst", "qos_min_rate", "virtual-ip",
-    "virtual-parents", "send_periodic", "address_mode", "max_interval", "min_interval", "rdnss", "route_map", "mcast_flood",
-    "mcast_relay", "mcast_flood_reports", "arp_proxy", "hostname", "prefix_delegation", "prefix", "stateless", "event", "reject",
-    "hairpin_snat_ip", "skip_snat", "affinity_timeout", "add_route", "interconn-ts", "ic-vxlan_mode", "use_ct_inv_match",
-    "use_logical_dp_groups", "ignore_lsp_down", "lsp_has_address", "tunnel-ip", "fdb_age_threshold", "mac_binding_age_threshold",
-    "ct-zone-limit", "mac-binding-timestamp", "enable-stateless-acl-with-lb", "default_acl_drop", "pkt_clone_type", "force_fdb_lookup",
-    "activation-strategy", "logical-switch", "logical-router", "name", "name2", "snat-ct-zone", "copp", "interconn-ls",
-    "requested-additional-chassis", "is-remote", "vlan_id", "ovn-encap-type", "ovn-bridge-mappings", "csum", "dst_port", "", "x",
-    "requested-encap-ip", "tag", "ovn-nb-cfg", "pinctrl", "dynamic-routing", "dynamic-routing-redistribute", "dynamic-routing-vrf-id",
-    "hosting-chassis", "nb_cfg_timestamp", "chassis-mirror",
+    "router-port", "requested-tnl-key", "ovn-chassis-id", "requested-chassis", "network_name", "vxlan_mode",
+    "vlan-passthru", "server_id", "route_table", "nat-addresses", "mac_prefix", "l3gateway-chassis", "iface-id",
+    "dynamic_neigh_routers", "disable_garp_rarp", "chassis", "always_learn_from_arp_request", "svc_monitor_mac",
+    "server_mac", "peer", "mcast_table_size", "mcast_snoop", "mcast_querier", "mcast_query_interval", "mcast_ip4_src",
+    "mcast_ip6_src", "mcast_eth_src", "mcast_idle_timeout", "mcast_query_max_response", "max_tunid", "mac_only",
+    "localnet_learn_fdb", "ipv6_prefix", "subnet", "exclude_ips", "encap-ip", "ecmp_symmetric_reply",
+    "distributed-port", "dhcpv6_stateless", "ct_zero_snat", "arp_cache_timeout", "lease_time", "router", "dns_server",
+    "netmask", "mtu", "redirect-chassis", "redirect-type", "gateway_mtu", "gateway_mtu_bypass",
+    "reside-on-redirect-chassis", "lb_force_snat_ip", "dnat_force_snat_ip", "qos_max_rate", "qos_burst", "qos_min_rate",
+    "virtual-ip", "virtual-parents", "send_periodic", "address_mode", "max_interval", "min_interval", "rdnss",
+    "route_map", "mcast_flood", "mcast_relay", "mcast_flood_reports", "arp_proxy", "hostname", "prefix_delegation",
+    "prefix", "stateless", "event", "reject", "hairpin_snat_ip", "skip_snat", "affinity_timeout", "add_route",
+    "interconn-ts", "ic-vxlan_mode", "use_ct_inv_match", "use_logical_dp_groups", "ignore_lsp_down", "lsp_has_address",
+    "tunnel-ip", "fdb_age_threshold", "mac_binding_age_threshold", "ct-zone-limit", "mac-binding-timestamp",
+    "enable-stateless-acl-with-lb", "default_acl_drop", "pkt_clone_type", "force_fdb_lookup", "activation-strategy",
+    "logical-switch", "logical-router", "name", "name2", "snat-ct-zone", "copp", "interconn-ls",
+    "requested-additional-chassis", "is-remote", "vlan_id", "ovn-encap-type", "ovn-bridge-mappings", "csum", "dst_port",
+    "", "x", "requested-encap-ip", "tag", "ovn-nb-cfg", "pinctrl", "dynamic-routing", "dynamic-routing-redistribute",
+    "dynamic-routing-vrf-id", "hosting-chassis", "nb_cfg_timestamp", "chassis-mirror",
 )  # fmt: skip
-NUMBERS = (0, 1, -1, 2, 10, 255, 4095, 4096, 32767, 65535, 65536, 16711680, 16777215, 16777216, 2**31, 2**32, 2**63 - 1, -(2**63))
+NUMBERS = (
+    0,
+    1,
+    -1,
+    2,
+    10,
+    255,
+    4095,
+    4096,
+    32767,
+    65535,
+    65536,
+    16711680,
+    16777215,
+    16777216,
+    2**31,
+    2**32,
+    2**63 - 1,
+    -(2**63),
+)
 
 
 class Nonsense:
@@ -67,13 +211,21 @@ class Nonsense:
         for table, name in names:
             names_by_table.setdefault(table, []).append(name)
         while unsatisfiable := [
-            table for table in names_by_table if any(other not in names_by_table for other in _needed(self.schema.tables[table]))
+            table
+            for table in names_by_table
+            if any(other not in names_by_table for other in _needed(self.schema.tables[table]))
         ]:
             for table in unsatisfiable:
                 del names_by_table[table]
-        updates = [self._update(table, names_by_table) for table in self.schema.tables.values() if table.max_rows is not None]
+        updates = [
+            self._update(table, names_by_table) for table in self.schema.tables.values() if table.max_rows is not None
+        ]
         return [
-            *(self._insert(self.schema.tables[table], name, names_by_table) for table, name in names if table in names_by_table),
+            *(
+                self._insert(self.schema.tables[table], name, names_by_table)
+                for table, name in names
+                if table in names_by_table
+            ),
             *updates,
         ]
 
@@ -84,7 +236,9 @@ class Nonsense:
         return {"op": "update", "table": table.name, "where": [], "row": row}
 
     def _insert(self, table: TableSchema, name: str, made: dict[str, list[str]]) -> dict[str, Any]:
-        columns = (column for column in table.columns.values() if self.random.random() < 0.7 or not _can_be_missing(column))
+        columns = (
+            column for column in table.columns.values() if self.random.random() < 0.7 or not _can_be_missing(column)
+        )
         row = {column.name: self.value(column.type, made) for column in columns}
         kept = {column: value for column, value in row.items() if value is not None}
         for index in table.indexes:
@@ -147,7 +301,10 @@ def _can_be_missing(column: Column) -> bool:
 
 
 def say(database: Database, operations: list[dict[str, Any]]) -> int:
-    """Run the operations as one transaction, removing failing operations until it commits. Returns how many operations remained."""
+    """Run the operations as one transaction, removing failing operations until it commits.
+
+    Returns how many operations remained.
+    """
     left = list(operations)
     while left:
         results = transact_json(database, left, elapsed_ms=0)

@@ -24,7 +24,9 @@ def program(name: str) -> str:
 
 
 def need_reference() -> None:
-    """Skip the test unless `PYOVN_REFERENCE` is set, because Debian's Open vSwitch 3.1 lacks the feature or behaves differently."""
+    """Skip the test unless `PYOVN_REFERENCE` is set, because Debian's Open vSwitch 3.1 lacks the feature or behaves
+    differently.
+    """
     if not IS_REFERENCE:
         pytest.skip("PYOVN_REFERENCE is not set to a directory with upstream's programs")
 

@@ -1,4 +1,6 @@
-"""A small schema for the database tests: strong and weak references, indexes, constraints, an immutable and an ephemeral column."""
+"""A small schema for the database tests: strong and weak references, indexes, constraints, an immutable and an
+ephemeral column.
+"""
 
 from __future__ import annotations
 
@@ -80,7 +82,9 @@ def run(database: Database, *operations: Any) -> list[Any]:
 def contents(database: Database) -> dict[str, dict[str, dict[str, Any]]]:
     """Every row's columns, by table and uuid."""
     return {
-        name: {uuid: {column: getattr(row, column) for column in data.schema.columns} for uuid, row in data.rows.items()}
+        name: {
+            uuid: {column: getattr(row, column) for column in data.schema.columns} for uuid, row in data.rows.items()
+        }
         for name, data in database.tables.items()
     }
 

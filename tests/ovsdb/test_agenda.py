@@ -30,5 +30,7 @@ def test_timer_queue_keeps_the_earliest_deadline_of_each_key(steps: list[tuple[i
             expected[number] = min(due, expected.get(number, NEVER))
         assert agenda.earliest() == min(expected.values(), default=NEVER)
     ripe = agenda.take_ripe(4)
-    assert ripe == sorted(ripe, key=expected.__getitem__) and set(ripe) == {number for number, due in expected.items() if due <= 4}
+    assert ripe == sorted(ripe, key=expected.__getitem__) and set(ripe) == {
+        number for number, due in expected.items() if due <= 4
+    }
     assert agenda.earliest() == min((due for due in expected.values() if due > 4), default=NEVER)

@@ -34,8 +34,8 @@ def new_file(folder: Path) -> DatabaseFile:
 def uuid_of(number: int, table: str = "House") -> str:
     """A fixed uuid for inserts on both sides.
 
-    Each table has its own uuids, because upstream treats a reference to a row's own uuid as a self-reference even if it is to another
-    table.
+    Each table has its own uuids, because upstream treats a reference to a row's own uuid as a self-reference even if it
+    is to another table.
     """
     return f"{number:08x}-{len(table):04x}-4aaa-8aaa-aaaaaaaaaaaa"
 
@@ -52,7 +52,12 @@ def random_row(draw: random.Random, table: str) -> dict[str, Any]:
     columns: dict[str, dict[str, Any]] = {
         "House": {"name": draw.choice("abcdef"), **held, "height": height},
         "Room": {"next": ["set", rooms[:1]], "label": label, "ports": ports},
-        "Guest": {"first": draw.choice("ab"), "last": draw.choice("ab"), "must": ["set", houses], "host": ["set", houses[:1]]},
+        "Guest": {
+            "first": draw.choice("ab"),
+            "last": draw.choice("ab"),
+            "must": ["set", houses],
+            "host": ["set", houses[:1]],
+        },
     }
     return {name: value for name, value in columns[table].items() if draw.random() < 0.6}
 
@@ -90,7 +95,10 @@ def dump(results: Any) -> Any:
     return [sorted(json.dumps(row, sort_keys=True) for row in result["rows"]) for result in results]
 
 
-SELECT_ALL = [{"op": "select", "table": table, "where": [], "columns": ["_uuid", *TABLES[table].__columns__]} for table in sorted(TABLES)]
+SELECT_ALL = [
+    {"op": "select", "table": table, "where": [], "columns": ["_uuid", *TABLES[table].__columns__]}
+    for table in sorted(TABLES)
+]
 
 
 @pytest.mark.parametrize("number", ROUNDS)
@@ -140,11 +148,25 @@ MILL = {"op": "insert", "table": "House", "row": {"name": "mill"}, "uuid": uuid_
         [MILL, MILL],
         [MILL, {**MILL, "uuid": uuid_of(2)}],
         [MILL, {"op": "insert", "table": "Guest", "row": {}}],
-        [MILL, {"op": "mutate", "table": "House", "where": [], "mutations": [["rooms", "insert", ["uuid", uuid_of(3)]]]}],
+        [
+            MILL,
+            {"op": "mutate", "table": "House", "where": [], "mutations": [["rooms", "insert", ["uuid", uuid_of(3)]]]},
+        ],
         [MILL, {"op": "mutate", "table": "House", "where": [], "mutations": [["height", "/=", 0]]}],
         [MILL, {"op": "mutate", "table": "House", "where": [], "mutations": [["name", "+=", 1]]}],
         [MILL, {"op": "update", "table": "House", "where": [["name", "<", "x"]], "row": {}}],
-        [MILL, {"op": "wait", "timeout": 0, "table": "House", "where": [], "columns": ["name"], "until": "!=", "rows": [{"name": "mill"}]}],
+        [
+            MILL,
+            {
+                "op": "wait",
+                "timeout": 0,
+                "table": "House",
+                "where": [],
+                "columns": ["name"],
+                "until": "!=",
+                "rows": [{"name": "mill"}],
+            },
+        ],
         [{"op": "update", "table": "Room", "where": [], "row": {"number": 1}}],
         [{"op": "select", "table": "House", "where": [["height", "includes", "x"]]}],
         [{"op": "abort"}, {"op": "comment", "comment": "x"}],

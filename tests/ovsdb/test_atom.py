@@ -53,11 +53,27 @@ def test_atoms_are_read_from_json(base: BaseType, json: Any, atom: Any) -> None:
         (UUID, ["named-uuid", "0"], 'syntax "["named-uuid","0"]": syntax error: expected ["uuid", <string>]'),
         (BaseType("integer", low=5), 4, "constraint violation: 4 is less than minimum allowed value 5"),
         (BaseType("integer", high=-1), 0, "constraint violation: 0 is greater than maximum allowed value -1"),
-        (BaseType("integer", low=-1, high=1), 2, "constraint violation: 2 is not in the valid range -1 to 1 (inclusive)"),
-        (BaseType("real", low=-2.5, high=1.75), -4, "constraint violation: -4 is not in the valid range -2.5 to 1.75 (inclusive)"),
+        (
+            BaseType("integer", low=-1, high=1),
+            2,
+            "constraint violation: 2 is not in the valid range -1 to 1 (inclusive)",
+        ),
+        (
+            BaseType("real", low=-2.5, high=1.75),
+            -4,
+            "constraint violation: -4 is not in the valid range -2.5 to 1.75 (inclusive)",
+        ),
         (BaseType("string", low=2), "a", 'constraint violation: "a" length 1 is less than minimum allowed length 2'),
-        (BaseType("string", high=2), "abc", 'constraint violation: "abc" length 3 is greater than maximum allowed length 2'),
-        (BaseType("string", enum=("abc", "def")), "", 'constraint violation: "" is not one of the allowed values ([abc, def])'),
+        (
+            BaseType("string", high=2),
+            "abc",
+            'constraint violation: "abc" length 3 is greater than maximum allowed length 2',
+        ),
+        (
+            BaseType("string", enum=("abc", "def")),
+            "",
+            'constraint violation: "" is not one of the allowed values ([abc, def])',
+        ),
         (BaseType("integer", enum=(1, 6)), 2, "constraint violation: 2 is not one of the allowed values ([1, 6])"),
     ],
 )
@@ -74,7 +90,13 @@ def test_named_uuid_must_be_an_identifier() -> None:
 
 @pytest.mark.parametrize(
     ("kind", "atom", "json"),
-    [("real", 1.0, 1), ("real", 0.5, 0.5), ("uuid", ID, ["uuid", ID]), ("uuid", Named("x"), ["named-uuid", "x"]), ("string", "a", "a")],
+    [
+        ("real", 1.0, 1),
+        ("real", 0.5, 0.5),
+        ("uuid", ID, ["uuid", ID]),
+        ("uuid", Named("x"), ["named-uuid", "x"]),
+        ("string", "a", "a"),
+    ],
 )
 def test_atoms_are_written_as_json(kind: str, atom: Any, json: Any) -> None:
     assert atom_to_json(kind, atom) == json
@@ -105,7 +127,13 @@ def test_atoms_round_trip_through_text(kind: str, atom: Any, text: str) -> None:
 
 @pytest.mark.parametrize(
     ("kind", "text", "atom"),
-    [("boolean", "yes", True), ("boolean", "0", False), ("integer", "+7", 7), ("real", ".5", 0.5), ("string", "un quoted", "un quoted")],
+    [
+        ("boolean", "yes", True),
+        ("boolean", "0", False),
+        ("integer", "+7", 7),
+        ("real", ".5", 0.5),
+        ("string", "un quoted", "un quoted"),
+    ],
 )
 def test_alternative_text_forms_of_atoms_are_parsed(kind: str, text: str, atom: Any) -> None:
     assert parse_atom(BaseType(kind), text) == atom

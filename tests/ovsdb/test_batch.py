@@ -1,4 +1,6 @@
-"""Batch processing of many rows gives the same results as processing them one by one: in a server, its file, and a replica."""
+"""Batch processing of many rows gives the same results as processing them one by one: in a server, its file, and a
+replica.
+"""
 
 from __future__ import annotations
 
@@ -43,13 +45,23 @@ def insertions():
     yield Insert(sb.DatapathBinding, {"tunnel_key": 1}, uuid=DATAPATH)
     for number in range(COUNT):
         flow = {
-            "logical_datapath": DATAPATH, "priority": number, "match": f'inport == "{number}%b"', "controller_meter": "",
-            "external_ids": {"b": "x", "a": str(number)}, "tags": {},
-        }  # fmt: skip
+            "logical_datapath": DATAPATH,
+            "priority": number,
+            "match": f'inport == "{number}%b"',
+            "controller_meter": "",
+            "external_ids": {"b": "x", "a": str(number)},
+            "tags": {},
+        }
         some = {name: value for name, value in flow.items() if random.random() < 0.7}
         yield Insert(sb.LogicalFlow, {**some, "pipeline": "egress"}, uuid=f"{number:08x}-1111-4000-8000-000000000000")
     for number in range(1, COUNT):
-        port = {"logical_port": str(number), "datapath": DATAPATH, "tunnel_key": number, "mac": ("a", "b")[: number % 3], "up": False}
+        port = {
+            "logical_port": str(number),
+            "datapath": DATAPATH,
+            "tunnel_key": number,
+            "mac": ("a", "b")[: number % 3],
+            "up": False,
+        }
         yield Insert(sb.PortBinding, port, uuid=f"{number:08x}-2222-4000-8000-000000000000")
 
 
@@ -58,14 +70,34 @@ def contents(tables):
 
 
 FLAWS = [
-    {}, {"uuid": "00000003-1111-4000-8000-000000000000"}, {"uuid": "nonsense"}, {"uuid": "ABCDEF03-1111-4000-8000-000000000000"},
-    {"uuid": DATAPATH}, {"more": 1}, {"row": 5}, {"row": {}}, {"table": "Nothing"}, {"uuid-name": "x"},
-    *({"row": {"pipeline": "ingress", name: value}} for name, value in (
-        ("priority", 1 << 20), ("priority", "1"), ("priority", 1.0), ("priority", ["set", [1]]), ("match", 5), ("match", ["set", ["a"]]),
-        ("nothing", 1), ("pipeline", "sideways"), ("tags", ["map", [["a", "1"], ["a", "2"]]]), ("_uuid", ["uuid", DATAPATH]),
-        ("logical_datapath", ["named-uuid", "x"]), ("logical_datapath", ["uuid", DATAPATH.replace("d", "e")]),
-    )),
-]  # fmt: skip
+    {},
+    {"uuid": "00000003-1111-4000-8000-000000000000"},
+    {"uuid": "nonsense"},
+    {"uuid": "ABCDEF03-1111-4000-8000-000000000000"},
+    {"uuid": DATAPATH},
+    {"more": 1},
+    {"row": 5},
+    {"row": {}},
+    {"table": "Nothing"},
+    {"uuid-name": "x"},
+    *(
+        {"row": {"pipeline": "ingress", name: value}}
+        for name, value in (
+            ("priority", 1 << 20),
+            ("priority", "1"),
+            ("priority", 1.0),
+            ("priority", ["set", [1]]),
+            ("match", 5),
+            ("match", ["set", ["a"]]),
+            ("nothing", 1),
+            ("pipeline", "sideways"),
+            ("tags", ["map", [["a", "1"], ["a", "2"]]]),
+            ("_uuid", ["uuid", DATAPATH]),
+            ("logical_datapath", ["named-uuid", "x"]),
+            ("logical_datapath", ["uuid", DATAPATH.replace("d", "e")]),
+        )
+    ),
+]
 
 
 @pytest.mark.parametrize("flaw", FLAWS, ids=str)
@@ -82,7 +114,9 @@ def test_batched_rows_load_from_a_file():
     database = empty_database(sb)
     assert database.transact(list(insertions())).error is None
     records = decode(snapshot(database, 0, ""), "file", members=msgspec.Raw)
-    assert contents(database_of_records(records, "file", uuids(), lambda _: tables_of(sb)).tables) == contents(database.tables)
+    assert contents(database_of_records(records, "file", uuids(), lambda _: tables_of(sb)).tables) == contents(
+        database.tables
+    )
 
 
 def test_relay_gets_all_rows_and_then_only_differences():
@@ -95,7 +129,9 @@ def test_relay_gets_all_rows_and_then_only_differences():
     requests = followed.requests(source.schema, conditional=True)
     for change in ([], [Delete(sb.PortBinding, [Condition("tunnel_key", "==", 1)])]):
         source.transact(change)
-        followed.replace_all(msgspec.Raw(view_of(source, "update3", requests, None).initial()), form="update3", transaction_id=DATAPATH)
+        followed.replace_all(
+            msgspec.Raw(view_of(source, "update3", requests, None).initial()), form="update3", transaction_id=DATAPATH
+        )
         assert contents(copy.tables) == contents(source.tables)
     assert [len(commit.changes) for commit in commits] == [2 * COUNT, 1]
 
@@ -109,21 +145,30 @@ def test_replicas_get_bulk_inserts_and_the_inserting_client_reuses_its_own_value
     source = empty_database(sb)
     database = empty_database(sb)
     source.transact(list(insertions()))
-    flows = InsertRows(sb.LogicalFlow, [(uuid, columns_of(row)) for uuid, row in source.tables["Logical_Flow"].rows.items()])
+    flows = InsertRows(
+        sb.LogicalFlow, [(uuid, columns_of(row)) for uuid, row in source.tables["Logical_Flow"].rows.items()]
+    )
     later = [Update(sb.LogicalFlow, [], {"table_id": 7})] if case.startswith("changed") else []
     source.transact(later)
     servers = {"tcp:a": new_server(database)}
     sender, late = (Wire(Replica(sb, ["tcp:a"]), servers, port=port) for port in (10, 20))
     sender.run(1)
-    pending = sender.replica.transact([flows, *(each for each in insertions() if each.table is not sb.LogicalFlow), *later])
+    pending = sender.replica.transact(
+        [flows, *(each for each in insertions() if each.table is not sb.LogicalFlow), *later]
+    )
     for wire in (sender, late):
         wire.run(1)
     assert (pending.error, len(pending.results), sender.replica.epoch) == (None, 2 * COUNT + len(later), 1)
     for table in (sb.LogicalFlow, sb.PortBinding):
         wanted = contents(source.tables)[table.__table__]
-        assert all({uuid: repr(columns_of(row)) for uuid, row in wire.replica.rows(table).items()} == wanted for wire in (sender, late))
+        assert all(
+            {uuid: repr(columns_of(row)) for uuid, row in wire.replica.rows(table).items()} == wanted
+            for wire in (sender, late)
+        )
     sent = source.tables["Logical_Flow"].rows
-    is_shared = all(row.external_ids is sent[uuid].external_ids for uuid, row in sender.replica.rows(sb.LogicalFlow).items())
+    is_shared = all(
+        row.external_ids is sent[uuid].external_ids for uuid, row in sender.replica.rows(sb.LogicalFlow).items()
+    )
     assert is_shared == case.endswith("update")
 
 
@@ -135,10 +180,13 @@ def test_update_omits_inserted_values_only_for_the_session_that_asked_and_only_o
         client.call("monitor_cond", sb.SCHEMA, "m", {"Address_Set": [{"columns": ["name"]}]})
     sender.call(own_rows.METHOD, "Address_Set")
     for name in "ab":
-        sender.send(Request("transact", [sb.SCHEMA, {"op": "insert", "table": "Address_Set", "row": {"name": name}}], name))
+        sender.send(
+            Request("transact", [sb.SCHEMA, {"op": "insert", "table": "Address_Set", "row": {"name": name}}], name)
+        )
     deliver(served, sender, other)
     inserts = [
-        [row["insert"] for _, (_, update) in client.updates() for row in update["Address_Set"].values()] for client in (sender, other)
+        [row["insert"] for _, (_, update) in client.updates() for row in update["Address_Set"].values()]
+        for client in (sender, other)
     ]
     assert inserts == [[True, {"name": "b"}], [{"name": "a"}, {"name": "b"}]]
 
@@ -150,7 +198,9 @@ def test_long_messages_are_framed_wherever_the_stream_is_split(seed, guesses, mo
     monkeypatch.setattr(jsonrpc, "MAX_GUESSES", guesses)
     random = Random(seed)
     words = ["}", "{", '"', "\\", '\\"}', "x" * 3000, "y"]
-    values = [{"a": [{"b": "".join(random.choices(words, k=3))} for _ in range(random.choice([0, 5, 100]))]} for _ in range(6)]
+    values = [
+        {"a": [{"b": "".join(random.choices(words, k=3))} for _ in range(random.choice([0, 5, 100]))]} for _ in range(6)
+    ]
     stream = " \n"[: seed % 3].join(map(json.dumps, values)).encode()
     framer = Framer()
     frames = []
@@ -166,13 +216,16 @@ def test_long_invalid_json_is_framed_by_its_braces():
     assert Framer().feed(message + b"{}") == [message, b"{}"]
 
 
-@pytest.mark.parametrize(("answer", "results", "error"), [
-    ([{}, {"uuid": ["uuid", "a"]}, {"uuid": ["uuid", "b"]}], 3, None),
-    ([{}, {"uuid": ["uuid", "a"]}, {"uuid": ["uuid", "b"]}, {"error": "at commit"}], 3, "at commit"),
-    ([{}, {"uuid": ["uuid", "a"]}, {"error": "second"}], 2, "second"),
-    ([{}, {"error": "first"}, None], 1, "first"),
-    ([{"error": "before"}, None, None], 0, "before"),
-])  # fmt: skip
+@pytest.mark.parametrize(
+    ("answer", "results", "error"),
+    [
+        ([{}, {"uuid": ["uuid", "a"]}, {"uuid": ["uuid", "b"]}], 3, None),
+        ([{}, {"uuid": ["uuid", "a"]}, {"uuid": ["uuid", "b"]}, {"error": "at commit"}], 3, "at commit"),
+        ([{}, {"uuid": ["uuid", "a"]}, {"error": "second"}], 2, "second"),
+        ([{}, {"error": "first"}, None], 1, "first"),
+        ([{"error": "before"}, None, None], 0, "before"),
+    ],
+)
 def test_insert_rows_gets_one_result_per_row_up_to_the_first_error(answer, results, error):
     outcome = outcome_from_json([Comment(""), InsertRows(sb.LogicalFlow, [("a", ()), ("b", ())])], answer)
     assert [result.uuid for result in outcome.results] == [None, "a", "b"][:results]

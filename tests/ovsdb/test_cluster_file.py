@@ -43,7 +43,9 @@ def test_new_cluster_file_header_has_the_server_id_address_and_initial_data() ->
     made, storage = world()
     header = read_header(first(storage, made, switch("a")), "c")
     assert header["name"] == nb.SCHEMA and header["local_address"] == "tcp:1.2.3.4:5"
-    assert header["prev_servers"] == {header["server_id"]: "tcp:1.2.3.4:5"} and header["cluster_id"] != header["server_id"]
+    assert (
+        header["prev_servers"] == {header["server_id"]: "tcp:1.2.3.4:5"} and header["cluster_id"] != header["server_id"]
+    )
     assert header["prev_data"][1] == switch("a") and (header["prev_term"], header["prev_index"]) == (1, 1)
 
 
@@ -53,7 +55,10 @@ def test_election_timer_is_stored_in_the_log() -> None:
     schema = {"name": "s", "tables": {"t": {"columns": columns}}}
     create_cluster(made, "c", (schema, {}), "unix:x", election_ms=2000)
     header, timer = (record for record, _ in records(storage.read("c"), "c", magic=CLUSTER_MAGIC))
-    assert header["prev_data"][0]["tables"]["t"]["columns"] == {"lasting": {"type": "string"}, "passing": {"type": "string"}}
+    assert header["prev_data"][0]["tables"]["t"]["columns"] == {
+        "lasting": {"type": "string"},
+        "passing": {"type": "string"},
+    }
     assert timer == {"term": 1, "index": 2, "election_timer": 2000}
 
 
@@ -84,7 +89,7 @@ LOGS: list[tuple[list[bytes], list[str]]] = [
     ([entry(2, "b"), encode({"term": 2, "index": 2}, CLUSTER_MAGIC)], ["a"]),
     ([entry(2, "b"), entry(3, "c")[:20] + bytes(900)], ["a", "b"]),
     ([entry(2, "b"), entry(3, "c")[:-5]], ["a", "b"]),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(("more", "expected"), LOGS)

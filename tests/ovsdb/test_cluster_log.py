@@ -12,7 +12,14 @@ SCHEMA = {"name": "db", "tables": {"T": {"columns": {"name": {"type": "string"}}
 
 
 def file_of(server, *records, **header):
-    start = {"server_id": server, "name": "db", "cluster_id": "cccc", "prev_term": 1, "prev_index": 1, "prev_data": [SCHEMA, {}]}
+    start = {
+        "server_id": server,
+        "name": "db",
+        "cluster_id": "cccc",
+        "prev_term": 1,
+        "prev_index": 1,
+        "prev_data": [SCHEMA, {}],
+    }
     return b"".join(encode(record, CLUSTER_MAGIC) for record in (start | header, *records))
 
 

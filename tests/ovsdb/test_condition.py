@@ -62,11 +62,17 @@ def test_where_conditions_are_evaluated_on_rows(row: Any, json: Any, holds: bool
         (["name", "==", 3], 'syntax "3": syntax error: expected string'),
         (
             ["name", "<", "a"],
-            'syntax "["name","<","a"]": syntax error: Type mismatch: "<" operator may not be applied to column name of type string.',
+            (
+                'syntax "["name","<","a"]": syntax error: Type mismatch: "<" operator may not be applied to column '
+                "name of type string."
+            ),
         ),
         (
             ["rooms", "<", 1],
-            'syntax "["rooms","<",1]": syntax error: Type mismatch: "<" operator may not be applied to column rooms of type set of uuids.',
+            (
+                'syntax "["rooms","<",1]": syntax error: Type mismatch: "<" operator may not be applied to column '
+                "rooms of type set of uuids."
+            ),
         ),
     ],
 )

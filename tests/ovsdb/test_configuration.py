@@ -27,12 +27,15 @@ COMPLEX = {
     "databases": {
         "nb.db": None,
         "sb.db": {
-            "service-model": "active-backup", "backup": True, "source": {"unix:x": {"inactivity-probe": 9}}, "exclude-tables": [["T"]],
+            "service-model": "active-backup",
+            "backup": True,
+            "source": {"unix:x": {"inactivity-probe": 9}},
+            "exclude-tables": [["T"]],
         },
         "OVN": {"service-model": "relay", "source": {"tcp:1.2.3.4:1,tcp:1.2.3.5:1": None}},
         "ic.db": {"service-model": "active-backup", "backup": False},
     },
-}  # fmt: skip
+}
 READ = Configuration(
     {
         "nb.db": DatabaseConfig(),
@@ -71,26 +74,54 @@ def database(**members: Any) -> dict[str, Any]:
 
 FAILED = "config: failed to parse 'databases'"
 REFUSED: list[tuple[Any, list[str]]] = [
-    (database(service_model="x"), [
-        "Unrecognized database service model: 'x'",
-        'syntax "{"service-model":"x"}": syntax error: Parsing database db failed: \'x\' is not a valid service model', FAILED,
-    ]),
-    (database(service_model="relay"), [
-        'syntax "{"service-model":"relay"}": syntax error: Parsing database db failed: Required \'source\' member is missing.', FAILED,
-    ]),
-    (database(unknown=1), [
-        'syntax "{"unknown":1}": syntax error: Parsing database db failed: Member \'unknown\' is present but not allowed here.', FAILED,
-    ]),
-    (database(service_model="active-backup", backup=True), [
-        'syntax "{"backup":true,"service-model":"active-backup"}": syntax error: Parsing database db failed: '
-        "Required 'source' member is missing.", FAILED,
-    ]),
-    ('\n{\n    "remotes": { "punix:db.sock": {}, },\n    "databases": {}\n}', [
-        "config: reading JSON failed (line 2, column 38, byte 41: syntax error parsing object expecting string)",
-    ]),
+    (
+        database(service_model="x"),
+        [
+            "Unrecognized database service model: 'x'",
+            (
+                'syntax "{"service-model":"x"}": syntax error: Parsing database db failed: \'x\' is not a '
+                "valid service model"
+            ),
+            FAILED,
+        ],
+    ),
+    (
+        database(service_model="relay"),
+        [
+            (
+                'syntax "{"service-model":"relay"}": syntax error: Parsing database db failed: Required \'source\' '
+                "member is missing."
+            ),
+            FAILED,
+        ],
+    ),
+    (
+        database(unknown=1),
+        [
+            (
+                'syntax "{"unknown":1}": syntax error: Parsing database db failed: Member \'unknown\' is present but '
+                "not allowed here."
+            ),
+            FAILED,
+        ],
+    ),
+    (
+        database(service_model="active-backup", backup=True),
+        [
+            'syntax "{"backup":true,"service-model":"active-backup"}": syntax error: Parsing database db failed: '
+            "Required 'source' member is missing.",
+            FAILED,
+        ],
+    ),
+    (
+        '\n{\n    "remotes": { "punix:db.sock": {}, },\n    "databases": {}\n}',
+        [
+            "config: reading JSON failed (line 2, column 38, byte 41: syntax error parsing object expecting string)",
+        ],
+    ),
     ("[]", ["config: a JSON object was expected"]),
     ({"remotes": []}, ["syntax error: config: 'remotes' must be a JSON object", "config: failed to parse 'remotes'"]),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(("given", "lines"), REFUSED)
@@ -119,7 +150,9 @@ def test_relay_operand_and_excluded_tables_arguments_are_parsed() -> None:
 def with_one_value_replaced(document: Any, value: Any) -> list[Any]:
     """Copies of `document`. In each copy, one member at some depth is replaced by `value`."""
     members = document.items() if isinstance(document, dict) else ()
-    return [value] + [{**document, key: changed} for key, member in members for changed in with_one_value_replaced(member, value)]
+    return [value] + [
+        {**document, key: changed} for key, member in members for changed in with_one_value_replaced(member, value)
+    ]
 
 
 @pytest.mark.parametrize("value", [None, True, 1.5, -1, "", "x", [], [{}], {}, {"x": []}], ids=json.dumps)

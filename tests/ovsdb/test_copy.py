@@ -69,7 +69,10 @@ def test_values_outside_the_local_schemas_constraints_are_accepted() -> None:
 REQUESTS: list[tuple[Interest, Any]] = [
     (Interest(columns=("name", "acls")), {"columns": ["name"]}),
     (Interest(columns=("name",), where=()), {"columns": ["name"], "where": [False]}),
-    (Interest(columns=("name",), where=(Condition("name", "==", "a"),)), {"columns": ["name"], "where": [["name", "==", "a"]]}),
+    (
+        Interest(columns=("name",), where=(Condition("name", "==", "a"),)),
+        {"columns": ["name"], "where": [["name", "==", "a"]]},
+    ),
 ]
 
 
@@ -85,7 +88,9 @@ def test_only_columns_that_the_server_has_are_requested(interest: Interest, requ
 def test_equal_references_are_interned() -> None:
     copy = Copy("OVN_Southbound", tables_of(sb), dict.fromkeys(tables_of(sb), EVERYTHING))
     rows = {
-        f"{number:08x}-0000-4000-8000-000000000000": {"initial": {"logical_datapath": ["uuid", "D" * 8 + "-0000-4000-8000-000000000001"]}}
+        f"{number:08x}-0000-4000-8000-000000000000": {
+            "initial": {"logical_datapath": ["uuid", "D" * 8 + "-0000-4000-8000-000000000001"]}
+        }
         for number in range(3)
     }
     copy.replace_all({"Logical_Flow": rows}, form="update2")
@@ -98,17 +103,33 @@ def test_equal_references_are_interned() -> None:
 D = ["uuid", "D" * 8 + "-0000-4000-8000-000000000001"]
 INITIAL_ROWS: list[tuple[str, dict[str, Any]]] = [
     ("Logical_Flow", {}),
-    ("Logical_Flow", {"logical_datapath": D, "priority": 3, "match": '"é" && "\\"', "external_ids": ["map", [["b", "1"], ["a", "2"]]]}),
+    (
+        "Logical_Flow",
+        {
+            "logical_datapath": D,
+            "priority": 3,
+            "match": '"é" && "\\"',
+            "external_ids": ["map", [["b", "1"], ["a", "2"]]],
+        },
+    ),
     ("Logical_Flow", {"pipeline": "ingress", "table_id": 5, "controller_meter": "m"}),
-    ("Logical_Flow", {"logical_datapath": ["set", []], "tags": ["map", []], "a column of a newer schema": ["set", [1, 2]]}),
+    (
+        "Logical_Flow",
+        {"logical_datapath": ["set", []], "tags": ["map", []], "a column of a newer schema": ["set", [1, 2]]},
+    ),
     ("Logical_Flow", {"priority": 3.0, "match": ["set", ["x"]], "_version": D}),
-    ("Port_Binding", {"tag": 5, "up": True, "mac": ["set", ["b", "a"]], "nat_addresses": "c", "chassis": D, "_version": D}),
+    (
+        "Port_Binding",
+        {"tag": 5, "up": True, "mac": ["set", ["b", "a"]], "nat_addresses": "c", "chassis": D, "_version": D},
+    ),
     ("Chassis", {"encaps": D, "nb_cfg": 7}),
 ]
 
 
 @pytest.mark.parametrize("table, columns", INITIAL_ROWS)
-def test_initial_rows_loaded_from_raw_json_equal_those_loaded_from_decoded_json(table: str, columns: dict[str, Any]) -> None:
+def test_initial_rows_loaded_from_raw_json_equal_those_loaded_from_decoded_json(
+    table: str, columns: dict[str, Any]
+) -> None:
     updates = {table: {f"0000000{number}-0000-4000-8000-000000000000": {"initial": columns} for number in range(2)}}
     found = []
     for given in (updates, msgspec.Raw(msgspec.json.encode(updates))):
@@ -122,10 +143,16 @@ def test_initial_rows_loaded_from_raw_json_equal_those_loaded_from_decoded_json(
 @pytest.mark.parametrize(
     "columns",
     [
-        {"match": 5}, {"priority": "x"}, {"priority": True}, {"logical_datapath": ["uuid", "x"]}, {"logical_datapath": ["uuid", 5]},
-        {"external_ids": ["map", [["a", 5]]]}, {"external_ids": ["map", [["a"]]]}, {"external_ids": ["map", [["a", "b"], ["a", "c"]]]},
+        {"match": 5},
+        {"priority": "x"},
+        {"priority": True},
+        {"logical_datapath": ["uuid", "x"]},
+        {"logical_datapath": ["uuid", 5]},
+        {"external_ids": ["map", [["a", 5]]]},
+        {"external_ids": ["map", [["a"]]]},
+        {"external_ids": ["map", [["a", "b"], ["a", "c"]]]},
     ],
-)  # fmt: skip
+)
 def test_monitor_update_with_an_invalid_column_value_is_refused(columns: dict[str, Any]) -> None:
     copy = Copy("OVN_Southbound", tables_of(sb), dict.fromkeys(tables_of(sb), EVERYTHING))
     updates = {"Logical_Flow": {"00000000-0000-4000-8000-000000000000": {"initial": columns}}}

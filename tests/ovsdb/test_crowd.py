@@ -1,4 +1,6 @@
-"""A server with many clients: they share encodings, no iteration is long, and probes are answered while clients wait."""
+"""A server with many clients: they share encodings, no iteration is long, and probes are answered while
+clients wait.
+"""
 
 from itertools import count, pairwise
 from random import Random
@@ -30,7 +32,11 @@ def common_rows(number, prefix="common"):
 
 def monitor(name, columns=("name", "addresses")):
     """A request for the common rows, and for one row of the client's own."""
-    return {"Address_Set": [{"columns": list(columns), "where": [["addresses", "includes", "all"], ["name", "==", str(name)]]}]}
+    return {
+        "Address_Set": [
+            {"columns": list(columns), "where": [["addresses", "includes", "all"], ["name", "==", str(name)]]}
+        ]
+    }
 
 
 def crowd(clients, rows=0, **how):
@@ -73,7 +79,11 @@ def test_clients_with_different_conditions_share_the_bytes_of_common_rows():
 def test_cached_rows_follow_changes_and_are_freed_when_nobody_downloads():
     writer, (first, second) = crowd(2, BATCH_ROWS)
     first.call("monitor_cond", NB, "m", monitor(1))
-    writer.call("transact", NB, {"op": "update", "table": "Address_Set", "where": [["name", "==", "common7"]], "row": {"name": "new"}})
+    writer.call(
+        "transact",
+        NB,
+        {"op": "update", "table": "Address_Set", "where": [["name", "==", "common7"]], "row": {"name": "new"}},
+    )
     names = {row["initial"]["name"] for row in second.call("monitor_cond", NB, "m", monitor(2))["Address_Set"].values()}
     assert "new" in names and "common7" not in names
     for _ in range(2):
@@ -86,10 +96,22 @@ def test_change_of_a_large_set_reaches_only_the_clients_whose_element_is_added_o
     writer, clients = crowd(5)
     writer.call("transact", NB, insert("set", "1", "2", "3"))
     for each in clients:
-        each.call("monitor_cond", NB, "m", {"Address_Set": [{"columns": [], "where": [["addresses", "includes", str(each.port)]]}]})
-    update = {"op": "update", "table": "Address_Set", "where": [["name", "==", "set"]], "row": {"addresses": ["set", ["1", "2", "4"]]}}
+        each.call(
+            "monitor_cond",
+            NB,
+            "m",
+            {"Address_Set": [{"columns": [], "where": [["addresses", "includes", str(each.port)]]}]},
+        )
+    update = {
+        "op": "update",
+        "table": "Address_Set",
+        "where": [["name", "==", "set"]],
+        "row": {"addresses": ["set", ["1", "2", "4"]]},
+    }
     writer.send(Request("transact", [NB, update], 1))
-    assert [port for port, each in writer.server.sessions.items() if any(watch.shares for watch in each.watches.values())] == [3, 4]
+    assert [
+        port for port, each in writer.server.sessions.items() if any(watch.shares for watch in each.watches.values())
+    ] == [3, 4]
     deliver(writer.server, *clients)
     rows = [[[*params[-1]["Address_Set"].values()] for _, params in each.updates()] for each in clients]
     assert rows == [[], [], [[{"delete": None}]], [[{"insert": {}}]], []]
@@ -115,7 +137,12 @@ def test_copies_stay_right_if_conditions_test_columns_that_are_not_monitored(see
         letters = random.sample("abc", random.randrange(4))
         ids = ["map", [["k", random.choice("xy")]]]
         row = random.choice([{"addresses": ["set", letters]}, {"addresses": ["set", letters], "external_ids": ids}])
-        update = {"op": "update", "table": "Address_Set", "where": [["name", "==", random.choice("12345678")]], "row": row}
+        update = {
+            "op": "update",
+            "table": "Address_Set",
+            "where": [["name", "==", random.choice("12345678")]],
+            "row": row,
+        }
         writer.send(Request("transact", [NB, update], 1))
         changing = random.choice(clients)
         changing.send(Request("monitor_cond_change", ["m", "m", {"Address_Set": [{"where": where(changing)}]}], 1))
@@ -126,7 +153,11 @@ def test_copies_stay_right_if_conditions_test_columns_that_are_not_monitored(see
                 ((event, columns),) = change.items()
                 assert (uuid in copy) == (event != "insert")
                 apply_row(copy, uuid, columns)
-            assert copy == {uuid: row.external_ids for uuid, row in table.rows.items() if set(row.addresses) & set(wanted[each.port])}
+            assert copy == {
+                uuid: row.external_ids
+                for uuid, row in table.rows.items()
+                if set(row.addresses) & set(wanted[each.port])
+            }
 
 
 def apply_row(copy, uuid, columns):
@@ -147,7 +178,11 @@ def test_difference_of_large_sets():
 def test_rows_with_the_same_large_set_share_it_after_the_same_change():
     writer, _ = crowd(0)
     writer.call("transact", NB, *(insert(name, *map(str, range(100))) for name in "abc"))
-    writer.call("transact", NB, {"op": "mutate", "table": "Address_Set", "where": [], "mutations": [["addresses", "insert", "new"]]})
+    writer.call(
+        "transact",
+        NB,
+        {"op": "mutate", "table": "Address_Set", "where": [], "mutations": [["addresses", "insert", "new"]]},
+    )
     rows = writer.server.databases[NB].database.tables["Address_Set"].rows.values()
     assert len({id(row.addresses) for row in rows}) == 1 and all("new" in row.addresses for row in rows)
 
@@ -157,9 +192,15 @@ LARGE_VALUES = {
     "a set is mutated": lambda new: {"op": "mutate", "mutations": [["addresses", "insert", new]]},
     "a set is rewritten": lambda new: {"op": "update", "row": {"addresses": ["set", [*NAMES, new]]}},
     "a map is mutated": lambda new: {"op": "mutate", "mutations": [["external_ids", "insert", ["map", [[new, "x"]]]]]},
-    "a map is rewritten": lambda new: {"op": "update", "row": {"external_ids": ["map", [[name, new] for name in NAMES]]}},
+    "a map is rewritten": lambda new: {
+        "op": "update",
+        "row": {"external_ids": ["map", [[name, new] for name in NAMES]]},
+    },
     "a string is rewritten": lambda new: {"op": "update", "row": {"name": new * 10_000}},
-    "a map's value is rewritten": lambda new: {"op": "update", "row": {"external_ids": ["map", [["key", new * 10_000]]]}},
+    "a map's value is rewritten": lambda new: {
+        "op": "update",
+        "row": {"external_ids": ["map", [["key", new * 10_000]]]},
+    },
 }
 
 
@@ -204,7 +245,12 @@ def test_history_of_a_large_database_may_be_larger(monkeypatch):
     for rows in (1, 100):
         writer, _ = crowd(0, rows, remembers=True)
         for number in range(200):
-            update = {"op": "update", "table": "Address_Set", "where": [["name", "==", "common0"]], "row": {"addresses": str(number)}}
+            update = {
+                "op": "update",
+                "table": "Address_Set",
+                "where": [["name", "==", "common0"]],
+                "row": {"addresses": str(number)},
+            }
             writer.call("transact", NB, update)
         kept.append(len(writer.server.databases[NB].history.commits))
     assert kept == [10, 100]
@@ -333,7 +379,10 @@ def test_long_requests_and_ended_sessions_of_a_crowd_are_handled_over_several_it
         data = encode(Request("monitor_cond", [NB, "m" * 3000, monitor(each.port)], 1))
         each.send(data[:2000])
         each.send(data[2000:])
-    assert sum(bool(session.framer.pending or session.frames or session.watches) for session in machine.sessions.values()) < 4
+    assert (
+        sum(bool(session.framer.pending or session.frames or session.watches) for session in machine.sessions.values())
+        < 4
+    )
     list(iterations(machine, *clients))
     assert [len(each.heard) for each in clients] == [1] * 20
     for each in clients:
@@ -342,10 +391,14 @@ def test_long_requests_and_ended_sessions_of_a_crowd_are_handled_over_several_it
     assert len(left) > 4 and left[-1] == 0
 
 
-@pytest.mark.parametrize(("left_out", "sent"), [("insert", ["delete"]), ("delete", ["insert"]), ("modify", ["delete", "insert"])])
+@pytest.mark.parametrize(
+    ("left_out", "sent"), [("insert", ["delete"]), ("delete", ["insert"]), ("modify", ["delete", "insert"])]
+)
 def test_change_of_conditions_sends_only_the_selected_events(left_out, sent):
     _, (client, _) = crowd(2)
-    client.call("monitor_cond", NB, "m", {"Address_Set": [{"where": [["name", "==", "1"]], "select": {left_out: False}}]})
+    client.call(
+        "monitor_cond", NB, "m", {"Address_Set": [{"where": [["name", "==", "1"]], "select": {left_out: False}}]}
+    )
     client.call("monitor_cond_change", "m", "m", {"Address_Set": [{"where": [["name", "==", "2"]]}]})
     ((_, (_, tables)),) = client.updates()
     assert sorted(event for update in tables["Address_Set"].values() for event in update) == sent

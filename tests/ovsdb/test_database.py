@@ -1,4 +1,6 @@
-"""Transactions as a whole: results, rollback, reporting commits to the journal callback and to listeners, and waiting."""
+"""Transactions as a whole: results, rollback, reporting commits to the journal callback and to listeners,
+and waiting.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,12 @@ def test_failed_transaction_changes_nothing_and_returns_null_for_the_remaining_o
         {"op": "insert", "table": "House", "row": {"name": 3}},
         {"op": "comment", "comment": "never"},
     )
-    assert results[1:] == [{"count": 2}, {"count": 1}, {"error": "syntax error", "details": "expected string", "syntax": "3"}, None]
+    assert results[1:] == [
+        {"count": 2},
+        {"count": 1},
+        {"error": "syntax error", "details": "expected string", "syntax": "3"},
+        None,
+    ]
     assert contents(database) == before
     check_integrity(database)
 
@@ -98,7 +105,9 @@ def test_commits_made_by_a_listener_are_reported_to_all_listeners_in_order() -> 
         (0, 0, False, '"where" clause test failed'),
     ],
 )
-def test_wait_operation_times_out_with_error_details(timeout_ms: int | None, elapsed_ms: float, waits: bool, details: str) -> None:
+def test_wait_operation_times_out_with_error_details(
+    timeout_ms: int | None, elapsed_ms: float, waits: bool, details: str
+) -> None:
     database = sample_database()
     wait = Wait(House, [], ["name"], [{"name": "a"}], "==", timeout_ms)
     outcome = database.transact([Insert(House, {"name": "b"}), wait], elapsed_ms=elapsed_ms)
@@ -128,7 +137,9 @@ def test_rows_applied_from_a_file_or_server_must_keep_referential_integrity() ->
 
 def test_named_uuid_may_be_used_before_its_row_is_inserted() -> None:
     database = sample_database()
-    outcome = database.transact([Insert(House, {"name": "a", "rooms": (Named("r"),)}), Insert(Room, {"number": 1}, uuid_name="r")])
+    outcome = database.transact(
+        [Insert(House, {"name": "a", "rooms": (Named("r"),)}), Insert(Room, {"number": 1}, uuid_name="r")]
+    )
     assert outcome is not None and outcome.error is None
     (house,) = database.tables["House"].rows.values()
     assert getattr(house, "rooms") == (outcome.results[1].uuid,)  # noqa: B009
@@ -164,7 +175,10 @@ def row_strategies(ref: st.SearchStrategy[Any]) -> dict[str, dict[str, st.Search
 
 @st.composite
 def operations(draw: st.DrawFn) -> dict[str, Any]:
-    """A strategy for operations on the sample schema. References may be to existing rows, missing rows or rows of the same transaction."""
+    """A strategy for operations on the sample schema.
+
+    References may be to existing rows, missing rows or rows of the same transaction.
+    """
     uuid = st.integers(1, 30).map(lambda number: ["uuid", f"00000000-0000-0000-0000-{number:012x}"])
     ref = uuid | NAMES.map(lambda name: ["named-uuid", name])
     refs = sets(ref, 3)
@@ -192,7 +206,9 @@ def test_random_transactions_keep_referential_integrity(transactions: list[list[
 
 
 def check_transaction(database: Database, transaction: list[dict[str, Any]]) -> None:
-    """Run a transaction, and check that integrity holds, that the reported changes are exact, and that a failure changes nothing."""
+    """Run a transaction, and check that integrity holds, that the reported changes are exact, and that a failure
+    changes nothing.
+    """
     before = contents(database)
     commits: list[Committed] = []
     database.listeners[:] = [commits.append]
@@ -204,6 +220,9 @@ def check_transaction(database: Database, transaction: list[dict[str, Any]]) -> 
         assert after == before
         assert not commits
     different = {
-        uuid for name in before for uuid in before[name].keys() | after[name].keys() if before[name].get(uuid) != after[name].get(uuid)
+        uuid
+        for name in before
+        for uuid in before[name].keys() | after[name].keys()
+        if before[name].get(uuid) != after[name].get(uuid)
     }
     assert {change.uuid for committed in commits for change in committed.changes} == different

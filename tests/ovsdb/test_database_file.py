@@ -20,7 +20,11 @@ from tests.ovsdb.memory_storage import MemoryStorage
 from tests.ovsdb.sample import TABLES, contents, counting_uuids, run, sample_schema
 from tests.ovsdb.test_database import operations
 
-HOUSE = {"op": "insert", "table": "House", "row": {"name": "mill", "options": ["map", [["a", "1"], ["b", "2"]]], "seen": 7}}
+HOUSE = {
+    "op": "insert",
+    "table": "House",
+    "row": {"name": "mill", "options": ["map", [["a", "1"], ["b", "2"]]], "seen": 7},
+}
 
 
 def new_world() -> tuple[World, MemoryStorage]:
@@ -48,7 +52,10 @@ def test_file_records_hold_differences_and_omit_ephemeral_and_empty_commits() ->
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE, {"op": "comment", "comment": "build"})
-    run(file.database, {"op": "mutate", "table": "House", "where": [], "mutations": [["options", "delete", ["set", ["a"]]]]})
+    run(
+        file.database,
+        {"op": "mutate", "table": "House", "where": [], "mutations": [["options", "delete", ["set", ["a"]]]]},
+    )
     run(file.database, {"op": "update", "table": "House", "where": [], "row": {"seen": 8}})
     run(file.database, {"op": "comment", "comment": "nothing"})
     run(file.database, {"op": "delete", "table": "House", "where": []})
@@ -126,11 +133,24 @@ def test_unknown_table_in_an_inner_record_is_refused() -> None:
     [
         ({"_weird": 1}, "syntax error: db: record 1: syntax error: unknown member _weird"),
         ({"House": {"x": {}}}, 'syntax error: db: record 1: syntax error: "x" is not a valid UUID'),
-        ({"House": {"00000000-0000-0000-0000-0000000000aa": None}}, "syntax error: db: record 1: .* is deleted but was not there"),
-        ({"House": {"00000000-0000-0000-0000-0000000000aa": {"nme": 1}}}, "syntax error: db: record 1: unknown column: .*"),
-        ({"House": {"00000000-0000-0000-0000-0000000000aa": {"name": 1}}}, 'syntax error: db: record 1: syntax "1": syntax error: .*'),
         (
-            {"House": {"00000000-0000-0000-0000-0000000000aa": {"rooms": ["uuid", "00000000-0000-0000-0000-0000000000bb"]}}},
+            {"House": {"00000000-0000-0000-0000-0000000000aa": None}},
+            "syntax error: db: record 1: .* is deleted but was not there",
+        ),
+        (
+            {"House": {"00000000-0000-0000-0000-0000000000aa": {"nme": 1}}},
+            "syntax error: db: record 1: unknown column: .*",
+        ),
+        (
+            {"House": {"00000000-0000-0000-0000-0000000000aa": {"name": 1}}},
+            'syntax error: db: record 1: syntax "1": syntax error: .*',
+        ),
+        (
+            {
+                "House": {
+                    "00000000-0000-0000-0000-0000000000aa": {"rooms": ["uuid", "00000000-0000-0000-0000-0000000000bb"]}
+                }
+            },
             "referential integrity violation: .*",
         ),
     ],
@@ -148,7 +168,9 @@ def test_invalid_records_are_refused(record: Any, complaint: str) -> None:
 def test_second_writer_cannot_open_a_locked_file_but_readers_can() -> None:
     world, _ = new_world()
     file = open_file(world, "db")
-    with pytest.raises(OvsdbError, match=r"I/O error: db: failed to lock lockfile \(Resource temporarily unavailable\)"):
+    with pytest.raises(
+        OvsdbError, match=r"I/O error: db: failed to lock lockfile \(Resource temporarily unavailable\)"
+    ):
         open_file(world, "db")
     load(world, "db")
     file.close()
@@ -196,7 +218,10 @@ def test_conversion_keeps_the_columns_of_the_new_schema() -> None:
     file = open_file(world, "db")
     run(file.database, HOUSE)
     json_ = sample_schema().to_json()
-    json_["tables"] = {"House": {"columns": {"name": {"type": "string"}, "extra": {"type": "integer"}}}, "New": json_["tables"]["Room"]}
+    json_["tables"] = {
+        "House": {"columns": {"name": {"type": "string"}, "extra": {"type": "integer"}}},
+        "New": json_["tables"]["Room"],
+    }
     json_["tables"]["New"]["columns"].pop("next")
     target = converted(file.database, schema_from_json(json_), World(world.storage, world.new_uuid, world.now_ms))
     assert list(contents(target)["House"].values()) == [{"name": "mill", "extra": 0}]
@@ -273,5 +298,9 @@ def test_empty_durable_transaction_syncs_earlier_commits():
     world, storage = new_world()
     file = open_file(world, "db")
     run(file.database, HOUSE)
-    run(file.database, {"op": "update", "table": "House", "where": [], "row": {"name": "mill"}}, {"op": "commit", "durable": True})
+    run(
+        file.database,
+        {"op": "update", "table": "House", "where": [], "row": {"name": "mill"}},
+        {"op": "commit", "durable": True},
+    )
     assert storage.synced["db"] == len(storage.files["db"])

@@ -48,7 +48,11 @@ def test_column_annotation_produces_the_expected_json_schema(table: type[Table],
 
 def test_table_class_produces_the_expected_json_schema() -> None:
     schema = table_schema(Guest).to_json()
-    assert {name: schema[name] for name in schema if name != "columns"} == {"indexes": [["first", "last"]], "maxRows": 3, "isRoot": True}
+    assert {name: schema[name] for name in schema if name != "columns"} == {
+        "indexes": [["first", "last"]],
+        "maxRows": 3,
+        "isRoot": True,
+    }
     assert "isRoot" not in table_schema(Room).to_json()
 
 

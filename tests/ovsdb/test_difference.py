@@ -42,6 +42,8 @@ MAPS = st.dictionaries(st.sampled_from("abc"), st.sampled_from("xyz")).map(lambd
 
 
 @given(SETS, SETS, MAPS, MAPS)
-def test_applying_the_diff_of_two_sets_or_maps_to_the_old_value_gives_the_new_value(a: Any, b: Any, c: Any, d: Any) -> None:
+def test_applying_the_diff_of_two_sets_or_maps_to_the_old_value_gives_the_new_value(
+    a: Any, b: Any, c: Any, d: Any
+) -> None:
     assert patched(SET, a, difference(SET, a, b)) == b
     assert patched(MAP, c, difference(MAP, c, d)) == d

@@ -1,5 +1,5 @@
-"""No acknowledged commit is lost when a file is truncated or corrupted at any byte, any file system call fails, or the process is
-killed.
+"""No acknowledged commit is lost when a file is truncated or corrupted at any byte, any file system call fails, or the
+process is killed.
 
 `PYOVN_DURABILITY=N` makes the tests use N times as many commits.
 """
@@ -100,8 +100,9 @@ def test_a_bit_flipped_anywhere_is_refused_and_the_file_left_alone() -> None:
 
 @dataclass
 class History:
-    """The names of the House rows that were requested (`asked`), acknowledged, and acknowledged as durable (`sure`). The durable rows
-    must survive a power cut.
+    """The names of the House rows that were requested (`asked`), acknowledged, and acknowledged as durable (`sure`).
+
+    The durable rows must survive a power cut.
     """
 
     asked: list[str] = field(default_factory=list)
@@ -146,7 +147,10 @@ def fresh() -> CrashStorage:
 
 
 def faults(fault: Fault) -> Iterator[tuple[CrashStorage, History]]:
-    """Run `live` once for each of its file system steps, with the fault injected at that step. Yields the resulting storage and history."""
+    """Run `live` once for each of its file system steps, with the fault injected at that step.
+
+    Yields the resulting storage and history.
+    """
     storage = fresh()
     history = History()
     live(storage, history)
@@ -165,7 +169,10 @@ def faults(fault: Fault) -> Iterator[tuple[CrashStorage, History]]:
 
 
 def survivors(storage: CrashStorage) -> set[str]:
-    """The names of the House rows that a new process finds in the file. Also checks that the process can commit and compact."""
+    """The names of the House rows that a new process finds in the file.
+
+    Also checks that the process can commit and compact.
+    """
     found = names(load(new_world(storage), "db")[0])
     file = open_file(new_world(storage), "db")
     assert build(file, "more", durable=True)
@@ -224,5 +231,9 @@ def steps_of(act: Callable[[CrashStorage], object]) -> list[str]:
 
 def test_new_database_file_and_its_directory_are_synced() -> None:
     assert steps_of(lambda storage: create_file(new_world(storage), "new", sample_schema())) == [
-        "create", "append", "sync", "close", "sync_folder",
-    ]  # fmt: skip
+        "create",
+        "append",
+        "sync",
+        "close",
+        "sync_folder",
+    ]

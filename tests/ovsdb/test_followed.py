@@ -1,4 +1,6 @@
-"""The database of a relay or backup (`Followed`) equals its source server's after every commit, and has the same transaction ids."""
+"""The database of a relay or backup (`Followed`) equals its source server's after every commit, and has the same
+transaction ids.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,11 @@ SWITCH = nb.LogicalSwitch
 
 def contents(database: Database) -> dict[str, dict[str, str]]:
     """Every row, by table and uuid."""
-    return {name: {uuid: repr(row) for uuid, row in data.rows.items()} for name, data in database.tables.items() if data.rows}
+    return {
+        name: {uuid: repr(row) for uuid, row in data.rows.items()}
+        for name, data in database.tables.items()
+        if data.rows
+    }
 
 
 def wired(source: Database, copy: Database, *, exclude: frozenset[str] = frozenset()) -> Wire:
@@ -29,7 +35,10 @@ def wired(source: Database, copy: Database, *, exclude: frozenset[str] = frozens
 
 STEPS: list[list[Operation]] = [
     [Insert(SWITCH, {"name": "a", "external_ids": {"k": "v"}})],
-    [Insert(nb.LogicalSwitchPort, {"name": "p", "tag": 7}, uuid_name="p"), Update(SWITCH, EVERY, {"ports": (Named("p"),)})],
+    [
+        Insert(nb.LogicalSwitchPort, {"name": "p", "tag": 7}, uuid_name="p"),
+        Update(SWITCH, EVERY, {"ports": (Named("p"),)}),
+    ],
     [Update(SWITCH, EVERY, {"external_ids": {"k": "w", "l": "x"}}), Update(nb.LogicalSwitchPort, EVERY, {"tag": None})],
     [Update(SWITCH, EVERY, {"ports": ()})],
     [Delete(SWITCH, EVERY), Insert(SWITCH, {"name": "b"})],
@@ -80,7 +89,9 @@ def test_server_refuses_to_replicate_itself() -> None:
     source = empty_database()
     copy = empty_database()
     server = new_server(source)
-    wire = Wire(Replica(Followed(nb.SCHEMA, lambda schema: copy), ["unix:a"], not_server=server.server_id), {"unix:a": server})
+    wire = Wire(
+        Replica(Followed(nb.SCHEMA, lambda schema: copy), ["unix:a"], not_server=server.server_id), {"unix:a": server}
+    )
     source.transact(STEPS[0])
     wire.run()
     assert wire.replica.refusal == "Self replicating is not allowed"

@@ -70,29 +70,68 @@ def test_weak_references_are_removed_when_their_target_is_deleted() -> None:
 @pytest.mark.parametrize(
     ("before", "transaction", "details"),
     [
-        ([], [insert("House", "h", rooms=NOWHERE)],
-         r"Table House column rooms row \S{36} references nonexistent row 99999999-\S+ in table Room\."),
-        ([], [insert("House", "h", rooms=named("x"))],
-         r"Table House column rooms row \S{36} references nonexistent row \S{36} in table Room\."),
+        (
+            [],
+            [insert("House", "h", rooms=NOWHERE)],
+            r"Table House column rooms row \S{36} references nonexistent row 99999999-\S+ in table Room\.",
+        ),
+        (
+            [],
+            [insert("House", "h", rooms=named("x"))],
+            r"Table House column rooms row \S{36} references nonexistent row \S{36} in table Room\.",
+        ),
         (HELD, [delete("Room")], r"cannot delete Room row \S{36} because of 1 remaining reference\(s\)"),
-        (GUEST, [delete("House")],
-         r'Deletion of 1 weak reference\(s\) to deleted \(or never-existing\) rows from column "must" in "Guest" row \S{36} '
-         r"caused this column to become empty, but constraints on this column disallow an empty column\."),
-        ([], [insert("Guest", "g")],
-         r'Weak reference column "must" in "Guest" row \S{36} \(inserted within this transaction\) contained all-zeros UUID .*'),
-        ([], [insert("House", "h", name="a"), insert("House", "i", name="a")],
-         r'Transaction causes multiple rows in "House" table to have identical values \(a\) for index on column "name"\.  First row, '
-         r"with UUID \S{36}, was inserted by this transaction\.  Second row, with UUID \S{36}, was inserted by this transaction\."),
-        ([insert("House", "h", name="a")], [insert("House", "i", name="a")],
-         r".*First row, with UUID \S{36}, existed in the database before this transaction and was not modified by the transaction\..*"),
-        ([insert("House", "h", name="a"), insert("House", "i", name="b")], [update("House", [], name="c")],
-         r".*had the following index values before the transaction: [ab]\.  Second.*before the transaction: [ab]\."),
-        (GUEST, [insert("Guest", "x", first="f", last="l", must=["uuid", "00000000-0000-0000-0000-000000000002"])],
-         r'.*identical values \(f and l\) for index on columns "first" and "last"\..*'),
-        (GUEST, [insert("Guest", name, first=name, must=["uuid", "00000000-0000-0000-0000-000000000002"]) for name in "abc"],
-         r'transaction causes "Guest" table to contain 4 rows, greater than the schema-defined limit of 3 row\(s\)'),
+        (
+            GUEST,
+            [delete("House")],
+            r'Deletion of 1 weak reference\(s\) to deleted \(or never-existing\) rows from column "must" in '
+            r'"Guest" row \S{36} '
+            r"caused this column to become empty, but constraints on this column disallow an empty column\.",
+        ),
+        (
+            [],
+            [insert("Guest", "g")],
+            (
+                r'Weak reference column "must" in "Guest" row \S{36} \(inserted within this transaction\) contained '
+                r"all-zeros UUID .*"
+            ),
+        ),
+        (
+            [],
+            [insert("House", "h", name="a"), insert("House", "i", name="a")],
+            r'Transaction causes multiple rows in "House" table to have identical values \(a\) for index on column '
+            r'"name"\.  First row, '
+            r"with UUID \S{36}, was inserted by this transaction\.  Second row, with UUID \S{36}, was inserted by "
+            r"this transaction\.",
+        ),
+        (
+            [insert("House", "h", name="a")],
+            [insert("House", "i", name="a")],
+            (
+                r".*First row, with UUID \S{36}, existed in the database before this transaction and was not modified "
+                r"by the transaction\..*"
+            ),
+        ),
+        (
+            [insert("House", "h", name="a"), insert("House", "i", name="b")],
+            [update("House", [], name="c")],
+            r".*had the following index values before the transaction: [ab]\.  Second.*before the transaction: [ab]\.",
+        ),
+        (
+            GUEST,
+            [insert("Guest", "x", first="f", last="l", must=["uuid", "00000000-0000-0000-0000-000000000002"])],
+            r'.*identical values \(f and l\) for index on columns "first" and "last"\..*',
+        ),
+        (
+            GUEST,
+            [
+                insert("Guest", name, first=name, must=["uuid", "00000000-0000-0000-0000-000000000002"])
+                for name in "abc"
+            ],
+            r'transaction causes "Guest" table to contain 4 rows, greater than the schema-defined limit of 3 row\(s\)',
+        ),
     ],
-)  # fmt: skip
+)
 def test_integrity_violations_are_refused(before: list[Any], transaction: list[Any], details: str) -> None:
     database = sample_database()
     run(database, *before)

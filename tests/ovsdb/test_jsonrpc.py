@@ -1,4 +1,6 @@
-"""JSON-RPC framing: any split of a stream gives the same messages, invalid input is refused, and the time is linear in the input size."""
+"""JSON-RPC framing: any split of a stream gives the same messages, invalid input is refused, and the time is linear in
+the input size.
+"""
 
 from __future__ import annotations
 
@@ -15,16 +17,28 @@ from pyovn.ovsdb.protocol.jsonrpc import Framer, Notify, ProtocolError, Reply, R
 from pyovn.ovsdb.protocol.undecoded import decode_long
 
 JSON = st.recursive(
-    st.none() | st.booleans() | st.integers(-(2**53), 2**53) | st.text(max_size=8) | st.sampled_from(['"', "\\", "{", "}", '\\"{', "é{"]),
+    st.none()
+    | st.booleans()
+    | st.integers(-(2**53), 2**53)
+    | st.text(max_size=8)
+    | st.sampled_from(['"', "\\", "{", "}", '\\"{', "é{"]),
     lambda inner: st.lists(inner, max_size=3) | st.dictionaries(st.text(max_size=4), inner, max_size=3),
     max_leaves=12,
 )
 
 
 @pytest.mark.long
-@given(st.lists(st.dictionaries(st.text(max_size=3), JSON, max_size=3), max_size=4), st.data(), st.sampled_from(["", " ", "\n\t "]))
-def test_framing_is_independent_of_how_the_stream_is_split(objects: list[dict[str, Any]], data: st.DataObject, blank: str) -> None:
-    stream = blank.join(["", *(json.dumps(each, ensure_ascii=data.draw(st.booleans())) for each in objects), ""]).encode()
+@given(
+    st.lists(st.dictionaries(st.text(max_size=3), JSON, max_size=3), max_size=4),
+    st.data(),
+    st.sampled_from(["", " ", "\n\t "]),
+)
+def test_framing_is_independent_of_how_the_stream_is_split(
+    objects: list[dict[str, Any]], data: st.DataObject, blank: str
+) -> None:
+    stream = blank.join(
+        ["", *(json.dumps(each, ensure_ascii=data.draw(st.booleans())) for each in objects), ""]
+    ).encode()
     cuts = sorted(data.draw(st.lists(st.integers(0, len(stream)), max_size=6)))
     framer = Framer()
     frames: list[bytes] = []
@@ -47,7 +61,9 @@ def test_stream_with_anything_but_objects_is_refused(stream: bytes) -> None:
         Framer().feed(stream)
 
 
-@pytest.mark.parametrize(("text", "refused"), [(rb"a\u0000b", True), (rb"\\\u0000", True), (rb"\\u0000", False), (rb"\u0001", False)])
+@pytest.mark.parametrize(
+    ("text", "refused"), [(rb"a\u0000b", True), (rb"\\\u0000", True), (rb"\\u0000", False), (rb"\u0001", False)]
+)
 @pytest.mark.parametrize("read", [decode, decode_long])
 def test_null_bytes_in_strings_are_refused(text: bytes, refused: bool, read: Callable[[Any], object]) -> None:
     (frame,) = Framer().take(b'{"id":1,"method":"transact","params":["' + text + b'"]}')
@@ -63,8 +79,10 @@ def test_oversized_message_is_refused() -> None:
 
 
 def check_linear(piece: bytes, count: int) -> None:
-    """Feed a long, incomplete message in many pieces. There is no timing assertion: quadratic framing would make the test run for
-    too long."""
+    """Feed a long, incomplete message in many pieces.
+
+    There is no timing assertion: quadratic framing would make the test run for too long.
+    """
     framer = Framer()
     framer.feed(b'{"a":')
     for _ in range(count):
@@ -119,7 +137,14 @@ def test_invalid_json_rpc_messages_are_refused(frame: bytes) -> None:
 
 @given(st.data())
 def test_long_messages_fed_in_large_pieces_are_framed_whole(data: st.DataObject) -> None:
-    odd = [{"a": [{}, {"b": '"}{'}]}, "\\", '\\"', "{" * 50, {"c": {"d": {"e": {"f": {"g": {"h": {"i": 1}}}}}}}, "x" * 3000]
+    odd = [
+        {"a": [{}, {"b": '"}{'}]},
+        "\\",
+        '\\"',
+        "{" * 50,
+        {"c": {"d": {"e": {"f": {"g": {"h": {"i": 1}}}}}}},
+        "x" * 3000,
+    ]
     pieces = data.draw(st.lists(st.sampled_from(odd), min_size=20, max_size=60))
     stream = json.dumps({"rows": pieces}).encode() * 2
     size = data.draw(st.integers(4000, 9000))

@@ -1,4 +1,7 @@
-"""The size limits of messages, which must let `ovn-northd` write and read a whole southbound database. The tests scale the limits down."""
+"""The size limits of messages, which must let `ovn-northd` write and read a whole southbound database.
+
+The tests scale the limits down.
+"""
 
 from __future__ import annotations
 

@@ -1,4 +1,6 @@
-"""The database file format: records round-trip, a partially written last record is dropped, and any other damage is refused."""
+"""The database file format: records round-trip, a partially written last record is dropped, and any other damage is
+refused.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,9 @@ def test_a_torn_last_record_is_dropped_wherever_it_is_cut() -> None:
     for cut in range(LAST + 1, len(DATA)):
         contents = decode(DATA[:cut], "f")
         assert (contents.records, contents.end) == (RECORDS[:-1], LAST), cut
-        assert contents.warning == f"f: the last record, at offset {LAST}, was cut short; dropping its {cut - LAST} bytes"
+        assert (
+            contents.warning == f"f: the last record, at offset {LAST}, was cut short; dropping its {cut - LAST} bytes"
+        )
 
 
 @pytest.mark.parametrize("zeros", [1, 60, 5000])
@@ -51,7 +55,9 @@ def test_zeroed_sectors_are_a_torn_tail_unless_a_complete_record_follows(start, 
         decode(torn + DATA[LAST:], "f")
 
 
-@pytest.mark.parametrize("stale", [b"x" * 300, b"a line of a log\n" * 40, Random(1).randbytes(4096)], ids=["letters", "lines", "random"])
+@pytest.mark.parametrize(
+    "stale", [b"x" * 300, b"a line of a log\n" * 40, Random(1).randbytes(4096)], ids=["letters", "lines", "random"]
+)
 def test_stale_disk_blocks_at_the_end_of_the_file_are_dropped_wherever_they_begin(stale):
     for cut in (*range(LAST, len(DATA) - 2), len(DATA)):
         contents = decode(DATA[:cut] + stale, "f")
@@ -85,12 +91,15 @@ def test_database_file_with_a_flipped_bit_anywhere_is_refused() -> None:
 @pytest.mark.parametrize(
     ("data", "complaint"),
     [
-        (DATA + b"x" * 60 + b"\n" + DATA, f'syntax error: f: parse error at offset {len(DATA)} in header line "{"x" * 60}"'),
+        (
+            DATA + b"x" * 60 + b"\n" + DATA,
+            f'syntax error: f: parse error at offset {len(DATA)} in header line "{"x" * 60}"',
+        ),
         (b"OVSDB JSON x\n", 'syntax error: f: parse error at offset 0 in header line "OVSDB JSON x"'),
         (
             encode({"x": 0}).replace(b'"x":0', b'"x":1'),
-            "syntax error: f: 8 bytes starting at offset 54 have SHA-1 hash 39f31dbac1cf3dffdd8b6b5c6ae2f2e41e9f2c6f but should have hash "
-            "1ba3ca340bcf7c975bf730e953aa884f416dd2ec",
+            "syntax error: f: 8 bytes starting at offset 54 have SHA-1 hash 39f31dbac1cf3dffdd8b6b5c6ae2f2e41e9f2c6f "
+            "but should have hash 1ba3ca340bcf7c975bf730e953aa884f416dd2ec",
         ),
         (
             b"OVSDB JSON 5 d910b02871075d3156ec8675dfc95b7d5d640aa6\nnull\n",
@@ -171,7 +180,13 @@ def test_all_writes_are_refused_after_a_failed_fsync() -> None:
 
 
 @pytest.mark.long
-@given(st.lists(st.dictionaries(st.text(max_size=3), st.integers() | st.text(max_size=3) | st.none(), max_size=3), min_size=1, max_size=5))
+@given(
+    st.lists(
+        st.dictionaries(st.text(max_size=3), st.integers() | st.text(max_size=3) | st.none(), max_size=3),
+        min_size=1,
+        max_size=5,
+    )
+)
 def test_database_file_records_round_trip(records: list[dict[str, Any]]) -> None:
     assert decode(b"".join(encode(record) for record in records), "f").records == records
 
@@ -179,4 +194,7 @@ def test_database_file_records_round_trip(records: list[dict[str, Any]]) -> None
 def test_partial_header_at_the_end_is_dropped() -> None:
     contents = decode(DATA + b"xxx\n", "f")
     assert (contents.records, contents.end) == (decode(DATA, "f").records, len(DATA))
-    assert contents.warning == f'syntax error: f: parse error at offset {len(DATA)} in header line "xxx"; dropping its 4 bytes'
+    assert (
+        contents.warning
+        == f'syntax error: f: parse error at offset {len(DATA)} in header line "xxx"; dropping its 4 bytes'
+    )

@@ -16,7 +16,10 @@ SEARCH = {"lookups": [BY_NAME, BY_ADDRESS], "starts": [[0, "a"]], "columns": {SE
 
 def search(**members):
     database = empty_database()
-    rows = [{"name": name, "addresses": ("all", name), "external_ids": {"next": to, name: ""}} for name, to in ("ab", "bc", "ca", "da")]
+    rows = [
+        {"name": name, "addresses": ("all", name), "external_ids": {"next": to, name: ""}}
+        for name, to in ("ab", "bc", "ca", "da")
+    ]
     database.transact([Insert(nb.AddressSet, row) for row in rows])
     return Client(new_server(database), 1).call("look_ahead", nb.SCHEMA, SEARCH | members)
 

@@ -43,7 +43,9 @@ LOWEST = -(2**63)
         (MAP, {"a": "2", "b": "1"}, "delete", {"a": "2", "b": "9"}, {"b": "1"}),
     ],
 )
-def test_each_mutator_gives_the_expected_column_value(type_: Type, held: Any, mutator: str, operand: Any, result: Any) -> None:
+def test_each_mutator_gives_the_expected_column_value(
+    type_: Type, held: Any, mutator: str, operand: Any, result: Any
+) -> None:
     after = mutated(type_, held, Mutation("c", mutator, operand))
     assert after == result
     assert type(after) is type(result)
@@ -61,7 +63,13 @@ def test_each_mutator_gives_the_expected_column_value(type_: Type, held: Any, mu
         (SMALL, 2, "+=", 1, "constraint violation: 3 is not in the valid range 0 to 2 (inclusive)"),
         (SET, (1, 2), "/=", 3, 'constraint violation: Result of "/=" operation contains duplicates.'),
         (SET, (1,), "delete", (1,), "constraint violation: Attempted to store 0 elements in set of 1 to 3 integers."),
-        (SET, (1, 2, 3), "insert", (4,), "constraint violation: Attempted to store 4 elements in set of 1 to 3 integers."),
+        (
+            SET,
+            (1, 2, 3),
+            "insert",
+            (4,),
+            "constraint violation: Attempted to store 4 elements in set of 1 to 3 integers.",
+        ),
         (MAYBE, 1, "insert", (2,), "constraint violation: Attempted to store 2 elements in set of up to 1 integers."),
     ],
 )
@@ -91,7 +99,10 @@ def test_mutations_are_read_from_json(json: Any, mutation: Mutation) -> None:
         (3, 'syntax "3": syntax error: Parse error in mutation.'),
         (["nme", "+=", 1], 'syntax "["nme","+=",1]": unknown column: No column nme in table Room.'),
         (["ports", "=>", 1], "unknown mutator: No mutator named =>."),
-        (["number", "+=", 1], 'syntax "["number","+=",1]": constraint violation: Cannot mutate immutable column number in table Room.'),
+        (
+            ["number", "+=", 1],
+            'syntax "["number","+=",1]": constraint violation: Cannot mutate immutable column number in table Room.',
+        ),
         (
             ["label", "+=", "a"],
             'syntax "["label","+=","a"]": syntax error: Type mismatch: "+=" operator may not be applied '

@@ -1,4 +1,7 @@
-"""A server that needs longer for a crowd than the probes allow. In simulated time, neither side may give up on the other."""
+"""A server that needs longer for a crowd than the probes allow.
+
+In simulated time, neither side may give up on the other.
+"""
 
 from dataclasses import dataclass, field
 
@@ -19,7 +22,10 @@ HOSTS = 40
 
 @dataclass
 class Host:
-    """A client that probes and gives up as ovn-controller does. `unread` is the part of its output that is still in the socket."""
+    """A client that probes and gives up as ovn-controller does.
+
+    `unread` is the part of its output that is still in the socket.
+    """
 
     client: Client
     unread: bytes
@@ -74,7 +80,9 @@ def serve_slowly(machine, hosts):
     [
         pytest.param(0, lambda port: Request("monitor_cond", [NB, "m" * 3000, monitor(port)], 1), id="long requests"),
         pytest.param(0, lambda port: Request("transact", [NB, insert(f"new{port}")], 1), id="transactions"),
-        pytest.param(BATCH_ROWS, lambda port: Request("monitor_cond", [NB, "m", monitor(port, ["name"])], 1), id="downloads"),
+        pytest.param(
+            BATCH_ROWS, lambda port: Request("monitor_cond", [NB, "m", monitor(port, ["name"])], 1), id="downloads"
+        ),
     ],
 )
 def test_no_connection_times_out_while_its_client_waits_for_its_turn(rows, request_of, server_probe_s, monkeypatch):

@@ -1,4 +1,6 @@
-"""Role-based access control: the changes that a role allows on owned and foreign rows, with upstream's error messages."""
+"""Role-based access control: the changes that a role allows on owned and foreign rows, with upstream's
+error messages.
+"""
 
 from __future__ import annotations
 
@@ -52,13 +54,19 @@ TABLES: dict[str, type[Table]] = {"RBAC_Role": Role, "RBAC_Permission": Permissi
 
 
 def colours(**permission: Any) -> Database:
-    """A database with one Colour row each for alice and bob, and the role `painter` with the given permission on that table."""
+    """A database with one Colour row each for alice and bob, and the role `painter` with the given permission on that
+    table.
+    """
     schema = DatabaseSchema("colours", "1.0.0", "", {name: table_schema(table) for name, table in TABLES.items()})
     database = Database(schema, TABLES, counting_uuids())
     results = run(
         database,
         {"op": "insert", "table": "RBAC_Permission", "uuid-name": "p", "row": permission},
-        {"op": "insert", "table": "RBAC_Role", "row": {"name": "painter", "permissions": ["map", [["Colour", ["named-uuid", "p"]]]]}},
+        {
+            "op": "insert",
+            "table": "RBAC_Role",
+            "row": {"name": "painter", "permissions": ["map", [["Colour", ["named-uuid", "p"]]]]},
+        },
         {"op": "insert", "table": "Colour", "row": {"creator": "alice", "owners": ["map", [["chassis", "alice"]]]}},
         {"op": "insert", "table": "Colour", "row": {"creator": "bob", "owners": ["map", [["chassis", "bob"]]]}},
         {"op": "insert", "table": "Fixed", "row": {}},
@@ -152,7 +160,11 @@ def test_role_is_not_restricted_in_a_database_without_rbac_tables() -> None:
 
 
 NAMES = st.sampled_from(["alice", "bob", "eve"])
-WHERE = st.just(list[Any]()) | NAMES.map(lambda name: [["creator", "==", name]]) | st.integers(0, 2).map(lambda n: [["value", "==", n]])
+WHERE = (
+    st.just(list[Any]())
+    | NAMES.map(lambda name: [["creator", "==", name]])
+    | st.integers(0, 2).map(lambda n: [["value", "==", n]])
+)
 OPERATIONS = st.one_of(
     st.builds(insert, NAMES),
     st.builds(insert, NAMES, st.just("Fixed")),
@@ -162,7 +174,9 @@ OPERATIONS = st.one_of(
     st.builds(lambda where: mutate(where, ["owners", "insert", ["map", [["chassis", "alice"]]]]), WHERE),
     st.builds(delete, WHERE),
     st.builds(delete, st.just(BOTH), st.sampled_from(["Fixed", "RBAC_Role", "RBAC_Permission"])),
-    st.builds(lambda where: {"op": "update", "table": "RBAC_Permission", "where": [], "row": {"authorization": ""}}, WHERE),
+    st.builds(
+        lambda where: {"op": "update", "table": "RBAC_Permission", "where": [], "row": {"authorization": ""}}, WHERE
+    ),
 )
 
 

@@ -77,9 +77,14 @@ def test_client_connects_to_the_next_remote_at_once_after_rejecting_a_server() -
 
 
 SETTINGS = [
-    ("tcp:127.0.0.1:1", "", 5.0), ("unix:s", "", 0.0), ("unix:s", "x", 0.0), ("tcp:127.0.0.1:1", "-1", 5.0),
-    ("unix:s", "7000", 7.0), ("tcp:127.0.0.1:1", "0", 0.0), ("tcp:127.0.0.1:1", "5", 1.0),
-]  # fmt: skip
+    ("tcp:127.0.0.1:1", "", 5.0),
+    ("unix:s", "", 0.0),
+    ("unix:s", "x", 0.0),
+    ("tcp:127.0.0.1:1", "-1", 5.0),
+    ("unix:s", "7000", 7.0),
+    ("tcp:127.0.0.1:1", "0", 0.0),
+    ("tcp:127.0.0.1:1", "5", 1.0),
+]
 
 
 @pytest.mark.parametrize(("remote", "setting", "interval_s"), SETTINGS)

@@ -14,11 +14,13 @@ SPEC = "db:OVN_Southbound,SB_Global,connections"
 
 def test_connection_rows_become_remotes_with_their_options() -> None:
     database = empty_database(sb)
-    database.transact([
-        Insert(sb.Connection, {"target": "ptcp:1", "inactivity_probe": 0, "read_only": True}, uuid_name="a"),
-        Insert(sb.Connection, {"target": "pssl:2"}, uuid_name="b"),
-        Insert(sb.SBGlobal, {"connections": (Named("a"), Named("b"))}),
-    ])  # fmt: skip
+    database.transact(
+        [
+            Insert(sb.Connection, {"target": "ptcp:1", "inactivity_probe": 0, "read_only": True}, uuid_name="a"),
+            Insert(sb.Connection, {"target": "pssl:2"}, uuid_name="b"),
+            Insert(sb.SBGlobal, {"connections": (Named("a"), Named("b"))}),
+        ]
+    )
     wanted = wanted_remotes(dict.fromkeys(["punix:x", SPEC, "db:gone,a,b"], PLAIN), {"OVN_Southbound": database})
     assert wanted == {
         "punix:x": RemoteOptions(),
@@ -37,9 +39,11 @@ REFUSED = [
     ("db:x,a,b", '"db:x,a,b": no database named x'),
     ("db:OVN_Northbound,a,b", '"db:OVN_Northbound,a,b": no table named a'),
     ("db:OVN_Northbound,NB_Global,b", '"db:OVN_Northbound,NB_Global,b": table "NB_Global" has no column "b"'),
-    ("db:OVN_Northbound,NB_Global,nb_cfg",
-     '"db:OVN_Northbound,NB_Global,nb_cfg": type of table "NB_Global" column "nb_cfg" must be string or reference'),
-]  # fmt: skip
+    (
+        "db:OVN_Northbound,NB_Global,nb_cfg",
+        '"db:OVN_Northbound,NB_Global,nb_cfg": type of table "NB_Global" column "nb_cfg" must be string or reference',
+    ),
+]
 
 
 @pytest.mark.parametrize(("spec", "text"), REFUSED)

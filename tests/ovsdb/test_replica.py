@@ -1,4 +1,6 @@
-"""A `Replica` connected to a `Server` in memory: its rows, its reported changes, its locks and conditions, and reconnection."""
+"""A `Replica` connected to a `Server` in memory: its rows, its reported changes, its locks and conditions, and
+reconnection.
+"""
 
 from __future__ import annotations
 
@@ -67,7 +69,10 @@ def test_replica_reports_a_commit_with_the_old_and_the_new_row() -> None:
     wire.run()
     (port,) = wire.replica.rows(PORT).values()
     wire.replica.take_changes()
-    commit(database, Mutate(PORT, EVERY, [Mutation("options", "delete", ("a",)), Mutation("options", "insert", {"c": "3"})]))
+    commit(
+        database,
+        Mutate(PORT, EVERY, [Mutation("options", "delete", ("a",)), Mutation("options", "insert", {"c": "3"})]),
+    )
     wire.run()
     (change,) = wire.replica.take_changes()
     assert (change.table, change.uuid, change.old) == (PORT, port.uuid, port)
@@ -230,7 +235,9 @@ def test_conditions_changed_while_disconnected_apply_after_the_reconnect() -> No
 
 
 @pytest.mark.parametrize("is_update_in_flight", [False, True])
-def test_client_does_not_resume_from_a_transaction_id_that_predates_its_new_conditions(is_update_in_flight: bool) -> None:
+def test_client_does_not_resume_from_a_transaction_id_that_predates_its_new_conditions(
+    is_update_in_flight: bool,
+) -> None:
     database = empty_database()
     same_row = Insert(SWITCH, {"name": "b"}, uuid="00000000-0000-4000-8000-00000000000b")
     names = [Condition("name", "==", name) for name in "ab"]
@@ -294,9 +301,12 @@ def test_leader_only_client_rejects_a_follower() -> None:
 
 
 @pytest.mark.parametrize(
-    ("status", "stays"), [({"leader": False}, True), ({"connected": False}, False), ({"index": 8}, True), ({"index": 6}, False)]
+    ("status", "stays"),
+    [({"leader": False}, True), ({"connected": False}, False), ({"index": 8}, True), ({"index": 6}, False)],
 )
-def test_client_disconnects_from_a_cluster_member_that_is_stale_or_cut_off_from_its_cluster(status: dict[str, Any], stays: bool) -> None:
+def test_client_disconnects_from_a_cluster_member_that_is_stale_or_cut_off_from_its_cluster(
+    status: dict[str, Any], stays: bool
+) -> None:
     server = new_server(empty_database())
     own = server.databases["_Server"].database
     where = [Condition("name", "==", "OVN_Northbound")]
@@ -345,7 +355,13 @@ def test_replica_equals_the_database_after_random_events(steps: list[tuple[str, 
             continue
         else:
             given_value = tuple(sorted(value)) if isinstance(value, set) else value
-            commit(database, *[Update(PORT, by_uuid(uuid), {what: given_value}) for uuid in database.tables["Logical_Switch_Port"].rows])
+            commit(
+                database,
+                *[
+                    Update(PORT, by_uuid(uuid), {what: given_value})
+                    for uuid in database.tables["Logical_Switch_Port"].rows
+                ],
+            )
         wire.run()
     wire.run(seconds=20)
     assert same(wire.replica, database)
@@ -365,7 +381,10 @@ def test_an_update_that_fails_half_way_changes_nothing_and_all_rows_are_fetched_
     database.transact([Insert(nb.LogicalSwitch, {"name": "real"})])
     wire.servers["unix:a"].take()
     rows = b'{"Logical_Switch":{"a":{"insert":{"name":"half"}},"b":7}}'
-    update = b'{"id":null,"method":"update3","params":[["monid","OVN_Northbound"],"%b",%b]}' % (database.last_transaction_id.encode(), rows)
+    update = b'{"id":null,"method":"update3","params":[["monid","OVN_Northbound"],"%b",%b]}' % (
+        database.last_transaction_id.encode(),
+        rows,
+    )
     wire.replica.receive(None, update, 0.0)
     assert (wire.replica.connected, wire.replica.rows(nb.LogicalSwitch), wire.replica.take_changes()) == (False, {}, [])
     wire.run(10)

@@ -1,5 +1,5 @@
-"""Permissions of read-only sessions and sessions with an RBAC role: access to other databases, locks, transactions that wait, and
-transactions that a relay forwards.
+"""Permissions of read-only sessions and sessions with an RBAC role: access to other databases, locks, transactions that
+wait, and transactions that a relay forwards.
 """
 
 from __future__ import annotations
@@ -14,7 +14,14 @@ from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 
 NB = "OVN_Northbound"
 PAINTERS = [Actor("alice", "painter"), Actor("alice", "painter", "colours")]
-UNTIL_CAROL = {"op": "wait", "table": "Colour", "where": [["creator", "==", "carol"]], "columns": ["creator"], "until": "!=", "rows": []}
+UNTIL_CAROL = {
+    "op": "wait",
+    "table": "Colour",
+    "where": [["creator", "==", "carol"]],
+    "columns": ["creator"],
+    "until": "!=",
+    "rows": [],
+}
 
 
 def session_of(server, actor=PAINTERS[0], *, read_only=False):
@@ -28,11 +35,15 @@ def session_of(server, actor=PAINTERS[0], *, read_only=False):
 @pytest.mark.parametrize(
     "call",
     [
-        ("get_schema", NB), ("transact", NB, {"op": "select", "table": "ACL", "where": []}), ("transact", NB, delete([], "ACL")),
-        ("monitor", NB, 1, {}), ("monitor_cond", NB, 1, {}), ("convert", NB, {}),
+        ("get_schema", NB),
+        ("transact", NB, {"op": "select", "table": "ACL", "where": []}),
+        ("transact", NB, delete([], "ACL")),
+        ("monitor", NB, 1, {}),
+        ("monitor_cond", NB, 1, {}),
+        ("convert", NB, {}),
         ("monitor_cond_since", NB, 1, {}, "00000000-0000-0000-0000-000000000000"),
     ],
-)  # fmt: skip
+)
 def test_client_with_an_rbac_role_sees_only_the_database_of_that_role(actor, call):
     client = session_of(new_server(colours(**OWN), empty_database()), actor)
     assert client.call(*call)["error"] == "unknown database"
@@ -64,7 +75,9 @@ class Relayed:
         self.source = colours(**permission)
         self.server = new_server()
         self.forwarded = []
-        self.server.add_database(colours(**permission), forward=lambda params, then: self.forwarded.append((params, then)))
+        self.server.add_database(
+            colours(**permission), forward=lambda params, then: self.forwarded.append((params, then))
+        )
 
     def finish(self, client):
         for params, then in self.forwarded:
@@ -74,7 +87,9 @@ class Relayed:
 
 
 @pytest.mark.parametrize("is_relay", [False, True])
-@pytest.mark.parametrize(("actor", "read_only", "error"), [(Actor(), True, "not allowed"), (PAINTERS[0], False, "permission error")])
+@pytest.mark.parametrize(
+    ("actor", "read_only", "error"), [(Actor(), True, "not allowed"), (PAINTERS[0], False, "permission error")]
+)
 def test_forbidden_transaction_is_refused_before_it_waits(is_relay, actor, read_only, error):
     relay = Relayed(**OWN)
     client = session_of(relay.server if is_relay else new_server(colours(**OWN)), actor, read_only=read_only)
@@ -101,7 +116,9 @@ MEANWHILE = [
 
 
 @pytest.mark.parametrize("permission", [OWN, BY_KEY])
-@pytest.mark.parametrize("meanwhile", MEANWHILE, ids=["nothing", "permission changed", "role deleted", "another's row matches"])
+@pytest.mark.parametrize(
+    "meanwhile", MEANWHILE, ids=["nothing", "permission changed", "role deleted", "another's row matches"]
+)
 def test_permissions_are_checked_again_when_the_source_runs_the_transaction(permission, meanwhile):
     relay = Relayed(**permission)
     client = session_of(relay.server)

@@ -10,7 +10,14 @@ from tests.ovsdb.sample import House, Room
 
 def test_columns_that_are_not_named_hold_their_defaults() -> None:
     house = House("u1", name="old mill")
-    assert (house.uuid, house.name, house.rooms, house.best, house.options, house.height) == ("u1", "old mill", (), None, {}, 0.0)
+    assert (house.uuid, house.name, house.rooms, house.best, house.options, house.height) == (
+        "u1",
+        "old mill",
+        (),
+        None,
+        {},
+        0.0,
+    )
     assert Room().uuid == NO_UUID
 
 

@@ -20,11 +20,13 @@ ID = "550e8400-e29b-41d4-a716-446655440000"
         (Type(BaseType("string", high=63), min=0), {"key": {"type": "string", "maxLength": 63}, "min": 0}),
         (Type(BaseType("string", enum=("a",))), {"key": {"type": "string", "enum": "a"}}),
         (Type(BaseType("uuid", enum=(ID,))), {"key": {"type": "uuid", "enum": ["uuid", ID]}}),
-        (Type(BaseType("uuid", ref_table="T", weak=True), max=None),
-         {"key": {"type": "uuid", "refTable": "T", "refType": "weak"}, "max": "unlimited"}),
+        (
+            Type(BaseType("uuid", ref_table="T", weak=True), max=None),
+            {"key": {"type": "uuid", "refTable": "T", "refType": "weak"}, "max": "unlimited"},
+        ),
         (Type(BaseType("string"), BaseType("string"), 0, 3), {"key": "string", "value": "string", "min": 0, "max": 3}),
     ],
-)  # fmt: skip
+)
 def test_types_round_trip_through_json(type_: Type, json: Any) -> None:
     assert type_.to_json() == json
 
@@ -47,7 +49,10 @@ def test_type_is_exactly_one_of_scalar_optional_set_and_map(type_: Type, shapes:
 
 def test_schema_serializes_to_the_expected_canonical_json() -> None:
     table = TableSchema("t", {"c": Column("c", Type(BaseType("integer")))}, is_root=True)
-    assert canonical(DatabaseSchema("d", "", "", {"t": table})) == '{"name":"d","tables":{"t":{"columns":{"c":{"type":"integer"}}}}}'
+    assert (
+        canonical(DatabaseSchema("d", "", "", {"t": table}))
+        == '{"name":"d","tables":{"t":{"columns":{"c":{"type":"integer"}}}}}'
+    )
     strict = DatabaseSchema("d", "1.0.0", "5 6", {"t": table, "u": TableSchema("u", table.columns, max_rows=1)})
     assert canonical(strict) == (
         '{"cksum":"5 6","name":"d","tables":{"t":{"columns":{"c":{"type":"integer"}},"isRoot":true},'

@@ -26,7 +26,10 @@ def column(key: Any, **type_: Any) -> dict[str, Any]:
         ([], "Parsing database schema failed: Object expected."),
         ({}, "Parsing database schema failed: Required 'name' member is missing."),
         ({"name": "a b", "tables": {}}, "Parsing database schema failed: Type mismatch for member 'name'."),
-        ({"name": "a", "tables": {}, "x": 1}, "Parsing database schema failed: Member 'x' is present but not allowed here."),
+        (
+            {"name": "a", "tables": {}, "x": 1},
+            "Parsing database schema failed: Member 'x' is present but not allowed here.",
+        ),
         ({"name": "a", "version": "1", "tables": {}}, 'schema version "1" not in format x.y.z'),
         ({"name": "a", "tables": {"_t": {}}}, 'names beginning with "_" are reserved'),
         ({"name": "a", "tables": {"t": 3}}, "Parsing table schema for table t failed: Object expected."),
@@ -39,12 +42,18 @@ def column(key: Any, **type_: Any) -> dict[str, Any]:
         (schema({"c": {"type": "integer"}}, indexes=[["d"]]), "d is not a valid column name"),
         (schema({"c": {"type": "integer"}}, indexes=[["c", "c"]]), "array of distinct column names expected"),
         (schema({"c": {"type": "integer"}}, indexes=[[]]), "index must have at least one column"),
-        (schema({"c": {"type": "integer", "ephemeral": True}}, indexes=[["c"]]), "ephemeral columns (such as c) may not be indexed"),
+        (
+            schema({"c": {"type": "integer", "ephemeral": True}}, indexes=[["c"]]),
+            "ephemeral columns (such as c) may not be indexed",
+        ),
         (column("integer", min=2), "ovsdb type fails constraint checks"),
         (column("integer", max=0), "ovsdb type fails constraint checks"),
         (column("integer", max="x"), "bad min or max value"),
         (column({"type": "integer", "minInteger": 3, "maxInteger": 1}), "minInteger exceeds maxInteger"),
-        (column({"type": "string", "minInteger": 3}), "Parsing ovsdb type failed: Member 'minInteger' is present but not allowed here."),
+        (
+            column({"type": "string", "minInteger": 3}),
+            "Parsing ovsdb type failed: Member 'minInteger' is present but not allowed here.",
+        ),
         (column({"type": "string", "maxLength": -1}), "maxLength out of valid range 0 to 4294967295"),
         (column({"type": "string", "enum": ["set", []]}), "set must have 1 to 4294967295 members but 0 are present"),
         (column({"type": "uuid", "refTable": "u"}), "column c key refers to undefined table u"),
@@ -66,7 +75,12 @@ def test_schema_without_root_tables_makes_all_tables_roots() -> None:
 def test_strong_reference_cannot_be_ephemeral_and_weak_reference_cannot_be_immutable() -> None:
     strong = {"type": "uuid", "refTable": "t"}
     weak = {"type": "uuid", "refTable": "t", "refType": "weak"}
-    given = schema({"s": {"type": {"key": strong, "min": 0}, "ephemeral": True}, "w": {"type": {"key": weak, "min": 0}, "mutable": False}})
+    given = schema(
+        {
+            "s": {"type": {"key": strong, "min": 0}, "ephemeral": True},
+            "w": {"type": {"key": weak, "min": 0}, "mutable": False},
+        }
+    )
     given["tables"]["root"] = {"columns": {"c": {"type": "integer"}}, "isRoot": True}
     columns = schema_from_json(given).tables["t"].columns
     assert not columns["s"].ephemeral

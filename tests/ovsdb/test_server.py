@@ -1,4 +1,6 @@
-"""A database server driven directly, without sockets: replies that match upstream's, the order of messages, and misbehaving clients."""
+"""A database server driven directly, without sockets: replies that match upstream's, the order of messages, and
+misbehaving clients.
+"""
 
 from __future__ import annotations
 
@@ -44,38 +46,69 @@ ANSWERS: list[tuple[str, list[Any], Any]] = [
     ("transact", [1], refusal("syntax error", "transact request params must begin with <db-name>", "[1]")),
     ("transact", ["x", {}], refusal("unknown database", "transact request specifies unknown database x", '["x",{}]')),
     ("transact", [NB], []),
-    ("transact", [NB, {"op": "foo"}],
-     [refusal("syntax error", 'Parsing ovsdb operation 1 of 1 failed: No operation "foo"', '{"op":"foo"}')]),
+    (
+        "transact",
+        [NB, {"op": "foo"}],
+        [refusal("syntax error", 'Parsing ovsdb operation 1 of 1 failed: No operation "foo"', '{"op":"foo"}')],
+    ),
     ("set_db_change_aware", [True], {}),
     ("set_db_change_aware", [], refusal("syntax error", "set_db_change_aware: true or false parameter expected", "[]")),
     ("lock", ["l"], {"locked": True}),
     ("lock", ["1l"], refusal("syntax error", "lock request params must be <id>", '["1l"]')),
     ("unlock", ["l"], refusal("syntax error", 'unlock: "unlock" without "lock" or "steal"', '["l"]')),
-    ("monitor", ["x", 1, {}], refusal("unknown database", "monitor request specifies unknown database x", '["x",1,{}]')),
+    (
+        "monitor",
+        ["x", 1, {}],
+        refusal("unknown database", "monitor request specifies unknown database x", '["x",1,{}]'),
+    ),
     ("monitor", [NB, 1, {}], {}),
     ("monitor", [NB], refusal("syntax error", "invalid parameters", '["OVN_Northbound"]')),
     ("monitor", [NB, 1, {"Nope": {}}], refusal("syntax error", "no table named Nope")),
     ("monitor", [NB, 1, {"ACL": {"columns": ["x"]}}], refusal("syntax error", "x is not a valid column name", '["x"]')),
-    ("monitor", [NB, 1, {"ACL": {"columns": ["name", "name"]}}],
-     refusal("syntax error", "column name mentioned more than once", '["name","name"]')),
-    ("monitor", [NB, 1, {"ACL": {"bogus": 1}}],
-     refusal("syntax error", "Parsing table ACL failed: Member 'bogus' is present but not allowed here.", '{"bogus":1}')),
+    (
+        "monitor",
+        [NB, 1, {"ACL": {"columns": ["name", "name"]}}],
+        refusal("syntax error", "column name mentioned more than once", '["name","name"]'),
+    ),
+    (
+        "monitor",
+        [NB, 1, {"ACL": {"bogus": 1}}],
+        refusal(
+            "syntax error", "Parsing table ACL failed: Member 'bogus' is present but not allowed here.", '{"bogus":1}'
+        ),
+    ),
     ("monitor", [NB, 1, {"ACL": 5}], refusal("syntax error", "Parsing table ACL failed: Object expected.")),
     ("monitor_cond", [NB, 1, {"ACL": {"where": ["x"]}}], refusal("syntax error", "Parse error in condition.", '"x"')),
-    ("monitor_cond", [NB, 1, {"ACL": {"select": {"initial": 3}}}],
-     refusal("syntax error", "Parsing table ACL select failed: Type mismatch for member 'initial'.", '{"initial":3}')),
+    (
+        "monitor_cond",
+        [NB, 1, {"ACL": {"select": {"initial": 3}}}],
+        refusal(
+            "syntax error", "Parsing table ACL select failed: Type mismatch for member 'initial'.", '{"initial":3}'
+        ),
+    ),
     ("monitor_cond_since", [NB, 1, {}, "zz"], refusal("syntax error", "last-txn-id must be UUID format.", '"zz"')),
     ("monitor_cond_since", [NB, 1, {}, ZERO], [False, ZERO, {}]),
     ("monitor_cond_change", ["m", "n", {}], refusal("syntax error", "unknown monitor session", '"m"')),
     ("monitor_cancel", ["m"], "unknown monitor"),
-    ("transact", ["_Server", {"op": "delete", "table": "Database", "where": []}],
-     [refusal("not allowed", "delete operation not allowed when database server is in read only mode")]),
-    ("transact", ["_Server", {"op": "select", "table": "Database", "where": [["name", "==", NB]], "columns": ["model", "leader"]}],
-     [{"rows": [{"model": "standalone", "leader": True}]}]),
-]  # fmt: skip
+    (
+        "transact",
+        ["_Server", {"op": "delete", "table": "Database", "where": []}],
+        [refusal("not allowed", "delete operation not allowed when database server is in read only mode")],
+    ),
+    (
+        "transact",
+        [
+            "_Server",
+            {"op": "select", "table": "Database", "where": [["name", "==", NB]], "columns": ["model", "leader"]},
+        ],
+        [{"rows": [{"model": "standalone", "leader": True}]}],
+    ),
+]
 
 
-@pytest.mark.parametrize(("method", "params", "answer"), ANSWERS, ids=[f"{method}-{n}" for n, (method, _, _) in enumerate(ANSWERS)])
+@pytest.mark.parametrize(
+    ("method", "params", "answer"), ANSWERS, ids=[f"{method}-{n}" for n, (method, _, _) in enumerate(ANSWERS)]
+)
 def test_json_rpc_requests_get_the_expected_replies(method: str, params: list[Any], answer: Any) -> None:
     assert client().call(method, *params) == answer
 
@@ -106,16 +139,26 @@ def test_updates_of_every_monitor_version_come_before_the_transaction_reply() ->
 
 CHANGES: list[tuple[dict[str, Any], Any, Any]] = [
     ({"op": "update", "row": {"external_ids": ["map", [["k", "v"]]]}}, None, None),
-    ({"op": "update", "row": {"name": "b"}}, {"old": {"name": "a"}, "new": {"name": "b", "other_config": ["map", [["x", "1"]]]}},
-     {"modify": {"name": "b"}}),
-    ({"op": "update", "row": {"other_config": ["map", [["x", "2"], ["y", "1"]]]}},
-     {"old": {"other_config": ["map", [["x", "1"]]]}, "new": {"name": "a", "other_config": ["map", [["x", "2"], ["y", "1"]]]}},
-     {"modify": {"other_config": ["map", [["x", "2"], ["y", "1"]]]}}),
-    ({"op": "mutate", "mutations": [["other_config", "delete", ["set", ["x"]]]]},
-     {"old": {"other_config": ["map", [["x", "1"]]]}, "new": {"name": "a", "other_config": ["map", []]}},
-     {"modify": {"other_config": ["map", [["x", "1"]]]}}),
+    (
+        {"op": "update", "row": {"name": "b"}},
+        {"old": {"name": "a"}, "new": {"name": "b", "other_config": ["map", [["x", "1"]]]}},
+        {"modify": {"name": "b"}},
+    ),
+    (
+        {"op": "update", "row": {"other_config": ["map", [["x", "2"], ["y", "1"]]]}},
+        {
+            "old": {"other_config": ["map", [["x", "1"]]]},
+            "new": {"name": "a", "other_config": ["map", [["x", "2"], ["y", "1"]]]},
+        },
+        {"modify": {"other_config": ["map", [["x", "2"], ["y", "1"]]]}},
+    ),
+    (
+        {"op": "mutate", "mutations": [["other_config", "delete", ["set", ["x"]]]]},
+        {"old": {"other_config": ["map", [["x", "1"]]]}, "new": {"name": "a", "other_config": ["map", []]}},
+        {"modify": {"other_config": ["map", [["x", "1"]]]}},
+    ),
     ({"op": "delete"}, {"old": {"name": "a", "other_config": ["map", [["x", "1"]]]}}, {"delete": None}),
-]  # fmt: skip
+]
 
 
 @pytest.mark.parametrize(("change", "old_form", "new_form"), CHANGES)
@@ -206,7 +249,14 @@ def test_history_is_dropped_when_no_client_needs_it() -> None:
 def test_wait_is_answered_when_it_is_satisfied_or_times_out() -> None:
     session = client()
     other = Client(session.server, 2)
-    wait = {"op": "wait", "table": "Logical_Switch", "where": [], "columns": ["name"], "until": "==", "rows": [{"name": "a"}]}
+    wait = {
+        "op": "wait",
+        "table": "Logical_Switch",
+        "where": [],
+        "columns": ["name"],
+        "until": "==",
+        "rows": [{"name": "a"}],
+    }
     session.send(Request("transact", [NB, {**wait, "timeout": 1000}], 1))
     session.send(Request("transact", [NB, {**wait, "timeout": 9000}], 2))
     deliver(session.server, session)
@@ -311,7 +361,11 @@ def test_removing_a_database_disconnects_only_clients_that_are_not_change_aware(
     aware = Client(server, 2)
     aware.call("set_db_change_aware", True)
     plain.call("monitor", NB, "m", NAMES)
-    plain.send(Request("transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": [], "timeout": 1}], 5))
+    plain.send(
+        Request(
+            "transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": [], "timeout": 1}], 5
+        )
+    )
     server.remove_database(NB)
     server.tick(1.0)
     deliver(server, plain, aware)
@@ -327,7 +381,9 @@ def test_exception_while_serving_another_clients_commit_ends_only_the_affected_s
         victim.call("monitor", NB, "m", NAMES)
         monkeypatch.setattr("pyovn.ovsdb.serving.monitor.View.parts", lambda *_: 1 / 0)
     else:
-        victim.send(Request("transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": []}], 5))
+        victim.send(
+            Request("transact", [NB, {"op": "wait", "table": "ACL", "where": [], "until": "!=", "rows": []}], 5)
+        )
         (parked,) = server.sessions[2].parked
         server.sessions[2].parked[0] = parked._replace(operations=None)
     writer.send(Request("transact", [NB, INSERT], 1))
@@ -346,7 +402,11 @@ def test_inactivity_probe_is_sent_at_its_deadline_despite_float_rounding() -> No
 ABUSE = [
     b"nope",
     b'{"id":1,"method":"transact","params":' + b"[" * 200_000 + b"]" * 200_000 + b"}",
-    b'{"id":1,"method":"transact","params":["OVN_Northbound",{"op":' + b'{"op":' * 10_000 + b"1" + b"}" * 10_002 + b"]}",
+    b'{"id":1,"method":"transact","params":["OVN_Northbound",{"op":'
+    + b'{"op":' * 10_000
+    + b"1"
+    + b"}" * 10_002
+    + b"]}",
     b'{"id":1,"method":7}',
     b'{"id":1,"method":"echo","params":["\xff\xfe"]}',
 ]
@@ -402,11 +462,22 @@ def test_slow_client_gets_delayed_and_then_merged_updates() -> None:
 def test_server_answers_a_limited_number_of_requests_per_iteration_and_stops_reading_meanwhile() -> None:
     session = client()
     session.send(b"".join(encode(Request("echo", [number], number)) for number in range(2 * REQUESTS_A_TURN + 1)))
-    for answered, reading in ((REQUESTS_A_TURN, [Reading(False)]), (2 * REQUESTS_A_TURN, []), (2 * REQUESTS_A_TURN + 1, [Reading(True)])):
+    for answered, reading in (
+        (REQUESTS_A_TURN, [Reading(False)]),
+        (2 * REQUESTS_A_TURN, []),
+        (2 * REQUESTS_A_TURN + 1, [Reading(True)]),
+    ):
         effects = session.server.take()
         assert [effect for _, effect in effects if isinstance(effect, Reading)] == reading
-        session.heard += [message for _, effect in effects if isinstance(effect, bytes) for message in messages(session.framer, effect)]
-        assert [message.result for message in session.heard if isinstance(message, Reply)] == [[number] for number in range(answered)]
+        session.heard += [
+            message
+            for _, effect in effects
+            if isinstance(effect, bytes)
+            for message in messages(session.framer, effect)
+        ]
+        assert [message.result for message in session.heard if isinstance(message, Reply)] == [
+            [number] for number in range(answered)
+        ]
         assert session.server.due() == (session.now if reading != [Reading(True)] else float("inf"))
         session.server.tick(session.now)
 
@@ -453,7 +524,10 @@ def test_replicated_commits_with_the_same_id_get_separate_updates():
     for after in (None, row):
         database.apply([(data, uuid, after)], uuid)
     deliver(session.server, session)
-    assert [params[1]["Logical_Switch"][uuid] for _, params in session.updates()] == [{"delete": None}, {"insert": {"name": "a"}}]
+    assert [params[1]["Logical_Switch"][uuid] for _, params in session.updates()] == [
+        {"delete": None},
+        {"insert": {"name": "a"}},
+    ]
 
 
 def random_where(random):
@@ -461,8 +535,9 @@ def random_where(random):
     key = random.choice("xy")
     choices = [
         ["name", "==", name], ["name", "==", name], ["name", "!=", name], ["addresses", "includes", name], False,
-        ["addresses", "includes", ["set", ["a", "b"]]], ["addresses", "==", ["set", []]], ["addresses", "excludes", name],
-        ["external_ids", "includes", ["map", [[key, name]]]], ["external_ids", "==", ["map", [[key, name]]]],
+        ["addresses", "includes", ["set", ["a", "b"]]], ["addresses", "==", ["set", []]],
+        ["addresses", "excludes", name], ["external_ids", "includes", ["map", [[key, name]]]],
+        ["external_ids", "==", ["map", [[key, name]]]],
     ]  # fmt: skip
     return random.sample(choices, random.randrange(4))
 
@@ -487,7 +562,9 @@ def test_each_client_receives_exactly_the_rows_that_match_its_monitor_conditions
         return next(message for message in reversed(session.heard) if isinstance(message, Reply)).result
 
     def selected(where):
-        selects = [{"op": "select", "table": "Address_Set", "where": [each], "columns": ["_uuid"]} for each in where or [True]]
+        selects = [
+            {"op": "select", "table": "Address_Set", "where": [each], "columns": ["_uuid"]} for each in where or [True]
+        ]
         return {row["_uuid"][1] for result in call(writer, "transact", NB, *selects) for row in result["rows"]}
 
     for each in clients:
@@ -497,7 +574,9 @@ def test_each_client_receives_exactly_the_rows_that_match_its_monitor_conditions
         row = {"addresses": ["set", random.sample("abcd", random.randrange(3))], "name": random.choice("abcdef")}
         row["external_ids"] = ["map", [[random.choice("xy"), random.choice("abcd")]]]
         where = {"where": [["name", "==", random.choice("abcdef")]]}
-        operation = random.choice([{"op": "insert", "row": row}, {"op": "update", "row": row, **where}, {"op": "delete", **where}])
+        operation = random.choice(
+            [{"op": "insert", "row": row}, {"op": "update", "row": row, **where}, {"op": "delete", **where}]
+        )
         call(writer, "transact", NB, {"table": "Address_Set", **operation})
         changing = random.choice(clients)
         wheres[changing.port] = random_where(random)
@@ -516,7 +595,9 @@ def test_commit_is_encoded_only_for_affected_clients():
     for port in range(1, 101):
         Client(server, port).call("monitor_cond", NB, "m", {"Logical_Switch": [{"where": [["name", "==", str(port)]]}]})
     Client(server, 0).send(Request("transact", [NB, {**INSERT, "row": {"name": "7"}}], 1))
-    assert [port for port, session in server.sessions.items() if any(watch.shares for watch in session.watches.values())] == [7]
+    assert [
+        port for port, session in server.sessions.items() if any(watch.shares for watch in session.watches.values())
+    ] == [7]
 
 
 def test_differences_of_a_commit_are_computed_once_for_clients_with_different_conditions(monkeypatch):
@@ -527,15 +608,28 @@ def test_differences_of_a_commit_are_computed_once_for_clients_with_different_co
     writer.call("transact", NB, *({**INSERT, "row": {"name": str(number)}} for number in range(20)))
     clients = [Client(server, port) for port in range(1, 11)]
     for number, each in enumerate(clients):
-        each.call("monitor_cond", NB, "m", {"Logical_Switch": [{"columns": ["external_ids"], "where": [["name", "!=", str(number)]]}]})
+        each.call(
+            "monitor_cond",
+            NB,
+            "m",
+            {"Logical_Switch": [{"columns": ["external_ids"], "where": [["name", "!=", str(number)]]}]},
+        )
     for value in ("first", "second"):
         computed.clear()
         ids = ["map", [["key", value]]]
-        writer.send(Request("transact", [NB, {"op": "update", "table": "Logical_Switch", "where": [], "row": {"external_ids": ids}}], 1))
+        writer.send(
+            Request(
+                "transact",
+                [NB, {"op": "update", "table": "Logical_Switch", "where": [], "row": {"external_ids": ids}}],
+                1,
+            )
+        )
         deliver(server, *clients)
         assert len(computed) == 20
         for each in clients:
-            assert list(each.updates()[-1][-1][-1]["Logical_Switch"].values()) == [{"modify": {"external_ids": ids}}] * 19
+            assert (
+                list(each.updates()[-1][-1][-1]["Logical_Switch"].values()) == [{"modify": {"external_ids": ids}}] * 19
+            )
 
 
 def test_memory_for_a_client_that_stops_reading_is_bounded():
@@ -548,7 +642,13 @@ def test_memory_for_a_client_that_stops_reading_is_bounded():
     server.receive(2, Slow(True), 0.0)
     writer.call("transact", NB, INSERT)
     for number in range(2 * MAX_COMMITS):
-        writer.send(Request("transact", [NB, {"op": "update", "table": "Logical_Switch", "where": [], "row": {"name": f"n{number}"}}], 1))
+        writer.send(
+            Request(
+                "transact",
+                [NB, {"op": "update", "table": "Logical_Switch", "where": [], "row": {"name": f"n{number}"}}],
+                1,
+            )
+        )
         deliver(server, stuck, other)
     (watch,) = server.sessions[2].watches.values()
     assert (len(watch.shares), len(watch.missed), server.sessions[2].out) == (MAX_COMMITS, 1, [])

@@ -16,7 +16,9 @@ def relay_with_client(*remotes):
     wire = Wire(relay, {remote: new_server(empty_database()) for remote in remotes})
     wire.run(2)
     client = Client(server, 1)
-    rows = client.call("monitor_cond", "_Server", "m", {"Database": [{"columns": ["connected"], "where": [["name", "==", NB]]}]})
+    rows = client.call(
+        "monitor_cond", "_Server", "m", {"Database": [{"columns": ["connected"], "where": [["name", "==", NB]]}]}
+    )
     assert list(rows["Database"].values()) == [{"initial": {"connected": True}}]
     return wire, client
 

@@ -1,7 +1,7 @@
 """Database files written by earlier pyovn releases still open with all their rows.
 
-Each directory in `data/` holds one release's files, with the output of its `ovsdb-client -f json dump`. Never regenerate them.
-`first_release` is commit 7e6e525.
+Each directory in `data/` holds one release's files, with the output of its `ovsdb-client -f json dump`. Never
+regenerate them. `first_release` is commit 7e6e525.
 """
 
 import json
@@ -28,7 +28,10 @@ def test_files_of_earlier_releases_keep_all_rows_when_read_and_converted(release
     schema = tmp_path / f"{name}.ovsschema"
     write(tmp_path)
     tables = [json.loads(line) for line in (DATA / release / f"{name}.json").read_bytes().splitlines()]
-    selects = [{"op": "select", "table": table["caption"].split()[0], "where": [], "columns": table["headings"]} for table in tables]
+    selects = [
+        {"op": "select", "table": table["caption"].split()[0], "where": [], "columns": table["headings"]}
+        for table in tables
+    ]
     request = json.dumps([json.loads(schema.read_text())["name"], *selects])
 
     def check():

@@ -16,7 +16,9 @@ COUNT = 100
 def houses() -> TableData:
     """A House table with `COUNT` rows."""
     database = sample_database()
-    outcome = database.transact([Insert(House, {"name": f"h{i}", "height": i % 10, "options": {f"k{i % 4}": "v"}}) for i in range(COUNT)])
+    outcome = database.transact(
+        [Insert(House, {"name": f"h{i}", "height": i % 10, "options": {f"k{i % 4}": "v"}}) for i in range(COUNT)]
+    )
     assert outcome is not None and outcome.error is None
     check_integrity(database)
     return database.tables["House"]

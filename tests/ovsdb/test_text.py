@@ -74,7 +74,11 @@ def test_column_values_are_formatted_as_text(type_: Type, value: Any, text: str)
         (STRINGS, "a b\\", "b\\: backslash at end of argument"),
         (STRINGS, '"\\x"', '"\\x": bad escape \\x'),
         (STRINGS, '"\\ud800"', '"\\ud800": malformed escaped surrogate pair'),
-        (Type(BaseType("integer", high=3), max=None), "1-5", "constraint violation: 5 is greater than maximum allowed value 3"),
+        (
+            Type(BaseType("integer", high=3), max=None),
+            "1-5",
+            "constraint violation: 5 is greater than maximum allowed value 3",
+        ),
         (STRINGS, "a a", "a a: set contains duplicate value"),
         (INTEGERS, "5-1", '"5-1" is not a valid range. Range end cannot be before start.'),
         (INTEGERS, "1-5000", 'constraint violation: Range "1-5000" is too big. Maximum allowed size is 4096.'),
@@ -86,7 +90,11 @@ def test_column_values_are_formatted_as_text(type_: Type, value: Any, text: str)
         (MAP, "a", 'a: syntax error at "'),
         (MAP, "a=", 'An empty string is not valid as input; use "" to represent the empty string'),
         (NUMBERED, "1=a,1=b", "1=a,1=b: map contains duplicate key"),
-        (Type(BaseType("string", enum=("a", "b"))), "c", "constraint violation: c is not one of the allowed values ([a, b])"),
+        (
+            Type(BaseType("string", enum=("a", "b"))),
+            "c",
+            "constraint violation: c is not one of the allowed values ([a, b])",
+        ),
     ],
 )
 def test_invalid_column_value_text_is_refused(type_: Type, text: str, complaint: str) -> None:
@@ -96,7 +104,8 @@ def test_invalid_column_value_text_is_refused(type_: Type, text: str, complaint:
 
 
 @pytest.mark.parametrize(
-    ("text", "start", "token"), [("a=b", 0, ("a", 1)), ('"x=y"=1', 0, ('"x=y"', 5)), ("a b", 2, ("b", 3)), ("=", 0, ("", 0))]
+    ("text", "start", "token"),
+    [("a=b", 0, ("a", 1)), ('"x=y"=1', 0, ('"x=y"', 5)), ("a b", 2, ("b", 3)), ("=", 0, ("", 0))],
 )
 def test_text_is_split_into_tokens(text: str, start: int, token: tuple[str, int]) -> None:
     assert next_token(text, start) == token

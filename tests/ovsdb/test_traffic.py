@@ -36,7 +36,9 @@ def test_server_logs_requests_replies_and_updates(caplog: pytest.LogCaptureFixtu
     client = Client(new_server(empty_database()), 1)
     with caplog.at_level(logging.DEBUG, "jsonrpc"):
         client.call("monitor_cond", "OVN_Northbound", "m", {"Address_Set": [{"columns": ["name"]}]}, ident=1)
-        client.call("transact", "OVN_Northbound", {"op": "insert", "table": "Address_Set", "row": {"name": "needle"}}, ident=2)
+        client.call(
+            "transact", "OVN_Northbound", {"op": "insert", "table": "Address_Set", "row": {"name": "needle"}}, ident=2
+        )
     assert [message.split("=")[0] for message in caplog.messages] == [
         "unix#1: received request, method",
         "unix#1: send reply, result",

@@ -25,35 +25,95 @@ DUPLICATE = "This UUID would duplicate a UUID already present within the table o
     [
         ([MILL], [{"uuid": ["uuid", FIRST]}]),
         ([{**MILL, "uuid": ID.upper()}], [{"uuid": ["uuid", ID]}]),
-        ([{**MILL, "uuid": ID, "uuid-name": "x"}, {"op": "delete", "table": "House", "where": [["_uuid", "==", ["named-uuid", "x"]]]}],
-         [{"uuid": ["uuid", ID]}, {"count": 1}]),
-        ([{**MILL, "uuid": ID}, {**BARN, "uuid": ID}],
-         [{"uuid": ["uuid", ID]}, {"error": "duplicate uuid", "details": DUPLICATE, "syntax": f'"{ID}"'}]),
-        ([{**MILL, "uuid": ID}, {"op": "delete", "table": "House", "where": []}, {**BARN, "uuid": ID}],
-         [{"uuid": ["uuid", ID]}, {"count": 1}, {"error": "duplicate uuid", "details": DUPLICATE, "syntax": f'"{ID}"'}]),
-        ([{**MILL, "uuid-name": "x"}, {**BARN, "uuid-name": "x"}],
-         [{"uuid": ["uuid", FIRST]}, {"error": "duplicate uuid-name", "syntax": '"x"',
-                                      "details": 'This "uuid-name" appeared on an earlier "insert" operation.'}]),
-        ([MILL, BARN, SELECT], [{"uuid": ["uuid", FIRST]}, {"uuid": ["uuid", SECOND]}, {"rows": [{"name": "mill"}, {"name": "barn"}]}]),
-        ([MILL, BARN, {**SELECT, "columns": ["rooms"]}],
-         [{"uuid": ["uuid", FIRST]}, {"uuid": ["uuid", SECOND]}, {"rows": [{"rooms": ["set", []]}]}]),
+        (
+            [
+                {**MILL, "uuid": ID, "uuid-name": "x"},
+                {"op": "delete", "table": "House", "where": [["_uuid", "==", ["named-uuid", "x"]]]},
+            ],
+            [{"uuid": ["uuid", ID]}, {"count": 1}],
+        ),
+        (
+            [{**MILL, "uuid": ID}, {**BARN, "uuid": ID}],
+            [{"uuid": ["uuid", ID]}, {"error": "duplicate uuid", "details": DUPLICATE, "syntax": f'"{ID}"'}],
+        ),
+        (
+            [{**MILL, "uuid": ID}, {"op": "delete", "table": "House", "where": []}, {**BARN, "uuid": ID}],
+            [
+                {"uuid": ["uuid", ID]},
+                {"count": 1},
+                {"error": "duplicate uuid", "details": DUPLICATE, "syntax": f'"{ID}"'},
+            ],
+        ),
+        (
+            [{**MILL, "uuid-name": "x"}, {**BARN, "uuid-name": "x"}],
+            [
+                {"uuid": ["uuid", FIRST]},
+                {
+                    "error": "duplicate uuid-name",
+                    "syntax": '"x"',
+                    "details": 'This "uuid-name" appeared on an earlier "insert" operation.',
+                },
+            ],
+        ),
+        (
+            [MILL, BARN, SELECT],
+            [{"uuid": ["uuid", FIRST]}, {"uuid": ["uuid", SECOND]}, {"rows": [{"name": "mill"}, {"name": "barn"}]}],
+        ),
+        (
+            [MILL, BARN, {**SELECT, "columns": ["rooms"]}],
+            [{"uuid": ["uuid", FIRST]}, {"uuid": ["uuid", SECOND]}, {"rows": [{"rooms": ["set", []]}]}],
+        ),
         ([MILL, {**SELECT, "where": [["name", "==", "barn"]]}], [{"uuid": ["uuid", FIRST]}, {"rows": []}]),
-        ([MILL, {**SELECT, "columns": ["_uuid", "_version"]}],
-         [{"uuid": ["uuid", FIRST]}, {"rows": [{"_uuid": ["uuid", FIRST], "_version": ["uuid", "00000000-0000-4000-8000-000000000003"]}]}]),
-        ([MILL, {"op": "update", "table": "House", "where": [], "row": {"name": "hut"}}, SELECT],
-         [{"uuid": ["uuid", FIRST]}, {"count": 1}, {"rows": [{"name": "hut"}]}]),
-        ([MILL, {"op": "mutate", "table": "House", "where": [], "mutations": [["height", "+=", 2], ["height", "*=", 3]]},
-          {**SELECT, "columns": ["height"]}], [{"uuid": ["uuid", FIRST]}, {"count": 1}, {"rows": [{"height": 6}]}]),
-        ([MILL, {"op": "mutate", "table": "House", "where": [], "mutations": []}], [{"uuid": ["uuid", FIRST]}, {"count": 1}]),
-        ([MILL, {"op": "delete", "table": "House", "where": []}, SELECT], [{"uuid": ["uuid", FIRST]}, {"count": 1}, {"rows": []}]),
-        ([MILL, {"op": "abort"}, SELECT], [{"uuid": ["uuid", FIRST]}, {"error": "aborted", "details": "aborted by request"}, None]),
+        (
+            [MILL, {**SELECT, "columns": ["_uuid", "_version"]}],
+            [
+                {"uuid": ["uuid", FIRST]},
+                {"rows": [{"_uuid": ["uuid", FIRST], "_version": ["uuid", "00000000-0000-4000-8000-000000000003"]}]},
+            ],
+        ),
+        (
+            [MILL, {"op": "update", "table": "House", "where": [], "row": {"name": "hut"}}, SELECT],
+            [{"uuid": ["uuid", FIRST]}, {"count": 1}, {"rows": [{"name": "hut"}]}],
+        ),
+        (
+            [
+                MILL,
+                {
+                    "op": "mutate",
+                    "table": "House",
+                    "where": [],
+                    "mutations": [["height", "+=", 2], ["height", "*=", 3]],
+                },
+                {**SELECT, "columns": ["height"]},
+            ],
+            [{"uuid": ["uuid", FIRST]}, {"count": 1}, {"rows": [{"height": 6}]}],
+        ),
+        (
+            [MILL, {"op": "mutate", "table": "House", "where": [], "mutations": []}],
+            [{"uuid": ["uuid", FIRST]}, {"count": 1}],
+        ),
+        (
+            [MILL, {"op": "delete", "table": "House", "where": []}, SELECT],
+            [{"uuid": ["uuid", FIRST]}, {"count": 1}, {"rows": []}],
+        ),
+        (
+            [MILL, {"op": "abort"}, SELECT],
+            [{"uuid": ["uuid", FIRST]}, {"error": "aborted", "details": "aborted by request"}, None],
+        ),
         ([{"op": "comment", "comment": "x"}, {"op": "commit", "durable": True}], [{}, {}]),
         ([{"op": "assert", "lock": "x"}], [{"error": "not owner", "details": "Asserted lock x not held."}]),
-        ([{"op": "update", "table": "Room", "where": [], "row": {"number": 1}}],
-         [{"error": "constraint violation", "details": "Cannot update immutable column number in table Room.",
-           "syntax": '{"op":"update","row":{"number":1},"table":"Room","where":[]}'}]),
+        (
+            [{"op": "update", "table": "Room", "where": [], "row": {"number": 1}}],
+            [
+                {
+                    "error": "constraint violation",
+                    "details": "Cannot update immutable column number in table Room.",
+                    "syntax": '{"op":"update","row":{"number":1},"table":"Room","where":[]}',
+                }
+            ],
+        ),
     ],
-)  # fmt: skip
+)
 def test_each_ovsdb_operation_returns_the_expected_result(operations: list[Any], results: list[Any]) -> None:
     assert run(sample_database(), *operations) == results
 
@@ -90,7 +150,14 @@ def test_wait_operation_counts_equal_rows_once():
 def test_select_operation_sorts_by_the_given_columns() -> None:
     database = sample_database()
     for name, height, colour in (("b", 1.0, "red"), ("a", 2.0, "red"), ("c", 0.5, None)):
-        run(database, {"op": "insert", "table": "House", "row": {"name": name, "height": height, **({"colour": colour} if colour else {})}})
+        run(
+            database,
+            {
+                "op": "insert",
+                "table": "House",
+                "row": {"name": name, "height": height, **({"colour": colour} if colour else {})},
+            },
+        )
     select = {"op": "select", "table": "House", "where": [], "columns": ["name"]}
     for sort, order in ((["name"], "abc"), (["height"], "cba"), (["colour", "name"], "cab"), ([], "bac")):
         ((answer,)) = run(database, {**select, "sort": sort})
@@ -126,6 +193,8 @@ def test_insert_rows_stores_its_values_and_refuses_a_duplicate_uuid() -> None:
 
 def test_insert_rows_refuses_a_dangling_reference() -> None:
     database = sample_database()
-    outcome = database.transact([InsertRows(House, [(ID, tuple({**defaults_of(House), "name": "mill", "rooms": (SECOND,)}.values()))])])
+    outcome = database.transact(
+        [InsertRows(House, [(ID, tuple({**defaults_of(House), "name": "mill", "rooms": (SECOND,)}.values()))])]
+    )
     assert outcome is not None and outcome.error is not None and outcome.error.tag == "referential integrity violation"
     assert not database.tables["House"].rows

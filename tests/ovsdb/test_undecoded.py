@@ -58,5 +58,8 @@ def test_lazily_decoded_request_parameters_can_be_indexed_and_sliced() -> None:
     assert isinstance(message, Request) and isinstance(message.params, Undecoded)
     operations = message.params[1:]
     assert (message.params[0], len(operations), operations[0], [*operations][1]) == (
-        "db", 2, {"op": "comment", "comment": "a"}, {"op": "abort"},
-    )  # fmt: skip
+        "db",
+        2,
+        {"op": "comment", "comment": "a"},
+        {"op": "abort"},
+    )

@@ -52,7 +52,11 @@ def test_single_element_set_is_encoded_as_a_bare_atom(type_: Type, json: Any) ->
     ("type_", "json", "complaint"),
     [
         (ONE, ["set", []], 'syntax "["set",[]]": syntax error: set must have exactly one member but 0 are present'),
-        (SOME, ["set", [1, 2, 3]], 'syntax "["set",[1,2,3]]": syntax error: set must have 1 to 2 members but 3 are present'),
+        (
+            SOME,
+            ["set", [1, 2, 3]],
+            'syntax "["set",[1,2,3]]": syntax error: set must have 1 to 2 members but 3 are present',
+        ),
         (
             Type(BaseType("integer"), min=1, max=None),
             ["set", []],
@@ -125,7 +129,8 @@ def test_types_are_described_in_english(type_: Type, words: str) -> None:
 
 
 @pytest.mark.parametrize(
-    ("type_", "value", "atoms"), [(ONE, 1, [1]), (MAYBE, None, []), (MAYBE, 2, [2]), (SET, (1, 2), [1, 2]), (MAP, {"a": 1}, ["a"])]
+    ("type_", "value", "atoms"),
+    [(ONE, 1, [1]), (MAYBE, None, []), (MAYBE, 2, [2]), (SET, (1, 2), [1, 2]), (MAP, {"a": 1}, ["a"])],
 )
 def test_atoms_of_lists_the_elements_of_a_set_and_the_keys_of_a_map(type_: Type, value: Any, atoms: list[Any]) -> None:
     assert list(atoms_of(type_, value)) == atoms

@@ -46,15 +46,24 @@ FAILED = "Parsing ovsdb operation 1 of 1 failed: "
         ({"op": "insert", "table": "House"}, FAILED + "Required 'row' member is missing."),
         ({"op": "insert", "table": "House", "row": {}, "x": 1}, FAILED + "Member 'x' is present but not allowed here."),
         ({"op": "insert", "table": "House", "row": 3}, FAILED + "Type mismatch for member 'row'."),
-        ({"op": "insert", "table": "House", "row": {}, "uuid-name": "0"}, FAILED + "Type mismatch for member 'uuid-name'."),
+        (
+            {"op": "insert", "table": "House", "row": {}, "uuid-name": "0"},
+            FAILED + "Type mismatch for member 'uuid-name'.",
+        ),
         ({"op": "insert", "table": "House", "row": {}, "uuid": "abc"}, "bad uuid"),
         ({"op": "insert", "table": "House", "row": {"nme": 1}}, "No column nme in table House."),
         ({"op": "insert", "table": "House", "row": {"_uuid": 1}}, 'expected ["uuid", <string>]'),
         ({"op": "select", "table": "House", "where": {}}, FAILED + "Type mismatch for member 'where'."),
         ({"op": "select", "table": "House", "where": [], "columns": ["x"]}, "x is not a valid column name"),
-        ({"op": "select", "table": "House", "where": [], "columns": ["name", "name"]}, "array of distinct column names expected"),
+        (
+            {"op": "select", "table": "House", "where": [], "columns": ["name", "name"]},
+            "array of distinct column names expected",
+        ),
         ({"op": "wait", "table": "House", "where": [], "until": "x", "rows": []}, '"until" must be "==" or "!="'),
-        ({"op": "wait", "table": "House", "where": [], "until": "==", "rows": [], "timeout": -1}, "timeout must be nonnegative"),
+        (
+            {"op": "wait", "table": "House", "where": [], "until": "==", "rows": [], "timeout": -1},
+            "timeout must be nonnegative",
+        ),
         ({"op": "comment"}, FAILED + "Required 'comment' member is missing."),
         ({"op": "assert", "lock": "x y"}, FAILED + "Type mismatch for member 'lock'."),
     ],
@@ -85,7 +94,11 @@ OPERATIONS: list[tuple[Operation, Any]] = [
         {"op": "update", "table": "House", "where": [], "row": {"options": ["map", [["a", "b"]]]}},
     ),
     (
-        Mutate(House, [], [Mutation("rooms", "insert", (ID,)), Mutation("options", "delete", ("a",)), Mutation("height", "+=", 1.5)]),
+        Mutate(
+            House,
+            [],
+            [Mutation("rooms", "insert", (ID,)), Mutation("options", "delete", ("a",)), Mutation("height", "+=", 1.5)],
+        ),
         {
             "op": "mutate",
             "table": "House",
@@ -96,7 +109,15 @@ OPERATIONS: list[tuple[Operation, Any]] = [
     (Delete(Room, [Condition("number", ">", 3)]), {"op": "delete", "table": "Room", "where": [["number", ">", 3]]}),
     (
         Wait(House, [], ("name",), [{"name": "a"}], "!=", 5),
-        {"op": "wait", "table": "House", "where": [], "until": "!=", "rows": [{"name": "a"}], "columns": ["name"], "timeout": 5},
+        {
+            "op": "wait",
+            "table": "House",
+            "where": [],
+            "until": "!=",
+            "rows": [{"name": "a"}],
+            "columns": ["name"],
+            "timeout": 5,
+        },
     ),
     (Commit(True), {"op": "commit", "durable": True}),
     (Abort(), {"op": "abort"}),
@@ -130,7 +151,11 @@ def test_ovsdb_operations_round_trip_through_json(operation: Operation, json: An
 
 
 def test_single_atoms_are_accepted_as_set_operands() -> None:
-    mutate = Mutate(House, [Condition("rooms", "includes", ID)], [Mutation("rooms", "insert", ID), Mutation("options", "delete", "a")])
+    mutate = Mutate(
+        House,
+        [Condition("rooms", "includes", ID)],
+        [Mutation("rooms", "insert", ID), Mutation("options", "delete", "a")],
+    )
     assert operation_to_json(mutate) == {
         "op": "mutate",
         "table": "House",
@@ -141,7 +166,12 @@ def test_single_atoms_are_accepted_as_set_operands() -> None:
 
 def test_transaction_results_and_errors_are_parsed_from_json() -> None:
     asked: list[Operation] = [Insert(House, {}), Select(House, [], ("name", "_uuid")), Comment("x"), Delete(House, [])]
-    answer = [{"uuid": ["uuid", ID]}, {"rows": [{"name": "a", "_uuid": ["uuid", ID]}]}, {}, {"error": "aborted", "details": "why"}]
+    answer = [
+        {"uuid": ["uuid", ID]},
+        {"rows": [{"name": "a", "_uuid": ["uuid", ID]}]},
+        {},
+        {"error": "aborted", "details": "why"},
+    ]
     outcome = outcome_from_json(asked, answer)
     assert outcome.results == [Result(uuid=ID), Result(rows=({"name": "a", "_uuid": ID},)), Result()]
     assert isinstance(outcome.error, OvsdbError) and str(outcome.error) == "aborted: why"

@@ -15,7 +15,9 @@ def ipv4(protocol: int, payload: bytes, *, fragment: int = 0, tos: int = 0, opti
     first = 0x45 + len(options) // 4
     size = 20 + len(options) + len(payload)
     addresses = bytes((10, 0, 0, 1, 10, 0, 0, 2))
-    return ethernet(0x0800, struct.pack(">BBHHHBBH", first, tos, size, 1, fragment, 64, protocol, 0) + addresses + options + payload)
+    return ethernet(
+        0x0800, struct.pack(">BBHHHBBH", first, tos, size, 1, fragment, 64, protocol, 0) + addresses + options + payload
+    )
 
 
 def ipv6(following: int, payload: bytes) -> bytes:

@@ -14,7 +14,10 @@ from pyovn.packet.bfd_session import CONCATENATED, EXPIRED, NO_DIAGNOSTIC, SIGNA
 
 @dataclass
 class Wire:
-    """Two connected sessions. `passed` logs all sent packets, and `cut` holds the indexes of the ends whose packets are lost."""
+    """Two connected sessions.
+
+    `passed` logs all sent packets, and `cut` holds the indexes of the ends whose packets are lost.
+    """
 
     ends: tuple[Session, Session] = field(default_factory=lambda: (Session(0xA1), Session(0xB2)))
     now: float = 0.0
@@ -150,7 +153,9 @@ SLOW_RX = Terms(100_000, 1_000_000)
     ids=["shorter min_rx, poll lost", "longer min_tx, poll lost", "longer min_rx, final lost"],
 )
 @pytest.mark.parametrize("moment", [10.0, 10.3, 10.6])
-def test_session_survives_a_lost_packet_of_a_poll_sequence(before: Terms, after: Terms, peer: Terms, loser: int, moment: float) -> None:
+def test_session_survives_a_lost_packet_of_a_poll_sequence(
+    before: Terms, after: Terms, peer: Terms, loser: int, moment: float
+) -> None:
     wire = Wire((Session(1, before), Session(2, peer)))
     wire.run(moment)
     wire.passed.clear()

@@ -51,5 +51,9 @@ def test_resegmenting_coalesced_frames_gives_the_original_segments_in_order(seed
         damaged = bytearray(segments[place])
         damaged[random.randrange(len(damaged))] ^= 1 << random.randrange(8)
         segments[place] = bytes(damaged) if random.random() < 0.7 else segments[random.randrange(len(segments))]
-    given = [whole for frame, offload in coalesce(segments) for whole in ([frame] if offload is None else whole_frames(frame, offload))]
+    given = [
+        whole
+        for frame, offload in coalesce(segments)
+        for whole in ([frame] if offload is None else whole_frames(frame, offload))
+    ]
     assert given == segments

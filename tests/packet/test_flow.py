@@ -25,7 +25,13 @@ CASES: list[tuple[bytes, dict[int, int]]] = [
     (ethernet(0x8100, b"\0\5\x81\0\0\6\x12\x34"), {slot.ETH_TYPE: 0x8100, slot.VLAN_TCI: 0x1005}),
     (
         ethernet(0x0806, ARP),
-        {slot.ETH_TYPE: 0x0806, slot.NW_PROTO: 1, slot.NW_SRC: 0x0A000001, slot.NW_DST: 0x0A000002, slot.ARP_SHA: 0x505400000001},
+        {
+            slot.ETH_TYPE: 0x0806,
+            slot.NW_PROTO: 1,
+            slot.NW_SRC: 0x0A000001,
+            slot.NW_DST: 0x0A000002,
+            slot.ARP_SHA: 0x505400000001,
+        },
     ),
 ]
 

@@ -1,4 +1,6 @@
-"""Checksum and segmentation offload: frames with pending offloads survive rewriting, and are turned into correct frames for the wire."""
+"""Checksum and segmentation offload: frames with pending offloads survive rewriting, and are turned into correct frames
+for the wire.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +15,18 @@ from pyovn.packet import ipv6 as ip6
 from pyovn.packet.checksum import checksum, pseudo_header
 from pyovn.packet.flow import parse_flow
 from pyovn.packet.infer_offload import SAFE_MTU, left_open
-from pyovn.packet.offload import TCP_V4, TCP_V6, UDP_SEGMENTS, WHOLE, Offload, is_of, longest, read, whole_frames, write_header
+from pyovn.packet.offload import (
+    TCP_V4,
+    TCP_V6,
+    UDP_SEGMENTS,
+    WHOLE,
+    Offload,
+    is_of,
+    longest,
+    read,
+    whole_frames,
+    write_header,
+)
 from pyovn.packet.packet import Packet
 from tests.packet.frames import ethernet
 
@@ -67,7 +80,8 @@ def test_segmentation_gives_complete_packets_in_order_with_valid_checksums(versi
     assert longest(frame, offload) == max(map(len, wanted))
     l4 = offload.start
     for number, (segment, like) in enumerate(zip(segments, wanted, strict=True)):
-        # Apart from lengths, ids and sequence numbers, each segment keeps the large frame's header fields, such as TTL, protocol and DF.
+        # Apart from lengths, ids and sequence numbers, each segment keeps the large frame's header fields, such as TTL,
+        # protocol and DF.
         before = parse_flow(like)
         after = parse_flow(segment)
         if protocol == 6:
@@ -101,7 +115,9 @@ CHANGES = [
 @settings(max_examples=300)
 @given(st.sampled_from(EVERY), st.sampled_from([0, 7, 30]), st.data())
 def test_rewriting_headers_before_or_after_segmentation_gives_the_same_frames(what, size, data):
-    """Changing addresses, ports, tags and labels before segmentation gives the same frames as changing them afterwards."""
+    """Changing addresses, ports, tags and labels before segmentation gives the same frames as changing them
+    afterwards.
+    """
     frame, offload = unfinished(*what, b"a payload of some length", size)
     early = [Packet(each) for each in whole_frames(frame, offload)]
     late = Packet(frame, offload=offload)
@@ -131,8 +147,8 @@ def test_sctp_offload_uses_crc32c():
 def test_offload_is_accepted_only_if_it_fits_the_transport_header():
     frame, offload = unfinished(4, 6, b"hello")
     assert is_of(offload, frame, 6, 34)
-    # Refuse an offload whose checksum offset lies in the IP header: completing it would overwrite an IP address after the pipeline has
-    # matched on it.
+    # Refuse an offload whose checksum offset lies in the IP header: completing it would overwrite an IP address after
+    # the pipeline has matched on it.
     assert not is_of(Offload(14, 16), frame, 6, 34)
     assert not is_of(offload._replace(kind=UDP_SEGMENTS, size=2), frame, 6, 34)
 
@@ -143,7 +159,8 @@ def test_virtio_header_describes_the_offloads(version, protocol):
     header = write_header(frame, offload)
     assert read(header, frame) == (frame, offload)
     assert read(WHOLE, frame) == (frame, None)
-    # A frame that a NIC coalesced has a complete checksum. `read` must convert it to the partial checksum that a sender produces.
+    # A frame that a NIC coalesced has a complete checksum. `read` must convert it to the partial checksum that a sender
+    # produces.
     summed = packet_of(version, protocol, b"hello there")[0]
     assert read(b"\0" + header[1:6] + bytes(4), summed) == (frame, offload)
 
@@ -152,7 +169,9 @@ def test_virtio_header_describes_the_offloads(version, protocol):
 @given(st.binary(max_size=90), st.sampled_from(["", "0800", "86dd", "8100", "8847"]), st.data())
 def test_invalid_offload_header_raises_no_exception(rest, eth_type, data):
     small = st.integers(0, 100)
-    header = struct.pack("=BBHHHH", data.draw(st.integers(0, 3)), data.draw(st.integers(0, 6)), 0, *(data.draw(small) for _ in range(3)))
+    header = struct.pack(
+        "=BBHHHH", data.draw(st.integers(0, 3)), data.draw(st.integers(0, 6)), 0, *(data.draw(small) for _ in range(3))
+    )
     frame, offload = read(header, bytes(12) + bytes.fromhex(eth_type) + rest)
     if offload is not None:
         assert all(whole_frames(frame, offload)) and longest(frame, offload) <= len(frame)

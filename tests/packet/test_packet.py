@@ -143,7 +143,16 @@ def test_zero_udp_checksum_stays_zero() -> None:
 @given(st.sampled_from(FRAMES), st.data())
 def test_setting_fields_of_any_frame_keeps_flow_and_frame_consistent(frame: bytes, data: st.DataObject) -> None:
     packet = Packet(frame, vlan_limit=2)
-    for at in (slot.ETH_SRC, slot.VLAN_TCI, slot.NW_SRC, slot.TP_SRC, slot.IPV6_DST, slot.ARP_SHA, slot.MPLS_LSE, slot.NW_TTL):
+    for at in (
+        slot.ETH_SRC,
+        slot.VLAN_TCI,
+        slot.NW_SRC,
+        slot.TP_SRC,
+        slot.IPV6_DST,
+        slot.ARP_SHA,
+        slot.MPLS_LSE,
+        slot.NW_TTL,
+    ):
         if data.draw(st.booleans()):
             packet.flow[at] = data.draw(st.integers(0, 255))
     again = packet.frame
@@ -164,7 +173,9 @@ def test_internet_checksum_matches_known_values(data: bytes, total: int, complem
     assert (ones_sum(data), checksum(data)) == (total, complement)
 
 
-@given(st.binary(min_size=4, max_size=20).filter(lambda data: len(data) % 2 == 0 and any(data[2:])), st.integers(0, 0xFFFF))
+@given(
+    st.binary(min_size=4, max_size=20).filter(lambda data: len(data) % 2 == 0 and any(data[2:])), st.integers(0, 0xFFFF)
+)
 def test_checksum_is_updated_incrementally(data: bytes, word: int) -> None:
     changed = word.to_bytes(2, "big") + data[2:]
     assert adjust(checksum(data), int.from_bytes(data[:2], "big"), word) == checksum(changed)

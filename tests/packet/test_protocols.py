@@ -1,4 +1,6 @@
-"""The protocols not in `test_headers.py`: values round-trip, and truncated or corrupted bytes either parse or raise `Malformed`."""
+"""The protocols not in `test_headers.py`: values round-trip, and truncated or corrupted bytes either parse or raise
+`Malformed`.
+"""
 
 from __future__ import annotations
 
@@ -23,12 +25,28 @@ CASES: list[tuple[Callable[[bytes], Any], Any, Callable[[Any], bytes]]] = [
     (ipv6.parse, ipv6.Ipv6(SRC, DST, 17, b"payload", first=0, extensions=b"\x11\0" + bytes(6)), ipv6.build),
     (ipv6.parse, ipv6.Ipv6(SRC, DST, 17, b"payload", first=44, extensions=b"\x11\0\0\x09" + bytes(4)), ipv6.build),
     (icmp6.parse, icmp6.Icmp6(icmp6.ECHO_REQUEST, 0, 7 << 16 | 1, b"ping"), lambda v: icmp6.build(v, SRC, DST)),
-    (icmp6.parse_neighbor, icmp6.Neighbor(SRC, ((icmp6.SOURCE_LINK, b"abcdef"), (14, b"abcdef"))), icmp6.build_neighbor),
-    (geneve.parse, geneve.Geneve(5, b"frame", (geneve.Option(0x0102, 0x80, b"\0\1\0\2"),), geneve.CRITICAL), geneve.build),
+    (
+        icmp6.parse_neighbor,
+        icmp6.Neighbor(SRC, ((icmp6.SOURCE_LINK, b"abcdef"), (14, b"abcdef"))),
+        icmp6.build_neighbor,
+    ),
+    (
+        geneve.parse,
+        geneve.Geneve(5, b"frame", (geneve.Option(0x0102, 0x80, b"\0\1\0\2"),), geneve.CRITICAL),
+        geneve.build,
+    ),
     (geneve.parse, geneve.Geneve(0xFFFFFF, b""), geneve.build),
     (igmp.parse, igmp.Igmp(igmp.REPORT_V2, 0, 0xE0000105), igmp.build),
-    (igmp.parse, igmp.Igmp(igmp.REPORT_V3, 0, 0, (igmp.Record(4, 0xE0000105), igmp.Record(1, 0xE0000106, (1, 2)))), igmp.build),
-    (lambda data: mld.parse_report(data, 2), (mld.Record(4, 0xFF02 << 112 | 5), mld.Record(1, 7, (SRC,))), mld.build_report),
+    (
+        igmp.parse,
+        igmp.Igmp(igmp.REPORT_V3, 0, 0, (igmp.Record(4, 0xE0000105), igmp.Record(1, 0xE0000106, (1, 2)))),
+        igmp.build,
+    ),
+    (
+        lambda data: mld.parse_report(data, 2),
+        (mld.Record(4, 0xFF02 << 112 | 5), mld.Record(1, 7, (SRC,))),
+        mld.build_report,
+    ),
     (bfd.parse, bfd.Bfd(bfd.UP, 5, 1, 2, 1000000, 1000000, 0, bfd.POLL, 3), bfd.build),
     (dns.parse, dns.Dns(7, dns.RECURSION_DESIRED, "vm1.example.org", dns.A), dns.build),
     (pcap.parse, [pcap.Capture(1.5, b"frame"), pcap.Capture(2.000001, b"")], pcap.build),
@@ -80,7 +98,9 @@ def test_icmpv6_igmp_and_sctp_checksums_are_computed_correctly() -> None:
 
 def test_dns_answers_have_the_expected_bytes() -> None:
     query = dns.Dns(7, 0x0100, "vm1", dns.A)
-    reply = query._replace(flags=dns.RESPONSE | dns.AUTHORITATIVE, answers=(dns.Answer(dns.A, 3600, bytes((10, 0, 0, 5))),))
+    reply = query._replace(
+        flags=dns.RESPONSE | dns.AUTHORITATIVE, answers=(dns.Answer(dns.A, 3600, bytes((10, 0, 0, 5))),)
+    )
     assert dns.build(reply).hex() == "00078400000100010000000003766d310000010001c00c0001000100000e1000040a000005"
     with pytest.raises(Malformed):
         dns.parse(dns.build(reply))

@@ -1,4 +1,6 @@
-"""How programs end if their output is a closed pipe, their input is no database, or they meet an unexpected exception."""
+"""How programs end if their output is a closed pipe, their input is no database, or they meet an unexpected
+exception.
+"""
 
 import gzip
 import json
@@ -28,7 +30,10 @@ def folder(tmp_path_factory):
     made = tmp_path_factory.mktemp("endings")
     names = [f"port{number}" for number in range(PORTS)]
     rows = [("Logical_Switch_Port", name, {"name": name, "addresses": "invalid"}) for name in names]
-    rows += [("Logical_Switch", "web", {"name": "web", "ports": ["set", [["named-uuid", name] for name in names]]}), ("NB_Global", "g", {})]
+    rows += [
+        ("Logical_Switch", "web", {"name": "web", "ports": ["set", [["named-uuid", name] for name in names]]}),
+        ("NB_Global", "g", {}),
+    ]
     operations = [{"op": "insert", "table": table, "uuid-name": name, "row": row} for table, name, row in rows]
     assert ovsdb_tool.main(["create", f"{made}/nb.db", "ovn-nb.ovsschema"]) == 0
     assert ovsdb_tool.main(["transact", f"{made}/nb.db", json.dumps(["OVN_Northbound", *operations])]) == 0
@@ -37,10 +42,14 @@ def folder(tmp_path_factory):
 
 def run(folder, line, **options):
     program, *words = line.split()
-    env = os.environ | {f"{project}_{kind}DIR": str(folder) for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")}
+    env = os.environ | {
+        f"{project}_{kind}DIR": str(folder) for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")
+    }
     env.pop("PYTHONUNBUFFERED", None)
     options.setdefault("stdout", subprocess.PIPE)
-    done = subprocess.run([INSTALLED / program, *words], cwd=folder, env=env, stderr=subprocess.PIPE, timeout=120, **options)
+    done = subprocess.run(
+        [INSTALLED / program, *words], cwd=folder, env=env, stderr=subprocess.PIPE, timeout=120, **options
+    )
     return done.returncode, done.stderr.decode()
 
 
@@ -84,16 +93,25 @@ pyovn.main()"""
 
 @pytest.mark.parametrize(
     ("failure", "said"),
-    [("TypeError('two\\nlines')", "TypeError: two lines"), ("MemoryError", "MemoryError"), ("BrokenPipeError", "BrokenPipeError")],
+    [
+        ("TypeError('two\\nlines')", "TypeError: two lines"),
+        ("MemoryError", "MemoryError"),
+        ("BrokenPipeError", "BrokenPipeError"),
+    ],
 )
 def test_unexpected_exception_is_one_line_with_the_status_of_unknown(failure, said):
-    assert failing_pyovn(failure, "why") == (2, f"pyovn: unexpected error ({said}); `pyovn --traceback COMMAND` shows where it happened\n")
+    assert failing_pyovn(failure, "why") == (
+        2,
+        f"pyovn: unexpected error ({said}); `pyovn --traceback COMMAND` shows where it happened\n",
+    )
 
 
 @pytest.mark.parametrize("redirection", [">&-", ">/dev/full"])
 def test_output_that_cannot_be_written_has_the_status_of_unknown(redirection):
     line = f"'{sys.executable}' -m pyovn.programs.pyovn --version {redirection}"
-    done = subprocess.run(line, shell=True, capture_output=True, text=True, timeout=120, env=os.environ | {"PYTHONUNBUFFERED": ""})
+    done = subprocess.run(
+        line, shell=True, capture_output=True, text=True, timeout=120, env=os.environ | {"PYTHONUNBUFFERED": ""}
+    )
     assert (done.returncode, done.stderr.count("\n")) == (2, 1), done.stderr
 
 
@@ -104,9 +122,14 @@ def test_option_shows_the_traceback():
 
 @pytest.mark.parametrize(
     ("line", "status"),
-    [("pyovn why --nb=disk.img a b", 2), ("pyovn graph --nb=disk.img", 1), ("pyovn problems --nb=disk.img", 1),
-     ("ovsdb-tool show-log disk.img", 1), ("ovsdb-tool db-name disk.img", 1)],
-)  # fmt: skip
+    [
+        ("pyovn why --nb=disk.img a b", 2),
+        ("pyovn graph --nb=disk.img", 1),
+        ("pyovn problems --nb=disk.img", 1),
+        ("ovsdb-tool show-log disk.img", 1),
+        ("ovsdb-tool db-name disk.img", 1),
+    ],
+)
 def test_file_that_is_larger_than_the_memory_is_refused_by_its_first_bytes(folder, line, status):
     with open(folder / "disk.img", "wb") as sparse:
         sparse.truncate(2 * MEMORY)
@@ -129,7 +152,10 @@ def test_problems_reads_a_pipe(folder):
 
 
 def test_problems_names_a_file_that_it_cannot_read(folder):
-    assert run(folder, "pyovn problems --nb=missing.db") == (1, "pyovn problems: missing.db: No such file or directory\n")
+    assert run(folder, "pyovn problems --nb=missing.db") == (
+        1,
+        "pyovn problems: missing.db: No such file or directory\n",
+    )
 
 
 def test_problems_names_a_directory_without_databases(folder):

@@ -8,7 +8,11 @@ import pytest
 from pyovn.cli.tls_variable import tls_words
 from pyovn.programs.client.installations import installed_settings
 
-KOLLA = {"etc/kolla/neutron-server/ml2_conf.ini": "[ovn]\novn_nb_connection = tcp:a:6641,tcp:b:6641\novn_sb_connection = tcp:a:6642\n"}
+KOLLA = {
+    "etc/kolla/neutron-server/ml2_conf.ini": (
+        "[ovn]\novn_nb_connection = tcp:a:6641,tcp:b:6641\novn_sb_connection = tcp:a:6642\n"
+    )
+}
 SNAP = "var/snap/microovn/common"
 
 
@@ -31,7 +35,9 @@ def test_kolla_names_all_members_of_the_cluster(tmp_path):
 
 def test_microovn_has_remotes_a_switch_and_a_client_certificate(tmp_path):
     files = dict.fromkeys((f"{SNAP}/run/switch/db.sock", f"{SNAP}/data/pki/client-privkey.pem"), "")
-    found = settings_with(tmp_path, files | {f"{SNAP}/data/env/ovn.env": 'OVN_NB_CONNECT="ssl:a:6641"\nOVN_SB_CONNECT="ssl:a:6642"\n'})
+    found = settings_with(
+        tmp_path, files | {f"{SNAP}/data/env/ovn.env": 'OVN_NB_CONNECT="ssl:a:6641"\nOVN_SB_CONNECT="ssl:a:6642"\n'}
+    )
     assert (found["OVN_NB_DB"], found["OVS_RUNDIR"]) == ("ssl:a:6641", f"{tmp_path}/{SNAP}/run/switch")
     assert tls_words(found)[::2] == ["-p", "-c", "-C"]
 
@@ -50,5 +56,7 @@ installations.installed_settings = lambda env: {{"OVN_RUNDIR": "{tmp_path}/found
 pyovn.run({command.split()})
 """
     env = dict.fromkeys(("OVN_RUNDIR", "OVS_RUNDIR"), str(tmp_path))
-    done = subprocess.run([sys.executable, "-c", program], env=env, capture_output=True, text=True, timeout=60, check=False)
+    done = subprocess.run(
+        [sys.executable, "-c", program], env=env, capture_output=True, text=True, timeout=60, check=False
+    )
     assert "found/ovnnb_db.sock" in done.stderr

@@ -62,14 +62,32 @@ VALUES = (
     [],
     {},
 )
-PIECES = (b"[" * 2000, b"9" * 5000, b"\xff", b"\0", b'"', b"\\", b"\\u", b",", b"]", b"=", b"NaN", b"\xef\xbb\xbf", b"\n")
+PIECES = (
+    b"[" * 2000,
+    b"9" * 5000,
+    b"\xff",
+    b"\0",
+    b'"',
+    b"\\",
+    b"\\u",
+    b",",
+    b"]",
+    b"=",
+    b"NaN",
+    b"\xef\xbb\xbf",
+    b"\n",
+)
 
 
 def damaged(data, dice):
     """The bytes with up to three random parts replaced, removed or added."""
     for _ in range(dice.randrange(4)):
         at = dice.randrange(len(data) + 1)
-        data = data[:at] + dice.choice((b"", dice.randbytes(dice.randrange(4)), dice.choice(PIECES))) + data[at + dice.randrange(4) :]
+        data = (
+            data[:at]
+            + dice.choice((b"", dice.randbytes(dice.randrange(4)), dice.choice(PIECES)))
+            + data[at + dice.randrange(4) :]
+        )
     return data
 
 

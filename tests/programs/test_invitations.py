@@ -1,5 +1,5 @@
-"""`ovn-ctl invite` with a real southbound server on loopback: a token works once, only for its name and central node, and until
-it expires.
+"""`ovn-ctl invite` with a real southbound server on loopback: a token works once, only for its name and central node,
+and until it expires.
 """
 
 import errno
@@ -105,7 +105,9 @@ def test_invalid_token_or_certificate_request_is_refused_and_leaves_the_invitati
 @pytest.fixture
 def small_disk(tmp_path):
     (folder := tmp_path / "disk").mkdir()
-    if subprocess.run(["mount", "-t", "tmpfs", "-o", "size=1M", "none", folder], capture_output=True, check=False).returncode:
+    if subprocess.run(
+        ["mount", "-t", "tmpfs", "-o", "size=1M", "none", folder], capture_output=True, check=False
+    ).returncode:
         pytest.skip("cannot mount a file system")
     yield folder
     subprocess.run(["umount", folder], check=True)
@@ -133,7 +135,9 @@ def test_join_keeps_the_token_if_the_disk_of_the_hosts_database_is_full(central,
     host = Central(tmp_path / "host")
     fill(small_disk)
     line = ["ovn-ctl", "join", "--timeout=0", format_token(token)]
-    done = subprocess.run([*command(line[0]), *line[1:]], env=host.env | {"OVS_DBDIR": str(small_disk)}, capture_output=True, check=False)
+    done = subprocess.run(
+        [*command(line[0]), *line[1:]], env=host.env | {"OVS_DBDIR": str(small_disk)}, capture_output=True, check=False
+    )
     assert done.returncode == 1 and b"No space left" in done.stderr
     assert central.accepts(redeem(token, tmp_path / "later"))
 
@@ -143,7 +147,11 @@ def test_failed_write_keeps_the_old_file_and_leaves_no_other(small_disk):
     fill(small_disk)
     with pytest.raises(OSError, match="No space left") as failure:
         pki.write(file, "new", is_private=False)
-    assert sorted(os.listdir(small_disk)) == ["cert.pem", "filler"] and file.read_text() == "old" and "cert.pem" in str(failure.value)
+    assert (
+        sorted(os.listdir(small_disk)) == ["cert.pem", "filler"]
+        and file.read_text() == "old"
+        and "cert.pem" in str(failure.value)
+    )
 
 
 def test_host_is_told_if_the_disk_of_the_central_node_is_full(central, tmp_path, monkeypatch):
@@ -172,7 +180,10 @@ def test_an_invitation_expires(central, tmp_path, monkeypatch):
 def test_invitations_are_listed_and_cancelled(central, tmp_path):
     token = central.invite("host1")
     _ = central.invite("host2")
-    assert [line.partition(": valid until ")[0] for line in central.must("list-invitations").splitlines()] == ["host1", "host2"]
+    assert [line.partition(": valid until ")[0] for line in central.must("list-invitations").splitlines()] == [
+        "host1",
+        "host2",
+    ]
     central.must("cancel-invitation", "host1")
     assert "host1" not in central.must("list-invitations")
     with pytest.raises(ServiceError, match=UNKNOWN):
@@ -212,18 +223,36 @@ def test_token_for_a_hostname_yields_a_certificate_for_that_hosts_chassis_name(c
 
 
 def test_invite_warns_of_each_listener_without_tls_and_says_how_to_close_it(central):
-    central.sbctl("--id=@c", "create", "Connection", 'target="ptcp:0:127.0.0.1"', "--", "add", "SB_Global", ".", "connections", "@c")
+    central.sbctl(
+        "--id=@c",
+        "create",
+        "Connection",
+        'target="ptcp:0:127.0.0.1"',
+        "--",
+        "add",
+        "SB_Global",
+        ".",
+        "connections",
+        "@c",
+    )
     central.start_server("nb", "--db-nb-create-insecure-remote=yes", "--db-nb-addr=127.0.0.1", "--db-nb-port=0")
-    northbound, southbound = (line for line in central.ctl("invite", "host1", *central.options).stderr.splitlines() if "Warning" in line)
+    northbound, southbound = (
+        line for line in central.ctl("invite", "host1", *central.options).stderr.splitlines() if "Warning" in line
+    )
     central.must("stop_nb_ovsdb")
-    assert "OVN_Northbound accepts anybody at ptcp:0:127.0.0.1" in northbound and "--db-nb-create-insecure-remote" in northbound
+    assert (
+        "OVN_Northbound accepts anybody at ptcp:0:127.0.0.1" in northbound
+        and "--db-nb-create-insecure-remote" in northbound
+    )
     central.sbctl(*southbound.partition("run: ovn-sbctl ")[2].split())
     assert "Warning" not in central.ctl("invite", "host1", *central.options).stderr
 
 
 def test_the_switch_database_is_reported_if_it_listens_without_tls(central):
     def warnings():
-        return [line for line in central.ctl("invite", "host1", *central.options).stderr.splitlines() if "Warning" in line]
+        return [
+            line for line in central.ctl("invite", "host1", *central.options).stderr.splitlines() if "Warning" in line
+        ]
 
     central.run("ovs-ctl", "--no-ovs-vswitchd", "--system-id=random", "start").check_returncode()
     try:
@@ -243,7 +272,10 @@ def test_replacing_the_hosts_ca_warns_that_all_hosts_need_invitations(central):
 
 
 def test_invitation_from_an_earlier_release_can_be_redeemed_after_a_database_restart(tmp_path):
-    """The sample has the files that `invite host1` of 26.3.3 wrote, with a later expiry, and its token. Its keys are only for this test."""
+    """The sample has the files that `invite host1` of 26.3.3 wrote, with a later expiry, and its token.
+
+    Its keys are only for this test.
+    """
     sample = json.loads(EARLIER.read_text())
     with running_central(tmp_path / "central", is_started=False) as central:
         for name, text in sample["files"].items():
@@ -255,16 +287,19 @@ def test_invitation_from_an_earlier_release_can_be_redeemed_after_a_database_res
         assert not central.is_listening()
         central.start_server("sb")
         _, (_, certificate, _) = redeem(Token(*sample["token"])._replace(port=central.ports[1]), tmp_path / "host")
-        pki.openssl("verify", "-no_check_time", "-CAfile", str(central.folder / "ovn/pki/switchca/cacert.pem"), certificate)
+        pki.openssl(
+            "verify", "-no_check_time", "-CAfile", str(central.folder / "ovn/pki/switchca/cacert.pem"), certificate
+        )
 
 
 BAD_COMMANDS = (
     "invite", "invite ../a", f"invite {'a' * 65}", "invite a b", "invite a --valid-for=0", "invite a --db-sb-addr=x",
     "invite a --db-sb-port=x",
-    "invite a --invite-port=65536", "invite a --invite-remote=192.0.2.1", "list-invitations a", "list-invitations --all",
-    "cancel-invitation", "cancel-invitation ../a", "cancel-invitation nobody", "remove-host", "remove-host a b", "remove-host *",
-    "remove-host nobody", "remove-host host1 --dry-run", "list-certificates a", "renew-central a", "renew-central --valid-for=soon",
-    "renew-central --invite-port=0", "renew-central --db-sb-addr=x", "renew-central --days=9", "renew-host", "renew-host a",
+    "invite a --invite-port=65536", "invite a --invite-remote=192.0.2.1", "list-invitations a",
+    "list-invitations --all", "cancel-invitation", "cancel-invitation ../a", "cancel-invitation nobody", "remove-host",
+    "remove-host a b", "remove-host *", "remove-host nobody", "remove-host host1 --dry-run", "list-certificates a",
+    "renew-central a", "renew-central --valid-for=soon", "renew-central --invite-port=0",
+    "renew-central --db-sb-addr=x", "renew-central --days=9", "renew-host", "renew-host a",
     "renew-host --invite-port=x", 'join --ovn-controller-system-id=a"b',
 )  # fmt: skip
 
@@ -284,7 +319,9 @@ def test_invitation_for_another_port_or_address_adds_a_listener(central, tmp_pat
         first = central.ports[0]
         second = spare.ports[0]
         try:
-            assert redeem(central.invite("host2", f"--db-sb-port={second}"), tmp_path).remote == f"ssl:127.0.0.1:{second}"
+            assert (
+                redeem(central.invite("host2", f"--db-sb-port={second}"), tmp_path).remote == f"ssl:127.0.0.1:{second}"
+            )
             central.must("cancel-invitation", "host1")
             eventually(lambda: not central.is_listening())
             central.invite("host3", "--db-sb-addr=127.0.0.2")
@@ -293,7 +330,9 @@ def test_invitation_for_another_port_or_address_adds_a_listener(central, tmp_pat
         finally:
             central.sbctl("del-connection")
     with socket.create_server(("127.0.0.1", 0)) as other:
-        assert "choose another" in central.refusal("invite", "host4", "--db-sb-addr=127.0.0.1", f"--db-sb-port={other.getsockname()[1]}")
+        assert "choose another" in central.refusal(
+            "invite", "host4", "--db-sb-addr=127.0.0.1", f"--db-sb-port={other.getsockname()[1]}"
+        )
 
 
 def test_invitation_that_cannot_use_its_port_changes_nothing(tmp_path):
@@ -321,7 +360,9 @@ def test_invited_host_connects_to_a_replaced_central_node_that_follows_the_guide
     with pytest.raises(ConnectionRefusedError):
         central.connect(membership)
     (commands,) = blocks("docs/guides/replace-host.md", "Let the hosts connect again")
-    for line in commands.replace("/etc", str(central.folder)).replace("6652", f"{central.ports[0]}:127.0.0.1").splitlines():
+    for line in (
+        commands.replace("/etc", str(central.folder)).replace("6652", f"{central.ports[0]}:127.0.0.1").splitlines()
+    ):
         central.sbctl(*line.split()[1:])
     eventually(lambda: "bound_port" in central.sbctl("list", "Connection"))
     assert central.accepts(membership) and 'role="ovn-controller"' in central.sbctl("get-connection")
@@ -332,5 +373,7 @@ def test_node_that_has_only_the_certificates_of_the_cas_refuses_to_invite(tmp_pa
         central.invite("host1")
         central.must("cancel-invitation", "host1")
         shutil.rmtree(central.folder / "ovn/pki/switchca/private")
-        assert "run this on the central node that has invited the hosts" in central.refusal("invite", "host2", *central.options)
+        assert "run this on the central node that has invited the hosts" in central.refusal(
+            "invite", "host2", *central.options
+        )
         assert central.must("list-invitations") == ""

@@ -1,5 +1,5 @@
-"""ovs-monitor-ipsec without strongSwan: the configuration that it writes, and the settings that it rejects. tests/kernels/uplinks.sh tests
-packets.
+"""ovs-monitor-ipsec without strongSwan: the configuration that it writes, and the settings that it rejects.
+tests/kernels/uplinks.sh tests packets.
 """
 
 import pytest
@@ -11,7 +11,13 @@ from pyovn.vswitch.ipsec.swanctl_conf import PREFIX, configuration
 from pyovn.vswitch.ipsec.tunnels import Pem, tunnel_of
 
 OTHER = {"certificate": "mine", "private_key": "key", "ca_cert": "ca"}
-FILES = {"mine": Pem("MINE", "host1"), "key": Pem("KEY"), "ca": Pem("CA"), "theirs": Pem("THEIRS", "host2"), "any": Pem("ANY", "*.org")}
+FILES = {
+    "mine": Pem("MINE", "host1"),
+    "key": Pem("KEY"),
+    "ca": Pem("CA"),
+    "theirs": Pem("THEIRS", "host2"),
+    "any": Pem("ANY", "*.org"),
+}
 TEXT = 'x"\n}\ninclude /etc/*\n# $(y) \\'
 
 
@@ -22,7 +28,9 @@ def read(name):
 
 
 def tunnel(kind="geneve", other=OTHER, name="tun", **options):
-    return tunnel_of(Interface("uuid", name=name, type=kind, options={"remote_ip": "192.0.2.2", **options}), other, read)
+    return tunnel_of(
+        Interface("uuid", name=name, type=kind, options={"remote_ip": "192.0.2.2", **options}), other, read
+    )
 
 
 def written(*tunnels, mark=""):
@@ -36,7 +44,12 @@ def test_only_tunnels_with_credentials_are_encrypted():
 
 @pytest.mark.parametrize(
     ("kind", "options", "selector"),
-    [("geneve", {}, "udp/6081"), ("vxlan", {}, "udp/4789"), ("vxlan", {"dst_port": "8472"}, "udp/8472"), ("erspan", {}, "gre")],
+    [
+        ("geneve", {}, "udp/6081"),
+        ("vxlan", {}, "udp/4789"),
+        ("vxlan", {"dst_port": "8472"}, "udp/8472"),
+        ("erspan", {}, "gre"),
+    ],
 )
 def test_ipsec_traffic_selectors_match_the_protocol_and_port_of_the_tunnel(kind, options, selector):
     text = written(tunnel(kind, psk="x", **options))
@@ -68,7 +81,9 @@ def test_tunnel_with_invalid_ipsec_settings_gets_drop_policies(options, problem)
     assert problem in found.problem and written(found).count("mode = drop") == 2 and "transport" not in written(found)
 
 
-@pytest.mark.parametrize("key", ["name", "psk", "remote_name", "remote_cert", "local_ip", "remote_ip", "dst_port", "ipsec_esp"])
+@pytest.mark.parametrize(
+    "key", ["name", "psk", "remote_name", "remote_cert", "local_ip", "remote_ip", "dst_port", "ipsec_esp"]
+)
 def test_values_from_the_database_cannot_inject_strongswan_configuration(key):
     base = {} if key.startswith("remote_") and key != "remote_ip" else {"psk": "x"}
     text = written(tunnel(**base | {key: TEXT}), tunnel(psk="x", remote_ip=f"fe80::1%{TEXT}"), mark=TEXT)

@@ -33,7 +33,9 @@ def test_referenced_pages_exist():
 @pytest.mark.skipif(shutil.which("groff") is None, reason="groff is not installed")
 @pytest.mark.parametrize("name", ["ovn-nb(5)", "ovn-nbctl(8)", FIELDS])
 def test_groff_prints_no_warnings(name):
-    done = subprocess.run(["groff", "-man", "-ww", "-Tutf8", "-K", "utf8"], input=groff.write(PAGES[name]), text=True, capture_output=True)
+    done = subprocess.run(
+        ["groff", "-man", "-ww", "-Tutf8", "-K", "utf8"], input=groff.write(PAGES[name]), text=True, capture_output=True
+    )
     assert (done.returncode, done.stderr) == (0, "")
 
 
@@ -58,7 +60,10 @@ def test_references_to_other_man_pages_become_links():
 def test_the_man_page_lists_exactly_the_management_commands_of_the_daemon(daemon, tmp_path):
     place = Place(tmp_path)
     place.run("ovsdb-tool", "create")
-    options = {"ovs-vswitchd": ["--enable-dummy=override", "--disable-system"], "ovs-monitor-ipsec": [f"--root-prefix={tmp_path}"]}
+    options = {
+        "ovs-vswitchd": ["--enable-dummy=override", "--disable-system"],
+        "ovs-monitor-ipsec": [f"--root-prefix={tmp_path}"],
+    }
     if daemon == "ovs-vswitchd":
         place.start("ovsdb-server", f"--remote=punix:{tmp_path}/db.sock")
     assert place.start(daemon, *options.get(daemon, ())).returncode == 0

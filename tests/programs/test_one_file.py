@@ -13,11 +13,18 @@ LAUNCHER = Path(__file__).resolve().parents[2] / "release/launcher.py"
 MODULE = "any/pyovn/programs/pyovn.py"
 PYTHON = f"{sys.version_info.major}.{sys.version_info.minor}"
 
-pytestmark = pytest.mark.skipif((platform.machine(), platform.libc_ver()[0]) != ("x86_64", "glibc"), reason="needs x86-64 with glibc")
+pytestmark = pytest.mark.skipif(
+    (platform.machine(), platform.libc_ver()[0]) != ("x86_64", "glibc"), reason="needs x86-64 with glibc"
+)
 
 
 def pack(folder, python=PYTHON):
-    files = {"__main__.py": LAUNCHER.read_text(), "name": "tools", MODULE: "def main():\n    print('answer')\n", f"{python}/empty": ""}
+    files = {
+        "__main__.py": LAUNCHER.read_text(),
+        "name": "tools",
+        MODULE: "def main():\n    print('answer')\n",
+        f"{python}/empty": "",
+    }
     for name, text in (files | {"any/pyovn/__init__.py": ""}).items():
         (folder / "files" / name).parent.mkdir(parents=True, exist_ok=True)
         (folder / "files" / name).write_text(text)
@@ -26,7 +33,9 @@ def pack(folder, python=PYTHON):
 
 def run(folder):
     env = os.environ | {"XDG_CACHE_HOME": str(folder / "cache")}
-    done = subprocess.run([sys.executable, "-I", "-S", folder / "tools.pyz"], env=env, capture_output=True, text=True, timeout=60)
+    done = subprocess.run(
+        [sys.executable, "-I", "-S", folder / "tools.pyz"], env=env, capture_output=True, text=True, timeout=60
+    )
     return done.returncode, done.stdout + done.stderr
 
 

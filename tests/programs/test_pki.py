@@ -56,7 +56,9 @@ def test_certificate_name_with_special_characters_is_used_verbatim(name, authori
     assert f"CN={name}\n" in described(name) and f"DNS:{name}\n" in described(name)
 
 
-def test_request_can_be_self_signed_or_signed_by_openssl_ca_with_the_generated_ca_cnf(authorities, tmp_path, monkeypatch, capsys):
+def test_request_can_be_self_signed_or_signed_by_openssl_ca_with_the_generated_ca_cnf(
+    authorities, tmp_path, monkeypatch, capsys
+):
     monkeypatch.chdir(tmp_path)
     monkeypatch.setattr("sys.stdin", io.StringIO())
     assert run(["-u", "req", "host1"]) == 0
@@ -64,4 +66,6 @@ def test_request_can_be_self_signed_or_signed_by_openssl_ca_with_the_generated_c
     assert run(["self-sign", "host1"]) == 0
     assert "Version: 3" in described("host1") and "DNS:host1\n" in described("host1")
     monkeypatch.chdir(authorities / "switchca")
-    assert "DNS:host1\n" in openssl("ca", "-config", "ca.cnf", "-extensions", "usr_cert", "-batch", "-in", f"{tmp_path}/host1-req.pem")
+    assert "DNS:host1\n" in openssl(
+        "ca", "-config", "ca.cnf", "-extensions", "usr_cert", "-batch", "-in", f"{tmp_path}/host1-req.pem"
+    )

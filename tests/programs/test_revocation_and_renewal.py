@@ -15,7 +15,11 @@ from pyovn.runtime.certificates import Certificate, read_certificate
 from pyovn.runtime.io.tls import Tls
 from tests.runtime.central import Central, is_served, running_central
 
-pytestmark = [pytest.mark.long, pytest.mark.essential, pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl")]
+pytestmark = [
+    pytest.mark.long,
+    pytest.mark.essential,
+    pytest.mark.skipif(not shutil.which("openssl"), reason="there is no openssl"),
+]
 
 DAY_S = 86400
 
@@ -43,8 +47,12 @@ def signed_without_record(central, folder, name, kind="switch"):
     authorities = central.folder / "ovn/pki"
     pki.request(f"{folder}/{name}", pki.BITS, force=True, is_unique=True)
     pki.sign(f"{folder}/{name}", authorities, kind, force=True)
-    (pki.authority_of(authorities, kind) / f"newcerts/{read_certificate(f'{folder}/{name}-cert.pem').serial}.pem").unlink()
-    return Membership("", (f"{folder}/{name}-privkey.pem", f"{folder}/{name}-cert.pem", f"{authorities}/controllerca/cacert.pem"))
+    (
+        pki.authority_of(authorities, kind) / f"newcerts/{read_certificate(f'{folder}/{name}-cert.pem').serial}.pem"
+    ).unlink()
+    return Membership(
+        "", (f"{folder}/{name}-privkey.pem", f"{folder}/{name}-cert.pem", f"{authorities}/controllerca/cacert.pem")
+    )
 
 
 def test_remove_host_disconnects_that_host_and_keeps_the_others_connected(central, tmp_path):
@@ -61,7 +69,9 @@ def test_remove_host_disconnects_that_host_and_keeps_the_others_connected(centra
     assert "4f1c: revoked\n" in central.must("list-certificates")
     assert central.accepts(redeem(central.invite("4f1c"), tmp_path / "again")) and not central.accepts(leaving)
 
-    central.sbctl("chassis-add", "two words", "geneve", "192.0.2.3", "--", "set", "Chassis", "two words", "hostname=odd")
+    central.sbctl(
+        "chassis-add", "two words", "geneve", "192.0.2.3", "--", "set", "Chassis", "two words", "hostname=odd"
+    )
     assert "chassis-del" in central.refusal("remove-host", "odd")
 
     stopped = signed_without_record(central, tmp_path, "stopped")
@@ -79,7 +89,10 @@ def test_expiry_is_reported_until_the_certificates_are_renewed(central, tmp_path
     redeem(central.invite("removed"), removed.folder / "ovn")
     central.must("remove-host", "removed")
     (warning,) = central.must("status_sb_ovsdb").splitlines()[1:]
-    assert "switchca/cacert.pem expires at" in warning and warning.strip() in (central.folder / "ovsdb-server-sb.log").read_text()
+    assert (
+        "switchca/cacert.pem expires at" in warning
+        and warning.strip() in (central.folder / "ovsdb-server-sb.log").read_text()
+    )
     assert central.must("list-certificates").count("which is soon") == 2
     assert "run `ovn-ctl renew-central`" in host.refusal(*renew)
 
@@ -138,8 +151,26 @@ def test_revocations_stay_in_force_while_the_ca_directory_is_missing(tmp_path):
 def test_status_of_northd_reports_its_expiring_certificate(central, tmp_path):
     key = str(tmp_path / "key.pem")
     certificate = str(tmp_path / "northd.pem")
-    pki.openssl("req", "-x509", "-newkey", "rsa:2048", "-nodes", "-subj", "/CN=northd", "-days", "3", "-keyout", key, "-out", certificate)
-    files = f"--ovn-northd-ssl-key={key}", f"--ovn-northd-ssl-cert={certificate}", f"--ovn-northd-ssl-ca-cert={certificate}"
+    pki.openssl(
+        "req",
+        "-x509",
+        "-newkey",
+        "rsa:2048",
+        "-nodes",
+        "-subj",
+        "/CN=northd",
+        "-days",
+        "3",
+        "-keyout",
+        key,
+        "-out",
+        certificate,
+    )
+    files = (
+        f"--ovn-northd-ssl-key={key}",
+        f"--ovn-northd-ssl-cert={certificate}",
+        f"--ovn-northd-ssl-ca-cert={certificate}",
+    )
     central.must("start_northd", "--ovn-manage-ovsdb=no", *files)
     try:
         assert f"{certificate} expires at" in central.ctl("status_northd", "--ovn-manage-ovsdb=no").stdout
@@ -191,7 +222,10 @@ def test_revoked_host_stays_refused_when_the_revocation_list_disappears(tmp_path
         backup = file.rename(tmp_path / "backup")
         assert central.accepts(staying) and not central.accepts(leaving)
         assert log.read_text().count(f"|ERR|{file} is missing") == 1
-        assert f"{file} is missing" in central.must("status_sb_ovsdb") and f"{file} is missing" in central.ctl("status_northd").stderr
+        assert (
+            f"{file} is missing" in central.must("status_sb_ovsdb")
+            and f"{file} is missing" in central.ctl("status_northd").stderr
+        )
         restarted = central.run("ovn-ctl", "restart_sb_ovsdb", "--no-monitor")
         assert restarted.returncode == 0 and restarted.stderr.count(f"{file} is missing") == 1
         assert not central.accepts(staying) and not central.accepts(leaving)
@@ -236,8 +270,13 @@ def test_ovs_pki_and_openssl_know_which_certificates_are_revoked(tmp_path):
         first = redeem(central.invite("host1"), tmp_path / "first")
         redeem(central.invite("host1", "--replace"), tmp_path / "second")
         assert verify("second").returncode == 0
-        assert (refused := verify("first")).returncode == 1 and "has been revoked" in refused.stderr and not refused.stdout
-        script = f"cd {authorities.folder}/switchca && openssl ca -config ca.cnf -gencrl -crldays 1 | openssl crl -noout -text"
+        assert (
+            (refused := verify("first")).returncode == 1 and "has been revoked" in refused.stderr and not refused.stdout
+        )
+        script = (
+            f"cd {authorities.folder}/switchca && openssl ca -config ca.cnf -gencrl -crldays 1 | openssl "
+            "crl -noout -text"
+        )
         crl = central.program(["sh", "-c", script]).stdout
         assert crl.count("Serial Number") == 1 and read_certificate(first.tls_files[1]).serial in crl
         Path(authorities.revocation_file).unlink()

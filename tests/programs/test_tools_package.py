@@ -24,7 +24,9 @@ def build(kind, source, target):
 def test_wheel_from_the_sdist_has_the_files_of_a_wheel_from_the_checkout(tmp_path):
     checkout = tmp_path / "checkout"
     for name in ("pyovn", "tools"):
-        shutil.copytree(ROOT / name, checkout / name, ignore=shutil.ignore_patterns("__pycache__", "build", "*.egg-info"))
+        shutil.copytree(
+            ROOT / name, checkout / name, ignore=shutil.ignore_patterns("__pycache__", "build", "*.egg-info")
+        )
     shutil.copy(ROOT / "pyproject.toml", checkout)
     (checkout / "pyovn/commit.txt").write_text("abc123\n")
 
@@ -37,4 +39,6 @@ def test_wheel_from_the_sdist_has_the_files_of_a_wheel_from_the_checkout(tmp_pat
         zipfile.ZipFile(build("wheel", checkout / "tools", tmp_path / "direct")) as direct,
     ):
         assert sorted(indirect.namelist()) == sorted(direct.namelist())
-        assert "pyovn/diagnostics/map/page.js" in indirect.namelist() and indirect.read("pyovn/commit.txt") == b"abc123\n"
+        assert (
+            "pyovn/diagnostics/map/page.js" in indirect.namelist() and indirect.read("pyovn/commit.txt") == b"abc123\n"
+        )

@@ -1,5 +1,7 @@
-"""Tests of invalidation in the query engine. When a `Cell` (a cached value) changes, its direct readers become `DIRTY`, its indirect
-readers become `SUSPECT`, and each affected cell of a collection is queued once.
+"""Tests of invalidation in the query engine.
+
+When a `Cell` (a cached value) changes, its direct readers become `DIRTY`, its indirect readers become `SUSPECT`, and
+each affected cell of a collection is queued once.
 """
 
 from __future__ import annotations

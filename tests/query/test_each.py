@@ -135,7 +135,9 @@ def test_only_the_functions_that_depend_on_the_changed_row_run_again() -> None:
 names = st.sampled_from(["A", "B", "C"])
 refs = st.sampled_from(["a", "b", "c"])
 ports = st.builds(Port, refs, names, st.dictionaries(st.just("peer"), names))
-switches = st.builds(Switch, st.sampled_from(["s", "t"]), names, st.lists(refs, unique=True).map(lambda found: tuple(sorted(found))))
+switches = st.builds(
+    Switch, st.sampled_from(["s", "t"]), names, st.lists(refs, unique=True).map(lambda found: tuple(sorted(found)))
+)
 steps = st.lists(st.tuples(st.one_of(ports, switches), st.booleans(), st.booleans()), max_size=25)
 
 

@@ -170,7 +170,10 @@ def test_row_whose_query_raises_is_skipped_until_it_changes(left_out):
     db.feed(appeared(bad, good))
     assert db.take(WIDTHS) == ((("b", 18000),), ())
     assert len(left_out) == 1
-    assert left_out[0].startswith("widths of Port a left out: ValueError: invalid literal for int()") and "test_engine.py:" in left_out[0]
+    assert (
+        left_out[0].startswith("widths of Port a left out: ValueError: invalid literal for int()")
+        and "test_engine.py:" in left_out[0]
+    )
     db.feed(changed(good, with_mtu(B, "nothing either")))
     assert db.take(WIDTHS) == ((), (("b", 18000),))
     db.feed(changed(bad, with_mtu(A, "1400")))

@@ -16,10 +16,19 @@ IS_COMPILED = os.environ.get("PYOVN_COMPILED") != "0"
 PYTHON = "/usr/bin/python3"
 FOR_HOSTS = "pyovn-*-linux_*.whl"
 FILES = (
-    "pyovn-[0-9]*.tar.gz", "pyovn-*-none-any.whl", FOR_HOSTS, "pyovn_[0-9]*.deb",
-    "pyovn_tools-*.tar.gz", "pyovn_tools-*-none-any.whl", "pyovn-tools_*.deb", "pyovn-tools-*.pyz",
-)  # fmt: skip
-FRAME = "eth(src=02:00:00:00:00:01,dst=02:00:00:00:00:02),eth_type(0x0800),ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17),udp(src=1,dst=2)"
+    "pyovn-[0-9]*.tar.gz",
+    "pyovn-*-none-any.whl",
+    FOR_HOSTS,
+    "pyovn_[0-9]*.deb",
+    "pyovn_tools-*.tar.gz",
+    "pyovn_tools-*-none-any.whl",
+    "pyovn-tools_*.deb",
+    "pyovn-tools-*.pyz",
+)
+FRAME = (
+    "eth(src=02:00:00:00:00:01,dst=02:00:00:00:00:02),eth_type(0x0800),ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17),"
+    "udp(src=1,dst=2)"
+)
 
 
 def file(pattern):
@@ -34,8 +43,14 @@ def run(tmp_path):
     for name in ("cc", "gcc", "x86_64-linux-gnu-gcc"):
         (failing / name).symlink_to("/bin/false")
     directories = [f"{project}_{kind}DIR" for project in ("OVS", "OVN") for kind in ("RUN", "LOG", "DB", "SYSCONF")]
-    own = {"PATH": f"{failing}:/usr/sbin:/usr/bin:/sbin:/bin", "CC": "/bin/false", "XDG_CACHE_HOME": str(tmp_path / "cache")}
-    base = {name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PYOVN", "VIRTUAL_ENV"))}
+    own = {
+        "PATH": f"{failing}:/usr/sbin:/usr/bin:/sbin:/bin",
+        "CC": "/bin/false",
+        "XDG_CACHE_HOME": str(tmp_path / "cache"),
+    }
+    base = {
+        name: value for name, value in os.environ.items() if not name.startswith(("PYTHON", "PYOVN", "VIRTUAL_ENV"))
+    }
     base |= own | dict.fromkeys(directories, str(tmp_path))
 
     def run(*command, **env):
@@ -47,7 +62,9 @@ def run(tmp_path):
 
 
 def install(run, tmp_path, package):
-    """Install a wheel or sdist into a new virtual environment, or unpack a Debian package; returns the directory of the programs."""
+    """Install a wheel or sdist into a new virtual environment, or unpack a Debian package; returns the directory of the
+    programs.
+    """
     if package.suffix == ".deb":
         run("dpkg-deb", "--extract", package, "root")
         # The package's interpreter is a relative link to the system's.
@@ -83,15 +100,32 @@ def test_pure_wheels_have_no_extension_modules():
             assert [name for name in wheel.namelist() if name.endswith(".so")] == []
 
 
-@pytest.mark.parametrize(("pattern", "is_compiled"), list(zip(FILES[:4], ("false", "false", "true", str(IS_COMPILED).lower()))))
+@pytest.mark.parametrize(
+    ("pattern", "is_compiled"), list(zip(FILES[:4], ("false", "false", "true", str(IS_COMPILED).lower())))
+)
 def test_switch_forwards_a_miss(run, tmp_path, pattern, is_compiled):
     if pattern == FOR_HOSTS and not IS_COMPILED:
         pytest.skip("PYOVN_COMPILED=0 leaves out the wheel for hosts")
     programs = install(run, tmp_path, file(pattern))
     try:
         run(programs / "ovs-ctl", "--ovs-vswitchd-options=--enable-dummy --disable-system", "start")
-        ports = [word for name in ("p1", "p2") for word in ("--", "add-port", "br0", name, "--", "set", "Interface", name, "type=dummy")]
-        run(programs / "ovs-vsctl", "add-br", "br0", "--", "set", "Bridge", "br0", "datapath_type=dummy", "fail_mode=secure", *ports)
+        ports = [
+            word
+            for name in ("p1", "p2")
+            for word in ("--", "add-port", "br0", name, "--", "set", "Interface", name, "type=dummy")
+        ]
+        run(
+            programs / "ovs-vsctl",
+            "add-br",
+            "br0",
+            "--",
+            "set",
+            "Bridge",
+            "br0",
+            "datapath_type=dummy",
+            "fail_mode=secure",
+            *ports,
+        )
         run(programs / "ovs-ofctl", "add-flow", "br0", "in_port=p1,udp,tp_dst=2 actions=p2")
         run(programs / "ovs-appctl", "netdev-dummy/receive", "p1", FRAME)
         assert "tx pkts=1," in run(programs / "ovs-ofctl", "dump-ports", "br0", "p2")
@@ -124,7 +158,9 @@ def test_one_file_needs_no_installed_library_and_unpacks_itself_once(run, tmp_pa
 
 
 def test_one_file_has_msgspec_for_each_python_that_the_manual_names():
-    first, last = re.search(r"as one file .* Python 3\.(\d+) to 3\.(\d+)", (ROOT / "docs/guides/install.md").read_text()).groups()
+    first, last = re.search(
+        r"as one file .* Python 3\.(\d+) to 3\.(\d+)", (ROOT / "docs/guides/install.md").read_text()
+    ).groups()
     with zipfile.ZipFile(file("*.pyz")) as archive:
         found = re.findall(r"^3\.(\d+)/msgspec/_core\.cpython-3\1-", "\n".join(archive.namelist()), re.M)
     assert sorted(map(int, found)) == list(range(int(first), int(last) + 1))

@@ -39,7 +39,11 @@ class Central(Place):
         """Run ovn-ctl. To save time, a command that starts no server runs in this process."""
         if words[0] in FORKING and set(self.options) <= set(words):
             return self.run("ovn-ctl", *words)
-        with patch.dict(os.environ, self.env), redirect_stdout(io.StringIO()) as out, redirect_stderr(io.StringIO()) as err:
+        with (
+            patch.dict(os.environ, self.env),
+            redirect_stdout(io.StringIO()) as out,
+            redirect_stderr(io.StringIO()) as err,
+        ):
             return subprocess.CompletedProcess(words, ovn_ctl.run(words, self.env), out.getvalue(), err.getvalue())
 
     def must(self, *words):
@@ -85,7 +89,9 @@ class Central(Place):
         return {path: path.read_bytes() for path in (self.folder / "ovn").rglob("*") if path.is_file()}
 
     def forget_hosts(self):
-        """Delete all invitations, issued certificates, revocations and chassis, so that the next test can reuse host names."""
+        """Delete all invitations, issued certificates, revocations and chassis, so that the next test can reuse host
+        names.
+        """
         for pattern in ("invitations/*.json", "invitations/renewal", "switchca/newcerts/*"):
             for file in (self.folder / "ovn/pki").glob(pattern):
                 file.unlink(missing_ok=True)
@@ -107,8 +113,8 @@ def is_served(stream):
 def running_central(folder, *, is_started=True):
     folder.mkdir(exist_ok=True)
     made = Central(folder)
-    # Reserve two ports by binding them without listening. That keeps other tests off the ports, but a server with SO_REUSEADDR can
-    # still use them.
+    # Reserve two ports by binding them without listening. That keeps other tests off the ports, but a server with
+    # SO_REUSEADDR can still use them.
     with socket.socket() as first, socket.socket() as second:
         for holder in (first, second):
             holder.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)

@@ -1,4 +1,7 @@
-"""Runs pyovn's programs as processes in their own directory. Daemons are started detached, and stopped through their control sockets."""
+"""Runs pyovn's programs as processes in their own directory.
+
+Daemons are started detached, and stopped through their control sockets.
+"""
 
 from __future__ import annotations
 
@@ -71,7 +74,14 @@ class Place:
     def program(self, words: list[str], text: str | None = None) -> subprocess.CompletedProcess[str]:
         """Run any command line in this directory, and wait for it."""
         return subprocess.run(
-            words, env=self.env, cwd=self.folder, input=text, capture_output=True, text=True, timeout=2 * PATIENCE_S, check=False
+            words,
+            env=self.env,
+            cwd=self.folder,
+            input=text,
+            capture_output=True,
+            text=True,
+            timeout=2 * PATIENCE_S,
+            check=False,
         )
 
     def start(self, name: str, *words: str) -> subprocess.CompletedProcess[str]:
@@ -87,7 +97,9 @@ class Place:
         return done.stdout + done.stderr
 
     def stop(self, target: str = "ovsdb-server") -> None:
-        """Stop a daemon, and wait for its process to end, because it replies to `exit` while it still holds its locks and files."""
+        """Stop a daemon, and wait for its process to end, because it replies to `exit` while it still holds its locks
+        and files.
+        """
         with closing(connect(f"unix:{socket_of('ovs-appctl', target, self.env)}")) as client:
             with socket.fromfd(client.fileno(), socket.AF_UNIX, socket.SOCK_STREAM) as control:
                 pid, _, _ = struct.unpack("3i", control.getsockopt(socket.SOL_SOCKET, socket.SO_PEERCRED, 12))
@@ -103,7 +115,10 @@ class Place:
 
 
 def command(name: str) -> list[str]:
-    """The argv prefix that runs one of pyovn's programs from the source tree. Like the launchers, it skips `site` to start faster."""
+    """The argv prefix that runs one of pyovn's programs from the source tree.
+
+    Like the launchers, it skips `site` to start faster.
+    """
     module, _, main = MAINS[name].partition(":")
     code = f"import sys; sys.path += {FOLDERS}; from {module} import {main}; sys.argv[0] = {name!r}; sys.exit({main}())"
     return [sys.executable, "-S", "-c", code]

@@ -1,4 +1,7 @@
-"""`Forked`: its result, its failures, and its isolation from the daemon. Each case runs in its own process, without pytest's threads."""
+"""`Forked`: its result, its failures, and its isolation from the daemon.
+
+Each case runs in its own process, without pytest's threads.
+"""
 
 import subprocess
 import sys
@@ -65,6 +68,9 @@ CASES = {
 def test_forked_worker_returns_its_result_or_failure_without_affecting_the_daemon(case):
     # `run` returns only when the fork has exited too, because the fork shares the output pipes.
     done = subprocess.run(
-        [sys.executable, "-c", START + textwrap.dedent(CASES[case])], capture_output=True, timeout=PATIENCE_S, check=False
+        [sys.executable, "-c", START + textwrap.dedent(CASES[case])],
+        capture_output=True,
+        timeout=PATIENCE_S,
+        check=False,
     )
     assert (done.returncode, done.stderr) == (0, b"")

@@ -16,5 +16,9 @@ def test_received_gre_packet_has_its_ip_header_removed(version: int, address: st
     gre = open_gre(version=version)
     sent = b"\0\0\x65\x58hello"
     gre.send(sent, (address, 0), SendOptions(address, ttl=9))
-    eventually(lambda: Datagram(sent, address, 0, address, 0, 9) in [one._replace(source_port=0, device=0) for one in gre.read()])
+    eventually(
+        lambda: (
+            Datagram(sent, address, 0, address, 0, 9) in [one._replace(source_port=0, device=0) for one in gre.read()]
+        )
+    )
     gre.close()

@@ -43,7 +43,9 @@ def test_internal_port_is_found_after_a_move_or_rename(ports):
     before = ports.state(NAME)
     subprocess.run(["ip", "netns", "add", NAMESPACE], check=True)
     try:
-        subprocess.run(["ip", "link", "set", NAME, "netns", NAMESPACE, "name", "eth0", "address", "02:00:00:00:00:07"], check=True)
+        subprocess.run(
+            ["ip", "link", "set", NAME, "netns", NAMESPACE, "name", "eth0", "address", "02:00:00:00:00:07"], check=True
+        )
         after = ports.state(NAME)
         assert (after.name, after.ifindex, after.mac) == (NAME, before.ifindex, "02:00:00:00:00:07")
     finally:

@@ -115,7 +115,10 @@ def pipe():
 
 
 def run_with_shortcut(loop, pipe, serve):
-    """Run a loop whose pipe has `serve` as its shortcut and five bytes to read, once the loop sleeps. Returns the task's turns."""
+    """Run a loop whose pipe has `serve` as its shortcut and five bytes to read, once the loop sleeps.
+
+    Returns the task's turns.
+    """
     task = Turns()
     loop.add(task)
     loop.watch_read(pipe[0], lambda: None)

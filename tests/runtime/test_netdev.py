@@ -85,7 +85,11 @@ def test_long_frames_are_not_truncated(tap: Tap) -> None:
 
 
 def test_operation_on_a_missing_device_raises_no_such_device() -> None:
-    for attempt in (lambda: set_up("pyovn-none"), lambda: set_mtu("pyovn-none", 1400), lambda: open_packet("pyovn-none")):
+    for attempt in (
+        lambda: set_up("pyovn-none"),
+        lambda: set_mtu("pyovn-none", 1400),
+        lambda: open_packet("pyovn-none"),
+    ):
         with pytest.raises(NetdevError, match="No such device"):
             attempt()
     with pytest.raises(NetdevError, match="File name too long"):

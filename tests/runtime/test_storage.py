@@ -78,7 +78,10 @@ def test_file_lock_excludes_other_processes_and_a_second_lock_in_this_process(tm
     with pytest.raises(BlockingIOError):
         Disk().lock(path)
     command = [sys.executable, "-c", LOCK, path]
-    assert subprocess.run(command, capture_output=True, text=True, check=True).stdout == "Resource temporarily unavailable\n"
+    assert (
+        subprocess.run(command, capture_output=True, text=True, check=True).stdout
+        == "Resource temporarily unavailable\n"
+    )
     unlock()
     assert subprocess.run(command, capture_output=True, text=True, check=True).stdout == ""
     Disk().lock(path)()

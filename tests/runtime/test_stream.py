@@ -202,7 +202,8 @@ def test_listener_recovers_from_too_many_open_files(loop, caplog):
     hall = Hall(loop, "ptcp:0:127.0.0.1")
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
     with ExitStack() as open_files, socket.create_connection(("127.0.0.1", hall.listener.port)):
-        # With a limit of 0, no descriptor can be opened even if the garbage collector closes a socket of an earlier test.
+        # With a limit of 0, no descriptor can be opened even if the garbage collector closes a socket of an earlier
+        # test.
         resource.setrlimit(resource.RLIMIT_NOFILE, (0, before[1]))
         open_files.callback(resource.setrlimit, resource.RLIMIT_NOFILE, before)
         with pytest.raises(RemoteError, match=os.strerror(errno.EMFILE)):
@@ -210,6 +211,8 @@ def test_listener_recovers_from_too_many_open_files(loop, caplog):
         turns = []
         loop.run(until=lambda: bool(turns.append(1)), timeout_s=0.3)
         assert len(turns) < 10 and not hall.accepted
-        assert [record.getMessage() for record in caplog.records] == [f"{hall.listener.name}: accept: {os.strerror(errno.EMFILE)}"]
+        assert [record.getMessage() for record in caplog.records] == [
+            f"{hall.listener.name}: accept: {os.strerror(errno.EMFILE)}"
+        ]
         open_files.close()
         assert loop.run(until=lambda: bool(hall.accepted), timeout_s=120)

@@ -32,7 +32,12 @@ pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="no open
 def certify(folder: Path, name: str) -> TlsSettings:
     """Create a key and a self-signed certificate, which is also its own CA."""
     subject = ["-subj", f"/CN={name}", "-days", "2", "-keyout", f"{name}-key.pem", "-out", f"{name}.pem"]
-    subprocess.run(["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject], cwd=folder, check=True, capture_output=True)
+    subprocess.run(
+        ["openssl", "req", "-x509", "-newkey", "rsa:2048", "-nodes", *subject],
+        cwd=folder,
+        check=True,
+        capture_output=True,
+    )
     key = str(folder / f"{name}-key.pem")
     certificate = str(folder / f"{name}.pem")
     return TlsSettings(private_key=key, certificate=certificate, ca_cert=certificate)
@@ -120,13 +125,18 @@ def test_server_without_a_certificate_refuses_all_clients(loop: Loop, identity: 
 
 
 def test_pssl_listener_uses_tls_and_ptcp_listener_does_not(loop: Loop, identity: TlsSettings) -> None:
-    for remote, speaks in ((Remote("ptcp", host="127.0.0.1", port=0), False), (Remote("pssl", host="127.0.0.1", port=0), True)):
+    for remote, speaks in (
+        (Remote("ptcp", host="127.0.0.1", port=0), False),
+        (Remote("pssl", host="127.0.0.1", port=0), True),
+    ):
         listener = listen(loop, remote, lambda stream: None, tls=Tls(identity))
         assert (listener.tls is not None) is speaks
         listener.close()
 
 
-def test_changed_key_and_certificate_files_are_reloaded(loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings) -> None:
+def test_changed_key_and_certificate_files_are_reloaded(
+    loop: Loop, tmp_path: Path, identity: TlsSettings, stranger: TlsSettings
+) -> None:
     for name in ("private_key", "certificate", "ca_cert"):
         shutil.copy(getattr(identity, name), tmp_path / name)
     server = Tls(TlsSettings(**{name: str(tmp_path / name) for name in ("private_key", "certificate", "ca_cert")}))
@@ -184,10 +194,15 @@ ALLOWED: list[tuple[dict[str, str], dict[str, str], bool]] = [
     ({"ssl_protocols": "TLSv1.1"}, {}, True),
     (
         {"ssl_ciphersuites": "TLS_CHACHA20_POLY1305_SHA256"},
-        {"ssl_protocols": "TLSv1.3", "ssl_ciphersuites": "TLS_AES_256_GCM_SHA384"}, False,
+        {"ssl_protocols": "TLSv1.3", "ssl_ciphersuites": "TLS_AES_256_GCM_SHA384"},
+        False,
     ),
-    ({"ssl_ciphers": "ECDHE-RSA-AES128-GCM-SHA256"}, {"ssl_ciphers": "ECDHE-RSA-AES256-GCM-SHA384", "ssl_protocols": "TLSv1.2"}, False),
-]  # fmt: skip
+    (
+        {"ssl_ciphers": "ECDHE-RSA-AES128-GCM-SHA256"},
+        {"ssl_ciphers": "ECDHE-RSA-AES256-GCM-SHA384", "ssl_protocols": "TLSv1.2"},
+        False,
+    ),
+]
 
 
 @pytest.mark.parametrize(("server", "client", "met"), ALLOWED)
@@ -202,7 +217,8 @@ V3 = ssl.TLSVersion.TLSv1_3
 LATER = EVERY_VERSION[1]
 RANGES: list[tuple[str, Any]] = [
     ("TLSv1.2,TLSv1.3", (V2, V3)), ("TLSv1.3 TLSv1.2", (V2, V3)), ("TLSv1.3-TLSv1.2", (V2, V3)), ("TLSv1.3", (V3, V3)),
-    ("TLSv1.3+", (V3, LATER)), ("TLSv1.2-TLSv1.3,TLSv1.3+", None), ("TLSv1.2+TLSv1.3", None), ("TLSv1+", None), ("SSLv3", None),
+    ("TLSv1.3+", (V3, LATER)), ("TLSv1.2-TLSv1.3,TLSv1.3+", None), ("TLSv1.2+TLSv1.3", None), ("TLSv1+", None),
+    ("SSLv3", None),
 ]  # fmt: skip
 
 
@@ -227,7 +243,9 @@ def test_client_sends_the_server_name(loop: Loop, identity: TlsSettings) -> None
 
 
 def test_connection_to_a_closed_port_is_refused(loop, identity, reserved_port):
-    listener = listen(loop, Remote("pssl", host="127.0.0.1", port=reserved_port), lambda stream: None, tls=Tls(identity))
+    listener = listen(
+        loop, Remote("pssl", host="127.0.0.1", port=reserved_port), lambda stream: None, tls=Tls(identity)
+    )
     listener.close()
     ear = Ear()
     open_stream(loop, Remote("ssl", host="127.0.0.1", port=listener.port), "x", ear, tls=Tls(identity))
@@ -236,7 +254,10 @@ def test_connection_to_a_closed_port_is_refused(loop, identity, reserved_port):
 
 
 def test_tls_handshake_succeeds_after_a_delayed_tcp_connect(loop, identity):
-    """The TCP connection is not established at once, as with a remote host. A full listen queue causes the delay here."""
+    """The TCP connection is not established at once, as with a remote host.
+
+    A full listen queue causes the delay here.
+    """
     server = socket.create_server(("127.0.0.1", 0), backlog=0)
     server.setblocking(False)
     with socket.create_connection(server.getsockname()):

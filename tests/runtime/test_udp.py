@@ -22,7 +22,10 @@ def ends(request):
 
 
 def arrived(port):
-    """Wait for the next datagrams. Loopback delivery is immediate only if the kernel has no backlog of other traffic."""
+    """Wait for the next datagrams.
+
+    Loopback delivery is immediate only if the kernel has no backlog of other traffic.
+    """
     return eventually(port.read)
 
 
@@ -31,7 +34,13 @@ def test_datagram_reports_its_addresses_tos_and_ttl(ends):
     assert two.read() == []
     one.send(b"hello", (address, two.port), SendOptions(tos=0x2A, ttl=7))
     (datagram,) = arrived(two)
-    assert (datagram.payload, datagram.source, datagram.destination, datagram.tos, datagram.ttl) == (b"hello", address, address, 0x2A, 7)
+    assert (datagram.payload, datagram.source, datagram.destination, datagram.tos, datagram.ttl) == (
+        b"hello",
+        address,
+        address,
+        0x2A,
+        7,
+    )
 
 
 def test_equal_sized_datagrams_are_coalesced(ends):

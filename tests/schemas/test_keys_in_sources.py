@@ -37,13 +37,20 @@ def keys_of(value):
 def keys_in(node):
     """The expressions that a node uses as keys of a map column."""
     match node:
-        case ast.Call(func=ast.Attribute(value=held, attr="get" | "pop" | "setdefault"), args=[key, *_]) if is_map(held):
+        case ast.Call(func=ast.Attribute(value=held, attr="get" | "pop" | "setdefault"), args=[key, *_]) if is_map(
+            held
+        ):
             return [key]
-        case ast.Subscript(value=held, slice=key) | ast.Compare(left=key, ops=[ast.In() | ast.NotIn()], comparators=[held]) if is_map(held):
+        case (
+            ast.Subscript(value=held, slice=key)
+            | ast.Compare(left=key, ops=[ast.In() | ast.NotIn()], comparators=[held])
+        ) if is_map(held):
             return [key]
         case ast.Assign(targets=[held], value=value) if is_map(held):
             return keys_of(value)
-        case ast.AnnAssign(target=held, value=value) | ast.AugAssign(target=held, value=value) if value and is_map(held):
+        case ast.AnnAssign(target=held, value=value) | ast.AugAssign(target=held, value=value) if value and is_map(
+            held
+        ):
             return keys_of(value)
         case ast.keyword(value=value) if is_map(node):
             return keys_of(value)
@@ -57,20 +64,31 @@ def keys_in(node):
 def spelled_keys(tree):
     """The strings that a module uses as keys, directly or by a constant."""
     constants = {ast.unparse(node.targets[0]): node.value for node in tree.body if isinstance(node, ast.Assign)}
-    used = (constants.get(key.id) if isinstance(key, ast.Name) else key for node in ast.walk(tree) for key in keys_in(node))
-    return {key for key in used if isinstance(key, ast.Constant) and isinstance(key.value, str) and key.value[:1].isalpha()}
+    used = (
+        constants.get(key.id) if isinstance(key, ast.Name) else key for node in ast.walk(tree) for key in keys_in(node)
+    )
+    return {
+        key for key in used if isinstance(key, ast.Constant) and isinstance(key.value, str) and key.value[:1].isalpha()
+    }
 
 
 @pytest.mark.parametrize("package", DAEMONS)
 def test_sources_use_declared_settings_instead_of_key_strings(package):
     files = sorted(set((ROOT / package).rglob("*.py")) - {DHCP, LEASES, DUMMY, TASK, SESSIONS})
     assert files
-    found = [f"{file.relative_to(ROOT)}:{key.lineno} {key.value}" for file in files for key in spelled_keys(ast.parse(file.read_text()))]
+    found = [
+        f"{file.relative_to(ROOT)}:{key.lineno} {key.value}"
+        for file in files
+        for key in spelled_keys(ast.parse(file.read_text()))
+    ]
     assert not found, "declare these in pyovn/schemas/*_settings.py, and use the declarations"
 
 
 def test_literal_setting_keys_are_detected():
-    code = 'KEY = "a"\nrow.options.get(KEY)\n"b" in row.external_ids\nnew(other_config={"c": "1"})\nrow.options[Declared.key]'
+    code = (
+        'KEY = "a"\nrow.options.get(KEY)\n"b" in row.external_ids\nnew(other_config={"c": "1"})\n'
+        "row.options[Declared.key]"
+    )
     assert {key.value for key in spelled_keys(ast.parse(code))} == {"a", "b", "c"}
 
 
@@ -81,6 +99,12 @@ COMPOSED = re.compile(r"ic_route_(filter|deny)_(adv|learn)|dnat_force_snat_ip")
 def test_every_setting_declared_with_readers_is_read_in_the_source():
     sources = (file for file in ROOT.rglob("*.py") if not file.name.endswith("_settings.py"))
     used = {name for file in sources for name in re.findall(r"\.(\w+)", file.read_text())}
-    declared = [each for database in SETTINGS for settings in settings_for(database).values() for each in vars(settings).items()]
-    unread = [name for name, setting in declared if getattr(setting, "readers", ()) and name not in used and not COMPOSED.fullmatch(name)]
+    declared = [
+        each for database in SETTINGS for settings in settings_for(database).values() for each in vars(settings).items()
+    ]
+    unread = [
+        name
+        for name, setting in declared
+        if getattr(setting, "readers", ()) and name not in used and not COMPOSED.fullmatch(name)
+    ]
     assert not unread, "read these, or declare them with readers=() and as having no effect"

@@ -27,7 +27,7 @@ def test_declared_schema_equals_upstreams_canonical_json(name: str) -> None:
 def test_every_table_and_column_has_a_description(name: str) -> None:
     module = importlib.import_module(f"pyovn.schemas.{name}")
     for table in tables_of(module).values():
-        assert table.__doc__ and table.__doc__.endswith("."), table
+        assert table.__doc__ and table.__doc__.rstrip().endswith("."), table
         assert list(column_docs(table)) == list(table.__columns__)
         assert all(sentence.endswith(".") and len(sentence) > 5 for sentence in column_docs(table).values()), table
 

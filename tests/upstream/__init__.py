@@ -1,1 +1,4 @@
-"""Runs the test suites of Open vSwitch and OVN with pyovn's programs. `docs/internals/upstream-tests.md` describes the command."""
+"""Runs the test suites of Open vSwitch and OVN with pyovn's programs.
+
+`docs/internals/upstream-tests.md` describes the command.
+"""

@@ -1,4 +1,7 @@
-"""Run the test suites of built trees of Open vSwitch and OVN with pyovn's programs. Tests that already have a result do not run again."""
+"""Run the test suites of built trees of Open vSwitch and OVN with pyovn's programs.
+
+Tests that already have a result do not run again.
+"""
 
 import argparse
 import math
@@ -28,16 +31,41 @@ def selection(text):
 def parse(arguments):
     parser = argparse.ArgumentParser(prog="python -m tests.upstream", description=__doc__)
     add = parser.add_argument
-    add("files", nargs="*", type=selection, metavar="FILE[:NUMBER,...]", help="the files or tests to run (default: all)")
+    add(
+        "files", nargs="*", type=selection, metavar="FILE[:NUMBER,...]", help="the files or tests to run (default: all)"
+    )
     add("--ovs", type=absolute, metavar="DIR", help="a built tree of Open vSwitch")
     add("--ovn", type=absolute, metavar="DIR", help="a tree of OVN that was built with it")
-    add("--results", type=absolute, default="build/upstream", metavar="DIR", help="where results and logs are kept (default: %(default)s)")
-    add("--programs", type=absolute, default=Path(sys.executable).parent, metavar="DIR", help="the programs to test (default: %(default)s)")
+    add(
+        "--results",
+        type=absolute,
+        default="build/upstream",
+        metavar="DIR",
+        help="where results and logs are kept (default: %(default)s)",
+    )
+    add(
+        "--programs",
+        type=absolute,
+        default=Path(sys.executable).parent,
+        metavar="DIR",
+        help="the programs to test (default: %(default)s)",
+    )
     add("--expected", type=Path, default=EXPECTED, metavar="FILE", help="the expected failures (default: %(default)s)")
     add("--limit", type=float, default=300, metavar="SECONDS", help="the time limit of a test (default: %(default)s)")
-    add("--patience", type=int, default=40, metavar="SECONDS", help="how long a test waits for a condition (default: %(default)s)")
+    add(
+        "--patience",
+        type=int,
+        default=40,
+        metavar="SECONDS",
+        help="how long a test waits for a condition (default: %(default)s)",
+    )
     add("--jobs", type=int, default=1, metavar="N", help="how many tests run at once (default: %(default)s)")
-    add("--third", type=int, metavar="SEED", help="run only a random third of each file's tests that are not expected to fail")
+    add(
+        "--third",
+        type=int,
+        metavar="SEED",
+        help="run only a random third of each file's tests that are not expected to fail",
+    )
     add("--again", choices=("unexpected", "all"), help="run the tests with an unexpected result again, or all tests")
     add("--report", action="store_true", help="run nothing, and only report the results so far")
     add("--write-manual", action="store_true", help="write the table of results into the manual")
@@ -81,7 +109,9 @@ def run(cases, options, trees, results):
     limits = {"limit": options.limit, "patience": options.patience}
     pool = ThreadPoolExecutor(options.jobs)
     try:
-        running = [pool.submit(sandbox.run, case, trees, options.programs, results.logs(case), **limits) for case in cases]
+        running = [
+            pool.submit(sandbox.run, case, trees, options.programs, results.logs(case), **limits) for case in cases
+        ]
         for finished in as_completed(running):
             result = finished.result()
             results.add(replace(result, commit=commit))
@@ -102,7 +132,12 @@ def main(arguments):
         chosen = {name: third_of(of_file, options.third, expected) for name, of_file in chosen.items()}
     cases = [case for of_file in chosen.values() for case in of_file]
     if not options.report:
-        run([case for case in cases if is_due(results.latest.get(case.name), options.again, expected)], options, trees, results)
+        run(
+            [case for case in cases if is_due(results.latest.get(case.name), options.again, expected)],
+            options,
+            trees,
+            results,
+        )
     text = table(chosen, results, expected)
     print(text, end="")
     if options.write_manual:

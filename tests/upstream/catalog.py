@@ -1,4 +1,6 @@
-"""The files of upstream's suites that are run, the programs that each one tests, and the tests that a built tree has in them."""
+"""The files of upstream's suites that are run, the programs that each one tests, and the tests that a built tree has in
+them.
+"""
 
 import re
 from collections import Counter
@@ -16,7 +18,9 @@ class File:
     name: str
     project: str
     programs: tuple[str, ...]
-    """The programs that are pyovn's. All others are upstream's, which start faster and leave no doubt about who failed."""
+    """The programs that are pyovn's. All others are upstream's, which start faster and leave no doubt about
+    who failed.
+    """
     suite: str = "testsuite"
 
 
@@ -27,8 +31,16 @@ def _files(project, programs, names, suite="testsuite"):
 FILES = {
     file.name: file
     for file in (
-        *_files("ovs", SWITCH, "ofproto-dpif ofproto learn classifier tunnel tunnel-push-pop tunnel-push-pop-ipv6 bfd lacp bundle"),
-        *_files("ovs", SWITCH, "mpls-xlate stp rstp mcast-snooping bridge ovs-vswitchd dpif-netdev dpctl drop-stats packet-type-aware"),
+        *_files(
+            "ovs",
+            SWITCH,
+            "ofproto-dpif ofproto learn classifier tunnel tunnel-push-pop tunnel-push-pop-ipv6 bfd lacp bundle",
+        ),
+        *_files(
+            "ovs",
+            SWITCH,
+            "mpls-xlate stp rstp mcast-snooping bridge ovs-vswitchd dpif-netdev dpctl drop-stats packet-type-aware",
+        ),
         *_files("ovs", ("ovs-ofctl", *SWITCH), "ovs-ofctl ofp-actions ofp-print ofp-errors"),
         *_files("ovs", ("ovs-vsctl",), "ovs-vsctl"),
         *_files("ovs", DATABASE, "ovsdb-tool ovsdb-server ovsdb-client ovsdb-monitor ovsdb-lock ovsdb-rbac"),
@@ -43,7 +55,9 @@ FILES = {
 }
 
 ENTRY = re.compile(r'(?:at_help_all=")?(\d+);([\w-]+\.at):\d+;(.*);[^;]*;$')
-VARIANT = re.compile(r" -- (?:parallelization|ovn_monitor_all|flow_based_tunnels)=(?:yes|no)| - (?:daemon|direct)$|(?<= - relay) - \w+$")
+VARIANT = re.compile(
+    r" -- (?:parallelization|ovn_monitor_all|flow_based_tunnels)=(?:yes|no)| - (?:daemon|direct)$|(?<= - relay) - \w+$"
+)
 PREFERRED = ("ovn_monitor_all=no", "flow_based_tunnels=no", "- direct")
 """The variants that have the default settings."""
 
@@ -56,7 +70,10 @@ class Case:
 
     @property
     def name(self):
-        """Identifies the test in the results and the expected failures. The number does not, because it differs between releases."""
+        """Identifies the test in the results and the expected failures.
+
+        The number does not, because it differs between releases.
+        """
         return f"{self.file.name}: {self.title}"
 
 
@@ -80,7 +97,12 @@ class Trees:
         if self.of(file) is None:
             return "no built tree of OVN was given"
         tests = self.of(file) / "tests"
-        for needed in (self.ovs / "vswitchd/ovs-vswitchd", self.suite(file), tests / "atlocal", tests / "testpki-cacert.pem"):
+        for needed in (
+            self.ovs / "vswitchd/ovs-vswitchd",
+            self.suite(file),
+            tests / "atlocal",
+            tests / "testpki-cacert.pem",
+        ):
             if not needed.exists():
                 return f"{needed} does not exist"
         return ""

@@ -36,7 +36,10 @@ class Result:
 
 
 class Results:
-    """A directory with one line for each test that has run, and the logs of those that failed. A test's last line counts."""
+    """A directory with one line for each test that has run, and the logs of those that failed.
+
+    A test's last line counts.
+    """
 
     def __init__(self, folder):
         self.folder = folder
@@ -61,7 +64,9 @@ def expected_failures(path=EXPECTED):
     classes = {}
     for group in tomllib.loads(path.read_text()).get("failures", ()):
         if group["class"] not in CLASSES or not group["reason"]:
-            raise ValueError(f"{path}: the group of {group['tests'][0]!r} needs a reason and one of the classes {CLASSES}")
+            raise ValueError(
+                f"{path}: the group of {group['tests'][0]!r} needs a reason and one of the classes {CLASSES}"
+            )
         for name in group["tests"]:
             if name in classes:
                 raise ValueError(f"{path}: {name!r} is listed twice")

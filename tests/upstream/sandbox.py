@@ -1,4 +1,7 @@
-"""Runs one test of a `testsuite` script in namespaces of its own. No packet leaves them, and no process outlives the test."""
+"""Runs one test of a `testsuite` script in namespaces of its own.
+
+No packet leaves them, and no process outlives the test.
+"""
 
 import os
 import re
@@ -18,7 +21,18 @@ PATH = f"/usr/sbin:/usr/bin:/sbin:/bin:{os.environ.get('PATH', '')}"
 """The system's `python3` comes first, because it is the one that has scapy."""
 OVS_FOLDERS = ("utilities", "vswitchd", "ovsdb", "vtep")
 OVN_FOLDERS = ("controller-vtep", "northd", "utilities", "controller", "ic")
-UNSHARE = ("setpriv", "--pdeathsig=KILL", "unshare", "--net", "--mount", "--uts", "--pid", "--fork", "--kill-child", "--mount-proc")
+UNSHARE = (
+    "setpriv",
+    "--pdeathsig=KILL",
+    "unshare",
+    "--net",
+    "--mount",
+    "--uts",
+    "--pid",
+    "--fork",
+    "--kill-child",
+    "--mount-proc",
+)
 """The namespaces end with the command, even if it is killed."""
 NO_SUCH_KIND = b"\n+Error: Unknown device type."
 """The unexpected output of `ip link add` for a kind of device that the kernel lacks."""
@@ -37,13 +51,18 @@ def unshare():
 @cache
 def lack():
     """The reason why this machine cannot isolate a test, or the empty string."""
-    tried = subprocess.run([*unshare(), "bash", "-c", INSIDE, "-", "true"], env={"PATH": PATH}, capture_output=True, text=True)
+    tried = subprocess.run(
+        [*unshare(), "bash", "-c", INSIDE, "-", "true"], env={"PATH": PATH}, capture_output=True, text=True
+    )
     return f"namespaces cannot be created: {tried.stderr.strip()}" if tried.returncode else ""
 
 
 @cache
 def settings(tree, ovs):
-    """The variables that a tree's `atconfig` and `atlocal` set, as shell commands. Reading these files takes longer than most tests."""
+    """The variables that a tree's `atconfig` and `atlocal` set, as shell commands.
+
+    Reading these files takes longer than most tests.
+    """
     script = """
         before=$(compgen -v)
         . ./atconfig; . ./atlocal >/dev/null 2>&1
@@ -52,7 +71,9 @@ def settings(tree, ovs):
         declare -p $(compgen -v | grep -vxF "$before" | grep -v '^BASH\\|^PIPESTATUS$\\|^before$')
     """
     environment = {"PATH": PATH, "ovs_srcdir": str(ovs)}
-    return subprocess.run(["bash", "-c", script], cwd=tree / "tests", env=environment, capture_output=True, text=True, check=True).stdout
+    return subprocess.run(
+        ["bash", "-c", script], cwd=tree / "tests", env=environment, capture_output=True, text=True, check=True
+    ).stdout
 
 
 def write_wrappers(scratch, programs, names):
@@ -60,7 +81,9 @@ def write_wrappers(scratch, programs, names):
     (scratch / "bin").mkdir()
     for name in names:
         wrapper = scratch / "bin" / name
-        wrapper.write_text(f'#!/bin/sh\ntrue >>{shlex.quote(str(scratch))}/used\nexec {shlex.quote(str(programs / name))} "$@"\n')
+        wrapper.write_text(
+            f'#!/bin/sh\ntrue >>{shlex.quote(str(scratch))}/used\nexec {shlex.quote(str(programs / name))} "$@"\n'
+        )
         wrapper.chmod(0o755)
 
 
@@ -118,19 +141,36 @@ def keep_logs(scratch, suite, logs):
 
 
 def run(case, trees, programs, logs, *, limit, patience):
-    """Run a test with the programs in the directory `programs`. If it fails, its logs are in the directory `logs` afterwards."""
+    """Run a test with the programs in the directory `programs`.
+
+    If it fails, its logs are in the directory `logs` afterwards.
+    """
     file = case.file
     shutil.rmtree(logs, ignore_errors=True)
     with tempfile.TemporaryDirectory(prefix="at", ignore_cleanup_errors=True) as name:
         scratch = Path(name)
         write_wrappers(scratch, programs, file.programs)
         (scratch / "atlocal").write_text(settings(trees.of(file), trees.ovs) + HOOKS.read_text())
-        environment = {"PATH": PATH, "HOME": name, "SCRATCH": name, "PATIENCE": str(patience), "ovs_srcdir": str(trees.ovs)}
-        suite = ["bash", trees.suite(file), f"AUTOTEST_PATH={search_path(scratch, trees, file)}", "--debug", str(case.number)]
+        environment = {
+            "PATH": PATH,
+            "HOME": name,
+            "SCRATCH": name,
+            "PATIENCE": str(patience),
+            "ovs_srcdir": str(trees.ovs),
+        }
+        suite = [
+            "bash",
+            trees.suite(file),
+            f"AUTOTEST_PATH={search_path(scratch, trees, file)}",
+            "--debug",
+            str(case.number),
+        ]
         command = [*unshare(), "bash", "-c", INSIDE, "-", *suite]
         start = time.monotonic()
         with (scratch / "output").open("w") as output:
-            process = subprocess.Popen(command, cwd=scratch, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output)
+            process = subprocess.Popen(
+                command, cwd=scratch, env=environment, stdin=subprocess.DEVNULL, stdout=output, stderr=output
+            )
         in_time = finish(process, scratch, start + limit, patience)
         outcome = outcome_of(case.number, scratch) if in_time else Outcome.TIMED_OUT
         seconds = round(time.monotonic() - start, 1)

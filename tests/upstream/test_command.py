@@ -38,14 +38,18 @@ def command(tmp_path):
     if sandbox.lack():
         pytest.skip(sandbox.lack())
     files = {"tests/testsuite": SUITE, "tests/atconfig": f"abs_srcdir={tmp_path}/tests", "expected.toml": ""}
-    files |= dict.fromkeys(("tests/atlocal", "tests/testpki-cacert.pem", "vswitchd/ovs-vswitchd", "bin/ovs-vswitchd"), "#!/bin/sh\n")
+    files |= dict.fromkeys(
+        ("tests/atlocal", "tests/testpki-cacert.pem", "vswitchd/ovs-vswitchd", "bin/ovs-vswitchd"), "#!/bin/sh\n"
+    )
     files["bin/pyovn"] = "#!/bin/sh\necho commit 1234"
     for name, text in files.items():
         (tmp_path / name).parent.mkdir(exist_ok=True)
         (tmp_path / name).write_text(text)
         (tmp_path / name).chmod(0o755)
     places = {"ovs": "", "programs": "bin", "results": "results", "expected": "expected.toml"}
-    return lambda *arguments: main([*(f"--{option}={tmp_path / place}" for option, place in places.items()), *arguments])
+    return lambda *arguments: main(
+        [*(f"--{option}={tmp_path / place}" for option, place in places.items()), *arguments]
+    )
 
 
 def expect(folder, *titles):
@@ -55,7 +59,9 @@ def expect(folder, *titles):
 
 def test_one_variant_runs_and_goes_on_after_a_mismatch(command, tmp_path):
     assert command("learn.at") == 1
-    found = [(result.number, result.outcome, result.mismatches) for result in Results(tmp_path / "results").latest.values()]
+    found = [
+        (result.number, result.outcome, result.mismatches) for result in Results(tmp_path / "results").latest.values()
+    ]
     assert found == [
         (2, Outcome.PASSED, []),
         (3, Outcome.FAILED, ["learn.at:6", "learn.at:7"]),

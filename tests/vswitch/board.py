@@ -1,4 +1,6 @@
-"""A test harness for a `Switch` with in-memory ports: flows are given as text, and frames are sent and received by port name."""
+"""A test harness for a `Switch` with in-memory ports: flows are given as text, and frames are sent and received by port
+name.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,9 @@ PortSpec = tuple[str, str, dict[str, str]]
 def new_database() -> Local:
     """An empty Open_vSwitch database with its one row."""
     numbers = iter(range(1, 1 << 30))
-    database = Database(schema_of(db), tables_of(db), lambda: f"{next(numbers) * 0x10001:08x}-0000-4000-8000-000000000000")
+    database = Database(
+        schema_of(db), tables_of(db), lambda: f"{next(numbers) * 0x10001:08x}-0000-4000-8000-000000000000"
+    )
     store = Local(database)
     assert store.transact([Insert(db.OpenvSwitch, {})]).error is None
     return store
@@ -116,7 +120,9 @@ class Board:
 
     def set(self, table: type[db.Bridge | db.Port | db.Interface], name: str, **columns: object) -> None:
         """Set columns of the row with this name."""
-        self.transact(*(Update(table, by_uuid(row.uuid), columns) for row in self.store.rows(table).values() if row.name == name))
+        self.transact(
+            *(Update(table, by_uuid(row.uuid), columns) for row in self.store.rows(table).values() if row.name == name)
+        )
 
     def numbers(self) -> dict[str, int | None]:
         """OpenFlow port numbers by name."""
@@ -124,7 +130,10 @@ class Board:
 
 
 def make_board(*ports: str | PortSpec, fail_mode: str | None = "secure") -> Board:
-    """A `Board` with one bridge br0. A port that is given only by name is a dummy port. `Board.numbers` gives the port numbers."""
+    """A `Board` with one bridge br0.
+
+    A port that is given only by name is a dummy port. `Board.numbers` gives the port numbers.
+    """
     store = new_database()
     board = Board(store, Switch(Local(store.database)))
     specs: Sequence[PortSpec] = [(port, "dummy", {}) if isinstance(port, str) else port for port in ports]
@@ -155,7 +164,9 @@ def ethernet(src: int, dst: int, eth_type: int, payload: bytes) -> bytes:
 
 def ipv4(src: str, dst: str, protocol: int, payload: bytes, *, ttl: int = 64, macs: tuple[int, int] = (2, 4)) -> bytes:
     """An IPv4 packet in a frame."""
-    header = bytearray(pack(">BBHHHBBH", 0x45, 0, 20 + len(payload), 7, 0, ttl, protocol, 0) + address(src) + address(dst))
+    header = bytearray(
+        pack(">BBHHHBBH", 0x45, 0, 20 + len(payload), 7, 0, ttl, protocol, 0) + address(src) + address(dst)
+    )
     header[10:12] = checksum(bytes(header)).to_bytes(2, "big")
     return ethernet(macs[0], macs[1], 0x0800, bytes(header) + payload)
 
@@ -190,5 +201,7 @@ def icmp(src: str, dst: str, kind: int, code: int = 0, rest: bytes = b"\0\1\0\1p
 
 
 def _with_checksum(body: bytes, at: int, src: str, dst: str, protocol: int) -> bytes:
-    partial = pseudo_header(int.from_bytes(address(src), "big"), int.from_bytes(address(dst), "big"), protocol, len(body))
+    partial = pseudo_header(
+        int.from_bytes(address(src), "big"), int.from_bytes(address(dst), "big"), protocol, len(body)
+    )
     return body[:at] + (checksum(body, partial) or 0xFFFF).to_bytes(2, "big") + body[at + 2 :]

@@ -1,4 +1,7 @@
-"""Connects the bridges of one `Board` with simulated cables, in simulated time. A cable may also lead to a dummy port of Open vSwitch."""
+"""Connects the bridges of one `Board` with simulated cables, in simulated time.
+
+A cable may also lead to a dummy port of Open vSwitch.
+"""
 
 import socket
 from collections import Counter, deque
@@ -30,7 +33,9 @@ class Fabric:
         made = [Insert(db.Interface, {"name": member, "type": "dummy"}, member) for member in members]
         port = Insert(db.Port, {"name": name, "interfaces": tuple(map(Named, members)), **columns}, "port")
         self.board.transact(
-            *made, port, Mutate(db.Bridge, [Condition("name", "==", bridge)], [Mutation("ports", "insert", (Named("port"),))])
+            *made,
+            port,
+            Mutate(db.Bridge, [Condition("name", "==", bridge)], [Mutation("ports", "insert", (Named("port"),))]),
         )
 
     def join(self, *pairs):
@@ -136,4 +141,6 @@ class Mixed:
                 self.fabric.wait(0)
                 del buffer[:end]
         for port, (stream, _) in self._streams.items():
-            stream.sendall(b"".join(len(frame).to_bytes(2, "big") + frame for frame in self.fabric.outside.pop(port, ())))
+            stream.sendall(
+                b"".join(len(frame).to_bytes(2, "big") + frame for frame in self.fabric.outside.pop(port, ()))
+            )

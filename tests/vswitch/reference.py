@@ -26,8 +26,16 @@ class Reference:
     def run(self, program: str, *arguments: str) -> str:
         """Run an upstream program, which must succeed, and return its output."""
         folder = str(self.folder)
-        environment = {**os.environ, "OVS_RUNDIR": folder, "OVS_LOGDIR": folder, "OVS_DBDIR": folder, "OVS_SYSCONFDIR": folder}
-        done = subprocess.run([path_of(program), *arguments], env=environment, text=True, capture_output=True, timeout=PATIENCE_S)
+        environment = {
+            **os.environ,
+            "OVS_RUNDIR": folder,
+            "OVS_LOGDIR": folder,
+            "OVS_DBDIR": folder,
+            "OVS_SYSCONFDIR": folder,
+        }
+        done = subprocess.run(
+            [path_of(program), *arguments], env=environment, text=True, capture_output=True, timeout=PATIENCE_S
+        )
         assert done.returncode == 0, done.stderr
         return done.stdout
 
@@ -40,12 +48,22 @@ class Reference:
         write(self.folder / "schemas")
         self.run("ovsdb-tool", "create", f"{self.folder}/conf.db", f"{self.folder}/schemas/vswitch.ovsschema")
         daemon = ("--detach", "--no-chdir")
-        names = {name: (f"--pidfile={self.folder}/{name}.pid", f"--unixctl={self.folder}/{name}.ctl") for name in DAEMONS}
+        names = {
+            name: (f"--pidfile={self.folder}/{name}.pid", f"--unixctl={self.folder}/{name}.ctl") for name in DAEMONS
+        }
         remote = f"--remote=punix:{self.folder}/db.sock"
         log = f"--log-file={self.folder}/log"
         self.run("ovsdb-server", *daemon, *names["ovsdb-server"], log, remote, f"{self.folder}/conf.db")
         self.run("ovs-vsctl", "--no-wait", "init")
-        self.run("ovs-vswitchd", *daemon, *names["ovs-vswitchd"], log, "--enable-dummy", "--disable-system", f"unix:{self.folder}/db.sock")
+        self.run(
+            "ovs-vswitchd",
+            *daemon,
+            *names["ovs-vswitchd"],
+            log,
+            "--enable-dummy",
+            "--disable-system",
+            f"unix:{self.folder}/db.sock",
+        )
         self.appctl("vlog/set", "off")
 
     def stop(self) -> None:
@@ -68,7 +86,18 @@ class Reference:
         command = ["add-br", bridge, "--", "set", "bridge", bridge, "datapath_type=dummy", "fail_mode=secure"]
         for number, file in captures.items():
             port = f"p{self.rounds}-{number}"
-            command += ["--", "add-port", bridge, port, "--", "set", "interface", port, "type=dummy", f"options:tx_pcap={file}"]
+            command += [
+                "--",
+                "add-port",
+                bridge,
+                port,
+                "--",
+                "set",
+                "interface",
+                port,
+                "type=dummy",
+                f"options:tx_pcap={file}",
+            ]
             command += [f"ofport_request={number}"]
         self.run("ovs-vsctl", *command)
         if more:
@@ -79,8 +108,8 @@ class Reference:
         before = dict.fromkeys(PORTS, 0)
         for number, frame in arrivals:
             self.appctl("netdev-dummy/receive", f"p{self.rounds}-{number}", frame.hex())
-            # Wait with a second command: ovs-vswitchd forwards the frame in its next main loop iteration, so it is done when that
-            # command returns.
+            # Wait with a second command: ovs-vswitchd forwards the frame in its next main loop iteration, so it is done
+            # when that command returns.
             self.appctl("revalidator/wait")
             frames = {port: read_pcap(file) for port, file in captures.items()}
             sent.append(sorted((port, out) for port in PORTS for out in frames[port][before[port] :]))
@@ -107,8 +136,9 @@ def read_pcap(file: Path) -> list[bytes]:
 
 
 def reference(folder: Path) -> Iterator[Reference]:
-    """Start upstream's daemons, yield them as a `Reference`, and stop them afterwards. The test is skipped if Open vSwitch is not
-    installed.
+    """Start upstream's daemons, yield them as a `Reference`, and stop them afterwards.
+
+    The test is skipped if Open vSwitch is not installed.
     """
     peer = Reference(folder)
     try:

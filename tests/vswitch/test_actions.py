@@ -18,7 +18,19 @@ def test_every_openflow_action_has_an_implementation() -> None:
 
 def test_action_set_runs_in_the_specified_order() -> None:
     fields = [set_field("reg0", 1), set_field("reg0", 2)]
-    written: list[Action] = [Output(3), fields[0], Output(4), DecTtl(), fields[1], PushVlan(), PopVlan(), Resubmit(table=4)]
-    assert format_actions(in_order(written)) == "pop_vlan,push_vlan:0x8100,dec_ttl,set_field:0x1->reg0,set_field:0x2->reg0,output:4"
+    written: list[Action] = [
+        Output(3),
+        fields[0],
+        Output(4),
+        DecTtl(),
+        fields[1],
+        PushVlan(),
+        PopVlan(),
+        Resubmit(table=4),
+    ]
+    assert (
+        format_actions(in_order(written))
+        == "pop_vlan,push_vlan:0x8100,dec_ttl,set_field:0x1->reg0,set_field:0x2->reg0,output:4"
+    )
     assert in_order([Ct(), Group(3), Output(2)]) == (Group(3),)
     assert in_order([]) == ()

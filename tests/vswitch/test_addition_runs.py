@@ -25,7 +25,18 @@ from tests.vswitch.board import make_board, parse_rule, udp
 
 COMMIT = of.BundleControl(1, of.BundleKind.COMMIT_REQUEST)
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
-FLOW_PARTS = ("table", "match", "priority", "actions", "cookie", "idle_timeout", "flags", "importance", "conjunctions", "uses")
+FLOW_PARTS = (
+    "table",
+    "match",
+    "priority",
+    "actions",
+    "cookie",
+    "idle_timeout",
+    "flags",
+    "importance",
+    "conjunctions",
+    "uses",
+)
 
 
 class Client:
@@ -44,7 +55,9 @@ class Client:
         self.connection.tap = self.tapped.append
 
     def send(self, data):
-        """Return the bytes of the replies, the packets that were sent, and the numbers of messages that were counted."""
+        """Return the bytes of the replies, the packets that were sent, and the numbers of messages that
+        were counted.
+        """
         received = connections.RECEIVED.count
         served = dispatch.RECEIVED.count
         self.connection.receive(None, data, self.board.now)
@@ -105,7 +118,16 @@ def test_commit_of_runs_leaves_time_for_other_work():
     assert max(steps) <= 2 * MAX_RUN
 
 
-PLAIN = ("2", "3", "drop", "resubmit(,1)", "conjunction(1,1/2)", "conjunction(1,2/2)", "load:1->reg0[],2", "ct(commit,table=2)")
+PLAIN = (
+    "2",
+    "3",
+    "drop",
+    "resubmit(,1)",
+    "conjunction(1,1/2)",
+    "conjunction(1,2/2)",
+    "load:1->reg0[],2",
+    "ct(commit,table=2)",
+)
 CHECKED = (
     "group:1",
     "group:2",
@@ -129,7 +151,10 @@ def random_message(dice, odd_share):
     """Mostly an addition that can be part of a run."""
     if dice.random() < odd_share:
         return dice.choice(OTHERS)
-    match = f"table={dice.randrange(3)},priority={dice.randrange(3)},cookie={dice.randrange(3)},udp,udp_dst={dice.randrange(30)}"
+    match = (
+        f"table={dice.randrange(3)},priority={dice.randrange(3)},cookie={dice.randrange(3)},udp,"
+        f"udp_dst={dice.randrange(30)}"
+    )
     if dice.random() < 0.5:
         match += f",metadata={dice.randrange(2)}"
     if dice.random() < odd_share / 2:

@@ -1,4 +1,7 @@
-"""MAC addresses, datapath ids and other values that ovs-vswitchd derives from its ports. The expected addresses are Open vSwitch's."""
+"""MAC addresses, datapath ids and other values that ovs-vswitchd derives from its ports.
+
+The expected addresses are Open vSwitch's.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +13,16 @@ from pyovn.packet.address import format_mac
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.config.addresses import default_mac
 from pyovn.vswitch.config.wanted import mac_number
-from pyovn.vswitch.effects import Connect, DeviceChanged, DeviceFailed, DeviceOpened, Disconnect, OpenDevice, SetDevice, ShapeDevice
+from pyovn.vswitch.effects import (
+    Connect,
+    DeviceChanged,
+    DeviceFailed,
+    DeviceOpened,
+    Disconnect,
+    OpenDevice,
+    SetDevice,
+    ShapeDevice,
+)
 from pyovn.vswitch.switch import Switch
 from tests.vswitch.board import Board, bridge_operations, new_database
 
@@ -27,7 +39,11 @@ class Host(Board):
         super().__init__(store, Switch(Local(store.database)))
         self.macs = {name: mac_number(mac) for name, mac in cards.items()}
         self.changes = []
-        self.transact(*bridge_operations("br0", [("br0", "internal", {}), ("in0", "internal", {}), *((name, "", {}) for name in cards)]))
+        self.transact(
+            *bridge_operations(
+                "br0", [("br0", "internal", {}), ("in0", "internal", {}), *((name, "", {}) for name in cards)]
+            )
+        )
 
     def settle(self):
         others = []
@@ -41,7 +57,11 @@ class Host(Board):
                     self.macs[name] = effect.mac
                     self.changes.append((name, format_mac(effect.mac)))
                 is_new = isinstance(effect, OpenDevice)
-                news = DeviceOpened(self.macs[name], 1500, 7) if is_new else DeviceChanged(self.macs[name], 1500, 7, True, True)
+                news = (
+                    DeviceOpened(self.macs[name], 1500, 7)
+                    if is_new
+                    else DeviceChanged(self.macs[name], 1500, 7, True, True)
+                )
                 self.switch.receive(name, news, self.now)
         return others
 
@@ -81,7 +101,9 @@ def test_restart_does_not_change_the_bridge_mac():
     assert (host.mac(), host.changes) == (LOW, [])
 
 
-@pytest.mark.parametrize(("hwaddr", "expected"), [(OTHER, OTHER), ("01:00:00:00:00:01", LOW), ("00:00:00:00:00:00", LOW), ("none", LOW)])
+@pytest.mark.parametrize(
+    ("hwaddr", "expected"), [(OTHER, OTHER), ("01:00:00:00:00:01", LOW), ("00:00:00:00:00:00", LOW), ("none", LOW)]
+)
 def test_valid_hwaddr_changes_the_mac_of_an_existing_bridge(hwaddr, expected):
     host = Host(a=LOW)
     host.set(db.Bridge, "br0", other_config={"hwaddr": hwaddr})
@@ -94,8 +116,13 @@ def test_bridge_takes_the_mac_of_the_first_bond_member_or_of_the_port_mac_column
     host = Host(a=HIGH, b=LOW)
     host.transact(Mutate(db.Bridge, EVERY, [Mutation("ports", "delete", (host.row(db.Port, "b").uuid,))]))
     bond = {"name": "b", "interfaces": (Named("b"), host.row(db.Interface, "a").uuid)}
-    replaced = [Mutation("ports", "delete", (host.row(db.Port, "a").uuid,)), Mutation("ports", "insert", (Named("bond"),))]
-    host.transact(Insert(db.Interface, {"name": "b"}, "b"), Insert(db.Port, bond, "bond"), Mutate(db.Bridge, EVERY, replaced))
+    replaced = [
+        Mutation("ports", "delete", (host.row(db.Port, "a").uuid,)),
+        Mutation("ports", "insert", (Named("bond"),)),
+    ]
+    host.transact(
+        Insert(db.Interface, {"name": "b"}, "b"), Insert(db.Port, bond, "bond"), Mutate(db.Bridge, EVERY, replaced)
+    )
     assert host.mac() == HIGH
     host.switch.receive("a", DeviceFailed("No such device"), 0.0)
     host.settle()
@@ -136,7 +163,9 @@ def test_externally_changed_bridge_mac_is_restored():
 @pytest.mark.parametrize("change", [{"other_config": {"hwaddr": OTHER}}, {"protocols": ("OpenFlow13",)}])
 def test_controllers_reconnect_for_a_new_datapath_id_or_protocol(change):
     host = Host(a=LOW)
-    host.transact(Insert(db.Controller, {"target": "unix:c"}, "c"), Update(db.Bridge, EVERY, {"controller": (Named("c"),)}))
+    host.transact(
+        Insert(db.Controller, {"target": "unix:c"}, "c"), Update(db.Bridge, EVERY, {"controller": (Named("c"),)})
+    )
     host.other_effects.clear()
     host.set(db.Bridge, "br0", **change)
     assert host.other_effects == [Disconnect("br0", "unix:c"), Connect("br0", "unix:c", 5000)]

@@ -60,7 +60,14 @@ from tests.vswitch.board import Board, make_board, udp
 FRAME = udp("10.0.0.1", "10.0.0.2", 1000, 53)
 
 
-def rule(match: str, priority: int = 100, table: int = 0, cookie: int = 0, command: FlowCommand = FlowCommand.ADD, **more: int) -> FlowMod:
+def rule(
+    match: str,
+    priority: int = 100,
+    table: int = 0,
+    cookie: int = 0,
+    command: FlowCommand = FlowCommand.ADD,
+    **more: int,
+) -> FlowMod:
     return FlowMod(parse_match(match), (Output(2),), command, table, priority, cookie, **more)
 
 
@@ -73,7 +80,12 @@ def rules(board: Board) -> list[str]:
     return lines
 
 
-START = [rule("tcp,tcp_dst=80", 30, cookie=1), rule("tcp", 20, cookie=2), rule("ip", 10, cookie=0x101), rule("arp", 10, 1, cookie=4)]
+START = [
+    rule("tcp,tcp_dst=80", 30, cookie=1),
+    rule("tcp", 20, cookie=2),
+    rule("ip", 10, cookie=0x101),
+    rule("arp", 10, 1, cookie=4),
+]
 EVERYTHING = ["0 priority=30,tcp,tp_dst=80 1", "0 priority=20,tcp 1", "0 priority=10,ip 1", "1 priority=10,arp 1"]
 DELETE = FlowCommand.DELETE
 DELETE_STRICT = FlowCommand.DELETE_STRICT
@@ -139,18 +151,24 @@ def bundle(*messages: FlowMod | GroupMod) -> list[Message]:
 
 
 STEPS: list[FlowMod | GroupMod] = [
-    rule("udp", 7), rule("tcp", 20), rule("", command=DELETE, table=255), rule("ip", 10, command=DELETE_STRICT),
+    rule("udp", 7),
+    rule("tcp", 20),
+    rule("", command=DELETE, table=255),
+    rule("ip", 10, command=DELETE_STRICT),
     FlowMod(parse_match("tcp"), (Output(1), Note(b"x")), FlowCommand.MODIFY),
     GroupMod(GroupCommand.ADD, 5, buckets=(Bucket((Output(1),)),)),
-    GroupMod(GroupCommand.DELETE, 3), FlowMod(parse_match("tcp"), (Group(3),), priority=20),
-]  # fmt: skip
+    GroupMod(GroupCommand.DELETE, 3),
+    FlowMod(parse_match("tcp"), (Group(3),), priority=20),
+]
 WRONG = FlowMod(actions=(Group(99),))
 
 
 def check_rollback(steps: list[FlowMod | GroupMod], at: int) -> None:
     """Check that a bundle changes nothing if a failing message is inserted at position `at`."""
     board = make_board("p1", "p2")
-    board.ask(*START, GroupMod(GroupCommand.ADD, 3, buckets=(Bucket((Output(1),)),)), FlowMod(actions=(Group(3),), table=2))
+    board.ask(
+        *START, GroupMod(GroupCommand.ADD, 3, buckets=(Bucket((Output(1),)),)), FlowMod(actions=(Group(3),), table=2)
+    )
     before = rules(board)
     groups = set(board.switch.ofproto.bridges["br0"].groups)
     answers = board.ask(*bundle(*steps[:at], WRONG, *steps[at:]))
@@ -166,7 +184,9 @@ def test_bundle_is_rolled_back_whichever_message_fails(at: int) -> None:
 
 @settings(max_examples=60, deadline=None)
 @given(st.lists(st.sampled_from(STEPS), max_size=6), st.data())
-def test_random_bundle_that_fails_is_rolled_back_completely(steps: list[FlowMod | GroupMod], data: st.DataObject) -> None:
+def test_random_bundle_that_fails_is_rolled_back_completely(
+    steps: list[FlowMod | GroupMod], data: st.DataObject
+) -> None:
     check_rollback(steps, data.draw(st.integers(0, len(steps))))
 
 
@@ -180,7 +200,11 @@ def test_bundle_takes_effect_atomically() -> None:
 
 def test_expired_flows_send_flow_removed() -> None:
     board = make_board("p1", "p2")
-    board.ask(SetConfig(0, 128), rule("ip", 10, idle_timeout=10, flags=FlowFlag.SEND_FLOW_REM), rule("arp", 5, hard_timeout=20))
+    board.ask(
+        SetConfig(0, 128),
+        rule("ip", 10, idle_timeout=10, flags=FlowFlag.SEND_FLOW_REM),
+        rule("arp", 5, hard_timeout=20),
+    )
     board.now = 8.0
     board.send("p1", FRAME)
     board.now = 15.0
@@ -225,7 +249,9 @@ def test_packet_in_follows_each_sessions_configuration() -> None:
         channels["third"].send(message)
     board.ask(FlowMod(actions=(Controller(controller_id=3), Controller(controller_id=0, max_len=20))))
     board.send("p1", FRAME)
-    received = {name: [m.data for _, m in channel.take() if isinstance(m, PacketIn)] for name, channel in channels.items()}
+    received = {
+        name: [m.data for _, m in channel.take() if isinstance(m, PacketIn)] for name, channel in channels.items()
+    }
     assert received == {"silent": [], "default": [FRAME[:20]], "third": [FRAME]}
 
 
@@ -263,7 +289,9 @@ def test_packet_outs_are_sent_in_order_and_in_batches() -> None:
     for _ in range(3):
         assert board.switch.due() <= 0.0 or not sent
         board.switch.tick(0.0)
-        part = [int.from_bytes(effect.frame[:6], "big") for effect in board.switch.take() if isinstance(effect, Transmit)]
+        part = [
+            int.from_bytes(effect.frame[:6], "big") for effect in board.switch.take() if isinstance(effect, Transmit)
+        ]
         assert len(part) == MAX_PACKETS
         sent += part
     board.switch.tick(0.0)
@@ -273,7 +301,10 @@ def test_packet_outs_are_sent_in_order_and_in_batches() -> None:
 
 def test_meter_drops_excess_packets() -> None:
     board = make_board("p1", "p2")
-    board.ask(MeterMod(MeterCommand.ADD, 1, MeterFlag.PKTPS | MeterFlag.BURST, (Band(2, 3),)), FlowMod(actions=(Meter(1), Output(2))))
+    board.ask(
+        MeterMod(MeterCommand.ADD, 1, MeterFlag.PKTPS | MeterFlag.BURST, (Band(2, 3),)),
+        FlowMod(actions=(Meter(1), Output(2))),
+    )
     assert [len(board.send("p1", FRAME)) for _ in range(5)] == [1, 1, 1, 0, 0]
     board.now = 1.0
     assert [len(board.send("p1", FRAME)) for _ in range(4)] == [1, 1, 0, 0]
@@ -282,7 +313,10 @@ def test_meter_drops_excess_packets() -> None:
 def test_select_group_is_stable_per_connection_and_follows_weights() -> None:
     board = make_board("p1", "p2", "p3")
     buckets = (Bucket((Output(2),), weight=100), Bucket((Output(3),), weight=300))
-    board.ask(GroupMod(GroupCommand.ADD, 7, GroupType.SELECT, buckets, selection_method="dp_hash"), FlowMod(actions=(Group(7),)))
+    board.ask(
+        GroupMod(GroupCommand.ADD, 7, GroupType.SELECT, buckets, selection_method="dp_hash"),
+        FlowMod(actions=(Group(7),)),
+    )
     chosen = [board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 53))[0][0] for port in range(1, 401)]
     assert chosen == [board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 53))[0][0] for port in range(1, 401)]
     assert 60 < chosen.count("p2") < 140

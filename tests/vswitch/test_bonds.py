@@ -88,7 +88,10 @@ def test_flooded_frames_that_return_on_another_bond_member_are_dropped(mode: str
 def test_balance_slb_spreads_source_macs_over_members_and_moves_only_those_of_a_failed_member() -> None:
     board = bonded(bond_mode="balance-slb")
     ways = {guest: ports(board.send("p1", frame(guest, OUTSIDE))) - {"p2"} for guest in range(GUEST, GUEST + 60)}
-    assert all(count >= 8 for count in Counter(min(way) for way in ways.values()).values()) and len(set(map(min, ways.values()))) == 3
+    assert (
+        all(count >= 8 for count in Counter(min(way) for way in ways.values()).values())
+        and len(set(map(min, ways.values()))) == 3
+    )
     link(board, "m2", False)
     after = {guest: ports(board.send("p1", frame(guest, OUTSIDE))) - {"p2"} for guest in ways}
     assert all(after[guest] == way for guest, way in ways.items() if way != {"m2"})
@@ -103,7 +106,9 @@ def test_failover_sends_learning_packets_on_another_member(mode: str) -> None:
     rarps = link(board, first_member, False)
     assert {(out[5:14].hex()) for _, out in rarps} == {"ff0200000000118035", "ff0200000000128100"}
     (new_member,) = ports(board.send("p1", frame(GUEST))) & set(MEMBERS)
-    assert new_member != first_member and (new_member, GUEST) in {(port, int.from_bytes(out[6:12], "big")) for port, out in rarps}
+    assert new_member != first_member and (new_member, GUEST) in {
+        (port, int.from_bytes(out[6:12], "big")) for port, out in rarps
+    }
     for member in set(MEMBERS) - {first_member}:
         link(board, member, False)
     assert ports(board.send("p1", frame(GUEST))) == {"p2"}
@@ -140,10 +145,19 @@ def test_updelay_ends_when_the_last_enabled_member_fails() -> None:
 
 
 def test_moved_vm_is_relearned_and_reflected_garps_are_ignored() -> None:
-    """A gratuitous ARP that arrives on the bond just after the VM sent it is a reflection. A later one means that the VM has moved."""
+    """A gratuitous ARP that arrives on the bond just after the VM sent it is a reflection.
+
+    A later one means that the VM has moved.
+    """
 
     def announce(guest: int) -> bytes:
-        body = bytes.fromhex("0001080006040002") + guest.to_bytes(6, "big") + bytes((10, 0, 0, 1)) + bytes(6) + bytes((10, 0, 0, 1))
+        body = (
+            bytes.fromhex("0001080006040002")
+            + guest.to_bytes(6, "big")
+            + bytes((10, 0, 0, 1))
+            + bytes(6)
+            + bytes((10, 0, 0, 1))
+        )
         return ethernet(guest, BROADCAST, 0x0806, body)
 
     board = bonded(bond_mode="balance-slb")
@@ -197,9 +211,11 @@ def test_bond_commands_show_and_change_member_states_and_refuse_bad_arguments() 
     link(board, "m3", True)
     assert "member m3: enabled" in ask(board, "bond/show")
     for words, reason in (
-        (("bond/show", "bond1"), "no such bond"), (("bond/enable-member", "bond0", "p1"), "no such member"),
-        (("bond/migrate", "bond0", "1", "m1"), "not an SLB bond"), (("bond/hash", "x"), "invalid mac"),
-    ):  # fmt: skip
+        (("bond/show", "bond1"), "no such bond"),
+        (("bond/enable-member", "bond0", "p1"), "no such member"),
+        (("bond/migrate", "bond0", "1", "m1"), "not an SLB bond"),
+        (("bond/hash", "x"), "invalid mac"),
+    ):
         with pytest.raises(CommandRefused, match=reason):
             ask(board, *words)
 

@@ -1,4 +1,5 @@
-"""Seeded fuzz tests of BPDUs: any frame is either rejected or parsed to a valid value, and none crashes or stalls a bridge.
+"""Seeded fuzz tests of BPDUs: any frame is either rejected or parsed to a valid value, and none crashes or stalls a
+bridge.
 
 `PYOVN_FUZZ_CASES=100000` runs more cases.
 """
@@ -19,7 +20,10 @@ CASES = int(os.environ.get("PYOVN_FUZZ_CASES", "1000"))
 ADDRESSES = 12
 LENGTH = slice(12, 14)
 HEADER = 14
-VALID = [bpdu.build(Bpdu(kind, 0x3C, PriorityVector(1, 4, 2, 0x8001), Times(1)), 2) for kind in (bpdu.CONFIGURATION, bpdu.RST, bpdu.TCN)]
+VALID = [
+    bpdu.build(Bpdu(kind, 0x3C, PriorityVector(1, 4, 2, 0x8001), Times(1)), 2)
+    for kind in (bpdu.CONFIGURATION, bpdu.RST, bpdu.TCN)
+]
 PIECES = (b"\0", b"\0\0", b"\xff\xff", b"\xff" * 8, b"\x80", b"\2", b"\3", b"\x81\0", b"\5\xdc", b"\6\0")
 
 
@@ -30,7 +34,9 @@ def damaged(dice):
         at = dice.randrange(ADDRESSES, len(data))
         piece = dice.choice((dice.randbytes(dice.randrange(4)), dice.choice(PIECES)))
         data[at : at + len(piece)] = piece
-    return bytes(dice.choice((data, data, data[: dice.randrange(len(data))], data + dice.randbytes(dice.randrange(9000)))))
+    return bytes(
+        dice.choice((data, data, data[: dice.randrange(len(data))], data + dice.randbytes(dice.randrange(9000))))
+    )
 
 
 def test_damaged_frame_is_either_refused_or_parsed_to_a_valid_bpdu():

@@ -24,7 +24,9 @@ TUNNEL = ("t1", "geneve", {"remote_ip": "192.0.2.7", "key": "456"})
 
 def sampling_board(table, actions, **columns):
     board = make_board("p1", "p2", "p3", TUNNEL)
-    for ifindex, (_, port) in enumerate(sorted(board.switch.ofproto.by_device.values(), key=lambda each: each[1].name), 101):
+    for ifindex, (_, port) in enumerate(
+        sorted(board.switch.ofproto.by_device.values(), key=lambda each: each[1].name), 101
+    ):
         port.ifindex = ifindex
     board.add(f"actions={actions.format(**board.numbers())}", "table=1,actions=drop")
     row = Insert(table, {"targets": ("192.0.2.9",), "sampling": 1, **columns}, "row")
@@ -56,8 +58,18 @@ def decoded(exports, *fields):
 @pytest.mark.long
 def test_sflow_sample_has_the_header_the_vlans_and_the_interfaces():
     board = sampling_board(db.sFlow, "mod_vlan_vid:7,{p2}", polling=0, header=64)
-    fields = "sflow_245.agent", "sflow.flow_sample.sample_pool", "sflow_245.header.frame_length", "sflow_245.header.sampled_header_length"
-    more = "sflow.flow_sample.input_interface", "sflow.flow_sample.output_interface_value", "sflow_245.vlan.out", "udp.dstport"
+    fields = (
+        "sflow_245.agent",
+        "sflow.flow_sample.sample_pool",
+        "sflow_245.header.frame_length",
+        "sflow_245.header.sampled_header_length",
+    )
+    more = (
+        "sflow.flow_sample.input_interface",
+        "sflow.flow_sample.output_interface_value",
+        "sflow_245.vlan.out",
+        "udp.dstport",
+    )
     assert decoded(exports_after(board, [FRAME, FRAME]), *fields, *more) == [
         ["192.0.2.1", "1,2", "246,246", "64,64", "101,101", "102,102", "7,7", "6343,53,53"]
     ]
@@ -65,7 +77,8 @@ def test_sflow_sample_has_the_header_the_vlans_and_the_interfaces():
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("actions", "output"), [("drop", "0x40000100"), ("{p2},{p3}", "0x80000002"), ("{t1}", "0x80000001"), ("resubmit(,2)", "0x00000000")]
+    ("actions", "output"),
+    [("drop", "0x40000100"), ("{p2},{p3}", "0x80000002"), ("{t1}", "0x80000001"), ("resubmit(,2)", "0x00000000")],
 )
 def test_sflow_output_tells_drops_floods_and_unknown_ports_apart(actions, output):
     board = sampling_board(db.sFlow, actions, polling=0)
@@ -103,7 +116,11 @@ def test_sflow_agent_address_comes_from_its_setting_or_the_route(configured):
 @pytest.mark.long
 @pytest.mark.parametrize(("disabled", "directions"), [("", "01"), ("input", "1"), ("output", "0")])
 def test_ipfix_of_a_bridge_reports_input_and_output(disabled, directions):
-    settings = {"obs_domain_id": 5, "obs_point_id": 6, "other_config": {f"enable-{disabled}-sampling": "false"} if disabled else {}}
+    settings = {
+        "obs_domain_id": 5,
+        "obs_point_id": 6,
+        "other_config": {f"enable-{disabled}-sampling": "false"} if disabled else {},
+    }
     board = sampling_board(db.IPFIX, "{p2}", **settings)
     fields = "od_id", "observation_point_id", "direction", "dstport", "packets", "inputint", "outputint"
     assert decoded(exports_after(board, [FRAME]), *(f"cflow.{field}" for field in fields)) == [

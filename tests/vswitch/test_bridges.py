@@ -4,7 +4,15 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.openflow.message import FlowStatsReply, FlowStatsRequest, PortConfig, PortDescReply, PortDescRequest, PortMod, PortState
+from pyovn.openflow.message import (
+    FlowStatsReply,
+    FlowStatsRequest,
+    PortConfig,
+    PortDescReply,
+    PortDescRequest,
+    PortMod,
+    PortState,
+)
 from pyovn.ovsdb.operation import EVERY, Condition, Delete, Mutate, Mutation, Named, Update
 from pyovn.schemas import vswitch as db
 from pyovn.vswitch.config.wanted import mac_number
@@ -40,7 +48,14 @@ def named(name: str) -> list[Condition]:
 def test_interface_state_and_supported_types_are_written_to_the_database() -> None:
     board = make_board("p1", "p2", ("br0", "internal", {}))
     row = interface(board, "p1")
-    assert (row.ofport, row.error, row.admin_state, row.link_state, row.mtu, row.ifindex) == (1, None, "up", "up", 1500, 7)
+    assert (row.ofport, row.error, row.admin_state, row.link_state, row.mtu, row.ifindex) == (
+        1,
+        None,
+        "up",
+        "up",
+        1500,
+        7,
+    )
     assert interface(board, "br0").ofport == 65534
     assert top(board).cur_cfg == top(board).next_cfg == 1
     assert "geneve" in top(board).iface_types and "netdev" in top(board).datapath_types
@@ -58,8 +73,16 @@ ERRORS: list[tuple[PortSpec, int, str | None]] = [
         "x: remote_ip=192.0.2.1 and local_ip=::1 are not of the same address family",
     ),
     (("x", "geneve", {"remote_ip": "192.0.2.1", "local_ip": "flow"}), -1, "x: local_ip=flow needs remote_ip=flow"),
-    (("x", "geneve", {"remote_ip": "192.0.2.1", "key": "red"}), -1, "x: key=red is neither flow nor a number of at most 24 bits"),
-    (("x", "vxlan", {"remote_ip": "flow", "in_key": "16777216"}), -1, "x: in_key=16777216 is neither flow nor a number of at most 24 bits"),
+    (
+        ("x", "geneve", {"remote_ip": "192.0.2.1", "key": "red"}),
+        -1,
+        "x: key=red is neither flow nor a number of at most 24 bits",
+    ),
+    (
+        ("x", "vxlan", {"remote_ip": "flow", "in_key": "16777216"}),
+        -1,
+        "x: in_key=16777216 is neither flow nor a number of at most 24 bits",
+    ),
     (("x", "gre", {"remote_ip": "192.0.2.1", "key": "0x1000000"}), 1, None),
     (("x", "vxlan", {"remote_ip": "192.0.2.1", "dst_port": "65536"}), -1, "x: dst_port=65536 is no UDP port"),
     (("x", "nonsense", {}), -1, "could not open network device x (Address family not supported by protocol)"),
@@ -76,7 +99,10 @@ def test_invalid_interface_gets_an_error_in_its_database_row(port: PortSpec, num
 
 def test_port_appears_when_its_options_are_corrected():
     board = make_board("p1", ("x", "patch", {}), ("y", "geneve", {}))
-    board.transact(Update(db.Interface, named("x"), {"options": {"peer": "z"}}), Update(db.Interface, named("y"), {"options": REMOTE}))
+    board.transact(
+        Update(db.Interface, named("x"), {"options": {"peer": "z"}}),
+        Update(db.Interface, named("y"), {"options": REMOTE}),
+    )
     assert (interface(board, "x").ofport, interface(board, "y").ofport, interface(board, "y").error) == (2, 3, None)
 
 
@@ -84,7 +110,12 @@ REMOTE = {"remote_ip": "192.0.2.1", "key": "5"}
 
 
 def test_duplicate_tunnel_is_refused():
-    board = make_board(("x", "geneve", REMOTE), ("y", "geneve", REMOTE), ("z", "geneve", {**REMOTE, "key": "6"}), ("v", "vxlan", REMOTE))
+    board = make_board(
+        ("x", "geneve", REMOTE),
+        ("y", "geneve", REMOTE),
+        ("z", "geneve", {**REMOTE, "key": "6"}),
+        ("v", "vxlan", REMOTE),
+    )
     refused = (-1, "could not add network device y to ofproto (File exists): x is the same tunnel")
     assert (interface(board, "y").ofport, interface(board, "y").error) == refused
     assert all(interface(board, name).error is None for name in "xzv")
@@ -103,7 +134,10 @@ def test_missing_device_is_opened_when_it_appears() -> None:
     assert OpenDevice("eth9", "system", 0) in board.switch.take()
     board.switch.receive("eth9", DeviceFailed("No such device"), 0.0)
     board.settle()
-    assert (interface(board, "eth9").ofport, interface(board, "eth9").error) == (-1, "could not open network device eth9 (No such device)")
+    assert (interface(board, "eth9").ofport, interface(board, "eth9").error) == (
+        -1,
+        "could not open network device eth9 (No such device)",
+    )
     board.switch.receive(None, DevicesChanged(), 1.0)
     board.settle()
     assert (interface(board, "eth9").ofport, interface(board, "eth9").error) == (1, None)
@@ -202,7 +236,10 @@ def test_bridge_connects_to_the_controller_configured_in_the_database() -> None:
     from pyovn.ovsdb.operation import Insert
 
     board = make_board("p1", fail_mode="standalone")
-    board.transact(Insert(db.Controller, {"target": "tcp:127.0.0.1:6653"}, "c"), Update(db.Bridge, EVERY, {"controller": (Named("c"),)}))
+    board.transact(
+        Insert(db.Controller, {"target": "tcp:127.0.0.1:6653"}, "c"),
+        Update(db.Bridge, EVERY, {"controller": (Named("c"),)}),
+    )
     assert Connect("br0", "tcp:127.0.0.1:6653", 5000) in board.other_effects
     (reply,) = board.ask(FlowStatsRequest())
     assert isinstance(reply, FlowStatsReply) and reply.flows == ()
@@ -263,8 +300,12 @@ def test_internal_ports_follow_the_lowest_mtu_of_the_other_ports():
         return carry_out() if board.other_effects else {name: mtus.get(name, 1500) for name in ("br0", "i1")}
 
     for name, asked, br0, i1 in (
-        ("p1", 9000, 9000, 9000), ("br0", 1700, 1700, 1700), ("p1", 1400, 1700, 1400), ("br0", None, 1400, 1400), ("i1", 1300, 1300, 1300),
-    ):  # fmt: skip
+        ("p1", 9000, 9000, 9000),
+        ("br0", 1700, 1700, 1700),
+        ("p1", 1400, 1700, 1400),
+        ("br0", None, 1400, 1400),
+        ("i1", 1300, 1300, 1300),
+    ):
         board.transact(Update(db.Interface, named(name), {"mtu_request": asked}))
         assert carry_out() == {"br0": br0, "i1": i1}
     # ovs-vswitchd does not revert a lower MTU that an administrator has set.

@@ -72,7 +72,9 @@ def actions(table: int) -> st.SearchStrategy[tuple[Action, ...]]:
     """A strategy for action lists that only resubmit to later tables, so that they terminate."""
     later = [st.builds(Resubmit, table=st.just(number)) for number in range(table + 1, 3)]
     one = st.one_of(PLAIN.map(lambda action: _later(action, table)), *later)
-    return st.lists(st.one_of(one, st.lists(one, max_size=2).map(lambda inner: Clone(tuple(inner)))), min_size=1, max_size=5).map(tuple)
+    return st.lists(
+        st.one_of(one, st.lists(one, max_size=2).map(lambda inner: Clone(tuple(inner)))), min_size=1, max_size=5
+    ).map(tuple)
 
 
 def _later(action: Action, table: int) -> Action:
@@ -116,7 +118,13 @@ class Arrival(NamedTuple):
         elif self.kind == "arp":
             frame = ethernet(2, 4, 0x0806, bytes(28))
         else:
-            frame = tcp(self.src, self.dst, self.sport, self.dport, {"syn": 2, "ack": 0x10, "syn-ack": 0x12, "fin": 0x11}[self.kind])
+            frame = tcp(
+                self.src,
+                self.dst,
+                self.sport,
+                self.dport,
+                {"syn": 2, "ack": 0x10, "syn-ack": 0x12, "fin": 0x11}[self.kind],
+            )
         frame = self.macs[1].to_bytes(6, "big") + self.macs[0].to_bytes(6, "big") + frame[12:]
         return frame if not self.tci else frame[:12] + b"\x81\0" + self.tci.to_bytes(2, "big") + frame[12:]
 
@@ -207,7 +215,9 @@ PAIRS: list[tuple[str, dict[str, object]]] = [
 
 
 @pytest.mark.parametrize(("actions", "difference"), PAIRS)
-def test_megaflow_does_not_match_a_packet_that_needs_different_actions(actions: str, difference: dict[str, object]) -> None:
+def test_megaflow_does_not_match_a_packet_that_needs_different_actions(
+    actions: str, difference: dict[str, object]
+) -> None:
     report_reg0 = "table=1,priority=1,actions=move:NXM_NX_REG0[0..7]->NXM_OF_ETH_DST[0..7],output:3"
     rules = [parse_rule(f"actions={actions}"), parse_rule(report_reg0)]
     other = BASE._replace(**difference)  # type: ignore[arg-type]
@@ -223,7 +233,11 @@ def test_cached_megaflows_give_the_same_result_as_the_flow_tables(tables: list[F
 
 def test_port_scan_creates_few_megaflows():
     board = make_board("p1", "p2")
-    rules = ("priority=9,tcp,tp_dst=22 actions=drop", "priority=8,tcp,tp_dst=0x1f90/0xfff0 actions=drop", "priority=1 actions=output:2")
+    rules = (
+        "priority=9,tcp,tp_dst=22 actions=drop",
+        "priority=8,tcp,tp_dst=0x1f90/0xfff0 actions=drop",
+        "priority=1 actions=output:2",
+    )
     board.ask(*(parse_rule(rule) for rule in rules))
     ports = (1, 21, 22, 23, 8079, 8080, 8095, 8096, *range(1, 65536, 97))
     sent = [port for port in ports if board.send("p1", tcp("10.0.0.1", "10.0.0.2", 1000, port, 2))]

@@ -95,14 +95,18 @@ PREFIXES = [
 
 
 @pytest.mark.parametrize(("addresses", "packet", "length"), PREFIXES)
-def test_lookup_unwildcards_only_the_address_prefix_that_decides_the_match(addresses: list[str], packet: str, length: int) -> None:
+def test_lookup_unwildcards_only_the_address_prefix_that_decides_the_match(
+    addresses: list[str], packet: str, length: int
+) -> None:
     head, at, width = ("ipv6,ipv6_dst", slot.IPV6_DST, 128) if ":" in packet else ("ip,ip_dst", slot.NW_DST, 32)
     made = table(*(rule(f"{head}={each}", int(each.partition("/")[2] or width)) for each in addresses))
     assert find(made, f"{head}={packet}")[1][at] == (1 << width) - (1 << width - length)
 
 
 def test_lookup_skips_subtables_that_have_only_flows_for_other_metadata() -> None:
-    made = table(*(rule(f"ip,metadata={network},ip_dst=10.0.0.0/{network}", 1) for network in range(8, 33)), rule("arp", 2))
+    made = table(
+        *(rule(f"ip,metadata={network},ip_dst=10.0.0.0/{network}", 1) for network in range(8, 33)), rule("arp", 2)
+    )
     flow = empty_flow()
     flow[slot.METADATA] = 9
     look_up(made, flow)
@@ -124,16 +128,21 @@ def test_conjunction_matches_only_if_every_clause_matches(packet: str, expected:
     second = (Conjunction(7, 2, 2),)
     rules = {"both": rule("conj_id=7,ip", 100, (Output(1),)), "else": rule("ip", 1)}
     clauses = [
-        rule("ip,ip_src=10.0.0.1", 100, first), rule("ip,ip_src=10.0.0.2", 100, first),
-        rule("tcp,tcp_dst=80", 100, second), rule("tcp,tcp_dst=443", 100, second),
-    ]  # fmt: skip
+        rule("ip,ip_src=10.0.0.1", 100, first),
+        rule("ip,ip_src=10.0.0.2", 100, first),
+        rule("tcp,tcp_dst=80", 100, second),
+        rule("tcp,tcp_dst=443", 100, second),
+    ]
     found, _ = find(table(*rules.values(), *clauses), packet)
     assert found is rules[expected]
 
 
 def test_higher_priority_flow_beats_a_conjunction() -> None:
     hard = rule("tcp", 200)
-    clauses = [rule("ip,ip_src=10.0.0.1", 100, (Conjunction(7, 1, 2),)), rule("tcp,tcp_dst=80", 100, (Conjunction(7, 2, 2),))]
+    clauses = [
+        rule("ip,ip_src=10.0.0.1", 100, (Conjunction(7, 1, 2),)),
+        rule("tcp,tcp_dst=80", 100, (Conjunction(7, 2, 2),)),
+    ]
     found, _ = find(table(hard, rule("conj_id=7,ip", 100), *clauses), "tcp,ip_src=10.0.0.1,tcp_dst=80")
     assert found is hard
 
@@ -165,7 +174,11 @@ def matches(draw: st.DrawFn) -> Match:
 
 
 @settings(max_examples=150, deadline=None)
-@given(st.lists(st.tuples(matches(), st.integers(0, 3)), max_size=12), st.lists(st.integers(0, 3), min_size=4, max_size=4), st.data())
+@given(
+    st.lists(st.tuples(matches(), st.integers(0, 3)), max_size=12),
+    st.lists(st.integers(0, 3), min_size=4, max_size=4),
+    st.data(),
+)
 def test_lookup_equals_a_linear_scan(entries: list[tuple[Match, int]], values: list[int], data: st.DataObject) -> None:
     unique = {(match, priority): Rule(0, match, priority, ()) for match, priority in entries}
     flow_table = table(*unique.values())

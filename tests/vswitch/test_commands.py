@@ -25,7 +25,10 @@ def ask(board: Board, name: str, *words: str) -> list[str]:
 @pytest.fixture
 def board() -> Board:
     made = make_board("p1", "p2")
-    made.ask(parse_rule("ip actions=ct(commit,zone=5,exec(load:7->NXM_NX_CT_MARK[])),NORMAL"), parse_rule("priority=1 actions=NORMAL"))
+    made.ask(
+        parse_rule("ip actions=ct(commit,zone=5,exec(load:7->NXM_NX_CT_MARK[])),NORMAL"),
+        parse_rule("priority=1 actions=NORMAL"),
+    )
     made.send("p1", udp("10.0.0.1", "10.0.0.2", 1000, 53))
     made.send("p1", tcp("10.0.0.1", "10.0.0.2", 1000, 80, 2))
     made.send("p1", tcp("10.0.0.1", "10.0.0.2", 1001, 80, 2))
@@ -37,7 +40,9 @@ def test_dump_conntrack_and_ct_stats_show_print_the_connections(board: Board) ->
     assert f"tcp,{ends},zone=5,mark=7,protoinfo=(state=SYN_SENT)" in ask(board, "dpctl/dump-conntrack")
     board.now += 4.5
     states = "protoinfo=(state_orig=SYN_SENT,state_reply=SYN_SENT)"
-    assert f"tcp,{ends},zone=5,status=CONFIRMED,timeout=115,mark=7,{states}" in ask(board, "dpctl/dump-conntrack", "-m", "-s")
+    assert f"tcp,{ends},zone=5,status=CONFIRMED,timeout=115,mark=7,{states}" in ask(
+        board, "dpctl/dump-conntrack", "-m", "-s"
+    )
     assert ask(board, "dpctl/ct-stats-show") == ["Connections Stats:", "    Total: 3", "  TCP: 2", "  UDP: 1"]
 
 
@@ -54,12 +59,20 @@ def test_a_connection_is_assured_after_its_handshake() -> None:
 
 
 FLUSHES = [
-    ((), 0), (("zone=5",), 0), (("zone=6",), 3), (("mark=7/7",), 0), (("mark=8",), 3), (("labels=1",), 3), (("ct_nw_proto=6",), 1),
+    ((), 0),
+    (("zone=5",), 0),
+    (("zone=6",), 3),
+    (("mark=7/7",), 0),
+    (("mark=8",), 3),
+    (("labels=1",), 3),
+    (("ct_nw_proto=6",), 1),
     (("zone=5", "ct_nw_src=10.0.0.1,ct_nw_dst=10.0.0.2,ct_nw_proto=6,ct_tp_src=1000,ct_tp_dst=80"), 2),
     (("zone=5", "ct_nw_src=10.0.0.2,ct_nw_dst=10.0.0.1,ct_nw_proto=6,ct_tp_src=80,ct_tp_dst=1000"), 2),
     (("zone=5", "ct_nw_src=10.0.0.2,ct_nw_dst=10.0.0.1,ct_nw_proto=6,ct_tp_src=80"), 3),
-    (("ct_tp_dst=53", "ct_tp_dst=1000"), 2), (("", "ct_nw_src=10.0.0.9"), 3), (("ovs-system", "ct_ipv6_src=::1"), 3),
-]  # fmt: skip
+    (("ct_tp_dst=53", "ct_tp_dst=1000"), 2),
+    (("", "ct_nw_src=10.0.0.9"), 3),
+    (("ovs-system", "ct_ipv6_src=::1"), 3),
+]
 
 
 @pytest.mark.parametrize(("words", "left"), FLUSHES)
@@ -99,7 +112,9 @@ WRONG = [
 
 
 @pytest.mark.parametrize(("name", "words", "problem"), WRONG)
-def test_invalid_arguments_get_an_error_and_change_nothing(board: Board, name: str, words: tuple[str, ...], problem: str) -> None:
+def test_invalid_arguments_get_an_error_and_change_nothing(
+    board: Board, name: str, words: tuple[str, ...], problem: str
+) -> None:
     with pytest.raises(CommandRefused, match=problem):
         ask(board, name, *words)
     assert ask(board, "dpctl/ct-get-nconns") == ["3"]
@@ -107,7 +122,11 @@ def test_invalid_arguments_get_an_error_and_change_nothing(board: Board, name: s
 
 def test_zone_limit_blocks_new_connections_until_it_is_deleted(board: Board) -> None:
     ask(board, "dpctl/ct-set-limits", "default=10", "zone=5,limit=3", "zone=1,limit=15")
-    assert ask(board, "dpctl/ct-get-limits") == ["default limit=10", "zone=1,limit=15,count=0", "zone=5,limit=3,count=3"]
+    assert ask(board, "dpctl/ct-get-limits") == [
+        "default limit=10",
+        "zone=1,limit=15,count=0",
+        "zone=5,limit=3,count=3",
+    ]
     board.send("p1", udp("10.0.0.1", "10.0.0.2", 1001, 53))
     assert ask(board, "dpctl/ct-get-nconns") == ["3"]
     ask(board, "dpctl/ct-del-limits", "zone=")
@@ -136,12 +155,21 @@ def test_database_sets_timeouts_and_zone_limits(board: Board) -> None:
 
 @pytest.mark.parametrize(
     "words",
-    ["ct-set-limits zone=6,limit=1 zone=5,limit=1", "ct-set-limits default=1", "ct-del-limits zone=7,5", "ct-del-limits default"],
+    [
+        "ct-set-limits zone=6,limit=1 zone=5,limit=1",
+        "ct-set-limits default=1",
+        "ct-del-limits zone=7,5",
+        "ct-del-limits default",
+    ],
 )
 def test_dpctl_cannot_change_a_limit_that_the_database_sets(board, words):
     board.transact(
         Insert(db.CTZone, {"limit": 5}, "zone"),
-        Insert(db.Datapath, {"datapath_version": "1", "ct_zones": {5: Named("zone")}, "ct_zone_default_limit": 9}, "datapath"),
+        Insert(
+            db.Datapath,
+            {"datapath_version": "1", "ct_zones": {5: Named("zone")}, "ct_zone_default_limit": 9},
+            "datapath",
+        ),
         Update(db.OpenvSwitch, EVERY, {"datapaths": {"system": Named("datapath")}}),
     )
     ask(board, "dpctl/ct-set-limits", "zone=7,limit=2")
@@ -164,12 +192,18 @@ def test_static_mac_addresses_survive_aging_and_flush(board: Board) -> None:
 def test_dump_flows_prints_the_vlan_tag_of_a_megaflow(board: Board) -> None:
     frame = udp("10.0.0.1", "10.0.0.2", 1000, 53)
     board.send("p1", frame[:12] + b"\x81\x00\x00\x07" + frame[12:])
-    known = "recirc_id(0),in_port(1),eth(src=00:00:00:00:00:02,dst=00:00:00:00:00:04),eth_type(0x8100),vlan(vid=7,pcp=0),"
-    assert any(line.startswith(f"{known}encap(eth_type(0x0800),ipv4(frag=no)), ") for line in ask(board, "dpctl/dump-flows"))
+    known = (
+        "recirc_id(0),in_port(1),eth(src=00:00:00:00:00:02,dst=00:00:00:00:00:04),eth_type(0x8100),vlan(vid=7,pcp=0),"
+    )
+    assert any(
+        line.startswith(f"{known}encap(eth_type(0x0800),ipv4(frag=no)), ") for line in ask(board, "dpctl/dump-flows")
+    )
 
 
 def test_fdb_show_supports_json(board: Board) -> None:
-    assert ANSWERS["fdb/show"].answer(board.switch, ["br0"], 7.0).value == [{"port": 1, "vlan": 0, "mac": "00:00:00:00:00:02", "age": 7}]
+    assert ANSWERS["fdb/show"].answer(board.switch, ["br0"], 7.0).value == [
+        {"port": 1, "vlan": 0, "mac": "00:00:00:00:00:02", "age": 7}
+    ]
 
 
 def test_coverage_counters_count_reconfigurations_openflow_messages_and_translations() -> None:
@@ -183,11 +217,12 @@ def test_coverage_counters_count_reconfigurations_openflow_messages_and_translat
 
 
 WITH_DATAPATH = [
-    "dump-conntrack", "flush-conntrack", "flush-conntrack zone=5", "ct-stats-show", "ct-get-maxconns", "ct-set-maxconns 10",
-    "ct-get-nconns", "ct-get-sweep-interval", "ct-set-sweep-interval 100", "ct-get-tcp-seq-chk", "ct-enable-tcp-seq-chk",
-    "ct-disable-tcp-seq-chk", "ct-get-limits", "ct-set-limits default=1", "ct-del-limits default", "ipf-get-status -m",
-    "ipf-set-enabled v4", "ipf-set-disabled v4", "ipf-set-min-frag v4 400", "ipf-set-max-nfrags 3", "dump-flows", "del-flows", "show",
-    "get-flow UFID", "del-flow UFID",
+    "dump-conntrack", "flush-conntrack", "flush-conntrack zone=5", "ct-stats-show", "ct-get-maxconns",
+    "ct-set-maxconns 10", "ct-get-nconns", "ct-get-sweep-interval", "ct-set-sweep-interval 100", "ct-get-tcp-seq-chk",
+    "ct-enable-tcp-seq-chk", "ct-disable-tcp-seq-chk", "ct-get-limits", "ct-set-limits default=1",
+    "ct-del-limits default", "ipf-get-status -m", "ipf-set-enabled v4", "ipf-set-disabled v4",
+    "ipf-set-min-frag v4 400", "ipf-set-max-nfrags 3", "dump-flows", "del-flows", "show", "get-flow UFID",
+    "del-flow UFID",
 ]  # fmt: skip
 
 
@@ -201,6 +236,8 @@ def test_dpctl_commands_accept_only_a_datapath_that_exists(board: Board, line: s
 
 
 def test_every_dpctl_command_with_a_datapath_argument_is_tested() -> None:
-    assert {each.name for each in COMMANDS if "[dp" in each.usage and each.name.startswith("dpctl/") and each not in refused.COMMANDS} == {
-        f"dpctl/{line.split()[0]}" for line in WITH_DATAPATH
-    }
+    assert {
+        each.name
+        for each in COMMANDS
+        if "[dp" in each.usage and each.name.startswith("dpctl/") and each not in refused.COMMANDS
+    } == {f"dpctl/{line.split()[0]}" for line in WITH_DATAPATH}

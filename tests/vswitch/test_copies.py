@@ -15,7 +15,14 @@ from tests.vswitch.board import Board, bridge_operations, icmp, make_board, pars
 A = "10.0.0.1"
 B = "10.0.0.2"
 OUT = udp(A, B, 1000, 53)
-FRAMES = [OUT, tcp(A, B, 1000, 80, 2), icmp(A, B, 8), OUT[:12] + b"\x81\0\x20\5" + OUT[12:], udp(A, B, 1000, 53, bytes(300)), OUT]
+FRAMES = [
+    OUT,
+    tcp(A, B, 1000, 80, 2),
+    icmp(A, B, 8),
+    OUT[:12] + b"\x81\0\x20\5" + OUT[12:],
+    udp(A, B, 1000, 53, bytes(300)),
+    OUT,
+]
 BEHIND = ("red", "blue")
 """The bridges behind patch ports of br0."""
 
@@ -24,9 +31,10 @@ OUTPUTS = ["output:1", "output:2", "output:4", "output:5"]
 """An output action for each port of br0 except p1, the input port."""
 
 CHANGES = [
-    "mod_dl_src:02:00:00:00:00:77", "mod_dl_dst:02:00:00:00:00:78", "dec_ttl", "mod_vlan_vid:9", "strip_vlan", "push_vlan:0x8100",
-    "push_mpls:0x8847", "set_field:7->reg0", "set_field:5->tun_id", "ct_clear", "move:NXM_OF_ETH_SRC[]->NXM_OF_ETH_DST[]",
-    "ct(commit,zone={zone},nat(src=192.0.2.{zone}))", "ct(commit,zone={zone},nat(dst=198.51.100.{zone}))", "ct(commit,zone={zone})",
+    "mod_dl_src:02:00:00:00:00:77", "mod_dl_dst:02:00:00:00:00:78", "dec_ttl", "mod_vlan_vid:9", "strip_vlan",
+    "push_vlan:0x8100", "push_mpls:0x8847", "set_field:7->reg0", "set_field:5->tun_id", "ct_clear",
+    "move:NXM_OF_ETH_SRC[]->NXM_OF_ETH_DST[]", "ct(commit,zone={zone},nat(src=192.0.2.{zone}))",
+    "ct(commit,zone={zone},nat(dst=198.51.100.{zone}))", "ct(commit,zone={zone})",
     "check_pkt_larger(200)->NXM_NX_REG1[0]",
 ]  # fmt: skip
 """Actions that modify a packet. `zone` is replaced by a conntrack zone that no other branch uses."""
@@ -41,14 +49,23 @@ def way(chance: random.Random, zone: int, ports: list[str]) -> str:
 
 
 def board_of(seed: int) -> Board:
-    """A switch with br0 and two bridges behind patch ports, whose flows modify packets at random according to `seed`."""
+    """A switch with br0 and two bridges behind patch ports, whose flows modify packets at random according
+    to `seed`.
+    """
     chance = random.Random(seed)
     patches = [(f"to-{name}", "patch", {"peer": f"from-{name}"}) for name in BEHIND]
     board = make_board("p1", "p2", "p3", *patches)
     for zone, name in enumerate(BEHIND, 1):
-        ports = [(f"from-{name}", "patch", {"peer": f"to-{name}"}), (f"{name}1", "dummy", {}), (f"{name}2", "dummy", {})]
+        ports = [
+            (f"from-{name}", "patch", {"peer": f"to-{name}"}),
+            (f"{name}1", "dummy", {}),
+            (f"{name}2", "dummy", {}),
+        ]
         board.transact(*bridge_operations(name, ports, fail_mode="secure"))
-        rules = [f"actions={way(chance, zone, ['2', '3'])},ct(zone={zone},table=1,nat)", f"table=1,actions={way(chance, zone, ['3'])}"]
+        rules = [
+            f"actions={way(chance, zone, ['2', '3'])},ct(zone={zone},table=1,nat)",
+            f"table=1,actions={way(chance, zone, ['3'])}",
+        ]
         assert board.ask(*map(parse_rule, rules), bridge=name) == []
     assert NUMBERS.items() <= board.numbers().items()
     return board
@@ -77,7 +94,9 @@ def test_clone_does_not_affect_the_packets_of_other_clones(seed: int) -> None:
     chance = random.Random(seed)
     # Use each port only once, because two copies through the same bridge would share a connection.
     ports = chance.sample("1245", 4)
-    branches = [chance.choice([f"clone({way(chance, 10 + at, [port])})", f"output:{port}"]) for at, port in enumerate(ports)]
+    branches = [
+        chance.choice([f"clone({way(chance, 10 + at, [port])})", f"output:{port}"]) for at, port in enumerate(ports)
+    ]
     assert sent(board_of(seed), ",".join(branches)) == together(seed, branches)
 
 

@@ -17,7 +17,9 @@ DATAGRAM = udp("10.0.0.1", "10.0.0.2", 1000, 53)
 
 @contextmanager
 def counting(*prefixes, **expected):
-    """Assert that, among the counters with these prefixes or names, exactly the expected ones increase, by the expected amounts."""
+    """Assert that, among the counters with these prefixes or names, exactly the expected ones increase, by the expected
+    amounts.
+    """
     before = {name: each.total for name, each in ALL.items() if name.startswith(prefixes) or name in expected}
     yield
     risen = {name: ALL[name].total - total for name, total in before.items()}

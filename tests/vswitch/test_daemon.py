@@ -1,4 +1,6 @@
-"""Runs real daemons on two hosts in network namespaces, with simulated VMs on standalone bridges and a tunnel between the hosts."""
+"""Runs real daemons on two hosts in network namespaces, with simulated VMs on standalone bridges and a tunnel between
+the hosts.
+"""
 
 from __future__ import annotations
 
@@ -38,8 +40,16 @@ class Lab:
         """Run a command, in the namespace of `host` if given, and return its output."""
         inside = ["ip", "netns", "exec", f"{self.name}-{host}"] if host else []
         folder = str(self.folder / host)
-        environment = {**os.environ, "OVS_RUNDIR": folder, "OVS_LOGDIR": folder, "OVS_DBDIR": folder, "OVS_SYSCONFDIR": folder}
-        done = subprocess.run([*inside, *words], env=environment, text=True, capture_output=True, timeout=2 * PATIENCE_S)
+        environment = {
+            **os.environ,
+            "OVS_RUNDIR": folder,
+            "OVS_LOGDIR": folder,
+            "OVS_DBDIR": folder,
+            "OVS_SYSCONFDIR": folder,
+        }
+        done = subprocess.run(
+            [*inside, *words], env=environment, text=True, capture_output=True, timeout=2 * PATIENCE_S
+        )
         assert not check or done.returncode == 0, f"{words}: {done.stdout}{done.stderr}"
         return done.stdout
 
@@ -88,8 +98,12 @@ class Lab:
         self.patient_arp(name, name)
 
     def patient_arp(self, name: str, device: str) -> None:
-        """Allow more ARP retries on a device, because Linux would drop packets that wait for resolution after three seconds."""
-        self.run("ip", "ntable", "change", "name", "arp_cache", "dev", device, "mcast_probes", str(PATIENCE_S), host=name)
+        """Allow more ARP retries on a device, because Linux would drop packets that wait for resolution after three
+        seconds.
+        """
+        self.run(
+            "ip", "ntable", "change", "name", "arp_cache", "dev", device, "mcast_probes", str(PATIENCE_S), host=name
+        )
 
     def ping(self, name: str, address: str) -> str:
         """Ping three times from a simulated VM. Each ping must be answered."""
@@ -125,7 +139,19 @@ def test_vms_reach_each_other_on_one_bridge_and_through_geneve_gre_and_erspan(la
         lab.start(host)
         lab.vsctl(host, "add-br", "br0")
         remote = f"options:remote_ip=192.0.2.{3 - number}"
-        lab.vsctl(host, "add-port", "br0", "tunnel", "--", "set", "interface", "tunnel", "type=geneve", remote, "options:key=7")
+        lab.vsctl(
+            host,
+            "add-port",
+            "br0",
+            "tunnel",
+            "--",
+            "set",
+            "interface",
+            "tunnel",
+            "type=geneve",
+            remote,
+            "options:key=7",
+        )
     lab.machine("a", "m1", "10.0.0.1")
     lab.machine("a", "m2", "10.0.0.2")
     lab.machine("b", "m3", "10.0.0.3")

@@ -35,9 +35,14 @@ def board() -> Board:
 def test_trace_shows_every_lookup(board: Board) -> None:
     text = ask(board, "ofproto/trace", "br0", "in_port=1,udp,nw_src=10.0.0.1,nw_ttl=64")
     for line in (
-        'bridge("br0")', " 0. ip, priority 5, cookie 0x77", "    ct(table=1,zone=5)",
-        " 1. ct_state=+new+trk,ip, priority 32768", " 2. in_port=1, priority 32768", "    dec_ttl", "    output:2",
-    ):  # fmt: skip
+        'bridge("br0")',
+        " 0. ip, priority 5, cookie 0x77",
+        "    ct(table=1,zone=5)",
+        " 1. ct_state=+new+trk,ip, priority 32768",
+        " 2. in_port=1, priority 32768",
+        "    dec_ttl",
+        "    output:2",
+    ):
         assert line in text.splitlines()
     assert "resume conntrack with default ct_state=trk|new (use --ct-next to customize)" in text
     assert text.splitlines()[-1] == "Datapath actions: ct(commit,zone=5),set(ipv4(ttl=63)),2"
@@ -74,9 +79,14 @@ def test_invalid_trace_arguments_get_an_error(board: Board, arguments: list[str]
 
 def test_dpctl_and_dpif_commands_show_conntrack_entries_megaflows_and_ports(board: Board) -> None:
     board.send("p1", udp("10.0.0.1", "10.0.0.2", 1000, 53))
-    assert "udp,orig=(src=10.0.0.1,dst=10.0.0.2,sport=1000,dport=53),reply=(src=10.0.0.2," in ask(board, "dpctl/dump-conntrack", "zone=5")
+    assert "udp,orig=(src=10.0.0.1,dst=10.0.0.2,sport=1000,dport=53),reply=(src=10.0.0.2," in ask(
+        board, "dpctl/dump-conntrack", "zone=5"
+    )
     assert ask(board, "dpctl/dump-conntrack", "zone=6") == ""
-    first = "recirc_id(0),in_port(1),eth(),eth_type(0x0800),ipv4(frag=no), packets:0, bytes:0, used:never, actions:ct(zone=5),recirc(0x1)"
+    first = (
+        "recirc_id(0),in_port(1),eth(),eth_type(0x0800),ipv4(frag=no), packets:0, bytes:0, used:never, "
+        "actions:ct(zone=5),recirc(0x1)"
+    )
     assert first in ask(board, "dpif/dump-flows", "br0")
     assert "recirc_id(0x1),in_port(p1),ct_state(+new+trk)," in ask(board, "dpctl/dump-flows", "--names")
     assert ask(board, "dpif/show").splitlines()[1:3] == ["  br0:", "    p1 1/1: (dummy)"]
@@ -85,13 +95,19 @@ def test_dpctl_and_dpif_commands_show_conntrack_entries_megaflows_and_ports(boar
     assert ask(board, "dpctl/dump-conntrack") == ""
 
 
-KEY = "in_port(1),eth(src=02:00:00:00:00:02,dst=02:00:00:00:00:04),eth_type(0x0800),ipv4(src=10.0.0.1,proto=17,ttl=64),udp(src=1,dst=2)"
+KEY = (
+    "in_port(1),eth(src=02:00:00:00:00:02,dst=02:00:00:00:00:04),eth_type(0x0800),ipv4(src=10.0.0.1,proto=17,ttl=64),"
+    "udp(src=1,dst=2)"
+)
 
 
 def test_trace_accepts_a_flow_key_in_datapath_syntax(board: Board) -> None:
     """The expected output is that of Open vSwitch 3.7."""
     board.ask(
-        parse_rule("table=0,priority=9,in_port=1,udp actions=dec_ttl,set_field:1.2.3.4->ip_src,output:2,mod_vlan_vid:7,output:2"),
+        parse_rule(
+            "table=0,priority=9,in_port=1,udp actions=dec_ttl,set_field:1.2.3.4->ip_src,output:2,"
+            "mod_vlan_vid:7,output:2"
+        ),
         parse_rule("table=0,priority=9,in_port=2 actions=set_field:02:00:00:00:00:09->eth_dst,output:1"),
     )
     lines = ask(board, "ofproto/trace", "ovs-system", KEY).splitlines()
@@ -99,7 +115,10 @@ def test_trace_accepts_a_flow_key_in_datapath_syntax(board: Board) -> None:
     assert lines[-1] == "Datapath actions: set(ipv4(src=1.2.3.4,ttl=63)),2,push_vlan(vid=7,pcp=0),2"
     named = ask(board, "ofproto/trace", "--names", KEY).splitlines()
     assert named[-1].endswith("p2") and "    output:p2" in named
-    assert ask(board, "ofproto/trace", "br0", "in_port=2").splitlines()[-1] == "Datapath actions: set(eth(dst=02:00:00:00:00:09)),1"
+    assert (
+        ask(board, "ofproto/trace", "br0", "in_port=2").splitlines()[-1]
+        == "Datapath actions: set(eth(dst=02:00:00:00:00:09)),1"
+    )
 
 
 def test_trace_learns_the_source_mac_only_with_the_generate_option(board: Board) -> None:

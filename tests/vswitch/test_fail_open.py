@@ -17,7 +17,10 @@ def controlled(fail_mode: str | None) -> Board:
     """A switch whose bridge has one flow, and a configured controller that has not connected."""
     board = make_board("p1", "p2", "p3", fail_mode=fail_mode)
     row = {"target": TARGET, "inactivity_probe": PROBE_MS}
-    board.transact(Insert(db.Controller, row, "c"), Update(db.Bridge, [Condition("name", "==", "br0")], {"controller": (Named("c"),)}))
+    board.transact(
+        Insert(db.Controller, row, "c"),
+        Update(db.Bridge, [Condition("name", "==", "br0")], {"controller": (Named("c"),)}),
+    )
     board.ask(parse_rule("in_port=1 actions=output:3"))
     return board
 

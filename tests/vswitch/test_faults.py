@@ -1,4 +1,6 @@
-"""Malformed packets must not create megaflows that also match valid packets, match fields that they lack, or multiply masks."""
+"""Malformed packets must not create megaflows that also match valid packets, match fields that they lack, or multiply
+masks.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +47,12 @@ VARIED = [
     *(ipv4(17, UDP) + bytes(size) for size in (1, 18, 255, 256, 257, 1000)),
     *(frame[:length] for frame in FRAMES for length in range(FRAME_HEADER, len(frame))),
     *map(stack, (1, 2, 3, 4, 7, 100)),
-    *(neighbor(kind, bytes([option, size]) + bytes(6)) for kind in (135, 136) for option in (1, 2, 3) for size in (0, 1, 2, 32, 255)),
+    *(
+        neighbor(kind, bytes([option, size]) + bytes(6))
+        for kind in (135, 136)
+        for option in (1, 2, 3)
+        for size in (0, 1, 2, 32, 255)
+    ),
     *FRAMES,
 ]
 
@@ -114,9 +121,12 @@ def test_control_protocol_frames_have_no_effect_on_a_plain_bridge() -> None:
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     frames = [
-        ethernet(0x88CC, bytes(range(60))), ethernet(100, b"\x42\x42\3" + bytes(50)), ipv4(17, pack(">HHHH", 49152, 3784, 8 + 24, 0)
-        + bytes.fromhex("20c00318") + bytes(20)), ipv4(17, pack(">HHHH", 1, 6081, 8, 0)), ipv4(17, pack(">HHHH", 1, 4789, 8, 0)),
-    ]  # fmt: skip
+        ethernet(0x88CC, bytes(range(60))),
+        ethernet(100, b"\x42\x42\3" + bytes(50)),
+        ipv4(17, pack(">HHHH", 49152, 3784, 8 + 24, 0) + bytes.fromhex("20c00318") + bytes(20)),
+        ipv4(17, pack(">HHHH", 1, 6081, 8, 0)),
+        ipv4(17, pack(">HHHH", 1, 4789, 8, 0)),
+    ]
     before = board.numbers()
     for frame in frames:
         assert board.send("p1", frame) == [("p2", frame)]
@@ -124,13 +134,17 @@ def test_control_protocol_frames_have_no_effect_on_a_plain_bridge() -> None:
 
 
 def ladder() -> list[str]:
-    """Flows whose prefixes each differ from one address or port in a different bit, to provoke as many masks as possible."""
+    """Flows whose prefixes each differ from one address or port in a different bit, to provoke as many masks as
+    possible.
+    """
     address = 0x0A000001
     port = 80
     addresses = (str(IPv4Address(address ^ 1 << 31 - bit)) for bit in range(32))
     rules = [f"priority={100 + bit},udp,nw_src={text}/{bit + 1} actions=output:2" for bit, text in enumerate(addresses)]
     for bit in range(16):
-        rules.append(f"priority={200 + bit},udp,tp_dst={port ^ 1 << 15 - bit}/{0xFFFF << 15 - bit & 0xFFFF:#x} actions=drop")
+        rules.append(
+            f"priority={200 + bit},udp,tp_dst={port ^ 1 << 15 - bit}/{0xFFFF << 15 - bit & 0xFFFF:#x} actions=drop"
+        )
     return [*rules, "priority=1,actions=output:2"]
 
 

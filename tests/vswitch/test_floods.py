@@ -1,4 +1,7 @@
-"""The pipeline's limits stop loops, but not floods. Copies of a packet need no datapath `clone` if their changes can be undone."""
+"""The pipeline's limits stop loops, but not floods.
+
+Copies of a packet need no datapath `clone` if their changes can be undone.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +36,9 @@ def test_packet_with_exponentially_many_resubmits_is_dropped():
 
 def test_translation_limit_behind_a_patch_port_affects_only_that_bridge():
     board = make_board("p1", "p2", "p3", ("there", "patch", {"peer": "back"}))
-    board.transact(*bridge_operations("br1", [("q1", "dummy", {}), ("back", "patch", {"peer": "there"})], fail_mode="secure"))
+    board.transact(
+        *bridge_operations("br1", [("q1", "dummy", {}), ("back", "patch", {"peer": "there"})], fail_mode="secure")
+    )
     numbers = board.numbers()
     board.add(f"in_port={numbers['p1']} actions=" + ",".join(str(numbers[name]) for name in ("p2", "there", "p3")))
     board.add(*DOUBLING, f"priority=40000 actions={numbers['q1']},resubmit(,1),{numbers['q1']}", bridge="br1")
@@ -41,13 +46,20 @@ def test_translation_limit_behind_a_patch_port_affects_only_that_bridge():
 
 
 def clones(board):
-    return sum(isinstance(action, Clone) for megaflow in board.switch.ofproto.changes.every for action in megaflow.actions)
+    return sum(
+        isinstance(action, Clone) for megaflow in board.switch.ofproto.changes.every for action in megaflow.actions
+    )
 
 
 def test_header_changes_in_group_buckets_are_reverted_without_datapath_clones():
     board = make_board("p1", "p2", "p3")
-    buckets = [f"mod_dl_dst:00:00:00:00:01:{number:02x},2" for number in range(20)] + ["mod_dl_src:00:00:00:00:00:09,2", "mod_vlan_vid:5,2"]
-    board.ask(of.GroupMod(of.GroupCommand.ADD, 1, of.GroupType.ALL, tuple(of.Bucket(parse_actions(each)) for each in buckets)))
+    buckets = [f"mod_dl_dst:00:00:00:00:01:{number:02x},2" for number in range(20)] + [
+        "mod_dl_src:00:00:00:00:00:09,2",
+        "mod_vlan_vid:5,2",
+    ]
+    board.ask(
+        of.GroupMod(of.GroupCommand.ADD, 1, of.GroupType.ALL, tuple(of.Bucket(parse_actions(each)) for each in buckets))
+    )
     board.add("actions=group:1,3")
     copies = [(256 + number).to_bytes(6) + FRAME[6:] for number in range(20)]
     copies += [FRAME[:11] + b"\x09" + FRAME[12:], FRAME[:12] + b"\x81\0\0\5" + FRAME[12:], FRAME]

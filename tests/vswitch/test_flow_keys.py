@@ -40,6 +40,11 @@ def test_vlan_encap_key_is_parsed() -> None:
     assert key.values[slot.ETH_TYPE] == 0x0806 and key.values[slot.NW_PROTO] == 2
 
 
-@pytest.mark.parametrize(("header", "eth_type"), [("ipv4(ttl=1)", 0x0800), ("ipv6(hlimit=1)", 0x86DD), ("arp(op=1)", 0x0806)])
+@pytest.mark.parametrize(
+    ("header", "eth_type"), [("ipv4(ttl=1)", 0x0800), ("ipv6(hlimit=1)", 0x86DD), ("arp(op=1)", 0x0806)]
+)
 def test_a_network_header_implies_its_ethernet_type(header, eth_type):
-    assert parse_flow_key(f"in_port(1),{header}").flow() == parse_flow_key(f"in_port(1),eth_type({eth_type}),{header}").flow()
+    assert (
+        parse_flow_key(f"in_port(1),{header}").flow()
+        == parse_flow_key(f"in_port(1),eth_type({eth_type}),{header}").flow()
+    )

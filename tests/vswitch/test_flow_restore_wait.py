@@ -41,7 +41,9 @@ def test_flow_restore_wait_has_an_effect_only_if_it_is_set_at_startup():
 
 def test_flow_restore_wait_delays_controllers_and_lacp_and_keeps_the_restored_flows():
     board = make_board("p1", "p2", "p3", fail_mode=None)
-    board.transact(Insert(db.Controller, {"target": "unix:c"}, "c"), Update(db.Bridge, EVERY, {"controller": (Named("c"),)}))
+    board.transact(
+        Insert(db.Controller, {"target": "unix:c"}, "c"), Update(db.Bridge, EVERY, {"controller": (Named("c"),)})
+    )
     board.set(db.Port, "p3", lacp="active")
     restart_with_wait(board)
     board.add("in_port=1,actions=in_port")

@@ -22,14 +22,20 @@ VIP = "10.0.0.9"
 LONG = udp(A, B, 1000, 53, bytes(range(200)))
 SYN = 2
 STATEFUL = (
-    "ip,ct_state=-trk actions=ct(table=1,zone=5)", "table=1,ip,ct_state=+new actions=ct(commit,zone=5),output:2",
-    "table=1,ip,ct_state=+inv actions=output:3", "ipv6,ct_state=-trk actions=ct(table=1,zone=5)",
-    "table=1,ipv6,ct_state=+new actions=ct(commit,zone=5),output:2", "table=1,ipv6,ct_state=+inv actions=output:3",
-)  # fmt: skip
+    "ip,ct_state=-trk actions=ct(table=1,zone=5)",
+    "table=1,ip,ct_state=+new actions=ct(commit,zone=5),output:2",
+    "table=1,ip,ct_state=+inv actions=output:3",
+    "ipv6,ct_state=-trk actions=ct(table=1,zone=5)",
+    "table=1,ipv6,ct_state=+new actions=ct(commit,zone=5),output:2",
+    "table=1,ipv6,ct_state=+inv actions=output:3",
+)
 
 
 def fragment(frame: bytes, start: int, end: int | None, *, ident: int = 7) -> bytes:
-    """The IPv4 fragment with the payload bytes from `start` (a multiple of 8) to `end`. None makes it the last fragment."""
+    """The IPv4 fragment with the payload bytes from `start` (a multiple of 8) to `end`.
+
+    None makes it the last fragment.
+    """
     part = frame[34 + start : None if end is None else 34 + end]
     more = 0 if end is None else 0x2000
     header = bytearray(frame[14:34])
@@ -92,13 +98,17 @@ def count(board: Board) -> int:
 @pytest.mark.parametrize(
     "arrivals",
     [
-        [FIRST, SECOND, LAST], [LAST, SECOND, FIRST], [SECOND, FIRST, LAST], [FIRST, FIRST, LAST, LAST, SECOND],
-        [fragment6(0, 64), fragment6(64, None)], [fragment6(64, None), fragment6(0, 64)],
+        [FIRST, SECOND, LAST],
+        [LAST, SECOND, FIRST],
+        [SECOND, FIRST, LAST],
+        [FIRST, FIRST, LAST, LAST, SECOND],
+        [fragment6(0, 64), fragment6(64, None)],
+        [fragment6(64, None), fragment6(0, 64)],
         [fragment6(0, 64, HOP_BY_HOP, DESTINATION), fragment6(64, None, HOP_BY_HOP, DESTINATION)],
         [fragment6(0, 64, HOP_BY_HOP), fragment6(64, None)],
         [fragment6(0, 64, behind=(DESTINATION,)), fragment6(64, None, behind=(DESTINATION,))],
     ],
-)  # fmt: skip
+)
 def test_fragments_are_forwarded_once_the_datagram_is_complete(arrivals: list[bytes]) -> None:
     board = stateful()
     for frame in arrivals[:-1]:
@@ -113,11 +123,16 @@ def test_fragments_are_forwarded_once_the_datagram_is_complete(arrivals: list[by
 @pytest.mark.parametrize(
     "wrong",
     [
-        fragment(LONG, 56, 128), fragment(LONG, 64, 136), fragment(LONG, 0, 72), fragment(LONG, 8, 56), fragment(LONG, 120, None),
-        fragment(LONG, 136, None), fragment(LONG + bytes(64), 208, 272),
+        fragment(LONG, 56, 128),
+        fragment(LONG, 64, 136),
+        fragment(LONG, 0, 72),
+        fragment(LONG, 8, 56),
+        fragment(LONG, 120, None),
+        fragment(LONG, 136, None),
+        fragment(LONG + bytes(64), 208, 272),
     ],
     ids=["the first", "the last", "another first", "inside", "another last", "a second end", "behind the end"],
-)  # fmt: skip
+)
 def test_overlapping_fragments_drop_the_datagram(wrong: bytes) -> None:
     board = stateful()
     for frame in (FIRST, LAST, wrong, SECOND):
@@ -144,14 +159,18 @@ MALFORMED = {
     "duplicate that is marked as the last": ([(128, 208, MORE), THREE, ONE, TWO], {4, 6}),
     "duplicate of the last that is not marked": ([THREE, (128, 208, MORE), ONE, TWO], {4, 6}),
 }
-"""Sequences of fragments as (start, end, more), each with the IP versions for which an nftables router delivers the datagram."""
+"""Sequences of fragments as (start, end, more), each with the IP versions for which an nftables router delivers the
+datagram.
+"""
 
 
 def any_fragment(family: int, start: int, end: int, more: bool, *, ident: int = 7) -> bytes:
     """Any fragment, even a malformed one, of a UDP datagram of 208 bytes."""
     data = (LONG[34:] if family == 4 else DATAGRAM_6)[start:end].ljust(end - start, b"!")
     if family == 6:
-        header = pack(">IHBB", 6 << 28, 8 + len(data), FRAGMENT, 64) + HOSTS + pack(">BBHI", UDP, 0, start | more, ident)
+        header = (
+            pack(">IHBB", 6 << 28, 8 + len(data), FRAGMENT, 64) + HOSTS + pack(">BBHI", UDP, 0, start | more, ident)
+        )
         return ethernet(2, 4, 0x86DD, header + data)
     header = LONG[14:16] + pack(">3H", 20 + len(data), ident, more << 13 | start // 8) + LONG[22:24]
     return LONG[:14] + header + checksum(header + LONG[26:34]).to_bytes(2) + LONG[26:34] + data
@@ -170,9 +189,13 @@ def test_malformed_fragments_are_treated_as_in_linux(case: str, family: int) -> 
 
 
 def test_tables_after_ct_see_the_reassembled_packet() -> None:
-    """After `ct`, the packet no longer matches as a fragment, and its TCP header, which spanned two fragments, is parsed."""
+    """After `ct`, the packet no longer matches as a fragment, and its TCP header, which spanned two fragments, is
+    parsed.
+    """
     segment = samples.tcp(4, 1, 2, (1000, 80), SYN, size=60)
-    board = stateful("ip,nw_frag=yes actions=ct(table=0,zone=5)", "tcp,nw_frag=no,tp_dst=80,ct_state=+new actions=output:2")
+    board = stateful(
+        "ip,nw_frag=yes actions=ct(table=0,zone=5)", "tcp,nw_frag=no,tp_dst=80,ct_state=+new actions=output:2"
+    )
     parts = [fragment(segment, 0, 8), fragment(segment, 8, None)]
     assert board.send("p1", parts[0]) == []
     assert joined(board.send("p1", parts[1])) == ("p2", whole(parts))
@@ -182,7 +205,8 @@ def test_nat_translates_all_fragments() -> None:
     """As in a load balancer, NAT depends on the destination port, which only the first fragment has."""
     board = stateful(
         "ip,ct_state=-trk actions=ct(table=1,zone=5)",
-        f"table=1,ip,ct_state=+new,nw_proto=17,nw_dst={VIP},udp_dst=53 actions=ct(commit,table=2,zone=5,nat(dst={B}:54))",
+        f"table=1,ip,ct_state=+new,nw_proto=17,nw_dst={VIP},udp_dst=53 actions=ct(commit,table=2,zone=5,"
+        f"nat(dst={B}:54))",
         "table=2,ip,nw_dst=10.0.0.2 actions=output:2",
     )
     asked = udp(A, VIP, 1000, 53, bytes(range(200)))
@@ -222,7 +246,11 @@ def test_incomplete_datagram_expires() -> None:
 
 
 def test_fragment_flood_evicts_only_the_oldest_fragments_of_its_own_zone() -> None:
-    board = stateful("in_port=1,ip actions=ct(table=1,zone=5)", "in_port=2,ip actions=ct(table=1,zone=6)", "table=1,ip actions=output:3")
+    board = stateful(
+        "in_port=1,ip actions=ct(table=1,zone=5)",
+        "in_port=2,ip actions=ct(table=1,zone=6)",
+        "table=1,ip actions=output:3",
+    )
     assert board.send("p2", FIRST) == []
     for number in range(3 * MAX_WAITING):
         assert board.send("p1", fragment(LONG, 64, None, ident=number)) == []
@@ -246,9 +274,14 @@ def test_fragments_are_counted_and_their_limits_can_be_set() -> None:
     shown = answers["get-status"](board.switch, [], 0.0).splitlines()
     assert shown[-1] == "        v6 frags purged: 0"
     assert [line.strip() for line in shown[6:13]] == [
-        "min v4 frag size: 400", "v4 frags accepted: 4", "v4 frags completed: 3", "v4 frags expired: 0", "v4 frags too small: 1",
-        "v4 frags overlapped: 1", "v4 frags purged: 0",
-    ]  # fmt: skip
+        "min v4 frag size: 400",
+        "v4 frags accepted: 4",
+        "v4 frags completed: 3",
+        "v4 frags expired: 0",
+        "v4 frags too small: 1",
+        "v4 frags overlapped: 1",
+        "v4 frags purged: 0",
+    ]
     answers["set-disabled"](board.switch, ["v4"], 0.0)
     assert [port for port, _ in board.send("p1", FIRST) + board.send("p1", LAST)] == ["p2", "p3"]
 
@@ -256,11 +289,17 @@ def test_fragments_are_counted_and_their_limits_can_be_set() -> None:
 @pytest.mark.parametrize(
     ("words", "message"),
     [
-        ("v4 10", "too small"), ("v5 400", "v4 for IPv4"), ("500 v4", "v4 for IPv4"), ("v4 v6 500", "datapath not found"),
-        ("nothing v4 500", "datapath not found"), ("v4 many", "parameter missing for"), ("v4 \uff15\uff10\uff10", "parameter missing for"),
-        ("v4 4294967296", "too large"), pytest.param("v6 " + "9" * 5000, "too large", id="5000 digits"),
+        ("v4 10", "too small"),
+        ("v5 400", "v4 for IPv4"),
+        ("500 v4", "v4 for IPv4"),
+        ("v4 v6 500", "datapath not found"),
+        ("nothing v4 500", "datapath not found"),
+        ("v4 many", "parameter missing for"),
+        ("v4 \uff15\uff10\uff10", "parameter missing for"),
+        ("v4 4294967296", "too large"),
+        pytest.param("v6 " + "9" * 5000, "too large", id="5000 digits"),
     ],
-)  # fmt: skip
+)
 def test_invalid_minimum_fragment_size_is_refused(words: str, message: str) -> None:
     board = stateful()
     (set_min_size,) = (command.answer for command in COMMANDS if command.name == "dpctl/ipf-set-min-frag")

@@ -1,4 +1,7 @@
-"""Any frame from a device is forwarded or dropped, and counted in either case. A bad frame never affects other frames."""
+"""Any frame from a device is forwarded or dropped, and counted in either case.
+
+A bad frame never affects other frames.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,9 @@ def spoiled(chance: random.Random) -> bytes:
         header[:] = bytes((chance.randrange(4), chance.choice((0, 1, 3, 4, 5, 0x81, 0xFF)))) + b"".join(sizes + places)
     frame = bytearray(chance.choice(chance.choice((FRAMES, TAGGED, LONG))))
     for _ in range(chance.randrange(4)):
-        frame[chance.randrange(min(len(frame), 80))] = chance.choice((0, 1, 0x45, 0x60, 0x80, 0xFF, chance.randrange(256)))
+        frame[chance.randrange(min(len(frame), 80))] = chance.choice(
+            (0, 1, 0x45, 0x60, 0x80, 0xFF, chance.randrange(256))
+        )
     if chance.random() < 0.3:
         del frame[chance.randrange(len(frame) + 1) :]
     return bytes(header + frame)

@@ -69,10 +69,13 @@ CHANGES = st.lists(st.tuples(st.integers(1, 4000), st.integers(0, 255)), max_siz
 
 
 @given(
-    st.sampled_from(VERSIONS), st.lists(st.tuples(st.sampled_from(ENCODED), CHANGES, st.booleans()), max_size=8),
-)  # fmt: skip
+    st.sampled_from(VERSIONS),
+    st.lists(st.tuples(st.sampled_from(ENCODED), CHANGES, st.booleans()), max_size=8),
+)
 @settings(max_examples=150, deadline=None, suppress_health_check=list(HealthCheck))
-def test_no_openflow_message_crashes_the_switch(version: int, sent: list[tuple[bytearray, list[tuple[int, int]], bool]]) -> None:
+def test_no_openflow_message_crashes_the_switch(
+    version: int, sent: list[tuple[bytearray, list[tuple[int, int]], bool]]
+) -> None:
     board, connection = session(version)
     for original, changes, keep_length in sent:
         data = bytearray(original)

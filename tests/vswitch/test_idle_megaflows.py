@@ -1,4 +1,6 @@
-"""Idle megaflows stay for ten minutes, within a limit that ports share, and changes delete them without a translation."""
+"""Idle megaflows stay for ten minutes, within a limit that ports share, and changes delete them without a
+translation.
+"""
 
 from __future__ import annotations
 

@@ -21,13 +21,28 @@ def key_of(*, port=3, source=1, target_port=80, transport=Key.TCP, tags=(), tunn
     headers += attribute(Key.IPV4, source.to_bytes(4) + bytes((10, 0, 0, 9, protocol, 0, 64, 0)))
     headers += attribute(transport, (1234).to_bytes(2) + target_port.to_bytes(2))
     for tag in reversed(tags):
-        headers = attribute(Key.ETHERTYPE, TAG) + attribute(Key.VLAN, tag.to_bytes(2)) + attribute(Key.ENCAP, headers if tag else b"")
-    start = attribute(Key.RECIRC_ID, (7).to_bytes(4, sys.byteorder)) + (attribute(Key.TUNNEL, tunnel) if tunnel else b"")
-    return start + attribute(Key.IN_PORT, port.to_bytes(4, sys.byteorder)) + attribute(Key.ETHERNET, bytes(range(12))) + headers
+        headers = (
+            attribute(Key.ETHERTYPE, TAG)
+            + attribute(Key.VLAN, tag.to_bytes(2))
+            + attribute(Key.ENCAP, headers if tag else b"")
+        )
+    start = attribute(Key.RECIRC_ID, (7).to_bytes(4, sys.byteorder)) + (
+        attribute(Key.TUNNEL, tunnel) if tunnel else b""
+    )
+    return (
+        start
+        + attribute(Key.IN_PORT, port.to_bytes(4, sys.byteorder))
+        + attribute(Key.ETHERNET, bytes(range(12)))
+        + headers
+    )
 
 
 def tunnel_of(remote, flag):
-    return attribute(Tunnel.IPV4_SRC, remote.to_bytes(4)) + attribute(Tunnel.IPV4_DST, bytes((1, 1, 1, 1))) + attribute(flag, b"")
+    return (
+        attribute(Tunnel.IPV4_SRC, remote.to_bytes(4))
+        + attribute(Tunnel.IPV4_DST, bytes((1, 1, 1, 1)))
+        + attribute(flag, b"")
+    )
 
 
 def masked(key, bits, *, is_first_pass=True):
@@ -41,13 +56,21 @@ def test_keys_of_equal_length_with_different_attributes_are_parsed_correctly():
         port, source, target_port, remote = (chance.randrange(1, 1 << 16) for _ in range(4))
         transport = chance.choice((Key.TCP, Key.UDP))
         flag = chance.choice((Tunnel.OAM, Tunnel.CSUM))
-        key = key_of(port=port, source=source, target_port=target_port, transport=transport, tunnel=tunnel_of(remote, flag))
+        key = key_of(
+            port=port, source=source, target_port=target_port, transport=transport, tunnel=tunnel_of(remote, flag)
+        )
         found = ParsedKey(key, 1)
         flow = found.flow
         in_port = found.in_port
         recirc_id = found.recirc_id
         tunnel = found.tunnel
-        assert (in_port, recirc_id, flow[slot.NW_SRC], flow[slot.TP_DST], flow[slot.ETH_TYPE]) == (port, 7, source, target_port, 0x800)
+        assert (in_port, recirc_id, flow[slot.NW_SRC], flow[slot.TP_DST], flow[slot.ETH_TYPE]) == (
+            port,
+            7,
+            source,
+            target_port,
+            0x800,
+        )
         assert (tunnel.remote, tunnel.oam) == (remote, flag == Tunnel.OAM)
 
 
@@ -75,7 +98,9 @@ def test_masked_flow_keys_are_equal_if_they_differ_only_in_wildcarded_bits(tags)
 
 
 def test_tunnel_fields_are_part_of_the_masked_key_only_before_recirculation():
-    plain, data, control = (key_of(tunnel=tunnel) for tunnel in (None, tunnel_of(5, Tunnel.CSUM), tunnel_of(5, Tunnel.OAM)))
+    plain, data, control = (
+        key_of(tunnel=tunnel) for tunnel in (None, tunnel_of(5, Tunnel.CSUM), tunnel_of(5, Tunnel.OAM))
+    )
     assert masked(data, {}) != masked(control, {})
     assert masked(data, {}, is_first_pass=False) == masked(plain, {}, is_first_pass=False)
 

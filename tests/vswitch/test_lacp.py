@@ -72,7 +72,9 @@ def test_vlan_tags_and_mirrors_treat_a_bond_as_one_port():
     fabric = two_bridges()
     fabric.bond("A", "watcher", "watcher")
     mirror = Insert(
-        db.Mirror, {"select_dst_port": (fabric.row(db.Port, "a").uuid,), "output_port": fabric.row(db.Port, "watcher").uuid}, "m"
+        db.Mirror,
+        {"select_dst_port": (fabric.row(db.Port, "a").uuid,), "output_port": fabric.row(db.Port, "watcher").uuid},
+        "m",
     )
     fabric.board.transact(mirror, Update(db.Bridge, [Condition("name", "==", "A")], {"mirrors": (Named("m"),)}))
     assert fabric.send("x", BROADCAST) == ["watcher", "y"]
@@ -87,7 +89,10 @@ def test_unidirectional_link_is_disabled_by_both_ends():
     del fabric.cables["b2"]
     fabric.wait(3.1)
     assert (enabled(fabric), enabled(fabric, "b")) == (["a1", "a3"], ["b1", "b3"])
-    assert "member: a2: expired attached" in fabric.ask("lacp/show", "a") and fabric.row(db.Interface, "a2").lacp_current is False
+    assert (
+        "member: a2: expired attached" in fabric.ask("lacp/show", "a")
+        and fabric.row(db.Interface, "a2").lacp_current is False
+    )
     assert spread(fabric).keys() == {"a1", "a3"}
     fabric.wait(3)
     assert "member: a2: defaulted detached" in fabric.ask("lacp/show", "a")
@@ -138,7 +143,9 @@ def test_bond_without_an_lacp_partner_forwards_only_with_lacp_fallback_ab(near, 
     fabric = two_bridges(far, near=near)
     fabric.wait(2)
     assert (enabled(fabric), fabric.send("x", BROADCAST), fabric.send("y", BROADCAST)) == ([], [], [])
-    assert bool(fabric.carried["a1"]) == (near == "active") and "lacp_status: configured" in fabric.ask("bond/show", "a")
+    assert bool(fabric.carried["a1"]) == (near == "active") and "lacp_status: configured" in fabric.ask(
+        "bond/show", "a"
+    )
     for bond in "ab":
         fabric.board.set(db.Port, bond, other_config=FAST | {"lacp-fallback-ab": "true"})
     assert spread(fabric).keys() == {"a1"}
@@ -154,7 +161,10 @@ def test_disabling_lacp_clears_its_state():
     fabric = two_bridges()
     fabric.board.transact(Update(db.Port, EVERY, {"lacp": "off"}))
     assert fabric.send("x", BROADCAST) == ["y"] and fabric.board.switch.applied.links_at == NEVER
-    assert fabric.row(db.Interface, "a1").lacp_current is None and "balance-tcp without LACP" in fabric.row(db.Interface, "a1").error
+    assert (
+        fabric.row(db.Interface, "a1").lacp_current is None
+        and "balance-tcp without LACP" in fabric.row(db.Interface, "a1").error
+    )
     with pytest.raises(CommandRefused, match="no such lacp object"):
         fabric.ask("lacp/show", "a")
 
@@ -193,13 +203,17 @@ def test_lacp_negotiates_with_open_vswitch(theirs, far):
     with closing(Mixed(fabric, theirs)) as mixed:
         mixed.vsctl("add-br B -- set bridge B datapath_type=dummy other_config:hwaddr=02:00:00:00:00:0b")
         dummies = " ".join(f"-- set interface {name} type=dummy" for name in ("b1", "b2", "y"))
-        mixed.vsctl(f"add-bond B b b1 b2 lacp={far} bond_mode=balance-tcp other_config:lacp-time=fast -- add-port B y {dummies}")
+        mixed.vsctl(
+            f"add-bond B b b1 b2 lacp={far} bond_mode=balance-tcp other_config:lacp-time=fast -- add-port B y {dummies}"
+        )
         mixed.join("a1", "b1")
         mixed.join("a2", "b2")
 
         def is_enabled(*names):
             shown = theirs.appctl("bond/show")
-            return enabled(fabric) == [f"a{n}" for n in names] and all((f"b{n}: enabled" in shown) == (n in names) for n in (1, 2))
+            return enabled(fabric) == [f"a{n}" for n in names] and all(
+                (f"b{n}: enabled" in shown) == (n in names) for n in (1, 2)
+            )
 
         def ends(shown, who):
             return [line.removeprefix(f"  {who}") for line in shown.splitlines() if line.startswith(f"  {who}")]

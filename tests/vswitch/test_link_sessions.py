@@ -1,4 +1,6 @@
-"""`LinkSessions` as another process runs it: timeouts wait for the main loop, and the sessions can move between processes."""
+"""`LinkSessions` as another process runs it: timeouts wait for the main loop, and the sessions can move between
+processes.
+"""
 
 import os
 import pickle
@@ -16,12 +18,18 @@ from pyovn.vswitch.model.link_sessions import LinkSessions, Received, SetBfd, Se
 def end(number):
     sessions = LinkSessions()
     sessions.receive(SetBfd("eth0", 1, Config(), number, "", None, 0), 0.0)
-    sessions.receive(SetLacp(("br0", "bond"), 2, LacpConfig(number, 1, is_fast=True), {"eth0": LinkConfig(1, 1)}, {"eth0": number}), 0.0)
+    sessions.receive(
+        SetLacp(("br0", "bond"), 2, LacpConfig(number, 1, is_fast=True), {"eth0": LinkConfig(1, 1)}, {"eth0": number}),
+        0.0,
+    )
     return sessions
 
 
 def run(one, other, start, stop):
-    """Run two ends of a cable, and return the number of frames that the first has sent. `other` is None if the cable is cut."""
+    """Run two ends of a cable, and return the number of frames that the first has sent.
+
+    `other` is None if the cable is cut.
+    """
     sent = 0
     for now in (step / 10 for step in range(10 * start, 10 * stop)):
         sent += send(one, other, now)
@@ -105,7 +113,9 @@ def test_session_at_rest_builds_and_parses_no_frames_but_follows_new_settings(mo
     assert [frame[6:12] for _, frame in one.take() if frame[12:14] == b"\x08\0"] == [(3).to_bytes(6)]
 
 
-@pytest.mark.parametrize(("count", "min_rx_us", "expected_s"), [(1, 1_000_000, 0.00005), (2000, 1_000_000, 0.005), (2000, 10_000, 0.0005)])
+@pytest.mark.parametrize(
+    ("count", "min_rx_us", "expected_s"), [(1, 1_000_000, 0.00005), (2000, 1_000_000, 0.005), (2000, 10_000, 0.0005)]
+)
 def test_frames_may_wait_only_with_many_sessions_and_for_a_small_share_of_an_interval(count, min_rx_us, expected_s):
     sessions = LinkSessions()
     for number in range(count):

@@ -79,9 +79,13 @@ class Pair:
 
 
 UP = {
-    "diagnostic": "No Diagnostic", "flap_count": "1", "forwarding": "true",
-    "remote_diagnostic": "No Diagnostic", "remote_state": "up", "state": "up",
-}  # fmt: skip
+    "diagnostic": "No Diagnostic",
+    "flap_count": "1",
+    "forwarding": "true",
+    "remote_diagnostic": "No Diagnostic",
+    "remote_state": "up",
+    "state": "up",
+}
 
 
 def test_bfd_comes_up_and_is_written_to_both_databases() -> None:
@@ -147,7 +151,9 @@ def test_control_packet_has_the_expected_fields() -> None:
 def control(state: int = bfd.DOWN, *, port: int = bfd.PORT, mac: int = 0x002320000001, ttl: int = 255) -> bytes:
     """A frame with a BFD control packet from an arbitrary peer."""
     datagram = udp.build(udp.Udp(49152, port, bfd.build(Bfd(state, 3, 7, 0, 1_000_000, 1_000_000))), 1, 2)
-    return ethernet.build(ethernet.Ethernet(mac, 5, ethernet.TYPE_IPV4, ipv4.build(ipv4.Ipv4(1, 2, ipv4.UDP, datagram, ttl))))
+    return ethernet.build(
+        ethernet.Ethernet(mac, 5, ethernet.TYPE_IPV4, ipv4.build(ipv4.Ipv4(1, 2, ipv4.UDP, datagram, ttl)))
+    )
 
 
 TAKEN = [
@@ -193,10 +199,16 @@ CONFIGS = [
     ({}, None),
     ({"enable": "false"}, None),
     ({"enable": "true"}, Config()),
-    ({"enable": "true", "min_tx": "500", "min_rx": "300", "mult": "5"}, Config(min_tx_us=500_000, min_rx_us=300_000, multiplier=5)),
+    (
+        {"enable": "true", "min_tx": "500", "min_rx": "300", "mult": "5"},
+        Config(min_tx_us=500_000, min_rx_us=300_000, multiplier=5),
+    ),
     ({"enable": "true", "min_tx": "soon", "mult": "1000", "bfd_src_ip": "nowhere"}, Config()),
     ({"enable": "true", "decay_min_rx": "10"}, Config()),
-    ({"enable": "true", "decay_min_rx": "2000", "cpath_down": "true"}, Config(decay_min_rx_us=2_000_000, path_down=True)),
+    (
+        {"enable": "true", "decay_min_rx": "2000", "cpath_down": "true"},
+        Config(decay_min_rx_us=2_000_000, path_down=True),
+    ),
     ({"enable": "true", "oam": "true", "bfd_local_src_mac": "00:00:00:00:00:05"}, Config(oam=True, local_src_mac=5)),
 ]
 
@@ -209,7 +221,10 @@ def test_bfd_settings_are_parsed(column: dict[str, str], config: Config | None) 
 def test_cpath_down_stops_the_peer_from_forwarding() -> None:
     pair = Pair((end(0), end(1, cpath_down="true")))
     pair.run(5)
-    assert pair.status(0).items() >= {"state": "up", "forwarding": "false", "remote_diagnostic": "Concatenated Path Down"}.items()
+    assert (
+        pair.status(0).items()
+        >= {"state": "up", "forwarding": "false", "remote_diagnostic": "Concatenated Path Down"}.items()
+    )
 
 
 def test_forwarding_if_rx_keeps_a_tunnel_forwarding_while_data_arrives_without_bfd_packets() -> None:
@@ -245,7 +260,9 @@ def test_traffic_fails_over_to_the_next_live_port() -> None:
     board = pair.ends[0]
     numbers = board.numbers()
     members = f"{numbers['g1']},{numbers['p1']}"
-    board.ask(parse_rule(f"table=0,in_port={numbers['p2']} actions=bundle(eth_src,0,active_backup,ofport,members:{members})"))
+    board.ask(
+        parse_rule(f"table=0,in_port={numbers['p2']} actions=bundle(eth_src,0,active_backup,ofport,members:{members})")
+    )
 
     def ways() -> list[str]:
         board.switch.receive("p2", control(port=9), pair.now)

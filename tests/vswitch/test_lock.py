@@ -14,7 +14,9 @@ LOCK = "ovs_vswitchd"
 def test_bridges_move_to_the_vswitchd_that_takes_the_database_lock() -> None:
     database = new_database().database
     locks = Locks()
-    first, second = (Board(store, Switch(store)) for store in (Local(database, locks, LOCK), Local(database, locks, LOCK)))
+    first, second = (
+        Board(store, Switch(store)) for store in (Local(database, locks, LOCK), Local(database, locks, LOCK))
+    )
     first.transact(*bridge_operations("br0", [("p1", "dummy", {})]))
     assert second.settle() == []
     assert (list(first.switch.ofproto.bridges), list(second.switch.ofproto.bridges)) == (["br0"], [])

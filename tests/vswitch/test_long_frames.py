@@ -41,7 +41,9 @@ def test_offload_offsets_follow_header_changes():
 
 
 def test_gso_frames_pass_conntrack_and_nat_unsegmented():
-    _, (effect,) = effects_of("table=0,ip,actions=ct(commit,table=1,nat(src=192.0.2.1))\ntable=1,ct_state=+new,actions=output:{p2}")
+    _, (effect,) = effects_of(
+        "table=0,ip,actions=ct(commit,table=1,nat(src=192.0.2.1))\ntable=1,ct_state=+new,actions=output:{p2}"
+    )
     assert effect.offload == OFFLOAD and parse_flow(effect.frame)[slot.NW_SRC] == 0xC0000201
 
 
@@ -78,5 +80,7 @@ def test_mpls_frames_are_segmented():
 
 def test_checksum_offload_that_writes_into_a_header_is_completed_before_the_flow_lookup():
     # This bogus offload writes its checksum into the destination address, which must happen before the flow lookup.
-    _, effects = effects_of("ip,nw_dst=10.0.0.2,actions=output:{p2}\npriority=1,actions=output:{p3}", offload=Offload(14, 16))
+    _, effects = effects_of(
+        "ip,nw_dst=10.0.0.2,actions=output:{p2}\npriority=1,actions=output:{p3}", offload=Offload(14, 16)
+    )
     assert [effect.interface for effect in effects] == ["p3"]

@@ -26,7 +26,11 @@ RULES = (
     "in_port=2,dl_vlan=5,ip,nw_dst=10.0.0.0/8 actions=strip_vlan,mod_dl_dst:02:00:00:00:00:09,1",
     "in_port=3,mpls,mpls_label=1 actions=pop_mpls:0x800,1",
 )
-ARRIVALS = ((1, FRAME), (2, FRAME[:12] + b"\x81\0\0\5" + FRAME[12:]), (3, FRAME[:12] + b"\x88\x47\0\0\x11\x40" + FRAME[14:]))
+ARRIVALS = (
+    (1, FRAME),
+    (2, FRAME[:12] + b"\x81\0\0\5" + FRAME[12:]),
+    (3, FRAME[:12] + b"\x88\x47\0\0\x11\x40" + FRAME[14:]),
+)
 
 
 @pytest.fixture
@@ -64,38 +68,63 @@ def test_megaflow_text_is_interchangeable_with_upstream(board: Board, tmp_path: 
             theirs = other.appctl("dpctl/dump-flows", *options).splitlines()[1:]
             assert len(theirs) == 4
             for line in theirs:
-                assert first_actions(ask(board, "ofproto/trace", "--names", line)) == re.split("actions:|, dp-extra", line)[1]
+                assert (
+                    first_actions(ask(board, "ofproto/trace", "--names", line))
+                    == re.split("actions:|, dp-extra", line)[1]
+                )
             for line in ask(board, "dpctl/dump-flows", *options):
-                trace = other.appctl("ofproto/trace", "--names", line[line.index("recirc_id") : line.index(", packets:")])
+                trace = other.appctl(
+                    "ofproto/trace", "--names", line[line.index("recirc_id") : line.index(", packets:")]
+                )
                 assert first_actions(trace.splitlines()) == line.partition("actions:")[2]
 
 
 def test_tunnel_megaflow_traces_to_its_port_and_option() -> None:
-    board = make_board("p1", *((f"t{host}", "geneve", {"remote_ip": f"0.0.0.{host}", "key": "flow"}) for host in (5, 6)))
+    board = make_board(
+        "p1", *((f"t{host}", "geneve", {"remote_ip": f"0.0.0.{host}", "key": "flow"}) for host in (5, 6))
+    )
     board.ask(of.TlvTableMod(of.TlvCommand.ADD, (of.TlvMapping(0x102, 0x80, 4, 0),)))
     board.add("in_port={t6},tun_id=3,tun_metadata0=0x10002 actions={p1}".format(**board.numbers()))
     board.switch.receive(None, Datagram(6, 1, 4, 6081, encode_geneve(3, [(0x102, 0x80, b"\0\1\0\2")], FRAME)), 0.0)
     (line,) = ask(board, "dpctl/dump-flows", "--names")
-    assert "tunnel(tun_id=0x3,src=0.0.0.6,dst=0.0.0.1,geneve({class=0x102,type=0x80,len=4,0x10002}),flags(+key))" in line
+    assert (
+        "tunnel(tun_id=0x3,src=0.0.0.6,dst=0.0.0.1,geneve({class=0x102,type=0x80,len=4,0x10002}),flags(+key))" in line
+    )
     assert first_actions(ask(board, "ofproto/trace", "--names", line)) == "p1"
     assert ask(board, "ofproto/list-tunnels")[1] == "port 1: t6 (geneve: ::->0.0.0.6, key=flow, legacy_l2, dp port=1)"
 
 
 def test_trace_indents_a_lookup_if_more_actions_follow_it(board: Board) -> None:
     lines = ask(board, "ofproto/trace", "br0", "in_port=1,udp,tp_dst=53,nw_ttl=9")
-    assert lines[-9:-4] == ["    resubmit(,2)", "     2. ip, priority 32768", "            dec_ttl", "            output:2", "    output:3"]
+    assert lines[-9:-4] == [
+        "    resubmit(,2)",
+        "     2. ip, priority 32768",
+        "            dec_ttl",
+        "            output:2",
+        "    output:3",
+    ]
 
 
 def test_a_trace_shows_nat_and_conjunctions(board: Board) -> None:
     board.add("table=3,tcp actions=conjunction(1,1/2)", "table=3,ip,nw_dst=1.1.1.1 actions=conjunction(1,2/2)")
     board.add("table=3,conj_id=1 actions=2")
     lines = ask(board, "ofproto/trace-packet-out", "br0", "tcp", "ct(commit,nat(dst=1.1.1.1:80),table=3)")
-    assert {" Modified flow: nw_src=0.0.0.0,tp_src=0,nw_dst=1.1.1.1,tp_dst=80", "     -> conj. tcp", "Datapath actions: 2"} <= set(lines)
+    assert {
+        " Modified flow: nw_src=0.0.0.0,tp_src=0,nw_dst=1.1.1.1,tp_dst=80",
+        "     -> conj. tcp",
+        "Datapath actions: 2",
+    } <= set(lines)
 
 
 def test_a_trace_names_the_ports_of_conjunctions(board: Board) -> None:
-    board.add("table=3,in_port=1 actions=conjunction(1,1/2)", "table=3,ip actions=conjunction(1,2/2)", "table=3,conj_id=1 actions=2")
-    assert "     -> conj. in_port=p1" in ask(board, "ofproto/trace-packet-out", "--names", "br0", "in_port=1,ip", "resubmit(,3)")
+    board.add(
+        "table=3,in_port=1 actions=conjunction(1,1/2)",
+        "table=3,ip actions=conjunction(1,2/2)",
+        "table=3,conj_id=1 actions=2",
+    )
+    assert "     -> conj. in_port=p1" in ask(
+        board, "ofproto/trace-packet-out", "--names", "br0", "in_port=1,ip", "resubmit(,3)"
+    )
 
 
 def test_dump_flows_shows_updated_actions_and_omits_idle_megaflows(board: Board) -> None:
@@ -118,7 +147,10 @@ def test_megaflow_is_found_by_its_ufid(board: Board) -> None:
 def test_disable_megaflows_makes_datapath_flows_match_every_field(board: Board) -> None:
     ask(board, "upcall/disable-megaflows")
     board.send("p2", FRAME)
-    assert "ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17,tos=0,ttl=64,frag=no),udp(src=1,dst=53)" in ask(board, "dpctl/dump-flows")[0]
+    assert (
+        "ipv4(src=10.0.0.1,dst=10.0.0.2,proto=17,tos=0,ttl=64,frag=no),udp(src=1,dst=53)"
+        in ask(board, "dpctl/dump-flows")[0]
+    )
 
 
 def test_normalize_actions_gives_equivalent_action_lists_the_same_text() -> None:
@@ -137,7 +169,11 @@ def test_corrupted_dump_line_is_either_traced_or_refused(board: Board) -> None:
     chance = Random(1)
     lines = ask(board, "dpctl/dump-flows", "-m")
     traced = 0
-    endings = (",ipv4(proto=1),tcp(src=999)", ",eth_type(0x86dd),ipv6(proto=58),udp(dst=999)", ",tunnel(geneve({class=1,type=1,len=0}))")
+    endings = (
+        ",ipv4(proto=1),tcp(src=999)",
+        ",eth_type(0x86dd),ipv6(proto=58),udp(dst=999)",
+        ",tunnel(geneve({class=1,type=1,len=0}))",
+    )
     for _ in range(300):
         words = re.split(r"(\w+)", chance.choice(lines).partition(", packets")[0] + chance.choice(endings))
         words[chance.randrange(len(words))] = chance.choice(("", "(", "0", "-1", "255", "0x8100", "9" * 30, *words))

@@ -19,7 +19,8 @@ PKTPS = MeterFlag.PKTPS
 KBPS = MeterFlag.KBPS
 BURST = MeterFlag.BURST
 CASES = [
-    # Each case: flags, bands, packet size, packets per second, duration in seconds, and the number of packets that pass.
+    # Each case: flags, bands, packet size, packets per second, duration in seconds, and the number of packets that
+    # pass.
     (PKTPS, (Band(10),), 100, 100, 1, 20),
     (PKTPS | BURST, (Band(10, 3),), 100, 100, 1, 13),
     (PKTPS, (Band(10),), 100, 5, 4, 20),

@@ -23,7 +23,9 @@ THERE = ethernet(2, 4, 0x88CC, bytes(46))
 
 
 class Case(NamedTuple):
-    """A test case: `Mirror` columns (with ports as numbers), flows, input frames, and the expected outputs for each input."""
+    """A test case: `Mirror` columns (with ports as numbers), flows, input frames, and the expected outputs for each
+    input.
+    """
 
     mirrors: list[dict[str, object]]
     rules: str
@@ -33,44 +35,72 @@ class Case(NamedTuple):
 
 
 CASES = {
-    "ingress": Case([{"select_src_port": [1], "output_port": 3}], "actions=output:2", [(1, OUT), (2, OUT)], [[(2, OUT), (3, OUT)], []]),
+    "ingress": Case(
+        [{"select_src_port": [1], "output_port": 3}],
+        "actions=output:2",
+        [(1, OUT), (2, OUT)],
+        [[(2, OUT), (3, OUT)], []],
+    ),
     "egress": Case(
-        [{"select_dst_port": [2], "output_port": 3}], "in_port=1 actions=mod_dl_dst:00:00:00:00:00:09,output:2\nin_port=2 actions=output:1",
+        [{"select_dst_port": [2], "output_port": 3}],
+        "in_port=1 actions=mod_dl_dst:00:00:00:00:00:09,output:2\nin_port=2 actions=output:1",
         [(1, OUT), (2, OUT)],
         [[(2, bytes(5) + b"\x09" + OUT[6:]), (3, bytes(5) + b"\x09" + OUT[6:])], [(1, OUT)]],
     ),
-    "everything, once": Case([{"select_all": True, "output_port": 3}], "actions=output:2", [(1, OUT)], [[(2, OUT), (3, OUT)]]),
+    "everything, once": Case(
+        [{"select_all": True, "output_port": 3}], "actions=output:2", [(1, OUT)], [[(2, OUT), (3, OUT)]]
+    ),
     "dropped packets": Case([{"select_all": True, "output_port": 3}], "actions=drop", [(1, OUT)], [[(3, OUT)]]),
     "a VLAN": Case(
-        [{"select_all": True, "select_vlan": [5], "output_port": 3}], "actions=drop", [(1, OUT), (1, TAGGED)], [[], [(3, TAGGED)]],
+        [{"select_all": True, "select_vlan": [5], "output_port": 3}],
+        "actions=drop",
+        [(1, OUT), (1, TAGGED)],
+        [[], [(3, TAGGED)]],
     ),
     "only the beginning": Case(
-        [{"select_all": True, "output_port": 3, "snaplen": 20}], "actions=output:2", [(1, OUT)], [[(2, OUT), (3, OUT[:20])]],
+        [{"select_all": True, "output_port": 3, "snaplen": 20}],
+        "actions=output:2",
+        [(1, OUT)],
+        [[(2, OUT), (3, OUT[:20])]],
     ),
     "a filter": Case(
-        [{"select_all": True, "output_port": 3, "filter": "udp,udp_dst=53"}], "actions=output:2", [(1, OUT), (1, THERE)],
+        [{"select_all": True, "output_port": 3, "filter": "udp,udp_dst=53"}],
+        "actions=output:2",
+        [(1, OUT), (1, THERE)],
         [[(2, OUT), (3, OUT)], [(2, THERE)]],
     ),
     "a filter that cannot be read": Case(
-        [{"select_all": True, "output_port": 3, "filter": "nonsense"}], "actions=output:2", [(1, OUT)], [[(2, OUT)]],
+        [{"select_all": True, "output_port": 3, "filter": "nonsense"}],
+        "actions=output:2",
+        [(1, OUT)],
+        [[(2, OUT)]],
     ),
     "a filter on the input port": Case(
-        [{"select_all": True, "output_port": 3, "filter": "in_port=1"}], "actions=output:2", [(1, OUT)], [[(2, OUT)]],
+        [{"select_all": True, "output_port": 3, "filter": "in_port=1"}],
+        "actions=output:2",
+        [(1, OUT)],
+        [[(2, OUT)]],
     ),
     "on a VLAN of its own": Case(
-        [{"select_src_port": [1], "output_vlan": 7}], "actions=drop", [(1, OUT)],
+        [{"select_src_port": [1], "output_vlan": 7}],
+        "actions=drop",
+        [(1, OUT)],
         [[(1, OUT[:12] + b"\x81\0\0\7" + OUT[12:]), (2, OUT), (3, OUT[:12] + b"\x81\0\0\7" + OUT[12:])]],
         {2: 7},
     ),
     "NORMAL does not use the mirror's output port": Case(
-        [{"select_src_port": [2], "output_port": 3}], "actions=NORMAL", [(1, THERE), (3, THERE), (2, OUT)],
+        [{"select_src_port": [2], "output_port": 3}],
+        "actions=NORMAL",
+        [(1, THERE), (3, THERE), (2, OUT)],
         [[(2, THERE)], [], [(1, OUT), (3, OUT)]],
     ),
     "after the tracker": Case(
-        [{"select_all": True, "output_port": 3}], "ip,ct_state=-trk actions=ct(table=1,zone=1)\ntable=1,actions=output:2", [(1, OUT)],
+        [{"select_all": True, "output_port": 3}],
+        "ip,ct_state=-trk actions=ct(table=1,zone=1)\ntable=1,actions=output:2",
+        [(1, OUT)],
         [[(2, OUT), (3, OUT)]],
     ),
-}  # fmt: skip
+}
 
 
 def operations(board: Board, case: Case) -> list[Operation]:
@@ -103,7 +133,9 @@ def watched(case: Case) -> Board:
 def ours(case: Case) -> list[list[tuple[int, bytes]]]:
     """Run a case on pyovn's switch, and return the (port number, frame) outputs for each input."""
     board = watched(case)
-    return [sorted((int(port[1:]), out) for port, out in board.send(f"p{number}", frame)) for number, frame in case.arrivals]
+    return [
+        sorted((int(port[1:]), out) for port, out in board.send(f"p{number}", frame)) for number, frame in case.arrivals
+    ]
 
 
 @pytest.mark.parametrize("name", CASES)
@@ -136,7 +168,11 @@ def peer(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Reference]:
 
 def words(case: Case) -> list[str]:
     """The ovs-vsctl arguments that create a case's mirrors and VLAN tags."""
-    arguments = [word for number, tag in case.tags.items() for word in ("--", "set", "port", "{port}" + str(number), f"tag={tag}")]
+    arguments = [
+        word
+        for number, tag in case.tags.items()
+        for word in ("--", "set", "port", "{port}" + str(number), f"tag={tag}")
+    ]
     for number in (1, 2, 3):
         arguments += ["--", f"--id=@p{number}", "get", "port", "{port}" + str(number)]
     for index, mirror in enumerate(case.mirrors):

@@ -1,4 +1,5 @@
-"""A seeded mix of large operations on a busy switch: no iteration's work may grow with the number of megaflows, paths or flows.
+"""A seeded mix of large operations on a busy switch: no iteration's work may grow with the number of megaflows, paths
+or flows.
 
 `bench/turns.py --megaflows` does the same at full size, and measures CPU time.
 """
@@ -27,7 +28,10 @@ ANSWERS = {command.name: command.answer for command in COMMANDS}
 
 
 class BusySwitch:
-    """A switch with `size` megaflows on a tenth as many paths. `most` is the largest number of lines that one iteration has run."""
+    """A switch with `size` megaflows on a tenth as many paths.
+
+    `most` is the largest number of lines that one iteration has run.
+    """
 
     def __init__(self, size, random):
         self.size = size
@@ -45,7 +49,9 @@ class BusySwitch:
         self.most = max(self.most, lines_run(iteration))
 
     def commit(self, rules):
-        self.board.ask(*(of.BundleAdd(1, parse_rule(rule)) for rule in rules), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST))
+        self.board.ask(
+            *(of.BundleAdd(1, parse_rule(rule)) for rule in rules), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST)
+        )
 
     def command(self, name, *words):
         output = ANSWERS[name](self.switch, list(words), self.board.now)
@@ -60,7 +66,9 @@ class BusySwitch:
             self.commit(f"table=1,udp,udp_dst={path} actions=load:{path}->metadata,resubmit(,2)" for path in self.paths)
             self.commit(f"table=2,metadata={path} actions=2" for path in self.paths)
         for number in range(self.size):
-            self.board.send("p1", udp(str(ip_address(1 << 24 | number)), "192.0.2.1", 1, self.paths[number % len(self.paths)]))
+            self.board.send(
+                "p1", udp(str(ip_address(1 << 24 | number)), "192.0.2.1", 1, self.paths[number % len(self.paths)])
+            )
         self.command("revalidator/wait")
 
     def filters(self, options):
@@ -81,7 +89,13 @@ class BusySwitch:
         assert not self.switch.ofproto.bridges["br0"].timed
 
     def dump(self):
-        for words in (["dpctl/dump-flows"], ["dpif/dump-flows", "br0"], ["bridge/dump-flows", "br0"], ["dpctl/show"], ["upcall/show"]):
+        for words in (
+            ["dpctl/dump-flows"],
+            ["dpif/dump-flows", "br0"],
+            ["bridge/dump-flows", "br0"],
+            ["dpctl/show"],
+            ["upcall/show"],
+        ):
             self.command(*words)
 
     def flush_megaflows(self):
@@ -95,7 +109,9 @@ class BusySwitch:
 
     def flap_link(self):
         for is_up in (False, True):
-            self.measure(lambda is_up=is_up: self.switch.receive("p2", DeviceChanged(2, 1500, 7, is_up, is_up), self.board.now))
+            self.measure(
+                lambda is_up=is_up: self.switch.receive("p2", DeviceChanged(2, 1500, 7, is_up, is_up), self.board.now)
+            )
             self.board.settle()
 
     def replace_output_port(self):
@@ -117,7 +133,8 @@ class BusySwitch:
 
 OPERATIONS = (
     BusySwitch.add_and_delete_filters, BusySwitch.change_all_paths, BusySwitch.let_flows_expire, BusySwitch.dump,
-    BusySwitch.flush_megaflows, BusySwitch.flush_flows, BusySwitch.flap_link, BusySwitch.replace_output_port, BusySwitch.change_address,
+    BusySwitch.flush_megaflows, BusySwitch.flush_flows, BusySwitch.flap_link, BusySwitch.replace_output_port,
+    BusySwitch.change_address,
 )  # fmt: skip
 
 

@@ -1,5 +1,5 @@
-"""With native tunneling, where ovs-vswitchd builds the outer packets itself, datapath actions show outer headers as in Open vSwitch
-3.7.
+"""With native tunneling, where ovs-vswitchd builds the outer packets itself, datapath actions show outer headers as in
+Open vSwitch 3.7.
 """
 
 from __future__ import annotations
@@ -16,9 +16,12 @@ from tests.vswitch.board import Board, bridge_operations, make_board, parse_rule
 from tests.vswitch.test_explain import ask
 
 ENDS = "src=192.168.0.1,dst=192.168.0.2"
-OUTER = f"eth(dst=00:00:00:00:00:22,src=aa:bb:cc:00:00:01,dl_type=0x0800),ipv4({ENDS},proto=17,tos=0,ttl=64,frag=0x4000)"
+OUTER = (
+    f"eth(dst=00:00:00:00:00:22,src=aa:bb:cc:00:00:01,dl_type=0x0800),ipv4({ENDS},proto=17,tos=0,ttl=64,frag=0x4000)"
+)
 PUSHED = (
-    f"tnl_push(tnl_port(genev_sys_6081),header(size=50,type=5,{OUTER},udp(src=0,dst=6081,csum=0x0),geneve(vni=0x3)),out_port(br-phys)),up9"
+    f"tnl_push(tnl_port(genev_sys_6081),header(size=50,type=5,{OUTER},udp(src=0,dst=6081,csum=0x0),geneve(vni=0x3)),"
+    "out_port(br-phys)),up9"
 )
 
 
@@ -53,9 +56,15 @@ def test_tunnel_packet_is_not_sent_without_a_neighbor_entry(board: Board) -> Non
 
 def test_tunnel_packet_is_decapsulated_only_if_it_is_for_the_bridge_address(board: Board) -> None:
     for target in ("192.168.0.1", "192.168.0.7"):
-        board.send("up9", udp("192.168.0.2", target, 1000, 6081, encode_geneve(3, [], udp("10.0.0.1", "10.0.0.2", 1, 2))))
+        board.send(
+            "up9", udp("192.168.0.2", target, 1000, 6081, encode_geneve(3, [], udp("10.0.0.1", "10.0.0.2", 1, 2)))
+        )
     dump = ask(board, "dpctl/dump-flows", "--names").splitlines()
-    found = {line.partition("ipv4(dst=")[2].partition(",")[0]: line.partition("actions:")[2] for line in dump if "in_port(up9)" in line}
+    found = {
+        line.partition("ipv4(dst=")[2].partition(",")[0]: line.partition("actions:")[2]
+        for line in dump
+        if "in_port(up9)" in line
+    }
     assert found == {"192.168.0.1": "tnl_pop(genev_sys_6081)", "192.168.0.7": "br-phys"}
 
 

@@ -38,25 +38,60 @@ def board() -> Board:
 PUSHED = "push_mpls(label=0,tc=0,ttl=64,bos=1,eth_type=0x8847)"
 NO_ADDRESSES = "src=00:00:00:00:00:00,dst=00:00:00:00:00:00"
 CASES = [
-    ("ip actions=push_vlan:0x88a8,dec_ttl,2", tagged("81000005"), [tagged("88a8000081000005", ROUTED)],
-     "set(ipv4(ttl=63)),push_vlan(tpid=0x88a8,vid=0,pcp=0),2"),
-    ("ip,dl_vlan=7 actions=pop_vlan,mod_vlan_vid:6,2", tagged("88a8000781000005"), [tagged("81000006")],
-     "pop_vlan,pop_vlan,push_vlan(vid=6,pcp=0),2"),
-    ("ip actions=clone(push_mpls:0x8847,2),2", FRAME, [labeled("00000140"), FRAME], f"{PUSHED},2,pop_mpls(eth_type=0x800),2"),
-    ("mpls actions=pop_mpls:0x8847,dec_mpls_ttl,2", labeled("0000104000002109"), [labeled("00002108")],
-     "pop_mpls(eth_type=0x8847),set(mpls(label=2,tc=0,ttl=8,bos=1)),2"),
-    ("mpls actions=pop_mpls:0x800,2,dec_ttl,2", labeled("00001140"), [FRAME, ROUTED], "pop_mpls(eth_type=0x800),2,recirc(0x1)"),
-    ("actions=encap(mpls),set_field:7->mpls_label,encap(ethernet),2", FRAME, [bytes(12) + bytes.fromhex("884700007140") + FRAME],
-     f"add{PUSHED[4:]},push_eth({NO_ADDRESSES}),set(mpls(label=7,tc=0,ttl=64,bos=1)),2"),
-    ("mpls actions=decap(),decap(packet_type(ns=0,type=0)),2", labeled("00007140")[:18] + FRAME, [FRAME],
-     f"set(eth({NO_ADDRESSES})),pop_eth,pop_mpls(eth_type=0x6558),2"),
+    (
+        "ip actions=push_vlan:0x88a8,dec_ttl,2",
+        tagged("81000005"),
+        [tagged("88a8000081000005", ROUTED)],
+        "set(ipv4(ttl=63)),push_vlan(tpid=0x88a8,vid=0,pcp=0),2",
+    ),
+    (
+        "ip,dl_vlan=7 actions=pop_vlan,mod_vlan_vid:6,2",
+        tagged("88a8000781000005"),
+        [tagged("81000006")],
+        "pop_vlan,pop_vlan,push_vlan(vid=6,pcp=0),2",
+    ),
+    (
+        "ip actions=clone(push_mpls:0x8847,2),2",
+        FRAME,
+        [labeled("00000140"), FRAME],
+        f"{PUSHED},2,pop_mpls(eth_type=0x800),2",
+    ),
+    (
+        "mpls actions=pop_mpls:0x8847,dec_mpls_ttl,2",
+        labeled("0000104000002109"),
+        [labeled("00002108")],
+        "pop_mpls(eth_type=0x8847),set(mpls(label=2,tc=0,ttl=8,bos=1)),2",
+    ),
+    (
+        "mpls actions=pop_mpls:0x800,2,dec_ttl,2",
+        labeled("00001140"),
+        [FRAME, ROUTED],
+        "pop_mpls(eth_type=0x800),2,recirc(0x1)",
+    ),
+    (
+        "actions=encap(mpls),set_field:7->mpls_label,encap(ethernet),2",
+        FRAME,
+        [bytes(12) + bytes.fromhex("884700007140") + FRAME],
+        f"add{PUSHED[4:]},push_eth({NO_ADDRESSES}),set(mpls(label=7,tc=0,ttl=64,bos=1)),2",
+    ),
+    (
+        "mpls actions=decap(),decap(packet_type(ns=0,type=0)),2",
+        labeled("00007140")[:18] + FRAME,
+        [FRAME],
+        f"set(eth({NO_ADDRESSES})),pop_eth,pop_mpls(eth_type=0x6558),2",
+    ),
     ("actions=decap(),decap(packet_type(ns=0,type=0)),2", FRAME, [], "drop"),
     ("actions=write_actions(2),goto_table:1;table=1 actions=debug_recirc", FRAME, [FRAME], "recirc(0x1)"),
     ("actions=debug_recirc,2", FRAME, [FRAME], "recirc(0x1)"),
     ("actions=enqueue:2:7,2", FRAME, [FRAME, FRAME], "set(skb_priority(0x7)),2,set(skb_priority(0)),2"),
     ("actions=load:0x10002->reg0[],output:reg0[]", FRAME, [], "drop"),
-    ("actset_output=unset actions=write_actions(2),goto_table:1;table=1,actset_output=2 actions=2", FRAME, [FRAME, FRAME], "2,2"),
-]  # fmt: skip
+    (
+        "actset_output=unset actions=write_actions(2),goto_table:1;table=1,actset_output=2 actions=2",
+        FRAME,
+        [FRAME, FRAME],
+        "2,2",
+    ),
+]
 
 
 @pytest.mark.parametrize(("rules", "frame", "sent", "actions"), CASES, ids=[case[0] for case in CASES])
@@ -74,14 +109,18 @@ def test_an_expired_ttl_ends_only_the_actions_of_its_flow(board: Board) -> None:
 
 
 @pytest.mark.parametrize(("mode", "ports"), [(0, ["p3"]), (1, []), (3, ["p2"])])
-def test_first_fragment_is_handled_according_to_the_openflow_frag_mode(board: Board, mode: int, ports: list[str]) -> None:
+def test_first_fragment_is_handled_according_to_the_openflow_frag_mode(
+    board: Board, mode: int, ports: list[str]
+) -> None:
     board.add("udp,tp_dst=2 actions=2", "priority=1 actions=3")
     assert board.ask(of.SetConfig(mode, 0), of.GetConfigRequest()) == [of.GetConfigReply(mode, 0)]
     assert [port for port, _ in board.send("p1", FRAME[:20] + b"\x20" + FRAME[21:])] == ports
 
 
 def test_learn_result_dst_reports_whether_the_limit_is_reached(board: Board) -> None:
-    board.add("actions=learn(table=2,limit=1,result_dst=reg0[0],NXM_OF_ETH_SRC[]),resubmit(,1)", "table=1,reg0=1 actions=2")
+    board.add(
+        "actions=learn(table=2,limit=1,result_dst=reg0[0],NXM_OF_ETH_SRC[]),resubmit(,1)", "table=1,reg0=1 actions=2"
+    )
     frames = [ethernet(source, 8, 0x1234, b"") for source in (2, 4, 2)]
     assert [len(board.send("p1", frame)) for frame in frames] == [1, 0, 1]
     board.ask(of.FlowMod(command=of.FlowCommand.DELETE, table=2))
@@ -147,7 +186,9 @@ def test_packet_in_a_resubmit_loop_is_dropped_and_logged_once(board: Board, capl
 @pytest.mark.parametrize("damage", [0, 1])
 def test_swapping_sctp_ports_preserves_checksum_validity(board: Board, damage: int) -> None:
     def sctp(ports: bytes) -> bytes:
-        return ipv4("10.0.0.1", "10.0.0.2", 132, ports + bytes(4) + (crc32c(ports + bytes(8)) ^ damage).to_bytes(4, "little"))
+        return ipv4(
+            "10.0.0.1", "10.0.0.2", 132, ports + bytes(4) + (crc32c(ports + bytes(8)) ^ damage).to_bytes(4, "little")
+        )
 
     board.add("sctp actions=set_field:2->sctp_src,set_field:1->sctp_dst,2")
     assert board.send("p1", sctp(b"\0\1\0\2")) == [("p2", sctp(b"\0\2\0\1"))]

@@ -41,12 +41,18 @@ def test_packets_use_the_queue_of_their_flow(actions: str, left: list[tuple[str,
 
 def test_queue_applies_across_patch_ports_and_tunnels() -> None:
     board = make_board("p1", ("x1", "patch", {"peer": "x2"}), ("t1", "geneve", {"remote_ip": "192.0.2.2"}))
-    interfaces = [Insert(db.Interface, {"name": name, "type": kind, "options": options}, name) for name, kind, options in (
-        ("p9", "dummy", {}), ("x2", "patch", {"peer": "x1"}),
-    )]  # fmt: skip
+    interfaces = [
+        Insert(db.Interface, {"name": name, "type": kind, "options": options}, name)
+        for name, kind, options in (
+            ("p9", "dummy", {}),
+            ("x2", "patch", {"peer": "x1"}),
+        )
+    ]
     ports = [Insert(db.Port, {"name": name, "interfaces": (Named(name),)}, f"port_{name}") for name in ("p9", "x2")]
     bridge = Insert(db.Bridge, {"name": "br1", "ports": (Named("port_p9"), Named("port_x2"))}, "br1")
-    board.transact(*interfaces, *ports, bridge, Mutate(db.OpenvSwitch, EVERY, [Mutation("bridges", "insert", (Named("br1"),))]))
+    board.transact(
+        *interfaces, *ports, bridge, Mutate(db.OpenvSwitch, EVERY, [Mutation("bridges", "insert", (Named("br1"),))])
+    )
     assert board.ask(parse_rule("actions=set_queue:4,all")) == []
     effects = sent(board)
     assert [effect.queue for effect in effects if isinstance(effect, (Transmit, Udp))] == [4, 4]

@@ -36,7 +36,9 @@ def megaflows(board):
 
 def test_flow_change_revalidates_only_the_megaflows_that_depend_on_it():
     board = make_board("p1", "p2", "p3")
-    board.add("in_port=1 actions=resubmit(,1)", "in_port=2 actions=resubmit(,2)", "table=1 actions=2", "table=2 actions=1")
+    board.add(
+        "in_port=1 actions=resubmit(,1)", "in_port=2 actions=resubmit(,2)", "table=1 actions=2", "table=2 actions=1"
+    )
     for port in ("p1", "p2"):
         board.send(port, FRAME)
     _, other = megaflows(board)
@@ -49,7 +51,9 @@ def test_flow_change_revalidates_only_the_megaflows_that_depend_on_it():
 
 def test_flow_change_deletes_a_large_flood_megaflow_instead_of_translating_it():
     board = make_board("p1", "p2", "p3")
-    board.add(f"in_port=1 actions={'resubmit(,1),' * MAX_RULES}2", "in_port=2 actions=resubmit(,1),1", "table=1 actions=drop")
+    board.add(
+        f"in_port=1 actions={'resubmit(,1),' * MAX_RULES}2", "in_port=2 actions=resubmit(,1),1", "table=1 actions=drop"
+    )
     for port in ("p1", "p2"):
         board.send(port, FRAME)
     board.add("table=1 actions=3")
@@ -104,9 +108,17 @@ def test_packets_are_still_forwarded_when_the_megaflow_limit_is_reached():
 
 def test_a_select_group_needs_few_megaflows():
     board = make_board("p1", "p2", "p3", "p4")
-    board.ask(of.GroupMod(of.GroupCommand.ADD, 7, of.GroupType.SELECT, tuple(of.Bucket((Output(port),), 100) for port in (2, 3, 4))))
+    board.ask(
+        of.GroupMod(
+            of.GroupCommand.ADD, 7, of.GroupType.SELECT, tuple(of.Bucket((Output(port),), 100) for port in (2, 3, 4))
+        )
+    )
     board.add("actions=group:7")
-    assert {board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 53))[0][0] for port in range(1, 1000)} == {"p2", "p3", "p4"}
+    assert {board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 53))[0][0] for port in range(1, 1000)} == {
+        "p2",
+        "p3",
+        "p4",
+    }
     assert len(megaflows(board)) <= 1 + 16
 
 
@@ -115,12 +127,16 @@ def test_dp_hash_values_are_divided_by_weight_and_the_returned_mask_determines_t
     chosen = [choose(weights, value) for value in range(1 << 14)]
     assert all(choose(weights, value & mask) == (bucket, mask) for value, (bucket, mask) in enumerate(chosen))
     shares = Counter(bucket for bucket, _ in chosen)
-    assert [shares[at] / len(chosen) for at in range(len(weights))] == pytest.approx([each / sum(weights) for each in weights], rel=0.15)
+    assert [shares[at] / len(chosen) for at in range(len(weights))] == pytest.approx(
+        [each / sum(weights) for each in weights], rel=0.15
+    )
 
 
 def test_pkt_mark_and_written_tunnel_fields_outlast_a_recirculation():
     board = make_board("p1", "p2")
-    board.add("udp actions=set_field:5->pkt_mark,set_field:9->tun_id,ct(table=1)", "table=1,pkt_mark=5,tun_id=9 actions=2")
+    board.add(
+        "udp actions=set_field:5->pkt_mark,set_field:9->tun_id,ct(table=1)", "table=1,pkt_mark=5,tun_id=9 actions=2"
+    )
     assert board.send("p1", FRAME) == [("p2", FRAME)]
 
 
@@ -138,7 +154,10 @@ def test_many_link_changes_revalidate_a_flood_megaflow_only_once():
 def board_with_megaflows(count):
     """A switch with `count` megaflows, one for each UDP source port, that forward from p1 to p2."""
     board = make_board("p1", "p2", "p3")
-    board.add("in_port=1 actions=load:1->reg14,load:7->metadata,resubmit(,1)", "table=1,metadata=7,udp actions=move:udp_src->reg0[0..15],2")
+    board.add(
+        "in_port=1 actions=load:1->reg14,load:7->metadata,resubmit(,1)",
+        "table=1,metadata=7,udp actions=move:udp_src->reg0[0..15],2",
+    )
     for port in range(count):
         board.send("p1", udp("10.0.0.1", "10.0.0.2", port, 2))
     assert len(megaflows(board)) == count
@@ -284,13 +303,23 @@ def test_megaflow_limit_falls_after_slow_revalidator_rounds_and_rises_after_fast
             rounds.tick(ofproto, board.now)
         return ofproto.rounds.limit
 
-    assert [limit_after_a_round(2 * MAX_ROUND_S) for _ in range(6)] == [100_000, 50_000, 25_000, 12_500, MIN_LIMIT, MIN_LIMIT]
+    assert [limit_after_a_round(2 * MAX_ROUND_S) for _ in range(6)] == [
+        100_000,
+        50_000,
+        25_000,
+        12_500,
+        MIN_LIMIT,
+        MIN_LIMIT,
+    ]
     assert [limit_after_a_round(0) for _ in range(20)][-1] == 200_000
 
 
 def test_megaflows_of_a_learn_action_respect_its_flow_limit():
     board = make_board("p1", "p2")
-    board.add("udp actions=learn(table=2,limit=3,result_dst=reg0[0],eth_type=0x800,ip_src),resubmit(,1)", "table=1,reg0=1 actions=2")
+    board.add(
+        "udp actions=learn(table=2,limit=3,result_dst=reg0[0],eth_type=0x800,ip_src),resubmit(,1)",
+        "table=1,reg0=1 actions=2",
+    )
     for host in (*range(10), *range(10)):
         board.send("p1", udp(f"10.0.0.{host}", "10.0.1.2", 1, 2))
     refresh(board.switch.ofproto, board.now)
@@ -336,7 +365,9 @@ def is_affected_once_indexed(changed, megaflow):
 def test_index_of_changed_flows_agrees_with_checking_each_flow(seed):
     random = Random(seed)
     board = make_board("p1", "p2")
-    board.add("udp actions=load:1->reg14,move:udp_src[0..1]->reg0[0..1],move:ip_dst->reg1,resubmit(,1)", "table=1 actions=2")
+    board.add(
+        "udp actions=load:1->reg14,move:udp_src[0..1]->reg0[0..1],move:ip_dst->reg1,resubmit(,1)", "table=1 actions=2"
+    )
     board.send("p1", FRAME)
     (megaflow,) = megaflows(board)
     table = megaflow.partitions[-1].table
@@ -363,14 +394,20 @@ def board_with_routes(count):
     board = make_board("p1", "p2")
     board.add("priority=0 actions=resubmit(,1)")
     for port in range(1, count + 1):
-        board.add(f"table=1,udp,udp_dst={port} actions=load:{port}->metadata,resubmit(,2)", f"table=2,metadata={port} actions=2")
+        board.add(
+            f"table=1,udp,udp_dst={port} actions=load:{port}->metadata,resubmit(,2)",
+            f"table=2,metadata={port} actions=2",
+        )
     for port in range(1, count + 1):
         board.send("p1", udp("10.0.0.1", "10.0.0.2", 9, port))
     return board
 
 
 def commit_filters(board, count):
-    rules = (parse_rule(f"udp,nw_dst=198.18.{number >> 8}.{number & 255},udp_dst=60000 actions=drop") for number in range(count))
+    rules = (
+        parse_rule(f"udp,nw_dst=198.18.{number >> 8}.{number & 255},udp_dst=60000 actions=drop")
+        for number in range(count)
+    )
     board.ask(*(of.BundleAdd(1, rule) for rule in rules), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST))
 
 
@@ -390,14 +427,18 @@ def test_cost_of_checking_a_megaflow_does_not_grow_with_the_flows_learned_on_one
     def work(flows):
         board = make_board("p1", "p2")
         board.add(
-            "actions=set_field:1->reg14,resubmit(,1)", "table=1,priority=1 actions=2", "table=1,reg14=1,dl_src=0:0:0:0:ff:ff actions=drop"
+            "actions=set_field:1->reg14,resubmit(,1)",
+            "table=1,priority=1 actions=2",
+            "table=1,reg14=1,dl_src=0:0:0:0:ff:ff actions=drop",
         )
         board.send("p1", FRAME)
         (megaflow,) = megaflows(board)
         learned = [parse_match(f"reg14=1,dl_src=02:01:00:00:00:{at:02x}") for at in range(flows)]
         changed = changes_in(megaflow.partitions[-1].table, learned)
         assert not is_affected_once_indexed(changed, megaflow)
-        assert is_affected_once_indexed(changes_in(megaflow.partitions[-1].table, [*learned, parse_match("reg14=1")]), megaflow)
+        assert is_affected_once_indexed(
+            changes_in(megaflow.partitions[-1].table, [*learned, parse_match("reg14=1")]), megaflow
+        )
         return lines_run(lambda: may_affect(changed, megaflow))
 
     assert work(200) <= work(2)

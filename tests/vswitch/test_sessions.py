@@ -59,7 +59,9 @@ def flows(board: Board) -> dict[int, of.FlowStats]:
 
 
 def commit(board: Board, *messages: Any) -> list[of.Message]:
-    return board.ask(*(of.BundleAdd(1, message) for message in messages), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST))
+    return board.ask(
+        *(of.BundleAdd(1, message) for message in messages), of.BundleControl(1, of.BundleKind.COMMIT_REQUEST)
+    )
 
 
 def limit(board: Board, **columns: object) -> None:
@@ -83,7 +85,11 @@ def test_slow_flow_monitor_gets_merged_updates(board: Board) -> None:
     session.is_slow = lambda: True
     assert events(board, monitor) == [(of.FlowEvent.PAUSED, 0)]
     board.add("cookie=2,udp actions=1")
-    board.ask(of.FlowMod(command=of.FlowCommand.DELETE), parse_rule("cookie=3,tcp actions=1"), command(of.FlowCommand.MODIFY, "actions=2"))
+    board.ask(
+        of.FlowMod(command=of.FlowCommand.DELETE),
+        parse_rule("cookie=3,tcp actions=1"),
+        command(of.FlowCommand.MODIFY, "actions=2"),
+    )
     session.is_slow = lambda: False
     assert events(board, monitor) == [(DELETED, 1), (ADDED, 3), (of.FlowEvent.RESUMED, 0)]
 
@@ -102,7 +108,9 @@ def test_full_table_refuses_a_flow_or_evicts_one_from_its_largest_eviction_group
 
 def test_vacancy_down_and_vacancy_up_events_alternate(board: Board) -> None:
     limit(board, flow_limit=4)
-    controller = listener(board, of.SetAsync(of.AsyncConfig(table_status=(0x18, 0))), of.TableMod(0, config=8, vacancy=(30, 80, 0)))
+    controller = listener(
+        board, of.SetAsync(of.AsyncConfig(table_status=(0x18, 0))), of.TableMod(0, config=8, vacancy=(30, 80, 0))
+    )
     board.add(*(f"in_port={number} actions=" for number in range(1, 5)))
     board.ask(of.FlowMod(command=of.FlowCommand.DELETE))
     assert [(each.reason.name, each.table.vacancy[2]) for each in received(board, controller)] == [
@@ -122,14 +130,19 @@ def test_table_name_in_the_database_takes_precedence(board: Board) -> None:
 @pytest.mark.parametrize(
     ("version", "rule", "reasons"),
     [
-        (OF10, "arp actions=", ["NO_MATCH"]), (OF13, "arp actions=", []),
-        (OF12, "actions=goto_table:1", ["NO_MATCH"]), (OF12, "actions=resubmit(,1)", []),
-        (OF10, "priority=0 actions=output:CONTROLLER", ["ACTION"]), (OF13, "priority=0 actions=output:CONTROLLER", ["NO_MATCH"]),
+        (OF10, "arp actions=", ["NO_MATCH"]),
+        (OF13, "arp actions=", []),
+        (OF12, "actions=goto_table:1", ["NO_MATCH"]),
+        (OF12, "actions=resubmit(,1)", []),
+        (OF10, "priority=0 actions=output:CONTROLLER", ["ACTION"]),
+        (OF13, "priority=0 actions=output:CONTROLLER", ["NO_MATCH"]),
         (OF13, "actions=write_actions(output:CONTROLLER)", ["ACTION"]),
         (OF14, "actions=write_actions(output:CONTROLLER)", ["ACTION_SET"]),
     ],
-)  # fmt: skip
-def test_packet_in_reason_depends_on_the_openflow_version(board: Board, version: int, rule: str, reasons: list[str]) -> None:
+)
+def test_packet_in_reason_depends_on_the_openflow_version(
+    board: Board, version: int, rule: str, reasons: list[str]
+) -> None:
     board.add(rule)
     board.send("p1", FRAME)
     controller = listener(board, version=version)
@@ -140,7 +153,10 @@ def test_packet_in_reason_depends_on_the_openflow_version(board: Board, version:
 def test_table_miss_with_continue_goes_to_the_next_table_and_is_counted(board: Board) -> None:
     board.ask(of.TableMod(0, of.TableMiss.CONTINUE), parse_rule("table=1 actions=2"))
     assert [board.send("p1", FRAME) for _ in range(3)] == [[("p2", FRAME)]] * 3
-    assert [(table.lookups, table.matched) for table in board.ask(of.TableStatsRequest())[0].tables[:2]] == [(3, 0), (3, 3)]
+    assert [(table.lookups, table.matched) for table in board.ask(of.TableStatsRequest())[0].tables[:2]] == [
+        (3, 0),
+        (3, 3),
+    ]
 
 
 def test_group_counts_packets_per_bucket_and_group_mod_is_forwarded_to_other_controllers(board: Board) -> None:
@@ -155,7 +171,11 @@ def test_group_counts_packets_per_bucket_and_group_mod_is_forwarded_to_other_con
 
 
 def test_packet_out_in_a_bundle_sees_earlier_flow_mods(board: Board) -> None:
-    steps = parse_rule("actions=2"), of.PacketOut(FRAME, parse_actions("table")), of.FlowMod(command=of.FlowCommand.DELETE)
+    steps = (
+        parse_rule("actions=2"),
+        of.PacketOut(FRAME, parse_actions("table")),
+        of.FlowMod(command=of.FlowCommand.DELETE),
+    )
     board.other_effects.clear()
     commit(board, *steps, parse_rule("actions=group:9"))
     assert board.other_effects == []

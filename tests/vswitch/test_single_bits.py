@@ -1,4 +1,7 @@
-"""A megaflow must be correct for every packet that it matches. Tested with random flow tables and single-bit changes to packets."""
+"""A megaflow must be correct for every packet that it matches.
+
+Tested with random flow tables and single-bit changes to packets.
+"""
 
 from __future__ import annotations
 
@@ -36,17 +39,25 @@ CARRIED = (*range(slot.TUN_ID, slot.CT_TP_DST + 1), slot.TUN_METADATA0)
 READ = [field for field in ALL_FIELDS if not is_pipeline(field.slot)]
 SLOTS = sorted({field.slot + part for field in READ for part in range(field.parts)})
 LAYER_3 = slot.NW_SRC
-LONG_ENOUGH = [frame for frame in (*FRAMES, tcp("10.0.0.1", "10.0.0.2", 80, 81, 0x12), icmp("10.0.0.1", "10.0.0.2", 8)) if len(frame) >= 28]
+LONG_ENOUGH = [
+    frame
+    for frame in (*FRAMES, tcp("10.0.0.1", "10.0.0.2", 80, 81, 0x12), icmp("10.0.0.1", "10.0.0.2", 8))
+    if len(frame) >= 28
+]
 
 GROUPS = [
     GroupMod(GroupCommand.ADD, number, GroupType.SELECT, (Bucket((Output(1),), 1), Bucket((Output(2),), 1)), **how)
-    for number, how in ((1, {}), (2, {"selection_method": "hash", "selection_fields": ((FIELDS["ip_src"], 0xFF), (FIELDS["tcp_dst"], 1))}))
+    for number, how in (
+        (1, {}),
+        (2, {"selection_method": "hash", "selection_fields": ((FIELDS["ip_src"], 0xFF), (FIELDS["tcp_dst"], 1))}),
+    )
 ]
 
 DONE = (
-    "output:1", "output:2", "output:NXM_NX_REG1[0..1]", "NORMAL", "FLOOD", "dec_ttl", "strip_vlan", "push_vlan:0x8100", "pop_mpls:0x0800",
-    "dec_mpls_ttl", "controller", "group:1", "group:2", "conjunction(1,1/2)", "conjunction(1,2/2)", "ct_clear",
-    "ct(zone=NXM_OF_ETH_SRC[0..3],table=2)", "ct(commit,zone=1,exec(move:NXM_OF_ETH_SRC[0..31]->NXM_NX_CT_MARK[]))", "resubmit(,3,ct)",
+    "output:1", "output:2", "output:NXM_NX_REG1[0..1]", "NORMAL", "FLOOD", "dec_ttl", "strip_vlan", "push_vlan:0x8100",
+    "pop_mpls:0x0800", "dec_mpls_ttl", "controller", "group:1", "group:2", "conjunction(1,1/2)", "conjunction(1,2/2)",
+    "ct_clear", "ct(zone=NXM_OF_ETH_SRC[0..3],table=2)",
+    "ct(commit,zone=1,exec(move:NXM_OF_ETH_SRC[0..31]->NXM_NX_CT_MARK[]))", "resubmit(,3,ct)",
     "clone(dec_ttl,output:3),output:1", "check_pkt_larger(80)->NXM_NX_REG2[0]",
     "multipath(symmetric_l3l4+udp,0,modulo_n,8,0,NXM_NX_REG1[])", "bundle(nw_src,0,hrw,ofport,members:1,2,3)",
     "learn(table=3,NXM_OF_ETH_DST[]=NXM_OF_ETH_SRC[],output:NXM_OF_IN_PORT[])",
@@ -126,8 +137,10 @@ RESULT = attrgetter("actions", "learning", "rules")
 
 
 def check(random: Random, ofproto: Ofproto, point: RecircPoint, frame: bytes, carried: PacketFields) -> int:
-    """Flip single bits of the packet. Check that each variant that still matches the packet's megaflow translates to the same result,
-    and return how many matched.
+    """Flip single bits of the packet.
+
+    Check that each variant that still matches the packet's megaflow translates to the same result, and return how many
+    matched.
     """
     flow = arriving(point, frame, carried)
     count = 0

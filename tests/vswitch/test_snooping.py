@@ -27,12 +27,16 @@ def number(address):
 def multicast(frame, group):
     """The frame with the Ethernet address of a group."""
     packed = ip_address(group).packed
-    return (b"\x33\x33" + packed[-4:] if ":" in group else bytes((1, 0, 0x5E, packed[1] & 0x7F)) + packed[2:]) + frame[6:]
+    return (b"\x33\x33" + packed[-4:] if ":" in group else bytes((1, 0, 0x5E, packed[1] & 0x7F)) + packed[2:]) + frame[
+        6:
+    ]
 
 
 def data(group):
     udp = bytes.fromhex("0001 0002 0008 ffff")
-    return multicast((frames.ipv6("fe80::1", group, 17, udp) if ":" in group else frames.ipv4("10.0.0.1", group, 17, udp)), group)
+    return multicast(
+        (frames.ipv6("fe80::1", group, 17, udp) if ":" in group else frames.ipv4("10.0.0.1", group, 17, udp)), group
+    )
 
 
 def of_igmp(to, message, source="10.0.0.1"):
@@ -79,7 +83,9 @@ def receivers(board, port, frame):
 
 
 @pytest.mark.parametrize("group", [GROUP, GROUP6])
-@pytest.mark.parametrize("messages", [(join, leave), (lambda group: record(group, TO_EXCLUDE), lambda group: record(group, TO_INCLUDE))])
+@pytest.mark.parametrize(
+    "messages", [(join, leave), (lambda group: record(group, TO_EXCLUDE), lambda group: record(group, TO_INCLUDE))]
+)
 def test_group_reaches_its_listeners_and_the_routers(group, messages):
     board = snooping_board()
     joining, leaving = messages
@@ -107,7 +113,11 @@ def test_listener_of_one_source_stays_when_it_blocks_another():
 
 def test_without_flooding_only_link_local_groups_reach_every_port():
     board = snooping_board(disable_flood_unregistered="true")
-    assert [receivers(board, "p1", data(group)) for group in (GROUP, "224.0.0.18", "ff02::1")] == ["", "p2 p3 p4", "p2 p3 p4"]
+    assert [receivers(board, "p1", data(group)) for group in (GROUP, "224.0.0.18", "ff02::1")] == [
+        "",
+        "p2 p3 p4",
+        "p2 p3 p4",
+    ]
 
 
 def test_ports_can_ask_for_all_groups_or_all_reports():
@@ -189,7 +199,9 @@ def test_damaged_report_joins_nothing(frame):
 def test_trace_of_a_report_names_the_router_port():
     board = snooping_board()
     board.send("p4", query())
-    assert "     -> forwarding to mcast router port" in ask(board, "ofproto/trace", "br0", "in_port=p2", join(GROUP).hex())
+    assert "     -> forwarding to mcast router port" in ask(
+        board, "ofproto/trace", "br0", "in_port=p2", join(GROUP).hex()
+    )
     assert receivers(board, "p1", data(GROUP)) == "p2 p4"
 
 
@@ -201,12 +213,14 @@ def peer(tmp_path_factory):
 @pytest.mark.long
 @pytest.mark.parametrize("seed", range(4))
 def test_random_messages_reach_the_same_ports_as_in_open_vswitch(peer, seed):
-    """The two differences that the manual lists cannot occur: the router's port joins nothing, and where groups are left, unregistered
-    ones are not flooded.
+    """The two differences that the manual lists cannot occur: the router's port joins nothing, and where groups are
+    left, unregistered ones are not flooded.
     """
     random = Random(seed)
     is_strict = "true" if seed % 2 else "false"
-    reports = [join, lambda group: record(group, TO_EXCLUDE)] + [leave, lambda group: record(group, TO_INCLUDE)] * (seed % 2)
+    reports = [join, lambda group: record(group, TO_EXCLUDE)] + [leave, lambda group: record(group, TO_INCLUDE)] * (
+        seed % 2
+    )
     arrivals = []
     for _ in range(30):
         port = random.randint(1, 3)
@@ -214,7 +228,9 @@ def test_random_messages_reach_the_same_ports_as_in_open_vswitch(peer, seed):
         arrivals.append((port, data(group) if port == 3 or random.random() < 0.5 else random.choice(reports)(group)))
     arrivals.insert(15, (3, query()))
     setting = f"other_config:mcast-snooping-disable-flood-unregistered={is_strict}"
-    theirs = peer.course(["actions=NORMAL"], arrivals, ["set", "Bridge", "{bridge}", "mcast_snooping_enable=true", setting])
+    theirs = peer.course(
+        ["actions=NORMAL"], arrivals, ["set", "Bridge", "{bridge}", "mcast_snooping_enable=true", setting]
+    )
     board = snooping_board(3, disable_flood_unregistered=is_strict)
     ours = [sorted((int(name[1:]), sent) for name, sent in board.send(f"p{port}", frame)) for port, frame in arrivals]
     assert ours == theirs

@@ -1,4 +1,6 @@
-"""STP and RSTP never form a loop, converge to a spanning tree, and report it to the database, controllers and commands."""
+"""STP and RSTP never form a loop, converge to a spanning tree, and report it to the database, controllers
+and commands.
+"""
 
 from contextlib import closing
 
@@ -49,7 +51,9 @@ def ring(protocol):
 
 
 def blocked(fabric):
-    return sorted(name for name, ingress in fabric.board.switch.ofproto.ingress_ports.items() if ingress.port.is_blocked)
+    return sorted(
+        name for name, ingress in fabric.board.switch.ofproto.ingress_ports.items() if ingress.port.is_blocked
+    )
 
 
 @pytest.mark.parametrize("seed", range(8))
@@ -111,8 +115,14 @@ def test_stp_port_goes_through_listening_learning_and_forwarding():
         arrived = fabric.send("a", frame(2))
         told = describe_port(port).state
         learned = "00:00:00:00:00:02" in fabric.ask("fdb/show", "A")
-        seen.append((fabric.row(db.Port, "a").status["stp_state"], told >> 8, bool(told & PortState.BLOCKED), learned, arrived))
-    assert seen == [("listening", 0, True, False, []), ("learning", 1, True, True, []), ("forwarding", 2, False, True, ["b", "c"])]
+        seen.append(
+            (fabric.row(db.Port, "a").status["stp_state"], told >> 8, bool(told & PortState.BLOCKED), learned, arrived)
+        )
+    assert seen == [
+        ("listening", 0, True, False, []),
+        ("learning", 1, True, True, []),
+        ("forwarding", 2, False, True, ["b", "c"]),
+    ]
     assert describe_port(fabric.board.switch.ofproto.ingress_ports["cb"].port).state >> 8 == 3
 
 
@@ -121,7 +131,9 @@ def test_flows_cannot_use_a_blocked_port(protocol):
     fabric = ring(protocol)
     fabric.wait(SETTLED_S[protocol])
     fabric.board.add(f"actions={fabric.board.numbers()['cb']}", bridge="C")
-    assert f"{protocol.upper()} not in forwarding state, skipping output" in fabric.ask("ofproto/trace", "C", "in_port=c")
+    assert f"{protocol.upper()} not in forwarding state, skipping output" in fabric.ask(
+        "ofproto/trace", "C", "in_port=c"
+    )
     assert fabric.send("c", frame(6)) == []
 
 
@@ -130,7 +142,9 @@ def test_spanning_tree_includes_patch_ports_but_not_bonds_or_disabled_ports(prot
     fabric = Fabric()
     for name, far in ("AB", "BA"):
         patches = [(f"{name}{n}", "patch", {"peer": f"{far}{n}"}) for n in (1, 2)]
-        fabric.board.transact(*bridge_operations(name, [(name.lower(), "dummy", {}), *patches], **{f"{protocol}_enable": True}))
+        fabric.board.transact(
+            *bridge_operations(name, [(name.lower(), "dummy", {}), *patches], **{f"{protocol}_enable": True})
+        )
     fabric.bond("A", "bond", "m1", "m2")
     fabric.board.set(db.Port, "a", other_config={f"{protocol}-enable": "false"})
     assert fabric.send("a", frame(2)) == ["m1"]
@@ -196,7 +210,9 @@ def test_disabling_stp_or_rstp_unblocks_the_ports_and_clears_the_status_columns(
     assert blocked(fabric) == [] and fabric.board.switch.applied.links_at == NEVER
     bridge = fabric.row(db.Bridge, "A")
     port = fabric.row(db.Port, "ab")
-    assert not any((bridge.status, bridge.rstp_status, port.status, port.statistics, port.rstp_status, port.rstp_statistics))
+    assert not any(
+        (bridge.status, bridge.rstp_status, port.status, port.statistics, port.rstp_status, port.rstp_statistics)
+    )
     with pytest.raises(CommandRefused, match=r"[nN]o such \w+ object"):
         fabric.ask(f"{protocol}/show", "A")
 
@@ -217,9 +233,12 @@ def sized(bits):
 
 
 BPDUS = st.builds(
-    Bpdu, st.sampled_from((bpdu.CONFIGURATION, bpdu.RST, bpdu.TCN)), st.integers(0, 255),
-    st.builds(PriorityVector, sized(64), sized(32), sized(64), sized(16)), st.builds(Times, *[sized(8)] * 4),
-)  # fmt: skip
+    Bpdu,
+    st.sampled_from((bpdu.CONFIGURATION, bpdu.RST, bpdu.TCN)),
+    st.integers(0, 255),
+    st.builds(PriorityVector, sized(64), sized(32), sized(64), sized(16)),
+    st.builds(Times, *[sized(8)] * 4),
+)
 
 
 @pytest.mark.parametrize("kind", [Stp, Rstp])
@@ -244,7 +263,9 @@ QUICK = {"stp-max-age": "6", "stp-forward-delay": "4", "rstp-max-age": "6", "rst
 
 
 def their_bridge(mixed, name, protocol, *ports):
-    other = " ".join(f"other_config:{key}={value}" for key, value in (QUICK | {"hwaddr": f"02:00:00:00:00:0{name.lower()}"}).items())
+    other = " ".join(
+        f"other_config:{key}={value}" for key, value in (QUICK | {"hwaddr": f"02:00:00:00:00:0{name.lower()}"}).items()
+    )
     mixed.vsctl(f"add-br {name} -- set bridge {name} datapath_type=dummy {protocol}_enable=true {other}")
     for number, port in enumerate(ports, 1):
         settings = f"other_config:{protocol}-port-num={number} other_config:{protocol}-path-cost=4"
@@ -253,8 +274,10 @@ def their_bridge(mixed, name, protocol, *ports):
 
 @pytest.mark.parametrize(("ours", "other"), [("stp", "stp"), ("rstp", "rstp"), ("rstp", "stp"), ("stp", "rstp")])
 def test_ring_with_open_vswitch_blocks_one_port(theirs, ours, other):
-    """A and C run on pyovn, and B on upstream's ovs-vswitchd. First C blocks a port; then B does, after it gets the worst priority;
-    after a cable is cut, only that cable's port is blocked.
+    """A and C run on pyovn, and B on upstream's ovs-vswitchd.
+
+    First C blocks a port; then B does, after it gets the worst priority; after a cable is cut, only that cable's port
+    is blocked.
     """
     fabric = Fabric()
     fabric.join(("ca", "ac"))
@@ -267,7 +290,11 @@ def test_ring_with_open_vswitch_blocks_one_port(theirs, ours, other):
         mixed.join("cb", "bc")
 
         def is_blocked(*names):
-            states = mixed.vsctl("--format=csv --no-headings --columns=name,status,rstp_status list port").lower().splitlines()
+            states = (
+                mixed.vsctl("--format=csv --no-headings --columns=name,status,rstp_status list port")
+                .lower()
+                .splitlines()
+            )
             there = [line[:2] for line in states if line.startswith(("ba", "bc")) and "state=forwarding" not in line]
             return blocked(fabric) + there == list(names)
 
@@ -287,7 +314,10 @@ def test_show_command_and_status_columns_match_open_vswitch(theirs, protocol):
     with closing(Mixed(fabric, theirs)) as mixed:
         their_bridge(mixed, "A", protocol, "a1")
         theirs.appctl("netdev-dummy/set-admin-state", "up")
-        mixed.until(lambda: "state=forwarding" in mixed.vsctl("get port a1 status rstp_status").lower() and not blocked(fabric), 100)
+        mixed.until(
+            lambda: "state=forwarding" in mixed.vsctl("get port a1 status rstp_status").lower() and not blocked(fabric),
+            100,
+        )
         assert fabric.ask(f"{protocol}/show") == theirs.appctl(f"{protocol}/show")
         for table, name in ((db.Bridge, "A"), (db.Port, "a1")):
             column = "status" if protocol == "stp" else "rstp_status"

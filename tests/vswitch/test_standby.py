@@ -50,7 +50,9 @@ def test_time_limit_brings_both_ends_up_at_once():
     assert ask(pair) == "on standby for at most 1 s"
     pair.run(0.11)
     assert ask(pair) == "not on standby"
-    assert [pair.ends[number].switch.ofproto.liveness.ports["g1"].monitor.state.announced[0] for number in (0, 1)] == [bfd.UP] * 2
+    assert [pair.ends[number].switch.ofproto.liveness.ports["g1"].monitor.state.announced[0] for number in (0, 1)] == [
+        bfd.UP
+    ] * 2
     pair.run(1)
     assert states(pair) == [("up", "true")] * 2
 

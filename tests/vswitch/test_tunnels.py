@@ -12,7 +12,14 @@ from pyovn.packet import slot
 from pyovn.packet.flow import parse_flow
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.effects import Datagram, Transmit
-from pyovn.vswitch.tunnel.encap import Decapsulated, TunnelError, decode_geneve, decode_vxlan, encode_geneve, encode_vxlan
+from pyovn.vswitch.tunnel.encap import (
+    Decapsulated,
+    TunnelError,
+    decode_geneve,
+    decode_vxlan,
+    encode_geneve,
+    encode_vxlan,
+)
 from tests.vswitch.board import address, make_board, udp
 
 FRAME = udp("10.0.0.1", "10.0.0.2", 1, 2)
@@ -21,8 +28,8 @@ OVN_OPTION = (0x0102, 0x80, bytes.fromhex("00010002"))
 
 def test_geneve_datagram_with_the_ovn_option_is_decoded() -> None:
     payload = encode_geneve(5, [OVN_OPTION], FRAME)
-    # Expected bytes: 2 words of options, the critical flag, Ethernet, VNI 5; then the option's class, type, length (1 word) and
-    # logical ports.
+    # Expected bytes: 2 words of options, the critical flag, Ethernet, VNI 5; then the option's class, type, length (1
+    # word) and logical ports.
     assert payload[:16].hex() == "0240655800000500" + "0102800100010002"
     assert decode_geneve(payload) == Decapsulated(5, FRAME, (OVN_OPTION,))
 
@@ -50,7 +57,14 @@ def test_geneve_and_vxlan_decoders_accept_or_reject_arbitrary_bytes_without_cras
             assert str(error)
 
 
-BAD = [b"", bytes(7), b"\x40" + bytes(7), b"\0\0\x08\0" + bytes(4), b"\1\0\x65\x58" + bytes(4), b"\1\0\x65\x58" + bytes(4) + b"\0\0\0\1"]
+BAD = [
+    b"",
+    bytes(7),
+    b"\x40" + bytes(7),
+    b"\0\0\x08\0" + bytes(4),
+    b"\1\0\x65\x58" + bytes(4),
+    b"\1\0\x65\x58" + bytes(4) + b"\0\0\0\1",
+]
 
 
 @pytest.mark.parametrize("payload", BAD)
@@ -71,7 +85,9 @@ PORTS = [
 
 
 @pytest.mark.parametrize(("options", "datagram", "taken"), PORTS)
-def test_datagram_is_delivered_to_the_matching_tunnel_port(options: dict[str, str], datagram: tuple[str, int], taken: bool) -> None:
+def test_datagram_is_delivered_to_the_matching_tunnel_port(
+    options: dict[str, str], datagram: tuple[str, int], taken: bool
+) -> None:
     board = make_board("p1", ("g1", "geneve", options))
     number = board.numbers()["p1"]
     assert number is not None
@@ -84,7 +100,8 @@ def test_datagram_is_delivered_to_the_matching_tunnel_port(options: dict[str, st
 
 
 NOT_CAPABLE, CAPABLE_1, CAPABLE_0, CONGESTED = range(4)
-ARRIVES = {  # For each inner ECN: the result for each outer ECN, in the order above (RFC 6040, figure 4). None means dropped.
+# For each inner ECN: the result for each outer ECN, in the order above (RFC 6040, figure 4). None means dropped.
+ARRIVES = {
     NOT_CAPABLE: [NOT_CAPABLE, NOT_CAPABLE, NOT_CAPABLE, None],
     CAPABLE_0: [CAPABLE_0, CAPABLE_1, CAPABLE_0, CONGESTED],
     CAPABLE_1: [CAPABLE_1, CAPABLE_1, CAPABLE_1, CONGESTED],
@@ -128,5 +145,7 @@ def test_outer_tos_ttl_and_df_follow_the_tunnel_options(options, tos, ttl, expec
 def test_source_port_is_stable_per_connection_and_differs_between_connections():
     board = make_board("p1", ("t", "geneve", {"remote_ip": "192.0.2.2"}))
     board.ask(FlowMod(actions=(Output(board.numbers()["t"]),)))
-    ports = [board.send_for_udp("p1", udp("10.0.0.1", "10.0.0.2", port, 2))[0].source for port in (1000, 1000, 1001, 1002)]
+    ports = [
+        board.send_for_udp("p1", udp("10.0.0.1", "10.0.0.2", port, 2))[0].source for port in (1000, 1000, 1001, 1002)
+    ]
     assert ports[0] == ports[1] and len(set(ports)) == 3

@@ -37,7 +37,11 @@ def flows(actions):
 
 def commit(board, *messages):
     adds = (of.BundleAdd(1, message) for message in messages)
-    for message in (of.BundleControl(1, BundleKind.OPEN_REQUEST), *adds, of.BundleControl(1, BundleKind.COMMIT_REQUEST)):
+    for message in (
+        of.BundleControl(1, BundleKind.OPEN_REQUEST),
+        *adds,
+        of.BundleControl(1, BundleKind.COMMIT_REQUEST),
+    ):
         board.channel().send(message)
 
 
@@ -143,7 +147,9 @@ def test_learn_action_adds_flows_during_a_commit_unless_the_commit_changes_the_s
     until_committing(board)
     for port in (1, 2):
         board.send("c", datagram(port))
-    assert [rule.actions for rule in classifier.every_rule(board.switch.ofproto.bridges["br0"].tables[1])] == [(Output(3),)]
+    assert [rule.actions for rule in classifier.every_rule(board.switch.ofproto.bridges["br0"].tables[1])] == [
+        (Output(3),)
+    ]
     assert sorted(len(flow.actions) for flow in dumped(board.ask(of.FlowStatsRequest(table=1)))) == [0, 1]
 
 
@@ -167,7 +173,9 @@ def test_flow_timeouts_and_database_changes_wait_for_a_bundle_commit(board):
 
 
 def random_command(random):
-    flow = parse_rule(f"table={random.randrange(2)},priority={random.randrange(2)},udp,udp_dst={random.randrange(4)} actions=drop")
+    flow = parse_rule(
+        f"table={random.randrange(2)},priority={random.randrange(2)},udp,udp_dst={random.randrange(4)} actions=drop"
+    )
     command = random.choice([*FlowCommand, FlowCommand.ADD, FlowCommand.ADD])
     return replace(flow, command=command, actions=(Output(random.randrange(1, 4)),), cookie=random.randrange(3))
 
@@ -207,7 +215,9 @@ def test_many_devices_are_opened_and_closed_a_few_at_a_time():
             board.switch.receive(device.interface, DeviceOpened(2, 1500, 7), board.now)
     board.settle()
     assert cur_cfg(board) == 2 and board.numbers() == {name: number for number, name in enumerate(names, 1)}
-    assert [type(effect) for effect in effects if isinstance(effect, OpenDevice | OpenBridge)] == [OpenDevice] * 150 + [OpenBridge]
+    assert [type(effect) for effect in effects if isinstance(effect, OpenDevice | OpenBridge)] == [OpenDevice] * 150 + [
+        OpenBridge
+    ]
     board.store.transact([Update(db.Bridge, EVERY, {"ports": ()})])
     closed = [sum(isinstance(effect, CloseDevice) for effect in board.switch.take()) for _ in turns(board)]
     assert sum(closed) == 150 and max(closed) <= 3
@@ -254,7 +264,10 @@ def calls_of(work):
 def test_cost_of_adding_a_port_is_independent_of_the_port_count():
     def calls(ports):
         board = make_board(*(f"p{number}" for number in range(ports)))
-        rows = Insert(db.Interface, {"name": "new"}, "i"), Insert(db.Port, {"name": "new", "interfaces": (Named("i"),)}, "p")
+        rows = (
+            Insert(db.Interface, {"name": "new"}, "i"),
+            Insert(db.Port, {"name": "new", "interfaces": (Named("i"),)}, "p"),
+        )
         board.store.transact([*rows, Mutate(db.Bridge, EVERY, [Mutation("ports", "insert", (Named("p"),))])])
         return calls_of(board.settle)
 
@@ -263,7 +276,9 @@ def test_cost_of_adding_a_port_is_independent_of_the_port_count():
 
 def test_cost_of_one_bfd_timer_is_independent_of_the_session_count():
     def calls(tunnels):
-        board = make_board(*((f"t{number}", "geneve", {"remote_ip": f"192.0.2.{number + 1}"}) for number in range(tunnels)))
+        board = make_board(
+            *((f"t{number}", "geneve", {"remote_ip": f"192.0.2.{number + 1}"}) for number in range(tunnels))
+        )
         for row in list(board.store.rows(db.Interface).values()):
             board.now += 0.001
             board.transact(Update(db.Interface, by_uuid(row.uuid), {"bfd": {"enable": "true"}}))

@@ -23,7 +23,9 @@ def error(board: Board, name: str) -> str | None:
 
 
 @pytest.mark.parametrize("feature", ASKED)
-def test_unsupported_setting_is_reported_once_in_the_database_and_the_log(feature: str, caplog: pytest.LogCaptureFixture) -> None:
+def test_unsupported_setting_is_reported_once_in_the_database_and_the_log(
+    feature: str, caplog: pytest.LogCaptureFixture
+) -> None:
     board = make_board("br0", "p1", fail_mode=None)
     board.transact(*ASKED[feature])
     board.set(db.Bridge, "br0", external_ids={"another": "change"})

@@ -16,7 +16,11 @@ BURST = 2 * rounds.FEW_IDS
 def board():
     board = make_board("p1", "p2", "p3")
     board.ask(SetConfig(0, 0xFFFF))
-    board.add("in_port=1,udp actions=move:udp_src->reg0[0..15],ct(table=1)", "table=1 actions=2", "in_port=3 actions=controller(pause),2")
+    board.add(
+        "in_port=1,udp actions=move:udp_src->reg0[0..15],ct(table=1)",
+        "table=1 actions=2",
+        "in_port=3 actions=controller(pause),2",
+    )
     return board
 
 

@@ -15,7 +15,12 @@ def classify(message):
 
 
 def upcall(port, source="10.0.0.1", target="10.0.0.2", tunnel=b""):
-    key = u32(Key.RECIRC_ID, 5) + (tunnel and attribute(Key.TUNNEL, tunnel)) + u32(Key.IN_PORT, port) + u32(Key.SKB_MARK, 0)
+    key = (
+        u32(Key.RECIRC_ID, 5)
+        + (tunnel and attribute(Key.TUNNEL, tunnel))
+        + u32(Key.IN_PORT, port)
+        + u32(Key.SKB_MARK, 0)
+    )
     frame = udp(source, target, 1, 2)
     return bytes(8) + attribute(PacketAttr.KEY, key) + u32(PacketAttr.USERDATA, 1) + attribute(PacketAttr.PACKET, frame)
 
@@ -33,4 +38,8 @@ def test_device_upcalls_are_classified_by_destination():
 def test_tunnel_upcalls_are_classified_by_host_and_logical_port():
     port, destination = found = classify(upcall(3, tunnel=geneve(1)))
     assert (port, destination[0]) == (3, 0xC0000201)
-    assert found == classify(upcall(3, target="10.0.0.9", tunnel=geneve(1, tos=8))) != classify(upcall(3, tunnel=geneve(2)))
+    assert (
+        found
+        == classify(upcall(3, target="10.0.0.9", tunnel=geneve(1, tos=8)))
+        != classify(upcall(3, tunnel=geneve(2)))
+    )

@@ -33,11 +33,14 @@ from tests.vswitch.board import bridge_operations, make_board, parse_rule, udp
 from tests.vswitch.test_key_shapes import key_of
 
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "4")))
-RESULT = attrgetter("actions", "mask", "rules", "partitions", "missed", "learning", "tallies", "patches", "is_slow", "drops")
+RESULT = attrgetter(
+    "actions", "mask", "rules", "partitions", "missed", "learning", "tallies", "patches", "is_slow", "drops"
+)
 MORE_ACTIONS = (
-    "output:4", "output:5", "output:6", "mod_vlan_vid:7", "meter:1", "push:eth_src,pop:reg3[0..15]", "push:tun_id,pop:metadata",
-    "move:tun_metadata0[0..15]->reg15[0..15]", "move:reg1[0..14]->tun_metadata0[16..30]", "set_field:0x10002->tun_metadata0",
-    "move:xxreg0->xxreg1", "move:metadata->tun_id", "load:0xffffffffffffffff->metadata", "controller(pause)", "resubmit(2,3)",
+    "output:4", "output:5", "output:6", "mod_vlan_vid:7", "meter:1", "push:eth_src,pop:reg3[0..15]",
+    "push:tun_id,pop:metadata", "move:tun_metadata0[0..15]->reg15[0..15]", "move:reg1[0..14]->tun_metadata0[16..30]",
+    "set_field:0x10002->tun_metadata0", "move:xxreg0->xxreg1", "move:metadata->tun_id",
+    "load:0xffffffffffffffff->metadata", "controller(pause)", "resubmit(2,3)",
 )  # fmt: skip
 
 
@@ -53,10 +56,14 @@ def compare(ofproto, point, flow):
 
 
 def varied_board(random, flow):
-    """A switch with a tunnel, an access port, a patch port, a bond and a meter, and with random flows for this packet."""
+    """A switch with a tunnel, an access port, a patch port, a bond and a meter, and with random flows for
+    this packet.
+    """
     tunnel = ("g1", "geneve", {"remote_ip": "192.0.2.1", "key": "flow"})
     board = make_board("p1", "p2", "p3", tunnel, ("there", "patch", {"peer": "back"}), "tagged")
-    board.transact(*bridge_operations("br1", [("q1", "dummy", {}), ("q2", "dummy", {}), ("back", "patch", {"peer": "there"})]))
+    board.transact(
+        *bridge_operations("br1", [("q1", "dummy", {}), ("q2", "dummy", {}), ("back", "patch", {"peer": "there"})])
+    )
     for name in ("tagged", "q2"):
         board.set(db.Port, name, tag=7)
     board.ask(TlvTableMod(TlvCommand.ADD, (TlvMapping(0x102, 0x80, 4, 0),)), *single_bits.GROUPS)
@@ -89,8 +96,14 @@ def test_random_flows_and_frames_of_every_kind_give_the_same_megaflows(seed):
         ofproto = varied_board(random, flow).switch.ofproto
         variants = [(frame, carried), *random.sample(list(single_bits.neighbors(random, frame, carried)), 4)]
         for _ in range(2):
-            points = [ofproto.ingress_ports[name].point for name in ("p1", "g1", "q2")] + list(ofproto.recirc_points.values())[:6]
-            fitted += [compare(ofproto, point, single_bits.arriving(point, *variant)) for point in points for variant in variants]
+            points = [ofproto.ingress_ports[name].point for name in ("p1", "g1", "q2")] + list(
+                ofproto.recirc_points.values()
+            )[:6]
+            fitted += [
+                compare(ofproto, point, single_bits.arriving(point, *variant))
+                for point in points
+                for variant in variants
+            ]
     assert sum(fitted) > 0.8 * len(fitted)
 
 
@@ -104,7 +117,9 @@ def test_index_follows_a_history_of_flow_changes(seed):
     ofproto.uses_words = True
     for _ in range(120):
         if added and random.random() < 0.4:
-            flow = histories.replace(added.pop(random.randrange(len(added))), command=histories.FlowCommand.DELETE_STRICT, actions=())
+            flow = histories.replace(
+                added.pop(random.randrange(len(added))), command=histories.FlowCommand.DELETE_STRICT, actions=()
+            )
         else:
             added.append(flow := histories.random_flow(random))
         board.ask(flow)
@@ -112,7 +127,9 @@ def test_index_follows_a_history_of_flow_changes(seed):
         assert compare(ofproto, point, Packet(histories.random_frame(random)).flow)
 
 
-@pytest.mark.parametrize("rule", ["tun_metadata0=0x10000000000000001 actions=1", "actions=set_field:0x10000000000000001->tun_metadata0,1"])
+@pytest.mark.parametrize(
+    "rule", ["tun_metadata0=0x10000000000000001 actions=1", "actions=set_field:0x10000000000000001->tun_metadata0,1"]
+)
 def test_tunnel_option_of_more_than_eight_bytes_needs_the_other_translation(rule):
     board = make_board("p1", ("g1", "geneve", {"remote_ip": "192.0.2.1"}))
     assert board.ask(TlvTableMod(TlvCommand.ADD, (TlvMapping(0x102, 0x80, 16, 0),)), parse_rule(rule)) == []
@@ -122,9 +139,14 @@ def test_tunnel_option_of_more_than_eight_bytes_needs_the_other_translation(rule
 
 
 OVERWRITING = (
-    "ct_clear", "set_field:10.9.9.9->ip_dst", "set_field:02:00:00:00:00:09->eth_dst", "set_field:7->pkt_mark", "mod_vlan_vid:7",
-    "set_field:7->reg0", "set_field:9->udp_dst",
-)  # fmt: skip
+    "ct_clear",
+    "set_field:10.9.9.9->ip_dst",
+    "set_field:02:00:00:00:00:09->eth_dst",
+    "set_field:7->pkt_mark",
+    "mod_vlan_vid:7",
+    "set_field:7->reg0",
+    "set_field:9->udp_dst",
+)
 
 
 @pytest.mark.parametrize("action", OVERWRITING)
@@ -134,7 +156,9 @@ def test_fields_that_a_clone_has_overwritten_are_matched_again_after_it(scope, a
     board.add("udp actions=ct(table=1)")
     board.add(f"table=1,udp actions={scope.format(action)},resubmit(,2)")
     unicast = "dl_dst=00:00:00:00:00:00/01:00:00:00:00:00"
-    board.add(f"table=2,udp,ct_state=+trk+new,nw_dst=10.0.0.2,{unicast},vlan_tci=0,pkt_mark=0,reg0=0,tp_dst=2 actions=3")
+    board.add(
+        f"table=2,udp,ct_state=+trk+new,nw_dst=10.0.0.2,{unicast},vlan_tci=0,pkt_mark=0,reg0=0,tp_dst=2 actions=3"
+    )
     assert "p3" in [name for name, _ in board.send("p1", udp("10.0.0.1", "10.0.0.2", 1, 2))]
     ofproto = board.switch.ofproto
     assert [compare(ofproto, megaflow.point, megaflow.key) for megaflow in list(ofproto.changes.every)] == [True, True]
@@ -168,11 +192,15 @@ def test_damaged_upcalls_raise_only_ordinary_exceptions(seed):
     ofproto.uses_words = True
     for _ in range(300):
         key = key_of(tags=random.choice(((), (0x1005,), (0x1005, 0x1006))))
-        message = bytearray(bytes(8) + attribute(PacketAttr.KEY, key) + attribute(PacketAttr.PACKET, udp("10.0.0.1", "10.0.0.2", 1, 2)))
+        message = bytearray(
+            bytes(8) + attribute(PacketAttr.KEY, key) + attribute(PacketAttr.PACKET, udp("10.0.0.1", "10.0.0.2", 1, 2))
+        )
         for _ in range(random.choice((0, 1, 1, 5))):
             message[random.randrange(len(message))] = random.choice((0, 4, 255, random.randrange(256)))
         with suppress(IndexError, KeyError, ValueError, OverflowError, struct.error, Unsupported):
-            found = ParsedKey(Upcall(bytes(message[: random.choice((len(message), random.randrange(len(message))))])).key, 1)
+            found = ParsedKey(
+                Upcall(bytes(message[: random.choice((len(message), random.randrange(len(message))))])).key, 1
+            )
             megaflow = translate(ofproto, ofproto.ingress_ports["p1"].point, found.flow)[0]
             Encoder(kernel, found.flow, 1).encode(megaflow.actions)
             served += kernel_mask(found.shape, megaflow.mask, True) is not None

@@ -69,7 +69,16 @@ class Lan:
             if isinstance(effect, Send) and (at := int(effect.port[:-1])) not in self.down:
                 far = effect.port.endswith("a")
                 cable = self.cables[at]
-                heappush(self._frames, (self.now + cable[3], next(self._order), cable[far], f"{at}{'ab'[far]}", bpdu.build(effect.bpdu, 2)))
+                heappush(
+                    self._frames,
+                    (
+                        self.now + cable[3],
+                        next(self._order),
+                        cable[far],
+                        f"{at}{'ab'[far]}",
+                        bpdu.build(effect.bpdu, 2),
+                    ),
+                )
         if self._states.get(number) != (states := [port.state for port in self.trees[number].ports.values()]):
             self._states[number] = states
             assert not self.parts(self.forwarding())[1], f"a loop at {self.now:.3f} s"
@@ -78,13 +87,17 @@ class Lan:
         return [(self.trees[number], f"{at}{side}") for number, side in zip(self.cables[at], "ab")]
 
     def forwarding(self):
-        return [at for at in self.up() if all(tree.ports[port].state is State.FORWARDING for tree, port in self.ends(at))]
+        return [
+            at for at in self.up() if all(tree.ports[port].state is State.FORWARDING for tree, port in self.ends(at))
+        ]
 
     def up(self):
         return [at for at in range(len(self.cables)) if at not in self.down]
 
     def parts(self, cables):
-        """Return each bridge's connected component (as its lowest bridge number), and whether these cables form a loop."""
+        """Return each bridge's connected component (as its lowest bridge number), and whether these cables
+        form a loop.
+        """
         part = list(range(len(self.trees)))
         has_loop = False
         for at in cables:
@@ -94,11 +107,15 @@ class Lan:
         return part, has_loop
 
     def check_tree(self):
-        """Check that each component has its best bridge as root, least-cost paths to it, and one designated port per cable."""
+        """Check that each component has its best bridge as root, least-cost paths to it, and one designated port per
+        cable.
+        """
         part = self.parts(self.up())[0]
         assert self.parts(self.forwarding()) == (part, False), "no spanning tree"
         for number, tree in enumerate(self.trees):
-            assert tree.root_priority.root == min(other.settings.bridge_id for other, its in zip(self.trees, part) if its == part[number])
+            assert tree.root_priority.root == min(
+                other.settings.bridge_id for other, its in zip(self.trees, part) if its == part[number]
+            )
         for at in self.up():
             (one, _), (other, _) = self.ends(at)
             assert abs(one.root_priority.cost - other.root_priority.cost) <= self.cables[at][2]
@@ -108,7 +125,9 @@ class Lan:
 def history(kind, seed):
     random = Random(seed)
     size = random.randint(2, 7)
-    bridges = [(random.choice(KINDS[kind]), BridgeSettings(random.randrange(3) << 60 | number + 1)) for number in range(size)]
+    bridges = [
+        (random.choice(KINDS[kind]), BridgeSettings(random.randrange(3) << 60 | number + 1)) for number in range(size)
+    ]
     ends = [(number, random.randrange(number)) for number in range(1, size)]
     ends += [(random.randrange(size), random.randrange(size)) for _ in range(random.randint(1, size))]
     lan = Lan(bridges, [(*pair, random.choice((2, 4, 19)), random.uniform(0.001, 0.05)) for pair in ends])

@@ -25,7 +25,9 @@ class World:
     def __init__(self):
         numbers = count(1)
         self.databases = {
-            schema: Database(schema_of(schema), tables_of(schema), lambda: f"{next(numbers):08x}-0000-4000-8000-000000000000")
+            schema: Database(
+                schema_of(schema), tables_of(schema), lambda: f"{next(numbers):08x}-0000-4000-8000-000000000000"
+            )
             for schema in (nb, sb, vtep)
         }
         self.client = Direct({database.schema.name: database for database in self.databases.values()})
@@ -70,7 +72,9 @@ class World:
 
     def flooded(self):
         """The tunnel IP addresses to which packets with unknown destinations are flooded, keyed by logical switch."""
-        switches, sets, locators = (self.rows(table) for table in (vtep.LogicalSwitch, vtep.PhysicalLocatorSet, vtep.PhysicalLocator))
+        switches, sets, locators = (
+            self.rows(table) for table in (vtep.LogicalSwitch, vtep.PhysicalLocatorSet, vtep.PhysicalLocator)
+        )
         return {
             switches[row.logical_switch].name: sorted(locators[ref].dst_ip for ref in sets[row.locator_set].locators)
             for row in self.rows(vtep.McastMacsRemote).values()
@@ -79,7 +83,9 @@ class World:
     def bound(self):
         """The chassis name of each `vtep` port, by port name."""
         names = {ref: row.name for ref, row in self.rows(sb.Chassis).items()}
-        return {row.logical_port: names.get(row.chassis) for row in self.rows(sb.PortBinding).values() if row.type == "vtep"}
+        return {
+            row.logical_port: names.get(row.chassis) for row in self.rows(sb.PortBinding).values() if row.type == "vtep"
+        }
 
 
 def port(switch, name, physical, logical):
@@ -88,7 +94,10 @@ def port(switch, name, physical, logical):
     return f"ovn-nbctl lsp-add {switch} {name} -- lsp-set-type {name} vtep -- set logical_switch_port {name} {options}"
 
 
-PHYSICAL = "vtep-ctl add-ps br-vtep -- set Physical_Switch br-vtep tunnel_ips=1.2.3.4 -- add-port br-vtep p0 -- add-port br-vtep p1"
+PHYSICAL = (
+    "vtep-ctl add-ps br-vtep -- set Physical_Switch br-vtep tunnel_ips=1.2.3.4 -- add-port br-vtep p0 "
+    "-- add-port br-vtep p1"
+)
 BOUND = "vtep-ctl add-ls ls0 -- bind-ls br-vtep p0 100 ls0"
 
 
@@ -97,9 +106,13 @@ def world():
     """A logical switch with a VM, and a physical switch with a VLAN for it."""
     made = World()
     made.run(
-        PHYSICAL, "ovn-nbctl ls-add sw0 -- lsp-add sw0 vm1 -- lsp-set-addresses vm1 f0:ab:cd:ef:01:02",
-        "ovn-sbctl chassis-add ch0 vxlan 1.2.3.5", "ovn-sbctl lsp-bind vm1 ch0", BOUND, port("sw0", "sw0-ls0", "br-vtep", "ls0"),
-    )  # fmt: skip
+        PHYSICAL,
+        "ovn-nbctl ls-add sw0 -- lsp-add sw0 vm1 -- lsp-set-addresses vm1 f0:ab:cd:ef:01:02",
+        "ovn-sbctl chassis-add ch0 vxlan 1.2.3.5",
+        "ovn-sbctl lsp-bind vm1 ch0",
+        BOUND,
+        port("sw0", "sw0-ls0", "br-vtep", "ls0"),
+    )
     return made
 
 
@@ -132,7 +145,10 @@ def test_vlan_binding_binds_the_vtep_port_and_sets_the_tunnel_key(world):
 def test_duplicate_vtep_port_is_not_bound(world):
     world.run(port("sw0", "a-duplicate", "br-vtep", "ls0"))
     assert world.bound() == {"sw0-ls0": "br-vtep", "a-duplicate": None}
-    assert "already been associated with logical port (sw0-ls0), ignore logical port (a-duplicate)" in world.gateway.complaints[0]
+    assert (
+        "already been associated with logical port (sw0-ls0), ignore logical port (a-duplicate)"
+        in world.gateway.complaints[0]
+    )
     # The duplicate is bound once the first port is deleted.
     world.run("ovn-nbctl lsp-del sw0-ls0")
     assert world.bound() == {"a-duplicate": "br-vtep"}
@@ -140,9 +156,10 @@ def test_duplicate_vtep_port_is_not_bound(world):
 
 def test_vtep_logical_switch_can_be_bound_to_only_one_ovn_logical_switch(world):
     world.run(
-        "ovn-nbctl ls-add sw1", "vtep-ctl add-ps other -- add-port other p0 -- bind-ls other p0 100 ls0",
+        "ovn-nbctl ls-add sw1",
+        "vtep-ctl add-ps other -- add-port other p0 -- bind-ls other p0 100 ls0",
         port("sw1", "sw1-ls0", "other", "ls0"),
-    )  # fmt: skip
+    )
     assert world.bound() == {"sw0-ls0": "br-vtep", "sw1-ls0": None}
     assert "ignore logical port (sw1-ls0) which belongs to logical datapath" in world.gateway.complaints[0]
 
@@ -162,8 +179,8 @@ def test_first_of_two_vms_with_the_same_mac_is_used(world):
     world.run("ovn-nbctl lsp-add sw0 vm2 -- lsp-set-addresses vm2 f0:ab:cd:ef:01:02", "ovn-sbctl lsp-bind vm2 ch0")
     assert world.macs() == [("02", "ls0", "1.2.3.5")]
     assert world.gateway.complaints == [
-        "MAC address (f0:ab:cd:ef:01:02) has already been known to be on logical port (vm1) in the same logical datapath, "
-        "so just ignore this logical port (vm2)"
+        "MAC address (f0:ab:cd:ef:01:02) has already been known to be on logical port (vm1) in the same logical "
+        "datapath, so just ignore this logical port (vm2)"
     ]
 
 
@@ -182,7 +199,10 @@ def test_northd_version_mismatch_stops_database_updates(world):
     assert world.gateway.complaints == []
     # Stop ovn-northd, which would otherwise restore its version.
     world.northd.tick = lambda now: None
-    world.run("ovn-sbctl set SB_Global . options:northd_internal_version=foo", "ovn-sbctl set Chassis br-vtep vtep_logical_switches=bar")
+    world.run(
+        "ovn-sbctl set SB_Global . options:northd_internal_version=foo",
+        "ovn-sbctl set Chassis br-vtep vtep_logical_switches=bar",
+    )
     assert "mismatch with northd version - foo" in world.gateway.complaints[0]
     assert ("bar",) in {row.vtep_logical_switches for row in world.rows(sb.Chassis).values()}
 

@@ -2,7 +2,17 @@
 
 from __future__ import annotations
 
-from pyovn.cli.containers.database import as_map, change_ports, having, insert, inserted, named, select, wait_for_row, without_port
+from pyovn.cli.containers.database import (
+    as_map,
+    change_ports,
+    having,
+    insert,
+    inserted,
+    named,
+    select,
+    wait_for_row,
+    without_port,
+)
 from pyovn.cli.containers.errors import TRY_AGAIN_LATER, CniError
 from pyovn.cli.containers.request import Attachment
 from pyovn.core.value import Value
@@ -15,11 +25,13 @@ if TYPE_CHECKING:
     from pyovn.cli.containers.database import Database, Json
 
 NETWORK, CONTAINER, INTERFACE = "cni-network", "cni-container", "cni-interface"
-"""The `external_ids` keys that record the network, container and container interface to which an Interface row or a logical port
-belongs.
+"""The `external_ids` keys that record the network, container and container interface to which an Interface row or a
+logical port belongs.
 """
 SECURED = "secured"
-"""The `iface-id-ver` of a container's interface. Its logical port gets this value, and so can be bound, only once it has port security."""
+"""The `iface-id-ver` of a container's interface. Its logical port gets this value, and so can be bound, only once it
+has port security.
+"""
 INSTALLED = {"ovn-installed": "true"}
 
 
@@ -48,7 +60,9 @@ def read_chassis(database: Database) -> Chassis:
 
 
 def check_joined(chassis: Chassis) -> None:
-    """Raise `CniError` if the host has no system-id or no integration bridge, as is the case before ovn-controller first runs."""
+    """Raise `CniError` if the host has no system-id or no integration bridge, as is the case before ovn-controller
+    first runs.
+    """
     if not (chassis.name and chassis.has_bridge):
         lacking = f"bridge {chassis.bridge}" if chassis.name else "external_ids:system-id"
         raise CniError(TRY_AGAIN_LATER, f"this host has no {lacking}; `ovn-ctl join` makes it a host of the network")
@@ -81,7 +95,9 @@ def await_flows(database: Database, device: str, timeout_s: int) -> None:
         late = f"the host has not installed the flows of {device} in {timeout_s} s"
         database.transact(wait_for_row("Interface", device, having(INSTALLED), timeout_s), if_late=late)
     except CniError as error:
-        reasons = [text for row in database.rows("Interface", "error", named(device)) for text in elements(row["error"])]
+        reasons = [
+            text for row in database.rows("Interface", "error", named(device)) for text in elements(row["error"])
+        ]
         hint = "`ovs-ctl status` and `ovn-ctl status_controller` show details"
         raise CniError(error.code, f"{error}; {reasons[0] if reasons else hint}") from None
 
@@ -93,7 +109,9 @@ def delete_port(database: Database, device: str) -> None:
 
 
 def without_device(database: Database) -> dict[Attachment, list[str]]:
-    """The attachments whose device ovs-vswitchd cannot open (`ofport` is -1), each with the uuid of its Interface row."""
+    """The attachments whose device ovs-vswitchd cannot open (`ofport` is -1), each with the uuid of its
+    Interface row.
+    """
     rows = database.rows("Interface", "_uuid external_ids", ["ofport", "==", -1])
     return {attachment: row["_uuid"] for row in rows if (attachment := attachment_in(row)).container}
 

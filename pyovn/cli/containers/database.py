@@ -1,5 +1,6 @@
-"""Builds and runs OVSDB transactions as JSON values (RFC 7047, section 5.2). The CNI plugin uses only a few known columns, so it does
-not fetch the schemas.
+"""Builds and runs OVSDB transactions as JSON values (RFC 7047, section 5.2).
+
+The CNI plugin uses only a few known columns, so it does not fetch the schemas.
 """
 
 from __future__ import annotations
@@ -28,7 +29,9 @@ class Database:
         self._client: Client | None = None
 
     def transact(self, *operations: Json, if_late: str = "") -> list[list[Json]]:
-        """Run a transaction; returns the rows of each operation. `if_late` is the text of the error if a `wait` times out."""
+        """Run a transaction; returns the rows of each operation. `if_late` is the text of the error if a `wait` times
+        out.
+        """
         name = self._target.database
         client, self._client = self._client, None
         try:
@@ -71,8 +74,8 @@ def inserted(table: str) -> list[str]:
 
 
 def change_ports(table: str, mutator: str, port: list[str], *where: list[Any]) -> Json:
-    """The operation that inserts a port into the `ports` column of a logical switch or bridge, or deletes it from there. ovsdb-server
-    garbage-collects a removed port.
+    """The operation that inserts a port into the `ports` column of a logical switch or bridge, or deletes it from
+    there. ovsdb-server garbage-collects a removed port.
     """
     return ops.mutate(table, where, ["ports", mutator, port])
 

@@ -1,4 +1,7 @@
-"""Containers' names in OVN's DNS. Each logical port has its own row, so a change sends only that container's records to the hosts."""
+"""Containers' names in OVN's DNS.
+
+Each logical port has its own row, so a change sends only that container's records to the hosts.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +23,12 @@ OWNER = "cni-owner"
 """The `external_ids` key whose value stays the same when a container is replaced by a new one of the same name."""
 
 
-def add(ids: Mapping[str, str], wishes: AddParameters, addresses: Sequence[IPv4Interface | IPv6Interface]) -> list[Json]:
-    """The operations that record a container's names, and delete the records of an earlier container with the same `OWNER`."""
+def add(
+    ids: Mapping[str, str], wishes: AddParameters, addresses: Sequence[IPv4Interface | IPv6Interface]
+) -> list[Json]:
+    """The operations that record a container's names, and delete the records of an earlier container with the same
+    `OWNER`.
+    """
     if not wishes.dns_names:
         return []
     text = " ".join(str(address.ip) for address in addresses)
@@ -34,13 +41,15 @@ def add(ids: Mapping[str, str], wishes: AddParameters, addresses: Sequence[IPv4I
 
 
 def delete(ids: Mapping[str, str]) -> Json:
-    """The operation that deletes the DNS rows with these external ids. A logical switch refers to them weakly, so it needs no update."""
+    """The operation that deletes the DNS rows with these external ids. A logical switch refers to them weakly, so it
+    needs no update.
+    """
     return ops.delete("DNS", [having(ids)])
 
 
 def delete_orphans(database: Database) -> None:
-    """Delete the DNS rows of all hosts' containers whose logical port no longer exists, because their addresses can be assigned again.
-    Ports are compared by name, since a restore changes their uuids.
+    """Delete the DNS rows of all hosts' containers whose logical port no longer exists, because their addresses can be
+    assigned again. Ports are compared by name, since a restore changes their uuids.
     """
     rows, ports = database.transact(select("DNS", "_uuid external_ids"), select("Logical_Switch_Port", "name"))
     names = {port["name"] for port in ports}

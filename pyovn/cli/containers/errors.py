@@ -10,8 +10,8 @@ DECODING_FAILURE = 6
 INVALID_CONFIG = 7
 TRY_AGAIN_LATER = 11
 NOT_AVAILABLE, LIMITED_CONNECTIVITY = 50, 51
-"""Error codes of the STATUS command. Both mean that no container can be added. With LIMITED_CONNECTIVITY, running containers may have
-lost connectivity too.
+"""Error codes of the STATUS command. Both mean that no container can be added. With LIMITED_CONNECTIVITY, running
+containers may have lost connectivity too.
 """
 IN_USE, REFUSED, NOT_AS_ADDED = 100, 101, 102
 """Plugin-specific codes: a name or address is taken; a database refuses a transaction; CHECK has found a difference."""
@@ -19,8 +19,8 @@ MAX_MESSAGE_LENGTH = 400
 
 
 class CniError(Exception):
-    """A CNI command has failed. The container runtime shows the message to its user, so the message is always reduced to one printable
-    line.
+    """A CNI command has failed. The container runtime shows the message to its user, so the message is always reduced
+    to one printable line.
     """
 
     def __init__(self, code: int, text: str) -> None:

@@ -55,8 +55,8 @@ if TYPE_CHECKING:
             """The MTU of the device that has this address (given without prefix length); None if no device has it."""
 
         def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
-            """Create a veth pair atomically. `name` is in this namespace and up. `peer` is down, in the namespace whose file is `there` (by
-            default this one), and has the Ethernet address `mac` (by default a random one).
+            """Create a veth pair atomically. `name` is in this namespace and up. `peer` is down, in the namespace whose
+            file is `there` (by default this one), and has the Ethernet address `mac` (by default a random one).
             """
 
         def delete(self, name: str, /) -> None:
@@ -81,12 +81,14 @@ if TYPE_CHECKING:
             """A session with a database; raises `Unreachable`."""
 
         def namespace(self, file: str = "", /) -> Namespace:
-            """The network namespace at path `file`, by default the host's. Raises `OSError` if `file` is given and is not a network
-            namespace, or is the host's own namespace.
+            """The network namespace at path `file`, by default the host's. Raises `OSError` if `file` is given and is
+            not a network namespace, or is the host's own namespace.
             """
 
         def ask(self, daemon: str, command: str, /) -> str | None:
-            """The reply of a daemon to a unixctl command; None if the daemon is not running, hangs, or lacks the command."""
+            """The reply of a daemon to a unixctl command; None if the daemon is not running, hangs, or lacks the
+            command.
+            """
 
         def lock(self) -> AbstractContextManager[object]:
             """Hold a host-wide lock for the duration of the `with` block. The lock is released if this process dies."""
@@ -96,7 +98,9 @@ if TYPE_CHECKING:
 
 
 def digest(*words: str) -> str:
-    """A hash of these strings as twelve hexadecimal digits. Names derived from it can be recomputed, so they need not be stored."""
+    """A hash of these strings as twelve hexadecimal digits. Names derived from it can be recomputed, so they need not
+    be stored.
+    """
     return blake2s("\0".join(words).encode(errors="surrogateescape"), digest_size=6).hexdigest()
 
 
@@ -107,7 +111,9 @@ def derived_mac(*words: str) -> str:
 
 def is_device_name(name: str) -> bool:
     """Whether Linux accepts this as a device name without altering it."""
-    has_bad_character = any(character in "/:%" or character.isspace() or not character.isprintable() for character in name)
+    has_bad_character = any(
+        character in "/:%" or character.isspace() or not character.isprintable() for character in name
+    )
     return not has_bad_character and 0 < len(name.encode()) <= MAX_NAME_BYTES and name not in (".", "..")
 
 

@@ -1,12 +1,12 @@
 """Containers' logical ports in the northbound database.
 
-A port is created in two steps, because port security needs the addresses that ovn-northd assigns. Only the second step sets port
-security and gives the port the `iface-id-ver` of its interface. So ovn-controller cannot bind the port earlier, and an interface
-that is `ovn-installed` always has port security.
+A port is created in two steps, because port security needs the addresses that ovn-northd assigns. Only the second step
+sets port security and gives the port the `iface-id-ver` of its interface. So ovn-controller cannot bind the port
+earlier, and an interface that is `ovn-installed` always has port security.
 
-The second step also claims the addresses: it records them in the port's external ids, in a transaction that fails if another port of
-the logical switch has recorded one of them. So two containers never get the same address, even if their ADD commands run
-concurrently on different hosts.
+The second step also claims the addresses: it records them in the port's external ids, in a transaction that fails if
+another port of the logical switch has recorded one of them. So two containers never get the same address, even if their
+ADD commands run concurrently on different hosts.
 """
 
 from __future__ import annotations
@@ -70,7 +70,12 @@ class Switch(Value, frozen=True):
     @property
     def gateways(self) -> dict[int, str]:
         """The address of the first router in each subnet, by IP version."""
-        return {subnet.version: router for subnet in self.subnets for router in reversed(self.routers) if is_in(router, subnet)}
+        return {
+            subnet.version: router
+            for subnet in self.subnets
+            for router in reversed(self.routers)
+            if is_in(router, subnet)
+        }
 
 
 class Lease(Value, frozen=True):
@@ -85,15 +90,15 @@ class Lease(Value, frozen=True):
         return " ".join((self.mac, *(str(address.ip) for address in self.addresses)))
 
     def claims(self, switch: str) -> dict[str, str]:
-        """The external ids that reserve these addresses on logical switch `switch`. The address is part of the key, because
-        ovsdb-server indexes map keys.
+        """The external ids that reserve these addresses on logical switch `switch`. The address is part of the key,
+        because ovsdb-server indexes map keys.
         """
         return {f"cni-address-{address}": switch for address in self.text.split()}
 
 
 def find_switch(database: Database, name: str) -> Switch:
-    """Read a logical switch with its subnets and router addresses. Raises `CniError` unless exactly one has this name and it has a
-    subnet.
+    """Read a logical switch with its subnets and router addresses. Raises `CniError` unless exactly one has this name
+    and it has a subnet.
     """
     switches, to_routers, nb_global = database.transact(
         select("Logical_Switch", "_uuid ports other_config", named(name)),
@@ -104,19 +109,30 @@ def find_switch(database: Database, name: str) -> Switch:
         raise CniError(INVALID_CONFIG, f"{len(switches) or 'no'} logical switches are named {name}")
     subnets = tuple(_subnets(plain(switches[0]["other_config"])))
     if not subnets:
-        raise CniError(INVALID_CONFIG, f"logical switch {name} has neither a valid other_config:subnet nor an ipv6_prefix")
+        raise CniError(
+            INVALID_CONFIG, f"logical switch {name} has neither a valid other_config:subnet nor an ipv6_prefix"
+        )
     ports = frozenset(elements(switches[0]["ports"]))
     peers = sorted(plain(row["options"]).get("router-port", "") for row in to_routers if row["_uuid"][1] in ports)
     router_ports = database.transact(*(select("Logical_Router_Port", "mac networks", named(peer)) for peer in peers))
     networks = (_interface(text) for rows in router_ports for row in rows for text in elements(row["networks"]))
     macs = tuple(_canonical(row["mac"]) for rows in router_ports for row in rows)
-    return Switch(name, ports, subnets, tuple(str(each.ip) for each in networks if each), macs, any(row["ipsec"] for row in nb_global))
+    return Switch(
+        name,
+        ports,
+        subnets,
+        tuple(str(each.ip) for each in networks if each),
+        macs,
+        any(row["ipsec"] for row in nb_global),
+    )
 
 
 def switch_of(database: Database, port: str) -> Switch:
     """The logical switch that contains the named port."""
     uuids = [row["_uuid"] for row in database.rows(PORTS, "_uuid", named(port))]
-    names = [row["name"] for uuid in uuids for row in database.rows("Logical_Switch", "name", ["ports", "includes", uuid])]
+    names = [
+        row["name"] for uuid in uuids for row in database.rows("Logical_Switch", "name", ["ports", "includes", uuid])
+    ]
     return find_switch(database, next(iter(names), ""))
 
 
@@ -127,7 +143,9 @@ def disabled_gateways(database: Database, switch: Switch) -> set[str]:
     for port in database.rows(PORTS, "_uuid options enabled", ["type", "==", "router"]):
         if port["_uuid"][1] not in switch.ports:
             continue
-        for peer in database.rows("Logical_Router_Port", "_uuid networks enabled", named(plain(port["options"]).get("router-port", ""))):
+        for peer in database.rows(
+            "Logical_Router_Port", "_uuid networks enabled", named(plain(port["options"]).get("router-port", ""))
+        ):
             routers = database.rows("Logical_Router", "_uuid", ["ports", "includes", peer["_uuid"]], is_disabled)
             if routers or False in (*elements(port["enabled"]), *elements(peer["enabled"])):
                 addresses.update(map(_canonical, elements(peer["networks"])))
@@ -170,14 +188,22 @@ def taken(database: Database, switch: Switch, but: str = "") -> set[str]:
     """The Ethernet and IP addresses in use on a logical switch, except those of the port named `but`."""
     conditions = ((with_uuid(["uuid", port]), ["name", "!=", but]) for port in switch.ports)
     found = database.transact(*(select(PORTS, "addresses dynamic_addresses", *where) for where in conditions))
-    entries = (split_words(text.lower()) for rows in found for row in rows for value in row.values() for text in elements(value))
+    entries = (
+        split_words(text.lower())
+        for rows in found
+        for row in rows
+        for value in row.values()
+        for text in elements(value)
+    )
     # Skip entries with `dynamic`: they request an address and do not own one yet.
     words = (word for entry in entries if "dynamic" not in entry for word in entry)
     return {*switch.routers, *switch.router_macs, *map(_canonical, words)}
 
 
 def is_full(database: Database, switch: Switch) -> bool:
-    """Whether all IPv4 addresses that ovn-northd could assign are in use. ovn-northd reserves the first address for a router."""
+    """Whether all IPv4 addresses that ovn-northd could assign are in use. ovn-northd reserves the first address for a
+    router.
+    """
     subnet = switch.subnets[0]
     return subnet.version == 4 and {str(subnet[1])}.union(taken(database, switch)).issuperset(map(str, subnet.hosts()))
 
@@ -196,23 +222,37 @@ def check_wishes(database: Database, switch: Switch, wishes: AddParameters, port
 
 
 def add_port(database: Database, attachment: Attachment, chassis: str, wishes: AddParameters) -> None:
-    """Create a logical port with dynamic addresses, which cannot be bound until `secure_port` is called. The port's `addresses` can
-    name the requested Ethernet address or the requested IP addresses, but not both; the IP addresses take precedence.
+    """Create a logical port with dynamic addresses, which cannot be bound until `secure_port` is called. The port's
+    `addresses` can name the requested Ethernet address or the requested IP addresses, but not both; the IP addresses
+    take precedence.
     """
-    addresses = f"{wishes.mac} dynamic" if wishes.mac and not wishes.addresses else " ".join(("dynamic", *map(str, wishes.addresses)))
+    addresses = (
+        f"{wishes.mac} dynamic"
+        if wishes.mac and not wishes.addresses
+        else " ".join(("dynamic", *map(str, wishes.addresses)))
+    )
     ids = {
         **ids_of(attachment),
         CHASSIS: chassis,
         **({NAME: wishes.name, TITLE: wishes.name} if wishes.name else {}),
     }
     options = {"iface-id-ver": "unsecured"}
-    row = {"name": attachment.port(chassis), "addresses": addresses, "options": as_map(options), "external_ids": as_map(ids)}
-    database.transact(insert(PORTS, row), change_ports("Logical_Switch", "insert", inserted(PORTS), named(wishes.switch)))
+    row = {
+        "name": attachment.port(chassis),
+        "addresses": addresses,
+        "options": as_map(options),
+        "external_ids": as_map(ids),
+    }
+    database.transact(
+        insert(PORTS, row), change_ports("Logical_Switch", "insert", inserted(PORTS), named(wishes.switch))
+    )
 
 
-def await_lease(database: Database, port: str, switch: Switch, wishes: AddParameters, timeout_s: int) -> tuple[list[str], Lease]:
-    """Wait until ovn-northd has assigned addresses to a port. Returns the port's uuid and its addresses; requested addresses take
-    precedence over assigned ones.
+def await_lease(
+    database: Database, port: str, switch: Switch, wishes: AddParameters, timeout_s: int
+) -> tuple[list[str], Lease]:
+    """Wait until ovn-northd has assigned addresses to a port. Returns the port's uuid and its addresses; requested
+    addresses take precedence over assigned ones.
     """
     try:
         _, (row,) = database.transact(
@@ -227,8 +267,8 @@ def await_lease(database: Database, port: str, switch: Switch, wishes: AddParame
     mac, *assigned = row["dynamic_addresses"].split()
     requested = [str(address) for address in wishes.addresses]
     if denied := tuple(address for address in wishes.addresses if str(address) not in assigned):
-        # ovn-northd did not assign a requested address. Fail if another port has just taken it; an address reserved by `exclude_ips`
-        # may be used.
+        # ovn-northd did not assign a requested address. Fail if another port has just taken it; an address reserved by
+        # `exclude_ips` may be used.
         check_wishes(database, find_switch(database, switch.name), replace(wishes, mac="", addresses=denied), port)
     addresses = []
     for subnet in switch.subnets:
@@ -242,21 +282,28 @@ def await_lease(database: Database, port: str, switch: Switch, wishes: AddParame
 def await_northd(database: Database, timeout_s: int) -> None:
     """Wait until ovn-northd has confirmed the present `nb_cfg`; raises `ConditionUnmet` on timeout.
 
-    This does not increment `nb_cfg`, because runtimes call STATUS every few seconds, and every host would have to confirm each call.
+    This does not increment `nb_cfg`, because runtimes call STATUS every few seconds, and every host would have to
+    confirm each call.
     """
     for row in database.rows("NB_Global", "nb_cfg"):
         late = f"ovn-northd has not processed the northbound database in {timeout_s} s; {NORTHD_HINT}"
         database.transact(wait_for_none("NB_Global", timeout_s, ["sb_cfg", "<", row["nb_cfg"]]), if_late=late)
 
 
-def secure_port(database: Database, uuid: list[str], switch: Switch, lease: Lease, more: Sequence[Json], *, forwards: bool) -> None:
-    """Claim a port's addresses, set its port security and let it be bound, in one transaction with the operations in `more`. Raises
-    `ConditionUnmet` if another port has claimed one of the addresses.
+def secure_port(
+    database: Database, uuid: list[str], switch: Switch, lease: Lease, more: Sequence[Json], *, forwards: bool
+) -> None:
+    """Claim a port's addresses, set its port security and let it be bound, in one transaction with the operations in
+    `more`. Raises `ConditionUnmet` if another port has claimed one of the addresses.
 
-    The addresses become static, because a container would not notice a change of dynamic ones. With `forwards`, the port may send
-    from any IP address.
+    The addresses become static, because a container would not notice a change of dynamic ones. With `forwards`, the
+    port may send from any IP address.
     """
-    row = {"addresses": lease.text, "port_security": lease.mac if forwards else lease.text, "options": as_map({"iface-id-ver": SECURED})}
+    row = {
+        "addresses": lease.text,
+        "port_security": lease.mac if forwards else lease.text,
+        "options": as_map({"iface-id-ver": SECURED}),
+    }
     claims = lease.claims(switch.name)
     database.transact(
         *(wait_for_none(PORTS, 0, having({key: value})) for key, value in claims.items()),
@@ -273,11 +320,15 @@ def addresses_of(database: Database, port: str, *where: list[object]) -> set[str
 
 
 def blocked_addresses(database: Database, port: str, mac: str, addresses: Collection[str]) -> list[str]:
-    """The addresses from which port security does not let a port send: its Ethernet address, or else some of its IP addresses."""
+    """The addresses from which port security does not let a port send: its Ethernet address, or else some of its IP
+    addresses.
+    """
     # Imported here, because only CHECK needs it.
     from pyovn.logical.port_security import entries_in_effect
 
-    texts = [text for row in database.rows(PORTS, "port_security", named(port)) for text in elements(row["port_security"])]
+    texts = [
+        text for row in database.rows(PORTS, "port_security", named(port)) for text in elements(row["port_security"])
+    ]
     entries = [split_words(text.lower()) for text in texts] if entries_in_effect(texts) else []
     allowed = [[each for word in entry if (each := _interface(word))] for entry in entries if mac in entry]
     if entries and not allowed:
@@ -285,7 +336,11 @@ def blocked_addresses(database: Database, port: str, mac: str, addresses: Collec
     if not entries or [] in allowed:
         return []
     # An address with a prefix length allows its whole subnet only if its host part is zero.
-    subnets = [each.network if each.ip == each.network.network_address else ip_network(each.ip) for entry in allowed for each in entry]
+    subnets = [
+        each.network if each.ip == each.network.network_address else ip_network(each.ip)
+        for entry in allowed
+        for each in entry
+    ]
     return sorted(address for address in addresses if not any(is_in(address, subnet) for subnet in subnets))
 
 
@@ -298,12 +353,21 @@ def delete_port(database: Database, port: str) -> None:
 def delete_ports(database: Database, uuids: Collection[list[str]]) -> None:
     """Delete the ports with these uuids and their DNS records, if they still exist."""
     if uuids:
-        database.transact(*(each for uuid in uuids for each in (without_port("Logical_Switch", uuid), dns.delete({dns.UUID: uuid[1]}))))
+        database.transact(
+            *(
+                each
+                for uuid in uuids
+                for each in (without_port("Logical_Switch", uuid), dns.delete({dns.UUID: uuid[1]}))
+            )
+        )
 
 
 def ports_of(database: Database, chassis: str, state: list[object]) -> dict[Attachment, list[str]]:
     """The attachments of a host whose logical port is in a state, `IS_UP` or `IS_DOWN`, each with the port's uuid."""
-    return {attachment_in(row): row["_uuid"] for row in database.rows(PORTS, "_uuid external_ids", state, having({CHASSIS: chassis}))}
+    return {
+        attachment_in(row): row["_uuid"]
+        for row in database.rows(PORTS, "_uuid external_ids", state, having({CHASSIS: chassis}))
+    }
 
 
 def await_release(database: Database, uuids: Collection[list[str]], timeout_s: int) -> None:

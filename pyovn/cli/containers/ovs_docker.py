@@ -1,4 +1,7 @@
-"""`ovs-docker`: gives a running container an interface that is a port of a bridge. Its commands and external ids match upstream's."""
+"""`ovs-docker`: gives a running container an interface that is a port of a bridge.
+
+Its commands and external ids match upstream's.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,16 @@ from ipaddress import ip_address, ip_interface
 
 from pyovn.cli import vsctl
 from pyovn.cli.client import CommandError
-from pyovn.cli.containers.host import ETHERNET_MTU, EVERYWHERE, MAX_MTU, MIN_MTU, Route, device_mac, digest, is_device_name
+from pyovn.cli.containers.host import (
+    ETHERNET_MTU,
+    EVERYWHERE,
+    MAX_MTU,
+    MIN_MTU,
+    Route,
+    device_mac,
+    digest,
+    is_device_name,
+)
 from pyovn.cli.getopt import OptionError
 from pyovn.cli.options import COMMON, Option, Options, parse_options
 from pyovn.cli.version import version_text
@@ -36,13 +48,15 @@ Commands:
   set-vlan BRIDGE INTERFACE CONTAINER VLAN  make its port an access port of a VLAN
 
 CONTAINER must be written in the same way each time. For a logical switch of OVN, see ovn-cni(8).
-"""
+"""  # noqa: E501
 OPTIONS = (*COMMON, *(Option(name, "required") for name in ("ipaddress", "gateway", "macaddress", "mtu")))
 TIMEOUT_S = 60
 
 
 class Docker:
-    """Carries out one command line. `namespace_of` finds the file of a container's network namespace, or raises `CommandError`."""
+    """Carries out one command line. `namespace_of` finds the file of a container's network namespace, or raises
+    `CommandError`.
+    """
 
     def __init__(self, host: Host, env: Mapping[str, str], namespace_of: Callable[[str], str]) -> None:
         self._host = host
@@ -91,7 +105,9 @@ class Docker:
             if gateway:
                 inside.add_route(interface, Route(EVERYWHERE[gateway.version], str(gateway)))
             new_bridge = () if bridge in self._vsctl("list-br").split() else ("add-br", bridge, "--")
-            self._vsctl(*new_bridge, "add-port", bridge, port, "--", "set", "Interface", port, *_ids(container, interface))
+            self._vsctl(
+                *new_bridge, "add-port", bridge, port, "--", "set", "Interface", port, *_ids(container, interface)
+            )
         except (OSError, CommandError):
             self._remove(port)
             raise

@@ -60,7 +60,9 @@ class Plugin:
         try:
             return self._host.namespace(self._request.namespace)
         except OSError as error:
-            raise CniError(errors.INVALID_ENVIRONMENT, f"CNI_NETNS is invalid: {self._request.namespace}: {error.strerror}") from None
+            raise CniError(
+                errors.INVALID_ENVIRONMENT, f"CNI_NETNS is invalid: {self._request.namespace}: {error.strerror}"
+            ) from None
 
     def _wiring(self) -> Wiring:
         return Wiring(self._host, self._northbound, self._local, self._request.timeout_s)
@@ -69,7 +71,9 @@ class Plugin:
         self._host.limit(2 * self._request.timeout_s + SPARE_S)
 
     def add(self) -> Json:
-        """Attach a container, and return once its flows are installed. On failure, the attachment is removed as far as possible."""
+        """Attach a container, and return once its flows are installed. On failure, the attachment is removed as far as
+        possible.
+        """
         request = self._request
         attachment = request.attachment
         wishes = request.wishes
@@ -80,7 +84,8 @@ class Plugin:
         wiring = self._wiring()
         here = self._host.namespace()
         bridge.check_joined(wiring.chassis)
-        # After a host crash, the runtime can add a container again without a DEL, so remove the remains of its earlier attachment.
+        # After a host crash, the runtime can add a container again without a DEL, so remove the remains of its earlier
+        # attachment.
         wiring.remove_earlier(attachment)
         wiring.reclaim(but=gateway_of(wishes.switch) if wishes.host_gateway else None)
         switch = northbound.find_switch(self._northbound, wishes.switch)
@@ -103,13 +108,16 @@ class Plugin:
         return result_of(request, [outer, inner], gateways, lease, routes)
 
     def delete(self) -> None:
-        """Remove the existing parts of an attachment. The namespace is not needed, because deleting either end deletes a veth pair."""
+        """Remove the existing parts of an attachment. The namespace is not needed, because deleting either end deletes
+        a veth pair.
+        """
         attachment = self._request.attachment
         self._wiring().detach(attachment)
 
     def collect(self) -> None:
-        """The GC command: remove this host's attachments to the network, except those that the runtime lists as valid. If one removal
-        fails, the others are still tried. Without a list, only the attachments of containers that no longer exist are removed.
+        """The GC command: remove this host's attachments to the network, except those that the runtime lists as valid.
+        If one removal fails, the others are still tried. Without a list, only the attachments of containers that no
+        longer exist are removed.
         """
         valid = self._request.valid_attachments
         network = self._request.network
@@ -134,17 +142,24 @@ class Plugin:
         return self._wiring().reclaim(checks_names=True)
 
     def check(self) -> None:
-        """The CHECK command: compare an attachment with the result of its ADD, and look for other faults that break the container's
-        connectivity.
+        """The CHECK command: compare an attachment with the result of its ADD, and look for other faults that break the
+        container's connectivity.
         """
-        if differences := "; ".join(self._differences(self._request.attachment, self._request.previous, self._container())):
+        if differences := "; ".join(
+            self._differences(self._request.attachment, self._request.previous, self._container())
+        ):
             raise CniError(errors.NOT_AS_ADDED, differences)
 
     def _differences(self, attachment: Attachment, result: Json, container: Namespace) -> Iterator[str]:
         name = attachment.interface
         device = attachment.device
         index = next(
-            (index for index, entry in enumerate(result["interfaces"]) if entry.get("name") == name and entry.get("sandbox")), None
+            (
+                index
+                for index, entry in enumerate(result["interfaces"])
+                if entry.get("name") == name and entry.get("sandbox")
+            ),
+            None,
         )
         if index is None:
             raise CniError(errors.INVALID_CONFIG, f'"prevResult" has no interface {name} in a sandbox')
@@ -162,17 +177,28 @@ class Plugin:
         present = container.addresses(name)
         yield from (f"{name} lacks the address {address}" for address in addresses if address not in present)
         subnets = [ip_interface(address).network for address in addresses if address in present]
-        # The result also lists other plugins' routes, so check only routes whose gateway is in a subnet of this interface.
-        routes = {Route(str(entry.get("dst")), str(entry.get("gw"))) for entry in result["routes"] if "table" not in entry}
+        # The result also lists other plugins' routes, so check only routes whose gateway is in a subnet of this
+        # interface.
+        routes = {
+            Route(str(entry.get("dst")), str(entry.get("gw"))) for entry in result["routes"] if "table" not in entry
+        }
         for route in routes.difference(container.routes(name)):
             if any(northbound.is_in(route.gateway, subnet) for subnet in subnets):
                 yield f"{name} lacks the route to {route.destination}"
-        gateways = {str(entry["gateway"]) for entry in result["ips"] if entry.get("interface") == index and entry.get("gateway")}
+        gateways = {
+            str(entry["gateway"]) for entry in result["ips"] if entry.get("interface") == index and entry.get("gateway")
+        }
         yield from self._outages(attachment, link.mac, {address.partition("/")[0] for address in addresses}, gateways)
 
     def _outages(self, attachment: Attachment, mac: str, addresses: set[str], gateways: set[str]) -> Iterator[str]:
-        """Describe the faults outside the container. `ovn-installed` stays set when a daemon dies, so the daemons are queried directly."""
-        yield from (f"{daemon} {NO_ANSWER}" for daemon in ("ovs-vswitchd", "ovn-controller") if self._host.ask(daemon, "version") is None)
+        """Describe the faults outside the container. `ovn-installed` stays set when a daemon dies, so the daemons are
+        queried directly.
+        """
+        yield from (
+            f"{daemon} {NO_ANSWER}"
+            for daemon in ("ovs-vswitchd", "ovn-controller")
+            if self._host.ask(daemon, "version") is None
+        )
         wiring = self._wiring()
         port = attachment.port(wiring.chassis.name)
         device = attachment.device
@@ -200,7 +226,9 @@ class Plugin:
         if self._host.ask("ovs-vswitchd", "version") is None:
             raise CniError(errors.LIMITED_CONNECTIVITY, f"ovs-vswitchd {NO_ANSWER}")
         if (state := self._host.ask("ovn-controller", "connection-status")) != "connected":
-            raise CniError(errors.NOT_AVAILABLE, f"ovn-controller {'has no southbound database' if state else NO_ANSWER}")
+            raise CniError(
+                errors.NOT_AVAILABLE, f"ovn-controller {'has no southbound database' if state else NO_ANSWER}"
+            )
         try:
             wiring = self._wiring()
             bridge.check_joined(wiring.chassis)
@@ -213,19 +241,24 @@ class Plugin:
         except CniError as error:
             raise CniError(errors.NOT_AVAILABLE, str(error)) from None
         if is_full:
-            raise CniError(errors.NOT_AVAILABLE, f"no address of {switch.subnets[0]} is free on logical switch {switch.name}")
+            raise CniError(
+                errors.NOT_AVAILABLE, f"no address of {switch.subnets[0]} is free on logical switch {switch.name}"
+            )
 
 
 COMMANDS: dict[str, tuple[Callable[[Plugin], Json | None], str]] = {
-    "ADD": (Plugin.add, "0.3.0"), "DEL": (Plugin.delete, "0.3.0"), "CHECK": (Plugin.check, "0.4.0"),
-    "GC": (Plugin.collect, "1.1.0"), "STATUS": (Plugin.status, "1.1.0"),
-}  # fmt: skip
+    "ADD": (Plugin.add, "0.3.0"),
+    "DEL": (Plugin.delete, "0.3.0"),
+    "CHECK": (Plugin.check, "0.4.0"),
+    "GC": (Plugin.collect, "1.1.0"),
+    "STATUS": (Plugin.status, "1.1.0"),
+}
 """For each CNI command, its method and the first version of the specification that has it."""
 
 
 def _add_route(container: Namespace, name: str, route: Route) -> bool:
-    """Add a route unless there is already one to its destination; returns whether it was added. So a container in several networks
-    keeps its first default route.
+    """Add a route unless there is already one to its destination; returns whether it was added. So a container in
+    several networks keeps its first default route.
     """
     try:
         container.add_route(name, route)
@@ -235,7 +268,9 @@ def _add_route(container: Namespace, name: str, route: Route) -> bool:
 
 
 def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
-    """Run the command in CNI_COMMAND with the configuration `data`, and write the JSON answer to `out`; returns the exit status."""
+    """Run the command in CNI_COMMAND with the configuration `data`, and write the JSON answer to `out`; returns the
+    exit status.
+    """
     command = env.get("CNI_COMMAND", "")
     version = VERSIONS[-1]
     status = 0
@@ -243,7 +278,11 @@ def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
         # Runtimes for versions before 1.0.0 may send nothing with VERSION.
         request = Request(env, {} if command == "VERSION" and not data.strip() else decode(data))
         version = request.version or version
-        answer = {"cniVersion": version, "supportedVersions": VERSIONS} if command == "VERSION" else _carry_out(command, request, host, env)
+        answer = (
+            {"cniVersion": version, "supportedVersions": VERSIONS}
+            if command == "VERSION"
+            else _carry_out(command, request, host, env)
+        )
     except FAILURES as error:
         failure = as_cni_error(error)
         answer = {"cniVersion": version, "code": failure.code, "msg": str(failure)}
@@ -255,12 +294,16 @@ def run(env: Mapping[str, str], data: bytes, host: Host, out: Writer) -> int:
 def _carry_out(command: str, request: Request, host: Host, env: Mapping[str, str]) -> Json | None:
     if command not in COMMANDS:
         raise CniError(
-            errors.INVALID_ENVIRONMENT, f"CNI_COMMAND is invalid: {command!r}; the commands are {', '.join(COMMANDS)} and VERSION"
+            errors.INVALID_ENVIRONMENT,
+            f"CNI_COMMAND is invalid: {command!r}; the commands are {', '.join(COMMANDS)} and VERSION",
         )
     carry_out, since = COMMANDS[command]
     versions = VERSIONS[VERSIONS.index(since) :]
     if request.version not in versions:
-        raise CniError(errors.INCOMPATIBLE_VERSION, f'{command} needs a "cniVersion" of {", ".join(versions)}, not {request.version!r}')
+        raise CniError(
+            errors.INCOMPATIBLE_VERSION,
+            f'{command} needs a "cniVersion" of {", ".join(versions)}, not {request.version!r}',
+        )
     host.limit(2 * request.timeout_s + SPARE_S)
     plugin = Plugin(request, host, env)
     try:

@@ -1,14 +1,21 @@
-"""Parses a container runtime's request: environment variables and the network's configuration (CNI specification, section 2).
+"""Parses a container runtime's request: environment variables and the network's configuration (CNI specification,
+section 2).
 
-Each command reads only the fields that it needs, so that an invalid field that makes ADD fail does not also make DEL fail. Runtimes
-retry a failed DEL forever.
+Each command reads only the fields that it needs, so that an invalid field that makes ADD fail does not also make DEL
+fail. Runtimes retry a failed DEL forever.
 """
 
 from __future__ import annotations
 
 from ipaddress import IPv4Address, IPv6Address, ip_address, ip_interface, ip_network
 
-from pyovn.cli.containers.errors import DECODING_FAILURE, INVALID_CONFIG, INVALID_ENVIRONMENT, UNSUPPORTED_FIELD, CniError
+from pyovn.cli.containers.errors import (
+    DECODING_FAILURE,
+    INVALID_CONFIG,
+    INVALID_ENVIRONMENT,
+    UNSUPPORTED_FIELD,
+    CniError,
+)
 from pyovn.cli.containers.host import MAX_MTU, MIN_MTU, Route, device_mac, digest, is_device_name
 from pyovn.core.json_values import text_of, value_of
 from pyovn.core.paths import default_nb_db
@@ -25,8 +32,8 @@ VERSIONS = ("0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0")
 TIMEOUT_S = 30
 MAX_TIMEOUT_S = 3600
 MAX_BYTES, MAX_DEPTH = 1 << 20, 32
-"""The maximum size and nesting depth of a configuration. The largest configuration that runtimes send is for GC, with about 100 bytes
-for each container.
+"""The maximum size and nesting depth of a configuration. The largest configuration that runtimes send is for GC, with
+about 100 bytes for each container.
 """
 MAX_LABEL_LENGTH = 63
 MAX_DOMAIN_LENGTH = 253
@@ -100,14 +107,20 @@ def decode(data: bytes) -> dict[str, Any]:
 
 
 def _check_values(top: object) -> None:
-    """Raise `ValueError` for deep nesting, and for values that Python accepts but JSON does not: NaN, infinity and lone surrogates."""
+    """Raise `ValueError` for deep nesting, and for values that Python accepts but JSON does not: NaN, infinity and lone
+    surrogates.
+    """
     level = [top]
     for _ in range(MAX_DEPTH + 1):
         if any(type(value) is float and value - value != 0 for value in level):
             raise ValueError("a JSON number is not finite")
         if not all(_is_unicode(value) for value in level if type(value) is str):
             raise ValueError("a string is not valid Unicode")
-        containers = ((*value, *value.values()) if type(value) is dict else value for value in level if isinstance(value, dict | list))
+        containers = (
+            (*value, *value.values()) if type(value) is dict else value
+            for value in level
+            if isinstance(value, dict | list)
+        )
         if not (level := [value for container in containers for value in container]):
             return
     raise ValueError(f"it is nested deeper than {MAX_DEPTH} levels")
@@ -141,7 +154,11 @@ class Request:
     @property
     def attachment(self) -> Attachment:
         """The attachment that ADD, CHECK and DEL apply to."""
-        return Attachment(self.network, self._variable("CNI_CONTAINERID", _is_identifier), self._variable("CNI_IFNAME", is_device_name))
+        return Attachment(
+            self.network,
+            self._variable("CNI_CONTAINERID", _is_identifier),
+            self._variable("CNI_IFNAME", is_device_name),
+        )
 
     @property
     def namespace(self) -> str:
@@ -154,13 +171,16 @@ class Request:
         tls = {option: _text(self._config, key, "") for key, option in TLS.items() if key in self._config}
         remotes = _text(self._config, "northbound", default_nb_db(self._env))
         if not any(remote.startswith(("tcp:", "ssl:", "unix:")) for remote in remotes.replace(",", " ").split()):
-            raise CniError(INVALID_CONFIG, f'"northbound" must be a remote such as tcp:IP:PORT, ssl:IP:PORT or unix:FILE, not {remotes!r}')
+            raise CniError(
+                INVALID_CONFIG,
+                f'"northbound" must be a remote such as tcp:IP:PORT, ssl:IP:PORT or unix:FILE, not {remotes!r}',
+            )
         return remotes, tls
 
     @property
     def timeout_s(self) -> int:
-        """The time limit of each wait, in seconds. An invalid "timeout" yields the default here; only the `wishes` property raises an
-        error for it.
+        """The time limit of each wait, in seconds. An invalid "timeout" yields the default here; only the `wishes`
+        property raises an error for it.
         """
         try:
             return _number(self._config, "timeout", 1, MAX_TIMEOUT_S) or TIMEOUT_S
@@ -169,38 +189,51 @@ class Request:
 
     @property
     def previous(self) -> dict[str, Any]:
-        """The "prevResult" field: the result of the preceding plugins or, for CHECK, of ADD. "interfaces", "ips" and "routes" are
-        always lists of objects, and "dns" is valid.
+        """The "prevResult" field: the result of the preceding plugins or, for CHECK, of ADD. "interfaces", "ips" and
+        "routes" are always lists of objects, and "dns" is valid.
         """
         result = _field(self._config, "prevResult", dict, {})
-        return {**result, **{key: _objects(result, key) for key in ("interfaces", "ips", "routes")}, "dns": _dns(result)}
+        return {
+            **result,
+            **{key: _objects(result, key) for key in ("interfaces", "ips", "routes")},
+            "dns": _dns(result),
+        }
 
     @property
     def valid_attachments(self) -> set[Attachment] | None:
-        """The attachments that GC must keep; None if the runtime does not say. A null list counts as empty, because runtimes written in
-        Go encode an empty list as null.
+        """The attachments that GC must keep; None if the runtime does not say. A null list counts as empty, because
+        runtimes written in Go encode an empty list as null.
         """
         key = "cni.dev/valid-attachments"
         if key not in self._config:
             return None
-        pairs = [(_field(each, "containerID", str, ""), _field(each, "ifname", str, "")) for each in _objects(self._config, key)]
+        pairs = [
+            (_field(each, "containerID", str, ""), _field(each, "ifname", str, ""))
+            for each in _objects(self._config, key)
+        ]
         if not all(map(all, pairs)):
             raise CniError(INVALID_CONFIG, f'an entry of "{key}" lacks "containerID" or "ifname"')
         return {Attachment(self.network, *pair) for pair in pairs}
 
     @property
     def wishes(self) -> AddParameters:
-        """The configuration for ADD. Addresses come from `runtimeConfig`, or else from `args.cni`, or else from CNI_ARGS."""
+        """The configuration for ADD. Addresses come from `runtimeConfig`, or else from `args.cni`, or else from
+        CNI_ARGS.
+        """
         config = self._config
         for key, value in config.items():
             if value and key not in (*FIELDS, *OF_THE_RUNTIME) and not key.startswith("cni.dev/"):
                 raise CniError(
-                    UNSUPPORTED_FIELD, f'"{key}": {text_of(value)} is not supported; the supported fields are {", ".join(FIELDS)}'
+                    UNSUPPORTED_FIELD,
+                    f'"{key}": {text_of(value)} is not supported; the supported fields are {", ".join(FIELDS)}',
                 )
         _number(config, "timeout", 1, MAX_TIMEOUT_S)
         arguments = dict(pair.partition("=")[::2] for pair in self._variable("CNI_ARGS", str.isprintable).split(";"))
         runtime = _field(config, "runtimeConfig", dict, {})
-        requested = {**_field(_field(config, "args", dict, {}), "cni", dict, {}), **{key: value for key, value in runtime.items() if value}}
+        requested = {
+            **_field(_field(config, "args", dict, {}), "cni", dict, {}),
+            **{key: value for key, value in runtime.items() if value},
+        }
         mac = _field(requested, "mac", str, arguments.get("MAC", ""))
         texts = _field(requested, "ips", list, list(filter(None, arguments.get("IP", "").split(","))))
         addresses = _addresses(texts)
@@ -245,21 +278,29 @@ def merged_dns(first: Mapping[str, Any], second: Mapping[str, Any]) -> dict[str,
 
 
 def _addresses(texts: list[Any]) -> tuple[IPv4Address | IPv6Address, ...]:
-    """The requested addresses, IPv4 first. An address may be repeated, as `podman network reload` does with a fixed one."""
+    """The requested addresses, IPv4 first. An address may be repeated, as `podman network reload` does with a fixed
+    one.
+    """
     by_version: dict[int, IPv4Address | IPv6Address] = {}
     for text in dict.fromkeys(map(str, texts)):
         address = _parsed(ip_interface, text).ip
         if by_version.setdefault(address.version, address) != address:
-            raise CniError(INVALID_CONFIG, f"a container can have only one address of each IP version, not {text_of(texts)}")
+            raise CniError(
+                INVALID_CONFIG, f"a container can have only one address of each IP version, not {text_of(texts)}"
+            )
     return tuple(by_version[version] for version in sorted(by_version))
 
 
 def _is_identifier(text: str) -> bool:
-    return text.isascii() and text[:1].isalnum() and all(character.isalnum() or character in "_.-" for character in text)
+    return (
+        text.isascii() and text[:1].isalnum() and all(character.isalnum() or character in "_.-" for character in text)
+    )
 
 
 def _is_domain(text: str) -> bool:
-    return len(text) <= MAX_DOMAIN_LENGTH and all(len(label) <= MAX_LABEL_LENGTH and _is_identifier(label) for label in text.split("."))
+    return len(text) <= MAX_DOMAIN_LENGTH and all(
+        len(label) <= MAX_LABEL_LENGTH and _is_identifier(label) for label in text.split(".")
+    )
 
 
 def _text(fields: Mapping[str, Any], key: str, default: str) -> str:
@@ -304,7 +345,9 @@ def _parsed(parse: Callable[[str], T], value: object) -> T:
 
 def _route(fields: Mapping[str, Any]) -> Route:
     if "dst" not in fields or fields.keys() - {"dst", "gw"}:
-        raise CniError(UNSUPPORTED_FIELD, f'"routes": {text_of(fields)} is not supported; a route has "dst", and may have "gw"')
+        raise CniError(
+            UNSUPPORTED_FIELD, f'"routes": {text_of(fields)} is not supported; a route has "dst", and may have "gw"'
+        )
     destination = _parsed(ip_network, fields["dst"])
     gateway = _parsed(ip_address, fields["gw"]) if fields.get("gw") else None
     if gateway and gateway.version != destination.version:

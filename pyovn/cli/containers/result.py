@@ -26,39 +26,53 @@ ESP = 46
 
 
 def tunnel_mtu(host: Namespace, chassis: Chassis, switch: Switch) -> int:
-    """The largest MTU that fits into all of the host's tunnels. If a tunnel address is a loopback address or on no device, the underlay
-    is assumed to have an MTU of 1500.
+    """The largest MTU that fits into all of the host's tunnels. If a tunnel address is a loopback address or on no
+    device, the underlay is assumed to have an MTU of 1500.
     """
     headers = (VXLAN if chassis.encap_types == ("vxlan",) else GENEVE) + (ESP if switch.has_ipsec else 0)
     try:
         addresses = [address for address in map(ip_address, chassis.encap_ips) if not address.is_loopback]
     except ValueError as error:
         raise CniError(INVALID_CONFIG, f"external_ids:ovn-encap-ip of this host: {error}") from None
-    mtus = ((host.mtu_at(str(each)) or ETHERNET_MTU) - (MORE_FOR_IPV6 if each.version == 6 else 0) for each in addresses)
+    mtus = (
+        (host.mtu_at(str(each)) or ETHERNET_MTU) - (MORE_FOR_IPV6 if each.version == 6 else 0) for each in addresses
+    )
     return min(mtus, default=ETHERNET_MTU) - headers
 
 
 def mtu_for(host: Namespace, chassis: Chassis, switch: Switch, wanted: int | None) -> int:
-    """The configured MTU, by default that of the tunnels. Raises `CniError` if it is too small for the logical switch's IPv6."""
+    """The configured MTU, by default that of the tunnels. Raises `CniError` if it is too small for the logical switch's
+    IPv6.
+    """
     mtu = wanted or tunnel_mtu(host, chassis, switch)
     if mtu < MIN_IPV6_MTU and any(subnet.version == 6 for subnet in switch.subnets):
         source = '"mtu"' if wanted else "the MTU of this host's tunnels"
-        raise CniError(INVALID_CONFIG, f"{source} is {mtu}, but logical switch {switch.name} has IPv6, which needs at least {MIN_IPV6_MTU}")
+        raise CniError(
+            INVALID_CONFIG,
+            f"{source} is {mtu}, but logical switch {switch.name} has IPv6, which needs at least {MIN_IPV6_MTU}",
+        )
     return mtu
 
 
 def routes_for(switch: Switch, wanted: Sequence[Route] | None) -> list[Route]:
-    """The configured routes. A route without a gateway gets the logical switch's router. Raises `CniError` if there is none, or if
-    a gateway is not on the logical switch.
+    """The configured routes. A route without a gateway gets the logical switch's router. Raises `CniError` if there is
+    none, or if a gateway is not on the logical switch.
     """
     routes = [
-        Route(each.destination, each.gateway or switch.gateways.get(6 if ":" in each.destination else 4, "")) for each in wanted or ()
+        Route(each.destination, each.gateway or switch.gateways.get(6 if ":" in each.destination else 4, ""))
+        for each in wanted or ()
     ]
     for route in routes:
         if not route.gateway:
-            raise CniError(INVALID_CONFIG, f'the route to {route.destination} needs "gw": logical switch {switch.name} has no such router')
+            raise CniError(
+                INVALID_CONFIG,
+                f'the route to {route.destination} needs "gw": logical switch {switch.name} has no such router',
+            )
         gateway = ip_address(route.gateway)
-        if not any(gateway in subnet or (gateway.version == subnet.version == 6 and gateway.is_link_local) for subnet in switch.subnets):
+        if not any(
+            gateway in subnet or (gateway.version == subnet.version == 6 and gateway.is_link_local)
+            for subnet in switch.subnets
+        ):
             raise CniError(INVALID_CONFIG, f"the gateway {gateway} is not in a subnet of logical switch {switch.name}")
     return routes
 
@@ -68,7 +82,9 @@ def default_routes(gateways: Mapping[int, str]) -> list[Route]:
     return [Route(EVERYWHERE[version], gateway) for version, gateway in gateways.items()]
 
 
-def result_of(request: Request, interfaces: Sequence[Json], gateways: Mapping[int, str], lease: Lease, routes: Sequence[Route]) -> Json:
+def result_of(
+    request: Request, interfaces: Sequence[Json], gateways: Mapping[int, str], lease: Lease, routes: Sequence[Route]
+) -> Json:
     """The previous result, extended by this attachment. The container's interface is the last of `interfaces`."""
     previous = request.previous
     version = request.version

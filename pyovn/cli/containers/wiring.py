@@ -1,15 +1,16 @@
 """Creates and removes the attachments of a host.
 
-An attachment has three parts: a veth pair, a logical port, and a port on the bridge. Each is created in one step, and its name is
-derived from the attachment. So DEL finds the remains of an interrupted ADD without a state file. The logical port is deleted last, so no
-device keeps an address that could be assigned again.
+An attachment has three parts: a veth pair, a logical port, and a port on the bridge. Each is created in one step, and
+its name is derived from the attachment. So DEL finds the remains of an interrupted ADD without a state file. The
+logical port is deleted last, so no device keeps an address that could be assigned again.
 
-Runtimes do not always call DEL or GC, so `reclaim` finds the ports of containers that no longer exist. It needs no lock:
-- The veth pair comes first, and the kernel deletes it with the container's namespace. So if a row is read, and its device is missing
-  afterwards, then that row is stale, and does not belong to an ADD in progress.
+Runtimes do not always call DEL or GC, so `reclaim` finds the ports of containers that no longer exist. It needs no
+lock:
+- The veth pair comes first, and the kernel deletes it with the container's namespace. So if a row is read, and its
+  device is missing afterwards, then that row is stale, and does not belong to an ADD in progress.
 - Rows are deleted by uuid, so a new attachment of the same name is safe.
-- A daemon must confirm the loss: the logical port is not up, or ovs-vswitchd cannot open the interface. This protects running containers
-  from a plugin that runs in the wrong namespace, or on a second machine with the same chassis name.
+- A daemon must confirm the loss: the logical port is not up, or ovs-vswitchd cannot open the interface. This protects
+  running containers from a plugin that runs in the wrong namespace, or on a second machine with the same chassis name.
 """
 
 from __future__ import annotations
@@ -35,8 +36,8 @@ if TYPE_CHECKING:
 
 FAILURES = (CniError, OSError, TimedOut)
 ATTEMPTS = 4
-"""The maximum number of times that ADD tries to claim addresses. An attempt fails only if another container has requested that
-particular address.
+"""The maximum number of times that ADD tries to claim addresses. An attempt fails only if another container has
+requested that particular address.
 """
 
 
@@ -48,8 +49,8 @@ def as_cni_error(error: Exception) -> CniError:
 
 
 def gateway_of(switch: str) -> Attachment:
-    """The attachment that connects the host itself to a logical switch, for "hostGateway". All CNI networks on that logical switch
-    share it, so its network name is empty and GC does not remove it.
+    """The attachment that connects the host itself to a logical switch, for "hostGateway". All CNI networks on that
+    logical switch share it, so its network name is empty and GC does not remove it.
     """
     name = f"gw-{switch}"
     return Attachment("", "host", name if is_device_name(name) else f"gw-{digest(switch)}")
@@ -66,16 +67,20 @@ class Wiring:
         self.chassis = bridge.read_chassis(local)
 
     def attach(self, attachment: Attachment, namespace: str, switch: Switch, wishes: AddParameters, mtu: int) -> Lease:
-        """Create the veth pair, logical port and bridge port. Configure the interface in `namespace` (a path; empty for the host's)."""
+        """Create the veth pair, logical port and bridge port. Configure the interface in `namespace` (a path; empty for
+        the host's).
+        """
         name = attachment.interface
         inside = self._host.namespace(namespace)
         # Pass the Ethernet address at creation, because udev would replace a random one in the host's namespace.
         self._host.namespace().add_veth(attachment.device, name, namespace, mtu, wishes.mac)
         northbound.add_port(self._northbound, attachment, self.chassis.name, wishes)
-        # Add the bridge port before waiting for the lease, so that ovs-vswitchd opens the device while ovn-northd assigns addresses.
+        # Add the bridge port before waiting for the lease, so that ovs-vswitchd opens the device while ovn-northd
+        # assigns addresses.
         bridge.add_port(self._local, attachment, self.chassis)
         lease = self._lease(attachment, switch, wishes)
-        # The plugin sets addresses and routes itself, so stop router and neighbor solicitations, which would be flooded to all containers.
+        # The plugin sets addresses and routes itself, so stop router and neighbor solicitations, which would be flooded
+        # to all containers.
         inside.silence(name)
         inside.set_up(name, lease.mac)
         for address in lease.addresses:
@@ -83,28 +88,34 @@ class Wiring:
         return lease
 
     def _lease(self, attachment: Attachment, switch: Switch, wishes: AddParameters) -> Lease:
-        """Obtain addresses from ovn-northd and claim them. If another port has claimed one of them, retry with a new Ethernet address,
-        and so with a new IPv6 address.
+        """Obtain addresses from ovn-northd and claim them. If another port has claimed one of them, retry with a new
+        Ethernet address, and so with a new IPv6 address.
         """
         port = attachment.port(self.chassis.name)
         asked = wishes
         owner = digest(self.chassis.name, attachment.network, attachment.interface, wishes.name or port)
         for attempt in range(ATTEMPTS):
             if attempt:
-                northbound.check_wishes(self._northbound, northbound.find_switch(self._northbound, switch.name), wishes, port)
+                northbound.check_wishes(
+                    self._northbound, northbound.find_switch(self._northbound, switch.name), wishes, port
+                )
                 northbound.delete_port(self._northbound, port)
                 asked = replace(wishes, mac=wishes.mac or derived_mac(port, str(attempt)))
                 northbound.add_port(self._northbound, attachment, self.chassis.name, replace(asked, addresses=()))
             uuid, lease = northbound.await_lease(self._northbound, port, switch, asked, self._timeout_s)
             records = dns.add({dns.PORT: port, dns.UUID: uuid[1], dns.OWNER: owner}, wishes, lease.addresses)
             with suppress(ConditionUnmet):
-                northbound.secure_port(self._northbound, uuid, switch, lease, records, forwards=attachment == gateway_of(switch.name))
+                northbound.secure_port(
+                    self._northbound, uuid, switch, lease, records, forwards=attachment == gateway_of(switch.name)
+                )
                 return lease
-        raise CniError(errors.IN_USE, f"another port of logical switch {switch.name} has one of the addresses {lease.text}")
+        raise CniError(
+            errors.IN_USE, f"another port of logical switch {switch.name} has one of the addresses {lease.text}"
+        )
 
     def check_wishes(self, attachment: Attachment, switch: Switch, wishes: AddParameters) -> None:
-        """Raise `CniError` if a requested address is invalid or in use. Just after a boot, the ports of former containers are still up
-        and hold addresses, so wait for them to go down and delete them before giving up.
+        """Raise `CniError` if a requested address is invalid or in use. Just after a boot, the ports of former
+        containers are still up and hold addresses, so wait for them to go down and delete them before giving up.
         """
         port = attachment.port(self.chassis.name)
         try:
@@ -119,8 +130,8 @@ class Wiring:
             northbound.check_wishes(self._northbound, switch, wishes, port)
 
     def attach_host(self, switch: Switch, mtu: int) -> dict[int, str]:
-        """Attach the host itself to the logical switch, if necessary; returns its addresses by IP version. A re-created port keeps its
-        earlier addresses.
+        """Attach the host itself to the logical switch, if necessary; returns its addresses by IP version. A re-created
+        port keeps its earlier addresses.
         """
         if (addresses := self.host_addresses(switch)) and not self.unrouted_subnets(switch):
             return addresses
@@ -132,7 +143,9 @@ class Wiring:
             earlier = tuple(map(ip_address, self._addresses(port, switch).values()))
             self.remove_earlier(gateway)
             with self.undoing(gateway):
-                lease = self.attach(gateway, "", switch, AddParameters(switch.name, derived_mac(port), earlier, mtu, None, {}, ""), mtu)
+                lease = self.attach(
+                    gateway, "", switch, AddParameters(switch.name, derived_mac(port), earlier, mtu, None, {}, ""), mtu
+                )
             return {address.version: str(address.ip) for address in lease.addresses}
 
     def host_addresses(self, switch: Switch) -> dict[int, str]:
@@ -140,7 +153,9 @@ class Wiring:
         gateway = gateway_of(switch.name)
         here = self._host.namespace()
         links = [here.link(gateway.device), here.link(gateway.interface)]
-        if not all(link and link.is_up for link in links) or not self._local.rows("Interface", "name", named(gateway.device)):
+        if not all(link and link.is_up for link in links) or not self._local.rows(
+            "Interface", "name", named(gateway.device)
+        ):
             return {}
         addresses = self._addresses(gateway.port(self.chassis.name), switch)
         wanted = {f"{addresses.get(subnet.version)}/{subnet.prefixlen}" for subnet in switch.subnets}
@@ -156,23 +171,32 @@ class Wiring:
         return {subnet.version: word for subnet in switch.subnets for word in words if northbound.is_in(word, subnet)}
 
     def remove_earlier(self, attachment: Attachment) -> None:
-        """Remove the remains of an attachment that is about to be added again, once no other machine can be using its logical port."""
+        """Remove the remains of an attachment that is about to be added again, once no other machine can be using its
+        logical port.
+        """
         if uuids := self._port_without_device(attachment):
             bridge.delete_port(self._local, attachment.device)
             try:
                 northbound.await_release(self._northbound, uuids, self._timeout_s)
             except ConditionUnmet:
-                causes = f"ovn-controller or ovn-northd is not running, or another machine has the chassis name {self.chassis.name}"
-                message = f"logical port {attachment.port(self.chassis.name)} is still up: {self._registration_failure() or causes}"
+                causes = (
+                    "ovn-controller or ovn-northd is not running, or another machine has the chassis name "
+                    f"{self.chassis.name}"
+                )
+                message = (
+                    f"logical port {attachment.port(self.chassis.name)} is still up: "
+                    f"{self._registration_failure() or causes}"
+                )
                 raise CniError(errors.TRY_AGAIN_LATER, message) from None
-        # A host that has changed its chassis name still has its devices, whose logical ports may now be those of another machine.
+        # A host that has changed its chassis name still has its devices, whose logical ports may now be those of
+        # another machine.
         if uuids or self._host.namespace().link(attachment.device):
             self.check_registered()
         self.detach(attachment)
 
     def detach(self, attachment: Attachment) -> None:
-        """Remove the veth pair, bridge port and logical port, where they exist. The logical port is kept if it may belong to another
-        machine with the same chassis name.
+        """Remove the veth pair, bridge port and logical port, where they exist. The logical port is kept if it may
+        belong to another machine with the same chassis name.
         """
         bridge.delete_port(self._local, attachment.device)
         is_foreign = self._port_without_device(attachment) and self._registration_failure()
@@ -228,7 +252,8 @@ class Wiring:
     def reclaim(self, but: Attachment | None = None, *, checks_names: bool = False) -> list[str]:
         """Delete the ports of containers that no longer exist, in all networks; returns the names of the logical ports.
 
-        Finding DNS rows without a port reads all ports, so it is done only with `checks_names`, or after ports were deleted.
+        Finding DNS rows without a port reads all ports, so it is done only with `checks_names`, or after ports were
+        deleted.
         """
         down = northbound.ports_of(self._northbound, self.chassis.name, northbound.IS_DOWN)
         ports = self._lost({attachment: uuid for attachment, uuid in down.items() if attachment != but})
@@ -242,4 +267,6 @@ class Wiring:
 
     def _lost(self, rows: Mapping[Attachment, list[str]]) -> dict[Attachment, list[str]]:
         """The attachments whose device is missing."""
-        return {attachment: uuid for attachment, uuid in rows.items() if not self._host.namespace().link(attachment.device)}
+        return {
+            attachment: uuid for attachment, uuid in rows.items() if not self._host.namespace().link(attachment.device)
+        }

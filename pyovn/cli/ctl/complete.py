@@ -1,7 +1,7 @@
 """Tab completion: options, commands, tables, columns, and the names of rows in the running database.
 
-bash calls `PROGRAM --complete LINE BREAKS`, where BREAKS is its COMP_WORDBREAKS, and gets one candidate per line. Exit status 3 asks it
-to complete file names.
+bash calls `PROGRAM --complete LINE BREAKS`, where BREAKS is its COMP_WORDBREAKS, and gets one candidate per line. Exit
+status 3 asks it to complete file names.
 """
 
 from __future__ import annotations
@@ -31,12 +31,28 @@ FILE_WANTED = 3
 """The exit status that asks bash to complete file names."""
 
 OPTION_VALUES = {
-    "format": "table list html csv json", "data": "string bare json", "wait": "none sb hv", "type": "switch port-group",
-    "severity": "alert warning notice info debug", "policy": "src-ip dst-ip",
-}  # fmt: skip
+    "format": "table list html csv json",
+    "data": "string bare json",
+    "wait": "none sb hv",
+    "type": "switch port-group",
+    "severity": "alert warning notice info debug",
+    "policy": "src-ip dst-ip",
+}
 """The values of enumerated options, by option name and separated by spaces."""
 
-FILES = frozenset(("db", "unixctl", "private-key", "certificate", "ca-cert", "bootstrap-ca-cert", "peer-ca-cert", "log-file", "pidfile"))
+FILES = frozenset(
+    (
+        "db",
+        "unixctl",
+        "private-key",
+        "certificate",
+        "ca-cert",
+        "bootstrap-ca-cert",
+        "peer-ca-cert",
+        "log-file",
+        "pidfile",
+    )
+)
 """Options whose value is, or may be, a file."""
 
 
@@ -144,7 +160,9 @@ class Silence:
 
 
 def run(program: Program, words: list[str], env: Mapping[str, str], *, out: Writer, connect: Connect) -> int:
-    """Print the completions. `words` holds the line up to the cursor and, optionally, the characters at which bash breaks words."""
+    """Print the completions. `words` holds the line up to the cursor and, optionally, the characters at which bash
+    breaks words.
+    """
     given = split(words[0])[1:] or [""]
     current = given.pop()
     try:
@@ -182,8 +200,8 @@ def values_of_option(name: str) -> list[str]:
 
 
 def options(line: Line) -> list[str]:
-    """The options allowed at the cursor: the global options, if still permitted, and the options of every command that accepts all
-    options typed so far.
+    """The options allowed at the cursor: the global options, if still permitted, and the options of every command that
+    accepts all options typed so far.
     """
     valued = {"bool": "", "str | bool": "="}
     known = {name: valued.get(form, "=") for command in commands(line) for name, form in command.options.items()}
@@ -195,7 +213,12 @@ def options(line: Line) -> list[str]:
 def commands(line: Line) -> list[Command]:
     """The commands that accept all options typed so far."""
     families = line.program.all_families()
-    return [command for family in families for command in family.commands.values() if set(line.local) <= set(command.options)]
+    return [
+        command
+        for family in families
+        for command in family.commands.values()
+        if set(line.local) <= set(command.options)
+    ]
 
 
 def arguments(line: Line, current: str, database: Ask) -> list[str]:
@@ -222,7 +245,9 @@ def table_of(line: Line, meaning: str) -> str:
 
 
 def meaning_of(program: Program, command: str, name: str) -> str:
-    """The kinds of value that argument `name` takes, from the program's `arguments` module; alternatives are separated by |."""
+    """The kinds of value that argument `name` takes, from the program's `arguments` module; alternatives are separated
+    by |.
+    """
     known: dict[str, str] = __import__(f"{program.package}.arguments", fromlist=["ARGUMENTS"]).ARGUMENTS
     family = command.partition("-")[0]
     meanings = []
@@ -233,7 +258,9 @@ def meaning_of(program: Program, command: str, name: str) -> str:
 
 
 def named(meaning: str, database: Ask) -> list[str]:
-    """The candidates for one kind of value: the values of TABLE.COLUMN, the names of #TABLE's rows, or a literal list of keywords."""
+    """The candidates for one kind of value: the values of TABLE.COLUMN, the names of #TABLE's rows, or a literal list
+    of keywords.
+    """
     if meaning.startswith("#"):
         return database().records(meaning[1:])
     table, dot, column = meaning.partition(".")
@@ -243,7 +270,9 @@ def named(meaning: str, database: Ask) -> list[str]:
 
 
 def settings(line: Line, current: str, database: Database, given: str) -> list[str]:
-    """The candidates for COLUMN, COLUMN:KEY or COLUMN[:KEY]=VALUE, depending on how much of the current word is typed."""
+    """The candidates for COLUMN, COLUMN:KEY or COLUMN[:KEY]=VALUE, depending on how much of the current
+    word is typed.
+    """
     table = database.table(given)
     name = line.placeholder()
     if name in ("?KEY=VALUE", "[KEY=]VALUE", "KEY|VALUE|KEY=VALUE"):

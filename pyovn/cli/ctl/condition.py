@@ -45,27 +45,38 @@ def compare(have: list[Any], want: list[Any], operator: str) -> bool:
         a = set(have)
         b = set(want)
         return {
-            "{=}": a == b, "{!=}": a != b, "{<}": a < b, "{>}": a > b, "{<=}": a <= b, "{>=}": a >= b, "{in}": a <= b,
+            "{=}": a == b,
+            "{!=}": a != b,
+            "{<}": a < b,
+            "{>}": a > b,
+            "{<=}": a <= b,
+            "{>=}": a >= b,
+            "{in}": a <= b,
             "{not-in}": not a & b,
-        }[operator]  # fmt: skip
+        }[operator]
     left = (len(have), sorted(have))
     right = (len(want), sorted(want))
     return {
-        "=": left == right, "!=": left != right, "<": left < right, ">": left > right, "<=": left <= right, ">=": left >= right,
-    }[operator]  # fmt: skip
+        "=": left == right,
+        "!=": left != right,
+        "<": left < right,
+        ">": left > right,
+        "<=": left <= right,
+        ">=": left >= right,
+    }[operator]
 
 
 def pushed_down(db: Rows, spec: Spec) -> tuple[str, str, Any] | None:
-    """The condition as (function, column, value) for the server to evaluate, or None if the server cannot. Only equality with a single
-    atom is sent to the server.
+    """The condition as (function, column, value) for the server to evaluate, or None if the server cannot. Only
+    equality with a single atom is sent to the server.
     """
     if spec.operator != "=":
         return None
     try:
         return question(db, spec)
     except CommandError:
-        # Leave the error to `holds`: an invalid condition is reported only when it is applied to a row, so it is accepted on an empty
-        # table.
+        # Leave the error to `holds`: an invalid condition is reported only when it is applied to a row, so it is
+        # accepted on an empty table.
         return None
 
 

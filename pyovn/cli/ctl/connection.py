@@ -11,7 +11,12 @@ if TYPE_CHECKING:
 
 family = Family("Connection commands")
 
-LOG_MODULES = {"OVN_Northbound": "nbctl", "OVN_Southbound": "sbctl", "OVN_IC_Northbound": "ic_nbctl", "OVN_IC_Southbound": "ic_sbctl"}
+LOG_MODULES = {
+    "OVN_Northbound": "nbctl",
+    "OVN_Southbound": "sbctl",
+    "OVN_IC_Northbound": "ic_nbctl",
+    "OVN_IC_Southbound": "ic_sbctl",
+}
 
 METHODS = ("tcp:", "ssl:", "unix:", "ptcp:", "pssl:", "punix:")
 
@@ -64,7 +69,9 @@ def new_connection(db: Rows, target: str) -> Row:
 
 
 def southbound(db: Rows, words: list[str]) -> list[Row]:
-    """Insert southbound connections. The arguments role=ROLE, read-only and read-write apply to the targets that follow them."""
+    """Insert southbound connections. The arguments role=ROLE, read-only and read-write apply to the targets that follow
+    them.
+    """
     connections: list[Row] = []
     role = ""
     read_only = False

@@ -1,4 +1,6 @@
-"""The commands that work on any table: list, find, get, set, add, remove, clear, create, destroy, wait-until, comment (ovs-vsctl(8))."""
+"""The commands that work on any table: list, find, get, set, add, remove, clear, create, destroy, wait-until, comment
+(ovs-vsctl(8)).
+"""
 
 from __future__ import annotations
 
@@ -59,7 +61,9 @@ def columns_of(table: Table, given: str | None) -> list[Column]:
 
 def grid(db: Rows, columns: list[Column], rows: Iterable[Row]) -> Grid:
     """These columns of the rows as a table for printing."""
-    return Grid([column.name for column in columns], [[cell_of(column, row[column.name]) for column in columns] for row in rows])
+    return Grid(
+        [column.name for column in columns], [[cell_of(column, row[column.name]) for column in columns] for row in rows]
+    )
 
 
 def cell_of(column: Column, value: Any) -> Cell:
@@ -116,7 +120,9 @@ def find(db: Rows, table: str, *conditions: str, columns: str | None = None) -> 
 
 
 @family.with_usage("TABLE RECORD [COLUMN[:KEY]]...")
-def get(db: Rows, table: str, record: str, *columns: str, if_exists: bool = False, id_: str | None = None) -> str | None:
+def get(
+    db: Rows, table: str, record: str, *columns: str, if_exists: bool = False, id_: str | None = None
+) -> str | None:
     """Print the values of columns, or of keys in them, of one row."""
     if if_exists and id_ is not None:
         raise CommandError("--if-exists and --id may not be specified together")
@@ -135,7 +141,9 @@ def get(db: Rows, table: str, record: str, *columns: str, if_exists: bool = Fals
         else:
             value = value_of_key(db, row, spec.column, spec.key)
             if value is None and not if_exists:
-                raise CommandError(f'no key "{spec.key}" in {described.name} record "{record}" column {spec.column.name}')
+                raise CommandError(
+                    f'no key "{spec.key}" in {described.name} record "{record}" column {spec.column.name}'
+                )
             lines.append(f"{value or ''}\n")
     return "".join(lines)
 
@@ -204,7 +212,8 @@ def too_many(operation: str, column: Column, table: Table, count: int, bound: st
     what = "pairs" if column.type.value is not None else "values"
     limit = column.type.max if bound == "maximum" else column.type.min
     return CommandError(
-        f'"{operation}" operation would put {count} {what} in column {column.name} of table {table.name} but the {bound} number is {limit}'
+        f'"{operation}" operation would put {count} {what} in column {column.name} of table {table.name} but the '
+        f"{bound} number is {limit}"
     )
 
 
@@ -254,14 +263,18 @@ def remove(db: Rows, table: str, record: str, column: str, *values: str, if_exis
         modify(target, described)
         for value in values:
             doomed = members_to_remove(db, row, target, value)
-            left = size(target, row[target.name]) - sum(1 for member in doomed if member in datum.keys(target, row[target.name]))
+            left = size(target, row[target.name]) - sum(
+                1 for member in doomed if member in datum.keys(target, row[target.name])
+            )
             if left < target.type.min:
                 raise too_many("remove", target, described, left, "minimum")
             row.remove(target.name, doomed)
 
 
 def members_to_remove(db: Rows, row: Row, column: Column, given: str) -> list[Any]:
-    """The set members or map keys that an argument of `remove` selects. KEY=VALUE selects a key only if its value matches."""
+    """The set members or map keys that an argument of `remove` selects. KEY=VALUE selects a key only if its value
+    matches.
+    """
     if column.type.value is None:
         return list(parse_members(db, column, given))
     try:

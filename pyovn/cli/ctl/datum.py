@@ -1,5 +1,6 @@
-"""Converts column values to and from JSON. In Python, a value is an atom, an optional atom (or None), a sorted list, or a dict sorted
-by key.
+"""Converts column values to and from JSON.
+
+In Python, a value is an atom, an optional atom (or None), a sorted list, or a dict sorted by key.
 """
 
 from __future__ import annotations

@@ -1,5 +1,6 @@
-"""Parses and formats column values for commands. Wraps `ovsdb/data/text.py` to return sets as lists, resolve @NAME symbols, and raise
-`CommandError`.
+"""Parses and formats column values for commands.
+
+Wraps `ovsdb/data/text.py` to return sets as lists, resolve @NAME symbols, and raise `CommandError`.
 """
 
 from __future__ import annotations

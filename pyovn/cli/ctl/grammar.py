@@ -1,4 +1,6 @@
-"""Parses command lines: global options, then commands separated by `--`, each with options before its name and arguments after it."""
+"""Parses command lines: global options, then commands separated by `--`, each with options before its name and
+arguments after it.
+"""
 
 from __future__ import annotations
 
@@ -13,19 +15,21 @@ if TYPE_CHECKING:
     from pyovn.cli.ctl.program import Command, Program
 
 COMMON = takes(
-    "db= no-syslog help version commands options dry-run oneline timeout= verbose? log-file? syslog-method= syslog-target= format= data= "
-    "no-headings pretty bare max-column-width= private-key= certificate= ca-cert= ssl-protocols= ssl-ciphers= ssl-ciphersuites= "
-    "ssl-server-name= bootstrap-ca-cert="
+    "db= no-syslog help version commands options dry-run oneline timeout= verbose? log-file? syslog-method= "
+    "syslog-target= format= data= no-headings pretty bare max-column-width= private-key= certificate= ca-cert= "
+    "ssl-protocols= ssl-ciphers= ssl-ciphersuites= ssl-server-name= bootstrap-ca-cert="
 )
-"""The global options of every program, each mapped to whether it takes a value. None means an optional value after `=`."""
+"""The global options of every program, each mapped to whether it takes a value. None means an optional
+value after `=`.
+"""
 
 DAEMON = takes("unixctl= detach no-self-confinement no-chdir pidfile? overwrite-pidfile monitor user=")
 """Global options of programs with a daemon mode."""
 
 TLS = frozenset(
     (
-        "private-key", "certificate", "ca-cert", "bootstrap-ca-cert", "peer-ca-cert", "ssl-protocols", "ssl-ciphers", "ssl-ciphersuites",
-        "ssl-server-name",
+        "private-key", "certificate", "ca-cert", "bootstrap-ca-cert", "peer-ca-cert", "ssl-protocols", "ssl-ciphers",
+        "ssl-ciphersuites", "ssl-server-name",
     )
 )  # fmt: skip
 
@@ -135,7 +139,9 @@ def parse_globals(program: Program, argv: list[str]) -> tuple[Options, list[str]
 
 
 def parse_front(program: Program, argv: list[str]) -> tuple[Options, dict[str, str | bool], list[str]]:
-    """Parse the options before the first command; returns the global options, that command's options, and the remaining arguments."""
+    """Parse the options before the first command; returns the global options, that command's options, and the remaining
+    arguments.
+    """
     options = Options(program.waits_for)
     globals_ = global_options(program)
     known = program.options | globals_
@@ -177,7 +183,9 @@ def add_once(options: dict[str, str | bool], name: str, value: str | bool, given
 
 
 def parse_command(program: Program, words: list[str], local: dict[str, str | bool]) -> Call:
-    """Parse one of the commands that `--` separates. `local` holds those of its options that stood among the global options."""
+    """Parse one of the commands that `--` separates. `local` holds those of its options that stood among the global
+    options.
+    """
     options = dict(local)
     at = 0
     while at < len(words) and words[at].startswith("-"):
@@ -247,10 +255,11 @@ def take_global(options: Options, name: str, value: str | bool) -> None:
 
 
 FLAGS: dict[str, tuple[str, object]] = {
-    "help": ("action", "help"), "version": ("action", "version"), "commands": ("action", "commands"), "options": ("action", "options"),
-    "leader-only": ("leader_only", True), "no-leader-only": ("leader_only", False), "shuffle-remotes": ("shuffle", True),
-    "no-shuffle-remotes": ("shuffle", False), "dry-run": ("dry_run", True), "oneline": ("oneline", True),
-    "retry": ("retry", True), "print-wait-time": ("print_wait_time", True), "json": ("json", True), "well-behaved": ("well_behaved", True),
+    "help": ("action", "help"), "version": ("action", "version"), "commands": ("action", "commands"),
+    "options": ("action", "options"), "leader-only": ("leader_only", True), "no-leader-only": ("leader_only", False),
+    "shuffle-remotes": ("shuffle", True), "no-shuffle-remotes": ("shuffle", False), "dry-run": ("dry_run", True),
+    "oneline": ("oneline", True), "retry": ("retry", True), "print-wait-time": ("print_wait_time", True),
+    "json": ("json", True), "well-behaved": ("well_behaved", True),
 }  # fmt: skip
 
 
@@ -307,9 +316,18 @@ def set_check(options: Options, text: str) -> None:
 
 
 VALUES: dict[str, Callable[[Options, str], None]] = {
-    "timeout": set_timeout, "wait": set_wait, "no-wait": no_wait, "db": set_database, "max-column-width": set_column_width,
-    "no-headings": no_headings, "pretty": set_pretty, "format": lambda options, text: options.style.set_format(text),
-    "data": lambda options, text: options.style.set_data(text), "bare": lambda options, _text: options.style.set_bare(),
-    "verbose": lambda options, text: options.verbose.append(text or "any:any:dbg"), "preview": set_preview, "check": set_check,
+    "timeout": set_timeout,
+    "wait": set_wait,
+    "no-wait": no_wait,
+    "db": set_database,
+    "max-column-width": set_column_width,
+    "no-headings": no_headings,
+    "pretty": set_pretty,
+    "format": lambda options, text: options.style.set_format(text),
+    "data": lambda options, text: options.style.set_data(text),
+    "bare": lambda options, _text: options.style.set_bare(),
+    "verbose": lambda options, text: options.verbose.append(text or "any:any:dbg"),
+    "preview": set_preview,
+    "check": set_check,
     "outside": lambda options, text: setattr(options, "outside", text),
-}  # fmt: skip
+}

@@ -11,7 +11,10 @@ if TYPE_CHECKING:
 
 family = Family("Manager commands")
 
-PLACES = {"Open_vSwitch": ("Open_vSwitch", "manager_options", "vsctl"), "hardware_vtep": ("Global", "managers", "vtep_ctl")}
+PLACES = {
+    "Open_vSwitch": ("Open_vSwitch", "manager_options", "vsctl"),
+    "hardware_vtep": ("Global", "managers", "vtep_ctl"),
+}
 """For each database: the table and column that list the managers, and the program's name in the log."""
 
 

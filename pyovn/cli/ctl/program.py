@@ -1,9 +1,9 @@
 """Declares ctl programs: name, database and commands.
 
-A command is a function, and its signature is the usage line. `def lsp_add(nb: Rows, switch: str, port: str, parent: str = "", *,
-may_exist: bool = False)` is `lsp-add SWITCH PORT [PARENT]` with the option --may-exist. A `bool` parameter is a flag, `str | None` an
-option with a value, `str | bool` one with an optional value. `*ports` accepts any number of arguments; at least one if the preceding
-parameter is its singular.
+A command is a function, and its signature is the usage line. `def lsp_add(nb: Rows, switch: str, port: str, parent: str
+= "", *, may_exist: bool = False)` is `lsp-add SWITCH PORT [PARENT]` with the option --may-exist. A `bool` parameter is
+a flag, `str | None` an option with a value, `str | bool` one with an optional value. `*ports` accepts any number of
+arguments; at least one if the preceding parameter is its singular.
 
 A command returns its output: text, a table, or a row, whose uuid is printed after the commit.
 """
@@ -36,7 +36,9 @@ class Command:
 
     __slots__ = ("function", "maximum", "minimum", "name", "options", "usage")
 
-    def __init__(self, function: Function, name: str = "", usage: str | None = None, minimum: int | None = None) -> None:
+    def __init__(
+        self, function: Function, name: str = "", usage: str | None = None, minimum: int | None = None
+    ) -> None:
         code = function.__code__
         names = code.co_varnames
         positional = names[1 : code.co_argcount]
@@ -53,8 +55,9 @@ class Command:
 
     @property
     def help(self) -> str:
-        """The first line of the function's docstring."""
-        return (self.function.__doc__ or "").strip().partition("\n")[0]
+        """The first paragraph of the function's docstring, as one line."""
+        paragraph = (self.function.__doc__ or "").partition("\n\n")[0]
+        return " ".join(paragraph.split())
 
 
 def word(parameter: str) -> str:
@@ -105,11 +108,11 @@ class Family:
 
 
 def takes(options: str) -> dict[str, bool | None]:
-    """Parse a declaration of options such as `flag required= optional?`. Returns for each option whether it takes a value (None:
-    optionally).
+    """Parse a declaration of options such as `flag required= optional?`. Returns for each option whether it takes a
+    value (None: optionally).
 
-    The ctl programs use this instead of `Option`, because their commands declare options in their signatures and they must start
-    quickly.
+    The ctl programs use this instead of `Option`, because their commands declare options in their signatures and they
+    must start quickly.
     """
     return {word.rstrip("=?"): {"=": True, "?": None}.get(word[-1], False) for word in options.split()}
 
@@ -155,16 +158,20 @@ class Program:
         self.title = title
         self.database = database
         self.families = families
-        """The command names (space-separated) of each module, so that a command line imports only the modules that it needs."""
+        """The command names (space-separated) of each module, so that a command line imports only the modules that it
+        needs.
+        """
         self.package = package
         self.options = takes(options)
-        """The options of all commands and whether each takes a value (None: optional). Needed to parse the command line before any
-        command is imported.
+        """The options of all commands and whether each takes a value (None: optional). Needed to parse the command line
+        before any command is imported.
         """
         self.global_options = takes(global_options)
         """The program's own global options."""
         self.additions = additions
-        """Options that upstream lacks. They are ignored when they would make an abbreviation of an upstream option ambiguous."""
+        """Options that upstream lacks. They are ignored when they would make an abbreviation of an upstream option
+        ambiguous.
+        """
         self.unsupported = unsupported
         """Options that are recognized but not allowed."""
         self.waits_for = waits_for
@@ -179,9 +186,13 @@ class Program:
         self.daemon_variable = daemon_variable
         """The environment variable with the daemon's control socket; empty if the program has no daemon mode."""
         self.after_commit = after_commit
-        """A check that runs once the daemons have applied the change. ovs-vsctl uses it to report interfaces that could not be opened."""
+        """A check that runs once the daemons have applied the change. ovs-vsctl uses it to report interfaces that could
+        not be opened.
+        """
         self.foresee = foresee
-        """Computes the result of --preview or --check from the changed rows, the options, and the contents of the --check file."""
+        """Computes the result of --preview or --check from the changed rows, the options, and the contents of the
+        --check file.
+        """
         self.shown_names = shown_names
         """Makes the function `Rows.find_shown` for a preview."""
 

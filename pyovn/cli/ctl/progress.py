@@ -1,5 +1,7 @@
-"""Waits until the daemons have applied a change, for `ovn-nbctl --wait` and for ovs-vsctl without --no-wait. The transaction increments
-a sequence number such as `nb_cfg`, and the daemons copy it to another column when they are done.
+"""Waits until the daemons have applied a change, for `ovn-nbctl --wait` and for ovs-vsctl without --no-wait.
+
+The transaction increments a sequence number such as `nb_cfg`, and the daemons copy it to another column when they are
+done.
 """
 
 from __future__ import annotations
@@ -23,7 +25,9 @@ MAX_COUNTER = 2**63 - 1
 
 
 class Progress:
-    """A sequence number such as `nb_cfg`, and the columns to which daemons copy it once they have applied the change."""
+    """A sequence number such as `nb_cfg`, and the columns to which daemons copy it once they have applied
+    the change.
+    """
 
     __slots__ = ("counter", "database", "done", "table")
 

@@ -1,5 +1,5 @@
-"""Finds the objects that a command line names: tables and columns by any unambiguous prefix, and rows by uuid or by one of the name
-columns in `Program.keys`.
+"""Finds the objects that a command line names: tables and columns by any unambiguous prefix, and rows by uuid or by one
+of the name columns in `Program.keys`.
 """
 
 from __future__ import annotations
@@ -21,7 +21,9 @@ MIN_UUID = 4
 
 
 def likeness(name: str, given: str) -> int:
-    """How well `given` matches a name. 3: equal; 2: equal except for case and `-` versus `_`; 1: a prefix; 0: no match."""
+    """How well `given` matches a name. 3: equal; 2: equal except for case and `-` versus `_`; 1: a prefix;
+    0: no match.
+    """
     if name == given:
         return 3
     if not given:
@@ -55,7 +57,9 @@ def find_column(table: Table, given: str, *, writable: bool = False) -> Column:
     if not found:
         raise CommandError(f'{table.name} does not contain a column whose name matches "{given}"')
     if len(found) > 1:
-        raise CommandError(f'{table.name} contains more than one column whose name matches "{given}": {", ".join(found)}')
+        raise CommandError(
+            f'{table.name} contains more than one column whose name matches "{given}": {", ".join(found)}'
+        )
     return table.column(found[0])
 
 
@@ -76,7 +80,9 @@ class Spec:
 
 
 def check_names(table: Table, given: Iterable[str], *, writable: bool = False) -> None:
-    """Raise `CommandError` if a COLUMN[:KEY]... argument names an unknown column. This runs before any other check of the arguments."""
+    """Raise `CommandError` if a COLUMN[:KEY]... argument names an unknown column. This runs before any other check of
+    the arguments.
+    """
     for argument in given:
         name, at = token(argument, 0)
         if at == 0:
@@ -155,7 +161,8 @@ def by_beginning_of_uuid(db: Rows, table: Table, name: str) -> Row | None:
     found = [row for row in db.all(table.name) if row.uuid.startswith(name.lower())]
     if len(found) > 1:
         raise CommandError(
-            f"{table.name} contains 2 or more rows whose UUIDs begin with {name}: at least {found[0].uuid} and {found[1].uuid}"
+            f"{table.name} contains 2 or more rows whose UUIDs begin with {name}: at least {found[0].uuid} and "
+            f"{found[1].uuid}"
         )
     return found[0] if found else None
 

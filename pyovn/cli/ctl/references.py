@@ -1,5 +1,7 @@
-"""Checks rows named with --id=@NAME. It is an error to use a name whose row is never created. A new non-root row without a strong
-reference causes a warning, because the server would garbage-collect it at once.
+"""Checks rows named with --id=@NAME.
+
+It is an error to use a name whose row is never created. A new non-root row without a strong reference causes a warning,
+because the server would garbage-collect it at once.
 """
 
 from __future__ import annotations
@@ -20,13 +22,20 @@ def check_symbols(db: Rows) -> None:
     """Raise for a reference to a row that the command line does not create."""
     for name, uuid in db.symbols.items():
         if db.is_named(uuid) and uuid not in db.own:
-            raise CommandError(f'row id "{name}" is referenced but never created (e.g. with "-- --id={name} create ...")')
+            raise CommandError(
+                f'row id "{name}" is referenced but never created (e.g. with "-- --id={name} create ...")'
+            )
 
 
 def references(row: Row, uuid: str) -> Iterator[bool]:
     """For each changed column of `row` that refers to `uuid`, yield whether the reference is weak."""
     values = list(row.written.items())
-    values += [(column, members) for column, steps in row.mutations.items() for mutator, members in steps if mutator == "insert"]
+    values += [
+        (column, members)
+        for column, steps in row.mutations.items()
+        for mutator, members in steps
+        if mutator == "insert"
+    ]
     for name, value in values:
         column = row.table.column(name)
         atoms = value if isinstance(value, list | dict) else keys(column, value)
@@ -37,7 +46,9 @@ def references(row: Row, uuid: str) -> Iterator[bool]:
 
 
 def warn_of_lost(db: Rows, module: str) -> None:
-    """Warn of new rows named with --id that the server will garbage-collect, because nothing refers to them strongly."""
+    """Warn of new rows named with --id that the server will garbage-collect, because nothing refers to them
+    strongly.
+    """
     for name, uuid in db.symbols.items():
         row = next((row for row in db.inserted() if row.uuid == uuid), None)
         if row is None or row.table.is_root:
@@ -46,4 +57,6 @@ def warn_of_lost(db: Rows, module: str) -> None:
         if not found:
             db.warnings.append((module, f'row id "{name}" was created but no reference to it was inserted, {LOST}'))
         elif all(found):
-            db.warnings.append((module, f'row id "{name}" was created but only a weak reference to it was inserted, {LOST}'))
+            db.warnings.append(
+                (module, f'row id "{name}" was created but only a weak reference to it was inserted, {LOST}')
+            )

@@ -1,7 +1,7 @@
 """The rows that a command line reads and writes: the server's data with the changes of this transaction applied.
 
-Only the rows and columns that are needed are fetched. The results of look-ups and the old values of replaced columns must still hold at
-commit: `operations` adds RFC 7047 `wait` operations, and if one fails the command line runs again.
+Only the rows and columns that are needed are fetched. The results of look-ups and the old values of replaced columns
+must still hold at commit: `operations` adds RFC 7047 `wait` operations, and if one fails the command line runs again.
 
 A column that the server's older schema lacks has its default value, and can be given no other.
 """
@@ -22,9 +22,9 @@ if TYPE_CHECKING:
     from pyovn.ovsdb.data.types import Column
 
     Key = tuple[str, str | None, str | None, str | None]
-    """One way to name a row on the command line: (table, column, map key, reference column). The name is looked up in the column of
-    that table, or under the map key in it. With a reference column, the result is the row that the matching row refers to. Without a
-    column, "." names the table's only row.
+    """One way to name a row on the command line: (table, column, map key, reference column). The name is looked up in
+    the column of that table, or under the map key in it. With a reference column, the result is the row that the
+    matching row refers to. Without a column, "." names the table's only row.
     """
 
 BATCH = 1000
@@ -121,7 +121,9 @@ def mutated(column: Column, value: Any, mutator: str, members: Any) -> Any:
 
 
 class Changed:
-    """An index of a table's changed rows, by the values or members of a column. A row also stays listed under its earlier values."""
+    """An index of a table's changed rows, by the values or members of a column. A row also stays listed under its
+    earlier values.
+    """
 
     __slots__ = ("by_key", "column", "function", "stale")
 
@@ -133,11 +135,15 @@ class Changed:
         """Rows that have changed since the last look-up."""
 
     def candidates(self, value: Any) -> Iterable[Row]:
-        """The changed rows that may now have or contain `value`. The caller must check them, because the index keeps earlier values."""
+        """The changed rows that may now have or contain `value`. The caller must check them, because the index keeps
+        earlier values.
+        """
         for row in self.stale:
             if not row.gone and (row.inserted or self.column in row.written or self.column in row.mutations):
                 has = row[self.column]
-                for key in (first_of(has),) if self.function == "==" else members_of(row.table.column(self.column), has):
+                for key in (
+                    (first_of(has),) if self.function == "==" else members_of(row.table.column(self.column), has)
+                ):
                     self.by_key.setdefault(key, {})[row] = None
         self.stale.clear()
         return self.by_key.get(first_of(value), ())
@@ -150,7 +156,11 @@ def members_of(column: Column, value: Any) -> Iterable[Any]:
 
 def first_of(value: Any) -> Any:
     """An atom, or the first member of a set or map."""
-    return next(iter(value.items() if isinstance(value, dict) else value), None) if isinstance(value, dict | list) else value
+    return (
+        next(iter(value.items() if isinstance(value, dict) else value), None)
+        if isinstance(value, dict | list)
+        else value
+    )
 
 
 class Rows:
@@ -172,8 +182,8 @@ class Rows:
         self.connect: Connect | None = None
         self.ask_compiler: Callable[[str], str | None] | None = None
         self.ask_controller: Callable[[str], str | None] | None = None
-        """The environment, TLS options, and access to OpenFlow switches, other databases, ovn-northd and ovn-controller, for commands
-        that need more than their own database.
+        """The environment, TLS options, and access to OpenFlow switches, other databases, ovn-northd and
+        ovn-controller, for commands that need more than their own database.
         """
         self.find_shown: Callable[[str, str], Row | None] = lambda table, name: None
         """In a preview, finds the row of a table by the name that the diagnostics show for it."""
@@ -189,12 +199,12 @@ class Rows:
         self._touched: dict[str, dict[str, Row]] = {}
         self._lookups: dict[tuple[str, str, str, Any], list[Row]] = {}
         self._foreseen: dict[tuple[str, str, str, Any], list[Row]] = {}
-        """Prefetched results of look-ups that no command has made yet. A result gets a `wait` operation at commit only if a command
-        uses it.
+        """Prefetched results of look-ups that no command has made yet. A result gets a `wait` operation at commit only
+        if a command uses it.
         """
         self.foresee: Callable[[Any], Sequence[str]] = lambda value: ()
-        """Given a value that the running command looks up, returns the corresponding arguments of later commands, so that their
-        look-ups can be prefetched.
+        """Given a value that the running command looks up, returns the corresponding arguments of later commands, so
+        that their look-ups can be prefetched.
         """
         self._changed: dict[str, dict[tuple[str, str], Changed]] = {}
         self._order: dict[Row, int] = {}
@@ -368,10 +378,14 @@ class Rows:
             operations.append(ops.wait(table, where, ["_uuid"], rows))
         for table_rows in self._touched.values():
             for row in table_rows.values():
-                columns = [c for c in row.written if c in row.base and row.table.has(c) and not row.inserted and not row.gone]
+                columns = [
+                    c for c in row.written if c in row.base and row.table.has(c) and not row.inserted and not row.gone
+                ]
                 if columns:
                     before = {c: self._wire(row.table.column(c), row.base[c]) for c in columns}
-                    operations.append(ops.wait(row.table.name, [["_uuid", "==", ["uuid", row.uuid]]], columns, [before]))
+                    operations.append(
+                        ops.wait(row.table.name, [["_uuid", "==", ["uuid", row.uuid]]], columns, [before])
+                    )
         return operations
 
     # Queries to the server
@@ -396,14 +410,18 @@ class Rows:
         return [row for row in cached if row.uuid not in touched] + sorted(own, key=self._order.__getitem__)
 
     def _ask(self, table: Table, column: str, function: str, values: list[Any], fetch: Sequence[str]) -> None:
-        """Look up `values` in one round trip. The values after the first are prefetches for later commands. They are sent only for a
-        `name` column, where any string is valid, because those commands have not validated their arguments yet.
+        """Look up `values` in one round trip. The values after the first are prefetches for later commands. They are
+        sent only for a `name` column, where any string is valid, because those commands have not validated their
+        arguments yet.
         """
         described = table.column(column)
         wanted = selected(table, fetch)
         values = list(dict.fromkeys(values if column == "name" else values[:1]))
         answers = self._transact(
-            [ops.select(table.name, [[column, function, self._condition(described, value)]], wanted) for value in values]
+            [
+                ops.select(table.name, [[column, function, self._condition(described, value)]], wanted)
+                for value in values
+            ]
         )
         for value, answer in zip(values, answers):
             self._foreseen[table.name, column, function, value] = [self._absorb(table, wire) for wire in answer]

@@ -1,5 +1,6 @@
-"""One run of a ctl program: parse, connect, run all commands as one transaction, commit, wait for other programs if asked to, print.
-Nothing is printed on `out` before the commit; an error is one line on `err`."""
+"""One run of a ctl program: parse, connect, run all commands as one transaction, commit, wait for other programs if
+asked to, print. Nothing is printed on `out` before the commit; an error is one line on `err`.
+"""
 
 from __future__ import annotations
 
@@ -43,8 +44,8 @@ class Session:
     """The program, environment and streams of one run."""
 
     __slots__ = (
-        "argv", "ask_compiler", "ask_controller", "calls", "client", "connect", "env", "err", "open_switch", "options", "program",
-        "read_file", "schema", "status", "warned",
+        "argv", "ask_compiler", "ask_controller", "calls", "client", "connect", "env", "err", "open_switch", "options",
+        "program", "read_file", "schema", "status", "warned",
     )  # fmt: skip
 
     def __init__(self, program: Program, argv: list[str], env: Mapping[str, str], err: Writer) -> None:
@@ -59,7 +60,9 @@ class Session:
         self.connect: Connect
         self.status = 0
         self.warned = 1
-        """The sequence number of the last log line. It starts at 1, the number of the entry that quotes the command line."""
+        """The sequence number of the last log line. It starts at 1, the number of the entry that quotes the command
+        line.
+        """
         self.options: Options
         self.calls: list[Call] = []
         self.client: Client
@@ -172,7 +175,8 @@ def target_of(session: Session) -> Target:
         named,
         program.database,
         leader_only=options.leader_only,
-        must_be_current=bool(options.preview or options.check) or any(call.command.name == "problems" for call in session.calls),
+        must_be_current=bool(options.preview or options.check)
+        or any(call.command.name == "problems" for call in session.calls),
         shuffle=options.shuffle,
         retry=options.retry,
         timeout_s=options.timeout_s,
@@ -181,8 +185,8 @@ def target_of(session: Session) -> Target:
 
 
 def transact(session: Session) -> tuple[Rows, str, int | None]:
-    """Run the commands and commit them, retrying on conflicts. Returns the rows, the output, and the sequence number to wait for (None
-    if nothing was committed).
+    """Run the commands and commit them, retrying on conflicts. Returns the rows, the output, and the sequence number to
+    wait for (None if nothing was committed).
     """
     session.options.outside_text = session.read_file(session.options.outside) if session.options.outside else ""
     watching = False
@@ -228,8 +232,8 @@ def transact(session: Session) -> tuple[Rows, str, int | None]:
 
 
 def foreseen(session: Session, db: Rows, expectations: str, attempt: int) -> Foresight | None:
-    """The result of --preview or --check; None without these options. Writes a refusal to stderr, and also the report of --check unless
-    --preview is given.
+    """The result of --preview or --check; None without these options. Writes a refusal to stderr, and also the report
+    of --check unless --preview is given.
     """
     options = session.options
     program = session.program
@@ -240,7 +244,9 @@ def foreseen(session: Session, db: Rows, expectations: str, attempt: int) -> For
     if attempt > 1:
         session.err.write(f"{program.name}: the database has changed meanwhile; checking again\n")
     found = program.foresee(db, options, expectations)
-    session.err.write(("" if options.preview else found.text) + (f"{program.name}: {found.refusal}\n" if found.refusal else ""))
+    session.err.write(
+        ("" if options.preview else found.text) + (f"{program.name}: {found.refusal}\n" if found.refusal else "")
+    )
     session.status = int(bool(found.refusal))
     return found
 
@@ -284,8 +290,8 @@ def forced(session: Session) -> bool:
 
 
 def commit(session: Session, operations: list[Any]) -> tuple[dict[str, str], int] | None:
-    """Send the transaction. Returns the uuids of the new rows by uuid-name and the sequence number to wait for, or None if the commands
-    must be run again.
+    """Send the transaction. Returns the uuids of the new rows by uuid-name and the sequence number to wait for, or None
+    if the commands must be run again.
     """
     inserted = [operation.get("uuid-name", "") for operation in operations if operation["op"] == "insert"]
     where = [at for at, operation in enumerate(operations) if operation["op"] == "insert"]
@@ -349,4 +355,6 @@ def warn(session: Session, module: str, text: str, level: str = "WARN") -> None:
 
     console = Console(session.options.verbose)
     if console.shows(module, level):
-        session.err.write(console.line(session.program.name, (module, level, text), max(session.warned, 1), datetime.now(UTC)))
+        session.err.write(
+            console.line(session.program.name, (module, level, text), max(session.warned, 1), datetime.now(UTC))
+        )

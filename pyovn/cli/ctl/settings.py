@@ -1,5 +1,5 @@
-"""Supports the keys of map columns such as `options`: warns of keys and values that have no effect, and provides them for tab
-completion.
+"""Supports the keys of map columns such as `options`: warns of keys and values that have no effect, and provides them
+for tab completion.
 """
 
 from __future__ import annotations
@@ -14,7 +14,9 @@ COLUMNS = {
     "OVN_Northbound": frozenset(("options", "other_config", "ipv6_ra_configs")),
     "Open_vSwitch": frozenset(("options", "other_config", "external_ids", "bfd")),
 }
-"""For each database, the map columns that can hold settings. The definitions of settings are imported only if one of these is used."""
+"""For each database, the map columns that can hold settings. The definitions of settings are imported only if one of
+these is used.
+"""
 
 
 def warn_of_settings(db: Rows, module: str) -> None:

@@ -34,8 +34,8 @@ def quoted(word: str) -> str:
 
 
 def replies(current: str, candidates: list[str], breaks: str) -> list[str]:
-    """The candidates that begin with the current word, quoted for bash. The part up to the last word break (`:` or `=`) is cut off,
-    because bash replaces only the rest.
+    """The candidates that begin with the current word, quoted for bash. The part up to the last word break (`:` or `=`)
+    is cut off, because bash replaces only the rest.
     """
     cut = max((current.rfind(char) for char in ":=" if char in breaks), default=-1) + 1
     fitting = sorted({word for word in candidates if word.startswith(current)})

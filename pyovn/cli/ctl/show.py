@@ -1,4 +1,6 @@
-"""`show`: a tree of rows with their name, non-default columns, and the rows they refer to (ovs-vsctl(8), vtep-ctl(8))."""
+"""`show`: a tree of rows with their name, non-default columns, and the rows they refer to (ovs-vsctl(8),
+vtep-ctl(8)).
+"""
 
 from __future__ import annotations
 
@@ -21,8 +23,8 @@ NOBODY = '"<null>"'
 
 
 class Shown:
-    """How `show` prints the rows of one table: the name column, the further columns in order, and optionally another table whose
-    referring rows are listed.
+    """How `show` prints the rows of one table: the name column, the further columns in order, and optionally another
+    table whose referring rows are listed.
     """
 
     __slots__ = ("columns", "name", "referrers")
@@ -43,8 +45,8 @@ def tree(db: Rows, root: str, tables: dict[str, Shown], filter_text: str | None)
 
 
 class Context:
-    """The inputs of one `show`: the database, the layout of each table, and the filter strings by table. A row is shown if its output
-    contains one of its table's strings.
+    """The inputs of one `show`: the database, the layout of each table, and the filter strings by table. A row is shown
+    if its output contains one of its table's strings.
     """
 
     __slots__ = ("db", "filters", "tables")
@@ -89,7 +91,9 @@ def ahead(db: Rows, rows: list[Row], table: str, tables: dict[str, Shown]) -> No
         column = db.schema.tables[table].column(name)
         target = target_of(column, tables)
         if target and rows:
-            found = db.rows(target, (uuid for row in rows for uuid in referred(column, row[name])), *wanted(tables[target]))
+            found = db.rows(
+                target, (uuid for row in rows for uuid in referred(column, row[name])), *wanted(tables[target])
+            )
             ahead(db, found, target, tables)
 
 
@@ -97,7 +101,9 @@ def branch(context: Context, row: Row, table: str, level: int) -> str:
     """Format a row and the rows that it refers to; empty if the table's filter does not match."""
     shown = context.tables[table]
     margin = " " * (INDENT * level)
-    pieces = [f"{margin}{f'{table} {text(row.table.column(shown.name), row[shown.name])}' if shown.name else row.uuid}\n"]
+    pieces = [
+        f"{margin}{f'{table} {text(row.table.column(shown.name), row[shown.name])}' if shown.name else row.uuid}\n"
+    ]
     for name in shown.columns:
         pieces += leaves(context, row, row.table.column(name), level + 1)
     if shown.referrers is not None:
@@ -108,7 +114,9 @@ def branch(context: Context, row: Row, table: str, level: int) -> str:
 
 
 def leaves(context: Context, row: Row, column: Column, level: int) -> list[str]:
-    """Format one column of a row: the rows it refers to, the names of rows in a map, or its value unless that is the default."""
+    """Format one column of a row: the rows it refers to, the names of rows in a map, or its value unless that is the
+    default.
+    """
     margin = " " * (INDENT * level)
     target = target_of(column, context.tables)
     value = row[column.name]
@@ -120,7 +128,10 @@ def leaves(context: Context, row: Row, column: Column, level: int) -> list[str]:
         return [branch(context, child, target, level) for child in children]
     others = context.db.rows(target, value.values(), shown.name)
     names = {other.uuid: text(other.table.column(shown.name), other[shown.name]) for other in others}
-    lines = [f"{margin}{' ' * INDENT}{format_atom(column.type.key.kind, key)}={names.get(uuid, NOBODY)}\n" for key, uuid in value.items()]
+    lines = [
+        f"{margin}{' ' * INDENT}{format_atom(column.type.key.kind, key)}={names.get(uuid, NOBODY)}\n"
+        for key, uuid in value.items()
+    ]
     return [f"{margin}{column.name}:\n", *lines]
 
 

@@ -32,7 +32,8 @@ def get_ssl(db: Rows) -> str:
         return ""
     bootstrap = "true" if row["bootstrap_ca_cert"] else "false"
     return (
-        f"Private key: {row['private_key']}\nCertificate: {row['certificate']}\nCA Certificate: {row['ca_cert']}\nBootstrap: {bootstrap}\n"
+        f"Private key: {row['private_key']}\nCertificate: {row['certificate']}\nCA Certificate: {row['ca_cert']}\n"
+        f"Bootstrap: {bootstrap}\n"
     )
 
 

@@ -14,9 +14,13 @@ if TYPE_CHECKING:
 
 INDENT = 28
 SCHEMA_VERSIONS = {
-    "OVN_Northbound": "7.18.0", "OVN_Southbound": "21.8.0", "OVN_IC_Northbound": "1.3.0", "OVN_IC_Southbound": "2.4.0",
-    "Open_vSwitch": "8.8.0", "hardware_vtep": "1.7.0",
-}  # fmt: skip
+    "OVN_Northbound": "7.18.0",
+    "OVN_Southbound": "21.8.0",
+    "OVN_IC_Northbound": "1.3.0",
+    "OVN_IC_Southbound": "2.4.0",
+    "Open_vSwitch": "8.8.0",
+    "hardware_vtep": "1.7.0",
+}
 """Copied from `pyovn.schemas`, whose modules take longer to load than a command takes to run."""
 
 GLOBAL_HELP = {
@@ -47,7 +51,9 @@ GLOBAL_HELP = {
 
 def text(program: Program, action: str, env: Mapping[str, str]) -> str:
     """The output of --help, --version, --commands or --options."""
-    return {"help": help_text, "version": version_text, "commands": commands_text, "options": options_text}[action](program, env)
+    return {"help": help_text, "version": version_text, "commands": commands_text, "options": options_text}[action](
+        program, env
+    )
 
 
 def version_text(program: Program, _env: Mapping[str, str]) -> str:
@@ -83,7 +89,10 @@ def help_text(program: Program, env: Mapping[str, str]) -> str:
             lines.append(f"\n{heading}:\n")
         lines += [command_lines(command) for command in family.commands.values()]
     lines.append("\nDatabase commands may name a row of each of these tables, beside its uuid:\n")
-    lines += [f"  {table}: {', '.join(key_text(table, key) for key in keys)}\n" for table, keys in sorted(program.keys.items())]
+    lines += [
+        f"  {table}: {', '.join(key_text(table, key) for key in keys)}\n"
+        for table, keys in sorted(program.keys.items())
+    ]
     remote = env.get(program.database_variable) or program.default_remote(env)
     lines.append(f"\nOptions (default database: {remote}):\n")
     known = global_options(program)
@@ -114,13 +123,15 @@ def commands_text(program: Program, _env: Mapping[str, str]) -> str:
 
 
 def completion_option(name: str, annotation: str) -> str:
-    """An option in the format of --commands: `[--flag]`, `[--name=]` if it needs a value, `[--name?]` if the value is optional."""
+    """An option in the format of --commands: `[--flag]`, `[--name=]` if it needs a value, `[--name?]` if the value is
+    optional.
+    """
     return f"[--{name}{ {'bool': '', 'str | bool': '?'}.get(annotation, '=') }]"
 
 
 def completion_arguments(command: Command) -> str:
-    """A command's arguments in the format of --commands: !REQUIRED ?OPTIONAL *ZERO-OR-MORE +ONE-OR-MORE. Within an argument, `?` precedes
-    an optional part.
+    """A command's arguments in the format of --commands: !REQUIRED ?OPTIONAL *ZERO-OR-MORE +ONE-OR-MORE. Within an
+    argument, `?` precedes an optional part.
     """
     return " ".join(completion_argument(*argument) for argument in arguments_of(command.usage))
 

@@ -1,5 +1,6 @@
-"""Filters and formats the log lines that a command line prints on the console according to `-v` (ovs-vsctl(8), "Logging Options"). Loaded
-only if there is a line to print."""
+"""Filters and formats the log lines that a command line prints on the console according to `-v` (ovs-vsctl(8), "Logging
+Options"). Loaded only if there is a line to print.
+"""
 
 from __future__ import annotations
 
@@ -58,14 +59,28 @@ class Console:
         return written(self.pattern, program, entry, number, now) + "\n"
 
 
-def written(pattern: str, program: str, entry: tuple[str, str, str], number: int, now: datetime, *, facility: int = LOCAL0) -> str:
-    """Format a log entry with a vlog pattern; `now` is the time in UTC, and `facility` a syslog facility number (RFC 5424 6.2.1)."""
+def written(
+    pattern: str, program: str, entry: tuple[str, str, str], number: int, now: datetime, *, facility: int = LOCAL0
+) -> str:
+    """Format a log entry with a vlog pattern; `now` is the time in UTC, and `facility` a syslog facility number (RFC
+    5424 6.2.1).
+    """
     module, level, text = entry
     values = {
-        "A": program, "B": str(facility * 8 + SEVERITIES[level.lower()]),
-        "c": module, "E": os.uname().nodename, "m": text, "n": "\n", "N": str(number), "p": level,
-        "P": str(os.getpid()), "r": "0", "t": "main", "T": "", "%": "%",
-    }  # fmt: skip
+        "A": program,
+        "B": str(facility * 8 + SEVERITIES[level.lower()]),
+        "c": module,
+        "E": os.uname().nodename,
+        "m": text,
+        "n": "\n",
+        "N": str(number),
+        "p": level,
+        "P": str(os.getpid()),
+        "r": "0",
+        "t": "main",
+        "T": "",
+        "%": "%",
+    }
 
     def value(found: re.Match[str]) -> str:
         left, zero, width, letter, argument = found.groups()

@@ -9,7 +9,7 @@ ARGUMENTS = {
     "trp-add:COLUMN[:KEY]=VALUE": "@Transit_Router_Port",
     "ts-add:SWITCH": "",
     "tr-add:ROUTER": "",
-}  # fmt: skip
-"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is TABLE.COLUMN (that
-column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
+}
+"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is
+TABLE.COLUMN (that column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
 """

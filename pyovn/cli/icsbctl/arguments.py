@@ -4,7 +4,7 @@ from __future__ import annotations
 
 ARGUMENTS = {
     "AZ": "Availability_Zone.name",
-}  # fmt: skip
-"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is TABLE.COLUMN (that
-column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
+}
+"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is
+TABLE.COLUMN (that column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
 """

@@ -34,7 +34,9 @@ def by(rows: list[Row], column: str) -> list[Row]:
 def zone_text(sb: Rows, zone: Row) -> str:
     """Format an availability zone and its gateways."""
     gateways = sb.find("Gateway", "availability_zone", zone.uuid, "name", "hostname", "encaps")
-    ports = sb.find("Port_Binding", "availability_zone", zone.uuid, "logical_port", "gateway", "transit_switch", "address")
+    ports = sb.find(
+        "Port_Binding", "availability_zone", zone.uuid, "logical_port", "gateway", "transit_switch", "address"
+    )
     lines = [f"availability-zone {zone['name']}\n"]
     for gateway in by(gateways, "name"):
         lines += gateway_lines(sb, gateway)

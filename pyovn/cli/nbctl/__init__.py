@@ -1,4 +1,7 @@
-"""ovn-nbctl: the command line of the northbound database. Each module has one family of commands and is loaded when needed."""
+"""ovn-nbctl: the command line of the northbound database.
+
+Each module has one family of commands and is loaded when needed.
+"""
 
 from __future__ import annotations
 
@@ -23,18 +26,19 @@ FAMILIES = {
     "meter": "meter-add meter-del meter-list",
     "port": (
         "lsp-add lsp-del lsp-list lsp-get-parent lsp-get-tag lsp-set-addresses lsp-get-addresses lsp-set-port-security "
-        "lsp-get-port-security lsp-get-up lsp-set-enabled lsp-get-enabled lsp-set-type lsp-get-type lsp-set-options lsp-get-options "
-        "lsp-get-ls lsp-add-router-port lsp-add-localnet-port"
+        "lsp-get-port-security lsp-get-up lsp-set-enabled lsp-get-enabled lsp-set-type lsp-get-type lsp-set-options "
+        "lsp-get-options lsp-get-ls lsp-add-router-port lsp-add-localnet-port"
     ),
     "port_links": (
-        "lsp-set-dhcpv4-options lsp-get-dhcpv4-options lsp-set-dhcpv6-options lsp-get-dhcpv6-options lsp-attach-mirror lsp-detach-mirror"
+        "lsp-set-dhcpv4-options lsp-get-dhcpv4-options lsp-set-dhcpv6-options lsp-get-dhcpv6-options lsp-attach-mirror "
+        "lsp-detach-mirror"
     ),
     "forwarding_group": "fwd-group-add fwd-group-del fwd-group-list",
     "network_function": "nfg-add nfg-del nfg-list nfg-add-nf nfg-del-nf nf-add nf-del nf-list",
     "router": "lr-add lr-del lr-list",
     "router_port": (
-        "lrp-add lrp-set-gateway-chassis lrp-set-options lrp-del-gateway-chassis lrp-get-gateway-chassis lrp-del lrp-list lrp-set-enabled "
-        "lrp-get-enabled lrp-set-redirect-type lrp-get-redirect-type"
+        "lrp-add lrp-set-gateway-chassis lrp-set-options lrp-del-gateway-chassis lrp-get-gateway-chassis lrp-del "
+        "lrp-list lrp-set-enabled lrp-get-enabled lrp-set-redirect-type lrp-get-redirect-type"
     ),
     "route": "lr-route-add lr-route-del lr-route-list",
     "policy": "lr-policy-add lr-policy-del lr-policy-list",
@@ -45,8 +49,8 @@ FAMILIES = {
     "ctl.ssl": "get-ssl del-ssl set-ssl",
     "port_group": "pg-add pg-set-ports pg-del pg-get-ports",
     "ha_chassis_group": (
-        "ha-chassis-group-add ha-chassis-group-del ha-chassis-group-list ha-chassis-group-add-chassis ha-chassis-group-remove-chassis "
-        "ha-chassis-group-set-chassis-prio"
+        "ha-chassis-group-add ha-chassis-group-del ha-chassis-group-list ha-chassis-group-add-chassis "
+        "ha-chassis-group-remove-chassis ha-chassis-group-set-chassis-prio"
     ),
     "copp": "copp-add copp-del copp-list ls-copp-add lr-copp-add",
     "static_mac_binding": "static-mac-binding-add static-mac-binding-del static-mac-binding-list",
@@ -57,9 +61,10 @@ FAMILIES = {
 """The modules and their commands, in the order of --help."""
 
 OPTIONS = (
-    "may-exist stateless portrange add-route gateway-port= priority= match= if-exists route-table= bfd? chain= output-port= is-exempted "
-    "log type= name= severity= meter= label= apply-after-lb tier= sample-new= sample-est= ecmp ecmp-symmetric-reply policy= "
-    "add-duplicate bootstrap all id= fair inactivity-probe= liveness reject event template columns= json fail-on-error"
+    "may-exist stateless portrange add-route gateway-port= priority= match= if-exists route-table= bfd? chain= "
+    "output-port= is-exempted log type= name= severity= meter= label= apply-after-lb tier= sample-new= sample-est= "
+    "ecmp ecmp-symmetric-reply policy= add-duplicate bootstrap all id= fair inactivity-probe= liveness reject event "
+    "template columns= json fail-on-error"
 )
 """The commands' options; `=` means that a value follows, `?` that one may."""
 
@@ -70,7 +75,15 @@ def named(*tables: str) -> dict[str, tuple[Key, ...]]:
 
 
 KEYS: dict[str, tuple[Key, ...]] = {
-    **named("ACL", "Address_Set", "Forwarding_Group", "HA_Chassis_Group", "Load_Balancer", "Load_Balancer_Group", "Logical_Router_Port"),
+    **named(
+        "ACL",
+        "Address_Set",
+        "Forwarding_Group",
+        "HA_Chassis_Group",
+        "Load_Balancer",
+        "Load_Balancer_Group",
+        "Logical_Router_Port",
+    ),
     **named("Meter", "Port_Group"),
     "Chassis_Template_Var": (("Chassis_Template_Var", "chassis", None, None),),
     "Connection": (("Connection", "target", None, None),),
@@ -82,8 +95,14 @@ KEYS: dict[str, tuple[Key, ...]] = {
     ),
     "HA_Chassis": (("HA_Chassis", "chassis_name", None, None),),
     "Load_Balancer_Health_Check": (("Load_Balancer_Health_Check", "vip", None, None),),
-    "Logical_Router": (("Logical_Router", "name", None, None), ("Logical_Router", "external_ids", "neutron:router_name", None)),
-    "Logical_Switch": (("Logical_Switch", "name", None, None), ("Logical_Switch", "external_ids", "neutron:network_name", None)),
+    "Logical_Router": (
+        ("Logical_Router", "name", None, None),
+        ("Logical_Router", "external_ids", "neutron:router_name", None),
+    ),
+    "Logical_Switch": (
+        ("Logical_Switch", "name", None, None),
+        ("Logical_Switch", "external_ids", "neutron:network_name", None),
+    ),
     "Logical_Switch_Port": (
         ("Logical_Switch_Port", "name", None, None),
         ("Logical_Switch_Port", "external_ids", "neutron:port_name", None),

@@ -20,7 +20,20 @@ family = Family("ACL commands")
 ACTIONS = ("allow", "allow-related", "allow-stateless", "drop", "reject", "pass")
 SEVERITIES = ("alert", "warning", "notice", "info", "debug")
 DIRECTIONS = ("from-lport", "to-lport")
-COLUMNS = ("direction", "priority", "match", "action", "log", "name", "severity", "meter", "label", "tier", "options", "sample_new")
+COLUMNS = (
+    "direction",
+    "priority",
+    "match",
+    "action",
+    "log",
+    "name",
+    "severity",
+    "meter",
+    "label",
+    "tier",
+    "options",
+    "sample_new",
+)
 
 
 def direction_of(text: str) -> str:
@@ -47,7 +60,8 @@ def entity_of(nb: Rows, name: str, kind: str | None) -> Row:
     switch = find_switch(nb, name) if kind != "port-group" else None
     if group is not None and switch is not None and not is_uuid(name):
         raise CommandError(
-            f"Same name '{name}' exists in both port-groups and logical switches. Specify --type=port-group or switch, or use a UUID."
+            f"Same name '{name}' exists in both port-groups and logical switches. "
+            "Specify --type=port-group or switch, or use a UUID."
         )
     entity = group if group is not None else switch
     if entity is None:
@@ -77,7 +91,9 @@ def acl_list(nb: Rows, entity: str, *_more: str, all_: bool = False, type_: str 
         return text
     ports = set(owner["ports"])
     groups = [group for group in nb.all("Port_Group", "name", "ports", "acls") if ports & set(group["ports"])]
-    return text + "".join(acls_text(nb, group, f" [{group['name']}]") for group in sorted(groups, key=lambda group: str(group["name"])))
+    return text + "".join(
+        acls_text(nb, group, f" [{group['name']}]") for group in sorted(groups, key=lambda group: str(group["name"]))
+    )
 
 
 def acls_text(nb: Rows, owner: Row, suffix: str) -> str:
@@ -122,12 +138,28 @@ def tier_of(text: str) -> int:
     return int(text)
 
 
-@family.with_usage("{SWITCH | PORTGROUP} DIRECTION PRIORITY MATCH ACTION [NETWORK-FUNCTION-GROUP]", minimum=5, maximum=7)
+@family.with_usage(
+    "{SWITCH | PORTGROUP} DIRECTION PRIORITY MATCH ACTION [NETWORK-FUNCTION-GROUP]", minimum=5, maximum=7
+)
 def acl_add(
-    nb: Rows, entity: str, direction: str, priority: str, match: str, *action_and_group: str, log: bool = False, may_exist: bool = False,
-    type_: str | None = None, name: str | None = None, severity: str | None = None, meter: str | None = None, label: str | None = None,
-    apply_after_lb: bool = False, tier: str | None = None, sample_new: str | None = None, sample_est: str | None = None,
-) -> None:  # fmt: skip
+    nb: Rows,
+    entity: str,
+    direction: str,
+    priority: str,
+    match: str,
+    *action_and_group: str,
+    log: bool = False,
+    may_exist: bool = False,
+    type_: str | None = None,
+    name: str | None = None,
+    severity: str | None = None,
+    meter: str | None = None,
+    label: str | None = None,
+    apply_after_lb: bool = False,
+    tier: str | None = None,
+    sample_new: str | None = None,
+    sample_est: str | None = None,
+) -> None:
     """Add an ACL to SWITCH or PORTGROUP."""
     owner = entity_of(nb, entity, type_)
     action, *group = action_and_group[:2]
@@ -138,7 +170,9 @@ def acl_add(
     columns["action"] = action
     if severity is not None and severity not in SEVERITIES:
         raise CommandError(f"bad severity: {severity}")
-    columns |= {key: value for key, value in (("name", name), ("severity", severity), ("meter", meter)) if value is not None}
+    columns |= {
+        key: value for key, value in (("name", name), ("severity", severity), ("meter", meter)) if value is not None
+    }
     if log or severity is not None or name is not None or meter is not None:
         columns["log"] = True
     if label is not None:
@@ -181,7 +215,9 @@ def samples(nb: Rows, given: tuple[tuple[str, str | None], ...]) -> dict[str, st
 
 
 def known(nb: Rows, owner: Row, columns: dict[str, Any]) -> bool:
-    """Whether the logical switch or port group `owner` already has an ACL with this direction, priority, match and tier."""
+    """Whether the logical switch or port group `owner` already has an ACL with this direction, priority, match and
+    tier.
+    """
     held = nb.rows("ACL", owner["acls"], "direction", "priority", "match", "tier")
     wanted = (columns["direction"], columns["priority"], columns["match"], columns.get("tier", 0))
     return any((acl["direction"], acl["priority"], acl["match"], acl["tier"]) == wanted for acl in held)

@@ -2,7 +2,16 @@
 
 from __future__ import annotations
 
-from ipaddress import IPv4Address, IPv4Interface, IPv4Network, IPv6Address, IPv6Interface, IPv6Network, ip_address, ip_interface
+from ipaddress import (
+    IPv4Address,
+    IPv4Interface,
+    IPv4Network,
+    IPv6Address,
+    IPv6Interface,
+    IPv6Network,
+    ip_address,
+    ip_interface,
+)
 
 from pyovn.packet.address import parse_mac
 
@@ -40,7 +49,9 @@ def normal_address(text: str) -> str | None:
 
 
 def normal_prefix(text: str) -> str | None:
-    """The canonical form of a prefix, without host bits, and without a length for a single address. None if the text is invalid."""
+    """The canonical form of a prefix, without host bits, and without a length for a single address. None if the text is
+    invalid.
+    """
     found = parse_interface(text)
     if found is None:
         return None

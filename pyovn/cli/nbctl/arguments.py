@@ -55,7 +55,7 @@ ARGUMENTS = {
     "lsp:PROTOCOL": "tcp udp icmp",
     "ADDRESS_FAMILY": "ipv4 ipv6",
     "MODE": "inline vtap",
-}  # fmt: skip
-"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is TABLE.COLUMN (that
-column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
+}
+"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is
+TABLE.COLUMN (that column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
 """

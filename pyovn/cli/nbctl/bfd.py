@@ -25,14 +25,18 @@ def drop_unused(nb: Rows, routes: list[Row]) -> None:
     """Delete the BFD sessions of removed routes, unless other routes use them."""
     going = {route.uuid for route in routes}
     for uuid in sorted({route["bfd"] for route in routes if route["bfd"]}):
-        users = nb.find("Logical_Router_Static_Route", "bfd", uuid) + nb.holding("Logical_Router_Policy", "bfd_sessions", uuid)
+        users = nb.find("Logical_Router_Static_Route", "bfd", uuid) + nb.holding(
+            "Logical_Router_Policy", "bfd_sessions", uuid
+        )
         row = nb.row("BFD", uuid)
         if row is not None and all(user.uuid in going for user in users):
             row.delete()
 
 
 def session_of(nb: Rows, router: Row, nexthop: str, port: str, given: str | bool) -> Row:
-    """The BFD row named by --bfd=UUID. For a bare --bfd, the row for the next hop, which is created if it is missing."""
+    """The BFD row named by --bfd=UUID. For a bare --bfd, the row for the next hop, which is created if it
+    is missing.
+    """
     if isinstance(given, str):
         if not is_uuid(given):
             raise CommandError("no entry found in the BFD table")

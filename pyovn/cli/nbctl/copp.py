@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 family = Family("Control Plane Protection Policy commands")
 
 PROTOCOLS = (
-    "arp", "arp-resolve", "dhcpv4-opts", "dhcpv6-opts", "dns", "event-elb", "icmp4-error", "icmp6-error", "igmp", "nd-na", "nd-ns",
-    "nd-ns-resolve", "nd-ra-opts", "tcp-reset", "bfd", "reject", "svc-monitor", "dhcpv4-relay",
+    "arp", "arp-resolve", "dhcpv4-opts", "dhcpv6-opts", "dns", "event-elb", "icmp4-error", "icmp6-error", "igmp",
+    "nd-na", "nd-ns", "nd-ns-resolve", "nd-ra-opts", "tcp-reset", "bfd", "reject", "svc-monitor", "dhcpv4-relay",
 )  # fmt: skip
 """The protocols that can be metered (ovn-nb(5), Copp)."""
 
@@ -68,7 +68,11 @@ def copp_del(nb: Rows, name: str, protocol: str | None = None) -> None:
 def copp_list(nb: Rows, name: str) -> str:
     """Print the meters of policy NAME."""
     row = find_copp(nb, name)
-    return "".join(f"{protocol}: {meter}\n" for protocol, meter in sorted(row["meters"].items())) if row is not None else ""
+    return (
+        "".join(f"{protocol}: {meter}\n" for protocol, meter in sorted(row["meters"].items()))
+        if row is not None
+        else ""
+    )
 
 
 @family.with_usage("NAME SWITCH")

@@ -13,8 +13,8 @@ if TYPE_CHECKING:
 
 
 def by_name_or_uuid(nb: Rows, table: str, name: str, several: str = "") -> Row | None:
-    """The row with this uuid or name, or None. If `several` is given, an ambiguous name is an error whose message uses it as the plural
-    noun.
+    """The row with this uuid or name, or None. If `several` is given, an ambiguous name is an error whose message uses
+    it as the plural noun.
     """
     if is_uuid(name):
         row = nb.row(table, name.lower())
@@ -79,8 +79,8 @@ def owner(nb: Rows, table: str, column: str, row: Row) -> Row | None:
 
 
 def pairs(arguments: tuple[str, ...]) -> dict[str, str]:
-    """Parse KEY=VALUE arguments, in which either part may be empty. Arguments without `=` are ignored; a repeated key keeps its first
-    value.
+    """Parse KEY=VALUE arguments, in which either part may be empty. Arguments without `=` are ignored; a repeated key
+    keeps its first value.
     """
     split = (argument.partition("=") for argument in reversed(arguments))
     return dict(sorted({key: value for key, equals, value in split if equals}.items()))

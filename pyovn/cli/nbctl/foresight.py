@@ -1,7 +1,8 @@
-"""`ovn-nbctl --preview` and `--check`: reads the whole database, and tries the transaction on a copy (`cli/why/preview.py`).
+"""`ovn-nbctl --preview` and `--check`: reads the whole database, and tries the transaction on a copy
+(`cli/why/preview.py`).
 
-The local `ovn-northd` is asked to do this first, because it has already computed the flows of nearly the same rows. If it does not
-answer, the logical flows are computed in this process.
+The local `ovn-northd` is asked to do this first, because it has already computed the flows of nearly the same rows. If
+it does not answer, the logical flows are computed in this process.
 """
 
 from __future__ import annotations
@@ -22,8 +23,8 @@ if TYPE_CHECKING:
     from pyovn.cli.ctl.rows import Rows
 
 STATUS = ("_version", "up", "status", "is_connected", "external_ids")
-"""Columns that daemons and cloud systems write constantly and that do not affect packets. A concurrent change to them does not make
---check start again. The same holds for all columns of NB_Global except `options`.
+"""Columns that daemons and cloud systems write constantly and that do not affect packets. A concurrent change to them
+does not make --check start again. The same holds for all columns of NB_Global except `options`.
 """
 
 
@@ -31,11 +32,21 @@ def foresee(db: Rows, options: Options, expected: str) -> Foresight:
     """The changes that the commands run on `db` would make, and whether they may be committed."""
     # Drop the `wait` guards: they refer to the server's rows, and do not apply to the copy.
     operations = [operation for operation in db.operations() if operation["op"] != "wait"]
-    tables = select(db.client, "OVN_Northbound", [(table, []) for table in db.schema.tables]) if operations or options.json else {}
+    tables = (
+        select(db.client, "OVN_Northbound", [(table, []) for table in db.schema.tables])
+        if operations or options.json
+        else {}
+    )
     trial = {
-        "tables": tables, "operations": operations, "preview": options.preview, "check": options.check, "expected": expected,
-        "json": options.json, "well_behaved": options.well_behaved, "schema_version": db.schema.version,
-    }  # fmt: skip
+        "tables": tables,
+        "operations": operations,
+        "preview": options.preview,
+        "check": options.check,
+        "expected": expected,
+        "json": options.json,
+        "well_behaved": options.well_behaved,
+        "schema_version": db.schema.version,
+    }
     if options.outside:
         trial |= {"outside": options.outside, "outside_text": options.outside_text}
     text, refusal = _by_compiler(db, trial) or _here(db, trial)
@@ -43,8 +54,8 @@ def foresee(db: Rows, options: Options, expected: str) -> Foresight:
 
 
 def _by_compiler(db: Rows, trial: dict[str, Any]) -> tuple[str, str] | None:
-    """Have the local ovn-northd try the transaction. Returns the report and the reason to refuse the commit, or None if it does not
-    answer.
+    """Have the local ovn-northd try the transaction. Returns the report and the reason to refuse the commit, or None if
+    it does not answer.
     """
     if db.ask_compiler is None or not trial["tables"]:
         return None
@@ -67,9 +78,15 @@ def _here(db: Rows, trial: dict[str, Any]) -> tuple[str, str]:
 
 
 def _unchanged(tables: dict[str, list[Any]]) -> list[Any]:
-    """The `wait` operations that fail if the database no longer has exactly these rows, ignoring the `STATUS` columns."""
+    """The `wait` operations that fail if the database no longer has exactly these rows, ignoring the
+    `STATUS` columns.
+    """
     guards = []
     for table, rows in tables.items():
-        columns = ["options"] if table == "NB_Global" else [column for column in (rows[0] if rows else ["_uuid"]) if column not in STATUS]
+        columns = (
+            ["options"]
+            if table == "NB_Global"
+            else [column for column in (rows[0] if rows else ["_uuid"]) if column not in STATUS]
+        )
         guards.append(ops.wait(table, [], columns, [{column: row[column] for column in columns} for row in rows]))
     return guards

@@ -64,6 +64,8 @@ def fwd_group_list(nb: Rows, switch: str = "") -> str:
     for row in switches:
         for group in nb.rows("Forwarding_Group", row["forwarding_groups"], "name", "vip", "vmac", "child_port"):
             ports = " ".join(group["child_port"])
-            lines.append(f"{group['name'][:16]:<16}{row['name'][:14]:<14}{group['vip']:<15}{group['vmac']:<23}{ports}\n")
+            lines.append(
+                f"{group['name'][:16]:<16}{row['name'][:14]:<14}{group['vip']:<15}{group['vmac']:<23}{ports}\n"
+            )
     heading = f"{'FWD_GROUP':<16}{'LS':<14}{'VIP':<16}{'VMAC':<22}CHILD_PORTS\n"
     return heading + "".join(lines)

@@ -37,7 +37,9 @@ def show(nb: Rows, name: str = "") -> str:
         return (switch_text(nb, switch) if switch else "") + (router_text(nb, router) if router else "")
     switches = nb.all("Logical_Switch", "name", "external_ids", "ports")
     routers = nb.all("Logical_Router", "name", "external_ids", "ports", "nat")
-    nb.fetch(nb.rows("Logical_Switch_Port", (uuid for row in switches for uuid in row["ports"]), *PORT_COLUMNS), PORT_COLUMNS)
+    nb.fetch(
+        nb.rows("Logical_Switch_Port", (uuid for row in switches for uuid in row["ports"]), *PORT_COLUMNS), PORT_COLUMNS
+    )
     return "".join([*(switch_text(nb, row) for row in switches), *(router_text(nb, row) for row in routers)])
 
 
@@ -49,7 +51,9 @@ def pointer(nb: Rows) -> str:
 
 
 def heading(kind: str, row: Row, alias: str) -> str:
-    """The first line of a switch or router, such as `switch UUID (NAME) (aka OTHER)`; `alias` is the external id with the other name."""
+    """The first line of a switch or router, such as `switch UUID (NAME) (aka OTHER)`; `alias` is the external id with
+    the other name.
+    """
     other = row["external_ids"].get(alias)
     return f"{kind} {row.uuid} ({row['name']})" + (f" (aka {other})" if other else "") + "\n"
 

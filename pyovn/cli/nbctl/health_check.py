@@ -69,7 +69,9 @@ def destination_port(protocol: str, words: list[str]) -> int | None:
 def check_address(nb: Rows, row: Row, port: str, wanted: tuple[str, str, int | None, str]) -> None:
     """Raise if the logical port does not have the monitored address, or already has this health check."""
     address = wanted[-1]
-    if parse_address(address) not in {parse_address(ip) for element in row["addresses"] for ip in static_addresses(element)}:
+    if parse_address(address) not in {
+        parse_address(ip) for element in row["addresses"] for ip in static_addresses(element)
+    }:
         raise CommandError(f"Address {address} not configured on port {port}.")
     for check in nb.rows(TABLE, row["health_checks"], "protocol", "src_ip", "port", "address"):
         if (check["protocol"], check["src_ip"], check["port"] or None, check["address"]) == wanted:
@@ -100,7 +102,12 @@ def lsp_hc_list(nb: Rows, port: str) -> str:
     return f"Logical Switch Port {port}:\n" + "\n".join(check_text(check) for check in ordered) if ordered else ""
 
 
-OPTIONS = (("interval", "Interval"), ("timeout", "Timeout"), ("success_count", "Success count"), ("failure_count", "Failure count"))
+OPTIONS = (
+    ("interval", "Interval"),
+    ("timeout", "Timeout"),
+    ("success_count", "Success count"),
+    ("failure_count", "Failure count"),
+)
 
 
 def check_text(check: Row) -> str:

@@ -1,4 +1,6 @@
-"""Load balancers and their use on switches and routers: lb-add to ls-lb-list (ovn-nbctl(8), "Load Balancer Commands")."""
+"""Load balancers and their use on switches and routers: lb-add to ls-lb-list (ovn-nbctl(8), "Load Balancer
+Commands").
+"""
 
 from __future__ import annotations
 
@@ -45,12 +47,16 @@ def endpoint_text(found: tuple[str, int]) -> str:
 def vip_of(text: str) -> tuple[str, int]:
     found = endpoint(text)
     if found is None:
-        raise CommandError(f"{text}: should be an IP address (or an IP address and a port number with : as a separator).")
+        raise CommandError(
+            f"{text}: should be an IP address (or an IP address and a port number with : as a separator)."
+        )
     return found
 
 
 def fault(word: str, vip: str, has_port: bool, is_four: bool) -> list[str]:
-    """Check that a backend matches its VIP in IP version and in having a port. Returns a list with at most one error message."""
+    """Check that a backend matches its VIP in IP version and in having a port. Returns a list with at most one error
+    message.
+    """
     found = endpoint(word)
     if found is not None and is_version_4(found[0]) != is_four:
         return [f"{word}: IP address family is different from VIP {vip}"]
@@ -83,9 +89,18 @@ def balancer_of(nb: Rows, name: str) -> Row:
 
 @family.with_usage("LB VIP[:PORT] IP[:PORT]... [PROTOCOL] [ADDRESS_FAMILY]", minimum=3, maximum=5)
 def lb_add(
-    nb: Rows, lb: str, vip: str, ips: str, *protocol_and_family: str, may_exist: bool = False, add_duplicate: bool = False,
-    reject: bool = False, event: bool = False, add_route: bool = False, template: bool = False,
-) -> None:  # fmt: skip
+    nb: Rows,
+    lb: str,
+    vip: str,
+    ips: str,
+    *protocol_and_family: str,
+    may_exist: bool = False,
+    add_duplicate: bool = False,
+    reject: bool = False,
+    event: bool = False,
+    add_route: bool = False,
+    template: bool = False,
+) -> None:
     """Distribute traffic for VIP over IPS; creates load balancer LB or adds the VIP to it."""
     if reject and event:
         raise CommandError("--reject and --event can't specified at the same time")
@@ -124,7 +139,9 @@ def plain_backends(vip: str, ips: str, protocol: str | None) -> str:
 
 
 def template_backends(vip: str, ips: str, family: str) -> str:
-    """Validate and return the backends of a template load balancer. Each is an address, or a ^variable with an optional port."""
+    """Validate and return the backends of a template load balancer. Each is an address, or a ^variable with an optional
+    port.
+    """
     atoms = [atom for atom in vip.split(":") if atom]
     if len(atoms) not in (1, 2):
         raise CommandError(f"{vip}: should be a template of the form: '^vip_variable[:^port_variable|:port]'.")

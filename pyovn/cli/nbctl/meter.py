@@ -25,7 +25,9 @@ def number(text: str, what: str, low: int) -> int:
 
 
 @family.with_usage("NAME ACTION RATE UNIT [BURST]", minimum=4, maximum=5)
-def meter_add(nb: Rows, name: str, action: str, rate: str, *unit_and_burst: str, fair: bool = False, may_exist: bool = False) -> None:
+def meter_add(
+    nb: Rows, name: str, action: str, rate: str, *unit_and_burst: str, fair: bool = False, may_exist: bool = False
+) -> None:
     """Add a meter with a RATE in packets or kilobits per second."""
     unit, *burst = unit_and_burst
     held = nb.first("Meter", "name", name)

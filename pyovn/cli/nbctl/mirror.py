@@ -62,7 +62,9 @@ def mirror_del(nb: Rows, name: str = "") -> None:
 @family.command
 def mirror_list(nb: Rows) -> str:
     """Print all mirrors."""
-    mirrors = sorted(nb.all("Mirror", "name", "type", "sink", "filter", "index", "mirror_rules"), key=lambda row: str(row["name"]))
+    mirrors = sorted(
+        nb.all("Mirror", "name", "type", "sink", "filter", "index", "mirror_rules"), key=lambda row: str(row["name"])
+    )
     return "".join(mirror_text(nb, mirror) for mirror in mirrors)
 
 

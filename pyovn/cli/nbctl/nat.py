@@ -4,7 +4,14 @@ from __future__ import annotations
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.nbctl.addresses import is_mac, is_version_4, normal_address, normal_prefix, parse_address, parse_interface
+from pyovn.cli.nbctl.addresses import (
+    is_mac,
+    is_version_4,
+    normal_address,
+    normal_prefix,
+    parse_address,
+    parse_interface,
+)
 from pyovn.cli.nbctl.find import by_name_or_uuid, is_integer, port_of, router_of, router_port_of
 
 TYPE_CHECKING = False
@@ -17,9 +24,19 @@ family = Family("NAT commands")
 
 TYPES = ("dnat", "snat", "dnat_and_snat")
 COLUMNS = (
-    "type", "external_ip", "logical_ip", "gateway_port", "match", "external_port_range", "external_mac", "logical_port", "options",
+    "type", "external_ip", "logical_ip", "gateway_port", "match", "external_port_range", "external_mac", "logical_port",
+    "options",
 )  # fmt: skip
-HEADINGS = ("TYPE", "GATEWAY_PORT", "MATCH", "EXTERNAL_IP", "EXTERNAL_PORT", "LOGICAL_IP", "EXTERNAL_MAC", "LOGICAL_PORT")
+HEADINGS = (
+    "TYPE",
+    "GATEWAY_PORT",
+    "MATCH",
+    "EXTERNAL_IP",
+    "EXTERNAL_PORT",
+    "LOGICAL_IP",
+    "EXTERNAL_MAC",
+    "LOGICAL_PORT",
+)
 WIDTHS = ((17, 13), (22, 18), (22, 18), (19, 15), (17, 13), (20, 16), (21, 17), (0, 1 << 30))
 """For each column: its width, and how many characters of a value are shown."""
 
@@ -46,7 +63,9 @@ def logical_of(kind: str, text: str, external: str) -> str:
     found = normal_prefix(text) if kind == "snat" else normal_address(text)
     if found is None or is_version_4(found) != is_version_4(external):
         raise CommandError(
-            f"{text}: should be an {version} address or network." if kind == "snat" else f"{text}: Not a valid {version} address."
+            f"{text}: should be an {version} address or network."
+            if kind == "snat"
+            else f"{text}: Not a valid {version} address."
         )
     return found
 
@@ -68,7 +87,9 @@ def split_rest(words: tuple[str, ...], portrange: bool) -> tuple[str | None, str
         if len(words) == 1:
             raise CommandError("lr-nat-add with logical_port must also specify external_mac.")
         if len(words) > 2:
-            raise CommandError("lr-nat-add with logical_port, external_mac and external_port_range must also specify --portrange.")
+            raise CommandError(
+                "lr-nat-add with logical_port, external_mac and external_port_range must also specify --portrange."
+            )
         return (words[0], words[1], None) if words else (None, None, None)
     if len(words) == 2:
         raise CommandError("lr-nat-add with logical_port must also specify external_mac.")
@@ -77,12 +98,24 @@ def split_rest(words: tuple[str, ...], portrange: bool) -> tuple[str | None, str
     return (words[0], words[1], words[2]) if words else (None, None, None)
 
 
-@family.with_usage("ROUTER TYPE EXTERNAL_IP LOGICAL_IP [LOGICAL_PORT EXTERNAL_MAC] [EXTERNAL_PORT_RANGE]", minimum=4, maximum=7)
+@family.with_usage(
+    "ROUTER TYPE EXTERNAL_IP LOGICAL_IP [LOGICAL_PORT EXTERNAL_MAC] [EXTERNAL_PORT_RANGE]", minimum=4, maximum=7
+)
 def lr_nat_add(
-    nb: Rows, router: str, kind: str, external_ip: str, logical_ip: str, *rest: str, may_exist: bool = False, stateless: bool = False,
-    portrange: bool = False, add_route: bool = False, gateway_port: str | None = None, priority: str | None = None,
+    nb: Rows,
+    router: str,
+    kind: str,
+    external_ip: str,
+    logical_ip: str,
+    *rest: str,
+    may_exist: bool = False,
+    stateless: bool = False,
+    portrange: bool = False,
+    add_route: bool = False,
+    gateway_port: str | None = None,
+    priority: str | None = None,
     match: str | None = None,
-) -> None:  # fmt: skip
+) -> None:
     """Add a NAT rule to ROUTER."""
     row = router_of(nb, router)
     columns: dict[str, Any] = {"type": type_of(kind), "external_ip": external_of(external_ip)}
@@ -129,7 +162,9 @@ def distributed_columns(nb: Rows, kind: str, lport: str | None, mac: str | None)
 
 
 def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: str) -> str | None:
-    """The uuid of the port given with --gateway-port. Without that option, returns None, or raises if the gateway port is ambiguous."""
+    """The uuid of the port given with --gateway-port. Without that option, returns None, or raises if the gateway port
+    is ambiguous.
+    """
     if given is not None:
         port = router_port_of(nb, given)
         if port.uuid not in router["ports"]:
@@ -153,23 +188,33 @@ def gateway_of(nb: Rows, router: Row, name: str, given: str | None, external: st
 
 
 def settle(nb: Rows, router: Row, columns: dict[str, Any], *, may_exist: bool) -> bool:
-    """Whether the NAT rule exists already, in which case --may-exist updates it. Raises if it conflicts with an existing NAT rule."""
+    """Whether the NAT rule exists already, in which case --may-exist updates it. Raises if it conflicts with an
+    existing NAT rule.
+    """
     own, other = ("logical_ip", "external_ip") if columns["type"] == "snat" else ("external_ip", "logical_ip")
     for nat in nb.rows("NAT", router["nat"], *COLUMNS):
         ips = {name: normal_prefix(nat[name]) or nat[name] for name in (own, other)}
         same_kind = nat["type"] == columns["type"] and ips[own] == columns[own]
         same_match = nat["match"] == columns.get("match", "")
         same_port = nat["gateway_port"] == columns.get("gateway_port")
-        if same_kind and ips[other] == columns[other] and (same_port or own == "logical_ip") and (may_exist or same_match):
+        if (
+            same_kind
+            and ips[other] == columns[other]
+            and (same_port or own == "logical_ip")
+            and (may_exist or same_match)
+        ):
             return bring_up_to_date(nat, columns, may_exist)
         if same_kind and same_port and ips[other] != columns[other] and same_match:
             extra = f' and match "{columns["match"]}"' if columns.get("match") else ""
-            raise CommandError(f"a NAT with this type ({columns['type']}), {own} ({columns[own]}){extra} already exists")
+            raise CommandError(
+                f"a NAT with this type ({columns['type']}), {own} ({columns[own]}){extra} already exists"
+            )
         if ips["external_ip"] == columns["external_ip"] and differs_in_state(nat, columns):
             if may_exist:
                 return True
             raise CommandError(
-                f"{columns['external_ip']}, {columns['logical_ip']}: External ip cannot be shared across stateless and stateful NATs"
+                f"{columns['external_ip']}, {columns['logical_ip']}: External ip cannot be shared across stateless "
+                "and stateful NATs"
             )
     return False
 
@@ -184,7 +229,10 @@ def differs_in_state(nat: Row, columns: dict[str, Any]) -> bool:
 def bring_up_to_date(nat: Row, columns: dict[str, Any], may_exist: bool) -> bool:
     """Update an existing NAT rule from `columns`; raises `CommandError` without --may-exist."""
     if not may_exist:
-        raise CommandError(f"{columns['external_ip']}, {columns['logical_ip']}: a NAT with this external_ip and logical_ip already exists")
+        raise CommandError(
+            f"{columns['external_ip']}, {columns['logical_ip']}: a NAT with this external_ip and logical_ip "
+            "already exists"
+        )
     nat["external_mac"], nat["logical_port"] = columns.get("external_mac"), columns.get("logical_port")
     nat["options"] = columns["options"]
     for name in ("match", "priority", "external_port_range"):
@@ -195,7 +243,14 @@ def bring_up_to_date(nat: Row, columns: dict[str, Any], may_exist: bool) -> bool
 
 @family.with_usage("ROUTER [TYPE [IP] [GATEWAY_PORT]]")
 def lr_nat_del(
-    nb: Rows, router: str, kind: str = "", ip: str = "", gateway_port: str = "", *, if_exists: bool = False, match: str | None = None
+    nb: Rows,
+    router: str,
+    kind: str = "",
+    ip: str = "",
+    gateway_port: str = "",
+    *,
+    if_exists: bool = False,
+    match: str | None = None,
 ) -> None:
     """Remove NAT rules of ROUTER: all, those of a type, or one."""
     row = router_of(nb, router)
@@ -221,7 +276,11 @@ def lr_nat_del(
     if doomed:
         row.remove("nat", doomed)
     elif ip and gateway_port and not if_exists:
-        *facts, last = f"{column} ({address})", f"gateway_port ({gateway_port})", *([f"match ({match})"] if match else [])
+        *facts, last = (
+            f"{column} ({address})",
+            f"gateway_port ({gateway_port})",
+            *([f"match ({match})"] if match else []),
+        )
         raise CommandError(f"no matching NAT with the type ({kind}), {', '.join(facts)} and {last}")
 
 
@@ -234,7 +293,13 @@ def lr_nat_list(nb: Rows, router: str) -> str:
     lines = []
     for nat in nats:
         port = nb.one("Logical_Router_Port", nat["gateway_port"], "name")
-        values = [nat["type"], port["name"] if port is not None else "", nat["match"], nat["external_ip"], nat["external_port_range"]]
+        values = [
+            nat["type"],
+            port["name"] if port is not None else "",
+            nat["match"],
+            nat["external_ip"],
+            nat["external_port_range"],
+        ]
         lines.append([*values, nat["logical_ip"], nat["external_mac"] or "", nat["logical_port"] or ""])
     lines.sort(key=lambda values: values[:4] + values[5:6])
     return "".join(line_text(list(values)) for values in (HEADINGS, *lines))
@@ -246,7 +311,9 @@ def line_text(values: list[str]) -> str:
 
 
 @family.with_usage("ROUTER TYPE IP ADDRESS_SET")
-def lr_nat_update_ext_ip(nb: Rows, router: str, kind: str, ip: str, address_set: str, *, is_exempted: bool = False) -> None:
+def lr_nat_update_ext_ip(
+    nb: Rows, router: str, kind: str, ip: str, address_set: str, *, is_exempted: bool = False
+) -> None:
     """Set the external addresses to which a rule applies, or does not apply."""
     row = router_of(nb, router)
     type_of(kind)

@@ -1,4 +1,6 @@
-"""Network functions (services that packets are sent through) and their groups (ovn-nbctl(8), "Network Function Commands")."""
+"""Network functions (services that packets are sent through) and their groups (ovn-nbctl(8), "Network Function
+Commands").
+"""
 
 from __future__ import annotations
 

@@ -20,7 +20,18 @@ family = Family("Policy commands")
 
 TABLE = "Logical_Router_Policy"
 ACTIONS = ("allow", "drop", "reroute", "jump")
-COLUMNS = ("priority", "match", "action", "nexthop", "nexthops", "options", "chain", "jump_chain", "bfd_sessions", "output_port")
+COLUMNS = (
+    "priority",
+    "match",
+    "action",
+    "nexthop",
+    "nexthops",
+    "options",
+    "chain",
+    "jump_chain",
+    "bfd_sessions",
+    "output_port",
+)
 
 
 def nexthops_of(text: str) -> list[str]:
@@ -51,9 +62,16 @@ def options_of(words: list[str]) -> dict[str, str]:
 
 @family.with_usage("ROUTER PRIORITY MATCH ACTION [NEXTHOP,...] [KEY=VALUE]...", minimum=4)
 def lr_policy_add(
-    nb: Rows, router: str, priority: str, match: str, *action_and_more: str, may_exist: bool = False, bfd: str | bool = False,
-    chain: str | None = None, output_port: str | None = None,
-) -> None:  # fmt: skip
+    nb: Rows,
+    router: str,
+    priority: str,
+    match: str,
+    *action_and_more: str,
+    may_exist: bool = False,
+    bfd: str | bool = False,
+    chain: str | None = None,
+    output_port: str | None = None,
+) -> None:
     """Add a policy to ROUTER that reroutes, allows or drops packets that match."""
     row = router_of(nb, router)
     rank = priority_of(priority)
@@ -89,7 +107,9 @@ def lr_policy_add(
 
 
 def port_of(nb: Rows, action: str, hops: list[str], name: str) -> str:
-    """The uuid of the router port given with --output-port, which is allowed only for a reroute policy with one next hop."""
+    """The uuid of the router port given with --output-port, which is allowed only for a reroute policy with one next
+    hop.
+    """
     if action != "reroute":
         raise CommandError("Specifying output-port is only allowed for reroute policies.")
     if len(hops) > 1:
@@ -101,7 +121,9 @@ def port_of(nb: Rows, action: str, hops: list[str], name: str) -> str:
 
 
 @family.with_usage("ROUTER [{PRIORITY | UUID} [MATCH]]", maximum=3)
-def lr_policy_del(nb: Rows, router: str, *which_and_match: str, if_exists: bool = False, chain: str | None = None) -> None:
+def lr_policy_del(
+    nb: Rows, router: str, *which_and_match: str, if_exists: bool = False, chain: str | None = None
+) -> None:
     """Delete policies of ROUTER: all, those of a priority, or one."""
     row = router_of(nb, router)
     which, match = (*which_and_match, None, None)[:2]
@@ -133,7 +155,10 @@ def lr_policy_list(nb: Rows, router: str) -> str:
         chains.setdefault(policy["chain"] or "", []).append(policy)
     if list(chains) == [""]:
         return "Routing Policies\n" + "".join(policy_line(nb, policy) for policy in chains[""])
-    sections = [f"Chain {chain or '<Default>'}:\n" + "".join(policy_line(nb, policy) for policy in rows) for chain, rows in chains.items()]
+    sections = [
+        f"Chain {chain or '<Default>'}:\n" + "".join(policy_line(nb, policy) for policy in rows)
+        for chain, rows in chains.items()
+    ]
     return "Routing Policies\n" + ("" if "" in chains else "\n") + "\n".join(sections)
 
 

@@ -34,7 +34,9 @@ def tag_of(text: str) -> int:
 
 
 @family.command
-def lsp_add(nb: Rows, switch: str, port: str, parent: str | None = None, tag: str | None = None, *, may_exist: bool = False) -> None:
+def lsp_add(
+    nb: Rows, switch: str, port: str, parent: str | None = None, tag: str | None = None, *, may_exist: bool = False
+) -> None:
     """Add PORT to SWITCH; with PARENT and TAG, a container port nested in a VM's port."""
     row = switch_of(nb, switch)
     if parent is not None and tag is None:
@@ -114,15 +116,15 @@ def check_address(address: str) -> None:
     if address in ("unknown", "router") or address.split()[:1] == ["dynamic"] or parse_address_list(address):
         return
     raise CommandError(
-        f"{address}: Invalid address format. See ovn-nb(5). Hint: An Ethernet address must be listed before an IP address, "
-        "together as a single argument."
+        f"{address}: Invalid address format. See ovn-nb(5). Hint: An Ethernet address must be listed before an IP "
+        "address, together as a single argument."
     )
 
 
 @text_cache(65536)
 def static_addresses(text: str) -> frozenset[str]:
-    """The IP addresses of an `addresses` element that begins with an Ethernet address. Cached, because each new address is compared with
-    those of all ports of the switch.
+    """The IP addresses of an `addresses` element that begins with an Ethernet address. Cached, because each new address
+    is compared with those of all ports of the switch.
     """
     from pyovn.packet.address_list import parse_address_list
 
@@ -145,7 +147,8 @@ def check_unused(nb: Rows, switch: Row, port: Row, address: str) -> None:
                 ip = min(taken)
                 version = "IPv6" if ":" in ip else "IPv4"
                 raise CommandError(
-                    f"Error on switch {switch['name']}: duplicate {version} address '{ip}' found on logical switch port '{other['name']}'"
+                    f"Error on switch {switch['name']}: duplicate {version} address '{ip}' found on logical switch "
+                    f"port '{other['name']}'"
                 )
 
 

@@ -1,5 +1,5 @@
-"""The command `problems`: errors that ovn-northd finds in the northbound database, rows without effect, and the problems that hosts report.
-Upstream has no such command.
+"""The command `problems`: errors that ovn-northd finds in the northbound database, rows without effect, and the
+problems that hosts report. Upstream has no such command.
 
 The code of ovn-northd runs in this process on a copy of the database, so the command works with any running ovn-northd.
 """
@@ -28,15 +28,17 @@ MAX_ALIKE = 3
 HOSTS = ("Chassis", "Chassis_Private", "Datapath_Binding", "Encap", "Port_Binding")
 """The southbound tables that describe the chassis."""
 NAMED_SOUTHBOUND = "--sb"
-"""The key that `pyovn problems` and `pyovn preview` add to the environment if their command line names the southbound database."""
+"""The key that `pyovn problems` and `pyovn preview` add to the environment if their command line names the southbound
+database.
+"""
 
 
 @family.command
 def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> str:
     """Print errors and unused rows in the northbound database, and problems of hosts, with commands that fix them.
 
-    Errors come first, and a finding that many rows have is printed once. `--json` prints an entry for each row. With `--fail-on-error`,
-    the exit status is 1 if there is an error. Warnings, such as those for unused rows, do not count.
+    Errors come first, and a finding that many rows have is printed once. `--json` prints an entry for each row. With
+    `--fail-on-error`, the exit status is 1 if there is an error. Warnings, such as those for unused rows, do not count.
     """
     from pyovn.cli.packages import reach_packages
 
@@ -57,8 +59,14 @@ def problems(nb: Rows, *, json: bool = False, fail_on_error: bool = False) -> st
 
 
 def all_clear(*, has_hosts: bool) -> str:
-    """The line for a network without problems. Only a terminal gets it, because scripts take any output for a problem."""
-    return "No problems found.\n" if has_hosts else "No problems found in the northbound database; the hosts were not examined.\n"
+    """The line for a network without problems. Only a terminal gets it, because scripts take any output for
+    a problem.
+    """
+    return (
+        "No problems found.\n"
+        if has_hosts
+        else "No problems found in the northbound database; the hosts were not examined.\n"
+    )
 
 
 def report(found: list[Finding], *, has_hosts: bool, is_json: bool, incomplete: Collection[str] = ()) -> str:
@@ -83,8 +91,8 @@ class Summary:
     problems: list[Finding]
     """An entry for each row that has a problem, errors first."""
     incomplete: tuple[str, ...] = ()
-    """For a directory, an archive or several zones, a sentence for each remote port whose zone was not given. Only present if there
-    are any.
+    """For a directory, an archive or several zones, a sentence for each remote port whose zone was not given. Only
+    present if there are any.
     """
 
     def __init__(self, found: list[Finding], *, has_hosts: bool, incomplete: Collection[str] = ()) -> None:
@@ -136,8 +144,12 @@ class Finding:
         return self
 
 
-def examined(rows: list[Change], southbound_changes: list[Change], notes: list[str], *, is_for_people: bool) -> list[Finding]:
-    """The findings for the rows of a northbound database, and for those of the southbound tables `HOSTS`, if there are any."""
+def examined(
+    rows: list[Change], southbound_changes: list[Change], notes: list[str], *, is_for_people: bool
+) -> list[Finding]:
+    """The findings for the rows of a northbound database, and for those of the southbound tables `HOSTS`, if there are
+    any.
+    """
     from pyovn.cli.copies import scratch
     from pyovn.core.printable import printable
     from pyovn.diagnostics.database.fetch import fetch_in
@@ -151,19 +163,24 @@ def examined(rows: list[Change], southbound_changes: list[Change], notes: list[s
 
     copy = scratch(northbound, rows)
     root = next(iter(copy.rows(northbound.NBGlobal).values()), None)
-    # Read the problems that hosts have reported before ovn-northd runs on the copy. It has no Chassis rows, and would remove them.
+    # Read the problems that hosts have reported before ovn-northd runs on the copy. It has no Chassis rows, and would
+    # remove them.
     reported, left_out = (root.external_ids.get(key, "") if root else "" for key in ("ovn-problems", "ovn-left-out"))
     other_problems = shown([*rows, *southbound_changes])
     northd = Northd(copy, scratch(southbound))
     northd.collections = ()
     northd.tick(0.0)
-    hosts = scratch(southbound, (row for row in southbound_changes if row.table in (southbound.Chassis, southbound.Encap, Origin)))
+    hosts = scratch(
+        southbound, (row for row in southbound_changes if row.table in (southbound.Chassis, southbound.Encap, Origin))
+    )
     if release := newer_release_in((fetch_in(copy), fetch_in(hosts))):
         notes.append(printable(note_on(release)))
 
     def findings(some: Iterable[Problem]) -> list[Finding]:
         safe = list(with_owners_fixes(in_release(some, release), copy, hosts))
-        return [Finding(each.text, each) for each in (with_readable_names(safe, fetch_in(copy)) if is_for_people else safe)]
+        return [
+            Finding(each.text, each) for each in (with_readable_names(safe, fetch_in(copy)) if is_for_people else safe)
+        ]
 
     found = [Finding(line) for line in left_out.splitlines()]
     found += findings(northd.problems)
@@ -174,13 +191,17 @@ def examined(rows: list[Change], southbound_changes: list[Change], notes: list[s
 
 
 def _of_this_host(nb: Rows) -> list[Finding]:
-    """The reason why this machine's `ovn-controller` cannot register its chassis, if there is one. The daemon is asked directly, because
-    with a duplicate tunnel endpoint it has no southbound row in which to report the fault.
+    """The reason why this machine's `ovn-controller` cannot register its chassis, if there is one. The daemon is asked
+    directly, because with a duplicate tunnel endpoint it has no southbound row in which to report the fault.
     """
     from pyovn.core.management import CHASSIS_FAILED, CHASSIS_STATUS, CHASSIS_UNREGISTERED
 
     status = (nb.ask_controller and nb.ask_controller(CHASSIS_STATUS)) or ""
-    return [Finding(f"This host is {status.removeprefix(CHASSIS_FAILED).strip()}")] if status.startswith(CHASSIS_UNREGISTERED) else []
+    return (
+        [Finding(f"This host is {status.removeprefix(CHASSIS_FAILED).strip()}")]
+        if status.startswith(CHASSIS_UNREGISTERED)
+        else []
+    )
 
 
 def _summary(found: list[Finding]) -> str:
@@ -201,7 +222,9 @@ def _summary(found: list[Finding]) -> str:
         if len(others) < MAX_ALIKE:
             lines += map(_lines, others)
         else:
-            names = (f"{each.row or ''} in zone {each.zone}".lstrip() if each.zone else each.row or "" for each in others)
+            names = (
+                f"{each.row or ''} in zone {each.zone}".lstrip() if each.zone else each.row or "" for each in others
+            )
             rows = some_of(list(dict.fromkeys(names)), MAX_ALIKE)
             lines.append(f"    # {len(others):,} more like this: {printable(rows)}; --json lists each\n")
     return "".join(lines)
@@ -219,9 +242,12 @@ def _lines(finding: Finding) -> str:
     return "".join(f"{printable(line)}\n" for line in lines)
 
 
-def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str], *, with_silent_hosts: bool = False) -> list[Change]:
-    """The rows of these southbound tables. Empty if the southbound database is unreachable, or belongs to another northbound database.
-    Raises `CommandError` instead if `--sb` names the database of another network. `with_silent_hosts` adds the `SilentHost`s.
+def southbound_rows(
+    nb: Rows, mac_prefix: str | None, tables: Collection[str], *, with_silent_hosts: bool = False
+) -> list[Change]:
+    """The rows of these southbound tables. Empty if the southbound database is unreachable, or belongs to another
+    northbound database. Raises `CommandError` instead if `--sb` names the database of another network.
+    `with_silent_hosts` adds the `SilentHost`s.
     """
     from pyovn.cli.copies import selected, whole_tables
     from pyovn.cli.why.servers import fetch_through
@@ -239,7 +265,9 @@ def southbound_rows(nb: Rows, mac_prefix: str | None, tables: Collection[str], *
     try:
         if NAMED_SOUTHBOUND in nb.env:
             require_one_network(fetch_through(nb.client, nb.schema.name), fetch_through(client, sb.SCHEMA))
-        by_table = selected(client, sb, [each for each in whole_tables(client, sb) if each[0] in ("SB_Global", *tables)])
+        by_table = selected(
+            client, sb, [each for each in whole_tables(client, sb) if each[0] in ("SB_Global", *tables)]
+        )
         silent = _silent_hosts(client) if with_silent_hosts else []
     except (Unreachable, ServerError):
         return []
@@ -265,4 +293,7 @@ def _silent_hosts(southbound: Client) -> list[Change]:
     from pyovn.schemas import sb
 
     fetch = fetch_through(southbound, sb.SCHEMA)
-    return [Change(SilentHost, Ref(name), None, SilentHost(Ref(name), name=name)) for name in sorted(silent(ReadNetwork(fetch, fetch)))]
+    return [
+        Change(SilentHost, Ref(name), None, SilentHost(Ref(name), name=name))
+        for name in sorted(silent(ReadNetwork(fetch, fetch)))
+    ]

@@ -36,8 +36,12 @@ def setting_of(text: str) -> tuple[str, int]:
     return key, int(value)
 
 
-@family.with_usage("SWITCH DIRECTION PRIORITY MATCH [rate=RATE [burst=BURST]] [dscp=DSCP] [mark=MARK]", minimum=5, maximum=7)
-def qos_add(nb: Rows, switch: str, direction: str, priority: str, match: str, *settings: str, may_exist: bool = False) -> None:
+@family.with_usage(
+    "SWITCH DIRECTION PRIORITY MATCH [rate=RATE [burst=BURST]] [dscp=DSCP] [mark=MARK]", minimum=5, maximum=7
+)
+def qos_add(
+    nb: Rows, switch: str, direction: str, priority: str, match: str, *settings: str, may_exist: bool = False
+) -> None:
     """Add a rule to SWITCH that marks packets or limits their rate."""
     where = direction_of(direction)
     rank = priority_of(priority)

@@ -39,8 +39,8 @@ def policy_of(text: str | None) -> str | None:
 
 
 def nexthop_of(nb: Rows, text: str, port: str) -> tuple[str, str]:
-    """Parse the NEXTHOP and PORT arguments into (next hop, output port). NEXTHOP may be a router port's name, and then the next hop is
-    empty.
+    """Parse the NEXTHOP and PORT arguments into (next hop, output port). NEXTHOP may be a router port's name, and then
+    the next hop is empty.
     """
     if text == DISCARD:
         return text, port
@@ -64,10 +64,19 @@ def check_discard(port: str, ecmp: bool, bfd: str | bool) -> None:
 
 @family.with_usage("ROUTER PREFIX NEXTHOP [PORT]")
 def lr_route_add(
-    nb: Rows, router: str, prefix: str, nexthop: str, port: str = "", *, may_exist: bool = False, ecmp: bool = False,
-    ecmp_symmetric_reply: bool = False, policy: str | None = None, route_table: str | None = None,
+    nb: Rows,
+    router: str,
+    prefix: str,
+    nexthop: str,
+    port: str = "",
+    *,
+    may_exist: bool = False,
+    ecmp: bool = False,
+    ecmp_symmetric_reply: bool = False,
+    policy: str | None = None,
+    route_table: str | None = None,
     bfd: str | bool = False,
-) -> None:  # fmt: skip
+) -> None:
     """Add a route to ROUTER: send packets for PREFIX to NEXTHOP, or discard them."""
     row = router_of(nb, router)
     route_policy = policy_of(policy) or "dst-ip"
@@ -108,8 +117,8 @@ def same_routes(nb: Rows, router: Row, prefix: str, wanted: tuple[str, str]) -> 
 
 
 def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several: bool, may_exist: bool) -> bool:
-    """Whether the route exists already, in which case --may-exist updates it. Raises for a conflict. `several` means that ECMP was
-    requested.
+    """Whether the route exists already, in which case --may-exist updates it. Raises for a conflict. `several` means
+    that ECMP was requested.
     """
     if several:
         if any(route["nexthop"] == DISCARD for route in existing):
@@ -126,7 +135,8 @@ def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several
         return False
     if not may_exist:
         raise CommandError(
-            f"duplicate prefix: {columns['ip_prefix']} (policy: {policy}). Use option --ecmp to allow this for ECMP routing."
+            f"duplicate prefix: {columns['ip_prefix']} (policy: {policy}). "
+            "Use option --ecmp to allow this for ECMP routing."
         )
     for column in ("ip_prefix", "nexthop", "output_port", "policy", "bfd"):
         if column in columns or column == "output_port":
@@ -136,9 +146,16 @@ def settle(existing: list[Row], columns: dict[str, Any], policy: str, *, several
 
 @family.with_usage("ROUTER [PREFIX [NEXTHOP [PORT]]]")
 def lr_route_del(
-    nb: Rows, router: str, prefix: str = "", nexthop: str = "", port: str = "", *, if_exists: bool = False, policy: str | None = None,
+    nb: Rows,
+    router: str,
+    prefix: str = "",
+    nexthop: str = "",
+    port: str = "",
+    *,
+    if_exists: bool = False,
+    policy: str | None = None,
     route_table: str | None = None,
-) -> None:  # fmt: skip
+) -> None:
     """Remove routes of ROUTER: all, or those that match every argument."""
     row = router_of(nb, router)
     if not prefix and policy is None and route_table is None:
@@ -164,8 +181,8 @@ def lr_route_del(
         row.remove("static_routes", [route.uuid for route in doomed])
     elif not if_exists:
         raise CommandError(
-            f"no matching route: policy '{route_policy or 'any'}', prefix '{canonical_prefix or '(null)'}', nexthop '{hop or 'any'}', "
-            f"output_port '{port or 'any'}'."
+            f"no matching route: policy '{route_policy or 'any'}', prefix '{canonical_prefix or '(null)'}', nexthop "
+            f"'{hop or 'any'}', output_port '{port or 'any'}'."
         )
 
 
@@ -189,7 +206,14 @@ def order(route: Row) -> tuple[Any, ...]:
     network = interface.network if interface is not None else None
     length = network.prefixlen if network is not None else 0
     start = int(network.network_address) if network is not None else 0
-    return route["route_table"], -length, (route["policy"] or "dst-ip") != "dst-ip", start, route["nexthop"], route["output_port"] or ""
+    return (
+        route["route_table"],
+        -length,
+        (route["policy"] or "dst-ip") != "dst-ip",
+        start,
+        route["nexthop"],
+        route["output_port"] or "",
+    )
 
 
 def key(route: Row) -> tuple[str, str, str]:

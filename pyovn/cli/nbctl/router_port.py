@@ -51,7 +51,9 @@ def lrp_add(nb: Rows, router: str, port: str, mac: str, *rest: str, may_exist: b
 
 
 def check_same(nb: Rows, router: Row, existing: Row, port: str, wanted: tuple[str, list[str], tuple[str, ...]]) -> None:
-    """Raise if the existing port differs from the arguments of `lrp-add --may-exist`; `wanted` is (MAC, networks, settings)."""
+    """Raise if the existing port differs from the arguments of `lrp-add --may-exist`; `wanted` is (MAC, networks,
+    settings).
+    """
     mac, networks, settings = wanted
     home = owner(nb, "Logical_Router", "ports", existing)
     if home is not None and home.uuid != router.uuid:
@@ -141,7 +143,9 @@ def lrp_get_enabled(nb: Rows, port: str) -> str:
 
 @family.with_usage("PORT TYPE")
 def lrp_set_redirect_type(nb: Rows, port: str, kind: str) -> None:
-    """Set how packets reach the gateway chassis of PORT: through tunnels (overlay) or the physical network (bridged)."""
+    """Set how packets reach the gateway chassis of PORT: through tunnels (overlay) or the physical network
+    (bridged).
+    """
     row = router_port_of(nb, port)
     if kind not in ("overlay", "bridged"):
         raise CommandError(f"Invalid redirect type: {kind}")

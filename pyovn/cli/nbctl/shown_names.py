@@ -1,4 +1,7 @@
-"""Lets a preview accept the names that `pyovn graph` and the other diagnostics show. A real transaction accepts only OVN's names."""
+"""Lets a preview accept the names that `pyovn graph` and the other diagnostics show.
+
+A real transaction accepts only OVN's names.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,9 @@ class ShownNames:
         self._directory: Directory | None = None
 
     def find(self, table: str, name: str) -> Row | None:
-        """The row that a name means, unless a row has it as its `name`. Raises `CommandError` if the name is ambiguous."""
+        """The row that a name means, unless a row has it as its `name`. Raises `CommandError` if the name
+        is ambiguous.
+        """
         if table not in TABLES or self._db.find(table, "name", name):
             return None
         from pyovn.cli.packages import reach_packages
@@ -36,11 +41,15 @@ class ShownNames:
         rows = self._directory.find(kind, name)
         if len(rows) > 1:
             names = sorted(self._directory.shown(kind, row.uuid) for row in rows)
-            raise CommandError(printable(f"{name} fits {len(rows)} rows of {table}; name one of them: {some_of(names)}"))
+            raise CommandError(
+                printable(f"{name} fits {len(rows)} rows of {table}; name one of them: {some_of(names)}")
+            )
         # A row that has this as its own name has been renamed or deleted by an earlier command.
         if not rows or rows[0].name == name:
             return None
-        note = printable(f"{name} is {table} {self._own_name(table, rows[0].name, rows[0].uuid)}; ovn-nbctl needs that name")
+        note = printable(
+            f"{name} is {table} {self._own_name(table, rows[0].name, rows[0].uuid)}; ovn-nbctl needs that name"
+        )
         if note not in self._db.notes:
             self._db.notes.append(note)
         self._db.own_names[name] = rows[0].name

@@ -58,7 +58,9 @@ def static_mac_binding_del(nb: Rows, port: str, ip: str, *, if_exists: bool = Fa
 @family.command
 def static_mac_binding_list(nb: Rows) -> str:
     """Print the static MAC bindings of router ports."""
-    rows = sorted(nb.all("Static_MAC_Binding", "logical_port", "ip", "mac"), key=lambda row: (row["logical_port"], row["ip"]))
+    rows = sorted(
+        nb.all("Static_MAC_Binding", "logical_port", "ip", "mac"), key=lambda row: (row["logical_port"], row["ip"])
+    )
     if not rows:
         return ""
     lines = [f"{'LOGICAL_PORT':<25}{'IP':<25}MAC\n"]

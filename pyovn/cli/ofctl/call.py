@@ -39,8 +39,8 @@ class OfctlWorld(Value, frozen=True):
     """The I/O functions through which an `ovs-ofctl` command reaches switches, files and the terminal."""
 
     dial: Callable[[str, str], ByteStream]
-    """Connects to a remote. Given a bridge name instead, connects to the bridge's socket with the suffix in the second argument (`mgmt`
-    or `snoop`). Raises `CommandError`.
+    """Connects to a remote. Given a bridge name instead, connects to the bridge's socket with the suffix in the second
+    argument (`mgmt` or `snoop`). Raises `CommandError`.
     """
     read: Callable[[str], bytes]
     """The content of a file; `-` is the standard input. Raises `CommandError`."""
@@ -83,9 +83,13 @@ class OfctlCall:
         self.out = world.out
         self.verbosity = options.verbosity
         self.switch = words[0] if words else ""
-        self.names: Names = None if options.last_of("names", "no-names") == "no-names" else _AskedNames(self._fetch_names)
+        self.names: Names = (
+            None if options.last_of("names", "no-names") == "no-names" else _AskedNames(self._fetch_names)
+        )
         """The names of ports and tables that the arguments may use."""
-        self.shows_names = options.last_of("names", "no-names") == "names" or (world.is_terminal and self.names is not None)
+        self.shows_names = options.last_of("names", "no-names") == "names" or (
+            world.is_terminal and self.names is not None
+        )
         self.xids = iter(range(1, ONES32))
         self.clients: list[OpenFlowClient] = []
         self._names: dict[int, str] | None = None
@@ -120,20 +124,32 @@ class OfctlCall:
             self.log("vconn", "DBG", f"{self.switch}: {what}: {format_bytes(data).rstrip()}")
 
         stream = self.world.dial(self.switch, suffix)
-        self.clients.append(OpenFlowClient(stream, self.switch, versions, xids=self.xids, tap=tap if self.options.is_debugging else None))
+        self.clients.append(
+            OpenFlowClient(
+                stream, self.switch, versions, xids=self.xids, tap=tap if self.options.is_debugging else None
+            )
+        )
         return self.clients[-1]
 
     def connect_for_flows(self, usable: int, *, dumping: bool = False) -> tuple[OpenFlowClient, int]:
-        """Open a session and negotiate a flow format: the simplest usable one or, if `dumping`, one that shows all fields. Returns the
-        client and the format.
+        """Open a session and negotiate a flow format: the simplest usable one or, if `dumping`, one that shows all
+        fields. Returns the client and the format.
         """
         client = self.connect(usable)
         allowed = self.options.formats_for(usable & formats_of([client.version]))
         if client.version != OF10:
             return client, allowed
-        choices = (NXM10, NXM10_TABLES, PLAIN10, PLAIN10_TABLES) if dumping else (PLAIN10, PLAIN10_TABLES, NXM10, NXM10_TABLES)
+        choices = (
+            (NXM10, NXM10_TABLES, PLAIN10, PLAIN10_TABLES)
+            if dumping
+            else (PLAIN10, PLAIN10_TABLES, NXM10, NXM10_TABLES)
+        )
         for chosen in filter(allowed.__and__, choices):
-            steps = [step for step, needed in ((SetFlowFormat(2), NXM), (FlowModTableId(True), WITH_TABLES)) if chosen & needed]
+            steps = [
+                step
+                for step, needed in ((SetFlowFormat(2), NXM), (FlowModTableId(True), WITH_TABLES))
+                if chosen & needed
+            ]
             if not any(client.errors_for([client.encode(step)]) for step in steps):
                 client.prefer = ("OFPT_FLOW_MOD",) if chosen & PLAIN else ()
                 return client, chosen
@@ -165,8 +181,8 @@ class OfctlCall:
 
 
 def dump_one(call: OfctlCall, request: Message, is_wanted: Callable[[Any], bool] | None) -> None:
-    """Send a request, and print the reply's entries that pass `is_wanted` (all if it is None). Filtering happens here because most
-    OpenFlow versions cannot request a single port or group.
+    """Send a request, and print the reply's entries that pass `is_wanted` (all if it is None). Filtering happens here
+    because most OpenFlow versions cannot request a single port or group.
     """
     for data in call.connect().replies(request):
         if is_wanted and data[1] != ERROR_TYPE:

@@ -1,4 +1,6 @@
-"""Reads files of flow, group and other OpenFlow modifications, and sends the modifications one by one or as a bundle."""
+"""Reads files of flow, group and other OpenFlow modifications, and sends the modifications one by one or as
+a bundle.
+"""
 
 from __future__ import annotations
 
@@ -35,8 +37,8 @@ if TYPE_CHECKING:
 
 
 def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, int]]) -> tuple[list[Parsed], int]:
-    """Parse the lines of a file; also returns the flow formats that can express all of them. A ValueError gives the line and column of an
-    error.
+    """Parse the lines of a file; also returns the flow formats that can express all of them. A ValueError gives the
+    line and column of an error.
     """
     results = []
     formats = ANY_FORMAT
@@ -54,14 +56,16 @@ def read_lines(call: OfctlCall, name: str, parse: Callable[[str], tuple[Parsed, 
 
 
 def first_word(line: str, meanings: Mapping[str, Kind], otherwise: Kind) -> tuple[str, Kind]:
-    """Look up a line's first word in `meanings`. Returns the line with that keyword blanked out, and the keyword's meaning."""
+    """Look up a line's first word in `meanings`. Returns the line with that keyword blanked out, and the keyword's
+    meaning.
+    """
     word = (line.replace(",", " ").split(None, 1) or [""])[0]
     return (line.replace(word, " " * len(word), 1), meanings[word]) if word in meanings else (line, otherwise)
 
 
 def in_format(message: Message, chosen: int) -> Message:
-    """Adapt a flow mod to the flow format `chosen`; the formats differ in the defaults for the table and the cookie. Other messages are
-    returned unchanged.
+    """Adapt a flow mod to the flow format `chosen`; the formats differ in the defaults for the table and the cookie.
+    Other messages are returned unchanged.
     """
     if not isinstance(message, FlowMod):
         return message
@@ -83,11 +87,17 @@ def send_changes(call: OfctlCall, messages: Sequence[Message], usable: int, *, b
 
 
 def deliver(call: OfctlCall, client: OpenFlowClient, messages: Sequence[Any], *, bundled: bool) -> None:
-    """Send messages. In a bundle, none takes effect if one fails. Outside a bundle, `-mmmmm` also prints the bytes of each flow mod."""
+    """Send messages. In a bundle, none takes effect if one fails. Outside a bundle, `-mmmmm` also prints the bytes of
+    each flow mod.
+    """
     if not bundled:
         client.send_checked(*messages)
         if call.options.verbosity >= 5:
-            for data in (encode(message, client.version, 0, client.prefer) for message in messages if isinstance(message, FlowMod)):
+            for data in (
+                encode(message, client.version, 0, client.prefer)
+                for message in messages
+                if isinstance(message, FlowMod)
+            ):
                 call.out(hex_dump(data) if call.options.verbosity == 5 else f"{int.from_bytes(data):#x}\n")
         return
     from pyovn.openflow.messages.bundles import BundleAdd, BundleControl, BundleKind
@@ -106,7 +116,10 @@ def deliver(call: OfctlCall, client: OpenFlowClient, messages: Sequence[Any], *,
     sent = {HEAD.unpack_from(data)[3]: message for data, message in zip(additions, messages)}
     for _, xid, error in map(decode, errors):
         assert isinstance(error, Error)
-        call.world.err(f"Error {error.name} for: {call.format(encode(sent[xid], client.version, xid) if xid in sent else error.data, 1)}")
+        call.world.err(
+            f"Error {error.name} for: "
+            f"{call.format(encode(sent[xid], client.version, xid) if xid in sent else error.data, 1)}"
+        )
     raise CommandError(f"talking to {call.switch} (Protocol error)")
 
 
@@ -118,6 +131,15 @@ def print_parsed(call: OfctlCall, messages: Sequence[Message], usable: int, *, b
     allowed = call.options.formats_for(usable)
     chosen = allowed & -allowed
     (version,) = versions_of(chosen)
-    call.out(f"chosen version: {VERSION_NAMES[version]}\n" if by_version else f"chosen protocol: {name_formats(chosen)}\n")
+    call.out(
+        f"chosen version: {VERSION_NAMES[version]}\n" if by_version else f"chosen protocol: {name_formats(chosen)}\n"
+    )
     for message in messages:
-        call.out(call.format(encode(in_format(message, chosen), version, next(call.xids), ["OFPT_FLOW_MOD"] if chosen & PLAIN else []), 0))
+        call.out(
+            call.format(
+                encode(
+                    in_format(message, chosen), version, next(call.xids), ["OFPT_FLOW_MOD"] if chosen & PLAIN else []
+                ),
+                0,
+            )
+        )

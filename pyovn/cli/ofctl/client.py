@@ -36,7 +36,9 @@ ERROR_TYPE = 1
 ECHO_REQUEST_TYPE = 2
 _CHUNK = 1 << 18
 _BATCH = 1 << 15
-"""After sending this many bytes, the client waits for a barrier reply, so that neither end blocks on unread error messages."""
+"""After sending this many bytes, the client waits for a barrier reply, so that neither end blocks on unread error
+messages.
+"""
 
 
 class Refusal(Exception):
@@ -57,14 +59,19 @@ class NoCommonVersion(Unreachable):
 
 
 class OpenFlowClient:
-    """An OpenFlow session with a switch. Methods raise `Unreachable` if it cannot be opened or has ended. `tap` is called with the
-    direction and bytes of each message.
+    """An OpenFlow session with a switch. Methods raise `Unreachable` if it cannot be opened or has ended. `tap` is
+    called with the direction and bytes of each message.
     """
 
     def __init__(
-        self, stream: ByteStream, remote: str, versions: Sequence[int] = (OF15,), *, xids: Iterator[int] | None = None,
+        self,
+        stream: ByteStream,
+        remote: str,
+        versions: Sequence[int] = (OF15,),
+        *,
+        xids: Iterator[int] | None = None,
         tap: Callable[[str, bytes], object] | None = None,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self.stream = stream
         self.remote = remote
         self.version = max(versions)
@@ -113,7 +120,9 @@ class OpenFlowClient:
         return [self.decode(data, reply) for data in self.replies(request)]
 
     def errors_for(self, messages: Sequence[bytes]) -> list[bytes]:
-        """Send messages in batches and wait until they are processed; returns the errors of the first batch that has any."""
+        """Send messages in batches and wait until they are processed; returns the errors of the first batch that has
+        any.
+        """
         start = size = 0
         for end, data in enumerate(messages, 1):
             size += len(data)
@@ -134,8 +143,8 @@ class OpenFlowClient:
         return errors
 
     def send_checked(self, *messages: Message) -> None:
-        """Send messages and wait until they are processed; nothing is sent if one cannot be encoded. Raises `Refusal` for the
-        first error.
+        """Send messages and wait until they are processed; nothing is sent if one cannot be encoded. Raises `Refusal`
+        for the first error.
         """
         if errors := self.errors_for([self.encode(message) for message in messages]):
             raise Refusal(errors[0])

@@ -27,13 +27,15 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
 
     FlowSet = dict[tuple[int, int, str], tuple[str, FlowMod]]
-    """Flows keyed by (table, negated priority, match). Each value is the text of the cookie, timeouts, importance and actions, and the
-    flow itself.
+    """Flows keyed by (table, negated priority, match). Each value is the text of the cookie, timeouts, importance and
+    actions, and the flow itself.
     """
 
 
 def _flow_set(flows: Iterable[FlowMod], version: int | None) -> FlowSet:
-    """Index flows for comparison. With a version, they are normalized as a switch would report them in that OpenFlow version."""
+    """Index flows for comparison. With a version, they are normalized as a switch would report them in that OpenFlow
+    version.
+    """
     by_key = {}
     for flow in (replace(given, table=0) if given.table == ALL_TABLES else given for given in flows):
         seen = decode(encode(flow, version, 0))[2] if version else flow
@@ -44,7 +46,11 @@ def _flow_set(flows: Iterable[FlowMod], version: int | None) -> FlowSet:
 
 def _details(flow: FlowMod, names: Names) -> str:
     text = f" cookie={flow.cookie:#x}" if flow.cookie else ""
-    text += "".join(f" {name}={getattr(flow, name)}" for name in ("idle_timeout", "hard_timeout", "importance") if getattr(flow, name))
+    text += "".join(
+        f" {name}={getattr(flow, name)}"
+        for name in ("idle_timeout", "hard_timeout", "importance")
+        if getattr(flow, name)
+    )
     return f"{text} actions={format_actions(flow.actions, names)}"
 
 
@@ -71,10 +77,12 @@ def _additions(reply: FlowStatsReply) -> list[FlowMod]:
 
 
 def _without_equals(wanted: list[FlowMod], here: list[FlowMod]) -> tuple[list[FlowMod], list[FlowMod]]:
-    """Remove the flows that are in both lists. Comparing `FlowMod` values is much faster than comparing their texts. Of several flows
-    with the same table, priority and match, only the last is kept.
+    """Remove the flows that are in both lists. Comparing `FlowMod` values is much faster than comparing their texts. Of
+    several flows with the same table, priority and match, only the last is kept.
     """
-    left, right = ({(each.table % ALL_TABLES, each.priority, each.match.terms): each for each in flows} for flows in (wanted, here))
+    left, right = (
+        {(each.table % ALL_TABLES, each.priority, each.match.terms): each for each in flows} for flows in (wanted, here)
+    )
     # Many flows share their actions, so compare each pair of tuples once.
     same_actions: dict[tuple[int, int], bool] = {}
     different = []
@@ -99,18 +107,31 @@ def diff_flows(call: OfctlCall) -> int:
     """`diff-flows SOURCE1 SOURCE2`: compare the flows of switches or files; exit status 2 if they differ."""
     switches = [source for source in call.words if source[:1] not in "-." and not call.world.is_file(source)]
     call.switch, call.names = (switches[0], call.names) if switches else ("", None)
-    files = {name: read_lines(call, name, lambda line: flow_of(call, line, FlowCommand.ADD)) for name in call.words if name not in switches}
+    files = {
+        name: read_lines(call, name, lambda line: flow_of(call, line, FlowCommand.ADD))
+        for name in call.words
+        if name not in switches
+    }
     sides = {}
     version = None
     for call.switch in switches:
-        client, chosen = call.connect_for_flows(next((usable for _, usable in files.values()), ANY_FORMAT), dumping=True)
+        client, chosen = call.connect_for_flows(
+            next((usable for _, usable in files.values()), ANY_FORMAT), dumping=True
+        )
         sides[call.switch], version = _flow_set(_on_switch(client, chosen), None), client.version
     left, right = (sides[source] if source in sides else _flow_set(files[source][0], version) for source in call.words)
-    different = [key for key in sorted(left.keys() | right.keys()) if key not in left or key not in right or left[key][0] != right[key][0]]
+    different = [
+        key
+        for key in sorted(left.keys() | right.keys())
+        if key not in left or key not in right or left[key][0] != right[key][0]
+    ]
     for key in different:
         for sign, flow in ((sign, side[key][1]) for sign, side in (("-", left), ("+", right)) if key in side):
             table = f"table={flow.table} " if flow.table else ""
-            call.out(f"{sign}{table}{format_match(flow.match, flow.priority, call.shown_names)}{_details(flow, call.shown_names)}\n")
+            call.out(
+                f"{sign}{table}{format_match(flow.match, flow.priority, call.shown_names)}"
+                f"{_details(flow, call.shown_names)}\n"
+            )
     return 2 if different else 0
 
 
@@ -125,7 +146,13 @@ def replace_flows(call: OfctlCall) -> None:
     wanted = _flow_set(flows, client.version)
     here = _flow_set(present, None)
     changes = [
-        replace(flow, command=FlowCommand.DELETE_STRICT, actions=(), importance=0) for key, (_, flow) in here.items() if key not in wanted
+        replace(flow, command=FlowCommand.DELETE_STRICT, actions=(), importance=0)
+        for key, (_, flow) in here.items()
+        if key not in wanted
     ]
-    changes += [flow for key, (text, flow) in wanted.items() if "readd" in call.options or key not in here or here[key][0] != text]
+    changes += [
+        flow
+        for key, (text, flow) in wanted.items()
+        if "readd" in call.options or key not in here or here[key][0] != text
+    ]
     deliver(call, client, sorted(changes, key=lambda flow: flow.table), bundled=bundled)

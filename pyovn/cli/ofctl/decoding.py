@@ -51,7 +51,9 @@ def ofp_print(call: OfctlCall) -> None:
     if call.words[0] == "-" and "raw" in call.options:
         data = call.world.read("-")
     else:
-        data = parse_hex(call.text("-") if call.words[0] == "-" else call.words[0], "trailing garbage following hex bytes")
+        data = parse_hex(
+            call.text("-") if call.words[0] == "-" else call.words[0], "trailing garbage following hex bytes"
+        )
     call.out(call.format(data, parse_number(call.word(1, "2"), 8, "verbosity")))
 
 

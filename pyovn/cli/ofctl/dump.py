@@ -29,8 +29,8 @@ def _request(call: OfctlCall, kind: type[FlowSelection]) -> tuple[OpenFlowClient
 
         flow, usable = flow_of(call, call.words[1], FlowCommand.DELETE)
         request = kind(flow.match, flow.table, flow.out_port, flow.out_group, flow.cookie, flow.cookie_mask)
-    # Also allow the OpenFlow 1.0 formats without the table id extension: unlike a flow mod, a statistics request can always name a
-    # table.
+    # Also allow the OpenFlow 1.0 formats without the table id extension: unlike a flow mod, a statistics request can
+    # always name a table.
     client, chosen = call.connect_for_flows(usable | usable >> 1 & (PLAIN10 | NXM10), dumping=True)
     return client, replace(request, is_plain=bool(chosen & PLAIN))
 
@@ -39,7 +39,11 @@ def dump_flows(call: OfctlCall) -> None:
     """`dump-flows SWITCH [FLOW]`: print flows with their statistics."""
     from pyovn.openflow.text.flow_dump import FlowPrinter
 
-    keys = [_sort_key(key or "priority", -1 if name == "rsort" else 1) for name, key in call.options.given if name in ("sort", "rsort")]
+    keys = [
+        _sort_key(key or "priority", -1 if name == "rsort" else 1)
+        for name, key in call.options.given
+        if name in ("sort", "rsort")
+    ]
     client, request = _request(call, FlowStatsRequest)
     names = call.shown_names
     stats = call.options.last_of("stats", "no-stats") != "no-stats"
@@ -69,7 +73,9 @@ def _print(call: OfctlCall, lines: str) -> None:
 
 
 def _sort_key(name: str, sign: int) -> Callable[[FlowStats], tuple[bool, int]]:
-    """The sort key for one --sort or --rsort field. Flows that do not match on the field come last in both directions."""
+    """The sort key for one --sort or --rsort field. Flows that do not match on the field come last in both
+    directions.
+    """
     if name.lower() in ("priority", "table"):
         return lambda flow: (False, sign * getattr(flow, name.lower()))
     if name not in FIELDS:

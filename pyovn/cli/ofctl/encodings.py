@@ -1,5 +1,6 @@
-"""The commands of ovs-ofctl for developers of controllers: each decodes matches or actions from the standard input, prints them, and shows
-how they are encoded again."""
+"""The commands of ovs-ofctl for developers of controllers: each decodes matches or actions from the standard input,
+prints them, and shows how they are encoded again.
+"""
 
 from __future__ import annotations
 
@@ -105,7 +106,10 @@ def _actions(call: OfctlCall, what: str) -> None:
             if what != "actions":
                 actions = check_actions(ANY, actions, version, parse_table(table.strip() or "0"))
         except OpenFlowError as problem:
-            where = f"bad action at offset {_valid_bytes(data, version)} ({problem.fault.name}):\n{hex_dump(data, letters=False).rstrip()}"
+            where = (
+                f"bad action at offset {_valid_bytes(data, version)} ({problem.fault.name}):\n"
+                f"{hex_dump(data, letters=False).rstrip()}"
+            )
             if problem.module or what == "actions":
                 call.log(problem.module or "ofp_actions", "WARN", problem.fact if problem.module else where)
             call.out(f"bad {call.words[0]} {what}: {problem.fault.name}\n\n")
@@ -159,12 +163,21 @@ def check_vlan(call: OfctlCall) -> None:
     old = encode_fields(match, OF10)
     new = encode_fields(match, OF12)
     priority, has_priority = decode_fields(new).get(FIELDS["vlan_pcp"])
-    call.out(f"{format_match(match)} -> {tci(parse_match(format_match(match)))}\nNXM: {format_entries(old)} -> {tci(decode_fields(old))}\n")
-    call.out(f"OXM: {format_entries(new)} -> {tci(decode_fields(new), 0x1FFF)},{f'{priority:02}' if has_priority else '--'}\n")
+    call.out(
+        f"{format_match(match)} -> {tci(parse_match(format_match(match)))}\n"
+        f"NXM: {format_entries(old)} -> {tci(decode_fields(old))}\n"
+    )
+    call.out(
+        f"OXM: {format_entries(new)} -> {tci(decode_fields(new), 0x1FFF)},"
+        f"{f'{priority:02}' if has_priority else '--'}\n"
+    )
     for version in (OF10, OF11):
         data = encode_fixed(match, version)
         asked = read_fixed(data, 0, version)
-        parts = (f"{asked.get(name, (0, 0))[0]:0{digits}x}/{name not in asked:d}" for name, digits in (("dl_vlan", 4), ("dl_vlan_pcp", 2)))
+        parts = (
+            f"{asked.get(name, (0, 0))[0]:0{digits}x}/{name not in asked:d}"
+            for name, digits in (("dl_vlan", 4), ("dl_vlan_pcp", 2))
+        )
         call.out(f"OF1.{version - 1}: {','.join(parts)} -> {tci(decode_fixed(data, 0, version)[0])}\n")
 
 

@@ -30,7 +30,9 @@ def parse_mappings(text: str) -> tuple[TlvMapping, ...]:
             keys.keys() == {"class", "type", "len"} and index,
             f"{text}: not of the form {{class=CLASS,type=TYPE,len=LENGTH}}->tun_metadataN",
         )
-        option_class, option_type, length = (parse_number(keys[key], bits, key) for key, bits in (("class", 16), ("type", 8), ("len", 8)))
+        option_class, option_type, length = (
+            parse_number(keys[key], bits, key) for key, bits in (("class", 16), ("type", 8), ("len", 8))
+        )
         mappings.append(TlvMapping(option_class, option_type, length, parse_number(index, 16, "field")))
     return tuple(mappings)
 
@@ -46,7 +48,12 @@ def add_tlv_map(call: OfctlCall) -> None:
 
 def del_tlv_map(call: OfctlCall) -> None:
     """`del-tlv-map SWITCH [MAP]`: remove the fields for tunnel options, or all."""
-    _send(call, TlvTableMod(TlvCommand.DELETE, parse_mappings(call.words[1])) if call.words[1:] else TlvTableMod(TlvCommand.CLEAR))
+    _send(
+        call,
+        TlvTableMod(TlvCommand.DELETE, parse_mappings(call.words[1]))
+        if call.words[1:]
+        else TlvTableMod(TlvCommand.CLEAR),
+    )
 
 
 def ct_flush_zone(call: OfctlCall) -> None:

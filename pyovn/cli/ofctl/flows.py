@@ -14,8 +14,8 @@ if TYPE_CHECKING:
 
 
 def flow_of(call: OfctlCall, text: str, command: FlowCommand | None) -> tuple[FlowMod, int]:
-    """Parse a flow; also returns the flow formats that can express it. If `command` is None, an optional first keyword gives it (default:
-    add).
+    """Parse a flow; also returns the flow formats that can express it. If `command` is None, an optional first keyword
+    gives it (default: add).
     """
     if command is None:
         text, command = first_word(text, flow_parse.FLOW_COMMANDS, FlowCommand.ADD)
@@ -29,8 +29,8 @@ def _from_file(call: OfctlCall, command: FlowCommand) -> None:
 
 
 def flows_to_send(call: OfctlCall, command: FlowCommand | None) -> tuple[list[FlowMod], int]:
-    """Parse the command's file of flows; also returns their usable formats. Only a bundle is atomic, so without --bundle each flow is first
-    checked against the switch's groups, meters and tunnel options.
+    """Parse the command's file of flows; also returns their usable formats. Only a bundle is atomic, so without
+    --bundle each flow is first checked against the switch's groups, meters and tunnel options.
     """
     from pyovn.cli.ofctl.inventory import SwitchInventory
 

@@ -32,7 +32,10 @@ def compose_packet(call: OfctlCall) -> None:
     match = parse_match(call.words[0])
     flow = empty_flow()
     for field, (_, mask) in match.items():
-        require(mask == field.full or field.slot in (slot.VLAN_TCI, slot.NW_FRAG), f"{field.name}: a field of a packet cannot have a mask")
+        require(
+            mask == field.full or field.slot in (slot.VLAN_TCI, slot.NW_FRAG),
+            f"{field.name}: a field of a packet cannot have a mask",
+        )
         require(normalized(match).get(field)[1], f"{call.words[0]}: prerequisites not met for setting {field.name}")
     for at, value, _ in match.terms:
         flow[at] = value
@@ -40,7 +43,9 @@ def compose_packet(call: OfctlCall) -> None:
     if "bad-csum" in call.options:
         frame = _spoiled(frame)
     if "pcap" in call.options:
-        require(not call.world.is_terminal, "not writing pcap data to stdout; redirect to a file or pipe to tcpdump instead")
+        require(
+            not call.world.is_terminal, "not writing pcap data to stdout; redirect to a file or pipe to tcpdump instead"
+        )
         call.out(pcap.build([pcap.Capture(call.world.now(), frame)]).decode("ascii", "surrogateescape"))
     else:
         call.out(frame.hex() if "bare" in call.options else digits_of(frame))
@@ -82,7 +87,11 @@ def ofp_parse_pcap(call: OfctlCall) -> None:
     for seconds, frame in _captures(call, call.words[0]):
         flow = empty_flow()
         layers = dissect(frame, flow, 2)
-        if flow[slot.NW_PROTO] != _TCP or not wanted & {flow[slot.TP_SRC], flow[slot.TP_DST]} or layers.end - layers.l4 < 20:
+        if (
+            flow[slot.NW_PROTO] != _TCP
+            or not wanted & {flow[slot.TP_SRC], flow[slot.TP_DST]}
+            or layers.end - layers.l4 < 20
+        ):
             continue
         show, first = (format_ipv4, slot.NW_SRC) if flow[slot.ETH_TYPE] == ETH_IPV4 else (format_ipv6, slot.IPV6_SRC)
         ends = f"{show(flow[first])}.{flow[slot.TP_SRC]} > {show(flow[first + 1])}.{flow[slot.TP_DST]}"
@@ -93,8 +102,8 @@ def ofp_parse_pcap(call: OfctlCall) -> None:
 
 
 def _continued(streams: dict[str, tuple[int, bytearray]], ends: str, segment: bytes) -> bytearray:
-    """Reassemble TCP: append a segment's new data to the unread bytes of its direction (`ends`), and return those bytes. A segment that
-    leaves a gap is ignored.
+    """Reassemble TCP: append a segment's new data to the unread bytes of its direction (`ends`), and return those
+    bytes. A segment that leaves a gap is ignored.
     """
     is_first = bool(segment[13] & _SYN)
     number = int.from_bytes(segment[4:8]) + is_first

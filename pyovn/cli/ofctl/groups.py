@@ -19,8 +19,8 @@ if TYPE_CHECKING:
 
 
 def group_of(call: OfctlCall, text: str, command: GroupCommand | None) -> tuple[GroupMod, int]:
-    """Parse a group; also returns the formats that can express it. If `command` is None, an optional first keyword gives it
-    (default: add).
+    """Parse a group; also returns the formats that can express it. If `command` is None, an optional first keyword
+    gives it (default: add).
     """
     if command is None:
         text, command = first_word(text, group_parse.GROUP_COMMANDS, GroupCommand.ADD)

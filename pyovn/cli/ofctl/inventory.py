@@ -1,5 +1,5 @@
-"""Checks a file's flows before any is sent, to find those that the switch would refuse because it lacks a group, meter or tunnel
-option.
+"""Checks a file's flows before any is sent, to find those that the switch would refuse because it lacks a group, meter
+or tunnel option.
 """
 
 from __future__ import annotations
@@ -23,8 +23,8 @@ if TYPE_CHECKING:
 
 
 class SwitchInventory:
-    """The groups, meters and tunnel options of an OpenFlow switch, by number. Each kind is requested when a flow first uses it. If the
-    switch refuses the request, that kind is not checked.
+    """The groups, meters and tunnel options of an OpenFlow switch, by number. Each kind is requested when a flow first
+    uses it. If the switch refuses the request, that kind is not checked.
     """
 
     def __init__(self, call: OfctlCall) -> None:
@@ -37,9 +37,13 @@ class SwitchInventory:
         actions = () if id(flow.actions) in self._passed else flow.actions
         for action in nested(actions):
             if type(action) is Group and self._groups is not None and action.group_id not in self._groups:
-                raise _missing(line, "group", OpenFlowError(Fault.OFPBAC_BAD_OUT_GROUP, f"group {action.group_id} does not exist"))
+                raise _missing(
+                    line, "group", OpenFlowError(Fault.OFPBAC_BAD_OUT_GROUP, f"group {action.group_id} does not exist")
+                )
             if type(action) is Meter and self._meters is not None and action.meter_id not in self._meters:
-                raise _missing(line, "meter", OpenFlowError(Fault.OFPMMFC_INVALID_METER, f"meter {action.meter_id} does not exist"))
+                raise _missing(
+                    line, "meter", OpenFlowError(Fault.OFPMMFC_INVALID_METER, f"meter {action.meter_id} does not exist")
+                )
         for index, bits in options_of(flow.match, actions):
             try:
                 if self._options is not None:
@@ -66,7 +70,9 @@ class SwitchInventory:
 
         return self._ask(TlvTableRequest(), TlvTableReply, "index")
 
-    def _ask(self, request: Message, reply: type[Message], key: str, formats: int = ANY_FORMAT) -> dict[int, Any] | None:
+    def _ask(
+        self, request: Message, reply: type[Message], key: str, formats: int = ANY_FORMAT
+    ) -> dict[int, Any] | None:
         """The entries of a reply, keyed by attribute `key`."""
         try:
             parts = self._call.connect(formats).ask(request, reply)

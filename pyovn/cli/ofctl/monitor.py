@@ -1,4 +1,7 @@
-"""The commands of ovs-ofctl that print a switch's asynchronous messages. They print on the standard error, which a daemon keeps open."""
+"""The commands of ovs-ofctl that print a switch's asynchronous messages.
+
+They print on the standard error, which a daemon keeps open.
+"""
 
 from __future__ import annotations
 
@@ -28,16 +31,20 @@ if TYPE_CHECKING:
     from pyovn.cli.ofctl.client import OpenFlowClient
 
 _PACKET_IN_FORMATS = {
-    **{form.name.lower(): form for form in PacketInFormat}, "openflow10": PacketInFormat.STANDARD, "nxm": PacketInFormat.NXT_PACKET_IN,
-}  # fmt: skip
+    **{form.name.lower(): form for form in PacketInFormat},
+    "openflow10": PacketInFormat.STANDARD,
+    "nxm": PacketInFormat.NXT_PACKET_IN,
+}
 
 
 class SwitchWatcher:
-    """Prints the messages of an OpenFlow session, for `monitor` and `snoop`. Unless `passive`, it answers echo requests. With
-    `resumes`, it resumes packets that the `controller(pause)` action has paused.
+    """Prints the messages of an OpenFlow session, for `monitor` and `snoop`. Unless `passive`, it answers echo
+    requests. With `resumes`, it resumes packets that the `controller(pause)` action has paused.
     """
 
-    def __init__(self, call: OfctlCall, client: OpenFlowClient, *, passive: bool = False, resumes: bool = False) -> None:
+    def __init__(
+        self, call: OfctlCall, client: OpenFlowClient, *, passive: bool = False, resumes: bool = False
+    ) -> None:
         self.client = client
         self._call = call
         self._passive = passive
@@ -57,7 +64,9 @@ class SwitchWatcher:
         call = self._call
         client = self.client
         while data := client.unasked.pop(0) if client.unasked else client.take():
-            call.world.err((f"{format_time(call.world.now())}: " if "timestamp" in call.options else "") + call.format(data, 2))
+            call.world.err(
+                (f"{format_time(call.world.now())}: " if "timestamp" in call.options else "") + call.format(data, 2)
+            )
             if data[1] == ECHO_REQUEST_TYPE and not self._passive:
                 client.answer_echo(data)
             elif len(data) == HEAD.size and data[4:] in self._barriers:
@@ -79,9 +88,15 @@ class SwitchWatcher:
 
     def offer(self, commands: management.Commands) -> None:
         """Register the unixctl commands `ofctl/send`, `ofctl/packet-out` and `ofctl/barrier`."""
-        commands.register("ofctl/send", _guarded(self._send_hex), usage="OFMSG...", min_args=1, max_args=management.MANY)
         commands.register(
-            "ofctl/packet-out", _guarded(self._packet_out), usage='"in_port=PORT packet=HEX actions=..."', min_args=1, max_args=1
+            "ofctl/send", _guarded(self._send_hex), usage="OFMSG...", min_args=1, max_args=management.MANY
+        )
+        commands.register(
+            "ofctl/packet-out",
+            _guarded(self._packet_out),
+            usage='"in_port=PORT packet=HEX actions=..."',
+            min_args=1,
+            max_args=1,
         )
         commands.register("ofctl/barrier", _guarded(self._barrier))
 
@@ -92,7 +107,10 @@ class SwitchWatcher:
 
     def _packet_out(self, words: list[str]) -> str:
         packet, formats = packet_of(self._call, words[0])
-        require(formats & formats_of([self.client.version]), "PACKET_OUT actions are incompatible with the OpenFlow connection.")
+        require(
+            formats & formats_of([self.client.version]),
+            "PACKET_OUT actions are incompatible with the OpenFlow connection.",
+        )
         self._send(self.client.encode(packet), "", 0)
         return ""
 
@@ -124,7 +142,9 @@ def _flow_monitor(call: OfctlCall, text: str, monitor_id: int) -> tuple[FlowMoni
 
 
 def monitor(call: OfctlCall) -> int:
-    """`monitor SWITCH [MISS_LENGTH] [invalid_ttl] [resume] [watch:FLOW]`: print packet-ins, changes of flows and other messages."""
+    """`monitor SWITCH [MISS_LENGTH] [invalid_ttl] [resume] [watch:FLOW]`: print packet-ins, changes of flows and other
+    messages.
+    """
     words = call.words[1:]
     form = call.options.values.get("packet-in-format")
     require(form is None or form in _PACKET_IN_FORMATS, f"unknown packet-in format `{form}'")
@@ -144,7 +164,9 @@ def monitor(call: OfctlCall) -> int:
             _configure(client, word)
     if form:
         client.send_checked(SetPacketInFormat(_PACKET_IN_FORMATS[form]))
-    elif client.errors_for([client.encode(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))]) and client.version == OF10:
+    elif (
+        client.errors_for([client.encode(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN2))]) and client.version == OF10
+    ):
         client.errors_for([client.encode(SetPacketInFormat(PacketInFormat.NXT_PACKET_IN))])
     return SwitchWatcher(call, client, resumes="resume" in words).run()
 
@@ -155,7 +177,10 @@ def _configure(client: OpenFlowClient, word: str) -> None:
         client.send_checked(SetConfig(config.flags, 0xFFFF if word == "resume" else parse_number(word, 16, "length")))
         return
     client.send_checked(SetConfig(config.flags | INVALID_TTL_TO_CONTROLLER, config.miss_send_len))
-    require(config_of(client).flags & INVALID_TTL_TO_CONTROLLER, "the switch does not support the flag invalid_ttl_to_controller")
+    require(
+        config_of(client).flags & INVALID_TTL_TO_CONTROLLER,
+        "the switch does not support the flag invalid_ttl_to_controller",
+    )
 
 
 def snoop(call: OfctlCall) -> int:

@@ -26,7 +26,12 @@ def ports_of(client: OpenFlowClient) -> Sequence[PortDesc]:
 
 def names_of(client: OpenFlowClient) -> dict[int, str]:
     """The names of ports and tables. A switch that does not report its tables has no names for them."""
-    from pyovn.openflow.messages.table_features import TableFeaturesReply, TableFeaturesRequest, TableStatsReply, TableStatsRequest
+    from pyovn.openflow.messages.table_features import (
+        TableFeaturesReply,
+        TableFeaturesRequest,
+        TableStatsReply,
+        TableStatsRequest,
+    )
 
     names = {port.number: port.name for port in ports_of(client)}
     replies: Sequence[TableStatsReply | TableFeaturesReply]

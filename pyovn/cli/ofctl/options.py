@@ -12,7 +12,9 @@ if TYPE_CHECKING:
 
 OPTIONS = (
     Option("protocols", "required", short="O", help="the OpenFlow versions to use, such as OpenFlow13"),
-    Option("flow-format", "required", short="F", help="the flow formats to use: OpenFlow10, NXM, OpenFlow11, OXM or any"),
+    Option(
+        "flow-format", "required", short="F", help="the flow formats to use: OpenFlow10, NXM, OpenFlow11, OXM or any"
+    ),
     Option("strict", help="match flows exactly, with their priority"),
     Option("bundle", help="change all flows or groups, or none"),
     Option("readd", help="replace flows that have not changed, too"),
@@ -86,18 +88,20 @@ class OfctlOptions:
             if "protocols" not in self:
                 return wanted
             raise ValueError(
-                f"None of the enabled OpenFlow versions ({', '.join(VERSION_NAMES[version] for version in versions)}) supports any of the "
-                f"enabled flow formats ({name_formats(wanted)}).  "
+                f"None of the enabled OpenFlow versions ({', '.join(VERSION_NAMES[version] for version in versions)}) "
+                f"supports any of the enabled flow formats ({name_formats(wanted)}).  "
                 "(Use -O to enable additional OpenFlow versions or -F to enable additional flow formats.)"
             )
         return wanted & formats_of(versions)
 
     def formats_for(self, usable: int) -> int:
-        """The flow formats in `usable` that the options allow. If there are none and neither -O nor -F was given, fall back to another
-        OpenFlow version.
+        """The flow formats in `usable` that the options allow. If there are none and neither -O nor -F was given, fall
+        back to another OpenFlow version.
         """
         for formats in (self.formats, *(formats_of([version]) for version in _FALLBACKS if not self.is_pinned)):
             if usable & formats:
                 return usable & formats
         allowed = name_formats(self.formats)
-        raise ValueError(f"none of the usable flow formats ({name_formats(usable)}) is among the allowed flow formats ({allowed})")
+        raise ValueError(
+            f"none of the usable flow formats ({name_formats(usable)}) is among the allowed flow formats ({allowed})"
+        )

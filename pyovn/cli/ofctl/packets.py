@@ -31,7 +31,9 @@ def _frame(text: str) -> bytes:
 
 
 def packet_of(call: OfctlCall, text: str, command: None = None) -> tuple[PacketOut, int]:
-    """Parse `in_port=PORT packet=HEX actions=ACTIONS`, with optional pipeline fields; also returns the flow formats that can express it."""
+    """Parse `in_port=PORT packet=HEX actions=ACTIONS`, with optional pipeline fields; also returns the flow formats
+    that can express it.
+    """
     head, tail = split_actions(text)
     slots: dict[int, tuple[int, int]] = {}
     frames = []
@@ -42,12 +44,17 @@ def packet_of(call: OfctlCall, text: str, command: None = None) -> tuple[PacketO
             frames.append(_frame(value))
             return
         require(add_condition(slots, key, value, call.names), f"unknown keyword {key}")
-        require(not any(slot.ETH_SRC <= at < slot.REG0 for at in slots), f"{key} is not a valid pipeline field for PACKET_OUT")
+        require(
+            not any(slot.ETH_SRC <= at < slot.REG0 for at in slots),
+            f"{key} is not a valid pipeline field for PACKET_OUT",
+        )
 
     each_pair(head, take)
     require(frames, "must specify packet")
     port = slots.pop(slot.IN_PORT, (ports.CONTROLLER, 0))[0]
-    require(not ports.MAX <= port < ports.CONTROLLER, f"{format_port(port)} is not a valid OpenFlow port for PACKET_OUT")
+    require(
+        not ports.MAX <= port < ports.CONTROLLER, f"{format_port(port)} is not a valid OpenFlow port for PACKET_OUT"
+    )
     actions = parse_checked_actions(tail or "", call.names, offset=len(text) - len(tail or ""))
     formats = action_formats(actions, instructions=False) & (
         formats_since(OF15) if any(value for value, _ in slots.values()) else ANY_FORMAT
@@ -56,7 +63,9 @@ def packet_of(call: OfctlCall, text: str, command: None = None) -> tuple[PacketO
 
 
 def packet_out(call: OfctlCall) -> None:
-    """`packet-out SWITCH PACKET...`: send packets: "in_port=PORT packet=HEX actions=ACTIONS", or the words PORT ACTIONS HEX..."""
+    """`packet-out SWITCH PACKET...`: send packets: "in_port=PORT packet=HEX actions=ACTIONS", or the words PORT ACTIONS
+    HEX...
+    """
     if len(call.words) == 2:
         packet, formats = packet_of(call, call.words[1])
         send_changes(call, [packet], formats)
@@ -64,7 +73,11 @@ def packet_out(call: OfctlCall) -> None:
     require(len(call.words) > 3, "must specify packet")
     port = parse_port(call.words[1], call.names)
     actions = parse_checked_actions(call.words[2], call.names)
-    send_changes(call, [PacketOut(_frame(text), actions, port) for text in call.words[3:]], action_formats(actions, instructions=False))
+    send_changes(
+        call,
+        [PacketOut(_frame(text), actions, port) for text in call.words[3:]],
+        action_formats(actions, instructions=False),
+    )
 
 
 def bundle(call: OfctlCall) -> None:
@@ -72,7 +85,11 @@ def bundle(call: OfctlCall) -> None:
     from pyovn.cli.ofctl.flows import flow_of
     from pyovn.cli.ofctl.groups import group_of
 
-    kinds: dict[str, Callable[[OfctlCall, str, None], tuple[Message, int]]] = {"flow": flow_of, "group": group_of, "packet-out": packet_of}
+    kinds: dict[str, Callable[[OfctlCall, str, None], tuple[Message, int]]] = {
+        "flow": flow_of,
+        "group": group_of,
+        "packet-out": packet_of,
+    }
 
     def parse(line: str) -> tuple[Message, int]:
         rest, parser = first_word(line, kinds, None)

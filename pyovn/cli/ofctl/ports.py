@@ -18,10 +18,17 @@ if TYPE_CHECKING:
     from pyovn.cli.ofctl.call import OfctlCall
 
 _FEATURES = {
-    "up": PortConfig.DOWN, "stp": PortConfig.NO_STP, "receive": PortConfig.NO_RECV, "receive-stp": PortConfig.NO_RECV_STP,
-    "flood": PortConfig.NO_FLOOD, "forward": PortConfig.NO_FWD, "packet-in": PortConfig.NO_PACKET_IN,
-}  # fmt: skip
-"""For each keyword of `mod-port`, the configuration bit that it clears. With the prefix `no-`, the keyword sets that bit."""
+    "up": PortConfig.DOWN,
+    "stp": PortConfig.NO_STP,
+    "receive": PortConfig.NO_RECV,
+    "receive-stp": PortConfig.NO_RECV_STP,
+    "flood": PortConfig.NO_FLOOD,
+    "forward": PortConfig.NO_FWD,
+    "packet-in": PortConfig.NO_PACKET_IN,
+}
+"""For each keyword of `mod-port`, the configuration bit that it clears. With the prefix `no-`, the keyword sets that
+bit.
+"""
 
 
 def _port(call: OfctlCall) -> int:
@@ -48,16 +55,21 @@ def dump_ports_desc(call: OfctlCall) -> None:
 
 
 def mod_port(call: OfctlCall) -> None:
-    """`mod-port SWITCH PORT CHANGE`: set a port up or down, or [no-]receive, forward, flood, packet-in, stp, receive-stp."""
+    """`mod-port SWITCH PORT CHANGE`: set a port up or down, or [no-]receive, forward, flood, packet-in, stp,
+    receive-stp.
+    """
     _, name, word = call.words
     change = "no-up" if word.lower() == "down" else word.lower()
     bit = _FEATURES.get(change.removeprefix("no").removeprefix("-"))
     if bit is None:
         raise CommandError(
-            f"unknown mod-port command '{word}'; there are up, down, {', '.join(f'[no-]{each}' for each in list(_FEATURES)[1:])}"
+            f"unknown mod-port command '{word}'; "
+            f"there are up, down, {', '.join(f'[no-]{each}' for each in list(_FEATURES)[1:])}"
         )
     client = call.connect()
-    port = next((port for port in ports_of(client) if name in (port.name, str(port.number), format_port(port.number))), None)
+    port = next(
+        (port for port in ports_of(client) if name in (port.name, str(port.number), format_port(port.number))), None
+    )
     if port is None:
         raise CommandError(f"{call.switch}: couldn't find port `{name}'")
     client.send_checked(PortMod(port.number, port.hw_addr, bit if change.startswith("no") else 0, bit))

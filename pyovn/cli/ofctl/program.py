@@ -24,18 +24,24 @@ MODULES = {
     "dump": "dump-flows dump-aggregate",
     "flows": "add-flow add-flows mod-flows del-flows parse-flow parse-flows",
     "compare": "replace-flows diff-flows",
-    "groups": "add-group add-groups mod-group del-groups insert-buckets remove-buckets dump-groups dump-group-stats dump-group-features "
-    "parse-group",
+    "groups": (
+        "add-group add-groups mod-group del-groups insert-buckets remove-buckets dump-groups dump-group-stats "
+        "dump-group-features parse-group"
+    ),
     "meters": "add-meter mod-meter del-meters del-meter dump-meters dump-meter meter-stats meter-features",
     "packets": "packet-out bundle",
     "extensions": "dump-tlv-map add-tlv-map del-tlv-map ct-flush-zone ct-flush dump-ipfix-bridge dump-ipfix-flow",
     "monitor": "monitor snoop",
     "decoding": "ofp-print ofp-parse encode-hello encode-error-reply print-error",
     "frames": "compose-packet parse-packet parse-pcap ofp-parse-pcap",
-    "encodings": "parse-nx-match parse-nxm parse-oxm parse-actions parse-instructions parse-ofp10-match parse-ofp11-match check-vlan "
-    "parse-key-value",
+    "encodings": (
+        "parse-nx-match parse-nxm parse-oxm parse-actions parse-instructions parse-ofp10-match parse-ofp11-match "
+        "check-vlan parse-key-value"
+    ),
 }
-"""The modules with their commands; a command line loads only one. A command is a function whose docstring begins with its usage."""
+"""The modules with their commands; a command line loads only one. A command is a function whose docstring begins with
+its usage.
+"""
 COMMANDS = {name: module for module, names in MODULES.items() for name in names.split()}
 _CHANGING = ("add-", "mod-", "del-", "set-", "replace-", "insert-", "remove-", "ct-", "packet-out", "bundle")
 
@@ -61,10 +67,19 @@ def option_help() -> Iterator[tuple[str, str]]:
 
 
 def help_text() -> str:
-    lines = [f"{NAME}: shows and changes the flows of an OpenFlow switch", f"usage: {NAME} [OPTIONS] COMMAND [ARG...]", "", "Commands:"]
+    lines = [
+        f"{NAME}: shows and changes the flows of an OpenFlow switch",
+        f"usage: {NAME} [OPTIONS] COMMAND [ARG...]",
+        "",
+        "Commands:",
+    ]
     lines += _entries(map(usage_of, COMMANDS))
     lines += ["", "SWITCH is the name of a bridge, or a remote such as unix:FILE or tcp:HOST[:PORT].", "", "Options:"]
-    lines += [*_entries(option_help()), "", "The options for daemons (monitor, snoop), logging and TLS are those of ovs-vswitchd."]
+    lines += [
+        *_entries(option_help()),
+        "",
+        "The options for daemons (monitor, snoop), logging and TLS are those of ovs-vswitchd.",
+    ]
     return "\n".join(lines) + "\n"
 
 
@@ -96,7 +111,9 @@ def _run(call: OfctlCall) -> int:
         return 0
     if name in ("help", "list-commands"):
         call.out(
-            help_text() if name == "help" else "The available commands are:\n" + "".join(f"  {usage_of(each)[0]}\n" for each in COMMANDS)
+            help_text()
+            if name == "help"
+            else "The available commands are:\n" + "".join(f"  {usage_of(each)[0]}\n" for each in COMMANDS)
         )
         return 0
     _check(name, call)

@@ -62,7 +62,10 @@ def set_frags(call: OfctlCall) -> None:
     wanted = config.flags & ~3 | FRAGMENT_MODES.index(mode)
     client.send_checked(SetConfig(wanted, config.miss_send_len))
     if config_of(client).flags != wanted:
-        raise CommandError(f'{call.switch}: setting fragment handling mode failed (this switch probably doesn\'t support mode "{mode}")')
+        raise CommandError(
+            f"{call.switch}: setting fragment handling mode failed (this switch probably doesn't support "
+            f'mode "{mode}")'
+        )
 
 
 def _echo(client: OpenFlowClient, payload: bytes) -> bytes:
@@ -88,7 +91,9 @@ def ping(call: OfctlCall) -> None:
     for _ in range(10):
         start = call.world.now()
         xid = _echo(client, payload)[4:8].hex()
-        call.out(f"{len(payload)} bytes from {call.switch}: xid={xid} time={1000 * (call.world.now() - start):.1f} ms\n")
+        call.out(
+            f"{len(payload)} bytes from {call.switch}: xid={xid} time={1000 * (call.world.now() - start):.1f} ms\n"
+        )
 
 
 def benchmark(call: OfctlCall) -> None:
@@ -102,4 +107,7 @@ def benchmark(call: OfctlCall) -> None:
     for _ in range(count):
         _echo(client, payload)
     seconds = max(call.world.now() - start, 1e-6)
-    call.out(f"Finished in {1000 * seconds:.1f} ms ({count / seconds:.0f} packets/s) ({count * size / seconds:.0f} bytes/s)\n")
+    call.out(
+        f"Finished in {1000 * seconds:.1f} ms ({count / seconds:.0f} packets/s) "
+        f"({count * size / seconds:.0f} bytes/s)\n"
+    )

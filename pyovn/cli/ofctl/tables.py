@@ -5,8 +5,21 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.core.value import replace
 from pyovn.openflow.message_registry import Printing
-from pyovn.openflow.messages.table_features import TableFeaturesReply, TableFeaturesRequest, TableStatsRequest, format_table_features
-from pyovn.openflow.messages.tables import EVICTION, VACANCY_EVENTS, TableDesc, TableDescReply, TableDescRequest, TableMiss, TableMod
+from pyovn.openflow.messages.table_features import (
+    TableFeaturesReply,
+    TableFeaturesRequest,
+    TableStatsRequest,
+    format_table_features,
+)
+from pyovn.openflow.messages.tables import (
+    EVICTION,
+    VACANCY_EVENTS,
+    TableDesc,
+    TableDescReply,
+    TableDescRequest,
+    TableMiss,
+    TableMod,
+)
 from pyovn.openflow.ports import parse_table
 from pyovn.openflow.text.flow_formats import formats_of, formats_since
 from pyovn.openflow.text.tokens import parse_number, require
@@ -40,7 +53,12 @@ def _features(client: OpenFlowClient) -> tuple[TableFeatures, ...]:
 def dump_table_features(call: OfctlCall) -> None:
     """`dump-table-features SWITCH`: print what the flow tables support."""
     client = call.connect(formats_since(OF13))
-    call.out(format_table_features(TableFeaturesReply(_features(client)), Printing(version=client.version)).removeprefix("\n") + "\n")
+    call.out(
+        format_table_features(TableFeaturesReply(_features(client)), Printing(version=client.version)).removeprefix(
+            "\n"
+        )
+        + "\n"
+    )
 
 
 def dump_table_desc(call: OfctlCall) -> None:
@@ -49,8 +67,9 @@ def dump_table_desc(call: OfctlCall) -> None:
 
 
 def mod_table(call: OfctlCall) -> None:
-    """`mod-table SWITCH TABLE SETTING`: set a table, or all, to controller, continue, drop, [no]evict, vacancy:LOW,HIGH, novacancy or
-    name:NAME."""
+    """`mod-table SWITCH TABLE SETTING`: set a table, or all, to controller, continue, drop, [no]evict,
+    vacancy:LOW,HIGH, novacancy or name:NAME.
+    """
     table = _ALL if call.words[1].lower() == "all" else parse_table(call.words[1], call.names)
     word, colon, argument = call.words[2].partition(":")
     if word.upper() in TableMiss.__members__:
@@ -82,7 +101,10 @@ def _levels(text: str) -> tuple[int, int, int]:
 def _switch(client: OpenFlowClient, table: int, bit: int, is_on: bool, levels: tuple[int, int, int] | None) -> None:
     """Set or clear one configuration bit of a table. The message replaces all bits, so the others are read first."""
     descriptions = [
-        each for reply in client.ask(TableDescRequest(), TableDescReply) for each in reply.tables if table in (_ALL, each.table)
+        each
+        for reply in client.ask(TableDescRequest(), TableDescReply)
+        for each in reply.tables
+        if table in (_ALL, each.table)
     ]
     changes = []
     for old in descriptions or [TableDesc(table)]:
@@ -97,5 +119,7 @@ def _rename(client: OpenFlowClient, table: int, name: str) -> None:
     tables = {each.table: each for each in _features(client)}
     require(table in tables, f"switch does not have table {table}")
     tables[table] = replace(tables[table], name=name)
-    changed = (replace(tables[table], command=_MODIFY, properties=()),) if client.version >= OF15 else tuple(tables.values())
+    changed = (
+        (replace(tables[table], command=_MODIFY, properties=()),) if client.version >= OF15 else tuple(tables.values())
+    )
     client.ask(TableFeaturesRequest(changed), TableFeaturesReply)

@@ -1,4 +1,7 @@
-"""`ovsdb-client backup` and `restore`. Each is a single transaction, so a backup is a consistent snapshot and a restore is atomic."""
+"""`ovsdb-client backup` and `restore`.
+
+Each is a single transaction, so a backup is a consistent snapshot and a restore is atomic.
+"""
 
 from __future__ import annotations
 
@@ -23,23 +26,33 @@ from pyovn.ovsdb.storage.record import snapshot_pieces
 
 
 def backup(job: Job) -> None:
-    """Print the schema and one record with all rows, in the standalone file format (ovsdb(5)). Ephemeral columns are left out."""
+    """Print the schema and one record with all rows, in the standalone file format (ovsdb(5)). Ephemeral columns are
+    left out.
+    """
     state = job.state_of(job.database)
     if state.get("model") == "standalone" and not state["connected"]:
-        raise CommandError(f"{job.remote}: {job.database} is a backup that has not been copied from its active server yet")
+        raise CommandError(
+            f"{job.remote}: {job.database} is a backup that has not been copied from its active server yet"
+        )
     schema = job.schema()
     wanted = {
-        name: ["_uuid", *(column for column, column_json in table["columns"].items() if not column_json.get("ephemeral"))]
+        name: [
+            "_uuid",
+            *(column for column, column_json in table["columns"].items() if not column_json.get("ephemeral")),
+        ]
         for name, table in sorted(schema["tables"].items())
     }
-    record: dict[str, Any] = {"_date": int(job.console.wall_s() * 1000), "_comment": 'produced by "ovsdb-client backup"'}
+    record: dict[str, Any] = {
+        "_date": int(job.console.wall_s() * 1000),
+        "_comment": 'produced by "ovsdb-client backup"',
+    }
     record |= {name: {row.pop("_uuid")[1]: row for row in rows} for name, rows in job.select(wanted).items() if rows}
     job.console.write((encode(schema) + encode(record)).decode())
 
 
 def restore(job: Job) -> None:
-    """Replace all rows with the rows of the standalone database file on standard input. Rows get new uuids, and references are updated
-    to match.
+    """Replace all rows with the rows of the standalone database file on standard input. Rows get new uuids, and
+    references are updated to match.
     """
     try:
         database = _in_schema_of_server(job, _read(job.console.read("-"), force="force" in job.options))

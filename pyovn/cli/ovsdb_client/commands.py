@@ -54,7 +54,11 @@ def _list_columns(job: Job) -> None:
     chosen = job.words[:1] or sorted(tables)
     rows = []
     for table in chosen:
-        columns = {"_uuid": {"type": "uuid"}, "_version": {"type": "uuid"}, **tables[table]["columns"]} if table in tables else {}
+        columns = (
+            {"_uuid": {"type": "uuid"}, "_version": {"type": "uuid"}, **tables[table]["columns"]}
+            if table in tables
+            else {}
+        )
         for name, column in sorted(columns.items()):
             kind = column["type"]
             words = ([] if job.words else [table]) + [name]
@@ -72,7 +76,9 @@ def _transact(job: Job) -> None:
 
 
 def _query(job: Job) -> None:
-    """Run a transaction with an `abort` appended, which rolls everything back. The result of the `abort` is not printed."""
+    """Run a transaction with an `abort` appended, which rolls everything back. The result of the `abort` is not
+    printed.
+    """
     operations = _transaction(job)
     if not isinstance(operations[0], str):
         raise CommandError("not a valid OVSDB query")
@@ -104,7 +110,9 @@ def _dump(job: Job) -> None:
     wanted = {name: sorted(job.words[1:] or ["_uuid", *tables[name]["columns"]]) for name in chosen}
     for name, found in job.select(wanted).items():
         columns = wanted[name]
-        known = {column: column_of_json(column, tables[name]["columns"].get(column, {"type": "uuid"})) for column in columns}
+        known = {
+            column: column_of_json(column, tables[name]["columns"].get(column, {"type": "uuid"})) for column in columns
+        }
         rows = [[cell(known[column], row[column]) for column in columns] for row in found]
         # Rows are sorted by their ordinary columns first, and only then by `_uuid` and `_version`.
         order = sorted(range(len(columns)), key=lambda place: columns[place].startswith("_"))
@@ -137,8 +145,8 @@ def _convert(job: Job) -> None:
 
 
 def _schema_file(job: Job) -> dict[str, Any]:
-    """Read the schema file, or use the built-in schema of that name if the file is missing. For a clustered database, ephemeral columns
-    are made persistent, because a cluster does not support them.
+    """Read the schema file, or use the built-in schema of that name if the file is missing. For a clustered database,
+    ephemeral columns are made persistent, because a cluster does not support them.
     """
     from pyovn.ovsdb.data.schema_json import schema_from_json
     from pyovn.ovsdb.errors import OvsdbError
@@ -155,7 +163,11 @@ def _schema_file(job: Job) -> dict[str, Any]:
         schema = built_in
     except (ValueError, RecursionError, OvsdbError) as error:
         raise CommandError(f"{path}: {error}") from None
-    return without_ephemeral(schema.to_json()) if job.state_of(schema.name).get("model") == "clustered" else schema.to_json()
+    return (
+        without_ephemeral(schema.to_json())
+        if job.state_of(schema.name).get("model") == "clustered"
+        else schema.to_json()
+    )
 
 
 def _wait(job: Job) -> None:
@@ -171,7 +183,9 @@ def _wait(job: Job) -> None:
         answer = job.client.call("transact", ["_Server", select])
         assert isinstance(answer, list)
         rows = answer[0]["rows"]
-        if (state == "removed" and not rows) or (rows and (state == "added" or (state == "connected" and rows[0]["connected"]))):
+        if (state == "removed" and not rows) or (
+            rows and (state == "added" or (state == "connected" and rows[0]["connected"]))
+        ):
             return
         job.client.wait(LOCK_POLL_S)
         job.client.notifications.clear()
@@ -229,9 +243,15 @@ HELP = {
     "list-columns": ("[DATABASE] [TABLE]", "list the columns of a table, or of all tables"),
     "transact": ("TRANSACTION", "run a transaction given as JSON, and print its results"),
     "query": ("TRANSACTION", "run a transaction without committing it, and print its results"),
-    "monitor": ("[DATABASE] TABLE [COLUMN,...]...", "print rows and their changes as they happen; ALL means every table"),
+    "monitor": (
+        "[DATABASE] TABLE [COLUMN,...]...",
+        "print rows and their changes as they happen; ALL means every table",
+    ),
     "monitor-cond": ("[DATABASE] CONDITIONS TABLE [COLUMN,...]...", "like monitor, for rows that meet conditions"),
-    "monitor-cond-since": ("[DATABASE] [LASTID] CONDITIONS TABLE [COLUMN,...]...", "like monitor-cond, since transaction LASTID"),
+    "monitor-cond-since": (
+        "[DATABASE] [LASTID] CONDITIONS TABLE [COLUMN,...]...",
+        "like monitor-cond, since transaction LASTID",
+    ),
     "wait": ("DATABASE STATE", "return when the database is added, connected or removed"),
     "dump": ("[DATABASE] [TABLE [COLUMN]...]", "print all rows as tables"),
     "backup": ("[DATABASE]", "write a snapshot of the database to standard output"),

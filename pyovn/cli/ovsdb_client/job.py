@@ -37,7 +37,9 @@ class RpcClient(Protocol):
 
 
 def database_states(client: RpcClient) -> dict[str, dict[str, Any]]:
-    """The state of each database in `_Server`: its `model`, and whether it is `connected` and the `leader`. Empty for old servers."""
+    """The state of each database in `_Server`: its `model`, and whether it is `connected` and the `leader`. Empty for
+    old servers.
+    """
     names = client.call("list_dbs", [])
     if not isinstance(names, list) or "_Server" not in names:
         return {}
@@ -63,7 +65,9 @@ class ClientConsole:
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """A command in progress: its connection, its database ("" for a command on the server), its arguments, its output style."""
+    """A command in progress: its connection, its database ("" for a command on the server), its arguments, its output
+    style.
+    """
 
     client: RpcClient
     remote: str
@@ -74,8 +78,8 @@ class Job:
     console: ClientConsole
 
     def request_db_change_notifications(self) -> None:
-        """Ask the server to notify this session when a database is removed or converted, instead of disconnecting it. Does nothing with
-        --no-db-change-aware.
+        """Ask the server to notify this session when a database is removed or converted, instead of disconnecting it.
+        Does nothing with --no-db-change-aware.
         """
         if "no-db-change-aware" not in self.options:
             self.client.call("set_db_change_aware", [True])
@@ -84,7 +88,9 @@ class Job:
         """Print a table, after an empty line unless it is the `first`."""
         table = render(grid, self.style)
         if self.style.format == "json":
-            self.console.write(json_text({"caption": caption, **json.loads(table)}, self.style.pretty) + "\n" if caption else table)
+            self.console.write(
+                json_text({"caption": caption, **json.loads(table)}, self.style.pretty) + "\n" if caption else table
+            )
             return
         if self.style.format == "html":
             start, rest = table.split("\n", 1)
@@ -102,7 +108,9 @@ class Job:
         return database_states(self.client).get(database, {})
 
     def select(self, columns: Mapping[str, Sequence[str]]) -> dict[str, list[dict[str, Any]]]:
-        """Select these columns of all rows of these tables. One transaction is used, so the result is a consistent snapshot."""
+        """Select these columns of all rows of these tables. One transaction is used, so the result is a consistent
+        snapshot.
+        """
         selects = [ops.select(table, [], wanted) for table, wanted in columns.items()]
         results = self.client.call("transact", [self.database, *selects])
         assert isinstance(results, list)

@@ -13,18 +13,23 @@ from pyovn.cli.table import Style, json_text
 
 NAME = "ovsdb-client"
 OPTIONS = (
-    *COMMON, *DAEMON, *LOGGING, *TLS,
+    *COMMON,
+    *DAEMON,
+    *LOGGING,
+    *TLS,
     Option("format", "required", short="f", help="table, list, html, csv or json"),
     Option("data", "required", short="d", help="string, bare or json cells"),
-    Option("no-headings", help="omit the headings of tables"), Option("pretty", help="indent JSON output"),
-    Option("bare", help="print bare values as lists, without headings"), Option("timestamp", help="monitor: print the time of each change"),
+    Option("no-headings", help="omit the headings of tables"),
+    Option("pretty", help="indent JSON output"),
+    Option("bare", help="print bare values as lists, without headings"),
+    Option("timestamp", help="monitor: print the time of each change"),
     Option("timeout", "required", metavar="SECS", short="t", help="give up after this many seconds"),
     Option("force", help="restore: accept a backup that has another schema version or no data"),
     Option("leader-only", help="connect only to the leader of a cluster (default)"),
     Option("no-leader-only", help="accept any cluster member, not just the leader"),
     Option("db-change-aware", help="monitor: keep the session when databases are added or removed"),
     Option("no-db-change-aware", help="monitor: let the server end the session in that case"),
-)  # fmt: skip
+)
 
 
 def command_of(options: Options, default_remote: str) -> tuple[str, str, list[str]]:
@@ -63,11 +68,15 @@ def unsuitable(options: Options, client: RpcClient) -> str:
 
 def refusal(name: str, error: Any) -> CommandError:
     """Convert a server's error reply to the `CommandError` of command `name`."""
-    return CommandError(f"{'transaction' if name in ('transact', 'query') else 'server'} returned error: {json_text(error)}")
+    return CommandError(
+        f"{'transaction' if name in ('transact', 'query') else 'server'} returned error: {json_text(error)}"
+    )
 
 
 def _database(client: RpcClient, words: list[str]) -> str:
-    """Remove and return the first argument if it names a database. Otherwise use Open_vSwitch, or the server's only database."""
+    """Remove and return the first argument if it names a database. Otherwise use Open_vSwitch, or the server's only
+    database.
+    """
     names = database_names(client)
     if words and words[0] in names:
         return words.pop(0)

@@ -28,7 +28,9 @@ def monitor_cond(job: Job) -> None:
 
 
 def monitor_cond_since(job: Job) -> None:
-    """`monitor-cond-since [DATABASE] [LASTID] CONDITIONS TABLE [COLUMN,...]...`: like `monitor-cond`, starting after a transaction."""
+    """`monitor-cond-since [DATABASE] [LASTID] CONDITIONS TABLE [COLUMN,...]...`: like `monitor-cond`, starting after a
+    transaction.
+    """
     words = list(job.words)
     last = words.pop(0) if len(words[0]) == len(NO_TRANSACTION) else NO_TRANSACTION
     conditions, *words = words
@@ -68,8 +70,8 @@ def _watch(job: Job, method: str, words: list[str], where: list[Any] | None, mor
 
 
 def _stay(job: Job, types: dict[str, dict[str, Column]], *, apart: bool) -> None:
-    """Print updates as they arrive, and queue them while `ovsdb-client/block` is in effect. With `apart`, an empty line precedes the
-    first update.
+    """Print updates as they arrive, and queue them while `ovsdb-client/block` is in effect. With `apart`, an empty line
+    precedes the first update.
     """
     held: list[tuple[str, Any]] = []
     lines = ["\n" if apart else ""]
@@ -99,11 +101,14 @@ def _stay(job: Job, types: dict[str, dict[str, Column]], *, apart: bool) -> None
         job.client.call("monitor_cond_change", [None, None, {words[0]: [{"where": _conditions(words[1])}]}])
         return ""
 
-    job.console.follow(on_notification, {
-        "ovsdb-client/block": (block, 0),
-        "ovsdb-client/unblock": (unblock, 0),
-        "ovsdb-client/cond_change": (change, 2),
-    })  # fmt: skip
+    job.console.follow(
+        on_notification,
+        {
+            "ovsdb-client/block": (block, 0),
+            "ovsdb-client/unblock": (unblock, 0),
+            "ovsdb-client/cond_change": (change, 2),
+        },
+    )
 
 
 def _request(
@@ -117,7 +122,9 @@ def _request(
         columns = [word for word in words if not word.startswith("!")] or list(known)
         for column in columns:
             if column not in known:
-                raise CommandError(f'{job.remote}: table "{table}" in {job.database} does not have a column named "{column}"')
+                raise CommandError(
+                    f'{job.remote}: table "{table}" in {job.database} does not have a column named "{column}"'
+                )
             shown[column] = known[column]
         request: dict[str, Any] = {"columns": columns, "select": {event: f"!{event}" not in words for event in EVENTS}}
         requests.append(request if where is None else {**request, "where": where})
@@ -127,7 +134,9 @@ def _request(
 def _show(job: Job, types: dict[str, dict[str, Column]], updates: Any, arrival: str) -> None:
     """Print updates; `arrival` is the action shown for a new row, "initial" or "insert"."""
     if "timestamp" in job.options:
-        job.console.write(datetime.fromtimestamp(job.console.wall_s(), UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3] + "\n")
+        job.console.write(
+            datetime.fromtimestamp(job.console.wall_s(), UTC).strftime("%Y-%m-%d %H:%M:%S.%f")[:-3] + "\n"
+        )
     for name, rows in updates.items():
         columns = types[name]
         lines = [line for uuid, update in rows.items() for line in _lines(columns, uuid, update, arrival)]
@@ -135,7 +144,9 @@ def _show(job: Job, types: dict[str, dict[str, Column]], updates: Any, arrival: 
 
 
 def _lines(columns: dict[str, Column], uuid: str, update: dict[str, Any], arrival: str) -> list[list[Cell]]:
-    """The table lines for one row's update. A modification in the original `monitor` format takes two lines, "old" and "new"."""
+    """The table lines for one row's update. A modification in the original `monitor` format takes two lines, "old" and
+    "new".
+    """
     if "old" in update and "new" in update:
         return [_line(columns, uuid, "old", update["old"]), _line(columns, "", "new", update["new"])]
     if "old" in update or "new" in update:
@@ -147,7 +158,11 @@ def _lines(columns: dict[str, Column], uuid: str, update: dict[str, Any], arriva
 
 
 def _line(columns: dict[str, Column], uuid: str, action: str, row: Any) -> list[Cell]:
-    return [word(uuid), word(action), *(cell(column, row[name]) if name in row else word("") for name, column in columns.items())]
+    return [
+        word(uuid),
+        word(action),
+        *(cell(column, row[name]) if name in row else word("") for name, column in columns.items()),
+    ]
 
 
 def cell(column: Column, value: Any) -> Cell:

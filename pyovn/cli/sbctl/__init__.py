@@ -34,7 +34,15 @@ def named(*tables: str) -> dict[str, tuple[Key, ...]]:
 
 
 KEYS: dict[str, tuple[Key, ...]] = {
-    **named("Address_Set", "Chassis", "Chassis_Private", "DHCP_Options", "DHCPv6_Options", "Gateway_Chassis", "HA_Chassis_Group"),
+    **named(
+        "Address_Set",
+        "Chassis",
+        "Chassis_Private",
+        "DHCP_Options",
+        "DHCPv6_Options",
+        "Gateway_Chassis",
+        "HA_Chassis_Group",
+    ),
     **named("Load_Balancer", "Meter", "Mirror", "Multicast_Group", "Port_Group", "RBAC_Role"),
     "Chassis_Template_Var": (("Chassis_Template_Var", "chassis", None, None),),
     "Connection": (("Connection", "target", None, None),),

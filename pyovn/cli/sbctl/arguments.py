@@ -8,7 +8,7 @@ ARGUMENTS = {
     "DATAPATH": "#Datapath_Binding",
     "SWITCH": "#Datapath_Binding",
     "ENCAP-TYPE": "geneve vxlan",
-}  # fmt: skip
-"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is TABLE.COLUMN (that
-column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
+}
+"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is
+TABLE.COLUMN (that column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
 """

@@ -30,7 +30,9 @@ def chassis_add(sb: Rows, chassis: str, encap_type: str, encap_ip: str, *, may_e
             return
         raise CommandError(f"cannot create a chassis named {chassis} because a chassis named {chassis} already exists")
     types = sorted({word for word in encap_type.split(",") if word})
-    encaps = [sb.new("Encap", type=word, ip=encap_ip, options={"csum": "true"}, chassis_name=chassis).uuid for word in types]
+    encaps = [
+        sb.new("Encap", type=word, ip=encap_ip, options={"csum": "true"}, chassis_name=chassis).uuid for word in types
+    ]
     sb.new("Chassis", name=chassis, encaps=encaps)
 
 

@@ -14,7 +14,16 @@ if TYPE_CHECKING:
 
 family = Family("Logical flow commands")
 
-COLUMNS = ("logical_datapath", "logical_dp_group", "pipeline", "table_id", "priority", "match", "actions", "external_ids")
+COLUMNS = (
+    "logical_datapath",
+    "logical_dp_group",
+    "pipeline",
+    "table_id",
+    "priority",
+    "match",
+    "actions",
+    "external_ids",
+)
 PIPELINES = ("ingress", "egress")
 
 
@@ -41,7 +50,11 @@ def datapath_name(datapath: Row) -> str:
 def uuid_beginning(text: str) -> str:
     """Normalize a full or abbreviated uuid for prefix matching: lower case, without 0x or leading zeros."""
     digits = text.removeprefix("0x")
-    if not digits or len(digits) > 36 or not all(c in HEX or (c == "-" and i in (8, 13, 18, 23)) for i, c in enumerate(digits)):
+    if (
+        not digits
+        or len(digits) > 36
+        or not all(c in HEX or (c == "-" and i in (8, 13, 18, 23)) for i, c in enumerate(digits))
+    ):
         raise CommandError(f"{text} is not a UUID or the beginning of a UUID")
     return digits.lower().lstrip("0")
 
@@ -55,7 +68,9 @@ def flows_of(sb: Rows, datapath: Row) -> list[Row]:
 
 
 def placed(sb: Rows, datapath: Row | None) -> list[Placed]:
-    """Each logical flow, once for each of its datapaths, sorted for lflow-list. With `datapath`, only that datapath's flows."""
+    """Each logical flow, once for each of its datapaths, sorted for lflow-list. With `datapath`, only that datapath's
+    flows.
+    """
     if datapath is not None:
         sb.fetch([datapath], ("external_ids",))
         return sorted((Placed(datapath, flow) for flow in flows_of(sb, datapath)), key=lambda one: one.order)
@@ -85,7 +100,9 @@ def flow_line(flow: Row, with_uuid: bool) -> str:
 
 
 def listing(sb: Rows, datapath: Row | None, wanted: list[str], rules: Rules, with_uuid: bool) -> str:
-    """Format the logical flows under a heading for each datapath and pipeline. With --ovs, each is followed by its OpenFlow flows."""
+    """Format the logical flows under a heading for each datapath and pipeline. With --ovs, each is followed by its
+    OpenFlow flows.
+    """
     lines: list[str] = []
     heading = ""
     for pair in placed(sb, datapath):
@@ -101,7 +118,12 @@ def listing(sb: Rows, datapath: Row | None, wanted: list[str], rules: Rules, wit
 
 @family.with_usage("[DATAPATH] [LFLOW...]")
 def lflow_list(
-    sb: Rows, *arguments: str, uuid: bool = False, ovs: str | bool = False, stats: bool = False, vflows: str | bool = False
+    sb: Rows,
+    *arguments: str,
+    uuid: bool = False,
+    ovs: str | bool = False,
+    stats: bool = False,
+    vflows: str | bool = False,
 ) -> str:
     """Print the logical flows of DATAPATH or of all datapaths, by pipeline and table."""
     datapath, wanted = chosen(sb, arguments)
@@ -116,7 +138,12 @@ def lflow_list(
 
 @family.with_usage("[DATAPATH] [LFLOW...]")
 def dump_flows(
-    sb: Rows, *arguments: str, uuid: bool = False, ovs: str | bool = False, stats: bool = False, vflows: str | bool = False
+    sb: Rows,
+    *arguments: str,
+    uuid: bool = False,
+    ovs: str | bool = False,
+    stats: bool = False,
+    vflows: str | bool = False,
 ) -> str:
     """Same as lflow-list."""
     text: str = lflow_list(sb, *arguments, uuid=uuid, ovs=ovs, stats=stats, vflows=vflows)
@@ -137,5 +164,7 @@ def count_flows(sb: Rows, datapath: str = "") -> str:
     for (name, pipeline), stages in counts.items():
         lines.append(f"Datapath: {name}  Pipeline: {pipeline}\n")
         lines += [f"{stage} lflows={count}\n" for stage, count in stages.items()]
-        lines.append(f"Total number of logical flows in the datapath {name} Pipeline: {pipeline} = {sum(stages.values())}\n\n")
+        lines.append(
+            f"Total number of logical flows in the datapath {name} Pipeline: {pipeline} = {sum(stages.values())}\n\n"
+        )
     return "".join([*lines, f"Total number of logical flows = {len(flows)}\n"])

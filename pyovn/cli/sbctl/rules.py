@@ -1,4 +1,6 @@
-"""Finds the OpenFlow flows of a southbound row for `lflow-list --ovs`: their cookie is the beginning of the row's uuid."""
+"""Finds the OpenFlow flows of a southbound row for `lflow-list --ovs`: their cookie is the beginning of the
+row's uuid.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +13,9 @@ if TYPE_CHECKING:
 
 
 class Rules:
-    """Formats the OpenFlow flows of southbound rows. Without a connection to the OpenFlow switch, the output is empty."""
+    """Formats the OpenFlow flows of southbound rows. Without a connection to the OpenFlow switch, the
+    output is empty.
+    """
 
     def __init__(self, sb: Rows, switch: Switch | None = None, *, stats: bool = False) -> None:
         self.sb = sb

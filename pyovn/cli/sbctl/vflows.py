@@ -1,5 +1,6 @@
-"""The sections that `lflow-list --vflows` adds: port and MAC bindings, multicast groups and load balancers of a datapath, and all
-chassis."""
+"""The sections that `lflow-list --vflows` adds: port and MAC bindings, multicast groups and load balancers of a
+datapath, and all chassis.
+"""
 
 from __future__ import annotations
 
@@ -50,13 +51,19 @@ def sections(sb: Rows, datapath: Row | None, rules: Rules, with_uuid: bool) -> s
 def port_bindings(sb: Rows, datapath: Row | None) -> list[Line]:
     """A line for each Port_Binding, with its logical port and tunnel key."""
     rows = rows_of(sb, "Port_Binding", datapath, "logical_port", "tunnel_key")
-    return [(row, f"{home_text(sb, row, datapath)}logical_port={row['logical_port']}, tunnel_key={row['tunnel_key']:<5}\n") for row in rows]
+    return [
+        (row, f"{home_text(sb, row, datapath)}logical_port={row['logical_port']}, tunnel_key={row['tunnel_key']:<5}\n")
+        for row in rows
+    ]
 
 
 def mac_bindings(sb: Rows, datapath: Row | None) -> list[Line]:
     """A line for each MAC_Binding, with its logical port, IP address and MAC address."""
     rows = rows_of(sb, "MAC_Binding", datapath, "logical_port", "ip", "mac")
-    return [(row, f"{home_text(sb, row, datapath)}logical_port={row['logical_port']}, ip={row['ip']}, mac={row['mac']}\n") for row in rows]
+    return [
+        (row, f"{home_text(sb, row, datapath)}logical_port={row['logical_port']}, ip={row['ip']}, mac={row['mac']}\n")
+        for row in rows
+    ]
 
 
 def multicast_groups(sb: Rows, datapath: Row | None) -> list[Line]:
@@ -64,7 +71,15 @@ def multicast_groups(sb: Rows, datapath: Row | None) -> list[Line]:
     lines = []
     for row in rows_of(sb, "Multicast_Group", datapath, "name", "tunnel_key", "ports"):
         ports = ", ".join(port["logical_port"] for port in sb.rows("Port_Binding", row["ports"], "logical_port"))
-        lines.append((row, f"{home_text(sb, row, datapath)}name={row['name']}, tunnel_key={row['tunnel_key']:<5}, ports=({ports})\n"))
+        lines.append(
+            (
+                row,
+                (
+                    f"{home_text(sb, row, datapath)}name={row['name']}, tunnel_key={row['tunnel_key']:<5}, "
+                    f"ports=({ports})\n"
+                ),
+            )
+        )
     return lines
 
 

@@ -40,6 +40,6 @@ class Daemon:
     init: tuple[str, ...] = ()
     """A command to run as soon as the daemon accepts connections."""
     peers: tuple[tuple[str, str], ...] = ()
-    """The databases that the daemon needs, as (name, unixctl command). The command prints "connected" while the daemon is connected to
-    that database.
+    """The databases that the daemon needs, as (name, unixctl command). The command prints "connected" while the daemon
+    is connected to that database.
     """

@@ -10,25 +10,36 @@ from pyovn.cli.services.settings import Folders, Settings
 from pyovn.core.remote import bracketed
 
 SCHEMAS = {
-    "nb": ("OVN_Northbound", "NB_Global", "ovn-nbctl"), "sb": ("OVN_Southbound", "SB_Global", "ovn-sbctl"),
-    "ic-nb": ("OVN_IC_Northbound", "IC_NB_Global", "ovn-ic-nbctl"), "ic-sb": ("OVN_IC_Southbound", "IC_SB_Global", "ovn-ic-sbctl"),
+    "nb": ("OVN_Northbound", "NB_Global", "ovn-nbctl"),
+    "sb": ("OVN_Southbound", "SB_Global", "ovn-sbctl"),
+    "ic-nb": ("OVN_IC_Northbound", "IC_NB_Global", "ovn-ic-nbctl"),
+    "ic-sb": ("OVN_IC_Southbound", "IC_SB_Global", "ovn-ic-sbctl"),
     "sb-relay": ("OVN_Southbound", "SB_Global", "ovn-sbctl"),
-}  # fmt: skip
-"""For each ovsdb-server, by its option prefix: the database name, the table whose `connections` column lists the remotes, and the ctl
-program that initializes the database.
+}
+"""For each ovsdb-server, by its option prefix: the database name, the table whose `connections` column lists the
+remotes, and the ctl program that initializes the database.
 """
 
 FROM_DATABASE = {
-    "private-key": "private_key", "certificate": "certificate", "ca-cert": "ca_cert", "ssl-protocols": "ssl_protocols",
-    "ssl-ciphers": "ssl_ciphers", "ssl-ciphersuites": "ssl_ciphersuites",
-}  # fmt: skip
+    "private-key": "private_key",
+    "certificate": "certificate",
+    "ca-cert": "ca_cert",
+    "ssl-protocols": "ssl_protocols",
+    "ssl-ciphers": "ssl_ciphers",
+    "ssl-ciphersuites": "ssl_ciphersuites",
+}
 """For each TLS option, the column of table SSL that supplies its value if the option is not given."""
 
 NORTHBOUND = ("northbound", "nb-connection-status")
 SOUTHBOUND = ("southbound", "sb-connection-status")
 PEERS = {
     "ovn-northd": (NORTHBOUND, SOUTHBOUND),
-    "ovn-ic": (NORTHBOUND, SOUTHBOUND, ("IC northbound", "ic-nb-connection-status"), ("IC southbound", "ic-sb-connection-status")),
+    "ovn-ic": (
+        NORTHBOUND,
+        SOUTHBOUND,
+        ("IC northbound", "ic-nb-connection-status"),
+        ("IC southbound", "ic-sb-connection-status"),
+    ),
     "ovn-controller": (("southbound", "connection-status"),),
     "ovn-controller-vtep": (SOUTHBOUND, ("VTEP", "vtep-connection-status")),
 }
@@ -38,11 +49,19 @@ PEERS = {
 def server(name: str, settings: Settings) -> Daemon:
     """The ovsdb-server for one of `SCHEMAS`, such as "nb"."""
     database, table, client = SCHEMAS[name]
-    get = {key.removeprefix(f"db-{name}-"): value for key, value in settings.options.items() if key.startswith(f"db-{name}-")}
+    get = {
+        key.removeprefix(f"db-{name}-"): value
+        for key, value in settings.options.items()
+        if key.startswith(f"db-{name}-")
+    }
     is_relay = name == "sb-relay"
     is_cluster, is_backup = (bool(get[option]) and not is_relay for option in ("cluster-local-addr", "sync-from-addr"))
     command = [settings["cluster-server"] if is_cluster else "ovsdb-server", *settings[f"ovn-{name}-log"].split()]
-    command += [f"--log-file={settings[f'ovn-{name}-logfile']}", f"--pidfile={get['pidfile']}", f"--unixctl={get['ctrl-sock']}"]
+    command += [
+        f"--log-file={settings[f'ovn-{name}-logfile']}",
+        f"--pidfile={get['pidfile']}",
+        f"--unixctl={get['ctrl-sock']}",
+    ]
     command += [f"--config-file={get['config-file']}"] if get["config-file"] else [f"--remote=punix:{get['sock']}"]
     command += [f"--user={settings['ovn-user']}"] if settings["ovn-user"] else []
     command += [] if is_cluster else settings.rotation()
@@ -54,10 +73,13 @@ def server(name: str, settings: Settings) -> Daemon:
         command.append(f"--remote=db:{database},{table},connections")
     columns = {option: f"db:{database},SSL,{column}" for option, column in FROM_DATABASE.items()}
     if is_cluster:
-        # Omit --ssl-ciphersuites: clustered databases are served by upstream's ovsdb-server, and its older releases lack that option.
+        # Omit --ssl-ciphersuites: clustered databases are served by upstream's ovsdb-server, and its older releases
+        # lack that option.
         del columns["ssl-ciphersuites"]
     command += settings.tls(f"ovn-{name}-db", columns)
-    command += [f"--remote=ptcp:{get['port']}:{bracketed(get['addr'])}"] if get["create-insecure-remote"] == "yes" else []
+    command += (
+        [f"--remote=ptcp:{get['port']}:{bracketed(get['addr'])}"] if get["create-insecure-remote"] == "yes" else []
+    )
     if is_backup:
         command.append(f"--sync-from={_address(get, 'sync-from')}")
     command += settings.extra
@@ -68,11 +90,17 @@ def server(name: str, settings: Settings) -> Daemon:
     remotes = tuple(re.findall(r"(?:tcp|ssl):[^,\s]+", settings.options.get(f"ovn-northd-{name}-db", "")))
     creation = tuple(_cluster(get, database)) if is_cluster else ()
     return Daemon(
-        f"ovsdb-server-{name}", tuple(command), get["pidfile"], settings[f"ovn-{name}-logfile"], get["ctrl-sock"],
+        f"ovsdb-server-{name}",
+        tuple(command),
+        get["pidfile"],
+        settings[f"ovn-{name}-logfile"],
+        get["ctrl-sock"],
         user=settings["ovn-user"],
-        file=None if is_relay else File(get["file"], get["schema"], creation, upgrade_at, remotes, tuple(settings.tls("ovn-northd"))),
+        file=None
+        if is_relay
+        else File(get["file"], get["schema"], creation, upgrade_at, remotes, tuple(settings.tls("ovn-northd"))),
         init=() if is_relay or joins or is_backup else (client, "--no-leader-only", f"--db=unix:{get['sock']}", "init"),
-    )  # fmt: skip
+    )
 
 
 def _address(get: dict[str, str], prefix: str) -> str:
@@ -82,7 +110,13 @@ def _address(get: dict[str, str], prefix: str) -> str:
 def _cluster(get: dict[str, str], database: str) -> Iterator[str]:
     """The ovsdb-tool command that creates a cluster member's database file."""
     if get["cluster-remote-addr"]:
-        yield from ("join-cluster", get["file"], database, _address(get, "cluster-local"), _address(get, "cluster-remote"))
+        yield from (
+            "join-cluster",
+            get["file"],
+            database,
+            _address(get, "cluster-local"),
+            _address(get, "cluster-remote"),
+        )
         return
     if get["election-timer"]:
         yield f"--election-timer={get['election-timer']}"
@@ -90,8 +124,8 @@ def _cluster(get: dict[str, str], database: str) -> Iterator[str]:
 
 
 def _program(name: str, settings: Settings, folders: Folders, *arguments: str, prefix: str = "") -> Daemon:
-    """An OVN daemon other than a database server. It is configured by the ovn-ctl options that begin with `prefix`, by default with its
-    name.
+    """An OVN daemon other than a database server. It is configured by the ovn-ctl options that begin with `prefix`, by
+    default with its name.
     """
     prefix = prefix or name
     log = settings.options.get(f"{name}-logfile") or f"{folders.logs}/{name}.log"
@@ -100,18 +134,34 @@ def _program(name: str, settings: Settings, folders: Folders, *arguments: str, p
     command += [f"--user={settings['ovn-user']}"] if settings["ovn-user"] else []
     command += [*settings.extra, "--no-chdir", f"--log-file={log}", f"--pidfile={pidfile}", "--detach"]
     command += ["--monitor"] if settings.is_monitored else []
-    return Daemon(name, tuple(command), pidfile, log, priority=settings[f"{prefix}-priority"], user=settings["ovn-user"], peers=PEERS[name])
+    return Daemon(
+        name,
+        tuple(command),
+        pidfile,
+        log,
+        priority=settings[f"{prefix}-priority"],
+        user=settings["ovn-user"],
+        peers=PEERS[name],
+    )
 
 
 def northd(settings: Settings, folders: Folders, databases: str = "") -> Daemon:
     """ovn-northd. `databases` holds the options from `ovn-northd-db-params.conf`, if that file exists."""
-    remotes = databases.split() or [f"--ovnnb-db={settings['ovn-northd-nb-db']}", f"--ovnsb-db={settings['ovn-northd-sb-db']}"]
+    remotes = databases.split() or [
+        f"--ovnnb-db={settings['ovn-northd-nb-db']}",
+        f"--ovnsb-db={settings['ovn-northd-sb-db']}",
+    ]
     return _program("ovn-northd", settings, folders, *remotes)
 
 
 def interconnect(settings: Settings, folders: Folders, databases: str = "") -> Daemon:
     """ovn-ic, which connects availability zones. `databases` holds the options from `ovn-ic-db-params.conf`."""
-    names = {"ovnnb-db": "ovn-northd-nb-db", "ovnsb-db": "ovn-northd-sb-db", "ic-nb-db": "ovn-ic-nb-db", "ic-sb-db": "ovn-ic-sb-db"}
+    names = {
+        "ovnnb-db": "ovn-northd-nb-db",
+        "ovnsb-db": "ovn-northd-sb-db",
+        "ic-nb-db": "ovn-ic-nb-db",
+        "ic-sb-db": "ovn-ic-sb-db",
+    }
     remotes = databases.split() or [f"--{option}={settings[name]}" for option, name in names.items()]
     return _program("ovn-ic", settings, folders, *remotes)
 

@@ -13,12 +13,20 @@ def _daemon(name: str, settings: Settings, folders: Folders, *arguments: str) ->
     pidfile = f"{folders.run}/{name}.pid"
     command = [name, *arguments, "-vconsole:emer", "-vsyslog:err", "-vfile:info", *settings.rotation()]
     command += [f"--user={settings['ovs-user']}"] if settings["ovs-user"] else []
-    command += [*settings[f"{name}-options"].split(), "--no-chdir", f"--log-file={log}", f"--pidfile={pidfile}", "--detach"]
+    command += [
+        *settings[f"{name}-options"].split(),
+        "--no-chdir",
+        f"--log-file={log}",
+        f"--pidfile={pidfile}",
+        "--detach",
+    ]
     command += ["--monitor"] if settings.is_monitored else []
     priority = settings[f"{name}-priority"]
     user = settings["ovs-user"]
     umask = settings[f"{name}-umask"]
-    return Daemon(name, tuple(command), pidfile, log, priority=priority, user=user, umask=umask, oom_score=settings["oom-score"])
+    return Daemon(
+        name, tuple(command), pidfile, log, priority=priority, user=user, umask=umask, oom_score=settings["oom-score"]
+    )
 
 
 def server(settings: Settings, folders: Folders) -> Daemon:

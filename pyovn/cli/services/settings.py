@@ -1,4 +1,6 @@
-"""The options of ovn-ctl and ovs-ctl (ovn-ctl(8), ovs-ctl(8)): `--NAME=VALUE`, and `--NAME` and `--no-NAME` for yes and no."""
+"""The options of ovn-ctl and ovs-ctl (ovn-ctl(8), ovs-ctl(8)): `--NAME=VALUE`, and `--NAME` and `--no-NAME` for yes and
+no.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +56,9 @@ class Settings:
         return {"no": [], "yes": ["--rotate"]}.get(self["rotate"], [f"--rotate={self['rotate']}"])
 
     def tls(self, prefix: str, otherwise: Mapping[str, str] | None = None) -> Iterator[str]:
-        """The daemon's TLS options, from the `--PREFIX-ssl-*` options. `otherwise` supplies values for those that are not given."""
+        """The daemon's TLS options, from the `--PREFIX-ssl-*` options. `otherwise` supplies values for those that are
+        not given.
+        """
         names = ("private-key", "certificate", "ca-cert", "bootstrap-ca-cert", *(f"ssl-{ending}" for ending in TLS[4:]))
         for ending, name in zip(TLS, names, strict=True):
             value = self.options.get(f"{prefix}-ssl-{ending}") or (otherwise or {}).get(name)
@@ -88,35 +92,54 @@ def parse(arguments: Sequence[str], defaults: Mapping[str, str]) -> Settings:
 
 _SERVERS = {
     # For each option prefix: the base name of its files, the port for clients, and the port between cluster members.
-    "nb": ("ovnnb_db", 6641, 6643), "sb": ("ovnsb_db", 6642, 6644), "ic-nb": ("ovn_ic_nb_db", 6645, 6647),
-    "ic-sb": ("ovn_ic_sb_db", 6646, 6648), "sb-relay": ("ovnsb_relay_db", 6642, 6644),
-}  # fmt: skip
+    "nb": ("ovnnb_db", 6641, 6643),
+    "sb": ("ovnsb_db", 6642, 6644),
+    "ic-nb": ("ovn_ic_nb_db", 6645, 6647),
+    "ic-sb": ("ovn_ic_sb_db", 6646, 6648),
+    "sb-relay": ("ovnsb_relay_db", 6642, 6644),
+}
 
 
 SHARE = "/usr/share/pyovn"
-"""The directory of the default schemas. Without such files the built-in schemas are used, whichever release of OVN is installed."""
+"""The directory of the default schemas. Without such files the built-in schemas are used, whichever release of OVN is
+installed.
+"""
 
 
 def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
     """The options of ovn-ctl with their default values."""
     defaults = {
-        "ovn-manage-ovsdb": "yes", "monitor": "yes", "ovn-user": "", "db-cluster-schema-upgrade": "yes", "db-sb-relay-remote": "",
-        "db-sock": f"{ovs.run}/db.sock", "ovn-controller-system-id": "", "rotate": "no",
+        "ovn-manage-ovsdb": "yes", "monitor": "yes", "ovn-user": "", "db-cluster-schema-upgrade": "yes",
+        "db-sb-relay-remote": "", "db-sock": f"{ovs.run}/db.sock", "ovn-controller-system-id": "", "rotate": "no",
         "ovsdb-disable-file-column-diff": "no", "supervised": "", "cluster-server": "/usr/sbin/ovsdb-server",
     }  # fmt: skip
     for name, (file, port, between) in _SERVERS.items():
         defaults |= {
-            f"db-{name}-sock": f"{ovn.run}/{file}.sock", f"db-{name}-pidfile": f"{ovn.run}/{file}.pid",
-            f"db-{name}-ctrl-sock": f"{ovn.run}/{file}.ctl", f"db-{name}-file": f"{ovn.databases}/{file}.db",
-            f"db-{name}-schema": f"{SHARE}/ovn-{name}.ovsschema", f"db-{name}-addr": "0.0.0.0", f"db-{name}-port": str(port),
-            f"db-{name}-sync-from-proto": "tcp", f"db-{name}-sync-from-addr": "", f"db-{name}-sync-from-port": str(port),
-            f"db-{name}-probe-interval-to-active": "60000", f"db-{name}-election-timer": "", f"db-{name}-config-file": "",
-            f"db-{name}-create-insecure-remote": "no", f"db-{name}-use-remote-in-db": "yes", f"db-{name}-detach": "yes",
-            f"db-{name}-cluster-local-addr": "", f"db-{name}-cluster-local-proto": "tcp", f"db-{name}-cluster-local-port": str(between),
-            f"db-{name}-cluster-remote-addr": "", f"db-{name}-cluster-remote-proto": "tcp",
-            f"db-{name}-cluster-remote-port": str(between), f"ovn-{name}-log": "-vconsole:off -vfile:info",
+            f"db-{name}-sock": f"{ovn.run}/{file}.sock",
+            f"db-{name}-pidfile": f"{ovn.run}/{file}.pid",
+            f"db-{name}-ctrl-sock": f"{ovn.run}/{file}.ctl",
+            f"db-{name}-file": f"{ovn.databases}/{file}.db",
+            f"db-{name}-schema": f"{SHARE}/ovn-{name}.ovsschema",
+            f"db-{name}-addr": "0.0.0.0",
+            f"db-{name}-port": str(port),
+            f"db-{name}-sync-from-proto": "tcp",
+            f"db-{name}-sync-from-addr": "",
+            f"db-{name}-sync-from-port": str(port),
+            f"db-{name}-probe-interval-to-active": "60000",
+            f"db-{name}-election-timer": "",
+            f"db-{name}-config-file": "",
+            f"db-{name}-create-insecure-remote": "no",
+            f"db-{name}-use-remote-in-db": "yes",
+            f"db-{name}-detach": "yes",
+            f"db-{name}-cluster-local-addr": "",
+            f"db-{name}-cluster-local-proto": "tcp",
+            f"db-{name}-cluster-local-port": str(between),
+            f"db-{name}-cluster-remote-addr": "",
+            f"db-{name}-cluster-remote-proto": "tcp",
+            f"db-{name}-cluster-remote-port": str(between),
+            f"ovn-{name}-log": "-vconsole:off -vfile:info",
             f"ovn-{name}-logfile": f"{ovn.logs}/ovsdb-server-{name}.log",
-        }  # fmt: skip
+        }
         defaults |= {f"ovn-{name}-db-ssl-{ending}": "" for ending in TLS}
     for daemon in ("northd", "ic", "controller"):
         defaults |= {f"ovn-{daemon}-{name}": "" for name in ("logfile", *(f"ssl-{ending}" for ending in TLS))}
@@ -129,11 +152,34 @@ def ovn_defaults(ovn: Folders, ovs: Folders) -> dict[str, str]:
 def ovs_defaults(ovs: Folders) -> dict[str, str]:
     """The options of ovs-ctl with their default values."""
     defaults = dict.fromkeys(
-        ("system-id", "system-type", "system-version", "external-id", "ovs-user", "ovsdb-server-options", "ovs-vswitchd-options",
-         "ovsdb-server-umask", "ovs-vswitchd-umask", "oom-score", "extra-dbs", "ovs-monitor-ipsec-options"), "",
-    )  # fmt: skip
+        (
+            "system-id",
+            "system-type",
+            "system-version",
+            "external-id",
+            "ovs-user",
+            "ovsdb-server-options",
+            "ovs-vswitchd-options",
+            "ovsdb-server-umask",
+            "ovs-vswitchd-umask",
+            "oom-score",
+            "extra-dbs",
+            "ovs-monitor-ipsec-options",
+        ),
+        "",
+    )
     defaults |= dict.fromkeys(("full-hostname", "record-hostname", "monitor", "self-confinement"), "yes")
-    defaults |= {"ovsdb-server": "yes", "ovs-vswitchd": "yes", "rotate": "no", "supervised": "", "ike-daemon": "strongswan"}
+    defaults |= {
+        "ovsdb-server": "yes",
+        "ovs-vswitchd": "yes",
+        "rotate": "no",
+        "supervised": "",
+        "ike-daemon": "strongswan",
+    }
     defaults |= {"delete-bridges": "no", "delete-transient-ports": "no", "protocol": "gre", "sport": "", "dport": ""}
     defaults |= {"ovsdb-server-priority": "-10", "ovs-vswitchd-priority": "-10"}
-    return defaults | {"db-file": f"{ovs.databases}/conf.db", "db-sock": f"{ovs.run}/db.sock", "db-schema": f"{SHARE}/vswitch.ovsschema"}
+    return defaults | {
+        "db-file": f"{ovs.databases}/conf.db",
+        "db-sock": f"{ovs.run}/db.sock",
+        "db-schema": f"{SHARE}/vswitch.ovsschema",
+    }

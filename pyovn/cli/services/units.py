@@ -1,7 +1,8 @@
 """The systemd units of a host and a central node, with the same names and start order as Debian's packages.
 
-Each daemon has its own unit, which restarts it after a failure or a watchdog timeout. Group units, such as `ovn-central`, combine
-the daemons' units. Users enable, start and reload the group units, and each group has an options file in /etc/default.
+Each daemon has its own unit, which restarts it after a failure or a watchdog timeout. Group units, such as
+`ovn-central`, combine the daemons' units. Users enable, start and reload the group units, and each group has an options
+file in /etc/default.
 """
 
 from __future__ import annotations
@@ -12,8 +13,8 @@ from shlex import quote, split
 from typing import NamedTuple
 
 WATCHDOG_S = 180
-"""The systemd watchdog timeout. It must exceed the longest iteration of a daemon's event loop, which is ovn-northd's first run on a
-very large network.
+"""The systemd watchdog timeout. It must exceed the longest iteration of a daemon's event loop, which is ovn-northd's
+first run on a very large network.
 """
 
 HEAD = """\
@@ -40,8 +41,9 @@ TimeoutStopSec=300
 [Install]
 WantedBy=multi-user.target
 """
-"""A group starts after its members, so systemd stops it before them, and `systemctl stop` waits only for the group. The group therefore
-runs its members' stop commands itself. It cannot use `systemctl` for that, which would cancel the members' jobs in a restart.
+"""A group starts after its members, so systemd stops it before them, and `systemctl stop` waits only for the group. The
+group therefore runs its members' stop commands itself. It cannot use `systemctl` for that, which would cancel the
+members' jobs in a restart.
 """
 
 MEMBER = f"""\
@@ -75,7 +77,9 @@ Conflicts=shutdown.target"""
 BEFORE_CONTAINERS = """\
 After=network.target
 Before=podman-restart.service"""
-"""OVN starts before podman's containers, because the CNI plugin needs OVN's daemons and podman tries only once at boot."""
+"""OVN starts before podman's containers, because the CNI plugin needs OVN's daemons and podman tries only
+once at boot.
+"""
 
 
 class Group(NamedTuple):
@@ -96,20 +100,26 @@ class Member(NamedTuple):
     group: str
     daemon: str
     needs: str = ""
-    """The units for this unit's `Wants=` and `After=`. If one of them fails, this daemon keeps running and reconnects."""
+    """The units for this unit's `Wants=` and `After=`. If one of them fails, this daemon keeps running and
+    reconnects.
+    """
 
 
 GROUPS = {
     "openvswitch-switch": Group("Open vSwitch", "ovs-ctl", "{}", "OVS_CTL_OPTS", BEFORE_NETWORK),
     "openvswitch-ipsec": Group("Open vSwitch IPsec", "ovs-ctl", "{}-ovs-ipsec", "OVS_CTL_OPTS", "After=network.target"),
-    "ovn-central": Group("Open Virtual Network central node", "ovn-ctl", "{}_northd", "OVN_CTL_OPTS", BEFORE_CONTAINERS),
+    "ovn-central": Group(
+        "Open Virtual Network central node", "ovn-ctl", "{}_northd", "OVN_CTL_OPTS", BEFORE_CONTAINERS
+    ),
     "ovn-host": Group("Open Virtual Network host", "ovn-ctl", "{}_controller", "OVN_CTL_OPTS", BEFORE_CONTAINERS),
 }
 
 MEMBERS = {
     "ovsdb-server": Member("Open vSwitch database", "openvswitch-switch", "ovsdb-server"),
     "ovs-vswitchd": Member("Open vSwitch switch", "openvswitch-switch", "ovs-vswitchd", "ovsdb-server"),
-    "ovs-monitor-ipsec": Member("Open vSwitch IPsec monitor", "openvswitch-ipsec", "ovs-monitor-ipsec", "ovsdb-server strongswan"),
+    "ovs-monitor-ipsec": Member(
+        "Open vSwitch IPsec monitor", "openvswitch-ipsec", "ovs-monitor-ipsec", "ovsdb-server strongswan"
+    ),
     "ovn-ovsdb-server-nb": Member("OVN northbound database", "ovn-central", "ovsdb-server-nb"),
     "ovn-ovsdb-server-sb": Member("OVN southbound database", "ovn-central", "ovsdb-server-sb"),
     "ovn-northd": Member("OVN northd", "ovn-central", "ovn-northd", "ovn-ovsdb-server-nb ovn-ovsdb-server-sb"),
@@ -122,7 +132,12 @@ def units(folder: str) -> Iterator[tuple[str, str]]:
     for name, group in GROUPS.items():
         own = [unit for unit, member in MEMBERS.items() if member.group == name]
         stop = "\n".join(f"ExecStop=-{_command(MEMBERS[unit], folder, 'stop')}" for unit in reversed(own))
-        fields = {"title": group.title, "options": options_file(name), "members": _services(" ".join(own)), "order": group.order}
+        fields = {
+            "title": group.title,
+            "options": options_file(name),
+            "members": _services(" ".join(own)),
+            "order": group.order,
+        }
         yield f"{name}.service", (HEAD + GROUP).format(stop=stop, **fields)
     for name, member in MEMBERS.items():
         yield f"{name}.service", _member(member, folder)
@@ -154,7 +169,8 @@ def options_file(unit: str) -> str:
 def with_options(text: str, unit: str, options: Sequence[str]) -> str:
     """The text of a unit's options file, with its earlier options replaced by `options`."""
     variable = GROUPS[unit].variable
-    # Quote twice, because systemd removes quotes both when it reads the file and when it splits the variable into words.
+    # Quote twice, because systemd removes quotes both when it reads the file and when it splits the variable into
+    # words.
     value = _quoted(" ".join(word if quote(word) == word else _quoted(word) for word in options))
     kept = _assignment(unit).sub("", text.replace("\\\n", "")).splitlines()
     return "\n".join((*kept, f"{variable}={value}", ""))
@@ -169,14 +185,21 @@ def options_in(text: str, unit: str) -> list[str]:
 
 
 def has_appended_comment(text: str, unit: str) -> bool:
-    """Whether a comment follows the quoted options in a unit's options file. systemd makes it a part of the last option."""
+    """Whether a comment follows the quoted options in a unit's options file. systemd makes it a part of the last
+    option.
+    """
     quoted, rest = _value(text, unit)
     return bool(quoted) and rest.startswith("#")
 
 
 def _assignment(unit: str) -> re.Pattern[str]:
-    """The pattern of a unit's variable. Its groups are the quoted start of the value, which can span lines, and the rest of the line."""
-    return re.compile(rf"""^[ \t]*{GROUPS[unit].variable}[ \t]*=[ \t]*((?:(?:"(?:\\.|[^"\\])*"|'[^']*')[ \t]*)*)(.*)\n?""", re.MULTILINE)
+    """The pattern of a unit's variable. Its groups are the quoted start of the value, which can span lines, and the
+    rest of the line.
+    """
+    return re.compile(
+        rf"""^[ \t]*{GROUPS[unit].variable}[ \t]*=[ \t]*((?:(?:"(?:\\.|[^"\\])*"|'[^']*')[ \t]*)*)(.*)\n?""",
+        re.MULTILINE,
+    )
 
 
 def _value(text: str, unit: str) -> tuple[str, str]:

@@ -16,18 +16,14 @@ if TYPE_CHECKING:
 FAMILIES = {
     "general": "init show emer-reset",
     "bridge": "add-br del-br list-br br-exists br-to-vlan br-to-parent br-set-external-id br-get-external-id",
-    "port": (
-        "list-ports add-port add-bond add-bond-iface del-bond-iface del-port port-to-br list-ifaces iface-to-br"
-    ),
+    "port": ("list-ports add-port add-bond add-bond-iface del-bond-iface del-port port-to-br list-ifaces iface-to-br"),
     "controller": "get-controller del-controller set-controller get-fail-mode del-fail-mode set-fail-mode",
     "ctl.managers": "get-manager del-manager set-manager",
     "ssl": "get-ssl del-ssl set-ssl",
     "auto_attach": "add-aa-mapping del-aa-mapping get-aa-mapping",
-    "conntrack": (
-        "add-zone-tp del-zone-tp list-zone-tp list-dp-cap set-zone-limit del-zone-limit list-zone-limits"
-    ),
+    "conntrack": ("add-zone-tp del-zone-tp list-zone-tp list-dp-cap set-zone-limit del-zone-limit list-zone-limits"),
     "ctl.database": "list find get set add remove clear create destroy wait-until comment",
-}  # fmt: skip
+}
 """The modules and their commands, in the order of --help."""
 
 OPTIONS = "may-exist if-exists real fake with-iface fake-iface inactivity-probe= bootstrap columns= id= all filter="
@@ -74,7 +70,10 @@ def report_interfaces(client: Client, db: Rows, err: Writer, env: Mapping[str, s
         # The interfaces of a bridge that the switch ignores have no number at all.
         if row["ofport"] in (-1, ["set", []]):
             reason = f": {row['error']}" if isinstance(row["error"], str) else ""
-            err.write(f"ovs-vsctl: Error detected while setting up '{row['name']}'{reason}.  See ovs-vswitchd log for details.\n")
+            err.write(
+                f"ovs-vsctl: Error detected while setting up '{row['name']}'{reason}.  See ovs-vswitchd log "
+                "for details.\n"
+            )
             failed = True
     if not failed:
         return 0

@@ -17,6 +17,6 @@ ARGUMENTS = {
     "MODE": "secure standalone",
     "DATAPATH": "Open_vSwitch.datapaths",
 }  # fmt: skip
-"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is TABLE.COLUMN (that
-column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
+"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is
+TABLE.COLUMN (that column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
 """

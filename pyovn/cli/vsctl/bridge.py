@@ -143,7 +143,9 @@ def br_get_external_id(vs: Rows, bridge: str, key: str = "") -> str:
     if named.port is None:
         ids = named.row["external_ids"]
     else:
-        ids = {k.removeprefix(FAKE_PREFIX): v for k, v in named.port["external_ids"].items() if k.startswith(FAKE_PREFIX)}
+        ids = {
+            k.removeprefix(FAKE_PREFIX): v for k, v in named.port["external_ids"].items() if k.startswith(FAKE_PREFIX)
+        }
     if key:
         return f"{ids[key]}\n" if key in ids else ""
     return "".join(f"{name}={value}\n" for name, value in sorted(ids.items()))

@@ -1,4 +1,6 @@
-"""Connection tracking of a datapath: timeout policies and zone limits (ovs-vsctl(8), "Connection Tracking Commands")."""
+"""Connection tracking of a datapath: timeout policies and zone limits (ovs-vsctl(8), "Connection Tracking
+Commands").
+"""
 
 from __future__ import annotations
 
@@ -76,7 +78,9 @@ def add_zone_tp(vs: Rows, kind: str, zone: str, *timeouts: str, may_exist: bool 
     if held is not None and held["timeout_policy"] and not may_exist:
         raise CommandError(f"zone id {number} already has a policy")
     split = [timeout.partition("=") for timeout in timeouts]
-    policy = vs.new("CT_Timeout_Policy", timeouts={key: int(value) if value.isdigit() else 0 for key, _, value in sorted(split)})
+    policy = vs.new(
+        "CT_Timeout_Policy", timeouts={key: int(value) if value.isdigit() else 0 for key, _, value in sorted(split)}
+    )
     make_zone(vs, datapath, number)["timeout_policy"] = policy.uuid
 
 
@@ -102,7 +106,11 @@ def list_zone_tp(vs: Rows, datapath: str) -> str:
     for zone in sorted(row["ct_zones"]):
         held = zone_row(vs, row, zone)
         policy = vs.one("CT_Timeout_Policy", held["timeout_policy"], "timeouts") if held is not None else None
-        timeouts = " ".join(f"{key}={value}" for key, value in sorted(policy["timeouts"].items())) if policy is not None else ""
+        timeouts = (
+            " ".join(f"{key}={value}" for key, value in sorted(policy["timeouts"].items()))
+            if policy is not None
+            else ""
+        )
         lines.append(f"Zone:{zone}, Timeout Policies: {timeouts or 'system default'}\n")
     return "".join(lines)
 

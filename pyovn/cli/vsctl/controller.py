@@ -53,7 +53,9 @@ def set_controller(vs: Rows, bridge: str, *targets: str, inactivity_probe: str |
     """Set the controllers of BRIDGE."""
     row = real(vs, bridge)
     drop(vs, row)
-    vs.warnings += [("vsctl", f'target type "{word}" is possibly erroneous') for word in targets if not word.startswith(METHODS)]
+    vs.warnings += [
+        ("vsctl", f'target type "{word}" is possibly erroneous') for word in targets if not word.startswith(METHODS)
+    ]
     made = [vs.new("Controller", target=word) for word in targets]
     for controller in made:
         if inactivity_probe is not None:
@@ -76,7 +78,9 @@ def del_fail_mode(vs: Rows, bridge: str) -> None:
 
 @family.command
 def set_fail_mode(vs: Rows, bridge: str, mode: str) -> None:
-    """Without a connection to its controller, let BRIDGE forward like a switch (standalone) or keep its flows (secure)."""
+    """Without a connection to its controller, let BRIDGE forward like a switch (standalone) or keep its
+    flows (secure).
+    """
     row = real(vs, bridge)
     if mode not in ("standalone", "secure"):
         raise CommandError('fail-mode must be "standalone" or "secure"')

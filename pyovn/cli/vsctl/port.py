@@ -5,7 +5,16 @@ from __future__ import annotations
 from pyovn.cli.client import CommandError
 from pyovn.cli.ctl.database import assign
 from pyovn.cli.ctl.program import Family
-from pyovn.cli.vsctl.topology import Bridge, bridge_of, check_unused, drop_port, find_bridge, find_interface, find_port, ports_of
+from pyovn.cli.vsctl.topology import (
+    Bridge,
+    bridge_of,
+    check_unused,
+    drop_port,
+    find_bridge,
+    find_interface,
+    find_port,
+    ports_of,
+)
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
@@ -40,14 +49,18 @@ def add_bond(vs: Rows, bridge: str, bond: str, *rest: str, may_exist: bool = Fal
     """Add a bond of several devices to BRIDGE."""
     interfaces = split(rest)[0]
     if len(interfaces) < MIN_OF_A_BOND:
-        raise CommandError(f"add-bond requires at least {MIN_OF_A_BOND} interfaces, but only {len(interfaces)} were specified")
+        raise CommandError(
+            f"add-bond requires at least {MIN_OF_A_BOND} interfaces, but only {len(interfaces)} were specified"
+        )
     asked = " ".join(["--may-exist", *(["--fake-iface"] if fake_iface else []), "add-bond", bridge, bond, *rest])
     made = make_port(vs, bridge, bond, split(rest), may_exist=may_exist, asked=asked)
     if made is not None and fake_iface:
         made["bond_fake_iface"] = True
 
 
-def make_port(vs: Rows, bridge: str, name: str, wanted: tuple[list[str], list[str]], *, may_exist: bool, asked: str) -> Row | None:
+def make_port(
+    vs: Rows, bridge: str, name: str, wanted: tuple[list[str], list[str]], *, may_exist: bool, asked: str
+) -> Row | None:
     """Add a port with its interfaces and settings; returns None if it exists."""
     interfaces, settings = wanted
     if not name:
@@ -97,7 +110,10 @@ def add_bond_iface(vs: Rows, bond: str, iface: str, *, may_exist: bool = False) 
     known = find_interface(vs, iface)
     if may_exist and known is not None:
         if known[1].uuid != port.uuid:
-            raise CommandError(f'"--may-exist add-bond-iface {bond} {iface}" but {iface} is actually attached to port {known[1]["name"]}')
+            raise CommandError(
+                f'"--may-exist add-bond-iface {bond} {iface}" but {iface} is actually attached to port '
+                f"{known[1]['name']}"
+            )
         return
     check_unused(vs, iface, f"cannot create an interface named {iface}")
     row = vs.new("Interface", name=iface)

@@ -1,4 +1,6 @@
-"""A host's bridges, ports and interfaces, including fake bridges, each of which represents one VLAN of a real bridge."""
+"""A host's bridges, ports and interfaces, including fake bridges, each of which represents one VLAN of a
+real bridge.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +12,8 @@ if TYPE_CHECKING:
 
 
 class Bridge:
-    """A real or fake bridge. `row` is the Bridge row (for a fake bridge, its parent's). `port` is the Port row of a fake bridge, and
-    None for a real one.
+    """A real or fake bridge. `row` is the Bridge row (for a fake bridge, its parent's). `port` is the Port row of a
+    fake bridge, and None for a real one.
     """
 
     __slots__ = ("name", "port", "row")
@@ -73,7 +75,11 @@ def ports_of(vs: Rows, bridge: Bridge) -> list[Row]:
     if bridge.port is not None:
         return [port for port in ports if not port["fake_bridge"] and port["tag"] == bridge.vlan]
     vlans = {port["tag"] for port in ports if port["fake_bridge"]}
-    return [p for p in ports if not p["fake_bridge"] and p["name"] != bridge.name and (p["tag"] is None or p["tag"] not in vlans)]
+    return [
+        p
+        for p in ports
+        if not p["fake_bridge"] and p["name"] != bridge.name and (p["tag"] is None or p["tag"] not in vlans)
+    ]
 
 
 def home_of(vs: Rows, port: Row) -> Bridge | None:
@@ -86,7 +92,9 @@ def home_of(vs: Rows, port: Row) -> Bridge | None:
 
 
 def find_port(vs: Rows, name: str) -> tuple[Row, Bridge] | None:
-    """The port with this name and its bridge, or None. A bridge's local port and the Port row of a fake bridge are not returned."""
+    """The port with this name and its bridge, or None. A bridge's local port and the Port row of a fake bridge are not
+    returned.
+    """
     for port in vs.find("Port", "name", name, *PORT_COLUMNS):
         home = home_of(vs, port)
         if home is not None and not port["fake_bridge"] and home.row["name"] != name:
@@ -95,7 +103,9 @@ def find_port(vs: Rows, name: str) -> tuple[Row, Bridge] | None:
 
 
 def find_interface(vs: Rows, name: str) -> tuple[Row, Row, Bridge] | None:
-    """The interface with this name, its port and its bridge, or None. The local interface of a real or fake bridge is not returned."""
+    """The interface with this name, its port and its bridge, or None. The local interface of a real or fake bridge is
+    not returned.
+    """
     for interface in vs.find("Interface", "name", name):
         for port in vs.holding("Port", "interfaces", interface.uuid, *PORT_COLUMNS):
             home = home_of(vs, port)

@@ -32,7 +32,10 @@ OPTIONS = "may-exist if-exists inactivity-probe= columns= id= all filter="
 """The commands' options; `=` means that a value follows."""
 
 KEYS: dict[str, tuple[Key, ...]] = {
-    **{table: ((table, "name", None, None),) for table in ("Logical_Router", "Logical_Switch", "Physical_Port", "Physical_Switch")},
+    **{
+        table: ((table, "name", None, None),)
+        for table in ("Logical_Router", "Logical_Switch", "Physical_Port", "Physical_Switch")
+    },
     "Global": (("Global", None, None, None),),
     "Manager": (("Manager", "target", None, None),),
 }

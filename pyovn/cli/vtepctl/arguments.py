@@ -14,6 +14,6 @@ ARGUMENTS = {
     "add-ls:LS": "",
     "add-lr:LR": "",
 }  # fmt: skip
-"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is TABLE.COLUMN (that
-column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
+"""How to complete each argument. A key is ARGUMENT, optionally after `COMMAND:` or `COMMAND-PREFIX:`. A value is
+TABLE.COLUMN (that column's values), #TABLE (row names), @TABLE (columns to set), or a list of keywords.
 """

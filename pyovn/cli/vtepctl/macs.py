@@ -1,6 +1,6 @@
-"""The MAC addresses of a logical switch, local and remote (vtep-ctl(8), "Local MAC Binding Commands" and "Remote MAC Binding
-Commands"). A unicast address has one locator (a tunnel endpoint). A multicast address has a Physical_Locator_Set, which is
-immutable, so each change creates a new one.
+"""The MAC addresses of a logical switch, local and remote (vtep-ctl(8), "Local MAC Binding Commands" and "Remote MAC
+Binding Commands"). A unicast address has one locator (a tunnel endpoint). A multicast address has a
+Physical_Locator_Set, which is immutable, so each change creates a new one.
 """
 
 from __future__ import annotations
@@ -103,7 +103,9 @@ def listing(vtep: Rows, ls: str, side: str) -> str:
     """The local or remote addresses with their locators."""
     switch = switch_of(vtep, ls)
     unicast = [(row["MAC"], [row["locator"]]) for row in macs_of(vtep, f"Ucast_Macs_{side}", switch, "locator")]
-    multicast = [(row["MAC"], locators_of(vtep, row)) for row in macs_of(vtep, f"Mcast_Macs_{side}", switch, "locator_set")]
+    multicast = [
+        (row["MAC"], locators_of(vtep, row)) for row in macs_of(vtep, f"Mcast_Macs_{side}", switch, "locator_set")
+    ]
     pieces = []
     for kind, found in (("ucast", unicast), ("mcast", multicast)):
         lines = [f"  {mac} -> {text}\n" for mac, uuids in found for text in places(vtep, uuids)]

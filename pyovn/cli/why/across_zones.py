@@ -1,4 +1,7 @@
-"""`pyovn why` for a directory, an archive or several zones. A fix is for one zone, and is tested on a copy of that zone."""
+"""`pyovn why` for a directory, an archive or several zones.
+
+A fix is for one zone, and is tested on a copy of that zone.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,9 @@ def answer_across(
     announce: Callable[[Answer], None] = lambda untested: None,
     progress: Callable[[str], None] = lambda text: None,
 ) -> Answer | None:
-    """The answer to a question about one packet or one service, with its fix tested. None if the question is broader."""
+    """The answer to a question about one packet or one service, with its fix tested. None if the question
+    is broader.
+    """
     found = answer_to(network, words, options, ())
     if found is None:
         return None
@@ -63,21 +68,35 @@ def answer_across(
     def ask(on_hosts: bool, *, needs_cause: bool = True) -> Answer:
         changed = network.after(zone, copy)
         again = answer_to(
-            changed, words, [] if on_hosts else ["no-hosts"], (), needs_every_path=bool(copy.rows) and not on_hosts, needs_cause=needs_cause
+            changed,
+            words,
+            [] if on_hosts else ["no-hosts"],
+            (),
+            needs_every_path=bool(copy.rows) and not on_hosts,
+            needs_cause=needs_cause,
         )
         again = changed.localized(again) if again else first
-        return again if again.zone in ("", first.zone) else replace(again, sentence=f"in zone {again.zone}, {again.sentence}", remedy=())
+        return (
+            again
+            if again.zone in ("", first.zone)
+            else replace(again, sentence=f"in zone {again.zone}, {again.sentence}", remedy=())
+        )
 
     max_steps = None if "preview" in options else MAX_STEPS
     max_names = sys.maxsize if "all" in options else MAX_NAMES
     tested = repaired(first, Copy(copy, ask, "no-hosts" not in options, max_steps, max_names, progress))
     if not (network.joined and tested.effect):
         return tested
-    return replace(tested, effect=f"{tested.effect.removesuffix(ONLY_THIS_ZONE)}; other traffic was compared only in zone {zone.name}")
+    return replace(
+        tested,
+        effect=f"{tested.effect.removesuffix(ONLY_THIS_ZONE)}; other traffic was compared only in zone {zone.name}",
+    )
 
 
 def _with_leads_in_zone(network: ZoneNetwork, found: Answer, localized: Answer) -> Answer:
-    """The localized answer with those of its leads that are in the zone of its copy, and have the names of that zone."""
+    """The localized answer with those of its leads that are in the zone of its copy, and have the names of
+    that zone.
+    """
     if localized.leads is None or network.joined is None:
         return localized
     zone = network.zone_of(found)
@@ -89,5 +108,6 @@ def _with_leads_in_zone(network: ZoneNetwork, found: Answer, localized: Answer) 
 
     leads = localized.leads
     return replace(
-        localized, leads=replace(leads, alternatives=tuple(in_zone(leads.alternatives)), removals=tuple(in_zone(leads.removals)))
+        localized,
+        leads=replace(leads, alternatives=tuple(in_zone(leads.alternatives)), removals=tuple(in_zone(leads.removals))),
     )

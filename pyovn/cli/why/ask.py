@@ -1,5 +1,5 @@
-"""`pyovn why`: tells whether one VM reaches another and, if not, names the row that blocks the traffic and a command that fixes it. For
-groups of VMs, it prints a table of the traffic that passes.
+"""`pyovn why`: tells whether one VM reaches another and, if not, names the row that blocks the traffic and a command
+that fixes it. For groups of VMs, it prints a table of the traffic that passes.
 """
 
 from __future__ import annotations
@@ -66,7 +66,15 @@ be answered. A table counts as yes if any traffic passes in both directions.
 INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_status")
 
 
-def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
+def run(
+    argv: Sequence[str],
+    env: Mapping[str, str],
+    *,
+    out: Writer,
+    err: Writer,
+    connect: Connect,
+    host: HostAccess | None = None,
+) -> int:
     """The whole command; returns the exit status."""
     options = "from= to= packets pipeline direct preview no-preview no-history history? backup= probe size="
     return QuestionRun(env, out, err, connect, host).run("pyovn why", options, argv, _why)
@@ -102,13 +110,15 @@ def _in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str,
     return status
 
 
-def _reply_in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]], verdict: EarlyVerdict) -> tuple[int, str]:
+def _reply_in_one_zone(
+    call: QuestionRun, words: list[str], interfaces: list[dict[str, object]], verdict: EarlyVerdict
+) -> tuple[int, str]:
     options = call.options
     request = "" if options.keys() & {"direct", "pipeline", "outside"} else _request(call, words, interfaces)
     reply = request and call.host.ask_compiler(request)
     result = value_at(reply)[0] if reply else None
-    # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds faults on this host
-    # that must be added to it.
+    # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds
+    # faults on this host that must be added to it.
     amend = _local_faults(call, as_host=True) if result and interfaces else None
     is_untested = result is not None and result[2:] == [False]
     if result and is_untested and not amend:
@@ -136,7 +146,14 @@ def _reply_in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dic
                     verdict.announce(output)
 
             pair = about_pair(
-                network, words, options, interfaces, call.copy, amend=add_local_faults, announce=announce, progress=verdict.progress
+                network,
+                words,
+                options,
+                interfaces,
+                call.copy,
+                amend=add_local_faults,
+                announce=announce,
+                progress=verdict.progress,
             )
             return pair or result or about_groups(network, words, options)
 
@@ -164,7 +181,9 @@ def _one_packet(call: QuestionRun, words: list[str]) -> int:
     probing.check_options(call)
     lacks_northbound = "probe" in call.options and probing.use_database_of_host(call)
     interfaces = [] if "no-hosts" in call.options else _interfaces(call)
-    return probing.run(call, words, interfaces, _adding_local_faults(call, interfaces), lacks_northbound=lacks_northbound)
+    return probing.run(
+        call, words, interfaces, _adding_local_faults(call, interfaces), lacks_northbound=lacks_northbound
+    )
 
 
 def _across_zones(call: QuestionRun, words: list[str]) -> int:
@@ -198,7 +217,9 @@ def _adding_local_faults(call: QuestionRun, interfaces: list[dict[str, object]])
 
 
 def _request(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str:
-    """The request to the local ovn-northd; empty for files. It has all rows, but only the server knows the hosts' sessions."""
+    """The request to the local ovn-northd; empty for files. It has all rows, but only the server knows the hosts'
+    sessions.
+    """
     remotes = [call.remote(NORTHBOUND), call.remote(SOUTHBOUND)]
     if any(map(is_file, remotes)):
         return ""
@@ -218,7 +239,11 @@ def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Ans
     from pyovn.diagnostics.doctor.node import Node
     from pyovn.diagnostics.doctor.path import local_faults, with_faults
 
-    node = Node(system, {**call.env, "OVN_NB_DB": call.remote(NORTHBOUND)}, {**call.options, "nb": "", "sb": call.remote(SOUTHBOUND)})
+    node = Node(
+        system,
+        {**call.env, "OVN_NB_DB": call.remote(NORTHBOUND)},
+        {**call.options, "nb": "", "sb": call.remote(SOUTHBOUND)},
+    )
     try:
         faults = list(local_faults(node, as_host=as_host))
     finally:
@@ -227,13 +252,16 @@ def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Ans
 
 
 def _interfaces(call: QuestionRun) -> list[dict[str, object]]:
-    """The Interface rows of this host's Open_vSwitch database; empty if it is unreachable. A tunnel interface is given the MTU of its
-    egress device.
+    """The Interface rows of this host's Open_vSwitch database; empty if it is unreachable. A tunnel interface is given
+    the MTU of its egress device.
     """
     from pyovn.cli.vsctl import default_remote
 
     if call.host.is_hung(default_remote(call.env)):
-        call.err.write("pyovn why: the database of this host's switch does not answer, so the host is not examined; run pyovn doctor\n")
+        call.err.write(
+            "pyovn why: the database of this host's switch does not answer, so the host is not examined; "
+            "run pyovn doctor\n"
+        )
         return []
     try:
         (rows,) = call.open("Open_vSwitch", default_remote(call.env)).fetch("Interface", [[]], INTERFACE)
@@ -242,7 +270,11 @@ def _interfaces(call: QuestionRun) -> list[dict[str, object]]:
     for row in (row for row in rows if "remote_ip" in row["options"]):
         device = row["status"].get("tunnel_egress_iface", "")
         try:
-            row["mtu"] = whole_number(call.host.read(f"/sys/class/net/{device}/mtu").strip()) if device and "/" not in device else 0
+            row["mtu"] = (
+                whole_number(call.host.read(f"/sys/class/net/{device}/mtu").strip())
+                if device and "/" not in device
+                else 0
+            )
         except CommandError:
             row["mtu"] = 0
     return rows

@@ -1,4 +1,6 @@
-"""`pyovn check`: checks the network against a file that lists the traffic that must pass and the traffic that must never pass."""
+"""`pyovn check`: checks the network against a file that lists the traffic that must pass and the traffic that must
+never pass.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +9,17 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, Unreachable
-from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, WRONG, YES, HostAccess, QuestionRun, is_file
+from pyovn.cli.why.invocation import (
+    NO,
+    NORTHBOUND,
+    OPTIONS_HELP,
+    SOUTHBOUND,
+    WRONG,
+    YES,
+    HostAccess,
+    QuestionRun,
+    is_file,
+)
 from pyovn.cli.why.readable import readable_result
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines
@@ -18,7 +30,15 @@ from pyovn.diagnostics.network import view
 from pyovn.diagnostics.network.liveness import HEARTBEAT_MS, sessions
 from pyovn.diagnostics.network.outside_model import DEFAULTS, Outside
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, parse_expectations
+from pyovn.diagnostics.policy.expectations import (
+    FAILED,
+    OK,
+    UNCLEAR,
+    CheckResult,
+    Expectation,
+    check,
+    parse_expectations,
+)
 from pyovn.diagnostics.reach.passage import take_southbound
 
 if TYPE_CHECKING:
@@ -55,10 +75,20 @@ or if a host has not applied the latest changes. The output ends with a list of 
 
 STATUS = {OK: YES, FAILED: NO, UNCLEAR: WRONG}
 POLLS_A_SECOND = 20
-"""How many times a second --watch checks for changes. It waits on the southbound session, and polls the northbound one in between."""
+"""How many times a second --watch checks for changes. It waits on the southbound session, and polls the northbound one
+in between.
+"""
 
 
-def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
+def run(
+    argv: Sequence[str],
+    env: Mapping[str, str],
+    *,
+    out: Writer,
+    err: Writer,
+    connect: Connect,
+    host: HostAccess | None = None,
+) -> int:
     """The whole command; returns the exit status."""
     return QuestionRun(env, out, err, connect, host).run(NAME, "watch? well-behaved", argv, _check)
 
@@ -112,7 +142,9 @@ class WatchedNetwork(ReadNetwork):
         southbound.watch(view.SOUTHBOUND)
 
     def follow_sessions(self) -> bool:
-        """Ask again which hosts have a session, because the server does not announce that. Returns whether it has changed."""
+        """Ask again which hosts have a session, because the server does not announce that. Returns whether it has
+        changed.
+        """
         old = sessions(self)
         ((new,),) = self.southbound.fetch(Sessions, [[]], Sessions.__columns__)
         is_changed = (old.hosts, old.is_complete) != (new.hosts, new.is_complete)
@@ -167,7 +199,9 @@ class CheckReport:
 
     def checked(self, network: ReadNetwork) -> tuple[ReadNetwork, list[CheckResult]]:
         options = self._call.options
-        return network, [check(network, each, "no-hosts" not in options, "well-behaved" in options) for each in self._expectations]
+        return network, [
+            check(network, each, "no-hosts" not in options, "well-behaved" in options) for each in self._expectations
+        ]
 
     def show(self, network: ReadNetwork, results: Sequence[CheckResult]) -> int:
         """Print the results that are new; returns the exit status."""
@@ -177,9 +211,15 @@ class CheckReport:
         news = [new for at, new in enumerate(self.results) if not before or _gist(before[at]) != _gist(new)]
         holding = sum(each.result == OK for each in self.results)
         if news and "json" in options:
-            self._call.out.write(as_json(CheckSummary(holding == len(self.results), tuple(news)), None if "watch" in options else 2))
+            self._call.out.write(
+                as_json(CheckSummary(holding == len(self.results), tuple(news)), None if "watch" in options else 2)
+            )
         elif news:
-            lines = (line for each in news for line in result_lines(readable_result(network, each), "" if "all" in options else "--all"))
+            lines = (
+                line
+                for each in news
+                for line in result_lines(readable_result(network, each), "" if "all" in options else "--all")
+            )
             heading = "" if before else HEADING
             limits = limit_lines("Not examined", dict.fromkeys(text for each in news for text in each.not_examined))
             self._call.out.write(as_text([heading, *lines, f"{holding} of {len(self.results)} hold", *limits]))
@@ -189,4 +229,8 @@ class CheckReport:
 def _gist(result: CheckResult) -> object:
     """The parts of a result that are compared to detect a change. The example packet is excluded."""
     lists = result.against, result.unknown, result.only_ipv4, result.only_ipv6
-    return result.result, result.error, [[(line.senders, line.targets, line.traffic) for line in lines] for lines in lists]
+    return (
+        result.result,
+        result.error,
+        [[(line.senders, line.targets, line.traffic) for line in lines] for lines in lists],
+    )

@@ -1,4 +1,6 @@
-"""Prints the first line of an answer before its fix is tested, which can take long, and the progress of that test on a terminal."""
+"""Prints the first line of an answer before its fix is tested, which can take long, and the progress of that test on a
+terminal.
+"""
 
 from __future__ import annotations
 

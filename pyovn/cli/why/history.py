@@ -47,14 +47,22 @@ IN_ZONE = "the traffic passes as far as this availability zone shows"
 RECENT = 3
 MAX_RECENT_STATES = 8
 """The number of earlier states that `pyovn why` tests without `--history`."""
-ORIGINS = {NORTHD: "check the BFD peer, and the way to it", INTERCONNECTION: "search the history of the other availability zone"}
+ORIGINS = {
+    NORTHD: "check the BFD peer, and the way to it",
+    INTERCONNECTION: "search the history of the other availability zone",
+}
 
 
 class _Inquiry:
     """One question, in the present network and in its earlier states."""
 
     def __init__(
-        self, call: QuestionRun, words: Sequence[str], log: Log, positions: Sequence[int] = (), leads: Leads | None = None
+        self,
+        call: QuestionRun,
+        words: Sequence[str],
+        log: Log,
+        positions: Sequence[int] = (),
+        leads: Leads | None = None,
     ) -> None:
         """A short search has the `positions` to begin with, and the `leads` of the present answer."""
         self._positions = positions
@@ -66,17 +74,25 @@ class _Inquiry:
         self._interfaces: Sequence[vswitch.Interface] = ()
         # Without traffic, each answer would also list all traffic that passes.
         self.words = words if words[2:] or words[1] in SERVICES else [*words, "icmp"]
-        self.backup = state_in(call.host.records(nb.SCHEMA, call.options["backup"])[0]) if "backup" in call.options else None
+        self.backup = (
+            state_in(call.host.records(nb.SCHEMA, call.options["backup"])[0]) if "backup" in call.options else None
+        )
 
-    def answer(self, network: ReadNetwork, options: Collection[str], interfaces: Sequence[vswitch.Interface] = ()) -> Answer:
+    def answer(
+        self, network: ReadNetwork, options: Collection[str], interfaces: Sequence[vswitch.Interface] = ()
+    ) -> Answer:
         found = answer_to(network, self.words, options, interfaces)
         if found is None:
-            unknown = [word for word in self.words[:2] if single_end(network, word) is None and not _is_group(network, word)]
+            unknown = [
+                word for word in self.words[:2] if single_end(network, word) is None and not _is_group(network, word)
+            ]
             raise unknown_name(network, unknown[0]) if unknown else Unclear(ONE_PACKET)
         return found if "json" in self.call.options else readable_answer(network, found)
 
     def search(self, southbound: Sequence[Change] = (), server: Sessions | None = None) -> tuple[Search, Trial]:
-        """Begin a search in the logical network, or with the hosts that a southbound database and its server's sessions show."""
+        """Begin a search in the logical network, or with the hosts that a southbound database and its server's sessions
+        show.
+        """
         self.call.host.progress("compiling the present network")
         present = self.log.timeline.present
         outside = self.call.outside()
@@ -86,7 +102,9 @@ class _Inquiry:
             return self.answer(network, ["no-hosts"]) if server is None else self.answer(network, [], self._interfaces)
 
         def test(rows: Rows) -> Outcome:
-            self.call.host.progress(f"searching {counted(self.log.timeline.end, 'transaction')}: test {next(self._tests)}")
+            self.call.host.progress(
+                f"searching {counted(self.log.timeline.end, 'transaction')}: test {next(self._tests)}"
+            )
             outcome = trial.outcome(rows)
             if self._leads and outcome.answer and self._leads.misses_target(outcome.answer):
                 return outcome._replace(grade=Grade.NO)
@@ -99,7 +117,9 @@ class _Inquiry:
 
     def history(self, search: Search, result: str, *notes: str) -> History:
         log = self.log
-        return History(log.file, log.begins_ms, log.timeline.end, len(search.outcomes), result, notes=(*notes, *log.notes))
+        return History(
+            log.file, log.begins_ms, log.timeline.end, len(search.outcomes), result, notes=(*notes, *log.notes)
+        )
 
     def found(self, search: Search, trial: Trial, finding: Finding, now: Outcome) -> History:
         after = search.now if finding.position is None else search.outcomes[finding.position + 1]
@@ -108,7 +128,10 @@ class _Inquiry:
         untested = sum(position not in search.outcomes for position in later)
         notes = []
         if untested:
-            notes.append(f"{untested:,} of the {len(later):,} later states were not tested; the traffic may have passed again for a while")
+            notes.append(
+                f"{untested:,} of the {len(later):,} later states were not tested; "
+                "the traffic may have passed again for a while"
+            )
         if not all(cause.difference.is_smallest for cause in finding.causes):
             notes.append("many changes are needed together, so the list may include some that do not matter")
         if search.wanted < Grade.PARTLY:
@@ -119,46 +142,86 @@ class _Inquiry:
         history = replace(self.history(search, "found", *notes), causes=causes, is_latest=not untested)
         lasting = next(cause for cause in finding.causes if not cause.is_repaired)
         history = replace(history, row=row_of(lasting.difference) if lasting.difference.edits else None)
-        history = replace(history, before=_headline(finding.before), after=_headline(after) if after.differs(now) else "")
+        history = replace(
+            history, before=_headline(finding.before), after=_headline(after) if after.differs(now) else ""
+        )
         if daemon := daemon_of(finding.causes[0]):
             return self._with_trigger(history, finding, daemon)
         self.call.host.progress("testing the fix")
-        return with_fix(history, self.call, self.log, [cause for cause in finding.causes if not cause.is_repaired], search, trial=trial)
+        return with_fix(
+            history,
+            self.call,
+            self.log,
+            [cause for cause in finding.causes if not cause.is_repaired],
+            search,
+            trial=trial,
+        )
 
     def _with_trigger(self, history: History, finding: Finding, daemon: str) -> History:
-        """Put the user's transaction before the change that a daemon has made in response. The daemon would repeat an undone change."""
+        """Put the user's transaction before the change that a daemon has made in response. The daemon would repeat an
+        undone change.
+        """
         timeline = self.log.timeline
         suspects = Suspects(timeline, self.words[:2], finding.before.answer)
         trigger = None if finding.position is None else trigger_of(timeline, finding.position, suspects)
         if trigger is None:
             return replace(history, advice=(f"{daemon} has made this change; {ORIGINS[daemon]}",))
-        note = f"{daemon} made the second change just after the first, the latest one near the path; no copy can show that they are related"
+        note = (
+            f"{daemon} made the second change just after the first, the latest one near the path; "
+            "no copy can show that they are related"
+        )
         causes = (transaction_of(trigger.commit, edit_lines(trigger.difference)), *history.causes)
         history = replace(history, causes=causes, notes=(note, *history.notes))
         return with_untested_fix(history, self.call, self.log, trigger)
 
     def leaves_zone(self, now: Outcome) -> bool:
-        """Whether an end of the traffic may be in another availability zone, so that a *yes* holds only for a part of its path."""
-        is_outside = now.answer is not None and any(hop.kind == "outside" for hop in now.answer.way) and INTERNET.key not in self.words[:2]
+        """Whether an end of the traffic may be in another availability zone, so that a *yes* holds only for a part of
+        its path.
+        """
+        is_outside = (
+            now.answer is not None
+            and any(hop.kind == "outside" for hop in now.answer.way)
+            and INTERNET.key not in self.words[:2]
+        )
         rows = self.log.timeline.present.values()
         return is_outside and any(isinstance(row, nb.LogicalSwitchPort) and row.type == "remote" for row in rows)
 
     def rerouted(self, logical: Search) -> History:
-        """The history of traffic that passes as far as this zone shows: the latest transaction that changed how it passes."""
-        search = Search(logical.timeline, lambda rows: unless_same_path(logical.test(rows), logical.now), self.words[:2])
+        """The history of traffic that passes as far as this zone shows: the latest transaction that changed how it
+        passes.
+        """
+        search = Search(
+            logical.timeline, lambda rows: unless_same_path(logical.test(rows), logical.now), self.words[:2]
+        )
         finding = search.find(None) if logical.now.grade >= Grade.PARTLY else None
         if finding is None:
-            return self.history(search, "passes", f"{IN_ZONE}, and no tested state has another path; search the other zone too")
+            return self.history(
+                search, "passes", f"{IN_ZONE}, and no tested state has another path; search the other zone too"
+            )
         cause = finding.causes[0]
-        history = self.history(search, "rerouted", f"{IN_ZONE}; this is the latest change of its path, or of a row on which it depends")
-        history = replace(history, causes=(transaction_of(cause.commit, edit_lines(cause.difference)),), before=_headline(finding.before))
+        history = self.history(
+            search, "rerouted", f"{IN_ZONE}; this is the latest change of its path, or of a row on which it depends"
+        )
+        history = replace(
+            history,
+            causes=(transaction_of(cause.commit, edit_lines(cause.difference)),),
+            before=_headline(finding.before),
+        )
         daemon = daemon_of(cause)
-        return self._with_trigger(history, finding, daemon) if daemon else with_untested_fix(history, self.call, self.log, cause)
+        return (
+            self._with_trigger(history, finding, daemon)
+            if daemon
+            else with_untested_fix(history, self.call, self.log, cause)
+        )
 
     def not_found(self, search: Search) -> History:
         _require_upstream_features((search.now, *search.outcomes.values()))
         states = search.timeline.end + 1
-        scope = "any state of the log" if len(search.outcomes) == states else f"{len(search.outcomes)} of the log's {states:,} states"
+        scope = (
+            "any state of the log"
+            if len(search.outcomes) == states
+            else f"{len(search.outcomes)} of the log's {states:,} states"
+        )
         places = [*[scope] * bool(self.log.file), *["the backup"] * (self.backup is not None)]
         more = (
             "try an older one, or --history=FILE for the log of a copied file"
@@ -183,13 +246,23 @@ class _Inquiry:
             return replace(history, notes=("earlier states were tested with the hosts as they are now", *history.notes))
         if not is_allowed:
             return self.not_found(search)
-        notes = ["the northbound database allows the traffic, and no tested state helps with the present hosts; run `pyovn doctor` there"]
+        notes = [
+            (
+                "the northbound database allows the traffic, and no tested state helps with the present hosts; "
+                "run `pyovn doctor` there"
+            )
+        ]
         recent = tuple(transaction_of(each.commit, edit_lines(each.difference)) for each in logical.suspects(RECENT))
         if recent:
-            notes.append("these are the latest transactions near the path; a host may have reacted to one, which no copy can show")
+            notes.append(
+                "these are the latest transactions near the path; "
+                "a host may have reacted to one, which no copy can show"
+            )
         return replace(self.history(search, "depends on hosts", *notes), suspects=recent)
 
-    def live(self, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, Sessions] | None:
+    def live(
+        self, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]
+    ) -> tuple[Outcome, Sessions] | None:
         """The present outcome with the hosts, and their sessions; None if the hosts are not examined."""
         call = self.call
         self._interfaces = interfaces
@@ -201,7 +274,9 @@ class _Inquiry:
             self._holders = {row.logical_port: row.virtual_parent for row in virtual if row.virtual_parent}
             return outcome_of(lambda: amend(self.answer(network, call.options, interfaces))), sessions(network)
         except Unreachable as error:
-            self.log = self.log._replace(notes=(*self.log.notes, f"the hosts were not examined, because {error.remote} does not answer"))
+            self.log = self.log._replace(
+                notes=(*self.log.notes, f"the hosts were not examined, because {error.remote} does not answer")
+            )
             return None
         finally:
             # A server would close an idle connection during a long search.
@@ -209,7 +284,9 @@ class _Inquiry:
 
 
 def _require_upstream_features(outcomes: Iterable[Outcome]) -> None:
-    """Raise `Unclear` if one of the outcomes on which a result rests depends on a patch of a fork. No file can help with past states."""
+    """Raise `Unclear` if one of the outcomes on which a result rests depends on a patch of a fork. No file can help
+    with past states.
+    """
     for outcome in outcomes:
         if reason := outcome.answer and patch_behind(outcome.answer):
             raise Unclear(f"--history cannot compare the states of the log: {reason.removesuffix(ADD_SOUTHBOUND)}")
@@ -219,12 +296,21 @@ def _is_group(network: ReadNetwork, word: str) -> bool:
     return word == "any" or "," in word or ("/" in word and parse_address(word) is not None) or is_name(network, word)
 
 
-def run(call: QuestionRun, words: Sequence[str], interfaces: Sequence[Mapping[str, object]], amend: Callable[[Answer], Answer]) -> int:
-    """Answer the question, and search for the cause unless the answer is *yes*. `amend` adds this machine's faults to an answer."""
+def run(
+    call: QuestionRun,
+    words: Sequence[str],
+    interfaces: Sequence[Mapping[str, object]],
+    amend: Callable[[Answer], Answer],
+) -> int:
+    """Answer the question, and search for the cause unless the answer is *yes*. `amend` adds this machine's faults to
+    an answer.
+    """
     if not is_one_kind(traffic_of(words[2:] or ["icmp"])) or "packets" in call.options:
         raise CommandError(ONE_PACKET)
     try:
-        now, history = _examined(_Inquiry(call, words, find_log(call)), typed_rows(vswitch.Interface, interfaces), amend)
+        now, history = _examined(
+            _Inquiry(call, words, find_log(call)), typed_rows(vswitch.Interface, interfaces), amend
+        )
     finally:
         call.host.progress("")
     answer = now.answer or Answer(words[0], words[1], " ".join(words[2:]) or "icmp", now.sentence, verdict=Verdict.NO)
@@ -238,9 +324,14 @@ def run(call: QuestionRun, words: Sequence[str], interfaces: Sequence[Mapping[st
     return WRONG if not answer.certain else YES if answer.reached else NO
 
 
-def from_log(call: QuestionRun, words: Sequence[str], local_rows: Sequence[Mapping[str, object]], amend: Callable[[Answer], Answer]) -> str:
-    """The output for a negative answer, with the row and the fix of the recent transaction that has caused it. Empty if there is no log,
-    or if a short search finds nothing.
+def from_log(
+    call: QuestionRun,
+    words: Sequence[str],
+    local_rows: Sequence[Mapping[str, object]],
+    amend: Callable[[Answer], Answer],
+) -> str:
+    """The output for a negative answer, with the row and the fix of the recent transaction that has caused it. Empty if
+    there is no log, or if a short search finds nothing.
     """
     # A server may have closed an idle connection while the fix was tested.
     call.close()
@@ -250,7 +341,9 @@ def from_log(call: QuestionRun, words: Sequence[str], local_rows: Sequence[Mappi
         return ""
 
 
-def _from_log(call: QuestionRun, words: Sequence[str], interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> str:
+def _from_log(
+    call: QuestionRun, words: Sequence[str], interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]
+) -> str:
     log = usual_log(call)
     if log is None or not log.timeline.end:
         return ""
@@ -280,8 +373,12 @@ def _with_logged_cause(answer: Answer, history: History, options: Collection[str
     return as_json(fields_of(answer) | fields_of(WithHistory(history)))
 
 
-def _examined(inquiry: _Inquiry, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]) -> tuple[Outcome, History]:
-    """The present outcome, and its history. The logical network is searched first, because the log has no states of the hosts."""
+def _examined(
+    inquiry: _Inquiry, interfaces: Sequence[vswitch.Interface], amend: Callable[[Answer], Answer]
+) -> tuple[Outcome, History]:
+    """The present outcome, and its history. The logical network is searched first, because the log has no states of the
+    hosts.
+    """
     log = inquiry.log
     live = inquiry.live(interfaces, amend)
     if live and live[0].grade is Grade.YES and not inquiry.leaves_zone(live[0]):

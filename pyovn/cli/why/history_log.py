@@ -42,7 +42,9 @@ def default_file(call: QuestionRun) -> str:
 
 
 def find_log(call: QuestionRun) -> Log:
-    """The log that the options name, or else that of the server. It ends with the server's present rows. Raises `CommandError`."""
+    """The log that the options name, or else that of the server. It ends with the server's present rows. Raises
+    `CommandError`.
+    """
     named = call.options.get("history", "")
     remote = call.remote(NORTHBOUND)
     if is_file(remote):
@@ -53,9 +55,13 @@ def find_log(call: QuestionRun) -> Log:
         served = state_of(without_flows(call.open(NORTHBOUND).client, nb))
     except Unreachable as error:
         if not named:
-            raise CommandError(f"{remote}: database connection failed ({error}); to search a file, name it by --nb=FILE") from None
+            raise CommandError(
+                f"{remote}: database connection failed ({error}); to search a file, name it by --nb=FILE"
+            ) from None
         log = _read(call, named)
-        return log._replace(notes=(*log.notes, f"{remote} does not answer, so the end of the file counts as the present"))
+        return log._replace(
+            notes=(*log.notes, f"{remote} does not answer, so the end of the file counts as the present")
+        )
     if named:
         return _continued(_read(call, named), served, remote)
     reasons = []
@@ -79,7 +85,11 @@ def usual_log(call: QuestionRun) -> Log | None:
     for file in [remote] if is_file(remote) else dict.fromkeys(_usual_files(call)):
         with suppress(CommandError, Unreachable):
             log = _read(call, file)
-            return log if is_file(remote) else _continued(log, state_of(without_flows(call.open(NORTHBOUND).client, nb)), remote)
+            return (
+                log
+                if is_file(remote)
+                else _continued(log, state_of(without_flows(call.open(NORTHBOUND).client, nb)), remote)
+            )
     return None
 
 
@@ -103,7 +113,9 @@ def _read(call: QuestionRun, file: str) -> Log:
     commits = past_commits(database, contents)
     # A conversion in a clustered file has no time of its own, and the reader gives it the present one.
     first = msgspec.json.decode(contents.records[1].get("_date", b"0")) if len(contents.records) > 1 else 0
-    dates = [date for date in (first, *(commit.date_ms for commit in commits[:1])) if isinstance(date, int) and date > 0]
+    dates = [
+        date for date in (first, *(commit.date_ms for commit in commits[:1])) if isinstance(date, int) and date > 0
+    ]
     notes = (f"{contents.warning}; the latest changes may be missing",) if contents.warning else ()
     return Log(timeline_of(database, commits), file, database, tuple(commits), min(dates, default=0), notes)
 
@@ -115,4 +127,7 @@ def _continued(log: Log, served: Rows, remote: str) -> Log:
     timeline = log.timeline.continued(served)
     if timeline is log.timeline:
         return log
-    return log._replace(timeline=timeline, notes=(*log.notes, "the server has changes that the file lacks; they count as one transaction"))
+    return log._replace(
+        timeline=timeline,
+        notes=(*log.notes, "the server has changes that the file lacks; they count as one transaction"),
+    )

@@ -24,7 +24,9 @@ MAX_COMMENT = 160
 
 
 class Transaction(Value, frozen=True):
-    """A transaction, with the keys that `pyovn undo --json` has. Changes that are in no log have no `name`, and `comment` says so."""
+    """A transaction, with the keys that `pyovn undo --json` has. Changes that are in no log have no `name`, and
+    `comment` says so.
+    """
 
     name: str
     """The name by which `pyovn undo` knows the transaction."""
@@ -48,8 +50,8 @@ class History(Value, frozen=True):
     tested: int
     """The number of the log's states that were tested. It has one more than it has transactions."""
     result: str
-    """`found`; `passes` now; `rerouted` if it passes as far as this zone shows, but in another way than before; `depends on hosts` if the
-    northbound database allows the traffic; or `not found`.
+    """`found`; `passes` now; `rerouted` if it passes as far as this zone shows, but in another way than before;
+    `depends on hosts` if the northbound database allows the traffic; or `not found`.
     """
     causes: tuple[Transaction, ...] = ()
     """The first one broke the connection. Any others keep it broken without the first."""
@@ -83,12 +85,16 @@ class WithHistory(Value, frozen=True):
     """The key that `--history` adds to the JSON of an answer."""
 
     history: History
-    """The result of the search in the log. It is present with `--history`, and if the log has explained a *no* without that option."""
+    """The result of the search in the log. It is present with `--history`, and if the log has explained a *no* without
+    that option.
+    """
 
 
 def transaction_of(commit: PastCommit | None, changes: tuple[str, ...] = ()) -> Transaction:
     if commit is None or not commit.name:
-        return Transaction("", 0, "after the end of the log" if commit else "after the backup, at a time that no log covers", changes)
+        return Transaction(
+            "", 0, "after the end of the log" if commit else "after the backup, at a time that no log covers", changes
+        )
     return Transaction(commit.name, commit.date_ms, commit.comment, changes)
 
 
@@ -114,7 +120,9 @@ def edit_lines(difference: Difference) -> tuple[str, ...]:
 
 
 def row_of(difference: Difference) -> Row:
-    """The row and the column of the first edit. For an inserted or deleted row that is no root, that is the row which holds it."""
+    """The row and the column of the first edit. For an inserted or deleted row that is no root, that is the row which
+    holds it.
+    """
     older, newer, edits, _ = difference
     (table, uuid), column, _ = edits[0]
     row = newer.get((table, uuid)) or older[table, uuid]
@@ -140,7 +148,9 @@ def _member(edit: Edit, target: Key, older: Rows, newer: Rows) -> str:
 
 def time_of(date_ms: int) -> str:
     try:
-        return f"{datetime.fromtimestamp(date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}" if date_ms else "(no time)"
+        return (
+            f"{datetime.fromtimestamp(date_ms / 1000, UTC).astimezone():%Y-%m-%d %H:%M:%S}" if date_ms else "(no time)"
+        )
     except (ValueError, OverflowError, TypeError, OSError):
         return "(no time)"
 
@@ -160,7 +170,10 @@ def history_lines(history: History, *, everything: bool) -> Iterator[str]:
     for number, cause in enumerate(history.causes):
         parts += ("also" if number else "cause", (_title(cause, everything=everything),)), ("rows", some(cause.changes))
     since = f" since {time_of(history.begins_ms)}" if history.begins_ms else ""
-    log = f"{history.file} has {counted(history.transactions, 'transaction')}{since}; tested {counted(history.tested, 'state')}"
+    log = (
+        f"{history.file} has {counted(history.transactions, 'transaction')}{since}; "
+        f"tested {counted(history.tested, 'state')}"
+    )
     parts += [
         ("before", (history.before,)),
         ("after", (history.after,)),
@@ -175,6 +188,9 @@ def history_lines(history: History, *, everything: bool) -> Iterator[str]:
         ("note", history.notes),
     ]
     for suspect in history.suspects:
-        parts += ("recent", (_title(suspect, everything=everything),)), ("rows", some(suspect.changes, MAX_SUSPECT_LINES))
+        parts += (
+            ("recent", (_title(suspect, everything=everything),)),
+            ("rows", some(suspect.changes, MAX_SUSPECT_LINES)),
+        )
     for title, lines in parts:
         yield from (f"  {'' if number else f'{title}:':8} {line}" for number, line in enumerate(lines) if line)

@@ -32,7 +32,9 @@ from pyovn.ovsdb.storage.undo import PastCommit
 BY_HAND = "revert these rows by hand"
 
 
-def with_fix(history: History, call: QuestionRun, log: Log, causes: Sequence[Cause], search: Search, *, trial: Trial) -> History:
+def with_fix(
+    history: History, call: QuestionRun, log: Log, causes: Sequence[Cause], search: Search, *, trial: Trial
+) -> History:
     """Add the tested `pyovn undo`, or advice. This changes the log's database."""
     if owners := _owners(causes):
         cloud = next(iter(owners.values()))
@@ -44,7 +46,9 @@ def with_fix(history: History, call: QuestionRun, log: Log, causes: Sequence[Cau
     try:
         rows = _after_undo(log.database, undo.configuring(log.commits), names, present)
     except CommandError as error:
-        return replace(history, advice=(f"{BY_HAND}; `{undo.NAME}` refuses, because {str(error).partition(', by')[0]}",))
+        return replace(
+            history, advice=(f"{BY_HAND}; `{undo.NAME}` refuses, because {str(error).partition(', by')[0]}",)
+        )
     trial.move_to(present)
     after = trial.outcome(rows)
     line = _command(call, log, names)
@@ -65,17 +69,23 @@ def with_untested_fix(history: History, call: QuestionRun, log: Log, cause: Caus
         return replace(history, owner=tuple(owners), advice=(next(iter(owners.values())).advice([]),))
     if cause.commit is None or not cause.commit.name:
         return replace(history, advice=(BY_HAND,))
-    return replace(history, advice=(f"if the traffic has failed since then, try `{_command(call, log, [cause.commit.name])}`",))
+    return replace(
+        history, advice=(f"if the traffic has failed since then, try `{_command(call, log, [cause.commit.name])}`",)
+    )
 
 
 def _short_of_yes(after: Outcome) -> str:
     return (
-        f"in a test copy, {after.sentence}" if after.grade is Grade.PARTLY else f"in a test copy, the answer is unknown: {after.sentence}"
+        f"in a test copy, {after.sentence}"
+        if after.grade is Grade.PARTLY
+        else f"in a test copy, the answer is unknown: {after.sentence}"
     )
 
 
 def _after_undo(database: Database, commits: Sequence[PastCommit], names: Sequence[str], present: Rows) -> Rows:
-    """The state that `pyovn undo` would make of the server's present one. Raises `CommandError` if the command would refuse."""
+    """The state that `pyovn undo` would make of the server's present one. Raises `CommandError` if the command would
+    refuse.
+    """
     chosen = [commit for commit in commits if commit.name in names]
     before = state_in(database)
     rows = dict(present)
@@ -117,8 +127,8 @@ def _command(call: QuestionRun, log: Log, names: Sequence[str]) -> Fix:
 
 
 def _owners(causes: Sequence[Cause]) -> dict[str, Cloud]:
-    """The clouds that own the changed rows, by the description of their objects. Clouds leave many rows unmarked, such as routes, so
-    the owner of a row's parent counts too.
+    """The clouds that own the changed rows, by the description of their objects. Clouds leave many rows unmarked, such
+    as routes, so the owner of a row's parent counts too.
     """
     found: dict[str, Cloud] = {}
     for older, newer, edits, _ in (cause.difference for cause in causes):

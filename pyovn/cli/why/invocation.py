@@ -62,7 +62,9 @@ OPTIONS_HELP = """\
 
 
 class HostAccess:
-    """The access of `pyovn why` and `pyovn check` to the local machine's files and daemons. This base class provides none."""
+    """The access of `pyovn why` and `pyovn check` to the local machine's files and daemons. This base class provides
+    none.
+    """
 
     patience_s = 60
     """The seconds without a change after which `--watch` exits, unless it is given a time; 0 for never."""
@@ -82,7 +84,9 @@ class HostAccess:
         return self.database(schema, name), Copy(name)
 
     def records(self, database: str, name: str) -> tuple[Database, Contents]:
-        """The database of this name in a file, in the file's own schema, and the file's records. Raises `CommandError`."""
+        """The database of this name in a file, in the file's own schema, and the file's records. Raises
+        `CommandError`.
+        """
         raise CommandError(f"{name}: this invocation of the command has no access to files")
 
     def is_bundle(self, name: str) -> bool:
@@ -122,7 +126,11 @@ class HostAccess:
 def names_zones(given: Sequence[tuple[str, str]], host: HostAccess) -> bool:
     """Whether the options of a command line name more than one pair of databases, a directory or an archive."""
     northbound, southbound = ({value for name, value in given if name == option} for option in ("nb", "sb"))
-    return len(northbound) > 1 or len(southbound) > 1 or any(is_file(name) and host.is_bundle(name) for name in northbound | southbound)
+    return (
+        len(northbound) > 1
+        or len(southbound) > 1
+        or any(is_file(name) and host.is_bundle(name) for name in northbound | southbound)
+    )
 
 
 class _Unmarked:
@@ -160,7 +168,9 @@ class _Errors:
 class QuestionRun:
     """One run of `pyovn why` or `pyovn check`, with its options and database connections."""
 
-    def __init__(self, env: Mapping[str, str], out: Writer, err: Writer, connect: Connect, host: HostAccess | None) -> None:
+    def __init__(
+        self, env: Mapping[str, str], out: Writer, err: Writer, connect: Connect, host: HostAccess | None
+    ) -> None:
         self.env = env
         self.out = out
         self.err = err
@@ -180,7 +190,9 @@ class QuestionRun:
         self._outside: Outside | None = None
 
     def run(self, name: str, options: str, argv: Sequence[str], command: Callable[[QuestionRun], int]) -> int:
-        """Parse a command line that has these options besides the common ones, and carry it out; returns the exit status."""
+        """Parse a command line that has these options besides the common ones, and carry it out; returns the exit
+        status.
+        """
         try:
             with self.errors():
                 given, self.words = getopt(takes(f"{OPTIONS} {options}"), SHORT, [*tls_words(self.env), *argv])
@@ -219,7 +231,9 @@ class QuestionRun:
         leader_only = "no-leader-only" not in self.options
         remotes = remote or self.remote(database)
         timeout_s = self.seconds("timeout")
-        target = Target(remotes, database, leader_only=leader_only, must_be_current=True, retry=retry, timeout_s=timeout_s, tls=tls)
+        target = Target(
+            remotes, database, leader_only=leader_only, must_be_current=True, retry=retry, timeout_s=timeout_s, tls=tls
+        )
         self._clients.append(self._connect(target))
         return ServedDatabase(self._clients[-1], database, self.host.now)
 
@@ -228,8 +242,8 @@ class QuestionRun:
             self._clients.pop().close()
 
     def network(self, ends: Sequence[str] = (), ask: Callable[[ZoneNetwork], object] = id) -> ReadNetwork:
-        """The network model, read from the northbound and southbound databases or their files. With the two ends of a question and a
-        function that asks it, only the availability zones that it needs are loaded.
+        """The network model, read from the northbound and southbound databases or their files. With the two ends of a
+        question and a function that asks it, only the availability zones that it needs are loaded.
         """
         if self.bundle:
             return self.checked(self._of_zones(ends, ask))
@@ -243,11 +257,15 @@ class QuestionRun:
             return ReadNetwork(*self.copy().fetches, outside=self.outside(), provenance=self._provenance())
         both = NORTHBOUND, SOUTHBOUND
         servers = {database: self.open(database) for database in both if not is_file(self.remote(database))}
-        fetches = [typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both]
+        fetches = [
+            typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both
+        ]
         return ReadNetwork(*fetches, outside=self.outside(), provenance=self._provenance())
 
     def settled(self, network: ReadNetwork, ask: Callable[[ReadNetwork], _Result]) -> _Result:
-        """The result of `ask`. If it has met a difference between two servers, and ovn-northd removes that soon, it is asked again."""
+        """The result of `ask`. If it has met a difference between two servers, and ovn-northd removes that soon, it is
+        asked again.
+        """
         result = ask(network)
         if not network.differing or self.bundle or not self._provenance().is_live:
             return result
@@ -284,11 +302,16 @@ class QuestionRun:
         return Zones(sources, self.note, self.host.progress)
 
     def choose_only_zone(self, option: str) -> None:
-        """Go on as if the command line named the files of the only zone in its directories and archives, which `option` needs."""
+        """Go on as if the command line named the files of the only zone in its directories and archives, which `option`
+        needs.
+        """
         catalog = self.zones().catalog
         if len(catalog.zones) > 1:
             names = some_of([zone.northbound.name for zone in catalog.zones], 3)
-            raise CommandError(f"{option} needs the files of one zone; --nb=PATH#TEXT reads only the paths with TEXT. There are {names}")
+            raise CommandError(
+                f"{option} needs the files of one zone; --nb=PATH#TEXT reads only the paths with TEXT. "
+                f"There are {names}"
+            )
         (zone,) = catalog.zones
         if ("nb", self.options.get("history")) in self.bundle:
             self.options["history"] = zone.northbound.name
@@ -326,8 +349,8 @@ class QuestionRun:
         return self._outside or DEFAULTS
 
     def checked(self, network: ReadNetwork) -> ReadNetwork:
-        """Note a newer release, and warn about the user's entries that refer to nothing in a network. Raises `Unclear` if the databases
-        do not belong together.
+        """Note a newer release, and warn about the user's entries that refer to nothing in a network. Raises `Unclear`
+        if the databases do not belong together.
         """
         from pyovn.diagnostics.database.versions import note_on
         from pyovn.diagnostics.network.releases import require_one_network
@@ -376,7 +399,9 @@ class QuestionRun:
         return fetch_in(self.file(database))
 
     def copy(self) -> Preview:
-        """In-memory copies of both databases, with logical flows computed in this process. They are made on first use."""
+        """In-memory copies of both databases, with logical flows computed in this process. They are made on
+        first use.
+        """
         reach_packages()
         from pyovn.cli.copies import scratch
         from pyovn.diagnostics.policy.preview import Preview
@@ -384,7 +409,9 @@ class QuestionRun:
 
         if self._copy is None:
             self._copy = Preview(
-                scratch(nb, self._rows(nb)), scratch(sb, [] if self._is_compiled_here() else self._rows(sb)), outside=self.outside()
+                scratch(nb, self._rows(nb)),
+                scratch(sb, [] if self._is_compiled_here() else self._rows(sb)),
+                outside=self.outside(),
             )
         return self._copy
 

@@ -27,7 +27,15 @@ OPTIONS
 """
 
 
-def run(argv: Sequence[str], env: Mapping[str, str], *, out: Writer, err: Writer, connect: Connect, host: HostAccess | None = None) -> int:
+def run(
+    argv: Sequence[str],
+    env: Mapping[str, str],
+    *,
+    out: Writer,
+    err: Writer,
+    connect: Connect,
+    host: HostAccess | None = None,
+) -> int:
     """The whole command; returns the exit status."""
     return QuestionRun(env, out, err, connect, host).run("pyovn outside", "", argv, _print)
 
@@ -37,7 +45,9 @@ def _print(call: QuestionRun) -> int:
         call.out.write(USAGE)
         return YES
     if call.words:
-        raise CommandError(f"{call.words[0]}: this command takes only options; a corrected file goes into --outside=FILE")
+        raise CommandError(
+            f"{call.words[0]}: this command takes only options; a corrected file goes into --outside=FILE"
+        )
     outside = whole_outside(call.network())
     call.out.write(as_json(outside) if "json" in call.options else format_outside(outside))
     return YES

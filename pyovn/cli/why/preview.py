@@ -1,5 +1,6 @@
-"""`ovn-nbctl --preview` and `--check`: reports the effects of a transaction. The transaction is committed to a copy of the databases,
-and an in-process ovn-northd computes the copy's logical flows.
+"""`ovn-nbctl --preview` and `--check`: reports the effects of a transaction.
+
+The transaction is committed to a copy of the databases, and an in-process ovn-northd computes the copy's logical flows.
 """
 
 from __future__ import annotations
@@ -54,7 +55,9 @@ class PreviewSummary(Value, frozen=True):
 
 
 class Trial(NamedTuple):
-    """A transaction to preview, with the northbound rows that it applies to (as OVSDB JSON) and the options of `ovn-nbctl`."""
+    """A transaction to preview, with the northbound rows that it applies to (as OVSDB JSON) and the options of
+    `ovn-nbctl`.
+    """
 
     tables: dict[str, list[Any]]
     operations: list[Any]
@@ -70,10 +73,11 @@ class Trial(NamedTuple):
 
 
 def on_own_copies(trial: Trial, southbound: Callable[[str | None, Collection[str]], list[Change]]) -> tuple[str, str]:
-    """Preview a transaction on copies made in this process; returns the output, and the reason to refuse the commit, if any.
+    """Preview a transaction on copies made in this process; returns the output, and the reason to refuse the commit, if
+    any.
 
-    `southbound` reads the given tables of the southbound database, provided that it has the given `mac_prefix`. Raises `CommandError`,
-    or `ServerError` if a server would refuse the transaction.
+    `southbound` reads the given tables of the southbound database, provided that it has the given `mac_prefix`. Raises
+    `CommandError`, or `ServerError` if a server would refuse the transaction.
     """
     expectations = _expectations(trial)
     outside = _outside(trial)
@@ -98,10 +102,11 @@ def _updating_root(operation: dict[str, Any]) -> dict[str, Any]:
 
 
 def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
-    """Like `on_own_copies`, but runs in a disposable fork of `ovn-northd`. Returns a JSON list of the output, the reason to refuse the
-    commit, and the OVSDB error.
+    """Like `on_own_copies`, but runs in a disposable fork of `ovn-northd`. Returns a JSON list of the output, the
+    reason to refuse the commit, and the OVSDB error.
 
-    The result is empty if the request comes from another pyovn release, or is about other databases than those of this `ovn-northd`.
+    The result is empty if the request comes from another pyovn release, or is about other databases than those of this
+    `ovn-northd`.
     """
     version, remote, asked = json.loads(request)
     if version != pyovn.__version__ or remote not in ("", southbound):
@@ -112,7 +117,12 @@ def on_compiler(compiler: Northd, southbound: str, request: str) -> str:
     if northbound.rows(nb.NBGlobal).keys() != compiler.nb.rows(nb.NBGlobal).keys():
         return ""
     try:
-        return json.dumps([*_judged(trial, expectations, Preview(northbound, copy_of(sb, compiler.sb), compiler, _outside(trial))), None])
+        return json.dumps(
+            [
+                *_judged(trial, expectations, Preview(northbound, copy_of(sb, compiler.sb), compiler, _outside(trial))),
+                None,
+            ]
+        )
     except ServerError as refused:
         return json.dumps(["", "", refused.error])
 
@@ -131,8 +141,12 @@ def _expectations(trial: Trial) -> list[Expectation]:
         raise CommandError(printable(str(error))) from None
 
 
-def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up: Collection[str] | None = None) -> tuple[str, str]:
-    """The output, and the reason to refuse the commit. Without a southbound database, `up` has the names of the ports that are up."""
+def _judged(
+    trial: Trial, expectations: list[Expectation], preview: Preview, up: Collection[str] | None = None
+) -> tuple[str, str]:
+    """The output, and the reason to refuse the commit. Without a southbound database, `up` has the names of the ports
+    that are up.
+    """
     known = preview.problems() if trial.preview else None
     if (error := preview.transact(trial.operations)) is not None:
         raise ServerError(error)
@@ -141,19 +155,27 @@ def _judged(trial: Trial, expectations: list[Expectation], preview: Preview, up:
     failing = list(gate.newly_failing(expectations))
     blocking = {each.line for each in failing}
     partly = gate.partly_protected([each for each in expectations if each.line not in blocking])
-    newer = [f"{note_on(preview.newer_release)}, and has compiled the copy with its rules"] if preview.newer_release else []
+    newer = (
+        [f"{note_on(preview.newer_release)}, and has compiled the copy with its rules"] if preview.newer_release else []
+    )
     not_examined = (*newer, *([] if up is None else [NO_HOSTS]), *partly, *gate.no_longer_covered(expectations))
-    refusal = f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
+    refusal = (
+        f"{counted(len(failing), 'line')} of {trial.check} would newly fail; nothing was committed" if failing else ""
+    )
     networks = preview.networks()
     if not trial.preview:
-        return as_text(_check_lines(networks, failing) or limit_lines("Not examined", [*not_examined, *_needs(networks, needs)])), refusal
+        return as_text(
+            _check_lines(networks, failing) or limit_lines("Not examined", [*not_examined, *_needs(networks, needs)])
+        ), refusal
     effects = consequences(preview, known, None if trial.preview == "all" else MAX_STEPS)
     effects = replace(effects, not_examined=(*not_examined, *effects.not_examined))
     rows = list(change_lines(preview.rows))
     if trial.json:
         return as_json(fields_of(effects) | fields_of(PreviewSummary(tuple(rows), tuple(failing)))), refusal
     more = "" if trial.preview == "all" else MORE
-    return as_text([*_lines(networks, rows, effects, more), *_check_lines(networks, failing), "Nothing was committed."]), refusal
+    return as_text(
+        [*_lines(networks, rows, effects, more), *_check_lines(networks, failing), "Nothing was committed."]
+    ), refusal
 
 
 def _check_lines(networks: Networks, failing: Sequence[CheckResult]) -> list[str]:
@@ -176,25 +198,42 @@ def _readable(networks: Networks, sentences: Sequence[str]) -> list[str]:
 
 
 def _flow(flow: FlowChange) -> str:
-    return f"{SIGNS[flow.change]} {some_of(flow.datapaths, 2)}: {flow.stage} {flow.priority}  {flow.match}  ⇒ {flow.actions}"
+    return (
+        f"{SIGNS[flow.change]} {some_of(flow.datapaths, 2)}: {flow.stage} {flow.priority}  {flow.match}  ⇒ "
+        f"{flow.actions}"
+    )
 
 
 def _lines(networks: Networks, rows: list[str], effects: Consequences, more: str) -> Iterator[str]:
     flows = {kind: [_flow(each) for each in effects.flows if each.change == kind] for kind in SIGNS}
     yield from _section(f"Rows: {len(rows)}", [_readable(networks, rows)], more)
-    yield from _section(f"Logical flows: {len(flows['gained']):,} gained, {len(flows['lost']):,} lost", list(flows.values()), more)
+    yield from _section(
+        f"Logical flows: {len(flows['gained']):,} gained, {len(flows['lost']):,} lost", list(flows.values()), more
+    )
     if effects.problems:
-        yield from _section(f"New problems: {len(effects.problems)}", [_readable(networks, [each.text for each in effects.problems])], more)
+        yield from _section(
+            f"New problems: {len(effects.problems)}",
+            [_readable(networks, [each.text for each in effects.problems])],
+            more,
+        )
     kinds = _by_kind(effects.reachability)
     sums = [f"{kind} for {counted(sum(line.pairs for line in lines), 'pair')}" for kind, lines in kinds.items()]
-    otherwise = "no change found" if effects.verdict == UNCHANGED else "some traffic goes to different VMs" if effects.behind else "unknown"
+    otherwise = (
+        "no change found"
+        if effects.verdict == UNCHANGED
+        else "some traffic goes to different VMs"
+        if effects.behind
+        else "unknown"
+    )
     yield f"Reachability: {', '.join(sums) or otherwise}"
     yield from traffic_lines(kinds, more)
     yield from (f"  {text[0].upper()}{text[1:]}{f'; {more} follows all' if more else ''}." for text in effects.left_out)
     if effects.behind:
         receivers = _readable(networks, [each.receiver for each in effects.behind])
         behind = [replace(each, receiver=receiver) for each, receiver in zip(effects.behind, receivers)]
-        yield from _section("Behind load balancers and other addresses:", [list(traffic_lines(_by_kind(behind), more))], more, "")
+        yield from _section(
+            "Behind load balancers and other addresses:", [list(traffic_lines(_by_kind(behind), more))], more, ""
+        )
     if effects.dependencies:
         yield from _section("Requirements outside the databases:", [_needs(networks, effects.dependencies)], more)
     yield from limit_lines("Not examined", effects.not_examined)
@@ -213,5 +252,8 @@ def _section(title: str, parts: list[list[str]], more: str, indent: str = "  ") 
     yield title
     for lines in parts:
         shown = MAX_LINES // len(parts) if more else len(lines)
-        yield from (f"{indent}{line[:MAX_WIDTH]}…" if more and len(line) > MAX_WIDTH else f"{indent}{line}" for line in lines[:shown])
+        yield from (
+            f"{indent}{line[:MAX_WIDTH]}…" if more and len(line) > MAX_WIDTH else f"{indent}{line}"
+            for line in lines[:shown]
+        )
         yield from [f"  … and {len(lines) - shown:,} more; {more} shows them"] if len(lines) > shown else []

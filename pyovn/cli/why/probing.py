@@ -47,7 +47,9 @@ def check_options(call: QuestionRun) -> None:
     if "size" in options and whole_number(options["size"], 0) not in SIZES:
         raise CommandError(f"--size={options['size']}: the size of an IP packet is {SIZES[0]} to {SIZES[-1]} bytes")
     if "probe" in options and (call.bundle or any(is_file(call.remote(each)) for each in (NORTHBOUND, SOUTHBOUND))):
-        raise CommandError("--probe needs the running databases of this host's zone, because it must know which ports the host has now")
+        raise CommandError(
+            "--probe needs the running databases of this host's zone, because it must know which ports the host has now"
+        )
     if call.bundle:
         raise CommandError("--size needs the databases of one zone")
     for option, conflicts in _CONFLICTS.items():
@@ -57,8 +59,8 @@ def check_options(call: QuestionRun) -> None:
 
 
 def use_database_of_host(call: QuestionRun) -> bool:
-    """On a host without the databases, default to the southbound server and the TLS files of its `ovn-controller`. Returns whether
-    there is no northbound database then.
+    """On a host without the databases, default to the southbound server and the TLS files of its `ovn-controller`.
+    Returns whether there is no northbound database then.
     """
     system = call.host.system()
     if system is None:
@@ -80,7 +82,9 @@ def use_database_of_host(call: QuestionRun) -> bool:
 
 
 def _check_southbound(call: QuestionRun) -> None:
-    """Raise `CommandError` after a short time if this host is cut off, as the one at the end of a dead tunnel may well be."""
+    """Raise `CommandError` after a short time if this host is cut off, as the one at the end of a dead tunnel may well
+    be.
+    """
     system = call.host.system()
     assert system is not None
     try:
@@ -145,9 +149,14 @@ def _of_southbound(call: QuestionRun, sender: str) -> ReadNetwork:
     return ReadNetwork(fetch_among(rows_of_sender(bare, start.port)), southbound, outside=call.outside())
 
 
-def _asked(network: ReadNetwork, words: Sequence[str], options: Mapping[str, str], interfaces: Sequence[vswitch.Interface]) -> Asked:
+def _asked(
+    network: ReadNetwork, words: Sequence[str], options: Mapping[str, str], interfaces: Sequence[vswitch.Interface]
+) -> Asked:
     """Raises `Unclear` unless the words name one packet or one service."""
-    refusal = f"--{'probe' if 'probe' in options else 'size'} needs one sender, one target and one port, and not groups or ranges"
+    refusal = (
+        f"--{'probe' if 'probe' in options else 'size'} needs one sender, one target and one port, and not "
+        "groups or ranges"
+    )
     size = whole_number(options.get("size", "0"))
     start = single_end(network, words[0])
     if start is None:
@@ -171,11 +180,16 @@ def _asked(network: ReadNetwork, words: Sequence[str], options: Mapping[str, str
 
 
 def _no_single_end(network: ReadNetwork, word: str, refusal: str) -> Unclear:
-    is_group = word == "any" or word.startswith(("@", "switch:")) or "," in word or "/" in word or is_name(network, word)
+    is_group = (
+        word == "any" or word.startswith(("@", "switch:")) or "," in word or "/" in word or is_name(network, word)
+    )
     if is_group:
         return Unclear(refusal)
     if not network.northbound.where(nb.NBGlobal, columns=""):
-        return Unclear(f"the southbound database has no port, VM or address {word}; add --nb for the names of the northbound database")
+        return Unclear(
+            f"the southbound database has no port, VM or address {word}; "
+            "add --nb for the names of the northbound database"
+        )
     return unknown_name(network, word)
 
 

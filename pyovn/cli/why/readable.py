@@ -1,4 +1,7 @@
-"""Prepares answers for people: shows the names of a cloud's rows instead of their ids. Commands and JSON keep the ids."""
+"""Prepares answers for people: shows the names of a cloud's rows instead of their ids.
+
+Commands and JSON keep the ids.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,9 @@ def readable_answer(network: ReadNetwork, answer: Answer, *, everything: bool = 
     names = directory_for(network, [*passed, *answer.ports_briefly, *filter(is_uuid, words)]).replacements(words)
     sentences = {field: renamed(text, names) for field, text in sentences.items()}
     lists = {field: tuple(renamed(text, names) for text in lines) for field, lines in lists.items()}
-    return replace(answer, way=_renamed_hops(answer.way, names), back=_renamed_hops(answer.back, names), **sentences, **lists)
+    return replace(
+        answer, way=_renamed_hops(answer.way, names), back=_renamed_hops(answer.back, names), **sentences, **lists
+    )
 
 
 def _renamed_hops(way: Sequence[Hop], names: Mapping[str, str]) -> tuple[Hop, ...]:
@@ -65,7 +70,9 @@ def readable_table(network: ReadNetwork, table: TrafficTable) -> TrafficTable:
         return table
     every = [*passing, *table.one_way, *table.unknown, *table.nothing]
     source = _share(network, table.source, [line.senders for line in passing], [line.senders for line in every])
-    destination = _share(network, table.destination, [line.targets for line in passing], [line.targets for line in every])
+    destination = _share(
+        network, table.destination, [line.targets for line in passing], [line.targets for line in every]
+    )
     return replace(table, source=source, destination=destination)
 
 
@@ -76,7 +83,9 @@ def _share(network: ReadNetwork, group: str, passing: Iterable[Sequence[str]], e
 
 
 def _count(network: ReadNetwork, sides: Iterable[Sequence[str]]) -> int:
-    """The number of endpoints on one side of some lines. A VM counts once, also if it appears with its VIPs and NAT addresses."""
+    """The number of endpoints on one side of some lines. A VM counts once, also if it appears with its VIPs and NAT
+    addresses.
+    """
     keys = {key for side in sides for key in side}
     return len({key.rpartition("@")[0] if "@" in key and not network.port(key) else key for key in keys})
 

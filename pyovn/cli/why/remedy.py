@@ -1,5 +1,7 @@
-"""Tests the fix that `pyovn why` suggests on copies of the databases. Reports which further commands are needed, and which other traffic
-it allows. A fix that does not repair the traffic, or closes traffic that works, becomes advice.
+"""Tests the fix that `pyovn why` suggests on copies of the databases.
+
+Reports which further commands are needed, and which other traffic it allows. A fix that does not repair the traffic, or
+closes traffic that works, becomes advice.
 """
 
 from __future__ import annotations
@@ -63,13 +65,13 @@ def tried(
     max_names: int = MAX_NAMES,
     progress: Callable[[str], None] = lambda text: None,
 ) -> Answer:
-    """Test the fix of a negative answer on a copy; it must satisfy `is_testable`. `ask` repeats the question in the copy, with or without
-    the hosts' state.
+    """Test the fix of a negative answer on a copy; it must satisfy `is_testable`. `ask` repeats the question in the
+    copy, with or without the hosts' state.
 
     Returns the answer with any further commands that are needed, and with the fix's effect on other traffic.
     """
-    # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the real ovn-northd
-    # has not processed yet.
+    # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the
+    # real ovn-northd has not processed yet.
     unchanged = ask(on_hosts)
     if reason := patch_behind(unchanged):
         return replace(original, effect=f"not tested; {reason}")
@@ -83,7 +85,12 @@ def tried(
     after = original
     error = ""
     assumed = list[str]()
-    while not error and is_testable(after.remedy) and after.remedy[-1] not in commands and len(set(commands)) < MAX_COMMANDS:
+    while (
+        not error
+        and is_testable(after.remedy)
+        and after.remedy[-1] not in commands
+        and len(set(commands)) < MAX_COMMANDS
+    ):
         commands += after.remedy
         progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
         error = apply_fixes(after.remedy, preview)
@@ -95,7 +102,11 @@ def tried(
             after = ask(False)
         except Unclear as unclear:
             after = replace(original, sentence=str(unclear), remedy=())
-    found = replace(original, remedy=tuple(dict.fromkeys(commands)), notes=tuple(dict.fromkeys((*notes_of(commands), *original.notes))))
+    found = replace(
+        original,
+        remedy=tuple(dict.fromkeys(commands)),
+        notes=tuple(dict.fromkeys((*notes_of(commands), *original.notes))),
+    )
     if error:
         return _withheld(found, f"a copy of the database rejects the fix: {error}")
     if reason := patch_behind(after):
@@ -109,14 +120,18 @@ def tried(
     if on_hosts and not (hosted := ask(True)).reached:
         is_unbound = hosted.row is not None and (hosted.row.table, hosted.row.column) == ("Logical_Switch_Port", "name")
         is_unbound |= hosted.row is not None and hosted.row.table == "Interface" and not original.way
-        reason = "only a real host can bind the port" if is_unbound else f"with the hosts as they are now, {hosted.sentence}"
+        reason = (
+            "only a real host can bind the port" if is_unbound else f"with the hosts as they are now, {hosted.sentence}"
+        )
         effect = f"not verified; the logical network of a test copy allows the traffic, but {reason}"
     if is_of_hosts:
         effect += f"; {ALSO_RESTORES}"
     if preview.newer_release:
         effect += f"; the copy was compiled with the rules of OVN {KNOWN}"
     progress(f"{TESTING}: looking for other traffic that it opens or closes")
-    return with_other_traffic(replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names)
+    return with_other_traffic(
+        replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names
+    )
 
 
 def patch_behind(answer: Answer) -> str:
@@ -143,24 +158,36 @@ def _success(after: Answer, assumed: Sequence[str]) -> str:
 def _withheld(found: Answer, effect: str) -> Answer:
     """The answer with advice in place of the commands that have failed their test."""
     commands = " and ".join(f"`{each}`" for each in found.remedy)
-    advice = f"no command has passed the test; decide by its effect whether this is the change that you want: {commands}"
+    advice = (
+        f"no command has passed the test; decide by its effect whether this is the change that you want: {commands}"
+    )
     return replace(found, remedy=(), advice=(*found.advice, advice, *found.guesses), effect=effect)
 
 
 def with_other_traffic(
     found: Answer, original: Answer, after: Answer, preview: Preview, *, max_steps: int | None, max_names: int
 ) -> Answer:
-    """The answer with the traffic that its fix opens and closes. `original` and `after` are the answers before and after the fix."""
+    """The answer with the traffic that its fix opens and closes. `original` and `after` are the answers before and
+    after the fix.
+    """
     # NAT lets replies return for requests that have left before too, and ACLs may allow these only for some servers.
     servers = _named_servers(preview) if any(change.table is nb.NAT for change in preview.rows) else ()
     changes = consequences(preview, None, max_steps, servers=servers[: MAX_SERVERS if max_steps else None])
     if max_steps and len(servers) > MAX_SERVERS:
-        changes = replace(changes, left_out=(*changes.left_out, f"only {MAX_SERVERS} of the public prefixes in ACLs were checked"))
-    others = [each for each in changes.reachability if not _is_asked(each, original, after) and not _is_of_unused_name(each, preview)]
+        changes = replace(
+            changes, left_out=(*changes.left_out, f"only {MAX_SERVERS} of the public prefixes in ACLs were checked")
+        )
+    others = [
+        each
+        for each in changes.reachability
+        if not _is_asked(each, original, after) and not _is_of_unused_name(each, preview)
+    ]
     opens, closes, is_harmful = side_effects(preview.networks()[1], others, max_names)
     ports = set(original.ports_briefly)
     for line in (each.line for each in others):
-        ports.update(line.senders_briefly[:max_names], line.targets_briefly[:max_names], line.senders[:1], line.targets[:1])
+        ports.update(
+            line.senders_briefly[:max_names], line.targets_briefly[:max_names], line.senders[:1], line.targets[:1]
+        )
     effect = f"{found.effect}; but the change closes traffic that works" if is_harmful else found.effect
     if changes.left_out:
         effect = "; ".join((effect, *changes.left_out, *(["--preview tests more"] if max_steps else [])))
@@ -183,7 +210,9 @@ def _named_servers(preview: Preview) -> tuple[str, ...]:
     for word in set(re.findall(r"[\w.:/]+", " ".join(texts))):
         with suppress(ValueError):
             prefix = ip_network(word, strict=False)
-            if prefix.prefixlen and not (prefix.is_multicast or prefix.is_reserved or prefix.is_link_local or prefix.is_unspecified):
+            if prefix.prefixlen and not (
+                prefix.is_multicast or prefix.is_reserved or prefix.is_link_local or prefix.is_unspecified
+            ):
                 found.add(str(next(iter(prefix.hosts()))))
     return tuple(each for each in sorted(found) if not is_private(each) and not owners(network, each))
 

@@ -74,8 +74,8 @@ def _passes_after(fixes: Sequence[str], copy: Copy, leads: Leads, *, on_hosts: b
 
 
 def _with_working_alternative(answer: Answer, leads: Leads, copy: Copy) -> Answer:
-    """The answer with the row and the fix of the first alternative that lets the traffic pass. Its first line has been printed already,
-    so the alternative's sentence becomes a note.
+    """The answer with the row and the fix of the first alternative that lets the traffic pass. Its first line has been
+    printed already, so the alternative's sentence becomes a note.
     """
     alternatives = leads.alternatives
     # The last one is tested in any case if it is the answer's own.
@@ -98,8 +98,12 @@ def _with_suggestion(answer: Answer, after: Answer, removal: Evidence, copy: Cop
     """The answer with a removal that has let the traffic pass in the copy."""
     assert removal.row is not None
     copy.progress("looking for other traffic that the removal opens or closes")
-    untested = replace(answer, remedy=removal.remedy, effect="the traffic passes in a test copy of the network", advice=())
-    tested = with_other_traffic(untested, answer, after, copy.preview, max_steps=copy.max_steps, max_names=copy.max_names)
+    untested = replace(
+        answer, remedy=removal.remedy, effect="the traffic passes in a test copy of the network", advice=()
+    )
+    tested = with_other_traffic(
+        untested, answer, after, copy.preview, max_steps=copy.max_steps, max_names=copy.max_names
+    )
     sentence = f"the traffic passes without {removal.sentence}, but only you can tell whether that is needed"
     # A cloud would bring the row back.
     commands = () if answer.leads and answer.leads.is_of_cloud else tested.remedy

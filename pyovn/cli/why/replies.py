@@ -28,7 +28,9 @@ if TYPE_CHECKING:
 
 SERVICES = ("dhcp", "dns", "metadata")
 SEARCH_HISTORY = "the rows do not show a fix; if this has worked before, add --history to find the change that broke it"
-CHECK_HOSTS = "if the traffic fails, run `pyovn doctor --probe` on each host of the path, and start any host that is down"
+CHECK_HOSTS = (
+    "if the traffic fails, run `pyovn doctor --probe` on each host of the path, and start any host that is down"
+)
 
 
 class Reply(NamedTuple):
@@ -61,9 +63,17 @@ def answer_to(
     if start is None:
         return None
     question = Question(
-        network, start, start, kind_of(traffic[0]), "no-hosts" not in options, interfaces, needs_every_path=needs_every_path
+        network,
+        start,
+        start,
+        kind_of(traffic[0]),
+        "no-hosts" not in options,
+        interfaces,
+        needs_every_path=needs_every_path,
     )
-    question = replace(question, pipeline="never" if not may_use_twin else "always" if "pipeline" in options else "if needed")
+    question = replace(
+        question, pipeline="never" if not may_use_twin else "always" if "pipeline" in options else "if needed"
+    )
     question = replace(question, tests_fix="no-preview" not in options, needs_cause=needs_cause)
     if is_name_query or (len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1])):
         from pyovn.diagnostics.explain.services import about_service
@@ -95,7 +105,9 @@ def pair_answer(
     may_use_twin: bool = True,
 ) -> Answer | None:
     """Like `answer_to`, but an end may also be a VM of this host whose port does not exist."""
-    return answer_to(network, words, options, interfaces, may_use_twin=may_use_twin) or _without_port(network, words, interfaces)
+    return answer_to(network, words, options, interfaces, may_use_twin=may_use_twin) or _without_port(
+        network, words, interfaces
+    )
 
 
 def _without_port(network: ReadNetwork, words: Sequence[str], interfaces: Sequence[vswitch.Interface]) -> Answer | None:
@@ -124,9 +136,17 @@ def _tested(
         northbound, southbound = preview.fetches
         network = ReadNetwork(northbound, with_sessions(southbound, server), outside=preview.outside)
         if not on_hosts:
-            return answer_to(network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows), needs_cause=needs_cause) or decision
+            return (
+                answer_to(
+                    network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows), needs_cause=needs_cause
+                )
+                or decision
+            )
         is_thorough = needs_cause and bool(preview.rows) and ("preview" in options or "pipeline" in options)
-        return answer_to(network, words, ["pipeline"] if is_thorough else [], interfaces, needs_cause=needs_cause) or decision
+        return (
+            answer_to(network, words, ["pipeline"] if is_thorough else [], interfaces, needs_cause=needs_cause)
+            or decision
+        )
 
     max_steps = None if "preview" in options else MAX_STEPS
     max_names = sys.maxsize if "all" in options else MAX_NAMES
@@ -145,7 +165,9 @@ def reply_for(
     if found.verdict is not Verdict.YES and not (found.remedy or found.advice or found.suggestion):
         found = replace(found, advice=(CHECK_HOSTS if found.reached else last_resort,))
     return Reply(
-        _status(found.verdict), as_json(found) if "json" in options else as_text(answer_lines(found)), may_be_in_log=found.may_be_in_log
+        _status(found.verdict),
+        as_json(found) if "json" in options else as_text(answer_lines(found)),
+        may_be_in_log=found.may_be_in_log,
     )
 
 
@@ -160,8 +182,9 @@ def about_pair(
     announce: Callable[[str], None] = lambda output: None,
     progress: Callable[[str], None] = lambda text: None,
 ) -> Reply | None:
-    """Answer a question about one packet or one service; None if it is broader. A fix is tested on the result of `copy`, after
-    `announce` has got the output without that test. Without `copy`, the result is also None if the question needs a twin.
+    """Answer a question about one packet or one service; None if it is broader. A fix is tested on the result of
+    `copy`, after `announce` has got the output without that test. Without `copy`, the result is also None if the
+    question needs a twin.
     """
 
     def reply(found: Answer) -> Reply:
@@ -187,17 +210,26 @@ def about_pair(
 
 
 def about_groups(
-    network: ReadNetwork, words: Sequence[str], options: Collection[str], amend: Callable[[Answer], Answer] = lambda example: example
+    network: ReadNetwork,
+    words: Sequence[str],
+    options: Collection[str],
+    amend: Callable[[Answer], Answer] = lambda example: example,
 ) -> tuple[int, str]:
-    """Answer a question about groups with a table of the pairs that can reach each other. Returns (exit status, output)."""
+    """Answer a question about groups with a table of the pairs that can reach each other. Returns (exit status,
+    output).
+    """
     from pyovn.diagnostics.explain.listing import table_of
     from pyovn.diagnostics.explain.survey import SurveyTerms
 
     if "pipeline" in options:
         raise Unclear("--pipeline needs two single endpoints and one kind of packet")
-    table = table_of(network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True))
+    table = table_of(
+        network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True)
+    )
     table = replace(table, example=table.example and amend(table.example))
     lines = table_lines(
-        table if "json" in options else readable_table(network, table), everything="all" in options, packets="packets" in options
+        table if "json" in options else readable_table(network, table),
+        everything="all" in options,
+        packets="packets" in options,
     )
     return _status(table.verdict), as_json(table) if "json" in options else as_text(lines)

@@ -1,5 +1,5 @@
-"""ovn-northd's unixctl command `pyovn/why`. ovn-northd has both databases in memory, so it answers for a pair of VMs faster than a
-client can fetch the logical flows.
+"""ovn-northd's unixctl command `pyovn/why`. ovn-northd has both databases in memory, so it answers for a pair of VMs
+faster than a client can fetch the logical flows.
 """
 
 from __future__ import annotations
@@ -31,28 +31,38 @@ def _readers(northbound: Store, southbound: Store) -> tuple[Fetch, Fetch, RowLis
     return fetch_in(northbound, KEPT_ROWS), fetch_in(southbound, KEPT_ROWS), RowListCache(KEPT_ROWS)
 
 
-def reply(northbound: Store, southbound: Store, remotes: Sequence[str], request: str, *, is_compiled: bool = True) -> str:
+def reply(
+    northbound: Store, southbound: Store, remotes: Sequence[str], request: str, *, is_compiled: bool = True
+) -> str:
     """Answer a `pyovn why` request with the exit status and output, as JSON.
 
-    An empty reply makes the client compute the answer itself. That happens if the question is about other databases than those at
-    `remotes`, if the replicas may be out of date or lack the columns of a newer release, or if a question about groups would block
-    `ovn-northd` for too long. The fix is not tested.
+    An empty reply makes the client compute the answer itself. That happens if the question is about other databases
+    than those at `remotes`, if the replicas may be out of date or lack the columns of a newer release, or if a question
+    about groups would block `ovn-northd` for too long. The fix is not tested.
 
-    Unless this `ovn-northd` has written all flows itself (`is_compiled`), the databases are compared along the path. If they differ, the
-    reply is empty too, because only the client can wait for the flows.
+    Unless this `ovn-northd` has written all flows itself (`is_compiled`), the databases are compared along the path. If
+    they differ, the reply is empty too, because only the client can wait for the flows.
     """
     provenance = None if is_compiled else Provenance(Copy(remotes[0], is_live=True), Copy(remotes[1], is_live=True))
     return _reply(northbound, southbound, remotes, request, None, provenance=provenance)
 
 
 def with_tested_fix(compiler: Northd, remotes: Sequence[str], request: str) -> str:
-    """Like `reply`, with the test of the fix. It runs in a disposable fork of `ovn-northd`, which has to compile only the fix."""
+    """Like `reply`, with the test of the fix. It runs in a disposable fork of `ovn-northd`, which has to compile only
+    the fix.
+    """
     from pyovn.cli.copies import copy_of
     from pyovn.diagnostics.policy.preview import Preview
 
     # The fork ends soon, and a collection would make it copy the memory of the whole daemon.
     gc.disable()
-    return _reply(compiler.nb, compiler.sb, remotes, request, lambda: Preview(copy_of(nb, compiler.nb), copy_of(sb, compiler.sb), compiler))
+    return _reply(
+        compiler.nb,
+        compiler.sb,
+        remotes,
+        request,
+        lambda: Preview(copy_of(nb, compiler.nb), copy_of(sb, compiler.sb), compiler),
+    )
 
 
 def _reply(
@@ -76,7 +86,8 @@ def _reply(
     except Unclear:
         return ""
     finally:
-        # The results and the network form a reference cycle. `ovn-northd` seldom runs the garbage collector, so break the cycle here.
+        # The results and the network form a reference cycle. `ovn-northd` seldom runs the garbage collector, so break
+        # the cycle here.
         network.memory.results.clear()
     if result is None or network.differing:
         return ""

@@ -34,11 +34,16 @@ def _scope(answer: Answer) -> str:
     if not can_be_sent or len(answer.way) < 2 or answer.way[0].kind != "port":
         return _ON_EACH_HOST
     host = answer.way[0].host or "the sender's host"
-    return f"{_ONLY_CONFIGURATION}; to send a real packet, run on {host}: {join(['pyovn', 'why', '--probe', *_words(answer)])}"
+    return (
+        f"{_ONLY_CONFIGURATION}; "
+        f"to send a real packet, run on {host}: {join(['pyovn', 'why', '--probe', *_words(answer)])}"
+    )
 
 
 def _words(answer: Answer) -> list[str]:
-    """The arguments that ask an answer's question again. A name with spaces is only for display, so its port replaces it."""
+    """The arguments that ask an answer's question again. A name with spaces is only for display, so its port replaces
+    it.
+    """
     source = answer.way[1].inport if " " in answer.source else answer.source
     if answer.traffic == "dhcp":
         return [source, "dhcp"]

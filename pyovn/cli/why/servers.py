@@ -50,7 +50,10 @@ class ServedDatabase:
     def fetch(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
         if table == "_Origin":
             self._tables()
-            return [[{"schema_version": self._version, "writer_version": "", "fork": "", "lacks_southbound": False}] for _ in conditions]
+            return [
+                [{"schema_version": self._version, "writer_version": "", "fork": "", "lacks_southbound": False}]
+                for _ in conditions
+            ]
         if table == "_Sessions":
             return [[self.sessions()] for _ in conditions]
         if table == "_Misfit":
@@ -78,7 +81,9 @@ class ServedDatabase:
         return {"hosts": watched["values"], "is_complete": watched["complete"], "time_ms": int(self._clock() * 1000)}
 
     def _misfits(self, tables: Sequence[str]) -> list[dict[str, Any]]:
-        """The `Misfit` rows that a copy of these northbound tables would have. Only the columns whose types differ are read."""
+        """The `Misfit` rows that a copy of these northbound tables would have. Only the columns whose types differ are
+        read.
+        """
         from pyovn.cli.selections import select
         from pyovn.ovsdb.data.types import type_of_json
         from pyovn.ovsdb.foreign import Misfit, foreign_columns, rows_in_json
@@ -92,11 +97,17 @@ class ServedDatabase:
             if columns := foreign_columns(ours, name, types):
                 selected |= select(self.client, self._name, [(name, [])], columns)
         rows = (each.new for each in rows_in_json(ours, selected))
-        return [{"_uuid": row.uuid, "table": row.table, "phrases": list(row.phrases)} for row in rows if isinstance(row, Misfit)]
+        return [
+            {"_uuid": row.uuid, "table": row.table, "phrases": list(row.phrases)}
+            for row in rows
+            if isinstance(row, Misfit)
+        ]
 
-    def _of_groups(self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[dict[str, Any]]]:
-        """The flows of several datapath groups. Upstream's server scans all flows for each condition, and serves no other client until
-        the request is done. So ask for a few groups at a time, or else for the flows of all groups.
+    def _of_groups(
+        self, table: str, conditions: Sequence[list[Any]], columns: Sequence[str]
+    ) -> list[list[dict[str, Any]]]:
+        """The flows of several datapath groups. Upstream's server scans all flows for each condition, and serves no
+        other client until the request is done. So ask for a few groups at a time, or else for the flows of all groups.
         """
         if len(conditions) <= MANY_GROUPS:
             starts = range(0, len(conditions), SCANS_AT_ONCE)
@@ -111,7 +122,9 @@ class ServedDatabase:
         """Have the server report changes of these tables' columns from now on."""
         self._watched = {table.__table__: (table, columns.split()) for table, columns in tables.items()}
         known = {name: self._known(name, columns) for name, (_, columns) in self._watched.items()}
-        requests = {table: {"columns": columns, "select": {"initial": False}} for table, columns in known.items() if columns}
+        requests = {
+            table: {"columns": columns, "select": {"initial": False}} for table, columns in known.items() if columns
+        }
         self.client.call("monitor", [self._name, "why", requests])
 
     def listen(self, seconds: float = 0) -> None:
@@ -123,7 +136,10 @@ class ServedDatabase:
         """The changes of each transaction that the server has reported. Waits up to `seconds` for the first."""
         self.listen(seconds)
         taken, self._updates = self._updates, []
-        return [[self._change(table, *update) for table, rows in updates.items() for update in rows.items()] for updates in taken]
+        return [
+            [self._change(table, *update) for table, rows in updates.items() for update in rows.items()]
+            for updates in taken
+        ]
 
     def _change(self, name: str, uuid: str, update: dict[str, dict[str, Any]]) -> RowChange:
         """Convert a row update to a change. The update's `old` has only the columns that have changed."""
@@ -132,7 +148,9 @@ class ServedDatabase:
         table, columns = self._watched[name]
         old = update.get("old", {})
         new = update.get("new", {})
-        before, after = typed_rows(table, _plain_rows([{"_uuid": uuid, **new, **old}, {"_uuid": uuid, **old, **new}], columns))
+        before, after = typed_rows(
+            table, _plain_rows([{"_uuid": uuid, **new, **old}, {"_uuid": uuid, **old, **new}], columns)
+        )
         return table, before if "old" in update else None, after if "new" in update else None
 
 

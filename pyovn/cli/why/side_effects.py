@@ -12,7 +12,9 @@ from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.difference import ChangeKind, TrafficChange
 
 ALSO_RESTORES = "it also restores all other traffic that the logical network allows and the same fault stops"
-"""Other traffic is compared without the hosts, so it shows no difference for a fault of a host or its physical network."""
+"""Other traffic is compared without the hosts, so it shows no difference for a fault of a host or its
+physical network.
+"""
 _OF_WORKING_TRAFFIC = (ChangeKind.LOST, ChangeKind.ONLY_SOMETIMES)
 _LOSSES = (*_OF_WORKING_TRAFFIC, ChangeKind.LOST_ONE_WAY)
 _QUALIFIERS = {
@@ -53,7 +55,9 @@ def _line(network: ReadNetwork, change: TrafficChange, max_names: int) -> str:
         details.append("IPv6")
     if line.how:
         details.append(_condition(network, line))
-    return f"{some_of(line.senders_briefly, max_names)} → {some_of(line.targets_briefly, max_names)}  {', '.join(details)}"
+    return (
+        f"{some_of(line.senders_briefly, max_names)} → {some_of(line.targets_briefly, max_names)}  {', '.join(details)}"
+    )
 
 
 def _condition(network: ReadNetwork, line: TrafficLine) -> str:
@@ -62,4 +66,6 @@ def _condition(network: ReadNetwork, line: TrafficLine) -> str:
     # A sender outside may own any address that no VM has.
     if not line.source or (has_outsiders and not owners(network, line.source)):
         return f"for unusual packets, such as {line.how}"
-    return f"if they forge a source address such as {line.source}; port security prevents that{' for VMs' * has_outsiders}"
+    return (
+        f"if they forge a source address such as {line.source}; port security prevents that{' for VMs' * has_outsiders}"
+    )

@@ -82,7 +82,9 @@ def example_lines(answer: Answer) -> Iterator[str]:
 
 
 def _details(answer: Answer) -> Iterator[str]:
-    is_mirrored = [(hop.kind, hop.name) for hop in answer.back] == [(hop.kind, hop.name) for hop in reversed(answer.way)]
+    is_mirrored = [(hop.kind, hop.name) for hop in answer.back] == [
+        (hop.kind, hop.name) for hop in reversed(answer.way)
+    ]
     notes = (note for note in answer.notes if note not in answer.incomplete)
     parts = {
         "path": [_path(answer.way)],
@@ -131,7 +133,9 @@ def _path(hops: tuple[Hop, ...]) -> str:
 
 def _is_command(line: str) -> bool:
     """Whether a fix changes a database, and so could have an effect on other traffic."""
-    return isinstance(line, Fix) and (line.details.is_northbound or line.words[0] in ("ovn-nbctl", "ovn-sbctl", "ovs-vsctl"))
+    return isinstance(line, Fix) and (
+        line.details.is_northbound or line.words[0] in ("ovn-nbctl", "ovn-sbctl", "ovs-vsctl")
+    )
 
 
 def _place(hop: Hop) -> str:
@@ -146,7 +150,12 @@ def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Ite
     condition = OTHER_ZONE if answer.reached and answer.incomplete and not answer.unknown else ""
     yield f"{verdict} {traffic} passes from {answer.source} to {answer.destination}{condition}"
     yield ""
-    kinds = {"passes": answer.passes, "IPv4 only": answer.only_ipv4, "IPv6 only": answer.only_ipv6, "sometimes": answer.sometimes}
+    kinds = {
+        "passes": answer.passes,
+        "IPv4 only": answer.only_ipv4,
+        "IPv6 only": answer.only_ipv6,
+        "sometimes": answer.sometimes,
+    }
     kinds |= {"no replies": answer.one_way, "unknown": answer.unknown, "blocked": answer.nothing}
     yield from traffic_lines(kinds, "" if everything else "--all", packets=packets)
     if answer.on_no_host:
@@ -175,29 +184,49 @@ def limit_lines(title: str, limits: Collection[str]) -> list[str]:
 
 
 def traffic_lines(kinds: Mapping[str, Sequence[TrafficLine]], more: str, *, packets: bool = False) -> Iterator[str]:
-    """Format several kinds of traffic in columns. `more` names the option that shows everything; if it is not empty, long lists are
-    truncated.
+    """Format several kinds of traffic in columns. `more` names the option that shows everything; if it is not empty,
+    long lists are truncated.
     """
-    cells = {kind: [_cells(kind, line, more) for line in lines[: MAX_LINES if more else None]] for kind, lines in kinds.items()}
-    widths = [min(max(map(len, column)), WIDEST_COLUMN) for column in zip(*(row for rows in cells.values() for row in rows))]
+    cells = {
+        kind: [_cells(kind, line, more) for line in lines[: MAX_LINES if more else None]]
+        for kind, lines in kinds.items()
+    }
+    widths = [
+        min(max(map(len, column)), WIDEST_COLUMN) for column in zip(*(row for rows in cells.values() for row in rows))
+    ]
     for kind, rows in cells.items():
         for row, line in zip(rows, kinds[kind]):
             yield "  " + "  ".join(cell.ljust(width) for cell, width in zip(row, widths))
             yield from [f"    {line.packet}"] if packets and line.packet else []
         if rest := kinds[kind][len(rows) :]:
-            yield f"  {kind:{widths[0]}}  … and {counted(sum(line.pairs for line in rest), 'more pair')}; {more} shows them"
+            yield (
+                f"  {kind:{widths[0]}}  … and {counted(sum(line.pairs for line in rest), 'more pair')}; "
+                f"{more} shows them"
+            )
 
 
 def _cells(kind: str, line: TrafficLine, more: str) -> list[str]:
-    sides = (some_of(names, MAX_NAMES if more else len(names)) for names in (line.senders_briefly, line.targets_briefly))
+    sides = (
+        some_of(names, MAX_NAMES if more else len(names)) for names in (line.senders_briefly, line.targets_briefly)
+    )
     senders, targets = map(printable, sides)
     return [kind, senders, f"→ {targets}", f"{line.traffic}, such as {line.how}" if line.how else line.traffic]
 
 
 def result_lines(answer: CheckResult, more: str) -> Iterator[str]:
     """Whether an expectation holds, and the traffic that violates it."""
-    yield f"{answer.line:4}  {answer.result if answer.result == 'ok' else answer.result.upper():7}  {answer.expectation}"
+    yield (
+        f"{answer.line:4}  {answer.result if answer.result == 'ok' else answer.result.upper():7}  {answer.expectation}"
+    )
     kind = "missing" if answer.expectation.startswith("must") else "arrives"
-    kinds = {kind: answer.against, "unknown": answer.unknown, "IPv4 only": answer.only_ipv4, "IPv6 only": answer.only_ipv6}
+    kinds = {
+        kind: answer.against,
+        "unknown": answer.unknown,
+        "IPv4 only": answer.only_ipv4,
+        "IPv6 only": answer.only_ipv6,
+    }
     yield from (f"      {line}" for line in traffic_lines(kinds, more))
-    yield from (f"        {line}" for line in (example_lines(answer.example) if answer.example else filter(None, [answer.error])))
+    yield from (
+        f"        {line}"
+        for line in (example_lines(answer.example) if answer.example else filter(None, [answer.error]))
+    )

@@ -1,5 +1,7 @@
-"""Ports bound to several hosts, as during a live migration. A chassis that is not the main one adds itself to `additional_chassis` and
-`additional_encap` (ovn-sb(5), Port_Binding)."""
+"""Ports bound to several hosts, as during a live migration.
+
+A chassis that is not the main one adds itself to `additional_chassis` and `additional_encap` (ovn-sb(5), Port_Binding).
+"""
 
 from __future__ import annotations
 
@@ -17,8 +19,8 @@ log = logging.getLogger("binding")
 
 
 def is_shared(row: sb.PortBinding) -> bool:
-    """Whether the port may have additional chassis: it requests several, already lists one, or is nested and so follows its parent
-    port.
+    """Whether the port may have additional chassis: it requests several, already lists one, or is nested and so follows
+    its parent port.
     """
     nested = row.parent_port or row.virtual_parent
     return len(requested(row)) > 1 or bool(row.additional_chassis or row.additional_encap or nested)
@@ -46,8 +48,8 @@ def _wrong_additional(db: Engine, ref: str) -> Iterator[Companion]:
     if row is None or ours is None:
         return
     here = is_here(db, ref)
-    # A chassis that is becoming the main one stays in `additional_chassis` until the `chassis` column names it, so that other hosts
-    # always know where the port is.
+    # A chassis that is becoming the main one stays in `additional_chassis` until the `chassis` column names it, so that
+    # other hosts always know where the port is.
     joins = here and (not is_owner(db, ref) or (row.chassis != ours and has_port(row, ours)))
     wanted = Companion(ref, joins, bound_encap(db, ref) if joins else None)
     if (ours in row.additional_chassis, _held_encaps(db, row)) != (joins, (wanted.encap,) if wanted.encap else ()):
@@ -67,9 +69,14 @@ def companion_operations(db: Engine) -> Iterator[Operation]:
         ours = chassis_ref(db)
         assert row is not None and ours is not None
         if companion.joins is not (ours in row.additional_chassis):
-            log.info("%s lport %s %s this additional chassis", *(
-                ("Claiming", row.logical_port, "for") if companion.joins else ("Releasing", row.logical_port, "from")
-            ))  # fmt: skip
+            log.info(
+                "%s lport %s %s this additional chassis",
+                *(
+                    ("Claiming", row.logical_port, "for")
+                    if companion.joins
+                    else ("Releasing", row.logical_port, "from")
+                ),
+            )
         stale = tuple(ref for ref in _held_encaps(db, row) if ref != companion.encap)
         changes = [Mutation("additional_chassis", "insert" if companion.joins else "delete", (ours,))]
         changes += [Mutation("additional_encap", "delete", stale)] if stale else []

@@ -1,4 +1,6 @@
-"""Limits how often this host takes a port from another host, and reports ports that two hosts keep taking from each other."""
+"""Limits how often this host takes a port from another host, and reports ports that two hosts keep taking from each
+other.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +53,8 @@ class Claims:
     def _awaits_switch(self, port: str, since: float, now: float) -> bool:
         """Whether taking a gateway port must wait for a sign of life from ovs-vswitchd.
 
-        A switch that is stopped still shows its BFD sessions as up, so its host would keep taking the port back from its successor.
+        A switch that is stopped still shows its BFD sessions as up, so its host would keep taking the port back from
+        its successor.
         """
         row = self._db.get(sb.PortBinding, port)
         if row is None or row.type not in GATEWAY_TYPES or self._switch.responded_at >= since:
@@ -69,7 +72,10 @@ class Claims:
 
     def due(self, now: float) -> float:
         """The next time at which a port may be claimed again, or at which a recorded claim expires."""
-        return min((at + wait_s for at in self._at.values() for wait_s in (PAUSE_S, MEMORY_S) if at + wait_s > now), default=NEVER)
+        return min(
+            (at + wait_s for at in self._at.values() for wait_s in (PAUSE_S, MEMORY_S) if at + wait_s > now),
+            default=NEVER,
+        )
 
     def _report(self, port: str) -> None:
         row = self._db.get(sb.PortBinding, port)

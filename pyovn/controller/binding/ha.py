@@ -20,7 +20,9 @@ from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, GlobalOptio
 from pyovn.schemas.vswitch_settings import BFDConfig, PortIds
 
 START_S = 5.0
-"""The time that a BFD session gets to come up, for example after a restart. Until then, its ends send one packet a second."""
+"""The time that a BFD session gets to come up, for example after a restart. Until then, its ends send one packet a
+second.
+"""
 TIMINGS = {
     BFDConfig.min_rx: GlobalOptions.bfd_min_rx,
     BFDConfig.decay_min_rx: GlobalOptions.bfd_decay_min_rx,
@@ -32,25 +34,37 @@ TIMINGS = {
 
 @query
 def bfd_settings(db: Engine) -> dict[str, str]:
-    """The settings of an interface with a BFD session. Its packets have no tunnel key, to distinguish them from VMs' packets."""
+    """The settings of an interface with a BFD session.
+
+    Its packets have no tunnel key, to distinguish them from VMs' packets.
+    """
     chosen = {key: network_option(db, option) for key, option in TIMINGS.items()}
-    return {BFDConfig.check_tnl_key: "true", BFDConfig.enable: "true", **{key: value for key, value in chosen.items() if value}}
+    return {
+        BFDConfig.check_tnl_key: "true",
+        BFDConfig.enable: "true",
+        **{key: value for key, value in chosen.items() if value},
+    }
 
 
 def sessions_of(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     """The chassis with which this host needs a BFD session for an HA chassis group.
 
-    These are the group's other members and, if this host is a member, the chassis that send packets to the group (`ref_chassis`).
-    Chassis of other availability zones are left out, because they do not know the group and would not answer. A new member waits
-    for `ref_chassis`, because its sessions with the other members make them hand over the group's ports.
+    These are the group's other members and, if this host is a member, the chassis that send packets to the group
+    (`ref_chassis`). Chassis of other availability zones are left out, because they do not know the group and would not
+    answer. A new member waits for `ref_chassis`, because its sessions with the other members make them hand over the
+    group's ports.
     """
     group = db.get(sb.HAChassisGroup, ref)
     ours = chassis_ref(db)
     if group is None or ours is None:
         return
-    members = [member.chassis for member in (db.get(sb.HAChassis, member) for member in group.ha_chassis) if member and member.chassis]
-    # Count members whose Chassis row is missing, too. Otherwise the group's BFD sessions would end, and the active gateway would
-    # consider itself isolated when such a member returns.
+    members = [
+        member.chassis
+        for member in (db.get(sb.HAChassis, member) for member in group.ha_chassis)
+        if member and member.chassis
+    ]
+    # Count members whose Chassis row is missing, too. Otherwise the group's BFD sessions would end, and the active
+    # gateway would consider itself isolated when such a member returns.
     listed = ref_chassis(db, ref) if ours in members else None
     if len(group.ha_chassis) < 2 or (listed is None and not lists_host(db, ref)):
         return
@@ -82,7 +96,9 @@ def _tunnel_interfaces(db: Engine, ref: str) -> Iterator[tuple[vswitch.Interface
     found = parse_tunnel_id(PortIds.ovn_chassis_id(port.external_ids)) if port else None
     if port is not None and found is not None:
         chassis = next(iter(db.find(sb.Chassis, "name", found[0])), "")
-        yield from ((row, chassis) for row in (db.get(vswitch.Interface, interface) for interface in port.interfaces) if row)
+        yield from (
+            (row, chassis) for row in (db.get(vswitch.Interface, interface) for interface in port.interfaces) if row
+        )
 
 
 def _wrong(db: Engine, ref: str) -> Iterator[Session]:
@@ -101,24 +117,31 @@ def _awaiting_flows(db: Engine, ref: str) -> Iterator[str]:
 
 
 AWAITING_FLOWS = each((vswitch.Port, _awaiting_flows))
-"""The tunnel interfaces whose BFD session starts when ovs-vswitchd has confirmed the flows that are wanted now (the fact `Ready`).
+"""The tunnel interfaces whose BFD session starts when ovs-vswitchd has confirmed the flows that are wanted now (the
+fact `Ready`).
 
-The rows of one HA chassis group are enough, so new routers cannot delay a session forever. A host that has just become a gateway also
-waits for the routers that it had at that time (`MonitorConditions.is_joining`).
+The rows of one HA chassis group are enough, so new routers cannot delay a session forever. A host that has just become
+a gateway also waits for the routers that it had at that time (`MonitorConditions.is_joining`).
 """
 
 
 def _taken_over(db: Engine, chassis: str) -> list[str]:
-    """The HA chassis groups for which a new BFD session makes `chassis` turn to this host, which must have the flows by then.
+    """The HA chassis groups for which a new BFD session makes `chassis` turn to this host, which must have the flows by
+    then.
 
-    Empty if this host is already the active gateway of all of them: waiting then helps nobody, and it needs the session to stay active.
+    Empty if this host is already the active gateway of all of them: waiting then helps nobody, and it needs the session
+    to stay active.
     """
     ours = chassis_ref(db)
     groups = []
     for group in SESSIONS(db, chassis):
         order = [member.chassis for member in members_of(db, group)]
         ports = _ports_of(db, group)
-        if ours in order and chassis not in order[: order.index(ours)] and (ports or db.get(Conditional, CONDITIONAL) is not None):
+        if (
+            ours in order
+            and chassis not in order[: order.index(ours)]
+            and (ports or db.get(Conditional, CONDITIONAL) is not None)
+        ):
             groups.append(group)
     return [] if all(_is_bound_here(db, group) for group in groups) else groups
 
@@ -128,7 +151,11 @@ def _is_bound_here(db: Engine, group: str) -> bool:
 
 
 def _ports_of(db: Engine, group: str) -> list[sb.PortBinding]:
-    return [port for port in (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "ha_chassis_group", group)) if port]
+    return [
+        port
+        for port in (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "ha_chassis_group", group))
+        if port
+    ]
 
 
 def _has_rows(db: Engine, group: str) -> bool:
@@ -141,7 +168,9 @@ WRONG = each((vswitch.Port, _wrong))
 
 def bfd_operations(db: Engine) -> list[Operation]:
     """The operations that enable and disable BFD on tunnels."""
-    return [Update(vswitch.Interface, by_uuid(interface), {"bfd": dict(wanted)}) for interface, wanted in db.items(WRONG)]
+    return [
+        Update(vswitch.Interface, by_uuid(interface), {"bfd": dict(wanted)}) for interface, wanted in db.items(WRONG)
+    ]
 
 
 class PeerState(Enum):
@@ -150,12 +179,17 @@ class PeerState(Enum):
     UP = auto()
     DOWN = auto()
     UNREPORTED = auto()
-    """ovs-vswitchd has yet to write `bfd_status`, which a restart of the host's database erases. The sessions may well be up."""
+    """ovs-vswitchd has yet to write `bfd_status`, which a restart of the host's database erases. The sessions may well
+    be up.
+    """
 
 
 @query
 def peer_state(db: Engine, chassis: str) -> PeerState:
-    """Up if a BFD session with the chassis is up on any tunnel. Down while ovs-vswitchd is disconnected, because its report is outdated."""
+    """Up if a BFD session with the chassis is up on any tunnel.
+
+    Down while ovs-vswitchd is disconnected, because its report is outdated.
+    """
     row = db.get(sb.Chassis, chassis)
     if row is None or db.get(SwitchAway, SWITCH) is not None:
         return PeerState.DOWN
@@ -178,7 +212,12 @@ def is_alive(db: Engine, chassis: str) -> bool:
 
 def _bfd_down(db: Engine, chassis: str) -> Iterator[str]:
     row = db.get(sb.Chassis, chassis)
-    if row and peer_state(db, chassis) is PeerState.DOWN and not db.get(SwitchAway, SWITCH) and TUNNELS_TO(db, row.name):
+    if (
+        row
+        and peer_state(db, chassis) is PeerState.DOWN
+        and not db.get(SwitchAway, SWITCH)
+        and TUNNELS_TO(db, row.name)
+    ):
         yield row.name
 
 
@@ -234,10 +273,12 @@ def members_of(db: Engine, group: str) -> tuple[Member, ...]:
 
 @query
 def leads(db: Engine, group: str) -> bool:
-    """Whether this host is the active chassis of the HA chassis group: no member of higher priority has a BFD session that is up.
+    """Whether this host is the active chassis of the HA chassis group: no member of higher priority has a BFD session
+    that is up.
 
-    If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not active. Until
-    a new member has the group's `ref_chassis`, or while the sessions' state is not reported, it only keeps the ports that it has.
+    If the group has several members and all of its BFD sessions are down, this host is probably isolated, and is not
+    active. Until a new member has the group's `ref_chassis`, or while the sessions' state is not reported, it only
+    keeps the ports that it has.
     """
     row = db.get(sb.HAChassisGroup, group)
     ours = chassis_ref(db)

@@ -1,4 +1,6 @@
-"""Computes the local datapaths: those with a port on this host, and all datapaths that packets can reach from them through routers."""
+"""Computes the local datapaths: those with a port on this host, and all datapaths that packets can reach from them
+through routers.
+"""
 
 from __future__ import annotations
 
@@ -63,7 +65,8 @@ def leads_on(db: Engine, ref: str) -> bool:
     other = db.get(sb.PortBinding, peer) if peer else None
     if row is None or other is None:
         return False
-    # A gateway router is bound to one chassis. Other chassis reach it through a tunnel, so they do not need the peer datapath.
+    # A gateway router is bound to one chassis. Other chassis reach it through a tunnel, so they do not need the peer
+    # datapath.
     if row.type == "l3gateway":
         return is_seed(db, ref)
     if other.type != "patch":
@@ -72,14 +75,17 @@ def leads_on(db: Engine, ref: str) -> bool:
         return True
     gateway = db.get(sb.PortBinding, port_ref(db, name) or "")
     is_inward = PortOptions.chassis_redirect_port(other.options)
-    # Only the gateway chassis sends packets from the external network into the router. With `always-redirect`, all outgoing packets go to
-    # the gateway chassis, so no other host needs the external network.
-    return gateway is not None and (not (is_inward or PortOptions.always_redirect(gateway.options)) or serves(db, gateway.uuid))
+    # Only the gateway chassis sends packets from the external network into the router. With `always-redirect`, all
+    # outgoing packets go to the gateway chassis, so no other host needs the external network.
+    return gateway is not None and (
+        not (is_inward or PortOptions.always_redirect(gateway.options)) or serves(db, gateway.uuid)
+    )
 
 
 def gateway_of(db: Engine, row: sb.PortBinding) -> str | None:
-    """The Port_Binding that says where a router port's gateway is bound: the port itself or its chassisredirect port. None without a
-    gateway.
+    """The Port_Binding that says where a router port's gateway is bound: the port itself or its chassisredirect port.
+
+    None without a gateway.
     """
     return row.uuid if row.type == "l3gateway" else port_ref(db, PortOptions.chassis_redirect_port(row.options))
 
@@ -101,7 +107,9 @@ def neighbors(db: Engine, datapath: str) -> tuple[str, ...]:
 
 
 def local_levels(db: Engine) -> Iterator[list[str]]:
-    """The local datapaths in breadth-first order: first the datapaths with a port on this host, then their neighbors, and so on."""
+    """The local datapaths in breadth-first order: first the datapaths with a port on this host, then their neighbors,
+    and so on.
+    """
     reached: set[str] = set()
     found: Iterable[str] = SEEDS(db, "here")
     while level := [datapath for datapath in found if datapath not in reached and is_copied(db, datapath)]:
@@ -136,7 +144,8 @@ SMALL_GROUP = 8
 def _local_set(db: Engine) -> frozenset[str]:
     """The same set as `local_datapaths`, but read from the index `LOCAL`.
 
-    If the links between datapaths change and the set stays the same, the queries that depend on this one are not revalidated.
+    If the links between datapaths change and the set stays the same, the queries that depend on this one are not
+    revalidated.
     """
     return frozenset(_LISTED(db, ""))
 

@@ -1,5 +1,5 @@
-"""Decides which logical ports are bound to this chassis: ports with an interface on the integration bridge, and ports that ovn-northd or an
-HA chassis group assigns to it.
+"""Decides which logical ports are bound to this chassis: ports with an interface on the integration bridge, and ports
+that ovn-northd or an HA chassis group assigns to it.
 
 A Port_Binding row is written whenever it differs from its desired value, so a refused claim is retried.
 """
@@ -33,15 +33,18 @@ NOTED = PortOptions.additional_chassis_activated
 
 
 def requested(row: sb.PortBinding) -> tuple[str, ...]:
-    """The chassis in `requested-chassis`. The first is the main chassis; the others also have the port while its VM migrates. Empty: any
-    chassis."""
+    """The chassis in `requested-chassis`.
+
+    The first is the main chassis; the others also have the port while its VM migrates. Empty: any chassis.
+    """
     return tuple(name for name in PortOptions.requested_chassis(row.options).split(",") if name)
 
 
 @query
 def place_here(db: Engine, ref: str) -> int | None:
-    """The position of this chassis in `requested-chassis`, starting at 0. It is 0 without that option, and None if the option names
-    only other chassis.
+    """The position of this chassis in `requested-chassis`, starting at 0.
+
+    It is 0 without that option, and None if the option names only other chassis.
     """
     row = db.get(sb.PortBinding, ref)
     names = requested(row) if row else ()
@@ -58,7 +61,9 @@ def has_port(row: sb.PortBinding, chassis: str) -> bool:
 
 
 def parent_name(row: sb.PortBinding) -> str | None:
-    """The name of the parent port: a container's VM, the current owner of a virtual port, or the target of a mirror port."""
+    """The name of the parent port: a container's VM, the current owner of a virtual port, or the target of a mirror
+    port.
+    """
     return {"virtual": row.virtual_parent, "mirror": row.mirror_port}.get(row.type, row.parent_port) or None
 
 
@@ -121,7 +126,9 @@ def is_activated(db: Engine, row: sb.PortBinding, chassis: str | None) -> bool:
 
 @query
 def is_active(db: Engine, ref: str) -> bool:
-    """Whether this host is the one that serves the port: the additional chassis on which its VM was activated, or else the main chassis."""
+    """Whether this host is the one that serves the port: the additional chassis on which its VM was activated, or else
+    the main chassis.
+    """
     if not is_here(db, ref):
         return False
     vm = db.get(sb.PortBinding, outermost_of(db, ref) or ref)
@@ -134,7 +141,10 @@ def is_active(db: Engine, ref: str) -> bool:
 
 
 def is_owner(db: Engine, ref: str) -> bool:
-    """Whether the port's `chassis` column should name this chassis. A virtual port moves as soon as its migrating VM is activated."""
+    """Whether the port's `chassis` column should name this chassis.
+
+    A virtual port moves as soon as its migrating VM is activated.
+    """
     row = db.get(sb.PortBinding, ref)
     return is_active(db, ref) if row is not None and row.type == "virtual" else is_main(db, ref)
 
@@ -193,7 +203,8 @@ def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
     if row is None or ours is None:
         return
     if is_owner(db, ref):
-        # The previous chassis may have set `up`. Keep it only if this host has bound the port or has installed the port's flows.
+        # The previous chassis may have set `up`. Keep it only if this host has bound the port or has installed the
+        # port's flows.
         up = ready(db, ref) or (bool(row.up) and has_port(row, ours))
         wanted = Binding(ref, ours, bound_encap(db, ref), up, row.chassis not in (None, ours) and not requested(row))
         if (row.chassis, row.encap, bool(row.up)) != (wanted.chassis, wanted.encap, up):
@@ -205,11 +216,15 @@ def _unbound(db: Engine, ref: str) -> Iterator[Binding]:
 def _has_migrating_parent(db: Engine, row: sb.PortBinding) -> bool:
     """Whether the port is a virtual port whose VM is still plugged in here, or is bound on another host."""
     vm = db.get(sb.PortBinding, outermost_of(db, row.uuid) or "") if row.type == "virtual" else None
-    return vm is not None and (is_here(db, vm.uuid) or bool({vm.chassis, *vm.additional_chassis} - {None, chassis_ref(db)}))
+    return vm is not None and (
+        is_here(db, vm.uuid) or bool({vm.chassis, *vm.additional_chassis} - {None, chassis_ref(db)})
+    )
 
 
 def _is_awaited(row: sb.PortBinding) -> bool:
-    """Whether the port's requested chassis has bound it as an additional chassis, and is therefore about to become the main chassis."""
+    """Whether the port's requested chassis has bound it as an additional chassis, and is therefore about to become the
+    main chassis.
+    """
     return row.requested_chassis is not None and row.requested_chassis in row.additional_chassis
 
 
@@ -241,19 +256,21 @@ UNBOUND = each((some(sb.PortBinding, lambda row: row.type != "patch" or row.chas
 def binding_operation(binding: Binding, row: sb.PortBinding) -> Operation:
     """The update that writes `binding` to the Port_Binding `row`.
 
-    Its `where` clause makes it a no-op if the row has since changed on the server in a way that makes the write obsolete.
+    Its `where` clause makes it a no-op if the row has since changed on the server in a way that makes the write
+    obsolete.
     """
     where = [*by_uuid(binding.port)]
     columns: dict[str, object] = {"chassis": binding.chassis, "encap": binding.encap, "up": binding.up}
     if binding.chassis is None:
-        # Release the port only if it is still ours: the new host of a migrating port may claim it before this update arrives.
+        # Release the port only if it is still ours: the new host of a migrating port may claim it before this update
+        # arrives.
         where.append(Condition("chassis", "==", row.chassis))
         if not binding.keeps_parent:
             # Clear the parent, so that a virtual port stays released until a VM uses its virtual IP again.
             columns["virtual_parent"] = None
     elif binding.up:
-        # Set `up` only for the datapath and tunnel key of the installed flows: the port may have moved to another logical switch
-        # since.
+        # Set `up` only for the datapath and tunnel key of the installed flows: the port may have moved to another
+        # logical switch since.
         where += [Condition("datapath", "==", row.datapath), Condition("tunnel_key", "==", row.tunnel_key)]
     return Update(sb.PortBinding, where, columns)
 
@@ -317,5 +334,10 @@ def _claimed_tunnel(_: Engine, interface: str) -> Iterator[Claim]:
     yield Claim(interface, NO_PORT)
 
 
-CLAIMED = each((some(sb.PortBinding, lambda row: bool(row.chassis or row.additional_chassis)), _claimed), (AWAITING_FLOWS, _claimed_tunnel))
-"""The interfaces that need a `Ready` fact: those of ports that are bound to this chassis, and tunnels that wait to start BFD."""
+CLAIMED = each(
+    (some(sb.PortBinding, lambda row: bool(row.chassis or row.additional_chassis)), _claimed),
+    (AWAITING_FLOWS, _claimed_tunnel),
+)
+"""The interfaces that need a `Ready` fact: those of ports that are bound to this chassis, and tunnels that wait to
+start BFD.
+"""

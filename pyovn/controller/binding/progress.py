@@ -1,5 +1,5 @@
-"""Reports progress: which interfaces have their flows installed (`ovn-installed`), and the latest `nb_cfg` that ovs-vswitchd has
-applied.
+"""Reports progress: which interfaces have their flows installed (`ovn-installed`), and the latest `nb_cfg` that
+ovs-vswitchd has applied.
 """
 
 from __future__ import annotations
@@ -15,13 +15,16 @@ from pyovn.core.machine import NEVER
 from pyovn.query import Engine
 
 PATIENCE_S = 2.0
-"""After this many seconds without a connection, ovs-vswitchd is assumed to have stopped. It equals the BFD detection time of other
-hosts.
+"""After this many seconds without a connection, ovs-vswitchd is assumed to have stopped. It equals the BFD detection
+time of other hosts.
 """
 
 
 class Progress(Struct, eq=False):
-    """Tracks the flow updates that ovs-vswitchd has yet to confirm. `wall_ms` returns the time for the reported time stamps."""
+    """Tracks the flow updates that ovs-vswitchd has yet to confirm.
+
+    `wall_ms` returns the time for the reported time stamps.
+    """
 
     db: Engine
     switch: Switch
@@ -37,7 +40,8 @@ class Progress(Struct, eq=False):
     _nb_cfg: int = 0
     _update: int = 0
     _since: float = 0.0
-    """`_nb_cfg` is the value in progress, `_update` the flow update that completes it, and `_since` the time when that update was queued.
+    """`_nb_cfg` is the value in progress, `_update` the flow update that completes it, and `_since` the time when that
+    update was queued.
     """
     _claimed: dict[Claim, None] = field(default_factory=dict)
     """Newly claimed interfaces whose flows have not been queued for ovs-vswitchd yet."""
@@ -45,8 +49,8 @@ class Progress(Struct, eq=False):
     """Maps each interface whose flows are being sent to the number of the update that contains them."""
 
     def watch(self, now: float) -> None:
-        """Record whether ovs-vswitchd is connected and which interfaces have confirmed flows, so that this tick's transactions can
-        report them.
+        """Record whether ovs-vswitchd is connected and which interfaces have confirmed flows, so that this tick's
+        transactions can report them.
         """
         if self.switch.connected:
             self._note_ready()
@@ -72,15 +76,20 @@ class Progress(Struct, eq=False):
             self.db.feed([Fact(Ready, claim.interface, ready, None)] if ready else [])
 
     def confirm(self, nb_cfg: int | None, now: float) -> None:
-        """Advance `applied_cfg` once ovs-vswitchd has confirmed the flows for `nb_cfg`. `nb_cfg` is None while southbound rows are
-        missing.
+        """Advance `applied_cfg` once ovs-vswitchd has confirmed the flows for `nb_cfg`.
+
+        `nb_cfg` is None while southbound rows are missing.
         """
         self._note_ready()
         if nb_cfg is None:
             return
         if nb_cfg != self._nb_cfg or self._update > self.switch.mark():
             self._nb_cfg, self._update, self._since = nb_cfg, self.switch.mark(), now
-        if self.applied_cfg != self._nb_cfg and self._since + self.delay_s <= now and self._update <= self.switch.confirmed:
+        if (
+            self.applied_cfg != self._nb_cfg
+            and self._since + self.delay_s <= now
+            and self._update <= self.switch.confirmed
+        ):
             self.applied_cfg, self.at_ms = self._nb_cfg, self.wall_ms()
 
     def _note_ready(self) -> None:
@@ -89,6 +98,8 @@ class Progress(Struct, eq=False):
             self.db.feed([Fact(Ready, claim.interface, None, Ready(self.wall_ms(), claim.port))])
 
     def due(self, now: float) -> float:
-        """The next time at which a delayed `nb_cfg` may be reported, or at which ovs-vswitchd has been disconnected for `PATIENCE_S`."""
+        """The next time at which a delayed `nb_cfg` may be reported, or at which ovs-vswitchd has been disconnected for
+        `PATIENCE_S`.
+        """
         report_at = self._since + self.delay_s if self.applied_cfg != self._nb_cfg else NEVER
         return min((at for at in (report_at, self._gone_since + PATIENCE_S) if at > now), default=NEVER)

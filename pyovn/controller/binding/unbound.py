@@ -1,6 +1,7 @@
 """Resolves flow collisions in favor of bound ports.
 
-If an unbound port has the same address as a running VM, both have flows with the same match. The VM's flows must be installed.
+If an unbound port has the same address as a running VM, both have flows with the same match. The VM's flows must be
+installed.
 """
 
 from __future__ import annotations
@@ -38,8 +39,8 @@ def _dead_ends(db: Engine, ref: str) -> Iterator[DeadEnd]:
         return
     yield key, put(OUTPORT, row.tunnel_key)
     for mac in filter(None, (first_mac((addresses,)) for addresses in row.mac)):
-        # The port's MAC address is the source of the logical switch's ARP and ND replies, and the destination when a router forwards
-        # to the port.
+        # The port's MAC address is the source of the logical switch's ARP and ND replies, and the destination when a
+        # router forwards to the port.
         yield key, put("eth_src", mac)
         yield None, put("eth_dst", mac)
 
@@ -48,7 +49,9 @@ DEAD_ENDS = each((some(sb.PortBinding, _is_unbound), _dead_ends))
 
 
 class Collisions:
-    """Among flows with the same table, priority and match, gives the lowest preference to the flows of unbound ports."""
+    """Among flows with the same table, priority and match, gives the lowest preference to the flows of
+    unbound ports.
+    """
 
     def __init__(self, db: Engine) -> None:
         self._db = db

@@ -51,7 +51,8 @@ def macs(db: Engine) -> str:
 def ips(db: Engine) -> str:
     """The IP addresses behind VTEPs."""
     return _lines(
-        f"UUID: {uuid_of(address)}, VNI: {address.vni}, MAC: {address.mac}, IP: {address.ip}, dp_key: {datapath_key(db, switch)}"
+        f"UUID: {uuid_of(address)}, VNI: {address.vni}, MAC: {address.mac}, IP: {address.ip}, dp_key: "
+        f"{datapath_key(db, switch)}"
         for address in sorted(db.items(IPS))
         if (switch := switch_of(db, address.vni))
     )

@@ -56,7 +56,9 @@ def vtep_rules(db: Engine, vtep: Vtep) -> Iterator[Rule]:
     yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 50, leaving, (*encapsulate, Output(binding.ofport)), cookie)
     # Clear the input port, so that ovs-vswitchd can send packets back through the tunnel that they came from.
     back = leaving.with_fields({FLAGS: (int(LogicalFlag.ALLOW_LOOPBACK), int(LogicalFlag.ALLOW_LOOPBACK))})
-    yield Rule(OFTable.REMOTE_VTEP_OUTPUT, 55, back, (*encapsulate, put("in_port", ports.NONE), Output(binding.ofport)), cookie)
+    yield Rule(
+        OFTable.REMOTE_VTEP_OUTPUT, 55, back, (*encapsulate, put("in_port", ports.NONE), Output(binding.ofport)), cookie
+    )
     arrived = Match.of({"metadata": binding.datapath_key, INPORT: binding.key})
     yield Rule(OFTable.LEARN_REMOTE_FDB, 100, arrived, (_learn(binding, cookie),), cookie)
 
@@ -93,8 +95,9 @@ def broadcast_rules(db: Engine, vni: int) -> Iterator[Rule]:
 
 
 def mac_rules(db: Engine, address: MacAddress) -> Iterator[Rule]:
-    """The flows for a remote MAC address that the routing daemon has reported. One of them keeps the address from being learned from
-    packets.
+    """The flows for a remote MAC address that the routing daemon has reported.
+
+    One of them keeps the address from being learned from packets.
     """
     binding = binding_behind(db, address)
     mac = parse_mac(address.mac)

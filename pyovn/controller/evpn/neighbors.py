@@ -1,7 +1,8 @@
 """Addresses exchanged with a routing daemon by way of the kernel.
 
-The daemon adds the addresses behind other VTEPs to the forwarding table (FDB) of a VXLAN device and to the neighbor table of a Linux
-bridge. ovn-controller adds those of local ports to the FDB of another device and to the same bridge, for the daemon to advertise.
+The daemon adds the addresses behind other VTEPs to the forwarding table (FDB) of a VXLAN device and to the neighbor
+table of a Linux bridge. ovn-controller adds those of local ports to the FDB of another device and to the same bridge,
+for the daemon to advertise.
 """
 
 from __future__ import annotations
@@ -90,15 +91,17 @@ USES = index((SWITCHES, _uses))
 
 @query
 def advertised_port(db: Engine, ref: str) -> str | None:
-    """The port whose addresses this host advertises for a switch port: the port itself, or the gateway port of the attached router. None if
-    another host advertises them.
+    """The port whose addresses this host advertises for a switch port: the port itself, or the gateway port of the
+    attached router. None if another host advertises them.
     """
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return None
     peer_ref = peer_of(db, ref) if row.type in PEERED else None
     peer = db.get(sb.PortBinding, peer_ref) if peer_ref else None
-    holder = (gateway_of(db, peer) if peer else None) if row.type in PEERED else ref if row.type in ("", "virtual") else None
+    holder = (
+        (gateway_of(db, peer) if peer else None) if row.type in PEERED else ref if row.type in ("", "virtual") else None
+    )
     return holder if holder and is_main(db, holder) else None
 
 
@@ -128,7 +131,9 @@ def _is_local_source(db: Engine, switch: str, key: int) -> bool:
     """Whether the logical switch's port with this tunnel key is a VM on this host, or a localnet port."""
     ports = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "tunnel_key", key))
     port = next((port for port in ports if port and port.datapath == switch), None)
-    return port is not None and (port.type == "localnet" or (port.type == VIF and not port.parent_port and is_main(db, port.uuid)))
+    return port is not None and (
+        port.type == "localnet" or (port.type == VIF and not port.parent_port and is_main(db, port.uuid))
+    )
 
 
 def _ips(db: Engine, ref: str) -> Iterator[tuple[tuple[int, Family], Address]]:

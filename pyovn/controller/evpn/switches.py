@@ -29,7 +29,9 @@ def _by_vni(db: Engine, ref: str) -> Iterator[tuple[int, str]]:
 
 
 SWITCHES = index((some(sb.DatapathBinding, _has_vni), _by_vni))
-"""The local logical switches by VNI. If several have the same VNI, only the first one is connected to the Ethernet VPN."""
+"""The local logical switches by VNI. If several have the same VNI, only the first one is connected to the
+Ethernet VPN.
+"""
 
 
 @query

@@ -1,4 +1,7 @@
-"""Tunnel ports to the other VTEPs of Ethernet VPNs. There is one port for each UDP port; the flows set the tunnel addresses."""
+"""Tunnel ports to the other VTEPs of Ethernet VPNs.
+
+There is one port for each UDP port; the flows set the tunnel addresses.
+"""
 
 from __future__ import annotations
 
@@ -43,7 +46,9 @@ def _is_tunnel(row: vswitch.Port) -> bool:
 def held_tunnels(db: Engine) -> tuple[str, ...]:
     """The EVPN tunnel ports on the integration bridge."""
     bridge = integration_bridge(db)
-    return tuple(ref for ref in db.find(vswitch.Port, "external_ids", MARK) if bridge in db.find(vswitch.Bridge, "ports", ref))
+    return tuple(
+        ref for ref in db.find(vswitch.Port, "external_ids", MARK) if bridge in db.find(vswitch.Bridge, "ports", ref)
+    )
 
 
 def _by_udp_port(db: Engine, ref: str) -> Iterator[tuple[int, int]]:

@@ -1,4 +1,7 @@
-"""The remote VTEPs of Ethernet VPNs, read from the kernel's FDB. Logical flows see each VTEP as a port of the logical switch."""
+"""The remote VTEPs of Ethernet VPNs, read from the kernel's FDB.
+
+Logical flows see each VTEP as a port of the logical switch.
+"""
 
 from __future__ import annotations
 
@@ -157,5 +160,8 @@ IPS = each((Neighbor, _ip_address))
 
 
 def uuid_of(thing: Vtep | MacAddress | IpAddress | int) -> str:
-    """A UUID for a VTEP, an address, or the broadcasts of a VNI. It is derived from the value, so it survives restarts."""
+    """A UUID for a VTEP, an address, or the broadcasts of a VNI.
+
+    It is derived from the value, so it survives restarts.
+    """
     return str(uuid5(NAMESPACE_URL, repr(thing)))

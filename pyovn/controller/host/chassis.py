@@ -68,17 +68,21 @@ def other_config(db: Engine) -> tuple[tuple[str, str], ...]:
     bridge_ref = integration_bridge(db)
     bridge = db.get(vswitch.Bridge, bridge_ref) if bridge_ref else None
     settings = {key: setting(db, key) or default for key, default in _ECHOED.items()}
-    return tuple({
-        **FEATURES,
-        **settings,
-        ChassisConfig.is_pyovn: "true",
-        ChassisConfig.datapath_type: bridge.datapath_type if bridge else "",
-        ChassisConfig.iface_types: ",".join(switch.iface_types) if switch else "",
-        ChassisConfig.is_interconn: "true" if is_on(db, HostIds.ovn_is_interconn) else "false",
-        ChassisConfig.ovn_bridge_mappings: ",".join(f"{network}:{bridge}" for network, bridge in bridge_mappings(db)),
-        HostIds.ovn_enable_lflow_cache: "true" if is_on(db, HostIds.ovn_enable_lflow_cache) else "false",
-        HostIds.ovn_monitor_all: "true" if is_on(db, HostIds.ovn_monitor_all) else "false",
-    }.items())  # fmt: skip
+    return tuple(
+        {
+            **FEATURES,
+            **settings,
+            ChassisConfig.is_pyovn: "true",
+            ChassisConfig.datapath_type: bridge.datapath_type if bridge else "",
+            ChassisConfig.iface_types: ",".join(switch.iface_types) if switch else "",
+            ChassisConfig.is_interconn: "true" if is_on(db, HostIds.ovn_is_interconn) else "false",
+            ChassisConfig.ovn_bridge_mappings: ",".join(
+                f"{network}:{bridge}" for network, bridge in bridge_mappings(db)
+            ),
+            HostIds.ovn_enable_lflow_cache: "true" if is_on(db, HostIds.ovn_enable_lflow_cache) else "false",
+            HostIds.ovn_monitor_all: "true" if is_on(db, HostIds.ovn_monitor_all) else "false",
+        }.items()
+    )
 
 
 @query
@@ -111,8 +115,10 @@ _BY_ENDPOINT = index((sb.Encap, _by_endpoint))
 
 @query
 def holder_of(db: Engine, encap: Encapsulation) -> str | None:
-    """The name of another chassis that has the same tunnel endpoint, or None. The database accepts two spellings of one IPv6 address. If
-    it has both, each host keeps its own, because otherwise both would withdraw and register again without end.
+    """The name of another chassis that has the same tunnel endpoint, or None.
+
+    The database accepts two spellings of one IPv6 address. If it has both, each host keeps its own, because otherwise
+    both would withdraw and register again without end.
     """
     name = chassis_name(db)
     holders = _BY_ENDPOINT(db, (encap.type, canonical_ip(encap.ip)))
@@ -129,8 +135,8 @@ def own_encapsulations(db: Engine) -> tuple[Encapsulation, ...]:
 def chassis_operations(db: Engine) -> tuple[Operation, ...]:
     """The operations that create or correct this host's Chassis, Encap and Chassis_Private rows.
 
-    Nothing is created while the host has no name or no tunnel endpoint. If other chassis have all its endpoints, its rows are
-    deleted.
+    Nothing is created while the host has no name or no tunnel endpoint. If other chassis have all its endpoints, its
+    rows are deleted.
     """
     name = chassis_name(db)
     encaps = own_encapsulations(db)
@@ -149,9 +155,12 @@ def _new_chassis(db: Engine, name: str, encaps: tuple[Encapsulation, ...]) -> It
         names.append(Named(f"encap{number}"))
         yield Insert(sb.Encap, _encap_columns(name, encap), uuid_name=names[-1])
     columns = {
-        "name": name, "hostname": hostname(db), "encaps": tuple(names), "other_config": dict(other_config(db)),
+        "name": name,
+        "hostname": hostname(db),
+        "encaps": tuple(names),
+        "other_config": dict(other_config(db)),
         "transport_zones": transport_zones(db),
-    }  # fmt: skip
+    }
     yield Insert(sb.Chassis, columns, uuid_name="chassis")
 
 
@@ -165,7 +174,9 @@ def _changed_chassis(db: Engine, row: sb.Chassis) -> Iterator[Operation]:
         columns["hostname"] = hostname(db)
     if row.transport_zones != transport_zones(db):
         columns["transport_zones"] = transport_zones(db)
-    wanted = dict(other_config(db)) | {key: value for key, value in row.other_config.items() if key in _WRITTEN_BY_OTHERS}
+    wanted = dict(other_config(db)) | {
+        key: value for key, value in row.other_config.items() if key in _WRITTEN_BY_OTHERS
+    }
     if row.other_config != wanted:
         # Remove keys that another release wrote, so that ovn-northd does not rely on features that this release lacks.
         for key in sorted(row.other_config.keys() - wanted.keys()):

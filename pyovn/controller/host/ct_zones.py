@@ -1,9 +1,9 @@
-"""Assigns conntrack zones: one for each port bound here, and two for each local datapath. These ports and datapaths are the zones'
-users.
+"""Assigns conntrack zones: one for each port bound here, and two for each local datapath. These ports and datapaths are
+the zones' users.
 
-The assignment is stored in the integration bridge's `external_ids`, to survive restarts. A zone is flushed before a new user gets
-it, and stored only after that. No zone is released while the Chassis row is missing, and `grace.py` keeps the zones of users that
-may return.
+The assignment is stored in the integration bridge's `external_ids`, to survive restarts. A zone is flushed before a new
+user gets it, and stored only after that. No zone is released while the Chassis row is missing, and `grace.py` keeps the
+zones of users that may return.
 """
 
 from __future__ import annotations
@@ -42,8 +42,8 @@ SHARED = 0
 FIRST = 1
 LAST = 65535
 ZONED = ("", "external", "l2gateway", "l3gateway")
-"""The port types that have their own conntrack zone on the host where they are bound. In addition, a localnet port has a zone wherever
-its logical switch is local, and a localport wherever it is plugged in.
+"""The port types that have their own conntrack zone on the host where they are bound. In addition, a localnet port has
+a zone wherever its logical switch is local, and a localport wherever it is plugged in.
 """
 
 
@@ -77,7 +77,9 @@ def _datapath_zones(db: Engine, ref: str) -> Iterator[User]:
     if row and is_local(db, ref):
         asked = row.external_ids.get(DatapathIds.snat_ct_zone, "")
         yield User(f"{datapath_name(db, ref)}_dnat", None)
-        yield User(f"{datapath_name(db, ref)}_snat", number if 0 <= (number := whole_number(asked, -1)) <= LAST else None)
+        yield User(
+            f"{datapath_name(db, ref)}_snat", number if 0 <= (number := whole_number(asked, -1)) <= LAST else None
+        )
 
 
 USERS = each((MAY_HAVE_ZONE, _port_zones), (sb.DatapathBinding, _datapath_zones))
@@ -105,8 +107,8 @@ def restore(external_ids: Mapping[str, str]) -> dict[str, int]:
 
 
 def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int]) -> dict[str, int]:
-    """Give each of `users` a conntrack zone: the zone that it requests, else its zone in `held` if that is still free, else the lowest
-    free zone in `span`.
+    """Give each of `users` a conntrack zone: the zone that it requests, else its zone in `held` if that is still free,
+    else the lowest free zone in `span`.
     """
     asked = dict(users)
     zones = {name: number for name, number in asked.items() if number is not None}
@@ -120,20 +122,26 @@ def arrange(held: Mapping[str, int], users: Iterable[User], span: tuple[int, int
     missing = sorted(asked.keys() - zones.keys())
     zones.update(zip(missing, free))
     if missing and missing[-1] not in zones:
-        log.warning("exhausted all ct zones: %s and others get no conntrack zone", next(name for name in missing if name not in zones))
+        log.warning(
+            "exhausted all ct zones: %s and others get no conntrack zone",
+            next(name for name in missing if name not in zones),
+        )
     return zones
 
 
 def to_empty(before: Mapping[str, int], after: Mapping[str, int]) -> set[int]:
-    """The conntrack zones to flush: each zone that has gained or lost a port or datapath, unless another port or datapath keeps using
-    it.
+    """The conntrack zones to flush: each zone that has gained or lost a port or datapath, unless another port or
+    datapath keeps using it.
     """
     changed = {number for _, number in before.items() ^ after.items()}
     return changed - {number for _, number in before.items() & after.items()} - {SHARED}
 
 
 class CtZones:
-    """Assigns conntrack zones to ports and datapaths. `of` maps their names to zones; queries read the same data as `CtZone` facts."""
+    """Assigns conntrack zones to ports and datapaths.
+
+    `of` maps their names to zones; queries read the same data as `CtZone` facts.
+    """
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -150,7 +158,8 @@ class CtZones:
     def restore(self, external_ids: Mapping[str, str]) -> None:
         """Restore the conntrack zones from the integration bridge's `external_ids`."""
         self.of = {self._renamed(name, number): number for name, number in restore(external_ids).items()}
-        # Treat the Chassis row as new until ovn-northd has processed it, so that `follow` gives the restored zones a grace period.
+        # Treat the Chassis row as new until ovn-northd has processed it, so that `follow` gives the restored zones a
+        # grace period.
         self.restored, self._chassis = True, None if is_uncompiled(self._db) else chassis_ref(self._db)
         self._db.feed(Fact(CtZone, name, None, CtZone(name, number)) for name, number in self.of.items())
 
@@ -164,8 +173,10 @@ class CtZones:
         return new
 
     def follow(self, now: float, reconnections: int = 0, *, is_loading: bool = False) -> set[int]:
-        """Assign and release zones as datapaths and ports change, and return the zones to flush. `reconnections` counts the
-        resynchronizations of the southbound replica; `is_loading` is true while it waits for rows.
+        """Assign and release zones as datapaths and ports change, and return the zones to flush.
+
+        `reconnections` counts the resynchronizations of the southbound replica; `is_loading` is true while it waits for
+        rows.
         """
         chassis = chassis_ref(self._db)
         if chassis is None:
@@ -194,21 +205,28 @@ class CtZones:
         return {name: number for name, number in self.of.items() if name not in present}
 
     def operations(self, bridge: vswitch.Bridge, stale: Collection[int]) -> list[Operation]:
-        """The operations that store the conntrack zones in the bridge's `external_ids`. Zones in `stale` still await their flush and
-        are left out.
+        """The operations that store the conntrack zones in the bridge's `external_ids`.
+
+        Zones in `stale` still await their flush and are left out.
         """
         held = bridge.external_ids
         is_private = self._uses_shared and has_own_conntrack(self._db)
         if is_private and not self._has_logged:
-            log.info("snat-ct-zone=0 needs the openvswitch kernel module; without it, SNAT can break the host's connections")
+            log.info(
+                "snat-ct-zone=0 needs the openvswitch kernel module; without it, SNAT can break the host's connections"
+            )
         self._has_logged = is_private
-        if self._stored and (held is self._stored or not any(key.startswith(PREFIX) for key, _ in held.items() ^ self._stored.items())):
+        if self._stored and (
+            held is self._stored or not any(key.startswith(PREFIX) for key, _ in held.items() ^ self._stored.items())
+        ):
             self._stored = held
             return []
         wanted = {PREFIX + name: str(zone) for name, zone in self.of.items() if zone not in stale}
         gone = {key: value for key, value in held.items() if key.startswith(PREFIX) and wanted.get(key) != value}
         new = {key: value for key, value in wanted.items() if held.get(key) != value}
-        changes = [Mutation("external_ids", kind, pairs) for kind, pairs in (("delete", gone), ("insert", new)) if pairs]
+        changes = [
+            Mutation("external_ids", kind, pairs) for kind, pairs in (("delete", gone), ("insert", new)) if pairs
+        ]
         self._stored = {} if changes or stale else held
         return [Mutate(vswitch.Bridge, by_uuid(bridge.uuid), changes)] if changes else []
 
@@ -268,7 +286,10 @@ GIVEN = index((CtZone, _given))
 
 @query
 def limit_operations(db: Engine) -> tuple[Operation, ...]:
-    """The operations that set the connection limits of assigned zones. CT_Zone rows that an administrator made for other zones are kept."""
+    """The operations that set the connection limits of assigned zones.
+
+    CT_Zone rows that an administrator made for other zones are kept.
+    """
     ref = datapath_row(db)
     datapath = db.get(vswitch.Datapath, ref) if ref else None
     return tuple(_operations(db, datapath, dict(LIMITED(db, "")))) if datapath else ()
@@ -303,7 +324,9 @@ def _of_balancer(db: Engine, ref: str) -> Iterator[CtFlush]:
             if vip and backend and vip.version == backend.version:
                 original = CtTuple(dst=vip.number, dst_port=vip.port or None)
                 reply = CtTuple(src=backend.number, src_port=backend.port or None)
-                yield CtFlush(vip.version, PROTOCOLS[row.protocol or "tcp"] if vip.port else 0, original=original, reply=reply)
+                yield CtFlush(
+                    vip.version, PROTOCOLS[row.protocol or "tcp"] if vip.port else 0, original=original, reply=reply
+                )
 
 
 def _of_acl(db: Engine, ref: str) -> Iterator[CtFlush]:
@@ -313,9 +336,13 @@ def _of_acl(db: Engine, ref: str) -> Iterator[CtFlush]:
 
 
 def _of_next_hop(db: Engine, ref: str) -> Iterator[CtFlush]:
-    """The flush request for the connections whose replies go to one next hop of an ECMP route with symmetric replies."""
+    """The flush request for the connections whose replies go to one next hop of an ECMP route with
+    symmetric replies.
+    """
     row = db.get(sb.ECMPNexthop, ref)
-    mac, zone = (parse_mac(row.mac), zone_number(db, f"{datapath_name(db, row.datapath)}_dnat")) if row else (None, None)
+    mac, zone = (
+        (parse_mac(row.mac), zone_number(db, f"{datapath_name(db, row.datapath)}_dnat")) if row else (None, None)
+    )
     if mac is not None and zone is not None:
         yield CtFlush(zone=zone, labels=_label("ecmp_reply_eth", mac))
 
@@ -326,10 +353,11 @@ def _label(name: str, value: int) -> tuple[int, int]:
 
 
 BY_NEXT_HOP = bag((sb.ECMPNexthop, _of_next_hop))
-"""The connections of each ECMP next hop. They are flushed when the next hop is removed, even if another next hop has the same MAC address.
+"""The connections of each ECMP next hop. They are flushed when the next hop is removed, even if another next hop has
+the same MAC address.
 """
 
 LET_THROUGH = each((sb.LoadBalancer, _of_balancer), (sb.ACLID, _of_acl))
-"""A flush request for the connections of each load balancer backend and each ACL id. It is sent when the last row that yields it is
-deleted.
+"""A flush request for the connections of each load balancer backend and each ACL id. It is sent when the last row that
+yields it is deleted.
 """

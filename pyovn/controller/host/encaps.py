@@ -1,4 +1,6 @@
-"""Tunnels: one port of the integration bridge for each chassis that shares a transport zone and a tunnel type with this one."""
+"""Tunnels: one port of the integration bridge for each chassis that shares a transport zone and a tunnel type with this
+one.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +13,14 @@ from typing import NamedTuple
 from pyovn.controller.host.bridge import chassis_index
 from pyovn.controller.host.chassis import chassis_ref, own_encapsulations, set_keys
 from pyovn.controller.host.interfaces import EVERYBODY, parse_tunnel_id
-from pyovn.controller.host.settings import encap_ips, integration_bridge, is_true, setting, shares_tunnels, transport_zones
+from pyovn.controller.host.settings import (
+    encap_ips,
+    integration_bridge,
+    is_true,
+    setting,
+    shares_tunnels,
+    transport_zones,
+)
 from pyovn.controller.network import is_encrypted, network_option
 from pyovn.logical.hosts import best_type, share_zone
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation, Update, by_uuid
@@ -54,7 +63,9 @@ def tunnel_id(chassis: str, remote_ip: str, local_ip: str) -> str:
 def is_neighbor(db: Engine, ref: str) -> bool:
     """Whether this is another chassis that shares a transport zone with this one."""
     row = db.get(sb.Chassis, ref)
-    return row is not None and chassis_ref(db) not in (None, ref) and share_zone(transport_zones(db), row.transport_zones)
+    return (
+        row is not None and chassis_ref(db) not in (None, ref) and share_zone(transport_zones(db), row.transport_zones)
+    )
 
 
 @query
@@ -96,7 +107,9 @@ def _tunnel(db: Engine, chassis: sb.Chassis, encap: sb.Encap, local_ip: str) -> 
             if is_true(network_option(db, key))
         }
     key = tunnel_id(chassis.name, encap.ip, local_ip)
-    return Wanted(key, chassis.name, encap.type, tuple(sorted(options.items())), ChassisConfig.is_vtep(chassis.other_config))
+    return Wanted(
+        key, chassis.name, encap.type, tuple(sorted(options.items())), ChassisConfig.is_vtep(chassis.other_config)
+    )
 
 
 def _outer_header(db: Engine) -> dict[str, str]:
@@ -138,7 +151,10 @@ def _held(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 def _full_id(db: Engine, port: vswitch.Port) -> str:
-    """The tunnel id of a port, in the format of `Wanted.id`. Adds the local address, which releases before 24.03 did not store."""
+    """The tunnel id of a port, in the format of `Wanted.id`.
+
+    Adds the local address, which releases before 24.03 did not store.
+    """
     key = port.external_ids[KEY]
     if key == EVERYBODY:
         return f"{EVERYBODY} {port.external_ids.get(TYPE, '')}"
@@ -191,7 +207,13 @@ def _stray(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     port = db.get(vswitch.Port, ref)
     ours = integration_bridge(db)
     index_of_ours = chassis_index(db)
-    if port and ours and index_of_ours is not None and KEY in port.external_ids and port.name.startswith(f"ovn{index_of_ours}-"):
+    if (
+        port
+        and ours
+        and index_of_ours is not None
+        and KEY in port.external_ids
+        and port.name.startswith(f"ovn{index_of_ours}-")
+    ):
         yield from ((bridge, ref) for bridge in db.find(vswitch.Bridge, "ports", ref) if bridge != ours)
 
 
@@ -247,7 +269,9 @@ def _clear_old(db: Engine) -> Iterator[Operation]:
         row = db.get(vswitch.Bridge, bridge)
         port = db.get(vswitch.Port, ref)
         if row and port:
-            log.debug('Clearing old tunnel port "%s" (%s) from bridge "%s".', port.name, port.external_ids[KEY], row.name)
+            log.debug(
+                'Clearing old tunnel port "%s" (%s) from bridge "%s".', port.name, port.external_ids[KEY], row.name
+            )
             yield Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", (ref,))])
 
 

@@ -1,4 +1,6 @@
-"""Configures the integration bridge's flow tables to look up IP addresses by prefix, so that a megaflow covers many packets."""
+"""Configures the integration bridge's flow tables to look up IP addresses by prefix, so that a megaflow covers many
+packets.
+"""
 
 from __future__ import annotations
 

@@ -1,12 +1,13 @@
-"""Postpones conntrack flushes for ports and datapaths that may be missing only briefly, because a flush cannot be undone.
+"""Postpones conntrack flushes for ports and datapaths that may be missing only briefly, because a flush cannot be
+undone.
 
 A conntrack zone outlives its user, the port or datapath that it is assigned to, in two cases:
 
-- The user disappears while the host waits for southbound rows, which may bring it back. For example, a restore of the northbound
-  database replaces every datapath. The zone is released when the wait ends, or after `GRACE_S`.
-- The user is missing after the Chassis row was replaced, or after a reconnection to the southbound database, which may now be empty
-  or an old backup. ovn-northd has yet to correct the rows, so the zone is kept for `GRACE_S`. That time does not run while
-  `is_uncompiled` shows that ovn-northd has not acted yet.
+- The user disappears while the host waits for southbound rows, which may bring it back. For example, a restore of the
+  northbound database replaces every datapath. The zone is released when the wait ends, or after `GRACE_S`.
+- The user is missing after the Chassis row was replaced, or after a reconnection to the southbound database, which may
+  now be empty or an old backup. ovn-northd has yet to correct the rows, so the zone is kept for `GRACE_S`. That time
+  does not run while `is_uncompiled` shows that ovn-northd has not acted yet.
 
 The connections of load balancers and ACLs that disappear at the same time are kept too. Other flushes do not wait.
 """
@@ -32,7 +33,9 @@ Ended = CtFlush | UdpBackend
 
 @query
 def is_uncompiled(db: Engine) -> bool:
-    """Whether ovn-northd has yet to fill the southbound database, or to add this host's new Chassis row to its HA chassis groups."""
+    """Whether ovn-northd has yet to fill the southbound database, or to add this host's new Chassis row to its HA
+    chassis groups.
+    """
     vacant = (db.get(sb.HAChassis, ref) for ref in db.find(sb.HAChassis, "chassis", None))
     is_ours = any(row and HAChassisIds.chassis_name(row.external_ids) == chassis_name(db) for row in vacant)
     return is_ours or network_option(db, GlobalOptions.northd_internal_version) is None
@@ -43,12 +46,16 @@ class Grace:
 
     def __init__(self, db: Engine) -> None:
         self.zones: dict[str, int] = {}
-        """The conntrack zones that are kept although their port or datapath is gone, by the name of that port or datapath."""
+        """The conntrack zones that are kept although their port or datapath is gone, by the name of that port or
+        datapath.
+        """
         self._db = db
         self._until: dict[str, float] = {}
         """For each entry of `zones`, the time until which it is kept while southbound rows are awaited."""
         self._suspects: set[str] = set()
-        """The ports and datapaths that had zones at the last call of `suspect`. If one of them disappears, its zone is kept."""
+        """The ports and datapaths that had zones at the last call of `suspect`. If one of them disappears, its zone is
+        kept.
+        """
         self._suspects_until = NEVER
         self._awaited_northd = False
         self._flushes: dict[Ended, None] = {}
@@ -73,7 +80,11 @@ class Grace:
         elif not is_loading:
             self._suspects &= unused.keys()
         until = {name: self._until.get(name, now + GRACE_S) for name in unused}
-        zones = {name: number for name, number in unused.items() if name in self._suspects or (is_loading and now < until[name])}
+        zones = {
+            name: number
+            for name, number in unused.items()
+            if name in self._suspects or (is_loading and now < until[name])
+        }
         self._has_new_zones |= not zones.keys() <= self.zones.keys()
         self.zones, self._until = zones, {name: until[name] for name in zones}
 
@@ -82,8 +93,9 @@ class Grace:
         self._flushes |= dict.fromkeys(flushes)
 
     def flushes(self, gained: Collection[Ended], lost: Collection[Ended]) -> list[Ended]:
-        """Return the connections to flush now. `gained` and `lost` are the changes to the connections that load balancers
-        and ACLs allow.
+        """Return the connections to flush now.
+
+        `gained` and `lost` are the changes to the connections that load balancers and ACLs allow.
         """
         for flush in gained:
             self._flushes.pop(flush, None)

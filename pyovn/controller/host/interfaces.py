@@ -34,7 +34,8 @@ def _by_iface_id(db: Engine, interface: str) -> Iterator[tuple[str, str]]:
     name = row.external_ids.get(InterfaceIds.iface_id) if row else None
     port_ref = port_of(db, interface) if row and name and ofport(db, interface) else None
     port = db.get(vswitch.Port, port_ref) if port_ref else None
-    # ovn-controller's own tunnels belong to no logical port. Other tunnels may, and so may patch ports, as with os-vif's per_port_bridge.
+    # ovn-controller's own tunnels belong to no logical port. Other tunnels may, and so may patch ports, as with
+    # os-vif's per_port_bridge.
     if name and port and PortIds.ovn_chassis_id not in port.external_ids:
         yield name, interface
 
@@ -52,8 +53,10 @@ def wanted_version(db: Engine, logical_port: str) -> str | None:
 
 @query
 def interface_of(db: Engine, logical_port: str) -> str | None:
-    """The interface of a logical port on this host. If there are several, the one with the highest OpenFlow port wins, because the others
-    are left over from an earlier VM or pod.
+    """The interface of a logical port on this host.
+
+    If there are several, the one with the highest OpenFlow port wins, because the others are left over from an earlier
+    VM or pod.
     """
     wanted = wanted_version(db, logical_port)
     for ref in sorted(INTERFACES(db, logical_port), key=lambda ref: -(ofport(db, ref) or 0)):
@@ -114,7 +117,11 @@ TUNNELS_TO = index((TUNNEL_PORTS, _by_chassis))
 
 def _patches(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
     port = db.get(vswitch.Port, ref)
-    name = (port.external_ids.get(PortIds.ovn_localnet_port) or port.external_ids.get(PortIds.ovn_l2gateway_port)) if port else None
+    name = (
+        (port.external_ids.get(PortIds.ovn_localnet_port) or port.external_ids.get(PortIds.ovn_l2gateway_port))
+        if port
+        else None
+    )
     if port is None or not name or integration_bridge(db) not in db.find(vswitch.Bridge, "ports", ref):
         return
     for interface in port.interfaces:
@@ -132,8 +139,16 @@ _OWN_MARKS = (PortIds.ovn_chassis_id, PortIds.ovn_localnet_port, PortIds.ovn_l2g
 
 def _unnumbered(db: Engine, ref: str) -> Iterator[str]:
     port = db.get(vswitch.Port, ref)
-    if port and any(key in port.external_ids for key in _OWN_MARKS) and integration_bridge(db) in db.find(vswitch.Bridge, "ports", ref):
-        yield from (interface for interface in port.interfaces if (row := db.get(vswitch.Interface, interface)) and row.ofport is None)
+    if (
+        port
+        and any(key in port.external_ids for key in _OWN_MARKS)
+        and integration_bridge(db) in db.find(vswitch.Bridge, "ports", ref)
+    ):
+        yield from (
+            interface
+            for interface in port.interfaces
+            if (row := db.get(vswitch.Interface, interface)) and row.ofport is None
+        )
 
 
 UNNUMBERED = each((vswitch.Port, _unnumbered))

@@ -1,7 +1,7 @@
 """Mirrors of logical ports (ovn-nb(5), Mirror) as rows of the Mirror table of Open vSwitch.
 
-Copies are sent to an interface of this host whose `external_ids:mirror-id` is the sink, or through a tunnel. Mirrors to another logical
-port are logical flows instead.
+Copies are sent to an interface of this host whose `external_ids:mirror-id` is the sink, or through a tunnel. Mirrors to
+another logical port are logical flows instead.
 """
 
 from __future__ import annotations
@@ -56,7 +56,9 @@ class Wanted(NamedTuple):
 
 def _sink(db: Engine, name: str) -> str | None:
     """The port whose interface has this `mirror-id`."""
-    ports = (port_of(db, ref) for ref in sorted(db.find(vswitch.Interface, "external_ids", (InterfaceIds.mirror_id, name))))
+    ports = (
+        port_of(db, ref) for ref in sorted(db.find(vswitch.Interface, "external_ids", (InterfaceIds.mirror_id, name)))
+    )
     return next((port for port in ports if port), None)
 
 
@@ -144,7 +146,10 @@ def _outdated(db: Engine, wanted: Wanted) -> Iterator[Outdated]:
         row = db.get(vswitch.Mirror, held.mirror)
         port = db.get(vswitch.Port, held.tunnel) if held.tunnel else None
         columns = [("select_src_port", wanted.sources), ("select_dst_port", wanted.targets)]
-        wanted_columns: list[tuple[str, object]] = [*columns, *((("output_port", wanted.output),) if wanted.output else ())]
+        wanted_columns: list[tuple[str, object]] = [
+            *columns,
+            *((("output_port", wanted.output),) if wanted.output else ()),
+        ]
         if row and any(getattr(row, name) != value for name, value in wanted_columns):
             yield Outdated(vswitch.Mirror, held.mirror, tuple(wanted_columns))
         for ref in port.interfaces if port and wanted.tunnel else ():
@@ -166,7 +171,11 @@ def mirror_operations(db: Engine) -> Iterator[Operation]:
         if held.tunnel is not None:
             yield Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", (held.tunnel,))])
     for table, ref, columns in db.items(OUTDATED):
-        yield Update(table, by_uuid(ref), {name: dict(value) if name == "options" else value for name, value in columns})  # type: ignore[call-overload]
+        yield Update(
+            table,
+            by_uuid(ref),
+            {name: dict(value) if name == "options" else value for name, value in columns},  # type: ignore[call-overload]
+        )
     for number, wanted in enumerate(sorted(db.items(MISSING), key=lambda wanted: wanted.name)):
         yield from _new(bridge, wanted, number)
 
@@ -176,12 +185,19 @@ def _new(bridge: str, wanted: Wanted, number: int) -> Iterator[Operation]:
     if wanted.output is None:
         interface = Named(f"mirrorinterface{number}")
         name = f"ovn-{wanted.name}"
-        yield Insert(vswitch.Interface, {"name": name, "type": wanted.tunnel, "options": dict(wanted.options)}, uuid_name=interface)
+        yield Insert(
+            vswitch.Interface,
+            {"name": name, "type": wanted.tunnel, "options": dict(wanted.options)},
+            uuid_name=interface,
+        )
         yield Insert(vswitch.Port, {"name": name, "interfaces": (interface,), "external_ids": OWNED}, uuid_name=output)
         yield Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "insert", (output,))])
     columns = {
-        "name": wanted.name, "select_src_port": wanted.sources, "select_dst_port": wanted.targets, "output_port": output,
+        "name": wanted.name,
+        "select_src_port": wanted.sources,
+        "select_dst_port": wanted.targets,
+        "output_port": output,
         "external_ids": OWNED,
-    }  # fmt: skip
+    }
     yield Insert(vswitch.Mirror, columns, uuid_name=f"mirror{number}")
     yield Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("mirrors", "insert", (Named(f"mirror{number}"),))])

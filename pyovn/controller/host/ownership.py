@@ -1,17 +1,22 @@
-"""Resolves a conflict between two machines that use the same chassis name, so that they do not undo each other's writes forever.
+"""Resolves a conflict between two machines that use the same chassis name, so that they do not undo each other's writes
+forever.
 
-A Chassis row that describes another machine is either left over, as after a change of address, or in use. To find out, an instance of
-ovn-controller starts an election: it writes a key with its rank into `Chassis_Private.external_ids`, and every live instance of that
-name adds its own key. An instance that already uses the row ranks first; ties go to the instance that started first. An instance that
-sees a better rank loses. An instance that has not lost after `ELECTION_S` wins, and deletes the keys.
+A Chassis row that describes another machine is either left over, as after a change of address, or in use. To find out,
+an instance of ovn-controller starts an election: it writes a key with its rank into `Chassis_Private.external_ids`, and
+every live instance of that name adds its own key. An instance that already uses the row ranks first; ties go to the
+instance that started first. An instance that sees a better rank loses. An instance that has not lost after `ELECTION_S`
+wins, and deletes the keys.
 
 - An instance that has not used the row writes nothing but its key until it has won. The others go on working meanwhile.
-- The first write of each instance deletes the keys that it has seen, and live instances write theirs again. So no dead instance wins.
-- The loser writes nothing until the Chassis row has been missing for `VACANCY_S`, its own name changes, or it is restarted.
-- If the instance that uses the row answers too late, both use the row. Each then notices the other's writes, and a new election ends the
-  conflict.
+- The first write of each instance deletes the keys that it has seen, and live instances write theirs again. So no dead
+  instance wins.
+- The loser writes nothing until the Chassis row has been missing for `VACANCY_S`, its own name changes, or it is
+  restarted.
+- If the instance that uses the row answers too late, both use the row. Each then notices the other's writes, and a new
+  election ends the conflict.
 - The winner reports the latest loser as one of its problems, because nothing else in the databases shows that machine.
-- Upstream's ovn-controller never answers. A winner whose row is overwritten right after the election therefore gives up.
+- Upstream's ovn-controller never answers. A winner whose row is overwritten right after the election therefore gives
+  up.
 """
 
 from __future__ import annotations
@@ -32,11 +37,13 @@ log = logging.getLogger("chassis")
 
 ELECTION_S = 5.0
 VACANCY_S = 600.0
-"""Seconds that the Chassis row must be missing before the loser takes the name. This is long enough for the winner to reboot."""
+"""Seconds that the Chassis row must be missing before the loser takes the name. This is long enough for the winner to
+reboot.
+"""
 KEY_PREFIX = "ovn-candidate-"
 MAX_RELEASES = 3
-"""An election starts if this host must release the same port this many times within `ELECTION_S`. This detects a cloned machine, which has
-the same hostname and addresses.
+"""An election starts if this host must release the same port this many times within `ELECTION_S`. This detects a cloned
+machine, which has the same hostname and addresses.
 """
 
 
@@ -60,8 +67,8 @@ class Registered(NamedTuple):
     machine: Machine
     private: str | None
     candidates: dict[str, str]
-    """The election keys in `Chassis_Private.external_ids`. Each value is the candidate's rank, a space, and a description of its
-    machine. The rank that sorts first as text wins.
+    """The election keys in `Chassis_Private.external_ids`. Each value is the candidate's rank, a space, and a
+    description of its machine. The rank that sorts first as text wins.
     """
 
 
@@ -90,13 +97,15 @@ class Ownership:
     def __init__(self, db: Engine) -> None:
         self._db = db
         self.rival = ""
-        """A description of the other machine that has, or may have, the chassis name. While this is set, ovn-controller claims no ports
-        and leaves the Chassis row alone.
+        """A description of the other machine that has, or may have, the chassis name. While this is set, ovn-controller
+        claims no ports and leaves the Chassis row alone.
         """
         self.has_lost = False
         """Whether this host has lost the chassis name to `rival`."""
         self._vacant_at = NEVER
-        """The time at which this host, having lost the election, may take the chassis name if the Chassis row stays missing."""
+        """The time at which this host, having lost the election, may take the chassis name if the Chassis row stays
+        missing.
+        """
         self._name: str | None = None
         self._own: set[Machine] = set()
         """Every hostname and set of tunnel addresses that this machine has had under its current chassis name."""
@@ -107,8 +116,8 @@ class Ownership:
         self._stale: set[str] = set()
         """The election keys to delete: all that existed when the election began or ended."""
         self._leftover: Machine | None = None
-        """After this host has won an election, the losing machine that the Chassis row still describes. None once the row is
-        overwritten.
+        """After this host has won an election, the losing machine that the Chassis row still describes. None once the
+        row is overwritten.
         """
         self._took_over_at = -NEVER
         self._releases: Counter[str] = Counter()
@@ -121,10 +130,15 @@ class Ownership:
         return f"{KEY_PREFIX}{facts.startup_ms}-{facts.bridge_mac}-{self._elections}"
 
     def follow(self, now: float, *, is_connected: bool) -> None:
-        """Update the election from the rows. Without a connection no rival can answer, so the election restarts afterwards."""
+        """Update the election from the rows.
+
+        Without a connection no rival can answer, so the election restarts afterwards.
+        """
         rows = registered(self._db)
         name = chassis_name(self._db)
-        self._vacant_at = min(self._vacant_at, now + VACANCY_S) if self.has_lost and rows is None and is_connected else NEVER
+        self._vacant_at = (
+            min(self._vacant_at, now + VACANCY_S) if self.has_lost and rows is None and is_connected else NEVER
+        )
         if name != self._name or now >= self._vacant_at:
             self._name = name
             self._own = set()
@@ -142,7 +156,8 @@ class Ownership:
             self._follow_rows(rows, now, is_connected=is_connected)
 
     def _follow_rows(self, rows: Registered, now: float, *, is_connected: bool) -> None:
-        # A row without a hostname, as `ovn-sbctl chassis-add` creates it, belongs to no other machine, so treat it as this host's.
+        # A row without a hostname, as `ovn-sbctl chassis-add` creates it, belongs to no other machine, so treat it as
+        # this host's.
         is_own = not rows.machine.hostname or any(map(rows.machine.resembles, self._own))
         if is_own and self._leftover:
             self._leftover = None
@@ -224,7 +239,8 @@ class Ownership:
         return [Mutate(sb.ChassisPrivate, by_uuid(rows.private), changes)] if changes else []
 
     def due(self, now: float) -> float:
-        """The time at which the election ends, or at which a loser may take the unused chassis name. Neither happens while
-        ovn-controller is paused.
+        """The time at which the election ends, or at which a loser may take the unused chassis name.
+
+        Neither happens while ovn-controller is paused.
         """
         return min((at for at in (self._ends, self._vacant_at) if at > now), default=NEVER)

@@ -20,7 +20,9 @@ KEYS = {"localnet": PortIds.ovn_localnet_port, "l2gateway": PortIds.ovn_l2gatewa
 
 
 MARKS = (*KEYS.values(), PortIds.ovn_l3gateway_port, PortIds.ovn_logical_patch_port)
-"""Keys in external_ids that mark ovn-controller's patch ports. The last two are from releases with a patch port for each router port."""
+"""Keys in external_ids that mark ovn-controller's patch ports. The last two are from releases with a patch port for
+each router port.
+"""
 
 
 class Half(NamedTuple):
@@ -65,7 +67,9 @@ WANTED_BY_NAME = index((WANTED, _wanted_name))
 
 
 def _missing(db: Engine, half: Half) -> Iterator[Half]:
-    if not any(half.bridge in db.find(vswitch.Bridge, "ports", port) for port in db.find(vswitch.Port, "name", half.name)):
+    if not any(
+        half.bridge in db.find(vswitch.Bridge, "ports", port) for port in db.find(vswitch.Port, "name", half.name)
+    ):
         yield half
 
 
@@ -76,12 +80,18 @@ MISSING = each((WANTED, _missing))
 def _unmarked(db: Engine, half: Half) -> Iterator[tuple[str, Half]]:
     for port in db.find(vswitch.Port, "name", half.name):
         row = db.get(vswitch.Port, port)
-        if row and half.bridge in db.find(vswitch.Bridge, "ports", port) and row.external_ids.get(half.key) != half.logical_port:
+        if (
+            row
+            and half.bridge in db.find(vswitch.Bridge, "ports", port)
+            and row.external_ids.get(half.key) != half.logical_port
+        ):
             yield port, half
 
 
 UNMARKED = each((WANTED, _unmarked))
-"""Wanted patch ports that exist but lack ovn-controller's key in their external_ids. ovn-controller adopts them by adding the key."""
+"""Wanted patch ports that exist but lack ovn-controller's key in their external_ids. ovn-controller adopts them by
+adding the key.
+"""
 
 
 def _is_of(db: Engine, port: vswitch.Port, integration: str) -> bool:
@@ -93,7 +103,9 @@ def _is_of(db: Engine, port: vswitch.Port, integration: str) -> bool:
 
 def _peers(db: Engine, port: vswitch.Port) -> list[vswitch.Port]:
     interfaces = (db.get(vswitch.Interface, interface) for interface in port.interfaces)
-    refs = [peer for row in interfaces if row for peer in db.find(vswitch.Port, "name", InterfaceOptions.peer(row.options))]
+    refs = [
+        peer for row in interfaces if row for peer in db.find(vswitch.Port, "name", InterfaceOptions.peer(row.options))
+    ]
     return [peer for ref in refs if (peer := db.get(vswitch.Port, ref))]
 
 
@@ -103,7 +115,9 @@ def _surplus(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     if port and integration and any(key in port.external_ids for key in MARKS) and _is_of(db, port, integration):
         for end in (port, *(peer for peer in _peers(db, port) if port in _peers(db, peer))):
             wanted = {half.bridge for half in WANTED_BY_NAME(db, end.name)}
-            yield from ((bridge, end.uuid) for bridge in db.find(vswitch.Bridge, "ports", end.uuid) if bridge not in wanted)
+            yield from (
+                (bridge, end.uuid) for bridge in db.find(vswitch.Bridge, "ports", end.uuid) if bridge not in wanted
+            )
 
 
 SURPLUS = each((vswitch.Port, _surplus))
@@ -113,11 +127,16 @@ SURPLUS = each((vswitch.Port, _surplus))
 def patch_operations(db: Engine) -> list[Operation]:
     """The operations that create and delete patch ports."""
     operations: list[Operation] = [
-        Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", (gone,))]) for bridge, gone in db.items(SURPLUS)
+        Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", (gone,))])
+        for bridge, gone in db.items(SURPLUS)
     ]
     for ref, half in db.items(UNMARKED):
         row = db.get(vswitch.Port, ref)
-        operations += [set_keys(vswitch.Port, ref, "external_ids", row.external_ids, {half.key: half.logical_port})] if row else []
+        operations += (
+            [set_keys(vswitch.Port, ref, "external_ids", row.external_ids, {half.key: half.logical_port})]
+            if row
+            else []
+        )
     for number, half in enumerate(sorted(db.items(MISSING))):
         port = Named(f"patch{number}")
         interface = Named(f"half{number}")

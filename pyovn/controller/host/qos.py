@@ -1,5 +1,5 @@
-"""Implements the QoS options of logical ports (`qos_min_rate`, `qos_max_rate`, `qos_burst`) as queues on the interface that connects their
-physical network. ovn-northd assigns the queue numbers, and its logical flows select the queue.
+"""Implements the QoS options of logical ports (`qos_min_rate`, `qos_max_rate`, `qos_burst`) as queues on the interface
+that connects their physical network. ovn-northd assigns the queue numbers, and its logical flows select the queue.
 """
 
 from __future__ import annotations
@@ -44,7 +44,9 @@ class Wanted(NamedTuple):
 
 @query
 def egress_port(db: Engine, network: str) -> str | None:
-    """The port through which a physical network leaves the host: the first port of its bridge that has a NIC or `ovn-egress-iface`."""
+    """The port through which a physical network leaves the host: the first port of its bridge that has a NIC or
+    `ovn-egress-iface`.
+    """
     bridge_ref = bridge_of(db, network)
     bridge = db.get(vswitch.Bridge, bridge_ref) if bridge_ref else None
     return next((ref for ref in bridge.ports if any(map(_leaves, _interfaces(db, ref)))), None) if bridge else None
@@ -119,7 +121,11 @@ def _outdated(db: Engine, ref: str) -> Iterator[Edit]:
         wanted = missing.pop(number, None)
         if queue and wanted is None and QueueIds.ovn_port in queue.external_ids:
             yield Edit(port, ref, held, None, number)
-        elif queue and wanted and {"other_config": queue.other_config, "external_ids": queue.external_ids} != wanted.columns:
+        elif (
+            queue
+            and wanted
+            and {"other_config": queue.other_config, "external_ids": queue.external_ids} != wanted.columns
+        ):
             yield Edit(port, ref, held, wanted, number)
     for wanted in missing.values():
         yield Edit(port, ref, None, wanted, wanted.number)
@@ -141,7 +147,9 @@ def qos_operations(db: Engine) -> Iterator[Operation]:
         elif wanted is not None:
             queue_counts[port, row.uuid] += 1
             yield Insert(vswitch.Queue, wanted.columns, uuid_name=f"queue{position}")
-            yield Mutate(vswitch.QoS, by_uuid(row.uuid), [Mutation("queues", "insert", {number: Named(f"queue{position}")})])
+            yield Mutate(
+                vswitch.QoS, by_uuid(row.uuid), [Mutation("queues", "insert", {number: Named(f"queue{position}")})]
+            )
         elif queue is not None:
             queue_counts[port, row.uuid] -= 1
             yield Mutate(vswitch.QoS, by_uuid(row.uuid), [Mutation("queues", "delete", (number,))])
@@ -162,7 +170,12 @@ def _new(db: Engine) -> Iterator[Operation]:
         for wanted in port_queues:
             queue_refs[wanted.number] = Named(f"newqueue{position}n{wanted.number}")
             yield Insert(vswitch.Queue, wanted.columns, uuid_name=queue_refs[wanted.number])
-        columns = {"type": TYPE, "queues": queue_refs, "other_config": {QoSConfig.max_rate: str(_rate(db, port))}, "external_ids": OWNED}
+        columns = {
+            "type": TYPE,
+            "queues": queue_refs,
+            "other_config": {QoSConfig.max_rate: str(_rate(db, port))},
+            "external_ids": OWNED,
+        }
         yield Insert(vswitch.QoS, columns, uuid_name=f"qos{position}")
         yield Update(vswitch.Port, by_uuid(port), {"qos": Named(f"qos{position}")})
 

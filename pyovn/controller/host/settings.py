@@ -1,8 +1,8 @@
-"""The host's settings in Open_vSwitch.external_ids (ovn-controller(8)), read one by one. A key with `-` and the chassis name appended
-applies to that chassis only and takes precedence.
+"""The host's settings in Open_vSwitch.external_ids (ovn-controller(8)), read one by one. A key with `-` and the chassis
+name appended applies to that chassis only and takes precedence.
 
-While the chassis name or the tunnel endpoint is missing, as when a tool rewrites the settings, missing keys keep their last values.
-Otherwise the host would delete its tunnels and flush its connections.
+While the chassis name or the tunnel endpoint is missing, as when a tool rewrites the settings, missing keys keep their
+last values. Otherwise the host would delete its tunnels and flush its connections.
 """
 
 from __future__ import annotations
@@ -30,7 +30,11 @@ def open_vswitch(db: Engine) -> str | None:
 
 def _missing(db: Engine, ids: Mapping[str, str]) -> tuple[str, ...]:
     name = process(db).chassis_name or ids.get(HostIds.system_id)
-    keys = [key for key in (HostIds.ovn_encap_ip, HostIds.ovn_encap_type) if not listed(ids.get(f"{key}-{name}", ids.get(key)))]
+    keys = [
+        key
+        for key in (HostIds.ovn_encap_ip, HostIds.ovn_encap_type)
+        if not listed(ids.get(f"{key}-{name}", ids.get(key)))
+    ]
     return tuple(keys) if name else (HostIds.system_id, *keys)
 
 
@@ -44,8 +48,14 @@ def missing_settings(db: Engine) -> tuple[str, ...]:
 def settings_to_keep(db: Engine, host_changes: Iterable[Change]) -> list[Fact]:
     """The change of `LastSettings` that follows from changes of the host's database."""
     last = db.get(LastSettings, LAST_SETTINGS)
-    found = [LastSettings(change.new.external_ids) for change in host_changes if isinstance(change.new, vswitch.OpenvSwitch)]
-    return [Fact(LastSettings, LAST_SETTINGS, last, new) for new in found[-1:] if new != last and not _missing(db, new.external_ids)]
+    found = [
+        LastSettings(change.new.external_ids) for change in host_changes if isinstance(change.new, vswitch.OpenvSwitch)
+    ]
+    return [
+        Fact(LastSettings, LAST_SETTINGS, last, new)
+        for new in found[-1:]
+        if new != last and not _missing(db, new.external_ids)
+    ]
 
 
 def _settings(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -57,7 +67,9 @@ def _settings(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 SETTINGS = index((vswitch.OpenvSwitch, _settings))
-"""The settings, indexed by key so that queries do not depend on the whole row, which changes with every command on the host."""
+"""The settings, indexed by key so that queries do not depend on the whole row, which changes with every command on the
+host.
+"""
 
 
 def raw_setting(db: Engine, key: str) -> str | None:
@@ -121,7 +133,10 @@ def encapsulations(db: Engine) -> tuple[Encapsulation, ...]:
 
 @query
 def encap_ips(db: Engine) -> tuple[str, ...]:
-    """This host's tunnel addresses, with the default one first. Packets refer to an address by its position in this list."""
+    """This host's tunnel addresses, with the default one first.
+
+    Packets refer to an address by its position in this list.
+    """
     ips = sorted(listed(setting(db, HostIds.ovn_encap_ip)))
     default = setting(db, HostIds.ovn_encap_ip_default)
     if default in ips:

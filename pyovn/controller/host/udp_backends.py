@@ -1,10 +1,10 @@
 """Finds the UDP connections whose backend has left their VIP, so that they can be flushed.
 
-A UDP client that keeps its source port would otherwise stay with such a backend. ovn-kubernetes deletes these connections itself, but
-only from Linux's table, which the other datapaths do not use.
+A UDP client that keeps its source port would otherwise stay with such a backend. ovn-kubernetes deletes these
+connections itself, but only from Linux's table, which the other datapaths do not use.
 
-Tenants can use the same addresses, so a backend counts separately on each logical datapath. It does not matter which load balancer
-has it.
+Tenants can use the same addresses, so a backend counts separately on each logical datapath. It does not matter which
+load balancer has it.
 """
 
 from __future__ import annotations
@@ -16,7 +16,14 @@ from pyovn.controller.binding.local_datapaths import datapath_name
 from pyovn.controller.facts import zone_number
 from pyovn.controller.host.settings import integration_bridge
 from pyovn.controller.lflow.variables import expanded
-from pyovn.controller.physical.hairpin import NATTED, PROTOCOLS, VipBackend, balanced_datapaths, parse_address, udp_backend_of
+from pyovn.controller.physical.hairpin import (
+    NATTED,
+    PROTOCOLS,
+    VipBackend,
+    balanced_datapaths,
+    parse_address,
+    udp_backend_of,
+)
 from pyovn.controller.rule import RuleKey
 from pyovn.openflow.message import CtFlush, CtTuple
 from pyovn.query import Engine, each, index
@@ -67,20 +74,27 @@ _BY_ADDRESSES = index((sb.LoadBalancer, _by_addresses))
 
 
 def former_backends(obsolete: Iterable[RuleKey]) -> list[UdpBackend]:
-    """The backends that may have left while ovn-controller was stopped. `obsolete` are the flows that it has found in the switch and no
-    longer wants. Each backend has a hairpin flow, so no list of backends needs to be stored. These flows name no datapath.
+    """The backends that may have left while ovn-controller was stopped.
+
+    `obsolete` are the flows that it has found in the switch and no longer wants. Each backend has a hairpin flow, so no
+    list of backends needs to be stored. These flows name no datapath.
     """
     return [UdpBackend(pair, frozenset()) for pair in map(udp_backend_of, obsolete) if pair]
 
 
 def flushes(db: Engine, lost: UdpBackend) -> list[CtFlush]:
-    """The flush requests for a lost backend. They spare the datapaths on which a load balancer still has that backend for that VIP."""
+    """The flush requests for a lost backend.
+
+    They spare the datapaths on which a load balancer still has that backend for that VIP.
+    """
     pair = lost.pair
     kept = [other.datapaths for other in _BY_ADDRESSES(db, pair[:3]) if _share_connections(pair, other.pair)]
     if not kept:
         # One request for all zones is much cheaper than one for each port.
         return [_flush(pair, None)]
-    return [_flush(pair, zone) for datapath in sorted(lost.datapaths.difference(*kept)) for zone in _zones(db, datapath)]
+    return [
+        _flush(pair, zone) for datapath in sorted(lost.datapaths.difference(*kept)) for zone in _zones(db, datapath)
+    ]
 
 
 def _share_connections(lost: VipBackend, kept: VipBackend) -> bool:
@@ -91,7 +105,10 @@ def _share_connections(lost: VipBackend, kept: VipBackend) -> bool:
 
 
 def _zones(db: Engine, datapath: str) -> list[int]:
-    """The conntrack zones in which a datapath balances load. A router uses its DNAT zone, and a switch those of its ports."""
+    """The conntrack zones in which a datapath balances load.
+
+    A router uses its DNAT zone, and a switch those of its ports.
+    """
     ports = (db.get(sb.PortBinding, ref) for ref in db.find(sb.PortBinding, "datapath", datapath))
     names = [f"{datapath_name(db, datapath)}_dnat", *(port.logical_port for port in ports if port)]
     return sorted(zone for name in names if (zone := zone_number(db, name)) is not None)

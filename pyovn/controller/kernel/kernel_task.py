@@ -1,4 +1,6 @@
-"""A task that keeps kernel tables in sync with ovn-controller, and reports the entries that routing daemons and other programs add."""
+"""A task that keeps kernel tables in sync with ovn-controller, and reports the entries that routing daemons and other
+programs add.
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,10 @@ class Tables(Protocol[WantedTable]):
         """The file descriptor that becomes readable when the tables change."""
 
     def follow(self, wanted: Collection[WantedTable]) -> Mapping[Any, object] | None:
-        """Write the wanted entries. Returns the changed facts about other programs' entries, if any; a deleted fact is None."""
+        """Write the wanted entries.
+
+        Returns the changed facts about other programs' entries, if any; a deleted fact is None.
+        """
 
     def close(self) -> None:
         """Stop monitoring, and leave the kernel's entries unchanged."""
@@ -30,11 +35,13 @@ class Tables(Protocol[WantedTable]):
 class KernelTask(Generic[W]):
     """Synchronizes one kind of kernel table, routes or neighbors.
 
-    `make` opens the tables when they are first needed. Other programs' entries are passed to ovn-controller as facts of the type
-    `fact`.
+    `make` opens the tables when they are first needed. Other programs' entries are passed to ovn-controller as facts of
+    the type `fact`.
     """
 
-    def __init__(self, loop: Loop, agent: Controller, wanted: Each[W], fact: type, make: Callable[[], Tables[W]]) -> None:
+    def __init__(
+        self, loop: Loop, agent: Controller, wanted: Each[W], fact: type, make: Callable[[], Tables[W]]
+    ) -> None:
         self._loop = loop
         self._agent = agent
         self._wanted = wanted

@@ -1,7 +1,7 @@
 """Exchanges EVPN addresses with routing daemons through the kernel's neighbor tables and FDBs.
 
-It writes the addresses of local ports, and reads the addresses that the daemons have added. An entry belongs to OVN if it is static,
-and neither permanent nor marked as externally learned.
+It writes the addresses of local ports, and reads the addresses that the daemons have added. An entry belongs to OVN if
+it is static, and neither permanent nor marked as externally learned.
 """
 
 from __future__ import annotations
@@ -18,7 +18,18 @@ from typing import NamedTuple
 from pyovn.controller.evpn.neighbors import FLOOD, Address, Family, Neighbor, Table
 from pyovn.packet.address import format_mac
 from pyovn.packet.ethernet import mac_from_text
-from pyovn.runtime.linux.netlink import CREATE, DUMP, LINKS, NEIGHBORS, REPLACE, Netlink, Reply, Watch, attribute, attributes
+from pyovn.runtime.linux.netlink import (
+    CREATE,
+    DUMP,
+    LINKS,
+    NEIGHBORS,
+    REPLACE,
+    Netlink,
+    Reply,
+    Watch,
+    attribute,
+    attributes,
+)
 
 log = logging.getLogger("neighbor_exchange_netlink")
 
@@ -57,9 +68,13 @@ class Entry(NamedTuple):
         return is_static and bool(self.mac) and not mac_from_text(self.mac) >> 40 & 1
 
     def as_neighbor(self, table: Table) -> Neighbor | None:
-        """The entry as ovn-controller sees it: an address learned by a routing daemon, or a remote VTEP for BUM traffic."""
+        """The entry as ovn-controller sees it: an address learned by a routing daemon, or a remote VTEP for BUM
+        traffic.
+        """
         floods = table.family is Family.FDB and self.mac == FLOOD and self.state & _STATIC and self.state & _PERMANENT
-        is_learned = self.flags & _LEARNED_ELSEWHERE and (table.family is Family.FDB or (self.state & _STATIC and self.mac != FLOOD))
+        is_learned = self.flags & _LEARNED_ELSEWHERE and (
+            table.family is Family.FDB or (self.state & _STATIC and self.mac != FLOOD)
+        )
         if not self.ip or not self.mac or not (floods or is_learned):
             return None
         return Neighbor(table.family, table.device, self.mac, self.ip, self.port, self.vni)
@@ -78,8 +93,10 @@ class NeighborTables:
         return self._watch.fileno()
 
     def follow(self, wanted: Collection[Table]) -> dict[str, Neighbor | None] | None:
-        """Write the wanted addresses. Returns the changes to other programs' entries, with None as the value of a removed entry, or None if
-        nothing has changed.
+        """Write the wanted addresses.
+
+        Returns the changes to other programs' entries, with None as the value of a removed entry, or None if nothing
+        has changed.
         """
         tables = frozenset(wanted)
         news = self._watch.news()
@@ -102,10 +119,14 @@ class NeighborTables:
         self._watch.close()
 
     def _concerns(self, news: Collection[Reply]) -> bool:
-        """Whether any netlink notification in `news` concerns the neighbors of a monitored device, or is about a device itself."""
+        """Whether any netlink notification in `news` concerns the neighbors of a monitored device, or is about a device
+        itself.
+        """
         devices = {_index(table.device) for table in self._tables}
         for kind, body, _ in news:
-            if kind not in (_NEW, _DELETE) or (len(body) >= _NEIGHBOR.size and _NEIGHBOR.unpack_from(body)[2] in devices):
+            if kind not in (_NEW, _DELETE) or (
+                len(body) >= _NEIGHBOR.size and _NEIGHBOR.unpack_from(body)[2] in devices
+            ):
                 return True
         return False
 
@@ -144,7 +165,9 @@ class NeighborTables:
         except OSError as error:
             what = "add" if kind == _NEW else "delete"
             reason = os.strerror(error.errno or 0)
-            log.warning("Unable to %s neighbor %s of %s: %s", what, f"{entry.mac} {entry.ip}".strip(), table.device, reason)
+            log.warning(
+                "Unable to %s neighbor %s of %s: %s", what, f"{entry.mac} {entry.ip}".strip(), table.device, reason
+            )
 
 
 def _entry(state: int, flags: int, attrs: dict[int, bytes]) -> Entry:

@@ -1,8 +1,9 @@
-"""Exchanges routes with routing daemons through the kernel's routing tables: writes OVN's routes, and reads the daemons' routes.
+"""Exchanges routes with routing daemons through the kernel's routing tables: writes OVN's routes, and reads the
+daemons' routes.
 
-A table is read once, and its copy then follows the kernel's notifications. It is read again only if those leave a doubt: when some were
-lost, when several routes share a `Place`, and when a device, address or next hop object of its routes changes, because Linux then
-deletes routes without a notification.
+A table is read once, and its copy then follows the kernel's notifications. It is read again only if those leave a
+doubt: when some were lost, when several routes share a `Place`, and when a device, address or next hop object of its
+routes changes, because Linux then deletes routes without a notification.
 """
 
 from __future__ import annotations
@@ -26,7 +27,14 @@ from pyovn.runtime.linux.socket_buffers import set_buffer_size
 
 log = logging.getLogger("route_exchange_netlink")
 
-_GROUPS = netlink.IPV4_ROUTES | netlink.IPV6_ROUTES | netlink.LINKS | netlink.IPV4_ADDRESSES | netlink.IPV6_ADDRESSES | netlink.NEXTHOPS
+_GROUPS = (
+    netlink.IPV4_ROUTES
+    | netlink.IPV6_ROUTES
+    | netlink.LINKS
+    | netlink.IPV4_ADDRESSES
+    | netlink.IPV6_ADDRESSES
+    | netlink.NEXTHOPS
+)
 _BUFFER_SIZE = 8 << 20
 """Room for the notifications of some thousand routes."""
 _NEW_ADDRESS = 20
@@ -144,7 +152,11 @@ class RouteTables:
             used = "next hop", _NUMBER.unpack(dict(attributes(news.body[8:]))[_NEXT_HOP_ID])[0]
         else:
             used = "device", _NUMBER.unpack_from(news.body, 4)[0]
-        is_renamed = used[0] == "device" and used[1] in self._device_names and self._device_names.pop(used[1]) != self._name_of(used[1])
+        is_renamed = (
+            used[0] == "device"
+            and used[1] in self._device_names
+            and self._device_names.pop(used[1]) != self._name_of(used[1])
+        )
         for copy in self._copies.values():
             copy.needs_writing |= bool(copy.refused)
             if copy.uses[used]:
@@ -161,12 +173,17 @@ class RouteTables:
         wanted = set(table.routes)
         refused = set()
         for kind, routes in ((DELETE_ROUTE, copy.ours - wanted), (NEW_ROUTE, wanted - copy.ours)):
-            refused |= {route for route in sorted(routes) if not self._change_route(kind, table.number, route, route in copy.refused)}
+            refused |= {
+                route
+                for route in sorted(routes)
+                if not self._change_route(kind, table.number, route, route in copy.refused)
+            }
         copy.needs_writing = False
         copy.refused = refused
 
     def _read(self, number: int, copy: _Copy) -> None:
-        # Linux announces a device's change before it deletes the routes. This request waits for the lock that it holds meanwhile.
+        # Linux announces a device's change before it deletes the routes. This request waits for the lock that it holds
+        # meanwhile.
         links.get(self._netlink, links.by_index(_LOOPBACK))
         found: dict[Place, tuple[Entry, ...]] = dict.fromkeys(copy.entries, ())
         for family in messages.FAMILIES.values():
@@ -181,7 +198,9 @@ class RouteTables:
 
     def _foreign(self, place: Place, entries: tuple[Entry, ...]) -> KernelTable | None:
         """The routes of routing daemons, one for each next hop. A host route is written without its prefix length."""
-        hops = {hop for entry in entries if messages.STATIC < entry.protocol != messages.OVN for hop in entry.hops if hop[0]}
+        hops = {
+            hop for entry in entries if messages.STATIC < entry.protocol != messages.OVN for hop in entry.hops if hop[0]
+        }
         if not hops or (prefix := ip_network(place.prefix)).is_link_local:
             return None
         text = str(prefix) if prefix.prefixlen < prefix.max_prefixlen else str(prefix.network_address)
@@ -195,7 +214,8 @@ class RouteTables:
 
     def _change_vrfs(self, tables: dict[int, Table]) -> None:
         for number, old in self._tables.items():
-            # Keep the device if the table is still wanted without one: then another program manages the device from now on.
+            # Keep the device if the table is still wanted without one: then another program manages the device from now
+            # on.
             if old.vrf and (number not in tables or tables[number].vrf not in ("", old.vrf)):
                 self._change_vrf(links.RTM_DELLINK, old)
         for number, new in tables.items():
@@ -222,7 +242,9 @@ class RouteTables:
             what = "Add" if kind == NEW_ROUTE else "Delete"
             hop = route.next_hop or "(blackhole)"
             if not is_logged:
-                log.warning("%s route table_id=%d dst=%s nexthop=%s failed: %s", what, number, route.prefix, hop, error.strerror)
+                log.warning(
+                    "%s route table_id=%d dst=%s nexthop=%s failed: %s", what, number, route.prefix, hop, error.strerror
+                )
             return False
         return True
 

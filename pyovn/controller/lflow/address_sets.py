@@ -1,7 +1,7 @@
 """Address sets on this host.
 
-A logical flow is compiled with a placeholder address for each large set (`logical/placeholders.py`). This module then makes one
-OpenFlow flow for each member of the set.
+A logical flow is compiled with a placeholder address for each large set (`logical/placeholders.py`). This module then
+makes one OpenFlow flow for each member of the set.
 """
 
 from __future__ import annotations
@@ -23,7 +23,9 @@ log = logging.getLogger("lflow")
 
 SET_NAMES = re.compile(r"\$([\w.:-]+)")
 LARGE = 3
-"""The minimum size of a large address set. Smaller sets are compiled directly, because placeholders would save no time."""
+"""The minimum size of a large address set. Smaller sets are compiled directly, because placeholders would
+save no time.
+"""
 
 
 @query
@@ -35,7 +37,9 @@ def address_set(db: Engine, name: str) -> tuple[str, ...] | None:
         return None
     valid = tuple(filter(parse_member, row.addresses))
     if len(valid) < len(row.addresses):
-        log.warning("Invalid constant set entry: '%s' in address set %s", min(set(row.addresses).difference(valid)), name)
+        log.warning(
+            "Invalid constant set entry: '%s' in address set %s", min(set(row.addresses).difference(valid)), name
+        )
     return valid
 
 
@@ -52,7 +56,10 @@ def stand_ins(db: Engine, match: str) -> list[StandIn]:
 
 
 class RulePattern(NamedTuple):
-    """An OpenFlow flow with a placeholder address, to be repeated for each member of an address set. `gap` locates the placeholder."""
+    """An OpenFlow flow with a placeholder address, to be repeated for each member of an address set.
+
+    `gap` locates the placeholder.
+    """
 
     rule: Rule
     gap: Gap
@@ -77,7 +84,9 @@ def set_members(db: Engine, name: str) -> tuple[tuple[str, str], ...]:
 
 
 def member_rule(pattern: RulePattern, text: str) -> tuple[Rule, ...]:
-    """The OpenFlow flow of `pattern` with the address `text` in place of the placeholder; empty if the address does not fit."""
+    """The OpenFlow flow of `pattern` with the address `text` in place of the placeholder; empty if the address does not
+    fit.
+    """
     rule, gap = pattern
     member = parse_member(text)
     # Skip a member of the wrong width: while a set changes its address family, its old members may meet the new flows.

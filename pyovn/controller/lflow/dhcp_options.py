@@ -14,12 +14,16 @@ from pyovn.schemas import sb
 def published_options(db: Engine) -> PublishedOptions:
     """The published options that add to or differ from the built-in list. Options of an unknown type are omitted."""
     return PublishedOptions(
-        _differing(db, sb.DHCPOptions, DHCPV4_OPTIONS, DHCPV4_ENCODERS), _differing(db, sb.DHCPv6Options, DHCPV6_OPTIONS, DHCPV6_ENCODERS)
+        _differing(db, sb.DHCPOptions, DHCPV4_OPTIONS, DHCPV4_ENCODERS),
+        _differing(db, sb.DHCPv6Options, DHCPV6_OPTIONS, DHCPV6_ENCODERS),
     )
 
 
 def _differing(
-    db: Engine, table: type[sb.DHCPOptions | sb.DHCPv6Options], built_in: Mapping[str, Option], kinds: Mapping[str, object]
+    db: Engine,
+    table: type[sb.DHCPOptions | sb.DHCPv6Options],
+    built_in: Mapping[str, Option],
+    kinds: Mapping[str, object],
 ) -> tuple[Option, ...]:
     rows = (db.get(table, ref) for ref in db.every(table))
     options = (Option(row.name, row.code, row.type) for row in rows if row is not None and row.type in kinds)

@@ -23,20 +23,29 @@ def group_mod(allocators: Allocators, number: int) -> GroupMod:
     """The message that adds a select group."""
     spec = allocators.groups.things[number]
     buckets = tuple(
-        Bucket(bucket.actions, bucket.weight, bucket.bucket_id, ports.NONE if bucket.watch_port is None else bucket.watch_port)
+        Bucket(
+            bucket.actions,
+            bucket.weight,
+            bucket.bucket_id,
+            ports.NONE if bucket.watch_port is None else bucket.watch_port,
+        )
         for bucket in spec.buckets
     )
     named = {FIELDS[name] for name in spec.hash_fields.split(",") if name in FIELDS}
     fields = tuple((field, field.full) for field in sorted(named, key=lambda field: (field.slot, field.name)))
     method = "hash" if fields else "dp_hash"
-    return GroupMod(GroupCommand.ADD, number, GroupType.SELECT, buckets, selection_method=method, selection_fields=fields)
+    return GroupMod(
+        GroupCommand.ADD, number, GroupType.SELECT, buckets, selection_method=method, selection_fields=fields
+    )
 
 
 def in_parts(group: GroupMod) -> Iterator[GroupMod]:
     """Split a group mod into messages of at most `MAX_BUCKETS` buckets."""
     yield replace(group, buckets=group.buckets[:MAX_BUCKETS])
     for at in range(MAX_BUCKETS, len(group.buckets), MAX_BUCKETS):
-        yield GroupMod(GroupCommand.INSERT_BUCKET, group.group_id, group.type, group.buckets[at : at + MAX_BUCKETS], BUCKET_LAST)
+        yield GroupMod(
+            GroupCommand.INSERT_BUCKET, group.group_id, group.type, group.buckets[at : at + MAX_BUCKETS], BUCKET_LAST
+        )
 
 
 def meter_mod(db: Engine, allocators: Allocators, number: int) -> MeterMod:
@@ -44,7 +53,9 @@ def meter_mod(db: Engine, allocators: Allocators, number: int) -> MeterMod:
     name = allocators.meters.things[number]
     if name.startswith(STRING):
         return _from_text(name.removeprefix(STRING), number)
-    rows = [rows for ref in db.find(sb.Meter, "name", name) for rows in _settings_of(db, ref)] or [MeterSettings(name, "pktps", ())]
+    rows = [rows for ref in db.find(sb.Meter, "name", name) for rows in _settings_of(db, ref)] or [
+        MeterSettings(name, "pktps", ())
+    ]
     flags = (MeterFlag.KBPS if rows[0].unit == "kbps" else MeterFlag.PKTPS) | MeterFlag.STATS
     if any(burst for _, burst in rows[0].bands):
         flags |= MeterFlag.BURST
@@ -76,5 +87,9 @@ def _from_text(text: str, number: int) -> MeterMod:
     """Parse `kbps burst stats bands=type=drop rate=N burst_size=N`."""
     settings = dict(part.partition("=")[::2] for part in text.replace("bands=", "").split())
     rate, burst = (int(settings.get(key, "0") or 0) for key in ("rate", "burst_size"))
-    flags = (MeterFlag.KBPS if "kbps" in settings else MeterFlag.PKTPS) | MeterFlag.STATS | (MeterFlag.BURST if burst else MeterFlag(0))
+    flags = (
+        (MeterFlag.KBPS if "kbps" in settings else MeterFlag.PKTPS)
+        | MeterFlag.STATS
+        | (MeterFlag.BURST if burst else MeterFlag(0))
+    )
     return MeterMod(MeterCommand.ADD, number, flags, (Band(rate, burst, DROP),))

@@ -16,7 +16,15 @@ from pyovn.controller.binding.local_datapaths import datapath_key, is_local, loc
 from pyovn.controller.facts import Allocators, allocators
 from pyovn.controller.host.interfaces import TUNNELS_TO
 from pyovn.controller.host.settings import has_capability
-from pyovn.controller.lflow.address_sets import SET_NAMES, RulePattern, member_rule, patterns, set_members, stand_ins, whole_rules
+from pyovn.controller.lflow.address_sets import (
+    SET_NAMES,
+    RulePattern,
+    member_rule,
+    patterns,
+    set_members,
+    stand_ins,
+    whole_rules,
+)
 from pyovn.controller.lflow.dhcp_options import published_options
 from pyovn.controller.lflow.names import (
     FIRST_GROUP,
@@ -64,8 +72,8 @@ _PIPELINES = {"ingress": Pipeline.INGRESS, "egress": Pipeline.EGRESS}
 _METADATA = FIELDS["metadata"]
 _WHOLE = FIELDS[INPORT].full
 _PARTICULAR = re.compile(r'["@^]|sample\(|_in_czone')
-"""Matches the parts of a logical flow that compile differently on each datapath: names of ports and port groups, template variables,
-samples, and actions that use the router's common conntrack zone.
+"""Matches the parts of a logical flow that compile differently on each datapath: names of ports and port groups,
+template variables, samples, and actions that use the router's common conntrack zone.
 """
 MAX_UNUSABLE = 10_000
 """Only this many of the latest flows that do not parse are remembered."""
@@ -94,7 +102,9 @@ def _is_own(row: sb.LogicalFlow) -> bool:
 
 
 def _is_shared(row: sb.LogicalFlow) -> bool:
-    return row.logical_dp_group is not None and not _PARTICULAR.search(row.match) and not _PARTICULAR.search(row.actions)
+    return (
+        row.logical_dp_group is not None and not _PARTICULAR.search(row.match) and not _PARTICULAR.search(row.actions)
+    )
 
 
 def _is_particular(row: sb.LogicalFlow) -> bool:
@@ -128,7 +138,9 @@ def _present(_: Engine, kind: Kind) -> Iterator[tuple[Kind, bool]]:
 
 
 PRESENT = index((MEMBERS, _present))
-"""Whether a datapath group has any local member. Unlike `MEMBERS`, this does not change when a second member becomes local."""
+"""Whether a datapath group has any local member. Unlike `MEMBERS`, this does not change when a second member becomes
+local.
+"""
 
 
 def kinds(group: str | None) -> tuple[Kind, ...]:
@@ -194,16 +206,20 @@ def _group_id(numbers: Allocators, spec: GroupSpec) -> int:
     return number_of(numbers.groups, spec)
 
 
-def _compile_match(db: Engine, match: str, needs: Expression | None, datapath: str, lookups: Lookups) -> tuple[Compiled, list[Gap]]:
+def _compile_match(
+    db: Engine, match: str, needs: Expression | None, datapath: str, lookups: Lookups
+) -> tuple[Compiled, list[Gap]]:
     """Compile `match` together with `needs`, the prerequisites of the flow's actions.
 
-    Large address sets are replaced by placeholders where the expression allows it. Returns the OpenFlow matches and a `Gap` for each
-    placeholder.
+    Large address sets are replaced by placeholders where the expression allows it. Returns the OpenFlow matches and a
+    `Gap` for each placeholder.
     """
     placeholders = stand_ins(db, match)
     names = SET_NAMES.findall(match)
     while True:
-        expression = parse_match(match, replace(scope_of(db, match, datapath, placeholders), symbols=lookups.scope.symbols))
+        expression = parse_match(
+            match, replace(scope_of(db, match, datapath, placeholders), symbols=lookups.scope.symbols)
+        )
         if needs is not None:
             expression = conjoin([expression, annotate(needs)])
         by_set = {
@@ -222,7 +238,9 @@ def _compile_match(db: Engine, match: str, needs: Expression | None, datapath: s
 
 
 def _with_terms(compiled: Compiled, besides: tuple[Term, ...]) -> Compiled:
-    rules = [Matched(Match(tuple(sorted(match.terms + besides))), number, parts) for match, number, parts in compiled.rules]
+    rules = [
+        Matched(Match(tuple(sorted(match.terms + besides))), number, parts) for match, number, parts in compiled.rules
+    ]
     return Compiled(tuple(rules), compiled.conjunctions)
 
 
@@ -234,7 +252,9 @@ def _statements(db: Engine, row: sb.LogicalFlow) -> Statements:
     return read_statements(text, pipeline, row.table_id)
 
 
-def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> tuple[Sequence[Rule], Sequence[Gap]]:
+def _compile(
+    db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]
+) -> tuple[Sequence[Rule], Sequence[Gap]]:
     """Compile a logical flow, adding the match terms `besides`. Raises `LogicalError` if it does not parse.
 
     Returns the OpenFlow flows, and a `Gap` for each placeholder of a large address set in them.
@@ -266,12 +286,16 @@ def _compile(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tup
         matches = [rule for rule in matches if _passes_here(db, where, pipeline, rule.match, names)]
     if not matches:
         return (), ()
-    actions = encode_statements(statements, pipeline, row.table_id, key_of, partial(encode_environment, db, row, where, pipeline))
+    actions = encode_statements(
+        statements, pipeline, row.table_id, key_of, partial(encode_environment, db, row, where, pipeline)
+    )
     return _rules(row, pipeline.openflow_table(row.table_id), matches, compiled.conjunctions, actions), gaps
 
 
 def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> Iterable[Rule]:
-    """The OpenFlow flows of a logical flow, except those for members of large address sets; none, and a warning, if it does not parse."""
+    """The OpenFlow flows of a logical flow, except those for members of large address sets; none, and a warning, if it
+    does not parse.
+    """
     unusable = allocators(db).unusable
     try:
         rules = whole_rules(*_compile(db, row, where, besides))
@@ -287,7 +311,10 @@ def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: 
 
 
 def unusable_flows(db: Engine) -> list[str]:
-    """A line for each logical flow that this host has had to leave out. A host need not have the template variables of the others."""
+    """A line for each logical flow that this host has had to leave out.
+
+    A host need not have the template variables of the others.
+    """
     unusable = allocators(db).unusable
     lines = []
     for ref, error in list(unusable.items()):
@@ -296,7 +323,9 @@ def unusable_flows(db: Engine) -> list[str]:
             del unusable[ref]
         elif "^" not in row.match + row.actions:
             stage = FlowIds.stage_name(row.external_ids) or f"{row.pipeline} table {row.table_id}"
-            lines.append(" ".join(f"{ref[:8]} in {stage}: match {row.match}, actions {row.actions}: {error}".splitlines()))
+            lines.append(
+                " ".join(f"{ref[:8]} in {stage}: match {row.match}, actions {row.actions}: {error}".splitlines())
+            )
     return sorted(lines)
 
 
@@ -329,8 +358,9 @@ _NOWHERE = (slot.METADATA, 0, 0)
 
 
 def _on_datapath(rule: Rule, where: LocalDatapath) -> tuple[Rule]:
-    """Restrict a flow that is common to a datapath group to one datapath. The metadata term can be prepended, because it always sorts
-    first.
+    """Restrict a flow that is common to a datapath group to one datapath.
+
+    The metadata term can be prepended, because it always sorts first.
     """
     return (Rule(rule.table, rule.priority, Match((where.metadata, *rule.match.terms)), rule.actions, rule.cookie),)
 
@@ -366,10 +396,14 @@ OWN = some(sb.LogicalFlow, _is_own)
 """The logical flows that belong to one datapath rather than to a datapath group."""
 
 _OWN = {Pipeline.INGRESS: FIELDS[INPORT].slot, Pipeline.EGRESS: FIELDS[OUTPORT].slot}
-"""For each pipeline, the index of the register that holds the port being processed: `inport` for ingress, `outport` for egress."""
+"""For each pipeline, the index of the register that holds the port being processed: `inport` for ingress, `outport` for
+egress.
+"""
 
 
-def _passes_here(db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Match, names: Mapping[int | None, str]) -> bool:
+def _passes_here(
+    db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Match, names: Mapping[int | None, str]
+) -> bool:
     """False if the match is for a single port whose packets never pass this host. `names` maps port keys to names."""
     for at, port, mask in match.terms:
         if at == _OWN[pipeline] and 0 < port < FIRST_GROUP and mask == _WHOLE:
@@ -378,7 +412,9 @@ def _passes_here(db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Ma
     return True
 
 
-def _rules(row: sb.LogicalFlow, table: int, matches: Iterable[Matched], conjunctions: int, actions: Actions) -> list[Rule]:
+def _rules(
+    row: sb.LogicalFlow, table: int, matches: Iterable[Matched], conjunctions: int, actions: Actions
+) -> list[Rule]:
     cookie = cookie_of(row.uuid)
     if not conjunctions:
         return [Rule(table, row.priority, rule.match, actions, cookie) for rule in matches]

@@ -77,8 +77,8 @@ ELSEWHERE = ("", "l2gateway", "l3gateway", "external", "mirror")
 def concerns(db: Engine, name: str) -> bool:
     """Whether this host needs flows for the logical port, because the port's packets may pass through it.
 
-    False for a port that is bound elsewhere. The exception is an external port on its standby hosts, which must drop the port's
-    requests to routers.
+    False for a port that is bound elsewhere. The exception is an external port on its standby hosts, which must drop
+    the port's requests to routers.
     """
     ref = port_ref(db, name)
     port = db.get(sb.PortBinding, ref) if ref else None
@@ -87,7 +87,9 @@ def concerns(db: Engine, name: str) -> bool:
 
 @query
 def port_group(db: Engine, name: str) -> tuple[str, ...] | None:
-    """The ports of a port group for which this host needs flows (see `concerns`), or None if the group does not exist."""
+    """The ports of a port group for which this host needs flows (see `concerns`), or None if the group does
+    not exist.
+    """
     ref = next(iter(db.find(sb.PortGroup, "name", name)), None)
     row = db.get(sb.PortGroup, ref) if ref else None
     return tuple(name for name in row.ports if concerns(db, name)) if row else None
@@ -103,7 +105,10 @@ def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...]:
 
 
 def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = ()) -> Scope:
-    """The address sets and port groups that `match` names. The southbound database has a Port_Group row for each group and datapath."""
+    """The address sets and port groups that `match` names.
+
+    The southbound database has a Port_Group row for each group and datapath.
+    """
     sets = SET_NAMES.findall(match)
     groups = PORT_GROUP_NAMES.findall(match)
     if not sets and not groups:
@@ -129,8 +134,14 @@ POPULATED = index((sb.PortGroup, _populated))
 
 
 def _needed_groups(match: str) -> list[str]:
-    """The port groups that must be nonempty for `match` to apply: all that it names, unless it has `|`, `!` or a list with a group."""
-    return [] if "@" not in match or "|" in match or "!" in match or _IN_LIST.search(match) else PORT_GROUP_NAMES.findall(match)
+    """The port groups that must be nonempty for `match` to apply: all that it names, unless it has `|`, `!` or a list
+    with a group.
+    """
+    return (
+        []
+        if "@" not in match or "|" in match or "!" in match or _IN_LIST.search(match)
+        else PORT_GROUP_NAMES.findall(match)
+    )
 
 
 def has_empty_port_group(db: Engine, match: str, datapath: str) -> bool:
@@ -141,6 +152,8 @@ def has_empty_port_group(db: Engine, match: str, datapath: str) -> bool:
 
 
 def populated_datapaths(db: Engine, match: str) -> set[int] | None:
-    """The keys of the datapaths on which all port groups that `match` requires have ports; None if no port group restricts the match."""
+    """The keys of the datapaths on which all port groups that `match` requires have ports; None if no port group
+    restricts the match.
+    """
     found = [set(POPULATED(db, name)) for name in _needed_groups(match) if port_group(db, name) is None]
     return set.intersection(*found) if found else None

@@ -1,4 +1,7 @@
-"""Assigns numbers to OpenFlow groups and meters. A number stays assigned while a flow refers to it, and is then reused."""
+"""Assigns numbers to OpenFlow groups and meters.
+
+A number stays assigned while a flow refers to it, and is then reused.
+"""
 
 from __future__ import annotations
 

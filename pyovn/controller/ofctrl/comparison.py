@@ -1,7 +1,7 @@
 """Compares the bridge's flows with the desired ones on request, for `pyovn doctor`.
 
-The flows are read through a second OpenFlow session, so updates and packet-ins do not wait behind them. Flows that ovn-controller
-changes meanwhile are left out.
+The flows are read through a second OpenFlow session, so updates and packet-ins do not wait behind them. Flows that
+ovn-controller changes meanwhile are left out.
 """
 
 from __future__ import annotations
@@ -14,14 +14,23 @@ from pyovn.openflow.channel import Channel
 from pyovn.openflow.messages.flow_stats import FlowStats, FlowStatsReply, FlowStatsRequest, format_flow_stats
 from pyovn.openflow.text.match_text import format_match
 
-LEARNED = (Table.CHECK_LB_HAIRPIN_REPLY, Table.ECMP_NEXT_HOP_MAC, Table.ECMP_NEXT_HOP, Table.CHECK_LB_AFFINITY, Table.GET_REMOTE_FDB)
+LEARNED = (
+    Table.CHECK_LB_HAIRPIN_REPLY,
+    Table.ECMP_NEXT_HOP_MAC,
+    Table.ECMP_NEXT_HOP,
+    Table.CHECK_LB_AFFINITY,
+    Table.GET_REMOTE_FDB,
+)
 """The tables to which the switch adds flows by `learn` actions."""
 MAX_TEXT = 1000
 """The number of characters of a flow that are reported."""
 
 
 class Comparison:
-    """One comparison. `result` is None until it ends. It then has an `error`, or an entry for each kind of difference that was found."""
+    """One comparison.
+
+    `result` is None until it ends. It then has an `error`, or an entry for each kind of difference that was found.
+    """
 
     def __init__(self, switch: Switch, channel: Channel) -> None:
         self.result: dict[str, object] | None = None
@@ -36,7 +45,10 @@ class Comparison:
         switch.desired.touched = set()
 
     def advance(self) -> bool:
-        """Request the flows once the earlier updates are confirmed, or compare those that have arrived. Returns whether it has sent."""
+        """Request the flows once the earlier updates are confirmed, or compare those that have arrived.
+
+        Returns whether it has sent.
+        """
         switch = self._switch
         channel = self._channel
         if not switch.connected or switch.desired.touched is None:
@@ -82,7 +94,10 @@ class Comparison:
     def _summary(self, keys: set[RuleKey]) -> dict[str, object]:
         """The number of flows, and the first of them as it is in the switch and as it should be."""
         key = min(keys, key=lambda each: (each.table, -each.priority))
-        summary: dict[str, object] = {"count": len(keys), "match": f"table={key.table} {format_match(key.match, key.priority)}"}
+        summary: dict[str, object] = {
+            "count": len(keys),
+            "match": f"table={key.table} {format_match(key.match, key.priority)}",
+        }
         if key in self._unexpected:
             summary["found"] = _text(self._unexpected[key])
         if wanted := content_of(self._switch.desired, key):

@@ -1,5 +1,7 @@
-"""The desired OpenFlow flows by key (table, priority, match). If several rows want different flows for one key, they are combined if
-possible. Otherwise the first one stays."""
+"""The desired OpenFlow flows by key (table, priority, match).
+
+If several rows want different flows for one key, they are combined if possible. Otherwise the first one stays.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,9 @@ class Content(Value, frozen=True, gc=False):
 
 
 Held = Rule | dict[Rule, int]
-"""The desired flow for a key. If several flows are desired, a dict that maps each one to the number of rows that want it."""
+"""The desired flow for a key. If several flows are desired, a dict that maps each one to the number of rows that want
+it.
+"""
 
 
 class Desired(Struct):
@@ -28,13 +32,19 @@ class Desired(Struct):
 
     rules: dict[RuleKey, Held] = field(default_factory=dict)
     changed: dict[RuleKey, Content | None] | None = field(default_factory=dict)
-    """The old content of each changed key. None while changes need not be tracked, because all flows will be sent again."""
+    """The old content of each changed key. None while changes need not be tracked, because all flows will be sent
+    again.
+    """
     shared: dict[RuleKey, dict[Rule, int]] = field(default_factory=dict)
-    """The flows of each key (table, priority, match) that has, or had, several flows with different actions that cannot be combined."""
+    """The flows of each key (table, priority, match) that has, or had, several flows with different actions that cannot
+    be combined.
+    """
     reshared: dict[RuleKey, None] = field(default_factory=dict)
     """The keys of `shared` that have gained a flow or lost their last one. `Collisions.resolve` clears this."""
     touched: set[RuleKey] | None = None
-    """Once a `Comparison` has set this, it collects the keys that `take_changed` returns, until all flows are replaced."""
+    """Once a `Comparison` has set this, it collects the keys that `take_changed` returns, until all flows
+    are replaced.
+    """
 
 
 def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> None:
@@ -121,12 +131,16 @@ def _content(held: Held) -> Content:
 
 
 def combine(rules: Iterable[Rule]) -> Content:
-    """Combine the flows for one key. Parts of conjunctive matches are merged, and a flow with other actions takes precedence over them."""
+    """Combine the flows for one key.
+
+    Parts of conjunctive matches are merged, and a flow with other actions takes precedence over them.
+    """
     held = list(rules)
     parts: set[Conjunction] = {action for rule in held for action in rule.actions if isinstance(action, Conjunction)}
     whole = [rule for rule in held if not _is_part(rule)]
     if whole:
-        # The first flow wins, so that a new port with the address of a running VM does not take the address away from it.
+        # The first flow wins, so that a new port with the address of a running VM does not take the address away from
+        # it.
         return Content(whole[0].actions, whole[0].cookie)
     return Content(tuple(sorted(parts, key=_clause)), min(rule.cookie for rule in held))
 

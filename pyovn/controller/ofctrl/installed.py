@@ -1,7 +1,8 @@
-"""The OpenFlow session with ovs-vswitchd. It sends the differences between installed and desired flows in atomic bundles.
+"""The OpenFlow session with ovs-vswitchd. It sends the differences between installed and desired flows in atomic
+bundles.
 
-A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a restart of
-ovn-controller or ovs-vswitchd loses no packets. A large bundle is sent over several event loop iterations.
+A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a
+restart of ovn-controller or ovs-vswitchd loses no packets. A large bundle is sent over several event loop iterations.
 """
 
 from __future__ import annotations
@@ -90,8 +91,9 @@ class Phase(Enum):
 
 
 class Switch:
-    """The client side of the integration bridge's OpenFlow session. `group` and `meter` return the message that defines the group or meter
-    with a given id.
+    """The client side of the integration bridge's OpenFlow session.
+
+    `group` and `meter` return the message that defines the group or meter with a given id.
     """
 
     def __init__(self, channel: Channel, group: Callable[[int], GroupMod], meter: Callable[[int], MeterMod]) -> None:
@@ -103,7 +105,9 @@ class Switch:
         self.confirmed = 0
         """The number of the last flow update that ovs-vswitchd has confirmed."""
         self.stale: dict[int, int | None] = {}
-        """Maps each conntrack zone to flush to the number of the update that flushes it, or to None if that update has not been sent."""
+        """Maps each conntrack zone to flush to the number of the update that flushes it, or to None if that update has
+        not been sent.
+        """
         self.ended: dict[CtFlush, None] = {}
         """Connections to flush with the next update."""
         self._ending: dict[CtFlush, int] = {}
@@ -127,14 +131,15 @@ class Switch:
         self._unconfirmed: dict[int, Bundled] = {}
         """The bundles that ovs-vswitchd has not confirmed yet, by the number of their update."""
         self._refused: dict[RuleKey, Content | None] = {}
-        """The actions and cookie of each flow that ovs-vswitchd has refused, by flow key. The same key with other actions is tried
-        again.
+        """The actions and cookie of each flow that ovs-vswitchd has refused, by flow key. The same key with other
+        actions is tried again.
         """
         self._groups: dict[int, int] = {}
         """The number of flows that use each installed group."""
         self._meters: dict[int, int] = {}
         self._idle: tuple[set[int], set[int]] = (set(), set())
-        """The groups and the meters that have lost their last flow during this update. A later flow of the same update may use them again.
+        """The groups and the meters that have lost their last flow during this update. A later flow of the same update
+        may use them again.
         """
         self._limiting: set[int] = set()
         """The ids of the meters that are installed in the bridge."""
@@ -145,7 +150,9 @@ class Switch:
         """Whether the update that is being sent contains all flows."""
         self._repeats = False
         self._has_flows = False
-        """Whether the bridge had flows at the start of the session, and they have not been compared with the desired flows yet."""
+        """Whether the bridge had flows at the start of the session, and they have not been compared with the desired
+        flows yet.
+        """
         self._survey: Survey | None = None
         self._skipped = 0
         self._retry_at = NEVER
@@ -184,7 +191,10 @@ class Switch:
             if ended.original.dst is not None and ended.reply.src is not None:
                 ends = (
                     (format_ipv4 if ended.family == 4 else format_ipv6)(end) + f":{port or 0}"
-                    for end, port in ((ended.original.dst, ended.original.dst_port), (ended.reply.src, ended.reply.src_port))
+                    for end, port in (
+                        (ended.original.dst, ended.original.dst_port),
+                        (ended.reply.src, ended.reply.src_port),
+                    )
                 )
                 log.debug("Flushing CT for 5-tuple: vip=%s, backend=%s, protocol=%d", *ends, ended.protocol)
 
@@ -210,7 +220,9 @@ class Switch:
             self._send_message(MeterMod(MeterCommand.DELETE, number))
 
     def take_unnamed(self) -> list[tuple[int, int]]:
-        """The groups and meters that no flow uses any more, whether installed, refused, or hidden by another flow with the same key."""
+        """The groups and meters that no flow uses any more, whether installed, refused, or hidden by another flow with
+        the same key.
+        """
         if not self.unnamed:
             return []
         hidden = [rule.actions for held in self.desired.shared.values() for rule in held]
@@ -221,8 +233,9 @@ class Switch:
         return unused
 
     def mark(self) -> int:
-        """The number of the flow update that will include all flows wanted now. They are installed once `confirmed` reaches this
-        number.
+        """The number of the flow update that will include all flows wanted now.
+
+        They are installed once `confirmed` reaches this number.
         """
         return self._sent + (self.phase is not Phase.SYNCED or self.is_sending)
 
@@ -232,7 +245,9 @@ class Switch:
             self.phase = Phase.READY
 
     def repeat(self) -> None:
-        """Send all flows and groups again with the next update, without clearing the bridge, so that learned flows and counters stay."""
+        """Send all flows and groups again with the next update, without clearing the bridge, so that learned flows and
+        counters stay.
+        """
         self._repeats = True
         self.events += 1
 
@@ -245,7 +260,9 @@ class Switch:
         self.phase, self._epoch, self._sending = Phase.DOWN, self.channel.epoch, None
 
     def _send_message(self, message: Message) -> int:
-        """Send a message; returns its transaction id, or 0 if it cannot be encoded, such as a flow with too many actions."""
+        """Send a message; returns its transaction id, or 0 if it cannot be encoded, such as a flow with too many
+        actions.
+        """
         self.sent += 1
         try:
             return self.channel.send(message)
@@ -254,7 +271,10 @@ class Switch:
             return 0
 
     def _send_messages(self, messages: Sequence[Message]) -> Sequence[int]:
-        """Like `_send_message` for each, but as one buffer. If that fails, they go one by one, which logs and skips the bad one."""
+        """Like `_send_message` for each, but as one buffer.
+
+        If that fails, they go one by one, which logs and skips the bad one.
+        """
         if isinstance(self.channel, StreamChannel):
             with suppress(Exception):
                 xids = self.channel.send_all(messages)
@@ -268,7 +288,10 @@ class Switch:
             self._send_message(message)
 
     def probe(self, now: float) -> None:
-        """Ask ovs-vswitchd for a sign of life, unless that is already asked. A stopped process keeps its connection open."""
+        """Ask ovs-vswitchd for a sign of life, unless that is already asked.
+
+        A stopped process keeps its connection open.
+        """
         if self._probe is None and self.channel.connected and self.phase is not Phase.DOWN:
             self._probe = (self._send_message(BarrierRequest()), now)
 
@@ -306,7 +329,10 @@ class Switch:
             self._receive(xid, message, now)
 
     def flush(self, now: float) -> None:
-        """Send the changes, or all flows in a new session or after a refusal. A large update is sent one part at a time."""
+        """Send the changes, or all flows in a new session or after a refusal.
+
+        A large update is sent one part at a time.
+        """
         self._sending = self._sending or self._next_update(now)
         if self._sending is not None and next(self._sending, "done"):
             self._sending = None
@@ -324,7 +350,9 @@ class Switch:
                 self._survey = self._survey if self._survey.asked else None
                 return self._replace(None)
             return None if self._survey.asked else self._replace(self._survey)
-        elif self.phase is Phase.SYNCED and (self.desired.changed or self._repeats or self.ended or None in self.stale.values()):
+        elif self.phase is Phase.SYNCED and (
+            self.desired.changed or self._repeats or self.ended or None in self.stale.values()
+        ):
             return self._update()
         return None
 
@@ -370,9 +398,13 @@ class Switch:
         elif isinstance(message, BarrierReply):
             self.confirmed = max(self.confirmed, self._barriers.pop(xid, 0))
             self._unconfirmed.pop(self.confirmed, None)
-            self._ending = {flush: update_number for flush, update_number in self._ending.items() if update_number > self.confirmed}
+            self._ending = {
+                flush: update_number for flush, update_number in self._ending.items() if update_number > self.confirmed
+            }
             self.stale = {
-                zone: update_number for zone, update_number in self.stale.items() if update_number is None or update_number > self.confirmed
+                zone: update_number
+                for zone, update_number in self.stale.items()
+                if update_number is None or update_number > self.confirmed
             }
         elif isinstance(message, Error):
             self._refuse(xid, message, now)
@@ -383,33 +415,43 @@ class Switch:
         failed = {number: bundled for number, bundled in self._unconfirmed.items() if xid in bundled}
         if not failed:
             return
-        # Later bundles may fail only because this one did, so forget them: their errors must not mark their flows as refused.
+        # Later bundles may fail only because this one did, so forget them: their errors must not mark their flows as
+        # refused.
         is_first = self.phase is Phase.SYNCED
         self.phase = Phase.READY
         self._unconfirmed = failed
         self._barriers = {}
         if difference := next(iter(failed.values()))[xid]:
             key, _, content = difference
-            log.warning("skipping a flow that the switch refused: table=%d,priority=%d,%s", key.table, key.priority, key.match)
+            log.warning(
+                "skipping a flow that the switch refused: table=%d,priority=%d,%s", key.table, key.priority, key.match
+            )
             self._refused[key] = content
         elif is_first:
             self._retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
 
     def _update(self) -> Iterator[None]:
         changed = _consumed(take_changed(self.desired))
-        changes = ((key, self._taken(key, before), self._taken(key, content_of(self.desired, key))) for key, before in changed)
+        changes = (
+            (key, self._taken(key, before), self._taken(key, content_of(self.desired, key))) for key, before in changed
+        )
         if not self._repeats:
             return self._commit([], changes, lambda change: change[1] != change[2])
         REPLACED.count += 1
         self._repeats = False
-        groups: list[FlowMod | GroupMod] = [replace(self._group(number), command=GroupCommand.ADD_OR_MODIFY) for number in self._groups]
+        groups: list[FlowMod | GroupMod] = [
+            replace(self._group(number), command=GroupCommand.ADD_OR_MODIFY) for number in self._groups
+        ]
         again = ((key, content, content) for key, content in self._accepted())
-        return self._commit(groups, chain(changes, again), lambda change: change[1] != change[2] or change[2] is not None)
+        return self._commit(
+            groups, chain(changes, again), lambda change: change[1] != change[2] or change[2] is not None
+        )
 
     def _replace(self, survey: Survey | None) -> Iterator[None]:
         """Make the bridge's flows, groups and meters equal the desired ones in one bundle.
 
-        With a `survey` of the installed flows, send only the differences. Otherwise clear the bridge and send everything.
+        With a `survey` of the installed flows, send only the differences. Otherwise clear the bridge and send
+        everything.
         """
         REPLACED.count += 1
         take_changed(self.desired)
@@ -440,15 +482,18 @@ class Switch:
         self._survey = None
         self._limiting = set(survey.meters)
         self._obsolete += survey.surplus
-        # Delete before adding: ovs-vswitchd may report a wanted match in another form, and deleting that form would remove the new
-        # flow.
+        # Delete before adding: ovs-vswitchd may report a wanted match in another form, and deleting that form would
+        # remove the new flow.
         changes: Iterable[Difference] = chain(((key, None, None) for key in survey.surplus), wanted)
         return self._commit([], changes, lambda change: change[2] is None or change[0] in survey.missing, survey)
 
     def _commit(
-        self, first: Sequence[FlowMod | GroupMod], changes: Iterable[Difference], is_needed: Callable[[Difference], bool],
+        self,
+        first: Sequence[FlowMod | GroupMod],
+        changes: Iterable[Difference],
+        is_needed: Callable[[Difference], bool],
         survey: Survey | None = None,
-    ) -> Iterator[None]:  # fmt: skip
+    ) -> Iterator[None]:
         """Send one bundle with the needed changes, then a barrier. Yields after each batch."""
         sent_before = self.sent
         left = iter(changes)
@@ -471,10 +516,14 @@ class Switch:
             bundled[self._send_message(BundleControl(self._bundle, kind))] = None
         for number in meters:
             self._drop_meter(number)
-        if self.phase is Phase.SYNCED and (is_owed or self.sent != sent_before or self.ended or None in self.stale.values()):
+        if self.phase is Phase.SYNCED and (
+            is_owed or self.sent != sent_before or self.ended or None in self.stale.values()
+        ):
             self._finish()
 
-    def _send_portion(self, changes: list[Difference], needed: list[Difference], bundled: Bundled, survey: Survey | None) -> None:
+    def _send_portion(
+        self, changes: list[Difference], needed: list[Difference], bundled: Bundled, survey: Survey | None
+    ) -> None:
         """Send a batch of flows, preceded by the meters and groups that they are the first to use."""
         groups, meters = self._count(changes)
         for number in meters:
@@ -511,7 +560,9 @@ class Switch:
                 bundled[self._send_message(BundleAdd(self._bundle, part))] = None
 
     def _finish(self) -> None:
-        """Flush conntrack zones and connections, after the flows that used them are removed, and request a confirmation."""
+        """Flush conntrack zones and connections, after the flows that used them are removed, and request a
+        confirmation.
+        """
         self._sent += 1
         for connections in self.ended:
             self._send_message(connections)
@@ -523,14 +574,15 @@ class Switch:
         self._barriers[self._send_message(BarrierRequest())] = self._sent
 
     def _taken(self, place: RuleKey, content: Content | None) -> Content | None:
-        """The actions and cookie that are installed for a flow key after `content` was sent: `content`, or None if ovs-vswitchd refused
-        it.
+        """The actions and cookie that are installed for a flow key after `content` was sent: `content`, or None if
+        ovs-vswitchd refused it.
         """
         return None if self._refused and place in self._refused and self._refused[place] == content else content
 
     def _count(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
-        """Update the reference counts of groups and meters. Returns the ids of the groups and of the meters that are used for the first
-        time.
+        """Update the reference counts of groups and meters.
+
+        Returns the ids of the groups and of the meters that are used for the first time.
         """
         gained: tuple[list[int], list[int]] = ([], [])
         uses = _uses([content.actions for _, _, content in changes if content])
@@ -562,8 +614,8 @@ def _consumed(changed: dict[RuleKey, Content | None]) -> Iterator[tuple[RuleKey,
 
 
 def _unlearned(changes: list[Difference]) -> list[FlowMod]:
-    """The flow mods that delete the flows learned by modified `learn` actions. ovs-vswitchd does this itself only when the flow with
-    the `learn` action is deleted.
+    """The flow mods that delete the flows learned by modified `learn` actions. ovs-vswitchd does this itself only when
+    the flow with the `learn` action is deleted.
     """
     outdated = {
         (action.table, action.cookie)
@@ -572,17 +624,27 @@ def _unlearned(changes: list[Difference]) -> list[FlowMod]:
         for action in before.actions
         if isinstance(action, Learn) and action.flags & DELETE_LEARNED and action.cookie and action not in after.actions
     }
-    return [FlowMod(command=FlowCommand.DELETE, table=table, cookie=cookie, cookie_mask=2**64 - 1) for table, cookie in sorted(outdated)]
+    return [
+        FlowMod(command=FlowCommand.DELETE, table=table, cookie=cookie, cookie_mask=2**64 - 1)
+        for table, cookie in sorted(outdated)
+    ]
 
 
 def _name_of(message: Message) -> str:
     """A description of a message for the log."""
     inner = message.message if isinstance(message, BundleAdd) else message
-    return f"the OpenFlow flows of the logical flow {inner.cookie:08x}" if isinstance(inner, FlowMod) else type(inner).__name__
+    return (
+        f"the OpenFlow flows of the logical flow {inner.cookie:08x}"
+        if isinstance(inner, FlowMod)
+        else type(inner).__name__
+    )
 
 
 def _uses(flows: list[Actions]) -> Counter[tuple[int, int]]:
-    """How often the actions of flows name each group and meter. Many flows share one tuple of actions, which is searched once."""
+    """How often the actions of flows name each group and meter.
+
+    Many flows share one tuple of actions, which is searched once.
+    """
     by_identity = dict(zip(map(id, flows), flows))
     uses: Counter[tuple[int, int]] = Counter()
     for identity, count in Counter(map(id, flows)).items():

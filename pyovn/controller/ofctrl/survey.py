@@ -1,4 +1,6 @@
-"""Compares the bridge's flows at the start of a session with the desired flows, so that only differences are sent after a restart."""
+"""Compares the bridge's flows at the start of a session with the desired flows, so that only differences are sent after
+a restart.
+"""
 
 from __future__ import annotations
 
@@ -30,12 +32,17 @@ class Survey:
         self.surplus: list[RuleKey] = []
         self.groups: dict[int, GroupDesc] = {}
         self.meters: set[int] = set()
-        self.asked = {send_request(request) for request in (MeterConfigRequest(), GroupDescRequest(), FlowStatsRequest())}
+        self.asked = {
+            send_request(request) for request in (MeterConfigRequest(), GroupDescRequest(), FlowStatsRequest())
+        }
         """The transaction ids of the requests whose last replies are outstanding."""
         self.has_failed = False
 
     def receive(self, xid: int, reply: Message) -> None:
-        """Process the reply to one of the requests. A reply of an unexpected type, such as an error, sets `has_failed`."""
+        """Process the reply to one of the requests.
+
+        A reply of an unexpected type, such as an error, sets `has_failed`.
+        """
         if isinstance(reply, FlowStatsReply):
             for flow in reply.flows:
                 self._compare(flow)

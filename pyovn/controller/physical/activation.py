@@ -1,7 +1,7 @@
 """Live migration: on the destination host, a port is blocked until its VM runs there.
 
-`activation-strategy` (ovn-nb(5), Logical_Switch_Port) lists the packets that signal this, which hypervisors send when the VM starts:
-RARP, gratuitous ARP, or unsolicited neighbor advertisements.
+`activation-strategy` (ovn-nb(5), Logical_Switch_Port) lists the packets that signal this, which hypervisors send when
+the VM starts: RARP, gratuitous ARP, or unsolicited neighbor advertisements.
 """
 
 from __future__ import annotations
@@ -46,7 +46,9 @@ def strategies(row: sb.PortBinding) -> tuple[str, ...]:
 
 @query
 def is_silent(db: Engine, ref: str) -> bool:
-    """Whether this host is an additional chassis of the port, and the migrating VM has not yet sent an activation packet here."""
+    """Whether this host is an additional chassis of the port, and the migrating VM has not yet sent an activation
+    packet here.
+    """
     row = db.get(sb.PortBinding, ref)
     ours = chassis_ref(db)
     if row is None or ours is None or row.type != VIF or not is_here(db, ref) or is_main(db, ref):
@@ -89,11 +91,18 @@ def _signs(row: sb.PortBinding) -> Iterator[dict[str, Asked]]:
 
 
 def _advertisements(entry: AddressList) -> Iterator[dict[str, Asked]]:
-    for ip in dict.fromkeys((link_local(entry.mac), *(address.number for address in entry.ips if address.version == 6))):
+    for ip in dict.fromkeys(
+        (link_local(entry.mac), *(address.number for address in entry.ips if address.version == 6))
+    ):
         yield {
-            "eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_type": NEIGHBOR_ADVERTISEMENT, "icmpv6_code": 0,
-            "ipv6_src": ip, "nd_target": ip, "nd_tll": entry.mac,
-        }  # fmt: skip
+            "eth_type": IPV6,
+            "nw_proto": ICMPV6,
+            "icmpv6_type": NEIGHBOR_ADVERTISEMENT,
+            "icmpv6_code": 0,
+            "ipv6_src": ip,
+            "nd_target": ip,
+            "nd_tll": entry.mac,
+        }
 
 
 SHARED = some(sb.PortBinding, is_shared)

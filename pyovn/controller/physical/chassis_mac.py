@@ -1,7 +1,7 @@
 """Per-chassis MAC addresses for distributed routers on physical networks (`ovn-chassis-mac-mappings`).
 
-Without them, every host would send from the same router MAC address. The sending host replaces the source address with its own, and
-the receiving host restores the router's address.
+Without them, every host would send from the same router MAC address. The sending host replaces the source address with
+its own, and the receiving host restores the router's address.
 """
 
 from __future__ import annotations
@@ -14,7 +14,17 @@ from pyovn.controller.binding.local_datapaths import is_peered, leads_on, peer_o
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import setting
-from pyovn.controller.physical.ports import LOCALNET, PATCH, Plug, PortKeys, enter, localnet_of, plug_of, port_keys, untagged
+from pyovn.controller.physical.ports import (
+    LOCALNET,
+    PATCH,
+    Plug,
+    PortKeys,
+    enter,
+    localnet_of,
+    plug_of,
+    port_keys,
+    untagged,
+)
 from pyovn.controller.rule import Rule, cookie_of, put
 from pyovn.controller.tables import OUTPORT, OFTable
 from pyovn.openflow.action import Conjunction, Output
@@ -28,8 +38,8 @@ from pyovn.schemas.vswitch_settings import HostIds
 log = logging.getLogger("physical")
 
 CONJUNCTION = 100
-"""The conjunction id for frames that come from another chassis' MAC address (dimension 1) and arrive on a physical network with a router
-(dimension 2).
+"""The conjunction id for frames that come from another chassis' MAC address (dimension 1) and arrive on a physical
+network with a router (dimension 2).
 """
 ABOVE_SUBNETS = 310
 """A priority above those of the flows for subnets, which have 181 plus their prefix length."""
@@ -38,8 +48,9 @@ DESTINATIONS = {4: (0x0800, "ip_dst"), 6: (0x86DD, "ipv6_dst")}
 
 
 class RouterPort(NamedTuple):
-    """A router port that is attached to a logical switch with a localnet port. `is_gateway` is true if this host is the port's active
-    gateway.
+    """A router port that is attached to a logical switch with a localnet port.
+
+    `is_gateway` is true if this host is the port's active gateway.
     """
 
     ref: str
@@ -69,8 +80,8 @@ def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
 
 
 ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
-"""The router ports on this host, keyed by the logical switch that they are attached to. Only switches with a localnet port here are
-listed.
+"""The router ports on this host, keyed by the logical switch that they are attached to. Only switches with a localnet
+port here are listed.
 """
 
 
@@ -78,18 +89,24 @@ def _mappings(text: str) -> list[tuple[str, int]]:
     """The (physical network, address) pairs of `ovn-chassis-mac-mappings`; invalid parts are logged."""
     pairs, invalid = parse_mac_mappings(text)
     for part in invalid:
-        log.warning('Parsing of ovn-chassis-mac-mappings failed for: "%s", the correct format is "br-name1:MAC1".', part)
+        log.warning(
+            'Parsing of ovn-chassis-mac-mappings failed for: "%s", the correct format is "br-name1:MAC1".', part
+        )
     return pairs
 
 
 def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
-    """The flows of one localnet port that replace router MAC addresses with this chassis' address on output, and restore them on input."""
+    """The flows of one localnet port that replace router MAC addresses with this chassis' address on output, and
+    restore them on input.
+    """
     row = db.get(sb.PortBinding, ref)
     keys = port_keys(db, ref)
     plug = plug_of(db, ref)
     if row is None or row.type != LOCALNET or keys is None or plug is None:
         return
-    own = dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(PortOptions.network_name(row.options))
+    own = dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(
+        PortOptions.network_name(row.options)
+    )
     routers = sorted(ROUTER_PORTS(db, row.datapath), key=lambda router: (router.is_centralized, router.mac, router.ref))
     if routers:
         yield from _restored(db, row, keys, plug, routers)
@@ -100,10 +117,12 @@ def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
 
 
 def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Asked], RouterPort]]:
-    """Choose the router port whose MAC address is restored in a frame from another chassis. Yields (priority, match, router port).
+    """Choose the router port whose MAC address is restored in a frame from another chassis. Yields (priority, match,
+    router port).
 
-    A frame does not identify its router, so choose the first router port on the destination's subnet, or else the first of all. The
-    exception is a frame that a router redirects to its own gateway: its destination is the router's MAC address.
+    A frame does not identify its router, so choose the first router port on the destination's subnet, or else the first
+    of all. The exception is a frame that a router redirects to its own gateway: its destination is the router's MAC
+    address.
     """
     yield 180, {}, routers[0]
     for router in routers:
@@ -116,13 +135,17 @@ def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Ask
             yield 181 + subnet.length, {"eth_type": eth_type, field: (subnet.number, subnet.mask)}, router
 
 
-def _restored(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, routers: Sequence[RouterPort]) -> Iterator[Rule]:
+def _restored(
+    db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, routers: Sequence[RouterPort]
+) -> Iterator[Rule]:
     wire, untag = untagged(plug)
     table = OFTable.PHYSICAL_TO_LOGICAL
     yield Rule(table, 180, Match.of(wire), (Conjunction(CONJUNCTION, 2, 2),), cookie_of(routers[0].ref))
     for priority, destination, router in _senders(routers):
         actions = (*untag, *enter(db, row, spot, plug, (put("eth_src", router.mac),)))
-        yield Rule(table, priority, Match.of({**wire, **destination, "conj_id": CONJUNCTION}), actions, cookie_of(router.ref))
+        yield Rule(
+            table, priority, Match.of({**wire, **destination, "conj_id": CONJUNCTION}), actions, cookie_of(router.ref)
+        )
 
 
 def _replaced(row: sb.PortBinding, spot: PortKeys, plug: Plug, router: RouterPort, own: int) -> Rule:

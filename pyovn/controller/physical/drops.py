@@ -1,4 +1,6 @@
-"""Samples packets that physical flows drop (`debug_drop_collector_set`), like those dropped in the logical pipelines."""
+"""Samples packets that physical flows drop (`debug_drop_collector_set`), like those dropped in the logical
+pipelines.
+"""
 
 from __future__ import annotations
 

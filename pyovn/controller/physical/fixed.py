@@ -37,7 +37,8 @@ def _output() -> Iterator[Rule]:
     yield Rule(T.OUTPUT_LARGE_PACKET_DETECT, 0, ANY, (resubmit(T.REMOTE_OUTPUT),))
     yield Rule(T.OUTPUT_LARGE_PACKET_PROCESS, 10, _flag(LogicalFlag.ALLOW_LOOPBACK), (resubmit(T.LOCAL_OUTPUT),))
     yield Rule(T.OUTPUT_LARGE_PACKET_PROCESS, 0, ANY, (resubmit(T.REMOTE_OUTPUT),))
-    # Do not tunnel a packet from a VTEP gateway, which has already sent it to all chassis, or a packet that is limited to this host.
+    # Do not tunnel a packet from a VTEP gateway, which has already sent it to all chassis, or a packet that is limited
+    # to this host.
     ramp = _flag(LogicalFlag.FROM_RAMP_SWITCH, LogicalFlag.FROM_RAMP_SWITCH | LogicalFlag.ALLOW_LOOPBACK)
     yield Rule(T.REMOTE_OUTPUT, 150, ramp, (resubmit(T.LOCAL_OUTPUT),))
     yield Rule(T.REMOTE_OUTPUT, 150, _flag(LogicalFlag.LOCAL_ONLY), (resubmit(T.LOCAL_OUTPUT),))

@@ -1,7 +1,7 @@
 """Hairpin traffic: a load balancer sends a client's packet back to the client itself.
 
-The source address of such a packet is replaced, because the client would otherwise reply to itself. Each hairpin packet also triggers a
-`learn` action, which adds the flow that recognizes the reply.
+The source address of such a packet is replaced, because the client would otherwise reply to itself. Each hairpin packet
+also triggers a `learn` action, which adds the flow that recognizes the reply.
 """
 
 from __future__ import annotations
@@ -82,11 +82,14 @@ def balanced_datapaths(db: Engine, ref: str) -> tuple[str, ...]:
 
 
 def is_balanced_here(db: Engine, row: sb.LoadBalancer) -> bool:
-    """Whether the load balancer applies on any local datapath. Unlike `balanced_datapaths`, this does not change when a second one
-    becomes local.
+    """Whether the load balancer applies on any local datapath.
+
+    Unlike `balanced_datapaths`, this does not change when a second one becomes local.
     """
     groups = (row.datapath_group, row.ls_datapath_group, row.lr_datapath_group)
-    return any(PRESENT(db, kind) for group in groups for kind in kinds(group)) or any(is_local(db, each) for each in row.datapaths)
+    return any(PRESENT(db, kind) for group in groups for kind in kinds(group)) or any(
+        is_local(db, each) for each in row.datapaths
+    )
 
 
 def hairpin_rules(db: Engine, ref: str) -> Iterator[Rule]:
@@ -109,7 +112,9 @@ def hairpin_rules(db: Engine, ref: str) -> Iterator[Rule]:
 
 def _asked(vip: Address, protocol: int) -> dict[str, Asked]:
     """The match on the registers that hold the original destination of a packet to the VIP."""
-    kept: dict[str, Asked] = {"eth_type": IPV4, "reg4": vip.number} if vip.version == 4 else {"eth_type": IPV6, "xxreg1": vip.number}
+    kept: dict[str, Asked] = (
+        {"eth_type": IPV4, "reg4": vip.number} if vip.version == 4 else {"eth_type": IPV6, "xxreg1": vip.number}
+    )
     return {**kept, **({"nw_proto": protocol, "reg2": (vip.port, 0xFFFF)} if vip.port else {})}
 
 
@@ -125,14 +130,22 @@ def _recognized(vip: Address, member: Address, seen_as: Address, balancer: Balan
 
 
 def udp_backend_of(flow: RuleKey) -> VipBackend | None:
-    """The VIP and backend whose hairpin packets a flow detects; None for any other flow, and for one that matches no UDP."""
+    """The VIP and backend whose hairpin packets a flow detects; None for any other flow, and for one that matches no
+    UDP.
+    """
     match = flow.match
     if flow.table != OFTable.CHECK_LB_HAIRPIN or match.at(slot.NW_PROTO) not in (0, PROTOCOLS["udp"]):
         return None
-    version, register, target = (4, "reg4", slot.NW_DST) if match.at(slot.ETH_TYPE) == IPV4 else (6, "xxreg1", slot.IPV6_DST)
+    version, register, target = (
+        (4, "reg4", slot.NW_DST) if match.at(slot.ETH_TYPE) == IPV4 else (6, "xxreg1", slot.IPV6_DST)
+    )
     vip = match.get(FIELDS[register])[0]
     backend = match.at(target)
-    return VipBackend(version, vip, backend, match.get(FIELDS["reg2"])[0], match.at(slot.TP_DST)) if vip and backend else None
+    return (
+        VipBackend(version, vip, backend, match.get(FIELDS["reg2"])[0], match.at(slot.TP_DST))
+        if vip and backend
+        else None
+    )
 
 
 def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch | LearnLoad, ...]:
@@ -141,8 +154,13 @@ def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch |
     kind = IPV4 if vip.version == 4 else IPV6
     word = _word(protocol)
     ports = (
-        LearnMatch(protocol, whole("nw_proto")), LearnMatch(whole(f"{word}_dst"), whole(f"{word}_src")),
-    ) if vip.port else (LearnMatch(whole("nw_proto"), whole("nw_proto")),)  # fmt: skip
+        (
+            LearnMatch(protocol, whole("nw_proto")),
+            LearnMatch(whole(f"{word}_dst"), whole(f"{word}_src")),
+        )
+        if vip.port
+        else (LearnMatch(whole("nw_proto"), whole("nw_proto")),)
+    )
     return (
         LearnMatch(whole("metadata"), whole("metadata")),
         LearnMatch(kind, whole("eth_type")),
@@ -150,7 +168,7 @@ def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch |
         LearnMatch(seen_as.number, whole(target)),
         *ports,
         LearnLoad(1, bits(FLAGS, LogicalFlag.LOOKUP_LB_HAIRPIN.bit_length() - 1, 1)),
-    )  # fmt: skip
+    )
 
 
 def _translated(db: Engine, vip: Address, own: Address | None, balancer: Balancer) -> Iterator[Rule]:
@@ -164,7 +182,13 @@ def _translated(db: Engine, vip: Address, own: Address | None, balancer: Balance
     for datapath in balanced_datapaths(db, ref):
         key = datapath_key(db, datapath)
         if key is not None:
-            yield Rule(OFTable.CT_SNAT_HAIRPIN, 200 if vip.port else 190, Match.of({**asked, "metadata": key}), translate, cookie)
+            yield Rule(
+                OFTable.CT_SNAT_HAIRPIN,
+                200 if vip.port else 190,
+                Match.of({**asked, "metadata": key}),
+                translate,
+                cookie,
+            )
 
 
 def _word(protocol: int) -> str:

@@ -8,7 +8,17 @@ from typing import NamedTuple
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, port_ref
 from pyovn.controller.binding.ports import is_here
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.physical.ports import L3GATEWAY, LOCALNET, LOCALPORT, MIRROR, PATCH, REDIRECT, localnet_of, plug_of, port_zone
+from pyovn.controller.physical.ports import (
+    L3GATEWAY,
+    LOCALNET,
+    LOCALPORT,
+    MIRROR,
+    PATCH,
+    REDIRECT,
+    localnet_of,
+    plug_of,
+    port_zone,
+)
 from pyovn.controller.physical.remote_ports import remote_bindings
 from pyovn.controller.physical.tunnels import TunnelPath, encap, send, tunnel_to
 from pyovn.controller.rule import Rule, cookie_of, put, resubmit
@@ -37,14 +47,17 @@ class Member(NamedTuple):
 
 @query
 def member_of(db: Engine, ref: str) -> Member:
-    """The actions that one port contributes to its groups. This is a separate query, so that a change to one member is cheap."""
+    """The actions that one port contributes to its groups.
+
+    This is a separate query, so that a change to one member is cheap.
+    """
     row = db.get(sb.PortBinding, ref)
     if row is None or row.type == MIRROR:
         return Member()
     to: Actions = (put(OUTPORT, row.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))
     if row.type == PATCH:
-        # On a transit switch, deliver the copy on the receiving host: the sender in another availability zone does not know this
-        # zone's members.
+        # On a transit switch, deliver the copy on the receiving host: the sender in another availability zone does not
+        # know this zone's members.
         return Member(here=zoned(db, ref, to)) if is_shared(db, row.datapath) else Member(patch=to)
     if row.type == REMOTE:
         return Member(local=sent_to(db, row))
@@ -54,7 +67,9 @@ def member_of(db: Engine, ref: str) -> Member:
         # For a chassisredirect port, use its distributed router port.
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
         other = db.get(sb.PortBinding, distributed) if distributed else None
-        return Member(here=zoned(db, ref, (put(OUTPORT, other.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))) if other else ())
+        return Member(
+            here=zoned(db, ref, (put(OUTPORT, other.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))) if other else ()
+        )
     places = remote_bindings(db, ref) if row.type != LOCALNET else ()
     tunnels = tuple(way for place in places if (way := tunnel_to(db, place.chassis, None)))
     if is_here(db, ref) if row.type == L3GATEWAY else plug_of(db, ref) is not None:
@@ -78,8 +93,8 @@ def is_shared(db: Engine, datapath: str) -> bool:
 def sent_to(db: Engine, row: sb.PortBinding) -> Actions:
     """The actions that tunnel a copy to the gateway of a port in another availability zone.
 
-    The output port is the port's own key rather than the multicast group's, because each availability zone has its own multicast
-    groups.
+    The output port is the port's own key rather than the multicast group's, because each availability zone has its own
+    multicast groups.
     """
     way = tunnel_to(db, row.chassis, None) if row.chassis else None
     datapath = db.get(sb.DatapathBinding, row.datapath)
@@ -113,4 +128,6 @@ def multicast_rules(db: Engine, ref: str) -> Iterator[Rule]:
         yield Rule(OFTable.REMOTE_OUTPUT, 100, not_ramp, (*kept, *sent, last), cookie)
     if patches:
         flags = int(LogicalFlag.FROM_RAMP_SWITCH | LogicalFlag.ALLOW_LOOPBACK)
-        yield Rule(OFTable.REMOTE_OUTPUT, 120, match.with_fields({FLAGS: (flags, flags)}), (*patches, restore, last), cookie)
+        yield Rule(
+            OFTable.REMOTE_OUTPUT, 120, match.with_fields({FLAGS: (flags, flags)}), (*patches, restore, last), cookie
+        )

@@ -1,7 +1,7 @@
 """Ports bound to several hosts, on a logical switch with a localnet port.
 
-Packets of such a port are sent through tunnels instead of the physical network, whose switches would otherwise see its address move back
-and forth. Tunnels have a smaller MTU, so the senders of packets that are too long get an ICMP error.
+Packets of such a port are sent through tunnels instead of the physical network, whose switches would otherwise see its
+address move back and forth. Tunnels have a smaller MTU, so the senders of packets that are too long get an ICMP error.
 """
 
 from __future__ import annotations
@@ -72,7 +72,9 @@ def multichassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
         target = port_keys(db, other)
         ways = tunnels_instead_of_localnet(db, other, ip)
         if target is not None and ways:
-            sent = tuple(action for way in ways for action in (*encap(way.type, target.datapath, target.port), *way.out))
+            sent = tuple(
+                action for way in ways for action in (*encap(way.type, target.datapath, target.port), *way.out)
+            )
             yield Rule(OFTable.REMOTE_OUTPUT, 110, target.match(OUTPORT, **{INPORT: keys.port}), sent, target.cookie)
             kinds |= {way.type for way in ways}
     mtu = mtu_of(db, row.logical_port)
@@ -90,7 +92,9 @@ def tunnels_instead_of_localnet(db: Engine, ref: str, local_ip: str | None) -> t
     row = db.get(sb.PortBinding, ref)
     if row is None or row.type != VIF or row.additional_chassis or is_function(row) or plug_of(db, ref) is not None:
         return ()
-    return tuple(way for place in remote_bindings(db, ref) if (way := tunnel_to(db, place.chassis, place.encap, local_ip)))
+    return tuple(
+        way for place in remote_bindings(db, ref) if (way := tunnel_to(db, place.chassis, place.encap, local_ip))
+    )
 
 
 @query
@@ -109,18 +113,32 @@ def _limits(spot: PortKeys, longest: int) -> Iterator[Rule]:
             match = spot.match(register, eth_type=family.eth_type)
             measured = (CheckPktLarger(longest, TOO_LARGE), resubmit(OFTable.OUTPUT_LARGE_PACKET_PROCESS))
             yield Rule(OFTable.OUTPUT_LARGE_PACKET_DETECT, 100, match, measured, spot.cookie)
-            yield Rule(OFTable.OUTPUT_LARGE_PACKET_PROCESS, 100, match.with_fields({"reg9": (2, 2)}), refused, spot.cookie)
+            yield Rule(
+                OFTable.OUTPUT_LARGE_PACKET_PROCESS, 100, match.with_fields({"reg9": (2, 2)}), refused, spot.cookie
+            )
 
 
 def _error(family: Family, mtu: int) -> Action:
     """The action that makes ovn-controller send an ICMP error with the usable MTU back to the sender."""
     loopback = int(LogicalFlag.ALLOW_LOOPBACK)
     value = Note(b"ovn\0" + NOTE_KINDS[family.note].to_bytes(2, "big") + bytes(2) + mtu.to_bytes(family.size, "big"))
-    back = (*_exchanged(INPORT, OUTPORT), *_exchanged("eth_dst", "eth_src"), *_exchanged(family.destination, family.source))
+    back = (
+        *_exchanged(INPORT, OUTPORT),
+        *_exchanged("eth_dst", "eth_src"),
+        *_exchanged(family.destination, family.source),
+    )
     answer: Actions = (
-        put("reg9", 0, 2), put(FLAGS, loopback, loopback), *back, FULL_TTL, *family.error, value, resubmit(OFTable.INGRESS),
-    )  # fmt: skip
-    return Controller(userdata=Opcode.ICMP.to_bytes(4, "big") + bytes(4) + encode_actions(answer, NESTED_VERSION), pause=True)
+        put("reg9", 0, 2),
+        put(FLAGS, loopback, loopback),
+        *back,
+        FULL_TTL,
+        *family.error,
+        value,
+        resubmit(OFTable.INGRESS),
+    )
+    return Controller(
+        userdata=Opcode.ICMP.to_bytes(4, "big") + bytes(4) + encode_actions(answer, NESTED_VERSION), pause=True
+    )
 
 
 def _exchanged(one: str, other: str) -> tuple[Action, ...]:

@@ -1,5 +1,6 @@
-"""MAC bindings of routers (IP to MAC) and FDB entries of switches (MAC to port), as flows for `get_arp`, `lookup_arp`, `get_fdb` and the
-like."""
+"""MAC bindings of routers (IP to MAC) and FDB entries of switches (MAC to port), as flows for `get_arp`, `lookup_arp`,
+`get_fdb` and the like.
+"""
 
 from __future__ import annotations
 
@@ -50,19 +51,30 @@ def _router_link(db: Engine, ref: str) -> RouterLink | None:
     row = db.get(sb.PortBinding, ref)
     other = db.get(sb.PortBinding, peer_of(db, ref) or "")
     spot = port_keys(db, other.uuid) if other else None
-    datapath = db.get(sb.DatapathBinding, other.datapath) if other and spot and not is_switch(db, other.datapath) else None
+    datapath = (
+        db.get(sb.DatapathBinding, other.datapath) if other and spot and not is_switch(db, other.datapath) else None
+    )
     if row and datapath and spot:
         return RouterLink(row.tunnel_key, spot, RouterOptions.always_learn_from_arp_request(datapath.external_ids))
     return None
 
 
 def neighbor_rules(spot: PortKeys, mac: int, address: tuple[int, int], priority: int, cookie: int) -> Iterator[Rule]:
-    """The flows for `get_arp` and `lookup_arp`, or their IPv6 forms, for one neighbor. `address` is (IP version, number)."""
+    """The flows for `get_arp` and `lookup_arp`, or their IPv6 forms, for one neighbor.
+
+    `address` is (IP version, number).
+    """
     version, number = address
     wanted, seen = ("reg0", "reg0") if version == 4 else ("xxreg1", "xxreg0")
-    yield Rule(OFTable.MAC_BINDING, priority, spot.match(OUTPORT, **{wanted: number}), (put("eth_dst", mac), FOUND), cookie)
-    kind: dict[str, Asked] = {"eth_type": ARP} if version == 4 else {"eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_code": 0}
-    yield Rule(OFTable.MAC_LOOKUP, priority, spot.match(INPORT, **{seen: number}, eth_src=mac, **kind), (FOUND,), cookie)
+    yield Rule(
+        OFTable.MAC_BINDING, priority, spot.match(OUTPORT, **{wanted: number}), (put("eth_dst", mac), FOUND), cookie
+    )
+    kind: dict[str, Asked] = (
+        {"eth_type": ARP} if version == 4 else {"eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_code": 0}
+    )
+    yield Rule(
+        OFTable.MAC_LOOKUP, priority, spot.match(INPORT, **{seen: number}, eth_src=mac, **kind), (FOUND,), cookie
+    )
 
 
 def _lookups(db: Engine, row: sb.MACBinding | sb.StaticMACBinding, priority: int) -> Iterator[Rule]:
@@ -77,7 +89,9 @@ def _lookups(db: Engine, row: sb.MACBinding | sb.StaticMACBinding, priority: int
     if isinstance(row, sb.MACBinding):
         # These flows only count packets. Their statistics show whether the neighbor is still in use.
         version, number = address
-        source: dict[str, Asked] = {"eth_type": IPV4, "ip_src": number} if version == 4 else {"eth_type": IPV6, "ipv6_src": number}
+        source: dict[str, Asked] = (
+            {"eth_type": IPV4, "ip_src": number} if version == 4 else {"eth_type": IPV6, "ipv6_src": number}
+        )
         yield Rule(OFTable.MAC_CACHE_USE, 100, spot.match(INPORT, eth_src=mac, **source), (), cookie)
         if version == 4:
             answer = spot.match(INPORT, eth_src=mac, eth_type=ARP, arp_op=2, arp_spa=number)
@@ -122,9 +136,17 @@ def fdb_rules(db: Engine, ref: str) -> Iterator[Rule]:
     seen = Match.of({"metadata": key, "eth_src": mac, INPORT: row.port_key})
     hit = (put(FLAGS, LogicalFlag.LOOKUP_FDB, LogicalFlag.LOOKUP_FDB),)
     yield Rule(OFTable.LOOKUP_FDB, 100, seen, hit, cookie)
-    ports = [db.get(sb.PortBinding, port) for name in PORTS_BY_KEY(db, (datapath, row.port_key)) if (port := port_ref(db, name))]
+    ports = [
+        db.get(sb.PortBinding, port)
+        for name in PORTS_BY_KEY(db, (datapath, row.port_key))
+        if (port := port_ref(db, name))
+    ]
     if LEARNING(db, datapath) and any(port and port.type == VIF for port in ports):
-        # Report a hit for a VM's frame that returns from the physical network, so that its address is not learned on the localnet
-        # port.
-        back: dict[str, Asked] = {"metadata": key, "eth_src": mac, FLAGS: (int(LogicalFlag.LOCALNET), int(LogicalFlag.LOCALNET))}
+        # Report a hit for a VM's frame that returns from the physical network, so that its address is not learned on
+        # the localnet port.
+        back: dict[str, Asked] = {
+            "metadata": key,
+            "eth_src": mac,
+            FLAGS: (int(LogicalFlag.LOCALNET), int(LogicalFlag.LOCALNET)),
+        }
         yield Rule(OFTable.LOOKUP_FDB, 100, Match.of(back), hit, cookie)

@@ -1,7 +1,9 @@
-"""Flows for network functions on this host. A packet that leaves a network function returns through the tunnel by which it arrived.
+"""Flows for network functions on this host. A packet that leaves a network function returns through the tunnel by which
+it arrived.
 
-On a physical network, the source's MAC address must not appear at the network function's host, so the packet goes back to the sending
-host and continues to its destination from there. The tunnel is stored in the connection, in the conntrack zone of the input port.
+On a physical network, the source's MAC address must not appear at the network function's host, so the packet goes back
+to the sending host and continues to its destination from there. The tunnel is stored in the connection, in the
+conntrack zone of the input port.
 """
 
 from __future__ import annotations
@@ -12,7 +14,16 @@ from pyovn.controller.binding.local_datapaths import port_ref
 from pyovn.controller.host.interfaces import TUNNEL_PORTS, Tunnel
 from pyovn.controller.physical.ports import PortKeys, is_function, localnet_of, plug_of, port_keys, port_zone
 from pyovn.controller.rule import Rule, bits, cookie_of, move, put, resubmit
-from pyovn.controller.tables import FLAGS, INPORT, LOGICAL_REGISTERS, OUTPORT, PORT_ZONE, TUNNEL_PORT, LogicalFlag, OFTable
+from pyovn.controller.tables import (
+    FLAGS,
+    INPORT,
+    LOGICAL_REGISTERS,
+    OUTPORT,
+    PORT_ZONE,
+    TUNNEL_PORT,
+    LogicalFlag,
+    OFTable,
+)
 from pyovn.openflow.action import Actions, Ct, Output
 from pyovn.openflow.match import Asked, Match
 from pyovn.query import Engine, index, some
@@ -40,8 +51,8 @@ def function_rules(db: Engine, ref: str) -> Iterator[Rule]:
     keys = port_keys(db, ref)
     if row is None or keys is None or plug_of(db, ref) is None:
         return
-    # On this datapath, keep the tunnel's port number when the registers are cleared, because the egress pipeline stores it in the
-    # connection.
+    # On this datapath, keep the tunnel's port number when the registers are cleared, because the egress pipeline stores
+    # it in the connection.
     cleared = tuple(put(register, 0, 0xFFFF if register == TUNNEL_PORT else None) for register in _cleared())
     here = Match.of({"metadata": keys.datapath})
     yield Rule(OFTable.CHECK_LOOPBACK, 1, here, (*cleared, resubmit(OFTable.EGRESS)), cookie_of(row.datapath))
@@ -62,23 +73,35 @@ def linked_to(db: Engine, row: sb.PortBinding) -> str | None:
     """The other port of the same network function; None unless both ports name each other in `nf-linked-port`."""
     other = port_ref(db, SwitchPortOptions.nf_linked_port(row.options))
     found = db.get(sb.PortBinding, other) if other else None
-    is_mutual = found is not None and found.type == row.type and found.options.get(SwitchPortOptions.nf_linked_port) == row.logical_port
+    is_mutual = (
+        found is not None
+        and found.type == row.type
+        and found.options.get(SwitchPortOptions.nf_linked_port) == row.logical_port
+    )
     return other if is_mutual else None
 
 
 def _returned(db: Engine, spot: PortKeys, zone: int) -> Iterator[Rule]:
-    """The flows that return a port's packets through the tunnel stored in their connection, in the other port's conntrack zone."""
+    """The flows that return a port's packets through the tunnel stored in their connection, in the other port's
+    conntrack zone.
+    """
     first = {FLAGS: (0, AGAIN)}
     second = {FLAGS: (AGAIN, AGAIN)}
-    ask = (put(FLAGS, AGAIN, AGAIN), put(PORT_ZONE, zone, 0xFFFF), Ct(zone=bits(PORT_ZONE, 0, 16), table=OFTable.LOCAL_OUTPUT))
+    ask = (
+        put(FLAGS, AGAIN, AGAIN),
+        put(PORT_ZONE, zone, 0xFFFF),
+        Ct(zone=bits(PORT_ZONE, 0, 16), table=OFTable.LOCAL_OUTPUT),
+    )
     yield Rule(OFTable.LOCAL_OUTPUT, 110, spot.match(INPORT, **first, eth_type=ETH_IPV4), ask, spot.cookie)
     for ofport in _TUNNELS(db, ""):
-        # If the network function replies by itself, on the port that received the request, the other port's zone has no such
-        # connection. Use the tunnel that the ingress pipeline has put in a register.
+        # If the network function replies by itself, on the port that received the request, the other port's zone has no
+        # such connection. Use the tunnel that the ingress pipeline has put in a register.
         itself: dict[str, Asked] = {"ct_state": (INVALID, INVALID), TUNNEL_PORT: (ofport << 16, 0xFFFF0000)}
         yield Rule(OFTable.LOCAL_OUTPUT, 110, spot.match(INPORT, **second, **itself), _back(spot, ofport), spot.cookie)
         known: Asked = (ofport << TUNNEL_OF_CONNECTION, 0xFFFF << TUNNEL_OF_CONNECTION)
-        yield Rule(OFTable.LOCAL_OUTPUT, 109, spot.match(INPORT, **second, ct_label=known), _back(spot, ofport), spot.cookie)
+        yield Rule(
+            OFTable.LOCAL_OUTPUT, 109, spot.match(INPORT, **second, ct_label=known), _back(spot, ofport), spot.cookie
+        )
 
 
 def _back(spot: PortKeys, ofport: int) -> Actions:

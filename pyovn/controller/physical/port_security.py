@@ -1,4 +1,6 @@
-"""Translates port security conditions to OpenFlow flows, in the tables that `check_in_port_sec` and `check_out_port_sec` look up."""
+"""Translates port security conditions to OpenFlow flows, in the tables that `check_in_port_sec` and
+`check_out_port_sec` look up.
+"""
 
 from __future__ import annotations
 
@@ -33,4 +35,6 @@ def port_security_rules(db: Engine, ref: str) -> Iterator[Rule]:
         return
     for condition in conditions(row.port_security):
         table, register = PLACES[condition.table]
-        yield Rule(table, condition.priority, keys.match(register, **condition.asked), ACTIONS[condition.outcome], keys.cookie)
+        yield Rule(
+            table, condition.priority, keys.match(register, **condition.asked), ACTIONS[condition.outcome], keys.cookie
+        )

@@ -46,7 +46,9 @@ VIF, LOCALPORT, LOCALNET, L2GATEWAY, L3GATEWAY, PATCH, REDIRECT, EXTERNAL, MIRRO
 QTAG = 0x8100
 STAG = 0x88A8
 TAG_TYPES = {"802.1q": QTAG, "802.1ad": STAG, "802.11q": QTAG, "802.11ad": STAG}
-"""The TPID for each value of a localnet port's `ethtype`. The last two values are misspellings that were once documented."""
+"""The TPID for each value of a localnet port's `ethtype`. The last two values are misspellings that were once
+documented.
+"""
 
 
 def is_function(row: sb.PortBinding) -> bool:
@@ -99,8 +101,9 @@ def zones(db: Engine, ref: str) -> Actions:
 
 
 def _datapath_zones(db: Engine, datapath: str) -> Actions:
-    """The actions that load a datapath's DNAT and SNAT zones. Empty if it is no longer local: it may still have zones (`grace.py`), but no
-    packet may use them.
+    """The actions that load a datapath's DNAT and SNAT zones.
+
+    Empty if it is no longer local: it may still have zones (`grace.py`), but no packet may use them.
     """
     if not is_local(db, datapath):
         return ()
@@ -176,7 +179,8 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     plug = plug_of(db, ref)
     if plug:
         yield from _plugged(db, ref, keys, plug)
-        # During a migration, packets for the port go to both hosts. The target must not wait until `additional_chassis` names it.
+        # During a migration, packets for the port go to both hosts. The target must not wait until `additional_chassis`
+        # names it.
         is_migrating = bool(row.additional_chassis) or (is_here(db, ref) and not is_main(db, ref))
         yield from _tunnelled(db, keys, remote_bindings(db, ref) if is_migrating else ())
     elif row.type == PATCH or (row.type == L3GATEWAY and is_here(db, ref)):
@@ -190,29 +194,39 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     if row.type == VTEP:
         yield from _from_gateway(db, row, keys)
     if row.type == VIF and not row.parent_port:
-        # Load the port's own conntrack zone only while the port is here. A port that has left can still have a zone (`grace.py`), but
-        # no packet may use it.
+        # Load the port's own conntrack zone only while the port is here. A port that has left can still have a zone
+        # (`grace.py`), but no packet may use it.
         loads = zones(db, ref) if plug or is_here(db, ref) else _datapath_zones(db, row.datapath)
         yield Rule(OFTable.CT_ZONE_LOOKUP, 100, keys.match(INPORT), (*loads, resubmit(OFTable.INGRESS)), keys.cookie)
 
 
 def _here(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
     """The flows of every port on this host, however it is connected."""
-    yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), (*zones(db, ref), resubmit(OFTable.CHECK_LOOPBACK)), spot.cookie)
-    # Drop packets that return to their input port, unless the pipeline allows loopback. In that case the flows below clear `in_port`,
-    # because ovs-vswitchd would otherwise skip the output.
+    yield Rule(
+        OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), (*zones(db, ref), resubmit(OFTable.CHECK_LOOPBACK)), spot.cookie
+    )
+    # Drop packets that return to their input port, unless the pipeline allows loopback. In that case the flows below
+    # clear `in_port`, because ovs-vswitchd would otherwise skip the output.
     not_allowed: Asked = (0, int(LogicalFlag.ALLOW_LOOPBACK))
     echo = spot.match(INPORT, **{OUTPORT: (spot.port, 0xFFFFFFFF), FLAGS: not_allowed})
     yield Rule(OFTable.CHECK_LOOPBACK, 100, echo, drop(db, OFTable.CHECK_LOOPBACK), spot.cookie)
     # Nested containers share the VM's interface, so their packets may return by it.
     for flag in _hides_inport(db, ref):
         match = spot.match(OUTPORT, **{FLAGS: (flag, flag)})
-        hidden = (Push(whole("in_port")), put("in_port", ports.NONE), resubmit(OFTable.LOGICAL_TO_PHYSICAL), Pop(whole("in_port")))
+        hidden = (
+            Push(whole("in_port")),
+            put("in_port", ports.NONE),
+            resubmit(OFTable.LOGICAL_TO_PHYSICAL),
+            Pop(whole("in_port")),
+        )
         yield Rule(OFTable.SAVE_INPORT, 100, match, hidden, spot.cookie)
 
 
 def _hides_inport(db: Engine, ref: str) -> Iterator[int]:
-    """The logical flags with which a packet may leave by the interface that it came from. The value 0 means that every packet may."""
+    """The logical flags with which a packet may leave by the interface that it came from.
+
+    The value 0 means that every packet may.
+    """
     row = db.get(sb.PortBinding, ref)
     if row and parent_name(row):
         yield 0
@@ -241,8 +255,12 @@ def _plugged(db: Engine, ref: str, spot: PortKeys, plug: Plug) -> Iterator[Rule]
             yield Rule(OFTable.CHECK_LOOPBACK, 160, leaks, drop(db, OFTable.CHECK_LOOPBACK), spot.cookie)
     if row.type == LOCALNET and ref == localnet_of(db, row.datapath):
         only = int(LogicalFlag.PHYSICAL_NETWORK_ONLY)
-        floods = Match.of({FLAGS: (only, only), OUTPORT: (FIRST_GROUP, FIRST_GROUP)}).with_fields({"metadata": spot.datapath})
-        yield Rule(OFTable.REMOTE_OUTPUT, 160, floods, (put(OUTPORT, spot.port), resubmit(OFTable.LOCAL_OUTPUT)), spot.cookie)
+        floods = Match.of({FLAGS: (only, only), OUTPORT: (FIRST_GROUP, FIRST_GROUP)}).with_fields(
+            {"metadata": spot.datapath}
+        )
+        yield Rule(
+            OFTable.REMOTE_OUTPUT, 160, floods, (put(OUTPORT, spot.port), resubmit(OFTable.LOCAL_OUTPUT)), spot.cookie
+        )
 
 
 def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> Iterator[Rule]:
@@ -273,13 +291,20 @@ def untagged(plug: Plug) -> tuple[dict[str, Asked], Actions]:
 
 
 def enter(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, also: Actions = ()) -> Actions:
-    """The actions that enter the ingress pipeline with the port as input port. The actions `also` run just before the resubmit."""
+    """The actions that enter the ingress pipeline with the port as input port.
+
+    The actions `also` run just before the resubmit.
+    """
     flag = LogicalFlag.LOCALPORT if row.type == LOCALPORT else 0
     return (
-        *zones(db, row.uuid), put("metadata", spot.datapath), put(INPORT, spot.port),
+        *zones(db, row.uuid),
+        put("metadata", spot.datapath),
+        put(INPORT, spot.port),
         put(PORT_ZONE, encap_number(db, row.uuid) << 16, 0xFFFF0000),
-        *((put(FLAGS, int(flag), int(flag)),) if flag else ()), *also, resubmit(OFTable.INGRESS),
-    )  # fmt: skip
+        *((put(FLAGS, int(flag), int(flag)),) if flag else ()),
+        *also,
+        resubmit(OFTable.INGRESS),
+    )
 
 
 def _peered(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
@@ -307,16 +332,19 @@ def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
         by_wire = (put(OUTPORT, through.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
         yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), by_wire, spot.cookie)
         return
-    # For a port behind a VTEP gateway, clear `in_port`, because a reply may have to leave through the tunnel that the request came
-    # from.
-    yield from _tunnelled(db, spot, away, before=(put("in_port", ports.NONE),) if row.type == VTEP else (), returns=is_function(row))
+    # For a port behind a VTEP gateway, clear `in_port`, because a reply may have to leave through the tunnel that the
+    # request came from.
+    yield from _tunnelled(
+        db, spot, away, before=(put("in_port", ports.NONE),) if row.type == VTEP else (), returns=is_function(row)
+    )
 
 
 def _tunnelled(
     db: Engine, spot: PortKeys, places: tuple[RemoteBinding, ...], *, before: Actions = (), returns: bool = False
 ) -> Iterator[Rule]:
-    """The flows that tunnel a packet to each chassis in `places`, then deliver it locally. With `returns`, the packet may leave through
-    the tunnel that it came from.
+    """The flows that tunnel a packet to each chassis in `places`, then deliver it locally.
+
+    With `returns`, the packet may leave through the tunnel that it came from.
     """
     for number, sent in copies(db, places, spot.datapath, spot.port):
         match = spot.match(OUTPORT, **{PORT_ZONE: (number << 16, 0xFFFF0000)})
@@ -327,12 +355,17 @@ def _tunnelled(
 
 
 def _from_gateway(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """The flows for packets from a VTEP gateway. Its tunnel key names only the datapath, so the gateway's port becomes the input port."""
+    """The flows for packets from a VTEP gateway.
+
+    Its tunnel key names only the datapath, so the gateway's port becomes the input port.
+    """
     gateway = db.get(sb.Chassis, row.chassis) if row.chassis else None
     read = (
-        move(bits("tun_id", 0, 24), bits("metadata", 0, 24)), put(INPORT, spot.port, 0x7FFF),
-        put(FLAGS, LogicalFlag.FROM_RAMP_SWITCH, LogicalFlag.FROM_RAMP_SWITCH), resubmit(OFTable.INGRESS),
-    )  # fmt: skip
+        move(bits("tun_id", 0, 24), bits("metadata", 0, 24)),
+        put(INPORT, spot.port, 0x7FFF),
+        put(FLAGS, LogicalFlag.FROM_RAMP_SWITCH, LogicalFlag.FROM_RAMP_SWITCH),
+        resubmit(OFTable.INGRESS),
+    )
     for tunnel in TUNNELS_TO(db, gateway.name) if gateway else ():
         if tunnel.type == VTEP:
             match = Match.of({"in_port": tunnel.ofport, "tun_id": spot.datapath})
@@ -340,8 +373,9 @@ def _from_gateway(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[R
 
 
 def _external(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """The flow for an `external` port that this host serves. It lets replies from a localport, which normally stay on this host, reach the
-    port over the physical network.
+    """The flow for an `external` port that this host serves.
+
+    It lets replies from a localport, which normally stay on this host, reach the port over the physical network.
     """
     localnet = localnet_of(db, row.datapath)
     mac = first_mac(row.mac)
@@ -354,7 +388,10 @@ def _external(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]
 
 
 def _redirect(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """The flows of a chassisredirect port. The active chassis outputs to the distributed port; other hosts tunnel to the active chassis."""
+    """The flows of a chassisredirect port.
+
+    The active chassis outputs to the distributed port; other hosts tunnel to the active chassis.
+    """
     if is_here(db, row.uuid):
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
         other = db.get(sb.PortBinding, distributed) if distributed else None
@@ -378,7 +415,9 @@ def _redirect(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]
 
 
 def _bridged(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """Send to the gateway over the physical network, with the router's addresses already set (`redirect-type=bridged`)."""
+    """Send to the gateway over the physical network, with the router's addresses already set
+    (`redirect-type=bridged`).
+    """
     distributed = port_ref(db, PortOptions.distributed_port(row.options))
     router = db.get(sb.PortBinding, distributed) if distributed else None
     peer = peer_of(db, distributed) if distributed else None
@@ -388,7 +427,9 @@ def _bridged(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
     mac = first_mac(router.mac) if router else None
     if through is not None and mac is not None:
         there = (put("eth_src", mac), put("metadata", through.datapath), put(OUTPORT, through.port))
-        yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), (*there, resubmit(OFTable.LOGICAL_TO_PHYSICAL)), spot.cookie)
+        yield Rule(
+            OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), (*there, resubmit(OFTable.LOGICAL_TO_PHYSICAL)), spot.cookie
+        )
 
 
 @query

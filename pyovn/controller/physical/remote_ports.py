@@ -1,5 +1,7 @@
-"""Chooses the hosts and tunnels for packets to ports on other hosts. If this host has several tunnel addresses, a packet leaves from the
-address that its input port requests; a register carries the index of that address.
+"""Chooses the hosts and tunnels for packets to ports on other hosts.
+
+If this host has several tunnel addresses, a packet leaves from the address that its input port requests; a register
+carries the index of that address.
 """
 
 from __future__ import annotations
@@ -34,7 +36,9 @@ def bindings_of(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
     for other in row.additional_chassis:
         chassis = db.get(sb.Chassis, other)
         if chassis is not None and other != row.chassis:
-            bindings.append(RemoteBinding(other, next((encap.uuid for encap in encaps if encap.chassis_name == chassis.name), None)))
+            bindings.append(
+                RemoteBinding(other, next((encap.uuid for encap in encaps if encap.chassis_name == chassis.name), None))
+            )
     return tuple(bindings)
 
 
@@ -53,8 +57,8 @@ def encap_number(db: Engine, ref: str) -> int:
 
 
 def copies(db: Engine, places: tuple[RemoteBinding, ...], datapath: int, port: int) -> Iterator[tuple[int, Actions]]:
-    """For each tunnel address of this host, its index in `encap_ips` and the actions that send a packet from it to all chassis in
-    `places`.
+    """For each tunnel address of this host, its index in `encap_ips` and the actions that send a packet from it to all
+    chassis in `places`.
     """
     for number, ip in enumerate(encap_ips(db)):
         ways = [way for place in places if (way := tunnel_to(db, place.chassis, place.encap, ip))]

@@ -1,4 +1,6 @@
-"""Tunnel encapsulation: how the logical ports of a packet are encoded and decoded (ovn-architecture(7), Tunnel Encapsulations)."""
+"""Tunnel encapsulation: how the logical ports of a packet are encoded and decoded (ovn-architecture(7), Tunnel
+Encapsulations).
+"""
 
 from __future__ import annotations
 
@@ -34,7 +36,8 @@ def arrival_rules(_: Engine, tunnel: Tunnel) -> Iterator[Rule]:
         yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 105, Match.of(to_group), _group_from_key())
     if tunnel.type == VTEP:
         return
-    # Send ICMP "packet too big" errors from a tunnel through the ingress pipeline too, so that they reach the original sender.
+    # Send ICMP "packet too big" errors from a tunnel through the ingress pipeline too, so that they reach the original
+    # sender.
     again = (put(FLAGS, LogicalFlag.FROM_TUNNEL, LogicalFlag.FROM_TUNNEL), resubmit(OFTable.CT_ZONE_LOOKUP))
     too_big4 = {"in_port": tunnel.ofport, "eth_type": 0x0800, "nw_proto": ICMP, "icmp_type": 3, "icmp_code": 4}
     too_big6 = {"in_port": tunnel.ofport, "eth_type": 0x86DD, "nw_proto": ICMPV6, "icmpv6_type": 2, "icmpv6_code": 0}
@@ -64,12 +67,19 @@ def _from_key() -> Actions:
 
 def _group_from_key() -> Actions:
     """Decode a VXLAN VNI whose highest bit is set, which marks the output port as a multicast group."""
-    return (put(OUTPORT, FIRST_GROUP, FIRST_GROUP), move(bits("tun_id", 12, 11), bits(OUTPORT, 0, 11)),
-            move(bits("tun_id", 0, 12), bits("metadata", 0, 12)), resubmit(OFTable.LOCAL_OUTPUT))  # fmt: skip
+    return (
+        put(OUTPORT, FIRST_GROUP, FIRST_GROUP),
+        move(bits("tun_id", 12, 11), bits(OUTPORT, 0, 11)),
+        move(bits("tun_id", 0, 12), bits("metadata", 0, 12)),
+        resubmit(OFTable.LOCAL_OUTPUT),
+    )
 
 
 class TunnelPath(NamedTuple):
-    """A tunnel port to send through. A flow-based tunnel also needs `addresses`, the source and destination of the outer header."""
+    """A tunnel port to send through.
+
+    A flow-based tunnel also needs `addresses`, the source and destination of the outer header.
+    """
 
     type: str
     ofport: int
@@ -81,7 +91,9 @@ class TunnelPath(NamedTuple):
         if self.addresses is None:
             return (Output(self.ofport),)
         ends = zip(("src", "dst"), map(ip_number, self.addresses))
-        addresses = (put(f"tun_{end}" if number[0] == 4 else f"tun_ipv6_{end}", number[1]) for end, number in ends if number)
+        addresses = (
+            put(f"tun_{end}" if number[0] == 4 else f"tun_ipv6_{end}", number[1]) for end, number in ends if number
+        )
         return (*addresses, Output(self.ofport))
 
 
@@ -113,8 +125,8 @@ def encap(kind: str, datapath_key: int, outport_key: int) -> Actions:
 def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None = None) -> TunnelPath | None:
     """The tunnel to a chassis, or None.
 
-    Among several tunnels, prefer the one to the remote address of `encap` (without `encap`, the chassis' default address), then the
-    one from `local_ip`.
+    Among several tunnels, prefer the one to the remote address of `encap` (without `encap`, the chassis' default
+    address), then the one from `local_ip`.
     """
     row = db.get(sb.Chassis, chassis)
     wanted = db.get(sb.Encap, encap) if encap else None
@@ -125,14 +137,24 @@ def tunnel_to(db: Engine, chassis: str, encap: str | None, local_ip: str | None 
         return None
     if wanted is None and len(tunnels) > 1:
         wanted = next(
-            (candidate for ref in row.encaps if (candidate := db.get(sb.Encap, ref)) and EncapOptions.is_default(candidate.options)), None
+            (
+                candidate
+                for ref in row.encaps
+                if (candidate := db.get(sb.Encap, ref)) and EncapOptions.is_default(candidate.options)
+            ),
+            None,
         )
-    best = max(tunnels, key=lambda tunnel: (wanted is not None and tunnel.remote_ip == wanted.ip, tunnel.local_ip == local_ip))
+    best = max(
+        tunnels, key=lambda tunnel: (wanted is not None and tunnel.remote_ip == wanted.ip, tunnel.local_ip == local_ip)
+    )
     return TunnelPath(best.type, best.ofport)
 
 
 def _shared_way(db: Engine, row: sb.Chassis, wanted: sb.Encap | None, local_ip: str | None) -> TunnelPath | None:
-    """The flow-based tunnel of the best common type. It leads to the endpoint `wanted`, or else to the chassis' default endpoint."""
+    """The flow-based tunnel of the best common type.
+
+    It leads to the endpoint `wanted`, or else to the chassis' default endpoint.
+    """
     encaps = [encap for encap in (db.get(sb.Encap, ref) for ref in row.encaps) if encap]
     for kind in TUNNEL_TYPES:
         theirs = [encap for encap in encaps if encap.type == kind]

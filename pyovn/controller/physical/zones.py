@@ -1,4 +1,6 @@
-"""Gateways of other availability zones: neighbor advertisements on a transit router are sent to all of them and accepted from each."""
+"""Gateways of other availability zones: neighbor advertisements on a transit router are sent to all of them and
+accepted from each.
+"""
 
 from __future__ import annotations
 
@@ -49,18 +51,22 @@ def _written(kind: str) -> Actions:
     if kind == "vxlan":
         return (move(bits(INPORT, 0, 12), bits("tun_id", 12, 12)), move(bits("metadata", 0, 12), bits("tun_id", 0, 12)))
     return (
-        move(bits("metadata", 0, 24), bits("tun_id", 0, 24)), put("tun_metadata0", 0),
+        move(bits("metadata", 0, 24), bits("tun_id", 0, 24)),
+        put("tun_metadata0", 0),
         move(bits(INPORT, 0, 15), bits("tun_metadata0", 16, 15)),
-    )  # fmt: skip
+    )
 
 
 def remote_zone_input_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
-    """Neighbor advertisements from another availability zone enter the ingress pipeline, as if the neighbor were local."""
+    """Neighbor advertisements from another availability zone enter the ingress pipeline, as if the neighbor
+    were local.
+    """
     for ref in db.find(sb.Chassis, "name", tunnel.chassis):
         row = db.get(sb.Chassis, ref)
         if row is None or not _is_remote(row):
             continue
-        # Only Geneve can show that the sender chose no output port. With VXLAN, run both the ingress pipeline and local output.
+        # Only Geneve can show that the sender chose no output port. With VXLAN, run both the ingress pipeline and local
+        # output.
         chosen: dict[str, Asked] = {"tun_metadata0": (0, 0xFFFF)} if tunnel.type == "geneve" else {}
         also = () if tunnel.type == "geneve" else (resubmit(OFTable.LOCAL_OUTPUT),)
         entering = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *decap(tunnel), resubmit(OFTable.INGRESS), *also)

@@ -1,4 +1,6 @@
-"""Logs packets that match ACLs with `log`, one line each in ovn-controller's log, in the format that scripts expect (ovn-sb(5), `log`)."""
+"""Logs packets that match ACLs with `log`, one line each in ovn-controller's log, in the format that scripts expect
+(ovn-sb(5), `log`).
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,10 @@ def line(request: Request) -> str | None:
     severity = _SEVERITIES.get(payload[1], "<unknown>")
     direction = "to-lport" if pipeline_of(request.packet.table) is Pipeline.EGRESS else "from-lport"
     name = json.dumps(payload[2:].decode(errors="replace") or "<unnamed>")
-    return f"name={name}, verdict={verdict}, severity={severity}, direction={direction}: {format_flow(parse_flow(request.frame))}"
+    return (
+        f"name={name}, verdict={verdict}, severity={severity}, direction={direction}: "
+        f"{format_flow(parse_flow(request.frame))}"
+    )
 
 
 def write(request: Request) -> bool:

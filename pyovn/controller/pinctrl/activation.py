@@ -34,8 +34,9 @@ class Activations:
         return True
 
     def operations(self) -> Iterator[Operation]:
-        """The operations that add this chassis to `additional-chassis-activated`. A port is no longer tracked once this host is its
-        main chassis, or once the port has left this host.
+        """The operations that add this chassis to `additional-chassis-activated`.
+
+        A port is no longer tracked once this host is its main chassis, or once the port has left this host.
         """
         for ref in tuple(self._spoken):
             row = self._db.get(sb.PortBinding, ref)

@@ -26,14 +26,18 @@ from pyovn.schemas.sb_settings import PortOptions
 ALL_NODES = 0xFF02 << 112 | 1
 ALL_NODES_MAC = bytes.fromhex("333300000001")
 FIRST, FIRST_S = 3, 16.0
-"""The first three advertisements are at most 16 seconds apart, so that hosts soon learn of a new router (RFC 4861 6.2.4)."""
+"""The first three advertisements are at most 16 seconds apart, so that hosts soon learn of a new router (RFC 4861
+6.2.4).
+"""
 MAX_INTERVAL_S = 600
 MIN_INTERVAL_S = 200
 TEXTS = (RouterAdvertisements.dnssl, RouterAdvertisements.route_info)
 
 
 class Advertised(NamedTuple):
-    """The router advertisement to send at a logical switch port, and the minimum and maximum interval between two of them."""
+    """The router advertisement to send at a logical switch port, and the minimum and maximum interval between two of
+    them.
+    """
 
     datapath: int
     port: int
@@ -52,13 +56,15 @@ def _advertised(db: Engine, ref: str) -> Iterator[Advertised]:
         return
     peer = db.get(sb.PortBinding, peer_of(db, ref) or "")
     key = datapath_key(db, peer.datapath) if peer and is_local(db, peer.datapath) else None
-    ra_options = {name.removeprefix("ipv6_ra_"): value for name, value in row.options.items() if name.startswith("ipv6_ra_")}
+    ra_options = {
+        name.removeprefix("ipv6_ra_"): value for name, value in row.options.items() if name.startswith("ipv6_ra_")
+    }
     mac = parse_mac(ra_options.get("src_eth", ""))
     source = ip_number(ra_options.get("src_addr", ""))
     if peer is None or key is None or mac is None or source is None or source[0] != 6:
         return
-    # The advertisement stays on this host, because each chassis serves its own VMs. Only the gateway chassis also sends it to the physical
-    # network.
+    # The advertisement stays on this host, because each chassis serves its own VMs. Only the gateway chassis also sends
+    # it to the physical network.
     gateway = gateway_of(db, row)
     flags = LogicalFlag.LOCAL_ONLY | (LogicalFlag.NOT_LOCAL_ONLY if gateway and is_here(db, gateway) else 0)
     pace = (

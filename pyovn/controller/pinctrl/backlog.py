@@ -50,7 +50,9 @@ class Backlog:
         values = {at: value for at, value, _ in packet.metadata.terms}
         sender = values.get(slot.IN_PORT), values.get(METADATA.slot), values.get(INPORT.slot)
         queue = self._early if is_early else self._urgent if is_urgent else self._ordinary
-        if (dropped := queue.append(sender, (values.get(OUTPORT.slot), destination_of(packet.data)), packet)) is not None:
+        if (
+            dropped := queue.append(sender, (values.get(OUTPORT.slot), destination_of(packet.data)), packet)
+        ) is not None:
             OVERFLOW.count += 1
             self._dropped[dropped.metadata.at(METADATA.slot), dropped.metadata.at(INPORT.slot)] += 1
             if now >= self._warn_at:
@@ -70,8 +72,17 @@ class Backlog:
     def _warn(self, now: float) -> None:
         (datapath, port), count = self._dropped.most_common(1)[0]
         total = self._dropped.total()
-        names = (name for ref in self._db.find(sb.DatapathBinding, "tunnel_key", datapath) for name in PORTS_BY_KEY(self._db, (ref, port)))
+        names = (
+            name
+            for ref in self._db.find(sb.DatapathBinding, "tunnel_key", datapath)
+            for name in PORTS_BY_KEY(self._db, (ref, port))
+        )
         name = next(names, f"{port} of datapath {datapath}")
-        log.warning("packet-ins arrive faster than they are processed: dropped %d, of these %d from logical port %s", total, count, name)
+        log.warning(
+            "packet-ins arrive faster than they are processed: dropped %d, of these %d from logical port %s",
+            total,
+            count,
+            name,
+        )
         self._dropped.clear()
         self._warn_at = now + WARNING_INTERVAL_S

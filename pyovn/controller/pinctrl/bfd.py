@@ -1,9 +1,9 @@
-"""BFD sessions of router ports (RFC 5880, 5881). The chassis that has the port runs the session and writes its state to the southbound
-BFD table.
+"""BFD sessions of router ports (RFC 5880, 5881). The chassis that has the port runs the session and writes its state to
+the southbound BFD table.
 
-A new session starts in the state Down, but its row may say `up` from before a restart or a failover. The row then keeps `up` for one
-detection time, so that a live peer's routes are not withdrawn. After that the row is kept equal to the session's state, even if
-another client changes it.
+A new session starts in the state Down, but its row may say `up` from before a restart or a failover. The row then keeps
+`up` for one detection time, so that a live peer's routes are not withdrawn. After that the row is kept equal to the
+session's state, even if another client changes it.
 """
 
 from __future__ import annotations
@@ -54,8 +54,8 @@ class Watch(NamedTuple):
     terms: Terms
     status: str
     is_claimed_elsewhere: bool
-    """Whether another chassis has bound the port. This chassis then does not write the status, or the two would overwrite each other
-    without end.
+    """Whether another chassis has bound the port. This chassis then does not write the status, or the two would
+    overwrite each other without end.
     """
 
 
@@ -66,7 +66,13 @@ def _watched(db: Engine, ref: str) -> Iterator[Watch]:
     binding = port_ref(db, row.logical_port)
     port = db.get(sb.PortBinding, binding) if binding else None
     destination = ip_number(row.dst_ip)
-    if port is None or binding is None or destination is None or peer_of(db, binding) is None or not (gateway := _local_gateway(db, port)):
+    if (
+        port is None
+        or binding is None
+        or destination is None
+        or peer_of(db, binding) is None
+        or not (gateway := _local_gateway(db, port))
+    ):
         return
     key = datapath_key(db, port.datapath)
     mac = first_mac(port.mac)
@@ -75,7 +81,16 @@ def _watched(db: Engine, ref: str) -> Iterator[Watch]:
         terms = Terms(row.min_tx * 1000, row.min_rx * 1000, row.detect_mult).clamped()
         discriminator = row.disc & 0xFFFFFFFF or 1
         headers = mac, destination[0], source, destination[1], row.src_port
-        yield Watch(ref, key, port.tunnel_key, *headers, discriminator, terms, row.status, gateway.chassis not in (None, chassis_ref(db)))
+        yield Watch(
+            ref,
+            key,
+            port.tunnel_key,
+            *headers,
+            discriminator,
+            terms,
+            row.status,
+            gateway.chassis not in (None, chassis_ref(db)),
+        )
 
 
 def _local_gateway(db: Engine, port: sb.PortBinding) -> sb.PortBinding | None:
@@ -86,7 +101,9 @@ def _local_gateway(db: Engine, port: sb.PortBinding) -> sb.PortBinding | None:
 
 def _source(port: sb.PortBinding, version: int) -> int | None:
     """The port's first address of an IP version."""
-    return next((ip.number for parsed in parse_address_lists(port.mac[:1]) for ip in parsed.ips if ip.version == version), None)
+    return next(
+        (ip.number for parsed in parse_address_lists(port.mac[:1]) for ip in parsed.ips if ip.version == version), None
+    )
 
 
 WATCHED = each((sb.BFD, _watched))
@@ -110,8 +127,9 @@ class Sessions(Struct, eq=False):
     """The UUIDs of the BFD rows whose status may need an update."""
 
     def receive(self, request: Request, now: float) -> bool:
-        """Pass a BFD packet to its session. Returns False if it belongs to no session, or if its TTL shows that it may have crossed a
-        router.
+        """Pass a BFD packet to its session.
+
+        Returns False if it belongs to no session, or if its TTL shows that it may have crossed a router.
         """
         ip = parse_ip(request.frame)
         if ip is None or ip.protocol != UDP or request.frame[ip.at + (8 if ip.version == 4 else 7)] != HOPS:
@@ -152,7 +170,9 @@ class Sessions(Struct, eq=False):
             session.on_change = lambda: self.to_write.__setitem__(watch.row, None)
             # Allow at least one second per packet, because the peer sends no faster to a session that is not up.
             detection_s = watch.terms.multiplier * max(watch.terms.min_rx_us, SLOW_US) / 1e6
-            self.running[watch.row] = Running(watch, session, now + max(detection_s, MIN_SETTLING_S) if watch.status == "up" else NEVER)
+            self.running[watch.row] = Running(
+                watch, session, now + max(detection_s, MIN_SETTLING_S) if watch.status == "up" else NEVER
+            )
         else:
             running.watch = watch
             running.session.offer(watch.terms, now)
@@ -167,7 +187,12 @@ class Sessions(Struct, eq=False):
         for running in filter(None, map(self.running.get, self.to_write)):
             row = self.db.get(sb.BFD, running.watch.row)
             status = STATES[running.session.state]
-            if row is not None and row.status != status and running.settles_at == NEVER and not running.watch.is_claimed_elsewhere:
+            if (
+                row is not None
+                and row.status != status
+                and running.settles_at == NEVER
+                and not running.watch.is_claimed_elsewhere
+            ):
                 yield Update(sb.BFD, by_uuid(row.uuid), {"status": status})
         self.to_write.clear()
 

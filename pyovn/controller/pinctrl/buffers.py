@@ -1,4 +1,7 @@
-"""Packets that wait until their next hop's MAC address is resolved. Limited in number and time; the oldest are dropped first."""
+"""Packets that wait until their next hop's MAC address is resolved.
+
+Limited in number and time; the oldest are dropped first.
+"""
 
 from __future__ import annotations
 
@@ -25,8 +28,8 @@ WAIT_S = 10.0
 """Maximum seconds that a packet waits."""
 MAX_HOPS = 1000
 MIN_DEPTH, MAX_DEPTH = 4, 32
-"""The number of packets queued for one next hop: `MAX_DEPTH` while few next hops are unresolved, down to `MIN_DEPTH` when many are. The
-newest packets are kept (RFC 1122 2.3.2.2).
+"""The number of packets queued for one next hop: `MAX_DEPTH` while few next hops are unresolved, down to `MIN_DEPTH`
+when many are. The newest packets are kept (RFC 1122 2.3.2.2).
 """
 
 
@@ -67,8 +70,8 @@ def hold(buffers: Buffers, hop: Hop, packet: PacketIn, now: float) -> None:
 def release(db: Engine, buffers: Buffers, now: float) -> Iterator[Resume]:
     """Take the packets whose next hop is resolved, and drop those that waited too long."""
     for hop, queue in list(buffers.items()):
-        # Before the full lookup, check cheaply for any MAC binding of the address: an address scan leaves hundreds of next hops
-        # without one.
+        # Before the full lookup, check cheaply for any MAC binding of the address: an address scan leaves hundreds of
+        # next hops without one.
         mac = _resolve(db, hop) if db.find(sb.MACBinding, "ip", hop.ip) else None
         if mac is not None:
             del buffers[hop]
@@ -79,7 +82,10 @@ def release(db: Engine, buffers: Buffers, now: float) -> Iterator[Resume]:
 
 
 def _resolve(db: Engine, hop: Hop) -> bytes | None:
-    """The next hop's MAC address, or None. For a gateway port (`cr-PORT`), the MAC binding is looked up on its router port."""
+    """The next hop's MAC address, or None.
+
+    For a gateway port (`cr-PORT`), the MAC binding is looked up on its router port.
+    """
     port = port_by_key(db, hop.datapath, hop.port)
     row = find_neighbor(db, port.options.get(PortOptions.distributed_port, port.logical_port), hop.ip) if port else None
     mac = parse_mac(row.mac) if row else None
@@ -88,9 +94,16 @@ def _resolve(db: Engine, hop: Hop) -> bytes | None:
 
 def _addressed(packet: PacketIn, mac: bytes) -> PacketIn:
     return PacketIn(
-        mac + packet.data[6:], packet.reason, packet.table, packet.cookie, packet.metadata, packet.total_len, None, packet.userdata,
+        mac + packet.data[6:],
+        packet.reason,
+        packet.table,
+        packet.cookie,
+        packet.metadata,
+        packet.total_len,
+        None,
+        packet.userdata,
         packet.continuation,
-    )  # fmt: skip
+    )
 
 
 def next_expiry(buffers: Buffers) -> float:

@@ -1,4 +1,6 @@
-"""DHCPv4 server (RFC 2131, RFC 2132): turns a client's message into the reply, with the options that the flow provides."""
+"""DHCPv4 server (RFC 2131, RFC 2132): turns a client's message into the reply, with the options that the
+flow provides.
+"""
 
 from __future__ import annotations
 
@@ -66,8 +68,10 @@ def parse_offer(payload: bytes) -> Offer | None:
 
 
 def boot_file(offered: Mapping[int, bytes], code: int, *, is_ipxe: bool) -> bytes | None:
-    """The boot file (ovn-nb(5), bootfile_name_alt). Firmware gets the alternative file, which loads iPXE, and iPXE gets the main file. If
-    only one is configured, all clients get it.
+    """The boot file (ovn-nb(5), bootfile_name_alt).
+
+    Firmware gets the alternative file, which loads iPXE, and iPXE gets the main file. If only one is configured, all
+    clients get it.
     """
     first, second = (code, BOOTFILE_ALT) if is_ipxe else (BOOTFILE_ALT, code)
     return offered.get(first, offered.get(second))
@@ -137,7 +141,8 @@ def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
     """Build the reply on the client's Ethernet and IP headers; the flow sets the server's addresses and ports."""
     ip = message.ip
     at = message.at
-    # A NAK has none of the configured options, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131 4.3.5).
+    # A NAK has none of the configured options, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131
+    # 4.3.5).
     kept_back = {code for code, _ in offer.options} if kind == NAK else OF_A_LEASE if message.kind == INFORM else set()
     given = tuple((code, value) for code, value in offer.options if code not in kept_back)
     by_code = dict(given)

@@ -72,8 +72,9 @@ def parse_message(frame: bytes) -> Message | None:
 
 
 def reply(frame: bytes, payload: bytes) -> bytes | None:
-    """The DHCPv6 reply to a frame; None if there is none. The reply keeps the request's source and destination, which the flow then
-    exchanges.
+    """The DHCPv6 reply to a frame; None if there is none.
+
+    The reply keeps the request's source and destination, which the flow then exchanges.
     """
     message = parse_message(frame)
     offered = parse_options(payload)
@@ -95,14 +96,18 @@ def _server(offered: Options) -> Iterator[bytes]:
 
 
 def _released(offered: Options) -> Iterator[bytes]:
-    """The options of the reply to a Release message. It reports success but frees nothing, because addresses are static."""
+    """The options of the reply to a Release message.
+
+    It reports success but frees nothing, because addresses are static.
+    """
     yield from _server(offered)
     yield format_option(STATUS, SUCCESS)
 
 
 def _offer(offered: Options, asked: Mapping[int, bytes]) -> Iterator[bytes]:
-    """The options of the reply, in the flow's order. The address is included only if the client has sent an IA_NA option, and has an
-    infinite lifetime.
+    """The options of the reply, in the flow's order.
+
+    The address is included only if the client has sent an IA_NA option, and has an infinite lifetime.
     """
     association = asked.get(IA_NA)
     file = boot_file(dict(offered), BOOTFILE, is_ipxe=IPXE in asked.get(USER_CLASS, b""))

@@ -1,5 +1,5 @@
-"""DHCP relay (RFC 1542 4): forwards clients' messages to a DHCP server with the router as relay agent, and the server's replies to the
-clients.
+"""DHCP relay (RFC 1542 4): forwards clients' messages to a DHCP server with the router as relay agent, and the server's
+replies to the clients.
 
 The flows change the addresses and UDP ports. This module checks and changes the DHCP messages.
 """
@@ -31,8 +31,9 @@ def to_server(frame: bytes, payload: bytes) -> bytes | None:
 
 
 def to_client(frame: bytes, payload: bytes) -> bytes | None:
-    """A server's reply, addressed to its client; None if it is from another server, for another relay, or offers an address of another
-    network."""
+    """A server's reply, addressed to its client; None if it is from another server, for another relay, or offers an
+    address of another network.
+    """
     message = parse_message(frame, BOOT_REPLY)
     relay = payload[:4]
     server = payload[4:8]
@@ -42,7 +43,11 @@ def to_client(frame: bytes, payload: bytes) -> bytes | None:
     given = fixed[GIVEN : GIVEN + 4]
     if fixed[RELAY:CLIENT] != relay or message.options.get(SERVER) != server:
         return None
-    if message.kind in (OFFER, ACK) and given != NOBODY and not _is_beside(given, relay, message.options.get(NETMASK, NOBODY)):
+    if (
+        message.kind in (OFFER, ACK)
+        and given != NOBODY
+        and not _is_beside(given, relay, message.options.get(NETMASK, NOBODY))
+    ):
         return None
     to = given if given != NOBODY else fixed[CURRENT : CURRENT + 4]
     if fixed[10] & BROADCAST_FLAG or to == NOBODY:

@@ -1,5 +1,5 @@
-"""Dispatches packet-ins by their opcode to services such as DHCP, DNS and ARP, and collects the resulting packets and southbound
-writes.
+"""Dispatches packet-ins by their opcode to services such as DHCP, DNS and ARP, and collects the resulting packets and
+southbound writes.
 
 An invalid packet is counted and dropped. If a service raises an exception, only that packet's reply is lost
 (`pyovn/core/failure.py`). Replies contain only the packet's own bytes and constants.
@@ -23,7 +23,15 @@ from pyovn.controller.pinctrl.buffers import Buffers, hold, hop_of, next_expiry,
 from pyovn.controller.pinctrl.events import Events
 from pyovn.controller.pinctrl.garp import GarpSender
 from pyovn.controller.pinctrl.icmp import icmp_error, mtu_of, with_inner_source, with_mtu
-from pyovn.controller.pinctrl.learning import LearnedEntry, fdb_entry, learning_operations, neighbor4, neighbor6, remember, vport_claim
+from pyovn.controller.pinctrl.learning import (
+    LearnedEntry,
+    fdb_entry,
+    learning_operations,
+    neighbor4,
+    neighbor6,
+    remember,
+    vport_claim,
+)
 from pyovn.controller.pinctrl.mac_cache import Refresher
 from pyovn.controller.pinctrl.mcast_snooping import Snooper
 from pyovn.controller.pinctrl.neighbors import advertisement, arp_request, solicitation
@@ -80,7 +88,9 @@ class PeriodicService(Protocol):
 
 
 class Dispatcher:
-    """Queues packet-ins, passes each to its service, and collects the resulting OpenFlow messages and southbound operations."""
+    """Queues packet-ins, passes each to its service, and collects the resulting OpenFlow messages and southbound
+    operations.
+    """
 
     def __init__(self, db: Engine) -> None:
         self.counters = Counters()
@@ -118,7 +128,9 @@ class Dispatcher:
             self._backlog.release_early(now)
         for packet in packets:
             opcode = opcode_of(packet)
-            self._backlog.add(packet, now, is_urgent=opcode is Opcode.BFD_MSG, is_early=not (has_rows or opcode in WITHOUT_ROWS))
+            self._backlog.add(
+                packet, now, is_urgent=opcode is Opcode.BFD_MSG, is_early=not (has_rows or opcode in WITHOUT_ROWS)
+            )
         for packet in self._backlog.take(PACKETS_A_TURN):
             self.take(packet, now)
 
@@ -185,12 +197,23 @@ class Dispatcher:
         return out
 
     def operations(self, wall_ms: int) -> list[Operation]:
-        """The southbound operations for everything that the services have learned since the last call, such as MAC bindings and BFD
-        states.
+        """The southbound operations for everything that the services have learned since the last call, such as MAC
+        bindings and BFD states.
         """
         self._written, self._learned = self._learned, {}
-        writes = list(learning_operations(self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms, self._claims.add))
-        for service in (self._sessions, self._prober, self._snooper, self._events, self._activations, self._delegations):
+        writes = list(
+            learning_operations(
+                self._db, self._written | dict.fromkeys(self._announcer.learned()), wall_ms, self._claims.add
+            )
+        )
+        for service in (
+            self._sessions,
+            self._prober,
+            self._snooper,
+            self._events,
+            self._activations,
+            self._delegations,
+        ):
             with _service_left_out(service):
                 writes += service.operations()
         with _service_left_out(self._refresher):
@@ -198,7 +221,9 @@ class Dispatcher:
         return writes
 
     def repeat(self) -> None:
-        """Make the next call of `operations` include the operations of the last call, whose transaction may have been lost."""
+        """Make the next call of `operations` include the operations of the last call, whose transaction may have been
+        lost.
+        """
         self._learned = self._written | self._learned
         for service in (self._announcer, self._sessions, self._snooper, self._events):
             service.repeat()
@@ -213,7 +238,8 @@ class Dispatcher:
     def _answer(self, request: Request, service: Callable[[bytes, bytes], bytes | None]) -> bool:
         """Run a service, such as DHCP, on a paused packet and resume the packet.
 
-        A reply replaces the packet and sets the result bit for the logical flow. Without a reply, the packet continues unchanged.
+        A reply replaces the packet and sets the result bit for the logical flow. Without a reply, the packet continues
+        unchanged.
         """
         parsed = read_answer(request.payload)
         if parsed is None:
@@ -224,7 +250,11 @@ class Dispatcher:
             reply = service(request.frame, payload)
         # Set `FROM_CONTROLLER` on a DNS reply, so that ACLs let it pass.
         flags = int(LogicalFlag.FROM_CONTROLLER) if request.opcode is Opcode.DNS_LOOKUP else 0
-        self._out.append(Resume(answered(request.packet, answer, reply is not None, request.frame if reply is None else reply, flags)))
+        self._out.append(
+            Resume(
+                answered(request.packet, answer, reply is not None, request.frame if reply is None else reply, flags)
+            )
+        )
         return reply is not None
 
     def _resume(self, request: Request, frame: bytes | None) -> bool:
@@ -253,7 +283,9 @@ class Dispatcher:
 
 
 def _answer_left_out(request: Request) -> LeftOut:
-    return LeftOut(lambda: f"{request.opcode.name} for a packet of the logical flow {request.packet.cookie & 0xFFFFFFFF:08x}")
+    return LeftOut(
+        lambda: f"{request.opcode.name} for a packet of the logical flow {request.packet.cookie & 0xFFFFFFFF:08x}"
+    )
 
 
 def _service_left_out(service: object) -> LeftOut:
@@ -295,4 +327,6 @@ LEARNED: dict[Opcode, Callable[[Request], LearnedEntry | None]] = {
     Opcode.PUT_FDB: fdb_entry,
     Opcode.BIND_VPORT: vport_claim,
 }
-"""The opcodes that only update the southbound database, each with the function that reads the learned entry from the packet."""
+"""The opcodes that only update the southbound database, each with the function that reads the learned entry from the
+packet.
+"""

@@ -1,4 +1,6 @@
-"""DNS server (RFC 1035): answers queries for names in the network's DNS records; other queries continue to their server."""
+"""DNS server (RFC 1035): answers queries for names in the network's DNS records; other queries continue to their
+server.
+"""
 
 from __future__ import annotations
 
@@ -28,7 +30,9 @@ ANSWERED = counter("dns_response_sent")
 KNOWN = counter("dns_cache_hit")
 UNKNOWN = counter("dns_cache_miss")
 REFUSALS = counter("dns_unsupported_ovn_owned")
-BY_TYPE = {kind: counter(f"dns_query_type_{name}") for kind, name in ((A, "a"), (AAAA, "aaaa"), (POINTER, "ptr"), (ANY, "any"))}
+BY_TYPE = {
+    kind: counter(f"dns_query_type_{name}") for kind, name in ((A, "a"), (AAAA, "aaaa"), (POINTER, "ptr"), (ANY, "any"))
+}
 OTHER_TYPES = counter("dns_query_type_other")
 
 
@@ -37,7 +41,9 @@ class Recorded(NamedTuple):
 
     value: str
     is_owned: bool
-    """Whether OVN is authoritative (`options:ovn-owned`): an A or AAAA query without a matching record is refused instead of forwarded."""
+    """Whether OVN is authoritative (`options:ovn-owned`): an A or AAAA query without a matching record is refused
+    instead of forwarded.
+    """
 
 
 def _records(db: Engine, ref: str) -> Iterator[tuple[tuple[int, str], Recorded]]:
@@ -86,8 +92,9 @@ def parse_question(frame: bytes) -> Question | None:
 
 
 def answer(db: Engine, datapath: int, frame: bytes) -> bytes | None:
-    """The DNS response to the query in `frame`; None for unknown names. The response keeps the query's source and destination, which
-    the flow then exchanges.
+    """The DNS response to the query in `frame`; None for unknown names.
+
+    The response keeps the query's source and destination, which the flow then exchanges.
     """
     question = parse_question(frame)
     QUERIES.count += 1
@@ -98,8 +105,8 @@ def answer(db: Engine, datapath: int, frame: bytes) -> bytes | None:
     BY_TYPE.get(question.type, OTHER_TYPES).count += 1
     (KNOWN if records else UNKNOWN).count += 1
     answers = [_record(question, kind, data) for record in records for kind, data in _data(record.value, question.type)]
-    # If OVN is authoritative for the name but has no address of the requested family, refuse the query, so that the client does not
-    # wait for a timeout.
+    # If OVN is authoritative for the name but has no address of the requested family, refuse the query, so that the
+    # client does not wait for a timeout.
     refused = not answers and question.type in (A, AAAA) and any(record.is_owned for record in records)
     if not answers and not refused:
         return None
@@ -130,4 +137,6 @@ def _data(value: str, wanted: int) -> Iterator[tuple[int, bytes]]:
 
 def _record(question: Question, kind: int, data: bytes) -> bytes:
     name = question.text[:-4]
-    return name + kind.to_bytes(2, "big") + INTERNET + LIFETIME_S.to_bytes(4, "big") + len(data).to_bytes(2, "big") + data
+    return (
+        name + kind.to_bytes(2, "big") + INTERNET + LIFETIME_S.to_bytes(4, "big") + len(data).to_bytes(2, "big") + data
+    )

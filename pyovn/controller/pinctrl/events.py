@@ -1,5 +1,6 @@
-"""Controller events (ovn-sb(5), Controller_Event): reports events to the cloud management system, such as a connection to a load balancer
-without backends."""
+"""Controller events (ovn-sb(5), Controller_Event): reports events to the cloud management system, such as a connection
+to a load balancer without backends.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +32,10 @@ class Event(NamedTuple):
 
 
 def read(payload: bytes) -> Event | None:
-    """Parse an event from userdata; None if it is invalid. The format is the event type, then the code, length and text of each detail."""
+    """Parse an event from userdata; None if it is invalid.
+
+    The format is the event type, then the code, length and text of each detail.
+    """
     kind = int.from_bytes(payload[:4], "big")
     if len(payload) < 4 or kind >= len(EVENTS):
         return None
@@ -67,8 +71,9 @@ class Events(Struct, eq=False):
         return True
 
     def operations(self) -> Iterator[Operation]:
-        """The operations that insert a row for each new event. An event that already has a row is skipped; the cloud management system
-        deletes rows once it has handled them.
+        """The operations that insert a row for each new event.
+
+        An event that already has a row is skipped; the cloud management system deletes rows once it has handled them.
         """
         waiting, self.waiting = self.waiting, {}
         self.last = waiting
@@ -80,7 +85,12 @@ class Events(Struct, eq=False):
         for event in waiting:
             if event not in known:
                 self.written += 1
-                columns = {"event_type": event.type, "event_info": dict(event.info), "chassis": ours, "seq_num": self.written}
+                columns = {
+                    "event_type": event.type,
+                    "event_info": dict(event.info),
+                    "chassis": ours,
+                    "seq_num": self.written,
+                }
                 yield Insert(sb.ControllerEvent, columns)
 
     def repeat(self) -> None:

@@ -61,9 +61,13 @@ def ethernet(dst: bytes, src: bytes, kind: int, payload: bytes) -> bytes:
 def ipv4(src: int, dst: int, protocol: int, payload: bytes, *, ttl: int = 255, tos: int = 0) -> bytes:
     """An IPv4 packet without options and with DF set (RFC 791)."""
     head = (
-        bytes((0x45, tos)) + (20 + len(payload)).to_bytes(2, "big") + b"\0\0\x40\0" + bytes((ttl, protocol, 0, 0))
-        + src.to_bytes(4, "big") + dst.to_bytes(4, "big")
-    )  # fmt: skip
+        bytes((0x45, tos))
+        + (20 + len(payload)).to_bytes(2, "big")
+        + b"\0\0\x40\0"
+        + bytes((ttl, protocol, 0, 0))
+        + src.to_bytes(4, "big")
+        + dst.to_bytes(4, "big")
+    )
     return head[:10] + checksum(head).to_bytes(2, "big") + head[12:] + payload
 
 
@@ -90,6 +94,8 @@ def with_udp_payload(frame: bytes, ip: Ip, payload: bytes) -> bytes:
     udp = frame[ip.data : ip.data + 4] + length.to_bytes(2, "big") + b"\0\0" + payload
     if ip.version == 6:
         udp = with_checksum(udp, 6, pseudo_header(ip.src, ip.dst, UDP, length))
-        return frame[: ip.at + 4] + (ip.data - ip.at - 40 + length).to_bytes(2, "big") + frame[ip.at + 6 : ip.data] + udp
+        return (
+            frame[: ip.at + 4] + (ip.data - ip.at - 40 + length).to_bytes(2, "big") + frame[ip.at + 6 : ip.data] + udp
+        )
     head = frame[ip.at : ip.at + 2] + (ip.data - ip.at + length).to_bytes(2, "big") + frame[ip.at + 4 : ip.data]
     return frame[: ip.at] + with_checksum(head, 10) + udp

@@ -1,14 +1,16 @@
-"""Gratuitous ARP (RFC 5227 3), RARP and unsolicited neighbor advertisements, here called announcements. They tell the physical network
-that an address is on this host. Neighbor advertisements are sent only for routers, because VMs send their own.
+"""Gratuitous ARP (RFC 5227 3), RARP and unsolicited neighbor advertisements, here called announcements. They tell the
+physical network that an address is on this host. Neighbor advertisements are sent only for routers, because VMs send
+their own.
 
-They are sent at once, then after 1, 2, 4 and 8 seconds. With `garp-max-timeout-sec`, they are repeated forever with at most that
-interval.
+They are sent at once, then after 1, 2, 4 and 8 seconds. With `garp-max-timeout-sec`, they are repeated forever with at
+most that interval.
 
-While BFD is down between gateways, a backup also announces the router's addresses, and the physical switches follow it. So the
-announcements restart when a *rival* disappears: another chassis that may have announced the same address.
+While BFD is down between gateways, a backup also announces the router's addresses, and the physical switches follow it.
+So the announcements restart when a *rival* disappears: another chassis that may have announced the same address.
 
-An announcement is a broadcast, which ovs-vswitchd copies to each local port. If all these ports announce themselves at once, as
-after a reboot, the work would be quadratic. So announcements above a rate limit go only to the physical network.
+An announcement is a broadcast, which ovs-vswitchd copies to each local port. If all these ports announce themselves at
+once, as after a reboot, the work would be quadratic. So announcements above a rate limit go only to the physical
+network.
 """
 
 from __future__ import annotations
@@ -42,7 +44,9 @@ from pyovn.schemas.vswitch_settings import HostIds
 FIRST_S, LAST_S = 1.0, 16.0
 """In seconds: the first interval, which doubles each time, and the interval at which announcements stop."""
 FLOODS_A_SECOND, FLOOD_BURST = 2.0, 16.0
-"""The rate and burst size for GARPs and RARPs that are also flooded to this host's ports. Any others go only to the physical network."""
+"""The rate and burst size for GARPs and RARPs that are also flooded to this host's ports. Any others go only to the
+physical network.
+"""
 DOUBLINGS = 40
 """The limit on the exponent of the backoff, so that the interval does not overflow when GARPs are repeated forever."""
 RARP = 0x8035
@@ -84,7 +88,9 @@ def _is_disabled(db: Engine, row: sb.PortBinding) -> bool:
     """Whether the port, or the router behind it, has `disable_garp_rarp`."""
     peer = db.get(sb.PortBinding, peer_of(db, row.uuid) or "")
     router = db.get(sb.DatapathBinding, peer.datapath) if peer else None
-    return SwitchPortOptions.disable_garp_rarp(row.options) or (router is not None and RouterOptions.disable_garp_rarp(router.external_ids))
+    return SwitchPortOptions.disable_garp_rarp(row.options) or (
+        router is not None and RouterOptions.disable_garp_rarp(router.external_ids)
+    )
 
 
 ANNOUNCED = each((some(sb.PortBinding, lambda row: row.type == VIF or bool(row.nat_addresses)), _announced))
@@ -94,7 +100,8 @@ ANNOUNCED = each((some(sb.PortBinding, lambda row: row.type == VIF or bool(row.n
 def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
     """The other chassis that may send GARPs for the same address.
 
-    The last item is True for a chassis that has claimed the port, and False for a standby gateway whose BFD session is down.
+    The last item is True for a chassis that has claimed the port, and False for a standby gateway whose BFD session is
+    down.
     """
     row = db.get(sb.PortBinding, of.resident)
     ours = chassis_ref(db)
@@ -118,7 +125,10 @@ class _Sender(NamedTuple):
 
 def _sender(_: Engine, of: Garp) -> Iterator[tuple[int, _Sender]]:
     if of.ip is not None:
-        yield of.datapath, _Sender(of.port, format_ipv6(of.ip) if of.is_ipv6 else format_ipv4(of.ip), format_mac(of.mac))
+        yield (
+            of.datapath,
+            _Sender(of.port, format_ipv6(of.ip) if of.is_ipv6 else format_ipv4(of.ip), format_mac(of.mac)),
+        )
 
 
 def _switch_key(_: Engine, of: Garp) -> Iterator[int]:
@@ -137,8 +147,9 @@ def _learned(sender: _Sender, link: RouterLink) -> Iterator[Neighbor]:
 
 
 LEARNED = cross(index((ANNOUNCED, _sender)), index((each((ANNOUNCED, _switch_key)), _routers)), _learned)
-"""The MAC bindings that routers on this host would learn from this host's GARPs. They are written directly, because the packets are not
-sent to the routers."""
+"""The MAC bindings that routers on this host would learn from this host's GARPs. They are written directly, because the
+packets are not sent to the routers.
+"""
 
 
 class Addresses(NamedTuple):
@@ -155,7 +166,9 @@ def _machine(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]
 
 
 def _translated(db: Engine, row: sb.PortBinding) -> Iterator[tuple[str, Addresses]]:
-    """The external addresses of NAT rules that reside on this host, because the gateway or the rule's logical port is active here."""
+    """The external addresses of NAT rules that reside on this host, because the gateway or the rule's logical port is
+    active here.
+    """
     if row.type != PATCH and not (row.type == L3GATEWAY and is_here(db, row.uuid)):
         return
     for text in row.nat_addresses:
@@ -221,7 +234,8 @@ class GarpSender:
 
     def learned(self) -> tuple[Neighbor, ...]:
         """The MAC bindings to write for the addresses that were added to `ANNOUNCED` since the last call."""
-        # Repeat only the entries that are still valid, because an address may have moved elsewhere since the write failed.
+        # Repeat only the entries that are still valid, because an address may have moved elsewhere since the write
+        # failed.
         valid = set(self._db.items(LEARNED) if self._again else ())
         again = [neighbor for neighbor in self._again if neighbor in valid]
         self._last_learned = (*again, *self._db.take(LEARNED).gained)

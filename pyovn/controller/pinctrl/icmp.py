@@ -2,7 +2,19 @@
 
 from __future__ import annotations
 
-from pyovn.controller.pinctrl.frame import ETHERNET, ICMP, ICMPV6, IPV4, IPV6, Ip, ethernet, icmpv6, ipv4, parse_ip, with_checksum
+from pyovn.controller.pinctrl.frame import (
+    ETHERNET,
+    ICMP,
+    ICMPV6,
+    IPV4,
+    IPV6,
+    Ip,
+    ethernet,
+    icmpv6,
+    ipv4,
+    parse_ip,
+    with_checksum,
+)
 from pyovn.openflow.action import Actions, Note
 from pyovn.packet.checksum import checksum, pseudo_header
 
@@ -17,8 +29,9 @@ PORT6 = 4
 
 
 def icmp_error(frame: bytes, *, port: bool = False, loopback: bool = False) -> bytes | None:
-    """An ICMP error for the frame, or None if it must not get one. With `loopback`, source and destination are exchanged here; otherwise
-    the flow exchanges them.
+    """An ICMP error for the frame, or None if it must not get one.
+
+    With `loopback`, source and destination are exchanged here; otherwise the flow exchanges them.
     """
     ip = parse_ip(frame)
     if ip is None or _is_error(frame, ip) or not may_be_answered(frame, ip):
@@ -31,7 +44,9 @@ def icmp_error(frame: bytes, *, port: bool = False, loopback: bool = False) -> b
 
 
 NOTE = b"ovn\0"
-"""The prefix of a `note` action that carries a value for the ICMP message. The field's number, padding and the value follow."""
+"""The prefix of a `note` action that carries a value for the ICMP message. The field's number, padding and the value
+follow.
+"""
 MTUS = {0: 2, 1: 4}
 """The size in bytes of the next hop's MTU, for each kind of note that carries one (RFC 1191 4, RFC 4443 3.2)."""
 
@@ -47,7 +62,10 @@ def mtu_of(actions: Actions | None) -> int | None:
 
 
 def with_mtu(frame: bytes | None, mtu: int | None) -> bytes | None:
-    """The ICMP error with `mtu` written to the second word of its ICMP header. The frame is unchanged if `mtu` is None."""
+    """The ICMP error with `mtu` written to the second word of its ICMP header.
+
+    The frame is unchanged if `mtu` is None.
+    """
     ip = parse_ip(frame) if frame is not None and mtu is not None else None
     if frame is None or mtu is None or ip is None or ip.protocol not in (ICMP, ICMPV6):
         return frame
@@ -57,7 +75,8 @@ def with_mtu(frame: bytes | None, mtu: int | None) -> bytes | None:
 
 
 def with_inner_source(frame: bytes, address: bytes) -> bytes | None:
-    """An ICMPv4 error with the source address of its quoted packet replaced (RFC 5508, 4.2); None if it quotes no valid header.
+    """An ICMPv4 error with the source address of its quoted packet replaced (RFC 5508, 4.2); None if it quotes no valid
+    header.
 
     The quoted header gets a new checksum, so its one's complement sum is unchanged, and the ICMP checksum stays valid.
     """
@@ -79,7 +98,8 @@ FRAGMENT6 = 44
 def may_be_answered(frame: bytes, ip: Ip) -> bool:
     """Whether a TCP reset or ICMP error may be sent for the packet (RFC 1122 3.2.2, RFC 4443 2.4 e).
 
-    False for multicast and broadcast, for a source address that is not a single host, and for fragments after the first.
+    False for multicast and broadcast, for a source address that is not a single host, and for fragments after the
+    first.
     """
     group = GROUP4 if ip.version == 4 else GROUP6
     if frame[0] & 1 or ip.dst >= group or ip.src >= group or not ip.src:
@@ -90,7 +110,10 @@ def may_be_answered(frame: bytes, ip: Ip) -> bool:
 
 
 def _is_error(frame: bytes, ip: Ip) -> bool:
-    """Whether the packet is an ICMP error, which gets no error in reply (RFC 1122 3.2.2, RFC 4443 2.4). ICMPv6 type 0 does not count."""
+    """Whether the packet is an ICMP error, which gets no error in reply (RFC 1122 3.2.2, RFC 4443 2.4).
+
+    ICMPv6 type 0 does not count.
+    """
     if ip.version == 4:
         return ip.protocol == ICMP and ip.data < ip.end and frame[ip.data] in (3, 4, 5, 11, 12)
     return ip.protocol == ICMPV6 and ip.data < ip.end and 0 < frame[ip.data] < 128

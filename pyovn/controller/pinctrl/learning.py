@@ -1,5 +1,6 @@
-"""Learns MAC bindings (MAC_Binding), FDB entries (FDB) and the locations of virtual ports (Port_Binding) from packets. The number of
-entries that wait to be written is limited.
+"""Learns MAC bindings (MAC_Binding), FDB entries (FDB) and the locations of virtual ports (Port_Binding) from packets.
+
+The number of entries that wait to be written is limited.
 """
 
 from __future__ import annotations
@@ -68,17 +69,23 @@ BACKOFF_MS, MAX_BACKOFF_MS = 1000, 10_000
 """A virtual port can be claimed again only after a delay, which grows with each claim."""
 
 Postpone = Callable[[VportClaim, float], None]
-"""A function that retries a virtual port's claim later. It takes the claim, and the seconds until the port's backoff ends."""
+"""A function that retries a virtual port's claim later. It takes the claim, and the seconds until the port's backoff
+ends.
+"""
 
 
 def neighbor4(request: Request) -> Neighbor | None:
-    """The MAC binding that a `put_arp` action reports: the input port, the IPv4 address in reg0, and the frame's source MAC address."""
+    """The MAC binding that a `put_arp` action reports: the input port, the IPv4 address in reg0, and the frame's source
+    MAC address.
+    """
     address = str(IPv4Address(request.read(FIELDS["reg0"])))
     return _neighbor(request, address)
 
 
 def neighbor6(request: Request) -> Neighbor | None:
-    """The MAC binding that a `put_nd` action reports: the input port, the IPv6 address in xxreg0, and the frame's source MAC address."""
+    """The MAC binding that a `put_nd` action reports: the input port, the IPv6 address in xxreg0, and the frame's
+    source MAC address.
+    """
     address = str(IPv6Address(request.read(FIELDS["xxreg0"])))
     return _neighbor(request, address)
 
@@ -123,7 +130,9 @@ def port_by_key(db: Engine, datapath: int, key: int) -> sb.PortBinding | None:
     return None
 
 
-def learning_operations(db: Engine, waiting: Iterable[LearnedEntry], wall_ms: int, postpone: Postpone) -> Iterator[Operation]:
+def learning_operations(
+    db: Engine, waiting: Iterable[LearnedEntry], wall_ms: int, postpone: Postpone
+) -> Iterator[Operation]:
     """The operations for learned entries; none for rows that exist already."""
     for entry in waiting:
         if isinstance(entry, Neighbor):
@@ -152,20 +161,27 @@ def _neighbor_row(db: Engine, learned: Neighbor, wall_ms: int) -> Iterator[Opera
     row = find_neighbor(db, port.logical_port, learned.ip)
     columns = {"mac": learned.mac, "timestamp": wall_ms}
     if row is None and learned.is_new and not _is_own_announcement(db, port, learned):
-        yield Insert(sb.MACBinding, {"logical_port": port.logical_port, "ip": learned.ip, "datapath": port.datapath, **columns})
+        yield Insert(
+            sb.MACBinding, {"logical_port": port.logical_port, "ip": learned.ip, "datapath": port.datapath, **columns}
+        )
     elif row is not None and row.mac != learned.mac:
         yield Update(sb.MACBinding, by_uuid(row.uuid), columns)
 
 
 def _is_own_announcement(db: Engine, port: sb.PortBinding, learned: Neighbor) -> bool:
-    """Whether a router port has heard another host announce one of the port's own NAT addresses. The logical flows keep such a
-    gratuitous ARP from the router, but not a neighbor advertisement.
+    """Whether a router port has heard another host announce one of the port's own NAT addresses.
+
+    The logical flows keep such a gratuitous ARP from the router, but not a neighbor advertisement.
     """
     side = peer_of(db, port.uuid)
     row = db.get(sb.PortBinding, side) if side else None
     if row is None:
         return False
-    entries = (parse_address_list(text.partition(" is_chassis_resident")[0]) for text in row.nat_addresses if learned.mac in text.lower())
+    entries = (
+        parse_address_list(text.partition(" is_chassis_resident")[0])
+        for text in row.nat_addresses
+        if learned.mac in text.lower()
+    )
     return any((ip.version, ip.number) == ip_number(learned.ip) for entry in entries if entry for ip in entry.ips)
 
 
@@ -181,10 +197,12 @@ def _station_row(db: Engine, learned: FdbEntry, wall_ms: int) -> Iterator[Operat
 
 
 def _moved_station(db: Engine, learned: FdbEntry, row: sb.FDB, wall_ms: int) -> Iterator[Operation]:
-    """Move an FDB entry to a new port, but never from a VM's port to a localnet port: other hosts see a VM's packets arrive from the
-    physical network. The update's condition covers a concurrent write by the VM's own host.
+    """Move an FDB entry to a new port, but never from a VM's port to a localnet port: other hosts see a VM's packets
+    arrive from the physical network. The update's condition covers a concurrent write by the VM's own host.
     """
-    old, new = (port.type if (port := port_by_key(db, learned.datapath, key)) else None for key in (row.port_key, learned.port))
+    old, new = (
+        port.type if (port := port_by_key(db, learned.datapath, key)) else None for key in (row.port_key, learned.port)
+    )
     unchanged = [Condition("port_key", "==", row.port_key)] if new == "localnet" else []
     if (old, new) != ("", "localnet"):
         yield Update(sb.FDB, [*by_uuid(row.uuid), *unchanged], {"port_key": learned.port, "timestamp": wall_ms})
@@ -201,9 +219,16 @@ def _virtual_row(db: Engine, learned: VportClaim, wall_ms: int, postpone: Postpo
     last = _number(row.options, PortOptions.vport_last_claim)
     backoff = _number(row.options, PortOptions.vport_backoff)
     if wall_ms >= last + backoff:
-        log.info("Claiming virtual lport %s for this chassis with the virtual parent %s", row.logical_port, parent.logical_port)
+        log.info(
+            "Claiming virtual lport %s for this chassis with the virtual parent %s",
+            row.logical_port,
+            parent.logical_port,
+        )
         yield Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": ours, "virtual_parent": parent.logical_port})
-        options: dict[str, str] = {PortOptions.vport_last_claim: str(wall_ms), PortOptions.vport_backoff: str(BACKOFF_MS)}
+        options: dict[str, str] = {
+            PortOptions.vport_last_claim: str(wall_ms),
+            PortOptions.vport_backoff: str(BACKOFF_MS),
+        }
     else:
         longer = min(backoff + BACKOFF_MS, MAX_BACKOFF_MS)
         log.info("Postponing virtual lport %s claim by %d ms", row.logical_port, longer)

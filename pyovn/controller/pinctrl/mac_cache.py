@@ -1,7 +1,7 @@
 """Keeps learned MAC bindings and FDB entries from expiring while OpenFlow counters show that they are in use.
 
-ovn-northd deletes rows whose time stamp is older than `mac_binding_age_threshold` or `fdb_age_threshold`. A neighbor that only
-receives packets gets an ARP or ND request, and its reply counts as use.
+ovn-northd deletes rows whose time stamp is older than `mac_binding_age_threshold` or `fdb_age_threshold`. A neighbor
+that only receives packets gets an ARP or ND request, and its reply counts as use.
 """
 
 from __future__ import annotations
@@ -31,13 +31,17 @@ from pyovn.schemas.nb_settings import RouterOptions, SwitchConfig
 log = logging.getLogger("mac_cache")
 
 SHARE = 3 / 16
-"""The fraction of the age threshold that is used for two periods: the interval between statistics requests, and the age below which a
-time stamp is not refreshed. Together they are less than half of the threshold.
+"""The fraction of the age threshold that is used for two periods: the interval between statistics requests, and the age
+below which a time stamp is not refreshed. Together they are less than half of the threshold.
 """
 UNICASTS = 2
-"""After this many unanswered unicast requests, the neighbor's MAC address may have changed, so further requests are broadcast."""
+"""After this many unanswered unicast requests, the neighbor's MAC address may have changed, so further requests are
+broadcast.
+"""
 HEARD, SENT_TO, STATIONS = OFTable.MAC_CACHE_USE, OFTable.MAC_BINDING, OFTable.LOOKUP_FDB
-"""The OpenFlow tables that count packets from routers' neighbors, packets to those neighbors, and packets from FDB entries."""
+"""The OpenFlow tables that count packets from routers' neighbors, packets to those neighbors, and packets from FDB
+entries.
+"""
 
 
 class Ageing(NamedTuple):
@@ -82,7 +86,9 @@ AGES = each((sb.DatapathBinding, _ages))
 
 
 class Refresher:
-    """Polls the bridge's flow statistics, and refreshes the time stamps of the MAC_Binding and FDB rows that are in use."""
+    """Polls the bridge's flow statistics, and refreshes the time stamps of the MAC_Binding and FDB rows that are in
+    use.
+    """
 
     def __init__(self, db: Engine) -> None:
         self._db = db
@@ -113,8 +119,8 @@ class Refresher:
         """Record which rows the flow statistics show to be in use."""
         for flow in flows:
             for ageing in AGEING(self._db, (flow.table, flow.cookie)):
-                # Treat a new flow to a neighbor as used even without packets, so that the neighbor is probed: after a restart, the
-                # counters start at 0.
+                # Treat a new flow to a neighbor as used even without packets, so that the neighbor is probed: after a
+                # restart, the counters start at 0.
                 if (flow.packets or flow.table == SENT_TO) and flow.idle_s is not None and flow.idle_s < ageing.age_s:
                     self._used[flow.table, ageing] = None
 
@@ -129,7 +135,9 @@ class Refresher:
                 yield Update(ageing.table, by_uuid(row.uuid), {"timestamp": wall_ms})
             elif isinstance(row, sb.MACBinding) and (HEARD, ageing) not in used:
                 self._unanswered[row.uuid, row.timestamp] += 1
-                self._questions.extend(question(self._db, row, unicast=self._unanswered[row.uuid, row.timestamp] <= UNICASTS))
+                self._questions.extend(
+                    question(self._db, row, unicast=self._unanswered[row.uuid, row.timestamp] <= UNICASTS)
+                )
 
 
 def question(db: Engine, row: sb.MACBinding, *, unicast: bool) -> Iterator[PacketOut]:
@@ -144,7 +152,9 @@ def question(db: Engine, row: sb.MACBinding, *, unicast: bool) -> Iterator[Packe
     if own is None or (gateway is not None and not is_here(db, gateway)):
         return
     actions = (put("metadata", key), put(INPORT, 0), put(OUTPORT, port.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
-    log.debug("Sending ARP/ND request for active MAC binding (port: %s, ip: %s, mac: %s)", row.logical_port, row.ip, row.mac)
+    log.debug(
+        "Sending ARP/ND request for active MAC binding (port: %s, ip: %s, mac: %s)", row.logical_port, row.ip, row.mac
+    )
     mac = parse_mac(row.mac) if unicast else None
     yield PacketOut(ask(*own, address) if mac is None else ask_directly(*own, address, mac), actions, CONTROLLER)
 

@@ -1,5 +1,7 @@
-"""Multicast snooping (RFC 4541): learns which ports of this chassis want which groups, and writes it to the southbound database. Reports
-are forwarded to multicast routers, queries are flooded. A logical switch configured as querier sends queries."""
+"""Multicast snooping (RFC 4541): learns which ports of this chassis want which groups, and writes it to the southbound
+database. Reports are forwarded to multicast routers, queries are flooded. A logical switch configured as querier sends
+queries.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,9 @@ from pyovn.query import Engine, each
 from pyovn.schemas import sb
 
 FLOOD, ROUTERS, FLOOD_L2 = 32768, 32770, 32772
-"""The tunnel keys of three multicast groups of every logical switch: all ports, the multicast routers, and all ports except routers."""
+"""The tunnel keys of three multicast groups of every logical switch: all ports, the multicast routers, and all ports
+except routers.
+"""
 ROUTER_IDLE_S = 180.0
 """Seconds after its last query for which a port is treated as leading to a multicast router."""
 ROUTERS_ADDRESS = "mrouters"
@@ -72,7 +76,9 @@ def _snooped(db: Engine, ref: str) -> Iterator[Snooped]:
     found = _local(db, ref)
     if found is not None:
         row, key = found
-        yield Snooped(ref, row.datapath, key, _positive(row.table_size, 2048), float(_positive(row.idle_timeout, 300)), row.seq_no)
+        yield Snooped(
+            ref, row.datapath, key, _positive(row.table_size, 2048), float(_positive(row.idle_timeout, 300)), row.seq_no
+        )
 
 
 def _asking(db: Engine, ref: str) -> Iterator[Querier]:
@@ -97,7 +103,9 @@ def _own_group(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, ...]]]:
 
 
 OWN_GROUPS = each((sb.IGMPGroup, _own_group))
-"""This chassis' IGMP_Group rows with their ports. They are rewritten if another client deletes a row, the chassis or a port binding."""
+"""This chassis' IGMP_Group rows with their ports. They are rewritten if another client deletes a row, the chassis or a
+port binding.
+"""
 SNOOPED = each((sb.IPMulticast, _snooped))
 ASKING = each((sb.IPMulticast, _asking))
 
@@ -110,8 +118,9 @@ class GroupMembers(Struct):
 
 
 class Table(Struct):
-    """The multicast groups of a logical switch, most recently reported last. The multicast routers' ports form the group
-    `ROUTERS_ADDRESS`.
+    """The multicast groups of a logical switch, most recently reported last.
+
+    The multicast routers' ports form the group `ROUTERS_ADDRESS`.
     """
 
     of: Snooped
@@ -131,8 +140,9 @@ class Snooper(Struct, eq=False):
     _forwarded: list[PacketOut] = field(default_factory=list)
 
     def receive(self, request: Request, now: float) -> bool:
-        """Process an IGMP or MLD packet. Returns False if it is no valid query, report or leave, or if its logical switch has no
-        snooping.
+        """Process an IGMP or MLD packet.
+
+        Returns False if it is no valid query, report or leave, or if its logical switch has no snooping.
         """
         table = self.tables.get(request.read(METADATA))
         members = read(request.frame)
@@ -190,7 +200,11 @@ class Snooper(Struct, eq=False):
         kept = {of.key: of for of in gained}
         for gone in lost:
             old = self.tables.get(gone.key)
-            if old is not None and old.of == gone and (gone.key not in kept or kept[gone.key].sequence != gone.sequence):
+            if (
+                old is not None
+                and old.of == gone
+                and (gone.key not in kept or kept[gone.key].sequence != gone.sequence)
+            ):
                 del self.tables[gone.key]
         for of in gained:
             self.tables.setdefault(of.key, Table(of)).of = of
@@ -205,7 +219,9 @@ class Snooper(Struct, eq=False):
         if self._forwarded:
             return 0.0
         groups = (group for table in self.tables.values() for group in (*table.groups.values(), table.routers))
-        return min((*(until for group in groups for until in group.ports.values()), *self.asking.values()), default=NEVER)
+        return min(
+            (*(until for group in groups for until in group.ports.values()), *self.asking.values()), default=NEVER
+        )
 
     def operations(self) -> Iterator[Operation]:
         """The operations that make this chassis' IGMP_Group rows match the snooping tables."""
@@ -220,10 +236,19 @@ class Snooper(Struct, eq=False):
             columns = wanted.pop((row.datapath or "", row.address), None) if row is not None else None
             if row is not None and columns is None:
                 yield Delete(sb.IGMPGroup, by_uuid(ref))
-            elif row is not None and columns is not None and any(getattr(row, name) != value for name, value in columns.items()):
+            elif (
+                row is not None
+                and columns is not None
+                and any(getattr(row, name) != value for name, value in columns.items())
+            ):
                 yield Update(sb.IGMPGroup, by_uuid(ref), columns)
         for (datapath, address), columns in wanted.items():
-            place = {"datapath": datapath, "address": address, "chassis": ours, "chassis_name": chassis_name(self.db) or ""}
+            place = {
+                "datapath": datapath,
+                "address": address,
+                "chassis": ours,
+                "chassis_name": chassis_name(self.db) or "",
+            }
             yield Insert(sb.IGMPGroup, {**place, **columns})
 
     def repeat(self) -> None:

@@ -83,7 +83,9 @@ def _mld(frame: bytes, ip: Ip) -> Parsed:
     return None
 
 
-def _records(records: tuple[igmp.Record, ...] | tuple[mld.Record, ...], version: int, protocol: str) -> Iterator[Member]:
+def _records(
+    records: tuple[igmp.Record, ...] | tuple[mld.Record, ...], version: int, protocol: str
+) -> Iterator[Member]:
     for record in records:
         if IS_INCLUDE <= record.kind <= BLOCK_OLD_SOURCES:
             leaves = not record.sources and record.kind in (IS_INCLUDE, TO_INCLUDE)
@@ -93,7 +95,11 @@ def _records(records: tuple[igmp.Record, ...] | tuple[mld.Record, ...], version:
 def _groups(members: list[Member]) -> Iterator[Member]:
     """Filter out invalid groups and link-local groups, which are always flooded (RFC 4541 2.1.2)."""
     for member in members:
-        multicast = member.group >> 28 == 0xE and member.group >> 8 != 0xE00000 if member.version == 4 else member.group >> 120 == 0xFF
+        multicast = (
+            member.group >> 28 == 0xE and member.group >> 8 != 0xE00000
+            if member.version == 4
+            else member.group >> 120 == 0xFF
+        )
         if multicast and member.group != ALL_HOSTS6:
             yield member
 
@@ -111,4 +117,6 @@ def query6(src_mac: bytes, src: int, response_s: int) -> bytes:
     code = min(0xFFFF, response_s * 1000).to_bytes(2, "big")
     message = bytes((mld.QUERY, 0, 0, 0)) + code + bytes(2 + 16) + bytes((ROBUSTNESS, min(255, response_s), 0, 0))
     message = with_checksum(message, 2, pseudo_header(src, ALL_HOSTS6, ICMPV6, len(message)))
-    return ethernet(bytes.fromhex("333300000001"), src_mac, IPV6, ipv6(src, ALL_HOSTS6, HOP_BY_HOP, ALERT6 + message, hops=1))
+    return ethernet(
+        bytes.fromhex("333300000001"), src_mac, IPV6, ipv6(src, ALL_HOSTS6, HOP_BY_HOP, ALERT6 + message, hops=1)
+    )

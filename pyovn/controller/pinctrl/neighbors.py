@@ -21,7 +21,9 @@ OVERRIDE = 0x20
 
 
 def arp_request(frame: bytes) -> bytes | None:
-    """An ARP request in place of an IP packet, also of an IPv6 packet (RFC 8950); the flow's nested actions set its addresses."""
+    """An ARP request in place of an IP packet, also of an IPv6 packet (RFC 8950); the flow's nested actions set its
+    addresses.
+    """
     ip = parse_ip(frame)
     if ip is None:
         return None
@@ -41,7 +43,10 @@ def _mac_of_multicast(address: int) -> bytes:
 
 
 def solicitation(frame: bytes, target: int) -> bytes | None:
-    """Build a neighbor solicitation for `target`, triggered by an IPv6 or IPv4 packet (RFC 8950). None for a non-IP frame."""
+    """Build a neighbor solicitation for `target`, triggered by an IPv6 or IPv4 packet (RFC 8950).
+
+    None for a non-IP frame.
+    """
     if parse_ip(frame) is None:
         return None
     return _solicitation(frame[6:12], link_local(int.from_bytes(frame[6:12])), target)
@@ -57,7 +62,10 @@ def _solicit(mac: bytes, target: int) -> bytes:
 
 
 def ask(mac: int, source: tuple[int, int], target: tuple[int, int]) -> bytes:
-    """A broadcast ARP request or multicast solicitation for `target`, from `mac` with address `source`. Addresses are (version, number)."""
+    """A broadcast ARP request or multicast solicitation for `target`, from `mac` with address `source`.
+
+    Addresses are (version, number).
+    """
     own = mac.to_bytes(6, "big")
     if target[0] == 4:
         return arp_question(BROADCAST.to_bytes(6, "big"), own, source[1], target[1])
@@ -85,8 +93,8 @@ def advertisement(frame: bytes, *, router: bool) -> bytes | None:
     """The advertisement that answers a solicitation, with the frame's destination MAC address as the target's."""
     ip = parse_ip(frame)
     target = solicited_target(frame)
-    # Do not answer duplicate address detection, because ports may share an address, such as a router port and the port of its routing
-    # daemon.
+    # Do not answer duplicate address detection, because ports may share an address, such as a router port and the port
+    # of its routing daemon.
     if ip is None or target is None or not ip.src:
         return None
     flags = SOLICITED | OVERRIDE | (FROM_ROUTER if router else 0)
@@ -96,7 +104,9 @@ def advertisement(frame: bytes, *, router: bool) -> bytes | None:
 
 def unsolicited_advertisement(mac: bytes, target: int) -> bytes:
     """A router's advertisement that tells all nodes its MAC address for `target` (RFC 4861 7.2.6)."""
-    return ethernet(_mac_of_multicast(ALL_NODES), mac, IPV6, icmpv6(target, ALL_NODES, _advert(mac, target, FROM_ROUTER | OVERRIDE)))
+    return ethernet(
+        _mac_of_multicast(ALL_NODES), mac, IPV6, icmpv6(target, ALL_NODES, _advert(mac, target, FROM_ROUTER | OVERRIDE))
+    )
 
 
 def _advert(mac: bytes, target: int, flags: int) -> bytes:

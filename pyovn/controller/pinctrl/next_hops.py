@@ -1,6 +1,8 @@
-"""Keeps the MAC addresses of next hops with `ecmp_symmetric_reply` resolved: the gateway's chassis sends ARP and ND requests for them.
+"""Keeps the MAC addresses of next hops with `ecmp_symmetric_reply` resolved: the gateway's chassis sends ARP and ND
+requests for them.
 
-Requests are sent at once, then after 1, 2, 4 … seconds, at most `arp-nd-max-timeout-sec` apart. If that is 0, only five are sent.
+Requests are sent at once, then after 1, 2, 4 … seconds, at most `arp-nd-max-timeout-sec` apart. If that is 0, only five
+are sent.
 """
 
 from __future__ import annotations

@@ -83,7 +83,9 @@ class PrefixClient(Struct):
     grant: Grant | None = None
     """The lease, while it is valid."""
     has_lost: bool = False
-    """Whether a lease has ended since the client started. Until then, a prefix stored by an earlier run may still be valid."""
+    """Whether a lease has ended since the client started. Until then, a prefix stored by an earlier run may still be
+    valid.
+    """
 
     def next_message(self, now: float) -> bytes | None:
         """The message that is due; None if there is none."""
@@ -137,8 +139,8 @@ class PrefixClient(Struct):
             self._turn(State.ACCEPTING, now, message.options[SERVER_ID])
         elif message.kind == REPLY and self.state not in (State.ASKING, State.HAVING):
             if grant is None:
-                # The reply has no valid prefix, so solicit again. Keep the current lease until it expires, unless the server has
-                # revoked it (RFC 8415 18.2.10.1).
+                # The reply has no valid prefix, so solicit again. Keep the current lease until it expires, unless the
+                # server has revoked it (RFC 8415 18.2.10.1).
                 if self.grant is None or is_revoked(message.options.get(PREFIXES, b"")):
                     self.grant = None
                     self.has_lost = True
@@ -152,7 +154,9 @@ class PrefixClient(Struct):
 
 
 def read_grant(option: bytes, number: int) -> Grant | None:
-    """The prefix in a server's IA_PD option with this IAID; None if there is none or it is invalid (RFC 8415 21.21, 21.22)."""
+    """The prefix in a server's IA_PD option with this IAID; None if there is none or it is invalid (RFC 8415 21.21,
+    21.22).
+    """
     inner = parse_options(option[12:])
     if len(option) < 12 or inner is None or int.from_bytes(option[:4], "big") != number:
         return None
@@ -167,7 +171,12 @@ def read_grant(option: bytes, number: int) -> Grant | None:
     # A server may leave the renewal times to the client (RFC 8415 14.2).
     renew_s = _seconds(renew) or _seconds(preferred) * 0.5
     rebind_s = _seconds(rebind) or _seconds(preferred) * 0.8
-    return Grant(Prefix(int.from_bytes(value[9:25], "big"), value[8]), max(renew_s, FIRST_S), max(rebind_s, FIRST_S), _seconds(valid))
+    return Grant(
+        Prefix(int.from_bytes(value[9:25], "big"), value[8]),
+        max(renew_s, FIRST_S),
+        max(rebind_s, FIRST_S),
+        _seconds(valid),
+    )
 
 
 def is_revoked(option: bytes) -> bool:

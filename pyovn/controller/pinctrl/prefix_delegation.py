@@ -1,7 +1,9 @@
-"""IPv6 prefix delegation: the gateway's chassis requests prefixes from a DHCPv6 server on the physical network (RFC 8415 6.3).
+"""IPv6 prefix delegation: the gateway's chassis requests prefixes from a DHCPv6 server on the physical network (RFC
+8415 6.3).
 
-Requests are sent from ports with `prefix_delegation`; ports with `prefix` get one prefix each. The result is stored in Port_Binding as
-`ipv6_ra_pd_list=NUMBER:PREFIX`, so that a new gateway chassis requests the same prefix. When the lease ends, only `NUMBER:` is left.
+Requests are sent from ports with `prefix_delegation`; ports with `prefix` get one prefix each. The result is stored in
+Port_Binding as `ipv6_ra_pd_list=NUMBER:PREFIX`, so that a new gateway chassis requests the same prefix. When the lease
+ends, only `NUMBER:` is left.
 """
 
 from __future__ import annotations
@@ -36,7 +38,9 @@ GIVEN = PortOptions.ipv6_ra_pd_list
 
 
 class Uplink(NamedTuple):
-    """The entry point for a router port's DHCPv6 requests: the tunnel keys of its peer switch port, and the router port's MAC address."""
+    """The entry point for a router port's DHCPv6 requests: the tunnel keys of its peer switch port, and the router
+    port's MAC address.
+    """
 
     datapath: int
     port: int
@@ -142,5 +146,7 @@ def frame_of(uplink: Uplink, message: bytes) -> bytes:
     mac = uplink.mac.to_bytes(6, "big")
     source = link_local(int.from_bytes(mac))
     length = 8 + len(message)
-    datagram = with_checksum(PORTS + length.to_bytes(2, "big") + b"\0\0" + message, 6, pseudo_header(source, SERVERS, UDP, length))
+    datagram = with_checksum(
+        PORTS + length.to_bytes(2, "big") + b"\0\0" + message, 6, pseudo_header(source, SERVERS, UDP, length)
+    )
     return ethernet(SERVERS_MAC, mac, IPV6, ipv6(source, SERVERS, UDP, datagram))

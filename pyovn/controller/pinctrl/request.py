@@ -1,5 +1,5 @@
-"""Parses a packet-in as a request for an ovn-controller action such as `put_dhcp_opts`, and builds the OpenFlow messages that answer
-it.
+"""Parses a packet-in as a request for an ovn-controller action such as `put_dhcp_opts`, and builds the OpenFlow
+messages that answer it.
 """
 
 from __future__ import annotations
@@ -53,7 +53,9 @@ def parse_request(packet: PacketIn) -> Request | None:
 
 
 def nested_actions(request: Request) -> Actions | None:
-    """The actions nested in the logical action, such as those in `arp { … }`, which apply to the new packet; None if they are invalid."""
+    """The actions nested in the logical action, such as those in `arp { … }`, which apply to the new packet; None if
+    they are invalid.
+    """
     try:
         return decode_actions(request.payload, NESTED_VERSION)
     except OpenFlowError:
@@ -61,15 +63,18 @@ def nested_actions(request: Request) -> Actions | None:
 
 
 def enter(frame: bytes, datapath: int, port: int, flags: int = 0) -> PacketOut:
-    """A packet-out that injects a frame into a datapath's ingress pipeline as if it came from `port`, with these logical flags."""
+    """A packet-out that injects a frame into a datapath's ingress pipeline as if it came from `port`, with these
+    logical flags.
+    """
     flagged = (put(FLAGS, flags, flags),) if flags else ()
     actions = (put("metadata", datapath), put("reg14", port), *flagged, resubmit(OFTable.INGRESS))
     return PacketOut(frame, actions, CONTROLLER)
 
 
 def leave(frame: bytes, datapath: int, port: int) -> PacketOut:
-    """A packet-out that delivers a frame to `port` of a datapath through the egress pipeline. The frame is not tunneled to other
-    chassis.
+    """A packet-out that delivers a frame to `port` of a datapath through the egress pipeline.
+
+    The frame is not tunneled to other chassis.
     """
     local = int(LogicalFlag.LOCAL_ONLY)
     actions = (put("metadata", datapath), put("reg15", port), put(FLAGS, local, local), resubmit(OFTable.LOCAL_OUTPUT))
@@ -77,8 +82,9 @@ def leave(frame: bytes, datapath: int, port: int) -> PacketOut:
 
 
 def send_as(request: Request, frame: bytes) -> PacketOut | None:
-    """A packet-out that applies the request's nested actions to `frame`, with the registers of the original packet. None if the actions
-    are invalid.
+    """A packet-out that applies the request's nested actions to `frame`, with the registers of the original packet.
+
+    None if the actions are invalid.
     """
     actions = nested_actions(request)
     if actions is None:
@@ -99,8 +105,9 @@ class Answer(NamedTuple):
 
 
 def read_answer(payload: bytes) -> tuple[Answer, bytes] | None:
-    """Parse the result's location at the start of `payload`: a field header and a 32-bit bit offset. Returns the location and the rest
-    of the payload; None if it is invalid.
+    """Parse the result's location at the start of `payload`: a field header and a 32-bit bit offset.
+
+    Returns the location and the rest of the payload; None if it is invalid.
     """
     if len(payload) < 8:
         return None
@@ -120,8 +127,16 @@ def answered(packet: PacketIn, answer: Answer, yes: bool, frame: bytes, flags: i
     if flags and yes:
         metadata = metadata.with_fields({FLAGS: metadata.get(FIELDS[FLAGS])[0] | flags})
     return PacketIn(
-        frame, packet.reason, packet.table, packet.cookie, metadata, len(frame), None, packet.userdata, packet.continuation
-    )  # fmt: skip
+        frame,
+        packet.reason,
+        packet.table,
+        packet.cookie,
+        metadata,
+        len(frame),
+        None,
+        packet.userdata,
+        packet.continuation,
+    )
 
 
 def describe(request: Request) -> str:

@@ -1,4 +1,6 @@
-"""Replies to rejected packets, as if from their destination: TCP reset (RFC 9293 3.10.7), SCTP abort (RFC 9260 8.4), or ICMP error."""
+"""Replies to rejected packets, as if from their destination: TCP reset (RFC 9293 3.10.7), SCTP abort (RFC 9260 8.4), or
+ICMP error.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,10 @@ INIT, ABORT, REFLECTED = 1, 6, 1
 
 
 def tcp_reset(frame: bytes, *, loopback: bool = False) -> bytes | None:
-    """The TCP reset for a segment; None for a reset or an incomplete TCP header. `loopback` works as in `icmp_error`."""
+    """The TCP reset for a segment; None for a reset or an incomplete TCP header.
+
+    `loopback` works as in `icmp_error`.
+    """
     ip = parse_ip(frame)
     if ip is None or ip.protocol != TCP or ip.end - ip.data < 20 or not may_be_answered(frame, ip):
         return None
@@ -43,7 +48,10 @@ def tcp_reset(frame: bytes, *, loopback: bool = False) -> bytes | None:
 
 
 def sctp_abort(frame: bytes, *, loopback: bool = False) -> bytes | None:
-    """The ABORT for an SCTP packet; None if the packet is an ABORT or has no complete first chunk. `loopback` works as in `icmp_error`."""
+    """The ABORT for an SCTP packet; None if the packet is an ABORT or has no complete first chunk.
+
+    `loopback` works as in `icmp_error`.
+    """
     ip = parse_ip(frame)
     if ip is None or ip.protocol != SCTP or ip.end - ip.data < 16 or not may_be_answered(frame, ip):
         return None
@@ -74,10 +82,16 @@ def _reply(frame: bytes, ip: Ip, protocol: int, payload: bytes, *, loopback: boo
 
 
 def refusal(frame: bytes) -> bytes | None:
-    """The reply for `reject`: a reset for TCP, an abort for SCTP, port unreachable for UDP, another ICMP error for the rest."""
+    """The reply for `reject`: a reset for TCP, an abort for SCTP, port unreachable for UDP, another ICMP error for the
+    rest.
+    """
     ip = parse_ip(frame)
     if ip is None:
         return None
     if ip.protocol == SCTP:
         return sctp_abort(frame, loopback=True)
-    return tcp_reset(frame, loopback=True) if ip.protocol == TCP else icmp_error(frame, port=ip.protocol == UDP, loopback=True)
+    return (
+        tcp_reset(frame, loopback=True)
+        if ip.protocol == TCP
+        else icmp_error(frame, port=ip.protocol == UDP, loopback=True)
+    )

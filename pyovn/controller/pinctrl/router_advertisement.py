@@ -35,8 +35,9 @@ def advertise(frame: bytes, message: bytes) -> bytes | None:
 
 
 def is_for_other_gateway(db: Engine, request: Request) -> bool:
-    """Whether a solicitation came from a physical network to a gateway port that is active on another host. A reply from this host would
-    teach the physical switches to send the router's packets here.
+    """Whether a solicitation came from a physical network to a gateway port that is active on another host.
+
+    A reply from this host would teach the physical switches to send the router's packets here.
     """
     datapaths = db.find(sb.DatapathBinding, "tunnel_key", request.read(METADATA))
     name = next((name for datapath in datapaths for name in PORTS_BY_KEY(db, (datapath, request.read(INPORT)))), "")

@@ -1,8 +1,8 @@
 """Health checks (Service_Monitor) of targets on this chassis by TCP, UDP or ICMP.
 
-TCP: a target that answers a SYN with SYN-ACK is online; one that resets or does not answer is offline. UDP: a target is offline only if
-an ICMP error is returned. ICMP: a target that answers an echo request is online, and so is a network function that forwards one from one
-port to the other.
+TCP: a target that answers a SYN with SYN-ACK is online; one that resets or does not answer is offline. UDP: a target is
+offline only if an ICMP error is returned. ICMP: a target that answers an echo request is online, and so is a network
+function that forwards one from one port to the other.
 """
 
 from __future__ import annotations
@@ -15,7 +15,20 @@ from msgspec import Struct, field
 from pyovn.controller.addresses import ip_number
 from pyovn.controller.binding.local_datapaths import datapath_key, port_ref
 from pyovn.controller.host.chassis import chassis_ref
-from pyovn.controller.pinctrl.frame import ICMP, ICMPV6, IPV4, IPV6, TCP, UDP, Ip, ethernet, ipv4, ipv6, parse_ip, with_checksum
+from pyovn.controller.pinctrl.frame import (
+    ICMP,
+    ICMPV6,
+    IPV4,
+    IPV6,
+    TCP,
+    UDP,
+    Ip,
+    ethernet,
+    ipv4,
+    ipv6,
+    parse_ip,
+    with_checksum,
+)
 from pyovn.controller.pinctrl.request import INPORT, METADATA, Request, leave
 from pyovn.core.machine import NEVER
 from pyovn.core.number import whole_number
@@ -46,7 +59,9 @@ PORTS = 16384
 
 
 class Target(NamedTuple):
-    """One health check: its target, source and interval, and the number of consecutive results that change the status."""
+    """One health check: its target, source and interval, and the number of consecutive results that change
+    the status.
+    """
 
     row: str
     datapath: int
@@ -86,7 +101,9 @@ def _target(db: Engine, ref: str) -> Iterator[Target]:
     mac, entry = (parse_mac(row.mac), _entry(db, row)) if is_function else (_mac_of(port, ip), port.tunnel_key)
     if mac is not None and entry is not None:
         protocol = NUMBERS[row.protocol or "tcp", ip[0]]
-        yield Target(ref, key, port.tunnel_key, entry, protocol, *ip, src_ip[1], mac, src_mac, row.port, *_pace(row.options))
+        yield Target(
+            ref, key, port.tunnel_key, entry, protocol, *ip, src_ip[1], mac, src_mac, row.port, *_pace(row.options)
+        )
 
 
 def _entry(db: Engine, row: sb.ServiceMonitor) -> int | None:
@@ -111,7 +128,9 @@ def _pace(options: dict[str, str]) -> tuple[int, int, int, int]:
         MonitorOptions.success_count: ENOUGH,
         MonitorOptions.failure_count: ENOUGH,
     }
-    interval, timeout, successes, failures = (whole_number(options.get(key, ""), default) for key, default in keys.items())
+    interval, timeout, successes, failures = (
+        whole_number(options.get(key, ""), default) for key, default in keys.items()
+    )
     return interval, timeout, successes, failures
 
 
@@ -133,8 +152,9 @@ class Probe(Struct, eq=False):
 
     @property
     def src_port(self) -> int:
-        """The source port of the latest check. UDP checks always use the same port, because a server that connects to its first client
-        would refuse others.
+        """The source port of the latest check.
+
+        UDP checks always use the same port, because a server that connects to its first client would refuse others.
         """
         return EPHEMERAL + (int(self.target.row[:8], 16) + (0 if self.target.protocol == UDP else self.asked)) % PORTS
 
@@ -144,7 +164,9 @@ class Probe(Struct, eq=False):
         return (int(self.target.row[:8], 16) * 2654435761 + self.asked * 65537) & 0xFFFFFFFF
 
     def judge(self, answered: bool, now: float) -> None:
-        """Record the result of a check, schedule the next one, and change the status once enough results have been counted."""
+        """Record the result of a check, schedule the next one, and change the status once enough results have been
+        counted.
+        """
         self.until, self.next_at = NEVER, now + self.target.interval_s
         if answered:
             self.answers += 1
@@ -238,7 +260,9 @@ class Prober(Struct, eq=False):
 
 
 def _belongs(probe: Probe, frame: bytes, ip: Ip) -> bool:
-    """Whether a packet answers this check, judged by its TCP ports, its echo numbers, or the UDP header that an ICMP error quotes."""
+    """Whether a packet answers this check, judged by its TCP ports, its echo numbers, or the UDP header that an ICMP
+    error quotes.
+    """
     data = frame[ip.data : ip.end]
     of = probe.target
     if of.ip != ip.src and of.protocol in (TCP, UDP):
@@ -260,10 +284,17 @@ def _ports(src: int, dst: int) -> bytes:
 
 
 def _is_echo(probe: Probe, ip: Ip, data: bytes) -> bool:
-    """Whether an ICMP message answers the check. A network function forwards the echo request itself; other targets send an echo reply."""
+    """Whether an ICMP message answers the check.
+
+    A network function forwards the echo request itself; other targets send an echo reply.
+    """
     request, reply = ECHO[probe.target.version]
     kind = request if probe.target.ip == ip.dst else reply
-    return probe.target.protocol in (ICMP, ICMPV6) and data[:2] == bytes((kind, 0)) and data[4:8] == probe.sequence.to_bytes(4, "big")
+    return (
+        probe.target.protocol in (ICMP, ICMPV6)
+        and data[:2] == bytes((kind, 0))
+        and data[4:8] == probe.sequence.to_bytes(4, "big")
+    )
 
 
 def _question(probe: Probe) -> bytes:
@@ -291,4 +322,6 @@ def _packet_out(of: Target, payload: bytes) -> PacketOut:
     else:
         kind = IPV6
         packet = ipv6(of.src_ip, of.ip, of.protocol, payload, hops=hops)
-    return leave(ethernet(of.mac.to_bytes(6, "big"), of.src_mac.to_bytes(6, "big"), kind, packet), of.datapath, of.entry)
+    return leave(
+        ethernet(of.mac.to_bytes(6, "big"), of.src_mac.to_bytes(6, "big"), kind, packet), of.datapath, of.entry
+    )

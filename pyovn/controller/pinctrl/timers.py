@@ -1,4 +1,7 @@
-"""One timer for each element of a query collection. A new element's timer expires at once. Finding the next expiry takes constant time."""
+"""One timer for each element of a query collection.
+
+A new element's timer expires at once. Finding the next expiry takes constant time.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,9 @@ class Timers(Generic[Key]):
     All timers start anew when the result of `schedule_setting` changes, including those that have stopped.
     """
 
-    def __init__(self, db: Engine, collection: Each[Key], schedule_setting: Callable[[Engine], object] = lambda _: None) -> None:
+    def __init__(
+        self, db: Engine, collection: Each[Key], schedule_setting: Callable[[Engine], object] = lambda _: None
+    ) -> None:
         self._db = db
         self._collection = collection
         self._read_setting = schedule_setting
@@ -27,7 +32,10 @@ class Timers(Generic[Key]):
         """The number of times that each timer has expired."""
 
     def pop_expired(self, now: float) -> Iterator[tuple[Key, int]]:
-        """The elements whose timers have expired, each with its number of expiries. A timer then stops until `schedule`."""
+        """The elements whose timers have expired, each with its number of expiries.
+
+        A timer then stops until `schedule`.
+        """
         gained, lost = self._db.take(self._collection)
         for gone in lost:
             self._times.pop(gone, None)
@@ -49,8 +57,9 @@ class Timers(Generic[Key]):
         self._queue.plan(key, until)
 
     def start_again(self, key: Key, now: float) -> None:
-        """Reset an element's timer and expiry count, so that it expires now. Does nothing if the element is gone or has expired at most
-        once.
+        """Reset an element's timer and expiry count, so that it expires now.
+
+        Does nothing if the element is gone or has expired at most once.
         """
         if self._times.get(key, 0) > 1:
             self._times[key] = 0

@@ -1,7 +1,7 @@
 """Retries postponed claims of virtual ports.
 
-A VM may have given up the address again while its claim waited, without sending any packet. So the claim is not simply repeated: the VM
-gets an ARP request or neighbor solicitation for the address, and its reply counts as a new claim.
+A VM may have given up the address again while its claim waited, without sending any packet. So the claim is not simply
+repeated: the VM gets an ARP request or neighbor solicitation for the address, and its reply counts as a new claim.
 """
 
 from __future__ import annotations
@@ -54,8 +54,9 @@ class PostponedClaims:
 
 
 def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
-    """An ARP or ND request for the virtual IP, sent only to the claiming VM. None if that VM already owns the virtual port, or has left
-    this host.
+    """An ARP or ND request for the virtual IP, sent only to the claiming VM.
+
+    None if that VM already owns the virtual port, or has left this host.
     """
     port = port_by_key(db, claim.datapath, claim.port)
     parent = port_by_key(db, claim.datapath, claim.parent)
@@ -64,7 +65,11 @@ def _request(db: Engine, claim: VportClaim) -> PacketOut | None:
     # Send from the service monitor's MAC address, because ACLs always allow it.
     mac = parse_mac(network_option(db, GlobalOptions.svc_monitor_mac) or "")
     address = ip_number(SwitchPortOptions.virtual_ip(port.options))
-    if mac is None or address is None or (has_port(port, chassis_ref(db) or "") and port.virtual_parent == parent.logical_port):
+    if (
+        mac is None
+        or address is None
+        or (has_port(port, chassis_ref(db) or "") and port.virtual_parent == parent.logical_port)
+    ):
         return None
     # Use 0.0.0.0 as the ARP sender address, so that the VM learns nothing from the probe (RFC 5227 2.1.1).
     source = (4, 0) if address[0] == 4 else (6, link_local(mac))

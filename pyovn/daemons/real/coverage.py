@@ -1,6 +1,8 @@
-"""The commands `coverage/show` and `coverage/read-counter`: the counters of `pyovn.core.coverage` with their recent rates (ovs-appctl(8)).
+"""The commands `coverage/show` and `coverage/read-counter`: the counters of `pyovn.core.coverage` with their recent
+rates (ovs-appctl(8)).
 
-Counters are sampled every five seconds if the program is awake; after a longer sleep, the increase is spread over the time slept.
+Counters are sampled every five seconds if the program is awake; after a longer sleep, the increase is spread over the
+time slept.
 """
 
 from __future__ import annotations
@@ -24,8 +26,9 @@ HOUR = 60
 
 @dataclass(slots=True)
 class Past:
-    """The history of one counter: its increase in each of the last 12 samples and the last 60 minutes. `known` is its total at the last
-    sample.
+    """The history of one counter: its increase in each of the last 12 samples and the last 60 minutes.
+
+    `known` is its total at the last sample.
     """
 
     known: int = 0
@@ -51,12 +54,16 @@ class Coverage:
         return NEVER
 
     def show(self, now: float) -> str:
-        """The output of `coverage/show`: the nonzero counters with their rates, and the number of counters that are zero."""
+        """The output of `coverage/show`: the nonzero counters with their rates, and the number of counters that are
+        zero.
+        """
         self.turn(now)
         nonzero = {name: each for name, each in self._counters.items() if each.total}
         ranked = sorted(nonzero.values(), key=lambda each: (-each.total, each.name))
         checksum = crc32(" ".join(each.name for each in ranked).encode())
-        lines = [f"Event coverage, avg rate over last: {INTERVAL_S:g} seconds, last minute, last hour,  hash={checksum:08x}:"]
+        lines = [
+            f"Event coverage, avg rate over last: {INTERVAL_S:g} seconds, last minute, last hour,  hash={checksum:08x}:"
+        ]
         lines += [_line(each, self._past.get(name) or Past()) for name, each in nonzero.items()]
         return "\n".join([*lines, f"{len(self._counters) - len(nonzero)} events never hit"])
 
@@ -93,4 +100,6 @@ def offer_coverage(commands: Commands, loop: Loop) -> None:
     coverage = Coverage(loop.now())
     loop.add(coverage)
     commands.register("coverage/show", lambda _: coverage.show(loop.now()))
-    commands.register("coverage/read-counter", lambda words: coverage.read(words[0]), min_args=1, max_args=1, usage="COUNTER")
+    commands.register(
+        "coverage/read-counter", lambda words: coverage.read(words[0]), min_args=1, max_args=1, usage="COUNTER"
+    )

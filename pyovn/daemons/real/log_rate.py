@@ -11,8 +11,9 @@ PERIOD_S = 60.0
 
 
 class LogRate:
-    """Rate-limits one log destination, separately for each message format. The number of dropped lines is logged when the next period
-    begins.
+    """Rate-limits one log destination, separately for each message format.
+
+    The number of dropped lines is logged when the next period begins.
     """
 
     def __init__(self, handler: logging.Handler) -> None:

@@ -54,7 +54,9 @@ class LogWriter:
             text = f"Dropped {dropped} log messages because the log could not be written fast enough"
             self.submit(partial(handler.emit, logging.makeLogRecord(vars(record) | note | {"msg": text})))
         # Format the message now, because its arguments may change.
-        self.submit(partial(handler.emit, logging.makeLogRecord(vars(record) | {"msg": record.getMessage(), "args": None})))
+        self.submit(
+            partial(handler.emit, logging.makeLogRecord(vars(record) | {"msg": record.getMessage(), "args": None}))
+        )
 
     def _run(self) -> None:
         for call in iter(self._calls.get, None):

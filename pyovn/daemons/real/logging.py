@@ -1,7 +1,7 @@
 """Logs in the format of Open vSwitch's vlog: `2026-01-01T00:00:00.000Z|00001|module|INFO|text`.
 
-Programs use the standard library's `logging` with one logger per module. This module adds the format, the destinations (console, file,
-syslog) and levels that can be changed while the program runs.
+Programs use the standard library's `logging` with one logger per module. This module adds the format, the destinations
+(console, file, syslog) and levels that can be changed while the program runs.
 """
 
 from __future__ import annotations
@@ -73,8 +73,13 @@ class VlogFormatter(logging.Formatter):
     def by_pattern(self, record: logging.LogRecord, pattern: str) -> str:
         parts = (_module(record.name), WORD_OF_LEVEL.get(record.levelno, record.levelname), record.getMessage())
         return written(
-            pattern, self._program, parts, self._count, datetime.fromtimestamp(record.created, UTC), facility=self.facility
-        )  # fmt: skip
+            pattern,
+            self._program,
+            parts,
+            self._count,
+            datetime.fromtimestamp(record.created, UTC),
+            facility=self.facility,
+        )
 
     def _usual(self, record: logging.LogRecord) -> str:
         stamp = time.strftime("%Y-%m-%dT%H:%M:%S", time.gmtime(record.created))
@@ -96,7 +101,9 @@ class Log:
     patterns: dict[str, str] = field(default_factory=dict)
     """The patterns that the user has set, by destination."""
     facility: int | None = None
-    """The syslog facility that the user has set. As upstream, the default is `daemon` for syslog, and `local0` in patterns (`%B`)."""
+    """The syslog facility that the user has set. As upstream, the default is `daemon` for syslog, and `local0` in
+    patterns (`%B`).
+    """
     handlers: dict[str, logging.Handler] = field(default_factory=dict)
     file: str = ""
     rotation: tuple[int, int] = (0, 0)
@@ -140,7 +147,9 @@ class LogFile(Deferring, logging.handlers.RotatingFileHandler):
 
 
 def trace_crashes(log: Log) -> None:
-    """Write the stack trace to the log file, if there is one, when a signal such as a watchdog's SIGABRT ends the process."""
+    """Write the stack trace to the log file, if there is one, when a signal such as a watchdog's SIGABRT ends the
+    process.
+    """
     handler = log.handlers.get("file")
     if isinstance(handler, LogFile) and handler.stream:
         log.traces = os.dup(handler.stream.fileno())
@@ -164,12 +173,17 @@ def rotation_of(text: str) -> tuple[int, int]:
     """Parse the argument of `--rotate`; `VlogError` if it is invalid."""
     found = re.fullmatch(r"([1-9][0-9]{0,11})([KMG]?)(?:,([1-9][0-9]{0,2}))?", text.upper() or "10M")
     if found is None:
-        raise VlogError(f"--rotate={text}: expected a size and optionally a number of files from 1 to 999, such as 10M,5")
+        raise VlogError(
+            f"--rotate={text}: expected a size and optionally a number of files from 1 to 999, such as 10M,5"
+        )
     return int(found[1]) << 10 * ("", "K", "M", "G").index(found[2]), int(found[3] or 5)
 
 
 def open_syslog(log: Log, method: str, target: str = "") -> None:
-    """Log to syslog, too, as `--syslog-method` and `--syslog-target` specify. An unusable value is logged and ignored."""
+    """Log to syslog, too, as `--syslog-method` and `--syslog-target` specify.
+
+    An unusable value is logged and ignored.
+    """
 
     def for_target(record: logging.LogRecord) -> str:
         formatter = VlogFormatter(log.program, milliseconds=False)
@@ -223,8 +237,10 @@ def follow_rotation(log: Log) -> bool:
 
 
 def set_levels(log: Log, specification: str) -> None:
-    """Apply `[MODULE][:DESTINATION][:LEVEL]` in any order, or `PATTERN:DESTINATION:PATTERN` (ovs-appctl(8), vlog/set). `VlogError` for an
-    invalid word."""
+    """Apply `[MODULE][:DESTINATION][:LEVEL]` in any order, or `PATTERN:DESTINATION:PATTERN` (ovs-appctl(8), vlog/set).
+
+    `VlogError` for an invalid word.
+    """
     kind, _, rest = specification.partition(":")
     if kind.upper() == "PATTERN":
         _set_pattern(log, *rest.partition(":")[::2])
@@ -286,7 +302,10 @@ def list_levels(log: Log) -> str:
     """The output of `vlog/list`."""
     lines = ["                 console    syslog    file", "                 -------    ------    ------"]
     for module in sorted(known_modules() | {name for _, name in log.by_module}):
-        words = [WORD_OF_LEVEL[log.by_module.get((destination, module), log.levels[destination])] for destination in DESTINATIONS]
+        words = [
+            WORD_OF_LEVEL[log.by_module.get((destination, module), log.levels[destination])]
+            for destination in DESTINATIONS
+        ]
         lines.append(f"{module:<16}  {words[0]:>4}       {words[1]:>4}       {words[2]:>4}")
     return "\n".join(lines) + "\n"
 
@@ -302,7 +321,9 @@ def list_patterns(log: Log) -> str:
 
 def known_modules() -> set[str]:
     """The names of this process's loggers, in the form that vlog commands use."""
-    ours = (name for name in logging.root.manager.loggerDict if not name.startswith(("pyroute2", "asyncio", "concurrent")))
+    ours = (
+        name for name in logging.root.manager.loggerDict if not name.startswith(("pyroute2", "asyncio", "concurrent"))
+    )
     return {"vlog", *map(_module, ours)}
 
 

@@ -1,7 +1,7 @@
 """Runs a daemon as an operating system process: options, log, pid file, control socket and event loop.
 
-Each daemon declares a `Program`, whose `setup` builds its state machines and adds them to the `Process`. `run_program` does the
-rest.
+Each daemon declares a `Program`, whose `setup` builds its state machines and adds them to the `Process`. `run_program`
+does the rest.
 """
 
 from __future__ import annotations
@@ -140,7 +140,10 @@ class Process(DaemonProcess):
         return True
 
     def fork(self, title: str, work: Callable[[], str]) -> Later | None:
-        """Run `work` in a forked process. Returns None while a recording is replayed, because there are no real clients then."""
+        """Run `work` in a forked process.
+
+        Returns None while a recording is replayed, because there are no real clients then.
+        """
         from pyovn.runtime.process.forked import Forked
 
         with suppress(OSError):
@@ -156,7 +159,9 @@ class Process(DaemonProcess):
         trim()
 
     def listen(self, remote: str, new_machine: Callable[[], Machine]) -> StreamListener:
-        """Listen on `remote` (`punix:FILE`, `ptcp:PORT[:IP]`) and run a new machine for every connection; `RemoteError` if that fails."""
+        """Listen on `remote` (`punix:FILE`, `ptcp:PORT[:IP]`) and run a new machine for every connection; `RemoteError`
+        if that fails.
+        """
 
         def accept(stream: ByteStream) -> None:
             link = Link(self.network, new_machine())
@@ -228,9 +233,13 @@ def run_until_child_ends(process: Process, command: str) -> None:
 def shared_options(program: Program) -> dict[str, tuple[Option, ...]]:
     """The options that every daemon has without declaring them, keyed by their headings in `--help`."""
     groups = {"Daemon options": DAEMON, "Logging options": LOGGING, "TLS options": TLS, "Other options": COMMON}
-    # Do not list an option as ignored if it is declared here: the ctl programs ignore the logging options, except in daemon mode.
+    # Do not list an option as ignored if it is declared here: the ctl programs ignore the logging options, except in
+    # daemon mode.
     declared = {option.name for option in chain(program.options, *groups.values())}
-    return {**groups, WITHOUT_EFFECT: tuple(option for option in without_effect.options(program.name) if option.name not in declared)}
+    return {
+        **groups,
+        WITHOUT_EFFECT: tuple(option for option in without_effect.options(program.name) if option.name not in declared),
+    }
 
 
 def help_text(program: Program, env: Mapping[str, str]) -> str:
@@ -294,7 +303,10 @@ def _run(program: Program, options: Options, env: Mapping[str, str]) -> int:
 
 
 def _exit_status(process: Process) -> int:
-    """The status of a daemon that has cleaned up. If a signal has stopped it, or its log hangs, the process ends here."""
+    """The status of a daemon that has cleaned up.
+
+    If a signal has stopped it, or its log hangs, the process ends here.
+    """
     if (number := process.loop.stopped_by) is not None:
         signal.signal(number, signal.SIG_DFL)
         os.kill(os.getpid(), number)
@@ -305,7 +317,9 @@ def _exit_status(process: Process) -> int:
 
 
 def log_long_iteration(seconds: float, user_s: float, system_s: float) -> None:
-    """Warn of a long iteration of the event loop, with the text by which log filters recognize that of upstream's daemons."""
+    """Warn of a long iteration of the event loop, with the text by which log filters recognize that of upstream's
+    daemons.
+    """
     milliseconds = (round(1000 * each) for each in (seconds, user_s, system_s))
     logging.getLogger("timeval").warning("Unreasonably long %dms poll interval (%dms user, %dms system)", *milliseconds)
 
@@ -365,7 +379,10 @@ def daemon_of(name: str, options: Options, paths: Paths) -> daemons.Daemon:
 
 
 def _serve_commands(process: Process) -> None:
-    """Open the control socket, and register the commands that only real processes have. The daemon's `setup` registers its own."""
+    """Open the control socket, and register the commands that only real processes have.
+
+    The daemon's `setup` registers its own.
+    """
     register = process.commands.register
     register("set-options", lambda _: "", max_args=2, usage="[--format text|json]")
     offer_log_commands(process.commands, process.log, process.loop.post)

@@ -7,7 +7,9 @@ from pyovn.runtime.io.replay import Player, Recorder, TapeError
 
 OPTIONS = (
     Option("record", "optional", metavar="DIR", help="record all input from connections in a directory, for --replay"),
-    Option("replay", "optional", metavar="DIR", help="replay the input that --record has saved, without opening sockets"),
+    Option(
+        "replay", "optional", metavar="DIR", help="replay the input that --record has saved, without opening sockets"
+    ),
 )
 
 

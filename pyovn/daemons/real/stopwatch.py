@@ -26,7 +26,9 @@ def offer_stopwatches(commands: Commands, stopwatches: Sequence[Stopwatch]) -> N
 
     for watch in stopwatches:
         watch.clock = time.perf_counter
-    commands.register("stopwatch/show", lambda words: "".join(watch.shown() for watch in chosen(words)), max_args=1, usage="[NAME]")
+    commands.register(
+        "stopwatch/show", lambda words: "".join(watch.shown() for watch in chosen(words)), max_args=1, usage="[NAME]"
+    )
     commands.register("stopwatch/reset", reset, max_args=1, usage="[NAME]")
 
 

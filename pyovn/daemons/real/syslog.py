@@ -1,4 +1,7 @@
-"""Sends log lines to syslog in the formats of Open vSwitch's vlog. A line that the receiver cannot take at once is dropped."""
+"""Sends log lines to syslog in the formats of Open vSwitch's vlog.
+
+A line that the receiver cannot take at once is dropped.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,10 @@ TARGET_PATTERN = "<%B>1 %D{%Y-%m-%dT%H:%M:%S.###Z} %E %A %P %c - \ufeff%m"
 
 
 class Receiver:
-    """A Unix or UDP socket of a syslog daemon. Each message is addressed anew, so the daemon may start later, or restart."""
+    """A Unix or UDP socket of a syslog daemon.
+
+    Each message is addressed anew, so the daemon may start later, or restart.
+    """
 
     def __init__(self, method: str) -> None:
         """`method` is `libc`, `unix:FILE` or `udp:IP[:PORT]`. Raises `ValueError` or `OSError` if it is unusable."""
@@ -48,9 +54,13 @@ class Receiver:
 
 
 class Syslog(logging.Handler):
-    """Sends each line of a record to `receiver`, and the whole record to `target`, for which `for_target` formats it."""
+    """Sends each line of a record to `receiver`, and the whole record to `target`, for which `for_target`
+    formats it.
+    """
 
-    def __init__(self, program: str, word_of_level: dict[int, str], for_target: Callable[[logging.LogRecord], str]) -> None:
+    def __init__(
+        self, program: str, word_of_level: dict[int, str], for_target: Callable[[logging.LogRecord], str]
+    ) -> None:
         super().__init__()
         self._program = program
         self._word_of_level = word_of_level

@@ -9,8 +9,8 @@ from pyovn.runtime.io.loop import Loop
 
 
 class Timewarp:
-    """The clock of an event loop under `time/stop` and `time/warp`: real time until it is stopped, plus the total of all warps. It is
-    also a task, because a long warp takes one step per loop iteration.
+    """The clock of an event loop under `time/stop` and `time/warp`: real time until it is stopped, plus the total of
+    all warps. It is also a task, because a long warp takes one step per loop iteration.
     """
 
     def __init__(self, loop: Loop) -> None:
@@ -29,14 +29,15 @@ class Timewarp:
     def stop(self, words: list[str]) -> str:
         """`time/stop`: stop the clock."""
         if self._stopped_at is None:
-            # Round to a multiple of 1/1024, so that adding whole seconds is exact in floating point. Otherwise an age of 200 s may
-            # come out as 199.99….
+            # Round to a multiple of 1/1024, so that adding whole seconds is exact in floating point. Otherwise an age
+            # of 200 s may come out as 199.99….
             self._stopped_at = ceil(self._real() * 1024) / 1024
         return ""
 
     def warp(self, words: list[str]) -> Later:
-        """`time/warp [TOTAL] MS`: advance by MS milliseconds, or by TOTAL in steps of MS, running everything that is due after each
-        step."""
+        """`time/warp [TOTAL] MS`: advance by MS milliseconds, or by TOTAL in steps of MS, running everything that is
+        due after each step.
+        """
         try:
             total, step = int(words[0]), int(words[-1])
         except ValueError:

@@ -114,8 +114,9 @@ class ControlServer:
         return encode(Reply(ident, None, _line(problem)) if problem else Reply(ident, result, None))
 
     def _in_parts(self, port: int, ident: object, later: Later) -> Iterator[bytes]:
-        """Encode a long reply chunk by chunk. An empty reply is encoded first, and the chunks are inserted into its last `""`, which is
-        the reply's text.
+        """Encode a long reply chunk by chunk.
+
+        An empty reply is encoded first, and the chunks are inserted into its last `""`, which is the reply's text.
         """
         head, _, tail = self._encode(port, ident, "", "").rpartition(b'""')
         yield head + b'"'
@@ -133,7 +134,11 @@ class ControlServer:
         if len(arguments) > 2:
             raise CommandError('"set-options" command takes at most 2 arguments')
         if len(arguments) != 2 or arguments[0] != "--format" or arguments[1] not in ("json", "text"):
-            what = f"option format has invalid value {arguments[1]}" if arguments[:1] == ["--format"] else "unrecognized option"
+            what = (
+                f"option format has invalid value {arguments[1]}"
+                if arguments[:1] == ["--format"]
+                else "unrecognized option"
+            )
             raise CommandError(what)
         (self._in_json.add if arguments[1] == "json" else self._in_json.discard)(port)
 

@@ -12,9 +12,18 @@ from pyovn.daemons.real.log_rate import LIMITED_MODULES
 
 
 def offer_log_commands(commands: Commands, log: vlog.Log, post: Callable[[Callable[[], None]], None] = call) -> None:
-    """Register the `vlog/…` management commands. A log with a thread needs `post`, which passes a call to the event loop."""
+    """Register the `vlog/…` management commands.
+
+    A log with a thread needs `post`, which passes a call to the event loop.
+    """
     register = commands.register
-    register("vlog/set", lambda words: _set_levels(log, words), min_args=1, max_args=MANY, usage="{spec | PATTERN:destination:pattern}")
+    register(
+        "vlog/set",
+        lambda words: _set_levels(log, words),
+        min_args=1,
+        max_args=MANY,
+        usage="{spec | PATTERN:destination:pattern}",
+    )
     register("vlog/list", lambda _: vlog.list_levels(log))
     register("vlog/list-pattern", lambda _: vlog.list_patterns(log))
     register("vlog/reopen", lambda _: _reopen(log, post))

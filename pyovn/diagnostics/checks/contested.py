@@ -1,7 +1,7 @@
 """Finds the traffic that depends on an IP or MAC address which has two owners on one physical network.
 
-`catalogue/addresses.py` has the rule. Addresses are counted first, because finding their owners takes a request for each router.
-`duplicates.py` covers two ports of one logical switch.
+`catalogue/addresses.py` has the rule. Addresses are counted first, because finding their owners takes a request for
+each router. `duplicates.py` covers two ports of one logical switch.
 """
 
 from __future__ import annotations
@@ -34,16 +34,23 @@ from pyovn.schemas.sb_settings import PortOptions
 
 
 def contested_addresses(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
-    """The packets on a physical network that have a contested address, each set with a sentence that names its owners."""
+    """The packets on a physical network that have a contested address, each set with a sentence that names
+    its owners.
+    """
     ipv6 = journey.sent.ipv6
     for step in journey.steps:
         if not step.datapath.is_router:
             for segment in map(network.segment, network.localnets(step.datapath.uuid)):
                 for address, sentence in _contested_ips(network, step.datapath.uuid, segment, ipv6):
-                    yield doubt(sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0])
+                    yield doubt(
+                        sentence, equal(step.fields[slot.IPV6_DST if ipv6 else slot.NW_DST], address, step.boxes)[0]
+                    )
                 for mac, sentence in _contested_macs(network, segment):
                     # The source address counts too, because replies are sent to it.
-                    yield from (doubt(sentence, equal(step.fields[at], mac, step.boxes)[0]) for at in (slot.ETH_SRC, slot.ETH_DST))
+                    yield from (
+                        doubt(sentence, equal(step.fields[at], mac, step.boxes)[0])
+                        for at in (slot.ETH_SRC, slot.ETH_DST)
+                    )
 
 
 def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
@@ -52,7 +59,9 @@ def _switches_on(network: ReadNetwork, segment: Segment) -> list[str]:
 
 @remembered
 def _contested_ips(network: ReadNetwork, switch: str, segment: Segment, ipv6: bool) -> list[tuple[int, str]]:
-    """The contested ones among the addresses of a physical network's VMs, and those in the subnets of a switch's gateway ports."""
+    """The contested ones among the addresses of a physical network's VMs, and those in the subnets of a switch's
+    gateway ports.
+    """
     on_link = subnets([address for port, address in network.routers(switch) if is_gateway_port(port)], ipv6=ipv6)
     vms = _vms_by_address(network, segment)
     if not on_link and not vms:
@@ -87,14 +96,17 @@ def _running_vms(network: ReadNetwork, segment: Segment) -> Iterator[tuple[Logic
 
 @remembered
 def _claims_of_routers(network: ReadNetwork) -> dict[str, set[tuple[str, str]]]:
-    """The routers that have each address on a port, in a NAT rule, or as a VIP for which they answer ARP or ND. Each comes with the VM
-    of a distributed floating IP, or else with "".
+    """The routers that have each address on a port, in a NAT rule, or as a VIP for which they answer ARP or ND.
+
+    Each comes with the VM of a distributed floating IP, or else with "".
     """
     northbound = network.northbound
     claims = dict[str, set[tuple[str, str]]]()
     rules = northbound.where(nb.NAT)
     vms: dict[str, str] = {row.uuid: row.logical_port for row in rules if row.external_mac and row.logical_port}
-    texts: dict[str, tuple[str, ...]] = {row.uuid: row.networks for row in northbound.where(nb.LogicalRouterPort, columns="networks")}
+    texts: dict[str, tuple[str, ...]] = {
+        row.uuid: row.networks for row in northbound.where(nb.LogicalRouterPort, columns="networks")
+    }
     texts |= {row.uuid: (row.external_ip,) for row in rules}
     for router in northbound.where(nb.LogicalRouter, columns="nat ports"):
         for uuid in chain[str](router.nat, router.ports):
@@ -113,7 +125,9 @@ def routers_by_address(network: ReadNetwork) -> dict[str, set[str]]:
     return {address: {router for router, _ in claims} for address, claims in _claims_of_routers(network).items()}
 
 
-def _answering(network: ReadNetwork, segment: Segment, address: PortAddress, claims: set[tuple[str, str]]) -> Iterator[Owner]:
+def _answering(
+    network: ReadNetwork, segment: Segment, address: PortAddress, claims: set[tuple[str, str]]
+) -> Iterator[Owner]:
     """The routers and floating IPs among the `claims` for an address that answer for it on a physical network."""
     for switch in _switches_on(network, segment):
         for port, own in network.routers(switch):
@@ -125,7 +139,11 @@ def _answering(network: ReadNetwork, segment: Segment, address: PortAddress, cla
             if is_distributed:
                 yield from (_floating_ip(network, address, vm) for vm in vms if vm)
             if "" in vms or not is_distributed:
-                yield Owner(f"router {called(router)}", router.uuid if is_distributed else SHARED, switch if own.ip == address.ip else "")
+                yield Owner(
+                    f"router {called(router)}",
+                    router.uuid if is_distributed else SHARED,
+                    switch if own.ip == address.ip else "",
+                )
 
 
 def _floating_ip(network: ReadNetwork, address: PortAddress, vm: str) -> Owner:
@@ -135,7 +153,9 @@ def _floating_ip(network: ReadNetwork, address: PortAddress, vm: str) -> Owner:
 @remembered
 def _contested_macs(network: ReadNetwork, segment: Segment) -> list[tuple[int, str]]:
     """The MAC addresses that two hosts may use, unless two ports of one logical switch have them."""
-    counts = Counter(mac for each in attachments(network, segment) for first, last in each.macs for mac in range(first, last + 1))
+    counts = Counter(
+        mac for each in attachments(network, segment) for first, last in each.macs for mac in range(first, last + 1)
+    )
     counts.update(external_macs(network))
     owners: dict[int, list[Owner]] = {mac: [] for mac, count in counts.items() if count > 1}
     if owners:
@@ -145,11 +165,17 @@ def _contested_macs(network: ReadNetwork, segment: Segment) -> list[tuple[int, s
 
 
 def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, Owner]]:
-    """The running VMs, the gateways and the distributed floating IPs on a physical network, each with its MAC address."""
+    """The running VMs, the gateways and the distributed floating IPs on a physical network, each with its
+    MAC address.
+    """
     for vm, owner in _running_vms(network, segment):
         yield from ((mac, owner) for mac in macs_in(vm.addresses))
     for switch in _switches_on(network, segment):
-        for port in (each for each in dict.fromkeys(port for port, _ in network.routers(switch)) if _is_live_gateway(network, each)):
+        for port in (
+            each
+            for each in dict.fromkeys(port for port, _ in network.routers(switch))
+            if _is_live_gateway(network, each)
+        ):
             place = PortOptions.l3gateway_chassis(port.options) or port.name
             yield mac_in(port.addresses), Owner(f"router {called(network.datapath(port.datapath))}", place, switch)
             for floating in _floating_ips(network, port):
@@ -157,7 +183,9 @@ def _owners(network: ReadNetwork, segment: Segment) -> Iterator[tuple[int, Owner
 
 
 def _is_live_gateway(network: ReadNetwork, port: LogicalPort) -> bool:
-    """Whether a router port is a gateway that is enabled, and not assigned to a host that is missing among the registered ones."""
+    """Whether a router port is a gateway that is enabled, and not assigned to a host that is missing among the
+    registered ones.
+    """
     if not has_gateway(port):
         return False
     row = network.northbound.named(nb.LogicalRouterPort, port.name)

@@ -1,7 +1,8 @@
 """Finds the traffic that depends on an IP or MAC address which two ports of one switch have.
 
-Each of the two ports then gets logical flows with the same priority for the same packets, and it is undefined which of them a host
-installs. If the switch does not answer ARP for the ports, both VMs do. `catalogue/addresses.py` has the rule.
+Each of the two ports then gets logical flows with the same priority for the same packets, and it is undefined which of
+them a host installs. If the switch does not answer ARP for the ports, both VMs do. `catalogue/addresses.py` has the
+rule.
 """
 
 from __future__ import annotations
@@ -46,11 +47,16 @@ class Duplicate(NamedTuple):
 
 
 def duplicates_on(network: ReadNetwork, journey: Journey) -> Iterator[tuple[Duplicate, list[Box]]]:
-    """The duplicate addresses on which a journey depends, each with the affected packets. An address may be listed repeatedly."""
+    """The duplicate addresses on which a journey depends, each with the affected packets.
+
+    An address may be listed repeatedly.
+    """
     sent = journey.sent
     if journey.next_hop is not None:
         for duplicate in _duplicates(network, sent.datapath.uuid):
-            if duplicate.ipv6 == sent.ipv6 and (boxes := equal(journey.next_hop or 0, duplicate.address, sent.boxes)[0]):
+            if duplicate.ipv6 == sent.ipv6 and (
+                boxes := equal(journey.next_hop or 0, duplicate.address, sent.boxes)[0]
+            ):
                 yield duplicate, boxes
     for step in journey.steps:
         switch = _switch_of(network, step)
@@ -83,7 +89,9 @@ def _affected(network: ReadNetwork, duplicate: Duplicate, step: Step, *, ipv6: b
     listed = [each for port in duplicate.ports for each in addresses_in(entries[port.name]) if each.ipv6 == ipv6]
     macs = merge((each.mac, each.mac) for each in listed if each.ip == duplicate.address)
     others = merge((each.ip, each.ip) for each in listed if each.ip != duplicate.address)
-    return within(fields[slot.IPV6_DST if ipv6 else slot.NW_DST], others, within(fields[slot.ETH_DST], macs, step.boxes)[0])[1]
+    return within(
+        fields[slot.IPV6_DST if ipv6 else slot.NW_DST], others, within(fields[slot.ETH_DST], macs, step.boxes)[0]
+    )[1]
 
 
 @remembered
@@ -105,7 +113,9 @@ def _duplicates(network: ReadNetwork, switch: str) -> list[Duplicate]:
 @lru_cache(maxsize=1 << 14)
 def _addresses(entries: tuple[str, ...]) -> frozenset[tuple[int, bool | None]]:
     """The `address` and `ipv6` of each `Duplicate` that a port with these `addresses` could have."""
-    return frozenset({*((each.ip, each.ipv6) for each in addresses_in(entries)), *((mac, None) for mac in macs_in(entries))})
+    return frozenset(
+        {*((each.ip, each.ipv6) for each in addresses_in(entries)), *((mac, None) for mac in macs_in(entries))}
+    )
 
 
 @remembered
@@ -122,4 +132,11 @@ def _entries(network: ReadNetwork, switch: str) -> dict[str, tuple[str, ...]]:
 def _holder(network: ReadNetwork, port: LogicalPort) -> Holder:
     row = network.northbound.named(nb.LogicalSwitchPort, port.name)
     ips = tuple(map(str, addresses_in(port.addresses)))
-    return Holder(port.name, port.kind, port.options, row is None or row.enabled is not False, format_mac(mac_in(port.addresses)), ips)
+    return Holder(
+        port.name,
+        port.kind,
+        port.options,
+        row is None or row.enabled is not False,
+        format_mac(mac_in(port.addresses)),
+        ips,
+    )

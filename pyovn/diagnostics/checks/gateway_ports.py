@@ -30,28 +30,44 @@ def doubtful_router_ports(network: ReadNetwork, journey: Journey) -> Iterator[Ev
         side = network.port_at(step.fields[OUTPORT]) if network.localnet_at(step.fields[INPORT]) else None
         if side and (port := network.peer(side)) and _lacks_gateway(network, side, port):
             fact = f"{port.name} has no gateway chassis, although {side.name} has options:nat-addresses"
-            fact += "; any number of hosts take its frames from the physical network, whose switches may send them to a former gateway"
-            yield doubt(fact, step.boxes, fate=Fate.PERHAPS_LOST, row=Row("Logical_Router_Port", port.name, "gateway_chassis"))
+            fact += (
+                "; any number of hosts take its frames from the physical network, whose switches may send them to a "
+                "former gateway"
+            )
+            yield doubt(
+                fact, step.boxes, fate=Fate.PERHAPS_LOST, row=Row("Logical_Router_Port", port.name, "gateway_chassis")
+            )
 
 
 def _tiny_mtu(network: ReadNetwork, port: LogicalPort) -> str:
-    row = network.northbound.named(nb.LogicalRouterPort, port.name) if network.datapath(port.datapath).is_router else None
+    row = (
+        network.northbound.named(nb.LogicalRouterPort, port.name) if network.datapath(port.datapath).is_router else None
+    )
     # ovn-northd also applies a value below the setting's range.
     mtu = whole_number(row.options.get(RouterPortOptions.gateway_mtu, "")) if row else 0
     return f"{port.name} has gateway_mtu={mtu}, which even a ping may exceed" if 0 < mtu < SMALL_PACKET else ""
 
 
 def _in_several_routers(network: ReadNetwork, port: LogicalPort) -> str:
-    row = network.northbound.named(nb.LogicalRouterPort, port.name) if network.datapath(port.datapath).is_router else None
+    row = (
+        network.northbound.named(nb.LogicalRouterPort, port.name) if network.datapath(port.datapath).is_router else None
+    )
     routers = network.northbound.where(nb.LogicalRouter, "ports", row.uuid, columns="name") if row else []
     if len(routers) < 2:
         return ""
-    return f"{port.name} is in the routers {some_of(sorted(each.name for each in routers))}, and it is undefined which of them gets it"
+    return (
+        f"{port.name} is in the routers {some_of(sorted(each.name for each in routers))}, and it is undefined which "
+        "of them gets it"
+    )
 
 
 def _lacks_gateway(network: ReadNetwork, side: LogicalPort, port: LogicalPort) -> bool:
     """Whether a router port is on all hosts, although its switch should announce it from one."""
-    if has_gateway(port) or not network.datapath(port.datapath).is_router or host_of_router_port(network, port) != network.host_of(port):
+    if (
+        has_gateway(port)
+        or not network.datapath(port.datapath).is_router
+        or host_of_router_port(network, port) != network.host_of(port)
+    ):
         return False
     row = network.northbound.named(nb.LogicalSwitchPort, side.name)
     return row is not None and bool(SwitchPortOptions.nat_addresses(row.options))

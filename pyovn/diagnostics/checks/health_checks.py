@@ -13,7 +13,9 @@ from pyovn.northd.port_mappings import parse_mapping
 
 
 def probed_from(network: ReadNetwork, mapping: str) -> tuple[LogicalPort, PortAddress] | None:
-    """The port and the source address in a value of `ip_port_mappings`; None if it is invalid, or the port does not exist."""
+    """The port and the source address in a value of `ip_port_mappings`; None if it is invalid, or the port does not
+    exist.
+    """
     try:
         name, text, _ = parse_mapping(mapping)
     except ValueError:
@@ -24,7 +26,9 @@ def probed_from(network: ReadNetwork, mapping: str) -> tuple[LogicalPort, PortAd
 
 
 def unanswerable(network: ReadNetwork, backend: str, port: LogicalPort, source: PortAddress) -> str:
-    """What is wrong with `source` for the health checks of `backend`, a key of `ip_port_mappings`; empty if nothing is."""
+    """What is wrong with `source` for the health checks of `backend`, a key of `ip_port_mappings`; empty if
+    nothing is.
+    """
     own = filter(None, [parse_address(without_port(backend)), *addresses_in(port.addresses)])
     return health_checks.unanswerable(str(source), list(map(str, own)), router_addresses(network, port))
 

@@ -64,8 +64,16 @@ def _matching(network: ReadNetwork, rows: list[NewerRow], sets: list[PacketSet])
         for packets in sets:
             boxes |= dict.fromkeys(readable_predicate(match)(network, packets, packets.boxes)[0])
         if boxes:
-            title = getattr(row, "name", "") or getattr(row, "ip_prefix", "") or getattr(row, "external_ip", "") or row.uuid[:8]
-            sentence = f"{row.__table__} {title} has {', '.join(phrases)}, whose meaning in {network.newer_release} pyovn does not know"
+            title = (
+                getattr(row, "name", "")
+                or getattr(row, "ip_prefix", "")
+                or getattr(row, "external_ip", "")
+                or row.uuid[:8]
+            )
+            sentence = (
+                f"{row.__table__} {title} has {', '.join(phrases)}, whose meaning in {network.newer_release} "
+                "pyovn does not know"
+            )
             column = next((word for word in re.findall(r"\w+", phrases[0]) if word in row.__columns__), phrases[0])
             yield doubt(sentence, boxes, row=Row(row.__table__, title, column, row.uuid))
 
@@ -74,7 +82,9 @@ def _matching(network: ReadNetwork, rows: list[NewerRow], sets: list[PacketSet])
 def _of_datapath(network: ReadNetwork, datapath: Datapath) -> list[NewerRow]:
     roots = network.northbound.where(nb.NBGlobal, columns="name")
     found = [NewerRow(row, phrases, _EVERYTHING) for row in roots if (phrases := network.not_understood(row))]
-    found += _with_children(network, nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch, datapath.northbound, _EVERYTHING)
+    found += _with_children(
+        network, nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch, datapath.northbound, _EVERYTHING
+    )
     groups = [] if datapath.is_router else network.northbound.where(nb.PortGroup, columns="name")
     for group in groups:
         if network.southbound.named(sb.PortGroup, f"{datapath.key}_{group.name}"):
@@ -94,14 +104,20 @@ def _of_port(network: ReadNetwork, number: int) -> list[NewerRow]:
 
 @remembered
 def _with_children(network: ReadNetwork, table: type[Table], uuid: str, outer: str) -> list[NewerRow]:
-    """The `NewerRow`s among a row and those that it refers to, other than ports. `outer` is the match of the row that refers to it."""
+    """The `NewerRow`s among a row and those that it refers to, other than ports.
+
+    `outer` is the match of the row that refers to it.
+    """
     found: list[NewerRow] = []
     for row in network.northbound.where(table, "_uuid", uuid, columns=" ".join(table.__columns__)):
         match = _match_of(row) or outer
         if phrases := network.not_understood(row):
             found.append(NewerRow(row, phrases, match))
         for name in match_uses(getattr(row, "match", "")).address_sets:
-            others = " && ".join(f"({part})" for part in conjuncts(match) if not match_uses(part).address_sets) or _EVERYTHING
+            others = (
+                " && ".join(f"({part})" for part in conjuncts(match) if not match_uses(part).address_sets)
+                or _EVERYTHING
+            )
             for each in network.northbound.where(nb.AddressSet, "name", name, columns=""):
                 found += _with_children(network, nb.AddressSet, each.uuid, others)
         for child, uuids in _references(row):
@@ -135,5 +151,8 @@ def _any_of(prefixes: list[str], sides: list[str]) -> str:
     parsed = [prefix for prefix in map(parse_address, prefixes) if prefix]
     if len(parsed) < len(prefixes):
         return ""
-    texts = [(6 if each.ipv6 else 4, f"{text_of(each.ip & each.mask, ipv6=each.ipv6)}/{each.mask.bit_count()}") for each in parsed]
+    texts = [
+        (6 if each.ipv6 else 4, f"{text_of(each.ip & each.mask, ipv6=each.ipv6)}/{each.mask.bit_count()}")
+        for each in parsed
+    ]
     return " || ".join(f"ip{version}.{side} == {text}" for version, text in texts for side in sides) or "0"

@@ -1,6 +1,6 @@
-"""Finds the packets that meet something which pyovn does not understand: a logical flow that does not parse, a column, option or
-value of a newer release, or a patch of a fork. The engine follows them as if it were absent, so their fate is not known. The same
-holds for a northbound row that the flows do not reflect.
+"""Finds the packets that meet something which pyovn does not understand: a logical flow that does not parse, a column,
+option or value of a newer release, or a patch of a fork. The engine follows them as if it were absent, so their fate is
+not known. The same holds for a northbound row that the flows do not reflect.
 """
 
 from __future__ import annotations
@@ -58,13 +58,16 @@ def _unparsed(network: ReadNetwork, met: list[Unparsed]) -> Iterator[Evidence]:
 
 
 def _is_users_mistake(network: ReadNetwork, flow: sb.LogicalFlow) -> bool:
-    """Whether a flow fails to parse because of a template variable, or of a match that a user has written. The ovn-controller of a
-    release that pyovn knows ignores it too.
+    """Whether a flow fails to parse because of a template variable, or of a match that a user has written.
+
+    The ovn-controller of a release that pyovn knows ignores it too.
     """
     return "^" in flow.match or "^" in flow.actions or any(match in flow.match for match in _mistaken_matches(network))
 
 
 @remembered
 def _mistaken_matches(network: ReadNetwork) -> list[str]:
-    matches = {elements(row, "match")[0] for table in _WITH_MATCHES for row in network.northbound.where(table, columns="match")}
+    matches = {
+        elements(row, "match")[0] for table in _WITH_MATCHES for row in network.northbound.where(table, columns="match")
+    }
     return [match for match in matches if match and is_unreadable(match)]

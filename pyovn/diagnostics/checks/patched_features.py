@@ -1,6 +1,8 @@
-"""Finds the packets whose fate Kube-OVN's patches of ovn-northd may change, in flows that were compiled without these patches.
+"""Finds the packets whose fate Kube-OVN's patches of ovn-northd may change, in flows that were compiled without these
+patches.
 
-The list follows the patches that Kube-OVN applied to OVN in August 2026. Those of ovn-controller and of the switch change no logical flow.
+The list follows the patches that Kube-OVN applied to OVN in August 2026. Those of ovn-controller and of the switch
+change no logical flow.
 """
 
 from __future__ import annotations
@@ -126,13 +128,19 @@ def _route_of(
     return None
 
 
-def _stays_below(network: ReadNetwork, router: Datapath, rival: sb.LogicalFlow, route: nb.LogicalRouterStaticRoute) -> bool:
-    """In the fork, only a route for a single source address outranks anything: default routes, and other routes by source."""
+def _stays_below(
+    network: ReadNetwork, router: Datapath, rival: sb.LogicalFlow, route: nb.LogicalRouterStaticRoute
+) -> bool:
+    """In the fork, only a route for a single source address outranks anything: default routes, and other routes by
+    source.
+    """
     prefix = parse_address(route.ip_prefix)
     if prefix is None or not prefix.mask & 1:
         return False
     everything = subnets([PortAddress(0, prefix.ipv6, 0)], ipv6=prefix.ipv6)
-    destinations = (term.get(f"{_family(prefix)}.dst", everything) for term in terms_of(network, router.uuid, rival.match))
+    destinations = (
+        term.get(f"{_family(prefix)}.dst", everything) for term in terms_of(network, router.uuid, rival.match)
+    )
     return all(each == everything for each in destinations)
 
 
@@ -158,13 +166,17 @@ def _of_router(network: ReadNetwork, datapath: Datapath, router: nb.LogicalRoute
     ports = network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
     if sum(bool(port.gateway_chassis or port.ha_chassis_group) for port in ports) > 1:
         for balancer, vips in _balancers(network, router):
-            behavior = f"chooses the gateway port of {place(datapath)} for load balancer {balancer.name} by the VIP's subnet"
+            behavior = (
+                f"chooses the gateway port of {place(datapath)} for load balancer {balancer.name} by the VIP's subnet"
+            )
             yield Patched(behavior, _row(balancer, "vips"), Stage.LR_IN_DNAT, _match("dst", vips))
     for port in ports:
         if _is_true(port.options.get(BFD_ONLY)):
             behavior = f"uses the router port {port.name} only for BFD"
             yield Patched(behavior, _row(port, "options"), Stage.LR_IN_IP_INPUT, _match("dst", _hosts(port.networks)))
-            for policy in network.northbound.among(nb.LogicalRouterPolicy, "_uuid", router.policies, columns="match bfd_sessions"):
+            for policy in network.northbound.among(
+                nb.LogicalRouterPolicy, "_uuid", router.policies, columns="match bfd_sessions"
+            ):
                 if policy.bfd_sessions:
                     yield Patched(behavior, _row(port, "options"), Stage.LR_IN_POLICY, policy.match)
 
@@ -172,16 +184,23 @@ def _of_router(network: ReadNetwork, datapath: Datapath, router: nb.LogicalRoute
 def _of_global_options(root: nb.NBGlobal) -> Iterator[Patched]:
     row = Row(root.__table__, ".", "options", root.uuid)
     if servers := _hosts(root.options.get(LOCAL_DNS, "").split(",")):
-        yield Patched(f"does not track connections to options:{LOCAL_DNS}", row, Stage.LS_IN_PRE_ACL, _match("dst", servers))
+        yield Patched(
+            f"does not track connections to options:{LOCAL_DNS}", row, Stage.LS_IN_PRE_ACL, _match("dst", servers)
+        )
     if root.options.get(FLOOD_ARP, "").lower() == "false":
         behavior = f"does not flood ARP requests with options:{FLOOD_ARP}=false"
         yield Patched(behavior, row, Stage.LS_IN_L2_LKUP, "eth.bcast && arp.op == 1")
     numbers = root.options.get(COMPATIBILITY, "").split(".")[:2]
-    if all(each.isdecimal() and len(each) < 3 for each in numbers) and tuple(map(int, numbers)) <= _LAST_WITHOUT_PORT_SECURITY:
+    if (
+        all(each.isdecimal() and len(each) < 3 for each in numbers)
+        and tuple(map(int, numbers)) <= _LAST_WITHOUT_PORT_SECURITY
+    ):
         yield Patched(f"leaves out port security for options:{COMPATIBILITY}", row, Stage.LS_IN_CHECK_PORT_SEC, "1")
 
 
-def _of_switch_balancers(network: ReadNetwork, datapath: Datapath, switch: nb.LogicalSwitch, root: nb.NBGlobal) -> Iterator[Patched]:
+def _of_switch_balancers(
+    network: ReadNetwork, datapath: Datapath, switch: nb.LogicalSwitch, root: nb.NBGlobal
+) -> Iterator[Patched]:
     untracked = _untracked_prefixes(network, datapath, root)
     sends_to_port = _is_true(root.options.get(DNAT_TO_PORT)) and not network.routers(datapath.uuid)
     for balancer, vips in _balancers(network, switch):
@@ -223,14 +242,18 @@ def _of_underlay(network: ReadNetwork, switch: Datapath) -> Iterator[Patched]:
             continue
         row = Row(nb.LogicalRouterPort.__table__, port.name, "networks")
         asks_for_router = f"nd.target == {own}" if own.ipv6 else f"arp.tpa == {own}"
-        behavior = f"does not answer ARP and ND from the physical network of {place(switch)} for the router port {port.name}"
+        behavior = (
+            f"does not answer ARP and ND from the physical network of {place(switch)} for the router port {port.name}"
+        )
         to_router = f"{from_outside} && (eth.dst == {format_mac(own.mac)} || {asks_for_router})"
         yield Patched(behavior, row, Stage.LS_IN_ARP_RSP, to_router)
         behavior = f"restores the source MAC address of the packets that {port.name} routes back into {place(switch)}"
         yield Patched(behavior, row, Stage.LS_IN_L2_LKUP, f"inport == {quote(side.name)} && ({_match('src', vms)})")
 
 
-def _balancers(network: ReadNetwork, holder: nb.LogicalSwitch | nb.LogicalRouter) -> Iterator[tuple[nb.LoadBalancer, list[PortAddress]]]:
+def _balancers(
+    network: ReadNetwork, holder: nb.LogicalSwitch | nb.LogicalRouter
+) -> Iterator[tuple[nb.LoadBalancer, list[PortAddress]]]:
     """The load balancers of a switch or router, each with the addresses of its VIPs."""
     groups = network.northbound.among(nb.LoadBalancerGroup, "_uuid", holder.load_balancer_group)
     uuids = [*holder.load_balancer, *(uuid for group in groups for uuid in group.load_balancer)]

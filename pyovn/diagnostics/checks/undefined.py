@@ -39,11 +39,19 @@ _RULES = {
     Stage.LS_IN_LB: "load balancers",
 }
 """The northbound rules from which the flows of a stage come."""
-_HARMLESS = (Stage.LS_IN_PRE_ACL, Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_ACL, Stage.LS_OUT_PRE_LB, Stage.LS_IN_DNS_RESPONSE)
-"""The stages whose flows overlap in healthy networks: several ways to skip conntrack, and one DNS reply for each address family."""
+_HARMLESS = (
+    Stage.LS_IN_PRE_ACL,
+    Stage.LS_IN_PRE_LB,
+    Stage.LS_OUT_PRE_ACL,
+    Stage.LS_OUT_PRE_LB,
+    Stage.LS_IN_DNS_RESPONSE,
+)
+"""The stages whose flows overlap in healthy networks: several ways to skip conntrack, and one DNS reply for each
+address family.
+"""
 _REPORTED_ELSEWHERE = (Stage.LS_IN_L2_LKUP, Stage.LR_IN_ARP_RESOLVE, Stage.LR_IN_DEFRAG)
-"""`duplicates.py` and `contested.py` name the owners of a shared address, and `_undefined_losses` covers the last stage. A tie in any
-stage that is not listed gives a doubt.
+"""`duplicates.py` and `contested.py` name the owners of a shared address, and `_undefined_losses` covers the last
+stage. A tie in any stage that is not listed gives a doubt.
 """
 _ABOVE_ACLS = 34000
 """Flows from this priority upward are ovn-northd's own."""
@@ -61,13 +69,20 @@ def _undefined_losses(network: ReadNetwork, journey: Journey) -> Iterator[Eviden
     """The undefined outcomes of which the engine has followed the best."""
     for tie in journey.ties:
         if {decision_of(tie.flow.actions), decision_of(tie.rival.actions)} == _TRACKED_OR_TRANSLATED:
-            fact = f"a route with ecmp_symmetric_reply and a load balancer of {place(tie.datapath)} match with the same priority"
+            fact = (
+                f"a route with ecmp_symmetric_reply and a load balancer of {place(tie.datapath)} match with "
+                "the same priority"
+            )
             yield doubt(f"{fact}, so only a connection's first packet may be translated", tie.boxes, fate=Fate.AT_RISK)
     for step in journey.steps:
         if not step.datapath.is_router:
             for port in contested_learners(network, step.datapath.uuid):
                 fact = f"{port.name} has localnet_learn_fdb, and only some hosts use its segment"
-                yield doubt(f"{fact}; the others drop the frames for the MAC addresses that it learns", step.boxes, fate=Fate.AT_RISK)
+                yield doubt(
+                    f"{fact}; the others drop the frames for the MAC addresses that it learns",
+                    step.boxes,
+                    fate=Fate.AT_RISK,
+                )
 
 
 def _contested_ports(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
@@ -85,9 +100,14 @@ def _ties(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
         stage = stage_named(FlowIds.stage_name(rows[0].external_ids)) if rows else None
         if stage is Stage.LR_OUT_UNDNAT:
             fact = "two load balancers or NAT rules of a router disagree on translating the sender's address back"
-            yield doubt(f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", tie.boxes)
+            yield doubt(
+                f"{fact}, and it is undefined which applies; compare their options, such as skip_snat", tie.boxes
+            )
         elif stage not in (*_HARMLESS, *_REPORTED_ELSEWHERE):
-            fact = f"two {_kind_of(tie, stage)} of {place(tie.datapath)} match with the same priority, and it is undefined which applies"
+            fact = (
+                f"two {_kind_of(tie, stage)} of {place(tie.datapath)} match with the same priority, and it is "
+                "undefined which applies"
+            )
             yield doubt(f"{fact}: {_rule(tie.flow, tie.rival)}, or {_rule(tie.rival, tie.flow)}", tie.boxes)
 
 
@@ -136,7 +156,10 @@ def _in_words(action: Action) -> str:
 
 
 def _subport_with_same_tag(network: ReadNetwork, port: LogicalPort) -> str:
-    """The name of another port with this port's parent and tag, if any. It is undefined which of them gets the tagged frames."""
+    """The name of another port with this port's parent and tag, if any.
+
+    It is undefined which of them gets the tagged frames.
+    """
     own = network.southbound.one(sb.PortBinding, "logical_port", port.name)
     if own is None or not present(own.parent_port) or not present(own.tag):
         return ""
@@ -154,15 +177,22 @@ def _leaving_zones(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]
 
 
 def _not_interconnected(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
-    """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone. Only pyovn's ovn-controller gives
-    them the tunnels.
+    """Report hosts without `ovn-is-interconn` that exchange packets with another availability zone.
+
+    Only pyovn's ovn-controller gives them the tunnels.
     """
-    steps = [each for each in journey.steps if not each.datapath.is_router and network.ports(each.datapath.uuid, "remote")]
+    steps = [
+        each for each in journey.steps if not each.datapath.is_router and network.ports(each.datapath.uuid, "remote")
+    ]
     ends = ((step, network.port_at(step.fields[at])) for step in steps for at in (INPORT, OUTPORT))
     crossing = [box for step, port in ends if port and port.kind in ("remote", JOINED) for box in step.boxes]
     if crossing:
         for step in steps:
             for host, boxes in cases(step.fields[HOST], intersect(step.boxes, crossing)):
-                if (chassis := network.chassis(host)) and runs_upstream(chassis) and not ChassisConfig.is_interconn(chassis.other_config):
+                if (
+                    (chassis := network.chassis(host))
+                    and runs_upstream(chassis)
+                    and not ChassisConfig.is_interconn(chassis.other_config)
+                ):
                     fact = f"{chassis.name} lacks external_ids:ovn-is-interconn=true"
                     yield doubt(f"{fact}, and {Difference.INTERCONNECTION.sentence}", boxes)

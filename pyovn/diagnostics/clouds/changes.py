@@ -31,7 +31,10 @@ _PORT = "Logical_Switch_Port"
 _ROUTER_PORT = "Logical_Router_Port"
 _GROUP = "Port_Group"
 _COMMANDS: dict[str, tuple[str, tuple[str, ...]]] = {
-    "acl-add": ("add a rule to {0} with the direction {1}, the priority {2}, the match `{3}` and the action {4}", ("",) * 5),
+    "acl-add": (
+        "add a rule to {0} with the direction {1}, the priority {2}, the match `{3}` and the action {4}",
+        ("",) * 5,
+    ),
     "lb-add": ("let {0} serve {1} with the backends {2}", (_BALANCER, "", "")),
     "lb-del": ("delete {0}", (_BALANCER,)),
     "ls-lb-add": ("attach {1} to {0}", (_SWITCH, _BALANCER)),
@@ -43,7 +46,10 @@ _COMMANDS: dict[str, tuple[str, tuple[str, ...]]] = {
     "lr-nat-del": ("remove the translation of {2} ({1}) from {0}", (_ROUTER, "", "")),
     "lr-route-add": ("add a route to {1} via {2} to {0}", (_ROUTER, "", "")),
     "lr-route-del": ("remove the route to {1} from {0}", (_ROUTER, "")),
-    "lr-policy-add": ("add a policy to {0} with the priority {1}, the match `{2}` and the action {3}", (_ROUTER, "", "", "")),
+    "lr-policy-add": (
+        "add a policy to {0} with the priority {1}, the match `{2}` and the action {3}",
+        (_ROUTER, "", "", ""),
+    ),
     "lrp-add": ("give {0} an interface with the address {3}", (_ROUTER, "", "", "")),
     "lrp-del": ("delete {0}", (_ROUTER_PORT,)),
     "lrp-set-enabled": ("set {0} to {1}", (_ROUTER_PORT, "")),
@@ -60,7 +66,9 @@ _COMMANDS: dict[str, tuple[str, tuple[str, ...]]] = {
     "pg-add": ("create {0}", (_GROUP,)),
     "pg-set-ports": ("give {0} the members {rest}", (_GROUP,)),
 }
-"""For each command, its phrase, and for each required argument the table of the row that it names. `rest` has the other arguments."""
+"""For each command, its phrase, and for each required argument the table of the row that it names. `rest` has the other
+arguments.
+"""
 
 
 def in_terms(change: Sequence[str], terms: Mapping[str, str]) -> list[str]:

@@ -24,7 +24,10 @@ Ids: TypeAlias = Mapping[str, str]
 
 
 class Rank(IntEnum):
-    """How far a word can be trusted to mean its object. A word means the objects of the highest rank, and is ambiguous among them."""
+    """How far a word can be trusted to mean its object.
+
+    A word means the objects of the highest rank, and is ambiguous among them.
+    """
 
     NAME = 0
     """A tenant chooses it."""
@@ -66,12 +69,16 @@ class Cloud:
         return self.describe(table, name, {})
 
     def name_of(self, row: NamedRow, around: Surroundings) -> str:
-        """The most readable name of one of the cloud's rows; empty if its `name` column is as good. Other rows may get the same name."""
+        """The most readable name of one of the cloud's rows; empty if its `name` column is as good.
+
+        Other rows may get the same name.
+        """
         return around.dns_name
 
     def short_id(self, row: NamedRow) -> str:
-        """A part of the id of one of the cloud's rows, which tells it from others with the same readable name. Empty if its `name`
-        column is short enough for that.
+        """A part of the id of one of the cloud's rows, which tells it from others with the same readable name.
+
+        Empty if its `name` column is short enough for that.
         """
         return ""
 
@@ -131,8 +138,10 @@ class Cloud:
         return f"{advice}: {', and '.join(changes)}" if changes else advice
 
     def fix(self, network: ReadNetwork, need: Need, direct: Fix) -> Proposal:
-        """The cloud's way to meet a need. `direct` would meet it in the northbound database. It has commands only if the rows prove
-        that they are of the kind to which these commands apply.
+        """The cloud's way to meet a need.
+
+        `direct` would meet it in the northbound database. It has commands only if the rows prove that they are of the
+        kind to which these commands apply.
         """
         return Proposal()
 
@@ -141,8 +150,15 @@ class Cloud:
         match direct.details.need:
             case None:
                 return Proposal()
-            case needs.EnablePort(port=port) | needs.EnableDhcp(port=port) | needs.AllowAddress(port=port) | needs.Connect(port=port):
-                is_own = port.kind not in OUTWARD and self.owns(port.name, ids_of(network, nb.LogicalSwitchPort, name=port.name))
+            case (
+                needs.EnablePort(port=port)
+                | needs.EnableDhcp(port=port)
+                | needs.AllowAddress(port=port)
+                | needs.Connect(port=port)
+            ):
+                is_own = port.kind not in OUTWARD and self.owns(
+                    port.name, ids_of(network, nb.LogicalSwitchPort, name=port.name)
+                )
             case needs.Publish(port=port):
                 is_own = self.owns(port.name, ids_of(network, nb.LogicalSwitchPort, name=port.name))
             case needs.EnableRouter(router=router) | needs.RemoveRoute(router=router) | needs.Masquerade(router=router):
@@ -152,10 +168,14 @@ class Cloud:
         return self.fix(network, direct.details.need, direct) if is_own else Proposal()
 
     def fix_line(self, network: ReadNetwork, direct: Fix, subject: str) -> str:
-        """The replacement for a northbound change as one line for the shell, with its notes or the advice as a comment."""
+        """The replacement for a northbound change as one line for the shell, with its notes or the advice
+        as a comment.
+        """
         fix = self.fix_for(network, direct)
         comment = "; ".join(
-            notes_of(fix.commands) if fix.commands else (fix.advice or self.advice([direct], subject), *direct.details.notes)
+            notes_of(fix.commands)
+            if fix.commands
+            else (fix.advice or self.advice([direct], subject), *direct.details.notes)
         )
         line = joined(" && ", fix.commands)
         return joined("  ", filter(None, [line, comment and f"# {comment}"]))

@@ -1,6 +1,7 @@
 """Incus and LXD, which write the same rows with different prefixes.
 
-OVN has only the ids of their networks, ACLs and projects. So a command has placeholders, and a note gives the query for their values.
+OVN has only the ids of their networks, ACLs and projects. So a command has placeholders, and a note gives the query for
+their values.
 """
 
 from __future__ import annotations
@@ -11,7 +12,17 @@ from typing import ClassVar
 
 from pyovn.catalogue.fix import Blank, Fix, with_blanks
 from pyovn.diagnostics.clouds import needs
-from pyovn.diagnostics.clouds.cloud import Cloud, Ids, Proposal, Rank, address_match, causing, placeholder_notes, port_groups, with_port
+from pyovn.diagnostics.clouds.cloud import (
+    Cloud,
+    Ids,
+    Proposal,
+    Rank,
+    address_match,
+    causing,
+    placeholder_notes,
+    port_groups,
+    with_port,
+)
 from pyovn.diagnostics.clouds.naming import NamedRow
 from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.network.view import ReadNetwork
@@ -20,8 +31,8 @@ from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 
 _ALLOW_PRIORITY = 300
-"""Rules that drop or reject have higher priorities, and default actions lower ones. Incus has port groups `*_reversed` in which a rule
-that allows comes first.
+"""Rules that drop or reject have higher priorities, and default actions lower ones. Incus has port groups `*_reversed`
+in which a rule that allows comes first.
 """
 _INSTANCE = "-instance-"
 
@@ -70,7 +81,9 @@ class Incus(Cloud):
 
     def aliases(self, port: str, ids: Ids) -> dict[str, Rank]:
         """The instance's `volatile.uuid`."""
-        return {port.partition(_INSTANCE)[2][:36]: Rank.INSTANCE_ID} if _INSTANCE in port and self.owns(port, ids) else {}
+        return (
+            {port.partition(_INSTANCE)[2][:36]: Rank.INSTANCE_ID} if _INSTANCE in port and self.owns(port, ids) else {}
+        )
 
     def fix(self, network: ReadNetwork, need: needs.Need, direct: Fix) -> Proposal:
         match need:
@@ -82,7 +95,10 @@ class Incus(Cloud):
                 return Proposal(fact, (self._command(direct.change, f"network set NETWORK {setting}=true", router),))
             case needs.EnableDhcp(port=port, address=address):
                 return Proposal(
-                    advice=f"set ipv{6 if ':' in address else 4}.dhcp=true in network #{_id(port.name)}, and restart the instance"
+                    advice=(
+                        f"set ipv{6 if ':' in address else 4}.dhcp=true in network #{_id(port.name)}, and "
+                        "restart the instance"
+                    )
                 )
             case needs.Publish() if direct.is_testable:
                 return self._add_forward(need)
@@ -106,7 +122,10 @@ class Incus(Cloud):
         return next((name for name in names if re.fullmatch(rf"{self._prefix}_acl\d+(_{way})?", name)), "")
 
     def _add_rule(self, network: ReadNetwork, need: needs.Allow) -> Proposal:
-        """Add a rule with both addresses. One rule at either end suffices, but an egress rule applies only on the sender's host."""
+        """Add a rule with both addresses.
+
+        One rule at either end suffices, but an egress rule applies only on the sender's host.
+        """
         if found := re.search(rf"@{self._prefix}_acl(\d+)_(ingress|egress)_reversed\b", need.acl.match):
             reason = "it outranks the other rules for a NIC whose default action is allow"
             return Proposal(advice=f"add an {found[2]} rule with action=allow to network ACL #{found[1]}; {reason}")
@@ -125,27 +144,47 @@ class Incus(Cloud):
         fact = f"no {way} rule in the network ACLs of {called(port)} allows it"
         if way == "egress" and need.outport and need.outport.chassis not in ("", port.chassis):
             return Proposal(
-                fact, advice=f"egress rules do not apply between hosts; give {called(need.outport)} an ACL with an ingress rule"
+                fact,
+                advice=(
+                    f"egress rules do not apply between hosts; give {called(need.outport)} an ACL with an ingress rule"
+                ),
             )
         match = f"{field} == @{group} && {address_match(need, 'src')} && {address_match(need, 'dst')} && {need.traffic}"
         rows = "acl-add", group, need.acl.direction, _ALLOW_PRIORITY, match, "allow-related"
         protocol = f"{need.protocol} destination_port={need.number}" if need.number else f"icmp{need.version}"
-        line = f"network acl rule add ACL {way} action=allow source={need.source} destination={need.destination} protocol={protocol}"
+        line = (
+            f"network acl rule add ACL {way} action=allow source={need.source} destination={need.destination} "
+            f"protocol={protocol}"
+        )
         return Proposal(fact, (self._command(rows, line, group, placeholder_notes(need)),))
 
     def _add_forward(self, need: needs.Publish) -> Proposal:
         fact = f"{called(need.port)} has no network forward, and {need.address} is a private address"
         if need.protocol not in ("tcp", "udp"):
-            return Proposal(fact, advice="only a forward with a target_address carries this protocol, and it carries all others too")
+            return Proposal(
+                fact, advice="only a forward with a target_address carries this protocol, and it carries all others too"
+            )
         rows = self._forward_rows(need, need.router, need.external, need.address)
-        note = f"LISTEN_ADDRESS is a free address that the uplink routes to this network; a test uses {need.external} for it"
+        note = (
+            "LISTEN_ADDRESS is a free address that the uplink routes to this network; "
+            f"a test uses {need.external} for it"
+        )
         create = self._command((), "network forward create NETWORK LISTEN_ADDRESS", need.router, [note])
         line = f"network forward port add NETWORK LISTEN_ADDRESS {need.protocol} {need.number} {need.address}"
         return Proposal(fact, (create, self._command(rows, line, need.router)))
 
     def _forward_rows(self, need: needs.Publish, row: str, listen: str, target: str) -> list[str]:
-        """A forward is a load balancer on the router and the inner switch of the network that the name `row` belongs to."""
+        """A forward is a load balancer on the router and the inner switch of the network that the name `row` belongs
+        to.
+        """
         stem = f"{self._prefix}-net{_id(row)}"
         name = f"{stem}-lb-{listen}-{need.protocol}"
         attach = f"-- --may-exist lr-lb-add {stem}-lr {name} -- --may-exist ls-lb-add {stem}-ls-int {name}"
-        return ["lb-add", name, with_port(listen, need.number), with_port(target, need.number), need.protocol, *attach.split()]
+        return [
+            "lb-add",
+            name,
+            with_port(listen, need.number),
+            with_port(target, need.number),
+            need.protocol,
+            *attach.split(),
+        ]

@@ -26,7 +26,9 @@ def describe(table: type[Table], name: str, ids: Ids) -> str:
 
 
 def describe_holder(table: type[Table], name: str, acl_ids: Ids) -> str:
-    """The cloud's object behind the switch or port group that has an ACL with these `external_ids`; empty if there is none."""
+    """The cloud's object behind the switch or port group that has an ACL with these `external_ids`; empty if there is
+    none.
+    """
     cloud = owner_of(name, {})
     return cloud.describe_holder(table, name, acl_ids) if cloud else ""
 

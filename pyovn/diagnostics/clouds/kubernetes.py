@@ -58,7 +58,9 @@ class Kubernetes(Cloud):
     terms: ClassVar[dict[str, str]] = {"Load_Balancer": "Service", "options:requested-chassis": "node"}
 
     def owns(self, name: str, ids: Ids) -> bool:
-        return bool(pod_name(name, ids)) or any(key.startswith((_OWN, "k8s-cluster-router", "physical_ips")) for key in ids)
+        return bool(pod_name(name, ids)) or any(
+            key.startswith((_OWN, "k8s-cluster-router", "physical_ips")) for key in ids
+        )
 
     def describe(self, table: type[Table], name: str, ids: Ids) -> str:
         kind = ids.get(_KIND)
@@ -86,7 +88,10 @@ class Kubernetes(Cloud):
         return {f"node/{port.removeprefix('k8s-')}": Rank.ID} if port.startswith("k8s-") else {}
 
     def main_ports(self, ports: list[PlacedPort]) -> list[PlacedPort]:
-        """A pod's port on its primary network. That is the default network, unless the pod also has a user-defined one with this role."""
+        """A pod's port on its primary network.
+
+        That is the default network, unless the pod also has a user-defined one with this role.
+        """
         pods = {pod_name(port.name, port.ids) for port in ports}
         if len(pods) > 1 or "" in pods:
             return ports
@@ -114,7 +119,11 @@ class Kubernetes(Cloud):
         for port in network.northbound.where(nb.LogicalRouterPort):
             addresses.difference_update(each.partition("/")[0] for each in port.networks)
         # The link-local VIP is only for the node itself, and a public one is an external IP.
-        return min(addresses, key=lambda each: (":" in each, each.startswith("169.254."), not is_private(each), each), default="")
+        return min(
+            addresses,
+            key=lambda each: (":" in each, each.startswith("169.254."), not is_private(each), each),
+            default="",
+        )
 
     def address_rank(self, name: str) -> Rank:
         """Without its prefix, the name of a service yields to that of a pod."""
@@ -132,16 +141,24 @@ class Kubernetes(Cloud):
                 if kind == "EgressFirewall":
                     return _add_firewall_rule(network, need)
                 if kind in _POLICIES:
-                    return Proposal(advice="the cluster's administrator must narrow that rule, or put an exception before it")
+                    return Proposal(
+                        advice="the cluster's administrator must narrow that rule, or put an exception before it"
+                    )
             case needs.EnableDhcp():
                 return Proposal(
-                    advice="none for an ordinary pod, which gets its addresses from the CNI plugin; only KubeVirt's VMs use DHCP"
+                    advice=(
+                        "none for an ordinary pod, which gets its addresses from the CNI plugin; "
+                        "only KubeVirt's VMs use DHCP"
+                    )
                 )
             case needs.Listen():
                 return _add_service_port(network, need)
             case needs.AddBackend():
                 return Proposal(
-                    advice="make sure that the Service's selector matches a ready pod; with the traffic policy Local, on this node"
+                    advice=(
+                        "make sure that the Service's selector matches a ready pod; "
+                        "with the traffic policy Local, on this node"
+                    )
                 )
         return Proposal()
 
@@ -156,7 +173,10 @@ def _role(network: ReadNetwork, port: LogicalPort) -> str:
 
 
 def _role_of_switch(ids: Ids) -> str:
-    """The role of a switch's network: `default`, `primary` or `secondary`. Empty if an older release has not recorded it."""
+    """The role of a switch's network: `default`, `primary` or `secondary`.
+
+    Empty if an older release has not recorded it.
+    """
     return ids.get(f"{_OWN}role", "") if ids.get(f"{_OWN}network", _DEFAULT) != _DEFAULT else _DEFAULT
 
 
@@ -165,7 +185,9 @@ def _labelled(pod: str) -> tuple[Fix, dict[str, object]]:
     namespace, _, name = pod.partition("/")
     value = name[-_MAX_LABEL:].lstrip("-.")
     note = "the label ends with the pod; for a lasting policy, select the labels of its workload instead"
-    label = causing((), "kubectl", "label", "--overwrite", "-n", namespace, "pod", name, f"{_LABEL}={value}", notes=[note])
+    label = causing(
+        (), "kubectl", "label", "--overwrite", "-n", namespace, "pod", name, f"{_LABEL}={value}", notes=[note]
+    )
     return label, {"matchLabels": {_LABEL: value}}
 
 
@@ -178,41 +200,65 @@ def _add_policy(network: ReadNetwork, need: needs.Allow) -> Proposal:
     acl = need.acl
     is_ingress = need.acl.direction == "to-lport"
     port, way, side, remote = (
-        (need.outport, "ingress", "src", need.source) if is_ingress else (need.inport, "egress", "dst", need.destination)
+        (need.outport, "ingress", "src", need.source)
+        if is_ingress
+        else (need.inport, "egress", "dst", need.destination)
     )
     if port is None or not (pod := _pod(network, port)):
         return Proposal()
     owners = [ids_of(network, nb.PortGroup, uuid=group.uuid) for group in port_groups(network, port)]
     policies = sorted(ids.get(_NAME, "").replace(":", "/") for ids in owners if ids.get(_KIND) == "NetworkPolicy")
     role = _role(network, port)
-    kind = {_DEFAULT: "NetworkPolicy", _PRIMARY: "NetworkPolicy", "secondary": "MultiNetworkPolicy"}.get(role, "the policy")
+    kind = {_DEFAULT: "NetworkPolicy", _PRIMARY: "NetworkPolicy", "secondary": "MultiNetworkPolicy"}.get(
+        role, "the policy"
+    )
     fact = f"{pod} is selected by {kind} {some_of(policies)}, and no {way} rule allows it"
     if role not in (_DEFAULT, _PRIMARY):
-        # ovn-kubernetes writes the same rows for both kinds. A NetworkPolicy would isolate the pod on its primary network.
+        # ovn-kubernetes writes the same rows for both kinds. A NetworkPolicy would isolate the pod on its primary
+        # network.
         attachment = ids_of(network, nb.LogicalSwitchPort, name=port.name).get(f"{_OWN}nad", "this network")
         otherwise = "" if role else ", or in a NetworkPolicy if that is the pod's primary network"
-        return Proposal(fact, advice=f"add an {way} rule that allows it in a MultiNetworkPolicy for {attachment}{otherwise}")
+        return Proposal(
+            fact, advice=f"add an {way} rule that allows it in a MultiNetworkPolicy for {attachment}{otherwise}"
+        )
     if not need.number:
-        return Proposal(fact, advice="a NetworkPolicy can allow this only with a rule without ports, which allows all protocols")
+        return Proposal(
+            fact, advice="a NetworkPolicy can allow this only with a rule without ports, which allows all protocols"
+        )
 
     label, selector = _labelled(pod)
     commands = [label]
     notes = placeholder_notes(need)
     addresses = address_match(need, side)
     peer: dict[str, object] = {"ipBlock": {"cidr": prefix(remote)}}
-    neighbor = next((each for each in _known_pods(network, port) if remote in map(str, addresses_in(each.addresses))), None)
+    neighbor = next(
+        (each for each in _known_pods(network, port) if remote in map(str, addresses_in(each.addresses))), None
+    )
     if neighbor and (other := _pod(network, neighbor)):
         label, pods = _labelled(other)
         commands.append(label)
-        peer = {"namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": other.partition("/")[0]}}, "podSelector": pods}
-        addresses = " || ".join(f"ip{6 if each.ipv6 else 4}.{side} == {each}" for each in addresses_in(neighbor.addresses))
+        peer = {
+            "namespaceSelector": {"matchLabels": {"kubernetes.io/metadata.name": other.partition("/")[0]}},
+            "podSelector": pods,
+        }
+        addresses = " || ".join(
+            f"ip{6 if each.ipv6 else 4}.{side} == {each}" for each in addresses_in(neighbor.addresses)
+        )
     elif remote != CIDR:
-        notes.append(f"if {remote} is a pod on another node, select it by its labels instead, because another pod may get its address")
+        notes.append(
+            f"if {remote} is a pod on another node, select it by its labels instead, because another pod may "
+            "get its address"
+        )
     rule = {"from" if is_ingress else "to": [peer], "ports": [{"protocol": need.protocol.upper(), "port": need.number}]}
     spec = {"podSelector": selector, "policyTypes": [way.capitalize()], way: [rule]}
     # With the checksum, the policy replaces no other one.
-    metadata = {"namespace": pod.partition("/")[0], "name": f"allow-{need.protocol}-{need.number}-{crc32(_compact(spec).encode()):08x}"}
-    manifest = _compact({"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec})
+    metadata = {
+        "namespace": pod.partition("/")[0],
+        "name": f"allow-{need.protocol}-{need.number}-{crc32(_compact(spec).encode()):08x}",
+    }
+    manifest = _compact(
+        {"apiVersion": "networking.k8s.io/v1", "kind": "NetworkPolicy", "metadata": metadata, "spec": spec}
+    )
     match = f"{'outport' if is_ingress else 'inport'} == {quote(port.name)} && ({addresses}) && {need.traffic}"
     rows = _acl_beside(network, acl, acl.priority + 1, match, "allow-related")
     return Proposal(fact, (*commands, causing(rows, "echo", manifest, notes=notes, shell=" | kubectl apply -f -")))
@@ -231,7 +277,9 @@ def _acl_beside(network: ReadNetwork, acl: nb.ACL, priority: int, match: str, ac
     """The arguments that add an ACL to the port group and the stage of another."""
     group = network.northbound.one(nb.PortGroup, "acls", acl.uuid)
     stage = ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl.options) else []
-    return [*stage, f"--tier={acl.tier}", "acl-add", group.name, acl.direction, priority, match, action] if group else None
+    return (
+        [*stage, f"--tier={acl.tier}", "acl-add", group.name, acl.direction, priority, match, action] if group else None
+    )
 
 
 def _add_firewall_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
@@ -257,18 +305,45 @@ def _add_service_port(network: ReadNetwork, need: needs.Listen) -> Proposal:
     balancer = need.balancer
     ids = ids_of(network, nb.LoadBalancer, uuid=need.balancer.uuid)
     service = ids.get(_SERVICE) if ids.get(f"{_OWN}kind") == "Service" else None
-    if not service or not balancer.name.endswith(f"_{need.protocol.upper()}_cluster") or not all(balancer.vips.values()):
+    if (
+        not service
+        or not balancer.name.endswith(f"_{need.protocol.upper()}_cluster")
+        or not all(balancer.vips.values())
+    ):
         return Proposal(advice=f"use one of these ports, or add {need.protocol}/{need.number} to a Service")
     rows: list[object] = []
     for vip, backends in balancer.vips.items():
         targets = ",".join(with_port(without_port(each), need.number) for each in backends.split(","))
-        rows += "--", "--may-exist", "lb-add", balancer.uuid, with_port(without_port(vip), need.number), targets, need.protocol
+        rows += (
+            "--",
+            "--may-exist",
+            "lb-add",
+            balancer.uuid,
+            with_port(without_port(vip), need.number),
+            targets,
+            need.protocol,
+        )
     port = {"name": f"{need.protocol}-{need.number}", "protocol": need.protocol.upper(), "port": need.number}
-    notes = ["the port opens on all nodes, and also to the outside unless the Service is of type ClusterIP; its other ports need names"]
+    notes = [
+        (
+            "the port opens on all nodes, and also to the outside unless the Service is of type ClusterIP; "
+            "its other ports need names"
+        )
+    ]
     return Proposal(commands=(causing(rows, *_insertion("service", service, "/spec/ports/-", port), notes=notes),))
 
 
 def _insertion(kind: str, key: str, path: str, value: object) -> list[str]:
     """The command that adds an element to a list of the object `NAMESPACE/NAME`."""
     namespace, _, name = key.partition("/")
-    return ["kubectl", "patch", "-n", namespace, kind, name, "--type=json", "-p", _compact([{"op": "add", "path": path, "value": value}])]
+    return [
+        "kubectl",
+        "patch",
+        "-n",
+        namespace,
+        kind,
+        name,
+        "--type=json",
+        "-p",
+        _compact([{"op": "add", "path": path, "value": value}]),
+    ]

@@ -7,7 +7,9 @@ from typing import NamedTuple, TypeAlias
 
 from pyovn.schemas import nb
 
-NamedRow: TypeAlias = nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort | nb.LogicalRouterPort | nb.LoadBalancer
+NamedRow: TypeAlias = (
+    nb.LogicalSwitch | nb.LogicalRouter | nb.LogicalSwitchPort | nb.LogicalRouterPort | nb.LoadBalancer
+)
 QUALIFIER = "~"
 """Separates a name that is not unique from a part of its row's id."""
 

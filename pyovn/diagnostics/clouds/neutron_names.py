@@ -25,14 +25,18 @@ def name_of(row: NamedRow, around: Surroundings) -> str:
         case nb.LogicalRouter():
             return ids.get("neutron:router_name", "")
         case nb.LogicalRouterPort():
-            return _joined(around.label(ids.get("neutron:router_name", "")), around.label(ids.get("neutron:network_name", "")))
+            return _joined(
+                around.label(ids.get("neutron:router_name", "")), around.label(ids.get("neutron:network_name", ""))
+            )
         case nb.LoadBalancer():
             return _balancer_name(row)
     return _port_name(row, around)
 
 
 def is_composed(name: str) -> bool:
-    """Whether a word has the form of the names that `name_of` makes for the ports of services, or for load balancers."""
+    """Whether a word has the form of the names that `name_of` makes for the ports of services, or for load
+    balancers.
+    """
     return name.startswith(("metadata/", "octavia/", "octavia-monitor/", "forwarding/"))
 
 
@@ -64,7 +68,9 @@ def _port_name(row: nb.LogicalSwitchPort, around: Surroundings) -> str:
 
 
 def _balancer_name(row: nb.LoadBalancer) -> str:
-    """Octavia writes a row for each protocol, and Neutron one for each protocol or port of a floating IP's port forwardings."""
+    """Octavia writes a row for each protocol, and Neutron one for each protocol or port of a floating IP's port
+    forwardings.
+    """
     if not row.name.startswith(_FORWARDING):
         return _joined("octavia", row.external_ids.get("neutron:vip"), row.protocol)
     traffic = row.name.removeprefix(_FORWARDING)[_ID_LENGTH + 1 :]

@@ -70,7 +70,11 @@ def _is_group(name: str) -> bool:
 
 def _id(name: str) -> str:
     """The id in the name of a row."""
-    return name[3:_GROUP_LENGTH].replace("_", "-") if _is_group(name) else name.removeprefix("neutron-").removeprefix("lrp-")
+    return (
+        name[3:_GROUP_LENGTH].replace("_", "-")
+        if _is_group(name)
+        else name.removeprefix("neutron-").removeprefix("lrp-")
+    )
 
 
 class OpenStack(Cloud):
@@ -105,7 +109,11 @@ class OpenStack(Cloud):
         return f"{_KIND_BY_TABLE[table]} {_id(name)}" if table in _KIND_BY_TABLE else ""
 
     def describe_holder(self, table: type[Table], name: str, acl_ids: Ids) -> str:
-        return f"firewall group {_id(name)}" if _FIREWALL_RULE in acl_ids and _is_group(name) else self.describe(table, name, {})
+        return (
+            f"firewall group {_id(name)}"
+            if _FIREWALL_RULE in acl_ids and _is_group(name)
+            else self.describe(table, name, {})
+        )
 
     def name_of(self, row: NamedRow, around: Surroundings) -> str:
         return neutron_names.name_of(row, around)
@@ -169,18 +177,35 @@ class OpenStack(Cloud):
             case needs.EnablePort(port=port):
                 return _fix("", direct.change, "port set --enable", port.name)
             case needs.EnableRouter(router=router):
-                return _fix(f"{_router(network, router)} is disabled", direct.change, "router set --enable", _id(router))
+                return _fix(
+                    f"{_router(network, router)} is disabled", direct.change, "router set --enable", _id(router)
+                )
             case needs.EnableDhcp(port=port, address=address):
-                note = f"SUBNET is the subnet of {address} in: openstack subnet list --network {_id(network.datapath(port.datapath).name)}"
-                return _fix(f"DHCP is disabled in the subnet of {address}", None, "subnet set --dhcp", Blank("SUBNET"), note=note)
+                note = (
+                    f"SUBNET is the subnet of {address} in: openstack subnet list --network "
+                    f"{_id(network.datapath(port.datapath).name)}"
+                )
+                return _fix(
+                    f"DHCP is disabled in the subnet of {address}",
+                    None,
+                    "subnet set --dhcp",
+                    Blank("SUBNET"),
+                    note=note,
+                )
             case needs.AllowAddress(port=port, address=address):
                 fact = f"{address} is neither a fixed IP nor an allowed address pair of {called(port)}"
                 note = f"the security groups of {called(port)} then also apply to {address}"
-                return _fix(fact, direct.change, "port set --allowed-address", f"ip-address={address}", port.name, note=note)
+                return _fix(
+                    fact, direct.change, "port set --allowed-address", f"ip-address={address}", port.name, note=note
+                )
             case needs.Rebind(port=port, host=host) if host:
                 return _fix("", None, "port set --host", host, port, note="do not run this while the instance migrates")
             case needs.PlugLocalPort(host=host):
-                return Proposal(advice=f"restart Neutron's metadata agent (neutron-ovn-metadata-agent or neutron-ovn-agent) on {host}")
+                return Proposal(
+                    advice=(
+                        f"restart Neutron's metadata agent (neutron-ovn-metadata-agent or neutron-ovn-agent) on {host}"
+                    )
+                )
             case needs.Connect():
                 return _add_subnet(network, need)
             case needs.RemoveRoute():
@@ -202,7 +227,9 @@ def _fix(sentence: str, rows: Iterable[object] | None, verb: str, *arguments: ob
 
 def _balanced_address(network: ReadNetwork, name: str) -> str:
     """The address of the load balancer or port forwarding with this readable name."""
-    (balancers,) = network.northbound.fetch(nb.LoadBalancer, [[]], ("_uuid", "name", "vips", "protocol", "external_ids"))
+    (balancers,) = network.northbound.fetch(
+        nb.LoadBalancer, [[]], ("_uuid", "name", "vips", "protocol", "external_ids")
+    )
     for row in balancers:
         if neutron_names.name_of(row, Surroundings()) == name.partition(QUALIFIER)[0]:
             return neutron_names.address_of(row)
@@ -222,20 +249,35 @@ def _add_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
     is_ingress = need.acl.direction == "to-lport"
     port, way = (need.outport, "ingress") if is_ingress else (need.inport, "egress")
     if _FIREWALL_RULE in need.acl.external_ids:
-        return Proposal(advice=f"put a rule that allows it into the {way} policy of that firewall group, before any rule that denies it")
+        return Proposal(
+            advice=(
+                f"put a rule that allows it into the {way} policy of that firewall group, before any rule "
+                "that denies it"
+            )
+        )
     if port is None or need.acl.priority >= _RULE_PRIORITY:
-        return Proposal(advice="no security group rule outranks this ACL; change the firewall rule behind it, or remove it if it has none")
+        return Proposal(
+            advice=(
+                "no security group rule outranks this ACL; "
+                "change the firewall rule behind it, or remove it if it has none"
+            )
+        )
     holder = network.northbound.one(nb.PortGroup, "acls", need.acl.uuid)
     is_default = need.acl.uuid == NO_UUID or (holder is not None and holder.name == _DEFAULT_DROP)
     if not is_default and not (holder and _is_security_group(network, holder)):
         return Proposal()
     groups = [group for group in port_groups(network, port) if _is_security_group(network, group)]
     if not groups:
-        return Proposal(f"{called(port)} has port security, but no security group", advice="give its port a security group that allows it")
+        return Proposal(
+            f"{called(port)} has port security, but no security group",
+            advice="give its port a security group that allows it",
+        )
     rules = network.northbound.among(nb.ACL, "_uuid", [acl for group in groups for acl in group.acls])
     is_stateless = any(rule.action == "allow-stateless" for rule in rules)
     subject = f"no {way} rule in the {'stateless ' * is_stateless}security groups of {called(port)}"
-    fact = f"{subject} allows {'the reply' if need.is_reply else 'it'}: {some_of([_id(group.name) for group in groups])}"
+    fact = (
+        f"{subject} allows {'the reply' if need.is_reply else 'it'}: {some_of([_id(group.name) for group in groups])}"
+    )
 
     group = groups[0]
     traffic = need.traffic
@@ -247,7 +289,10 @@ def _add_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
         numbers = f"{first}:{last}"
         notes.append("a stateful security group would need no rule for replies")
     if len(group.ports) > 1:
-        notes.append(f"the group has {counted(len(group.ports), 'port')}; to open only {called(port)}, give it a group of its own first")
+        notes.append(
+            f"the group has {counted(len(group.ports), 'port')}; "
+            f"to open only {called(port)}, give it a group of its own first"
+        )
     field, side, remote = ("outport", "src", need.source) if is_ingress else ("inport", "dst", need.destination)
     match = f"{field} == @{group.name} && {address_match(need, side)} && {traffic}"
     action = "stateless" if is_stateless else "related"
@@ -255,7 +300,9 @@ def _add_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
     protocol = "ipv6-icmp" if (need.protocol, need.version) == ("icmp", 6) else need.protocol
     verb = f"openstack security group rule create --{way} --ethertype IPv{need.version} --protocol {protocol}"
     options = ["--dst-port", numbers] if need.number else []
-    return Proposal(fact, (causing(rows, *verb.split(), *options, "--remote-ip", prefix(remote), _id(group.name), notes=notes),))
+    return Proposal(
+        fact, (causing(rows, *verb.split(), *options, "--remote-ip", prefix(remote), _id(group.name), notes=notes),)
+    )
 
 
 def _add_subnet(network: ReadNetwork, need: needs.Connect) -> Proposal:
@@ -265,15 +312,32 @@ def _add_subnet(network: ReadNetwork, need: needs.Connect) -> Proposal:
     fact = f"the subnet of {need.address} in network {called(switch)} is not attached to a router"
     dhcp = network.northbound.row(nb.DHCPOptions, port.dhcpv4_options) if port and port.dhcpv4_options else None
     is_one_project = need.peer is not None and _project(network, need.peer) == _project(network, need.port)
-    routers = {side.datapath for side, _ in network.routers(need.peer.datapath)} if need.peer and is_one_project else set()
+    routers = (
+        {side.datapath for side, _ in network.routers(need.peer.datapath)} if need.peer and is_one_project else set()
+    )
     if len(routers) != 1 or dhcp is None or "router" not in dhcp.options or not is_within(need.address, dhcp.cidr):
         return Proposal(fact, advice="choose a router, and add the subnet to it")
     router = network.datapath(routers.pop()).name
     link = f"lrp-{dhcp.uuid}"
     gateway = f"{dhcp.options['router']}/{dhcp.cidr.partition('/')[2]}"
-    rows = "lrp-add", router, link, "fa:16:3f:00:00:01", gateway, "--", "lsp-add-router-port", switch.name, dhcp.uuid, link
+    rows = (
+        "lrp-add",
+        router,
+        link,
+        "fa:16:3f:00:00:01",
+        gateway,
+        "--",
+        "lsp-add-router-port",
+        switch.name,
+        dhcp.uuid,
+        link,
+    )
     return _fix(
-        fact, rows, "router add subnet", _id(router), ids_of(network, nb.DHCPOptions, uuid=dhcp.uuid).get("subnet_id", Blank("SUBNET"))
+        fact,
+        rows,
+        "router add subnet",
+        _id(router),
+        ids_of(network, nb.DHCPOptions, uuid=dhcp.uuid).get("subnet_id", Blank("SUBNET")),
     )
 
 
@@ -288,7 +352,10 @@ def _remove_route(network: ReadNetwork, need: needs.RemoveRoute, direct: Fix) ->
         return Proposal(advice="correct the gateway of the external subnet")
     if "neutron:is_static_route" not in ids:
         return Proposal(
-            advice=f"remove the route to {route.ip_prefix} via {route.nexthop}: in Neutron if the router has it there, else in OVN"
+            advice=(
+                f"remove the route to {route.ip_prefix} via {route.nexthop}: in Neutron if the router has it "
+                "there, else in OVN"
+            )
         )
     setting = f"destination={route.ip_prefix},gateway={route.nexthop}"
     note = f"this reroutes all traffic to {route.ip_prefix}"
@@ -298,10 +365,22 @@ def _remove_route(network: ReadNetwork, need: needs.RemoveRoute, direct: Fix) ->
 def _enable_snat(network: ReadNetwork, need: needs.Masquerade) -> Proposal:
     router = network.northbound.named(nb.LogicalRouter, need.router)
     if router is None or any(rule.type == "snat" for rule in network.northbound.among(nb.NAT, "_uuid", router.nat)):
-        return Proposal(advice="attach the sender's subnet to this router, or set ovn_router_indirect_snat in Neutron's configuration")
+        return Proposal(
+            advice=(
+                "attach the sender's subnet to this router, or set ovn_router_indirect_snat in Neutron's configuration"
+            )
+        )
     fact = f"the sender has no floating IP, and SNAT is disabled on {_router(network, need.router)}"
-    if sum(_is_gateway(network, port) for port in network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)) > 1:
-        return Proposal(fact, advice="enable SNAT on the router, and name all its external gateways, because Neutron removes the others")
+    if (
+        sum(
+            _is_gateway(network, port) for port in network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
+        )
+        > 1
+    ):
+        return Proposal(
+            fact,
+            advice="enable SNAT on the router, and name all its external gateways, because Neutron removes the others",
+        )
     rows = "lr-nat-add", need.router, "snat", need.external, "0.0.0.0/0"
     return _fix(fact, rows, "router set --enable-snat --external-gateway", _id(need.uplink), _id(need.router))
 
@@ -319,7 +398,18 @@ def _is_gateway(network: ReadNetwork, port: nb.LogicalRouterPort) -> bool:
 def _associate(need: needs.Publish, direct: Fix) -> Proposal:
     fact = f"{called(need.port)} has no floating IP, and {need.address} is a private address"
     if not direct.is_testable:
-        return Proposal(fact, advice="attach its subnet to a router with an external gateway, and associate a floating IP")
+        return Proposal(
+            fact, advice="attach its subnet to a router with an external gateway, and associate a floating IP"
+        )
     rows = "lr-nat-add", need.router, "dnat_and_snat", need.external, need.address
     note = f"FLOATING_IP is an unused floating IP of the project; a test uses {need.external} for it"
-    return _fix(fact, rows, "floating ip set --port", need.port.name, "--fixed-ip-address", need.address, Blank("FLOATING_IP"), note=note)
+    return _fix(
+        fact,
+        rows,
+        "floating ip set --port",
+        need.port.name,
+        "--fixed-ip-address",
+        need.address,
+        Blank("FLOATING_IP"),
+        note=note,
+    )

@@ -52,7 +52,8 @@ _BY_AFFINITY = "reg9[6] == 1"
 _DNAT = re.compile(rf"ip[46]\.dst == ({_ADDRESS})"), re.compile(rf"(?:ct_dnat\w*\(|\bip[46]\.dst ?= ?)({_ADDRESS})")
 _SNAT = re.compile(rf"ip[46]\.src == ({_ADDRESS})"), re.compile(rf"(?:ct_snat\w*\(|\bip[46]\.src ?= ?)({_ADDRESS})")
 _NAT_TESTS = re.compile(
-    r'ip && ip[46]\.(?:src|dst) == \S+(?: && (?:in|out)port == "(?:[^"\\]|\\.)*")?(?: && is_chassis_resident\("(?:[^"\\]|\\.)*"\))?'
+    r'ip && ip[46]\.(?:src|dst) == \S+(?: && (?:in|out)port == "(?:[^"\\]|\\.)*")?(?: '
+    r'&& is_chassis_resident\("(?:[^"\\]|\\.)*"\))?'
     r"(?: && ip[46]\.(?:src|dst) == \$(?P<set>\S+))?(?: && \((?P<match>.*)\))?",
     re.DOTALL,
 )
@@ -101,7 +102,9 @@ class Compilation:
 
     def _switch_ports(self) -> Iterator[Rule]:
         network = self._network
-        bindings = [row for row in network.bindings(self._datapath.uuid) if row.type not in ("chassisredirect", "mirror")]
+        bindings = [
+            row for row in network.bindings(self._datapath.uuid) if row.type not in ("chassisredirect", "mirror")
+        ]
         ports = {row.logical_port: _switch_port(network, row) for row in bindings}
         yield from ports.values()
         if self.has_port_security:
@@ -168,10 +171,18 @@ class Compilation:
                 continue
             outcomes = [hop for _, hop in _next_hops(flow, groups)] or [_policy_action(flow.actions)]
             for outcome in outcomes:
-                yield Rule(nb.LogicalRouterPolicy, (flow.priority, bare(flow.match), outcome), flow, without_register_tests(flow.match))
+                yield Rule(
+                    nb.LogicalRouterPolicy,
+                    (flow.priority, bare(flow.match), outcome),
+                    flow,
+                    without_register_tests(flow.match),
+                )
 
     def _nat(self) -> Iterator[Rule]:
-        for direction, stage, (tested, written) in (("dnat", Stage.LR_IN_DNAT, _DNAT), ("snat", Stage.LR_OUT_SNAT, _SNAT)):
+        for direction, stage, (tested, written) in (
+            ("dnat", Stage.LR_IN_DNAT, _DNAT),
+            ("snat", Stage.LR_OUT_SNAT, _SNAT),
+        ):
             for flow in self._in(stage):
                 before = tested.search(flow.match)
                 after = written.search(flow.actions)

@@ -75,7 +75,9 @@ class Configuration:
             yield rule
             yield rule._replace(key=(SECURITY, port.name, frozenset(port.port_security)))
             if port.enabled is False:
-                yield rule._replace(key=("disabled", port.name), is_required=rule.is_required and port.type != "external")
+                yield rule._replace(
+                    key=("disabled", port.name), is_required=rule.is_required and port.type != "external"
+                )
             for group in self._groups_by_port.get(port.uuid, ()):
                 groups[group.uuid] = group
                 yield rule._replace(table=nb.PortGroup, key=(group.name, port.name), row=group)
@@ -209,7 +211,9 @@ def _is_gateway_port(port: nb.LogicalRouterPort) -> bool:
 
 
 def _router_port(port: nb.LogicalRouterPort, chassis: str, *, is_valid: bool) -> Iterator[Rule]:
-    yield Rule(nb.LogicalRouterPort, router_port_key(port.name, port.mac, _networks(port), chassis), port, is_required=is_valid)
+    yield Rule(
+        nb.LogicalRouterPort, router_port_key(port.name, port.mac, _networks(port), chassis), port, is_required=is_valid
+    )
     if port.enabled is not False:
         yield Rule(nb.LogicalRouterPort, ("enabled", port.name), port, is_required=is_valid)
     if _is_gateway_port(port):
@@ -221,7 +225,9 @@ def _is_on_link(text: str, networks: Sequence[PortAddress]) -> bool:
     return hop is not None and "/" not in text and any(network.covers(hop) for network in networks)
 
 
-def _is_usable(route: nb.LogicalRouterStaticRoute, ports: Sequence[nb.LogicalRouterPort], networks: Sequence[PortAddress]) -> bool:
+def _is_usable(
+    route: nb.LogicalRouterStaticRoute, ports: Sequence[nb.LogicalRouterPort], networks: Sequence[PortAddress]
+) -> bool:
     """Whether every release compiles a route."""
     if route.nexthop == "discard":
         return True

@@ -1,4 +1,6 @@
-"""The rules of a switch or router that only one database has, or that a transaction which may not have committed changes."""
+"""The rules of a switch or router that only one database has, or that a transaction which may not have committed
+changes.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,14 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import FlowIds, PortOptions
 
 _ADDRESS_SET = re.compile(r"\$([A-Za-z_][\w.]*)")
-_GLOBAL_OPTIONS = ("default_acl_drop", "use_ct_inv_match", "acl_ct_translation", "ignore_lsp_down", "use_common_zone", "always_tunnel")
+_GLOBAL_OPTIONS = (
+    "default_acl_drop",
+    "use_ct_inv_match",
+    "acl_ct_translation",
+    "ignore_lsp_down",
+    "use_common_zone",
+    "always_tunnel",
+)
 """The options of NB_Global that decide the fate of packets. `ovn-northd` copies them to SB_Global."""
 _OTHER_SOURCES: tuple[type[Table], ...] = (nb.LogicalRouterPort, nb.LogicalSwitchPort, nb.NAT, nb.LoadBalancer)
 """The tables whose rows also cause flows that look like routes or NAT rules."""
@@ -74,13 +83,19 @@ def differences(network: ReadNetwork, datapath: Datapath) -> list[Difference]:
 
 
 def all_differences(network: ReadNetwork) -> list[Difference]:
-    """The first difference of each row in a whole zone, including the switches and routers that only the northbound database has."""
+    """The first difference of each row in a whole zone, including the switches and routers that only the northbound
+    database has.
+    """
     datapaths = [network.datapath(row.uuid) for row in network.southbound.where(sb.DatapathBinding)]
     found = [difference for datapath in datapaths for difference in differences(network, datapath)]
     provenance = network.provenance_of(datapaths[0]) if datapaths else None
     if provenance and provenance.southbound:
         compiled = {datapath.northbound for datapath in datapaths}
-        routers = [row for row in network.northbound.where(nb.LogicalRouter, columns="name enabled") if row.enabled is not False]
+        routers = [
+            row
+            for row in network.northbound.where(nb.LogicalRouter, columns="name enabled")
+            if row.enabled is not False
+        ]
         owners: list[Any] = [*network.northbound.where(nb.LogicalSwitch, columns="name"), *routers]
         for owner in owners:
             if owner.uuid not in compiled:
@@ -99,7 +114,9 @@ def _configuration(network: ReadNetwork) -> Configuration:
 
 
 def _owner_row(datapath: Datapath, column: str) -> Row:
-    return Row("Logical_Router" if datapath.is_router else "Logical_Switch", called(datapath), column, datapath.northbound)
+    return Row(
+        "Logical_Router" if datapath.is_router else "Logical_Switch", called(datapath), column, datapath.northbound
+    )
 
 
 def _title(row: Any) -> str:
@@ -115,7 +132,11 @@ def _title(row: Any) -> str:
 def _column(rule: Rule) -> str:
     """The column that best describes a rule."""
     columns = ("match", "addresses", "networks", "ports", "vips", "nexthop")
-    return "external_ip" if rule.table is nb.NAT else next(column for column in columns if column in rule.table.__columns__)
+    return (
+        "external_ip"
+        if rule.table is nb.NAT
+        else next(column for column in columns if column in rule.table.__columns__)
+    )
 
 
 def _described(rule: Rule, datapath: Datapath) -> tuple[str, Row]:
@@ -146,7 +167,9 @@ def _between_databases(network: ReadNetwork, datapath: Datapath, provenance: Pro
                 continue
             if rule.is_required and (rule.table, rule.key) not in compiled and not _is_excused(network, datapath, rule):
                 phrase, row = _described(rule, datapath)
-                yield Difference(f"the southbound database lacks {phrase}, or has another version{ending}", row, *_scope(rule))
+                yield Difference(
+                    f"the southbound database lacks {phrase}, or has another version{ending}", row, *_scope(rule)
+                )
         keys = {(rule.table, rule.key) for rule in configured}
         unexplained = [rule for key, rule in compiled.items() if key not in keys]
         yield from _only_compiled(network, datapath, unexplained, ending)
@@ -167,7 +190,9 @@ def _ending(provenance: Provenance) -> str:
 
 
 def _is_excused(network: ReadNetwork, datapath: Datapath, rule: Rule) -> bool:
-    """Whether a rule is missing for a reason other than age: its row is of a newer release, or its port conflicts with another one."""
+    """Whether a rule is missing for a reason other than age: its row is of a newer release, or its port conflicts with
+    another one.
+    """
     if network.not_understood(rule.row):
         return True
     if rule.table is nb.PortGroup:
@@ -185,7 +210,9 @@ def _is_excused(network: ReadNetwork, datapath: Datapath, rule: Rule) -> bool:
     return is_shared or bool(network.northbound.where(others, "name", rule.row.name, columns=""))
 
 
-def _only_compiled(network: ReadNetwork, datapath: Datapath, rules: Sequence[Rule], ending: str) -> Iterator[Difference]:
+def _only_compiled(
+    network: ReadNetwork, datapath: Datapath, rules: Sequence[Rule], ending: str
+) -> Iterator[Difference]:
     """The differences for the rules that no northbound row of the datapath explains."""
     # The cache of rows would fetch the whole table for many look-ups.
     conditions = [["_uuid", "==", ["uuid", rule.row.uuid]] for rule in rules if isinstance(rule.row, sb.LogicalFlow)]
@@ -208,7 +235,10 @@ def _only_compiled(network: ReadNetwork, datapath: Datapath, rules: Sequence[Rul
 
 
 def _is_from_own_table(network: ReadNetwork, rule: Rule, hint: str) -> bool:
-    """Whether a flow's stage hint allows that a row of the rule's table has caused it. `ovn-northd`'s own flows have no hint."""
+    """Whether a flow's stage hint allows that a row of the rule's table has caused it.
+
+    `ovn-northd`'s own flows have no hint.
+    """
     if not hint or network.southbound.hinted(sb.LearnedRoute, hint):
         return False
     row = network.northbound.hinted(rule.table, hint)
@@ -295,8 +325,9 @@ def _global_rows(network: ReadNetwork, provenance: Provenance, ending: str) -> I
         if northbound.options.get(key) != southbound.options.get(key):
             fact = f"NB_Global and SB_Global differ in options:{key}{ending}"
             yield Difference(fact, Row("NB_Global", ".", "options"), EVERYTHING)
-    # On servers, the numbers differ whenever a client waits for a change. `outdated.py` reports that. A higher southbound
-    # number is normal for files that are copied in the usual order, because Neutron raises the number as a heartbeat.
+    # On servers, the numbers differ whenever a client waits for a change. `outdated.py` reports that. A higher
+    # southbound number is normal for files that are copied in the usual order, because Neutron raises the number as a
+    # heartbeat.
     if northbound.nb_cfg > southbound.nb_cfg and not provenance.is_live:
         fact = f"NB_Global has nb_cfg {northbound.nb_cfg}, but SB_Global has only {southbound.nb_cfg}{ending}"
         yield Difference(fact, Row("NB_Global", ".", "nb_cfg"), EVERYTHING)
@@ -306,7 +337,10 @@ def _global_rows(network: ReadNetwork, provenance: Provenance, ending: str) -> I
 
 
 def _undecided(phrase: str, copy: Copy) -> str:
-    return f"{copy} ends with a change of {phrase} that may not have committed; add the file of another cluster member, or a later copy"
+    return (
+        f"{copy} ends with a change of {phrase} that may not have committed; "
+        "add the file of another cluster member, or a later copy"
+    )
 
 
 def _moving_ports(network: ReadNetwork, datapath: Datapath, copy: Copy) -> Iterator[Difference]:
@@ -333,7 +367,11 @@ def _in_tail(network: ReadNetwork, datapath: Datapath, copy: Copy) -> Iterator[D
 
 
 def _of_transaction(
-    network: ReadNetwork, datapath: Datapath, copy: Copy, changes: Sequence[Change], states: tuple[Configuration, Configuration]
+    network: ReadNetwork,
+    datapath: Datapath,
+    copy: Copy,
+    changes: Sequence[Change],
+    states: tuple[Configuration, Configuration],
 ) -> Iterator[Difference]:
     owners = [state.owner(datapath.northbound, is_router=datapath.is_router) for state in states]
     before, after = (state.rules(owner) for state, owner in zip(states, owners))
@@ -348,7 +386,9 @@ def _of_transaction(
         if old != new:
             addresses = (old or frozenset()) ^ (new or frozenset())
             yield Difference(
-                _undecided(f"Address_Set {name}", copy), Row("Address_Set", name, "addresses"), _with_addresses(match, addresses)
+                _undecided(f"Address_Set {name}", copy),
+                Row("Address_Set", name, "addresses"),
+                _with_addresses(match, addresses),
             )
     for change in changes:
         if columns := _columns_without_rules(change, datapath):

@@ -1,5 +1,6 @@
-"""Finds the packets that meet a difference between the databases. The engine has followed only the southbound flows, so their fate in the
-northbound state is not known.
+"""Finds the packets that meet a difference between the databases.
+
+The engine has followed only the southbound flows, so their fate in the northbound state is not known.
 """
 
 from __future__ import annotations
@@ -42,7 +43,9 @@ def out_of_step(context: WalkContext) -> Iterator[Evidence]:
 
 
 def out_of_step_ahead(context: WalkContext) -> Iterator[Evidence]:
-    """The evidence for the packets that may be lost before a link on their way, because only the northbound database has that link."""
+    """The evidence for the packets that may be lost before a link on their way, because only the northbound database
+    has that link.
+    """
     network = context.network
     if not network.is_compared or not context.visits:
         return
@@ -106,7 +109,9 @@ def _ways_to_switch(network: ReadNetwork, goal: str, starts: Collection[str]) ->
 
 
 def _ways_to_address(network: ReadNetwork, address: PortAddress, starts: Collection[str]) -> dict[str, list[str]]:
-    """The switches and routers between each of these switches and an address without a port, or the addresses that it stands for."""
+    """The switches and routers between each of these switches and an address without a port, or the addresses that it
+    stands for.
+    """
     links = topology(network)
     addresses = (address, *inner_addresses(network).get(address.ip, ()))
     ways: dict[str, list[str]] = {}
@@ -143,8 +148,8 @@ def _datapaths(network: ReadNetwork) -> dict[str, str]:
 
 
 def out_of_step_near(network: ReadNetwork, ports: Iterable[LogicalPort | None]) -> Iterator[Evidence]:
-    """The evidence for an answer that has followed no packets: any difference at the switches of some ports or at their routers, or in
-    the links from there to a physical network.
+    """The evidence for an answer that has followed no packets: any difference at the switches of some ports or at their
+    routers, or in the links from there to a physical network.
     """
     if not network.is_compared:
         return
@@ -159,7 +164,9 @@ def out_of_step_near(network: ReadNetwork, ports: Iterable[LogicalPort | None]) 
             yield Evidence(difference.sentence, difference.row, fate=Fate.UNKNOWN)
 
 
-def _met(network: ReadNetwork, datapath: Datapath, found: list[Difference], sets: list[PacketSet]) -> Iterator[Evidence]:
+def _met(
+    network: ReadNetwork, datapath: Datapath, found: list[Difference], sets: list[PacketSet]
+) -> Iterator[Evidence]:
     """Each difference with the packets that it concerns. A packet gets only the first one of a datapath."""
     doubted: set[Box] = set()
     for difference in found:

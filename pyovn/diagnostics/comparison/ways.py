@@ -23,12 +23,20 @@ class Topology:
         self._neighbors: dict[str, list[str]] = {}
         self._subnets: list[tuple[PortAddress, str]] = []
         """Each network of a router port, with the switch of that port."""
-        routers = [row for row in northbound.where(nb.LogicalRouter, columns="enabled ports") if row.enabled is not False]
+        routers = [
+            row for row in northbound.where(nb.LogicalRouter, columns="enabled ports") if row.enabled is not False
+        ]
         switches = northbound.where(nb.LogicalSwitch, columns="ports")
         owners: dict[str, str] = {port: row.uuid for row in routers for port in row.ports}
         owners |= {port: row.uuid for row in switches for port in row.ports}
-        router_ports = {row.name: row for row in northbound.where(nb.LogicalRouterPort, columns="name networks peer") if row.uuid in owners}
-        found = northbound.among(nb.LogicalSwitchPort, "type", (*_LINK_TYPES, *_OUTWARD_TYPES), columns="name type options peer")
+        router_ports = {
+            row.name: row
+            for row in northbound.where(nb.LogicalRouterPort, columns="name networks peer")
+            if row.uuid in owners
+        }
+        found = northbound.among(
+            nb.LogicalSwitchPort, "type", (*_LINK_TYPES, *_OUTWARD_TYPES), columns="name type options peer"
+        )
         switch_ports = {row.name: row for row in found if row.uuid in owners}
         self._outward = {owners[port.uuid] for port in switch_ports.values() if port.type in _OUTWARD_TYPES}
         for side in router_ports.values():

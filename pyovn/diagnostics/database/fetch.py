@@ -1,4 +1,6 @@
-"""Reads selected columns of rows as instances of the schema classes, from a server or from a database in this process."""
+"""Reads selected columns of rows as instances of the schema classes, from a server or from a database in
+this process.
+"""
 
 from __future__ import annotations
 
@@ -22,12 +24,17 @@ V = TypeVar("V")
 PlainFetch: TypeAlias = Callable[[str, Sequence[list[Any]], Sequence[str]], list[list[dict[str, Any]]]]
 """Like `Fetch`, with the table's name, and with each row as a dict of its columns."""
 MANY_CONDITIONS = 50
-"""The results of a request with more conditions than this are cached as one entry, because each condition selects only a few rows."""
+"""The results of a request with more conditions than this are cached as one entry, because each condition selects only
+a few rows.
+"""
 
 
 class Fetch(Protocol):
     def __call__(self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], /) -> list[list[T]]:
-        """For each `[column, function, value]`, the rows that meet it; for `[]`, all rows. Only `columns` may be read from them."""
+        """For each `[column, function, value]`, the rows that meet it; for `[]`, all rows.
+
+        Only `columns` may be read from them.
+        """
 
 
 def typed(plain_fetch: PlainFetch) -> Fetch:

@@ -1,6 +1,8 @@
-"""Recognizes the databases of a fork of OVN, whose ovn-northd makes other flows than pyovn's. The only known one is Kube-OVN.
+"""Recognizes the databases of a fork of OVN, whose ovn-northd makes other flows than pyovn's. The only known one is
+Kube-OVN.
 
-A copy that pyovn has compiled for such a database says so in its `Origin`. `checks/patched_features.py` finds the packets concerned.
+A copy that pyovn has compiled for such a database says so in its `Origin`. `checks/patched_features.py` finds the
+packets concerned.
 """
 
 from __future__ import annotations
@@ -48,7 +50,10 @@ def fork_of(northbound: Store) -> str:
 
 
 def marked_as_unpatched(southbound: Fetch, fork: str, *, is_only_source: bool) -> Fetch:
-    """A southbound database that pyovn has compiled for a fork. `is_only_source` means that the real one was not given."""
+    """A southbound database that pyovn has compiled for a fork.
+
+    `is_only_source` means that the real one was not given.
+    """
 
     def fetch(table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
         results = southbound(table, conditions, columns)

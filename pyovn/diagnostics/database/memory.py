@@ -1,7 +1,8 @@
-"""Caches the results of the analysis. With `watching`, it also records their dependencies, so that a change invalidates only the
-affected results.
+"""Caches the results of the analysis. With `watching`, it also records their dependencies, so that a change invalidates
+only the affected results.
 
-The query engine (`pyovn.query`) does the same for rows that are pushed into it. Here, rows are fetched when a packet needs them.
+The query engine (`pyovn.query`) does the same for rows that are pushed into it. Here, rows are fetched when a packet
+needs them.
 """
 
 from __future__ import annotations
@@ -27,7 +28,9 @@ class ResultCache:
         self.current: Hashable = None
         """The key of the result that is being computed. Always None unless `watching` is set."""
         self.walks: set[Hashable] = set()
-        """The keys of the results that follow packets through logical flows, and so must be tested against each changed flow."""
+        """The keys of the results that follow packets through logical flows, and so must be tested against each changed
+        flow.
+        """
         self._readers: dict[Hashable, set[Hashable]] = {}
         self._read: dict[Hashable, set[Hashable]] = {}
         self._released: set[Hashable] = set()
@@ -64,7 +67,10 @@ class ResultCache:
                 self._released.add(source)
 
     def collect(self) -> None:
-        """Drop the results that no remaining result depends on. Call this after the invalidated results have been recomputed."""
+        """Drop the results that no remaining result depends on.
+
+        Call this after the invalidated results have been recomputed.
+        """
         while self._released:
             key = self._released.pop()
             if not self._readers.get(key):
@@ -82,7 +88,9 @@ def remembered(function: F) -> F:
             memory.read(key)
         found = memory.results.get(key, memory)
         if found is memory:
-            found = memory.on_behalf(key, function, owner, *arguments) if memory.watching else function(owner, *arguments)
+            found = (
+                memory.on_behalf(key, function, owner, *arguments) if memory.watching else function(owner, *arguments)
+            )
             memory.results[key] = found
         return found
 

@@ -8,8 +8,8 @@ from pyovn.core.value import Value
 from pyovn.schemas import sb
 
 HOME, GAP = "pyovn:home", "pyovn:gap"
-"""If several zones are examined together, each remote port has one of these options: the name of the real port, or a sentence that says
-why packets cannot be followed there.
+"""If several zones are examined together, each remote port has one of these options: the name of the real port, or a
+sentence that says why packets cannot be followed there.
 """
 JOINED = "joined"
 """The kind of a remote port that has a `HOME`."""
@@ -24,8 +24,8 @@ class Datapath(Value, frozen=True, eq=False):
     """The uuid of its northbound row."""
     name: str
     friendly: str
-    """The friendly name from `external_ids:name2`, which cloud management systems set when the name itself is generated; empty if there
-    is none.
+    """The friendly name from `external_ids:name2`, which cloud management systems set when the name itself is
+    generated; empty if there is none.
     """
     is_router: bool = False
 

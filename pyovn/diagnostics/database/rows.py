@@ -1,4 +1,7 @@
-"""The cache of database rows for `why`, `doctor` and `ovn-trace`. Rows are fetched on first use, and updated from reported changes."""
+"""The cache of database rows for `why`, `doctor` and `ovn-trace`.
+
+Rows are fetched on first use, and updated from reported changes.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +20,13 @@ RowChange: TypeAlias = tuple[type[Table], Any, Any]
 """A table, and one of its rows before and after a change."""
 
 MANY = 400
-"""The whole table is fetched instead if one request has more look-ups than this, or more than `FEW` requests have cached this many."""
+"""The whole table is fetched instead if one request has more look-ups than this, or more than `FEW` requests have
+cached this many.
+"""
 FEW, SHORT_TABLES = 25, (sb.Chassis, sb.ChassisPrivate, sb.DatapathBinding, sb.Encap, sb.LogicalDPGroup)
-"""`FEW` replaces `MANY` for these tables, which grow only with the number of hosts, switches and routers, and for cached tables."""
+"""`FEW` replaces `MANY` for these tables, which grow only with the number of hosts, switches and routers, and for
+cached tables.
+"""
 
 
 class _Lookups:
@@ -54,7 +61,10 @@ class _Lookups:
             yield value
 
     def drop(self, row: Table) -> list[Any]:
-        """Forget the results that a change of this row may affect, because the change lacks some of their columns. Returns their keys."""
+        """Forget the results that a change of this row may affect, because the change lacks some of their columns.
+
+        Returns their keys.
+        """
         keys = [row.uuid] if self.column == "_uuid" else list(self.found)
         for key in keys:
             self.found.pop(key, None)
@@ -73,11 +83,17 @@ def conditions_for(table: type[Table], column: str, values: list[Any]) -> list[l
         return [[column, "includes", ["map", [list(pair)]]] for pair in values]
     function = "==" if kind.max == 1 else "includes"
     is_empty = [column, "==", ["set", []]]
-    return [is_empty if value is None else [column, function, ["uuid", value] if kind.key.ref_table else value] for value in values]
+    return [
+        is_empty if value is None else [column, function, ["uuid", value] if kind.key.ref_table else value]
+        for value in values
+    ]
 
 
 class FetchedRows:
-    """The cached rows of one database. The methods' `columns` argument selects fewer columns, to avoid fetching large ones."""
+    """The cached rows of one database.
+
+    The methods' `columns` argument selects fewer columns, to avoid fetching large ones.
+    """
 
     def __init__(self, fetch: Fetch, tables: dict[type[Table], str], memory: ResultCache | None = None) -> None:
         self.fetch = fetch
@@ -86,7 +102,10 @@ class FetchedRows:
         self._lookups: dict[type[Table], dict[tuple[str, str | None], _Lookups]] = defaultdict(dict)
 
     def where(self, table: type[T], column: str = "", value: Any = "", *, columns: str | None = None) -> list[T]:
-        """The rows whose `column` equals or includes `value`, or is empty if that is None. Without a column, all rows."""
+        """The rows whose `column` equals or includes `value`, or is empty if that is None.
+
+        Without a column, all rows.
+        """
         lookups = self._lookups[table].get((column, columns))
         if lookups is None or value not in lookups.found:
             lookups = self.prefetch(table, column, (value,), columns=columns)
@@ -130,8 +149,8 @@ class FetchedRows:
         return next((each for each in cached if columns.issubset(each.columns)), None)
 
     def note(self, table: type[T], column: str, rows: Iterable[T]) -> None:
-        """Cache rows that were already fetched under their values of `column`, which must be unique, so that later look-ups need no
-        request.
+        """Cache rows that were already fetched under their values of `column`, which must be unique, so that later
+        look-ups need no request.
         """
         self._file(self._by(table, column, None), rows)
 
@@ -162,14 +181,23 @@ class FetchedRows:
         return next((self.row(table, row.uuid) for row in rows if row.uuid.startswith(hint)), None)
 
     def take(self, changes: Iterable[RowChange]) -> None:
-        """Apply row changes, and invalidate the results that depend on these rows. The rows need only their table's usual columns."""
+        """Apply row changes, and invalidate the results that depend on these rows.
+
+        The rows need only their table's usual columns.
+        """
         stale: list[Hashable] = []
         for table, old, new in changes:
             for lookups in self._lookups[table].values():
                 is_reported = {lookups.column, *lookups.columns} <= {"", "_uuid", *self._tables.get(table, "").split()}
-                values = lookups.change(old, new) if is_reported or table not in self._tables else lookups.drop(old or new)
+                values = (
+                    lookups.change(old, new) if is_reported or table not in self._tables else lookups.drop(old or new)
+                )
                 stale += ((lookups, value) for value in values)
         self._memory.forget(stale)
 
 
-forward(__name__, NORTHBOUND="pyovn.diagnostics.network.view:NORTHBOUND", SOUTHBOUND="pyovn.diagnostics.network.view:SOUTHBOUND")
+forward(
+    __name__,
+    NORTHBOUND="pyovn.diagnostics.network.view:NORTHBOUND",
+    SOUTHBOUND="pyovn.diagnostics.network.view:SOUTHBOUND",
+)

@@ -22,7 +22,9 @@ _DEVELOPMENT = 90
 
 
 def _facts(database: str) -> tuple[str, str, type[Table]]:
-    """The name of the northbound or southbound database for people, pyovn's version of its schema, and its global table."""
+    """The name of the northbound or southbound database for people, pyovn's version of its schema, and its global
+    table.
+    """
     if database == sb.SCHEMA:
         return "southbound", sb.VERSION, sb.SBGlobal
     from pyovn.schemas import nb  # Imported here, so that ovn-trace starts faster.
@@ -46,16 +48,22 @@ def newer_release(database: str, origin: Origin) -> str:
     if _order(origin.writer_version) > _order(INTERNAL_VERSION):
         return f"OVN {origin.writer_version.partition('-')[0]}"
     name, known, _ = _facts(database)
-    return f"OVN with the {name} schema {origin.schema_version}" if _order(origin.schema_version) > _order(known) else ""
+    return (
+        f"OVN with the {name} schema {origin.schema_version}" if _order(origin.schema_version) > _order(known) else ""
+    )
 
 
 def origin_of(schema_version: str, options: Iterable[Mapping[str, str]]) -> Origin:
     """The versions of a database. `options` are those of the rows in its `root_of`."""
-    return Origin(schema_version=schema_version, writer_version=next(map(GlobalOptions.northd_internal_version, options), ""))
+    return Origin(
+        schema_version=schema_version, writer_version=next(map(GlobalOptions.northd_internal_version, options), "")
+    )
 
 
 def recorded(database: str, origin: Origin) -> list[Change]:
-    """The row for the copy of a newer release's database, in which pyovn's ovn-northd will overwrite the version; else no row."""
+    """The row for the copy of a newer release's database, in which pyovn's ovn-northd will overwrite the version; else
+    no row.
+    """
     return [Change(Origin, NO_UUID, None, origin)] if newer_release(database, origin) else []
 
 

@@ -26,4 +26,6 @@ def database_files(node: Node) -> Iterator[Finding]:
     if found := all_differences(network):
         problem = f"the two databases differ in {counted(len(found), 'row')}"
         listing = command("pyovn", "problems", f"--nb={northbound}", f"--sb={southbound}")
-        yield Finding(problem, found[0].sentence, f"{listing}  # lists them; if new copies differ too, check ovn-northd")
+        yield Finding(
+            problem, found[0].sentence, f"{listing}  # lists them; if new copies differ too, check ovn-northd"
+        )

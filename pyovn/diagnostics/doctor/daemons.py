@@ -13,7 +13,16 @@ from functools import partial
 from pyovn.catalogue.fix import Blank, Fix, with_blanks
 from pyovn.core.listing import counted
 from pyovn.core.tls_settings import EXPIRY_WARNING_S, revocation_file, revocation_marker
-from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, NORTHBOUND, RECOVERY_S, RELAY, SOUTHBOUND, SWITCH, TLS_OPTIONS, Node
+from pyovn.diagnostics.doctor.node import (
+    CONTROLLER_PROTOCOL,
+    NORTHBOUND,
+    RECOVERY_S,
+    RELAY,
+    SOUTHBOUND,
+    SWITCH,
+    TLS_OPTIONS,
+    Node,
+)
 from pyovn.diagnostics.doctor.services import restart, restart_switch, with_its_options
 from pyovn.diagnostics.doctor.symptoms import Symptom
 from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Finding, NoAnswer, Note, failure_of
@@ -31,7 +40,8 @@ RECONNECTION_S = 2.0
 _OLDER_DATA = re.compile(r"[^|\n]*(?:behind another server of its cluster|server has stale data).*")
 """The log messages of pyovn's daemons and of upstream's."""
 _REMOTE_FIX = with_blanks(
-    "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; else check the server and the network",
+    "ovs-vsctl set Open_vSwitch . external_ids:ovn-remote=REMOTE  # if the address is wrong; "
+    "else check the server and the network",
     "REMOTE",
 )
 _REFUSED_CLIENT = re.compile(r'RBAC rules for client \\?"(.*?)\\?" role')
@@ -39,14 +49,18 @@ _WRITE_FAILURE = re.compile(r"I/O error: (\S+): \w+ failed")
 
 
 def read_sequence_numbers(node: Node) -> None:
-    """Read all sequence numbers now, so that the daemons' `SETTLING_S` periods overlap with each other and with other waits."""
+    """Read all sequence numbers now, so that the daemons' `SETTLING_S` periods overlap with each other and with other
+    waits.
+    """
     for database in [SWITCH] * node.is_host + [NORTHBOUND] * node.is_central + [SOUTHBOUND]:
         with suppress(CannotCheck):
             node.sequence_number(database)
 
 
 def _missed_number(node: Node, database: str, reached: Callable[[], float]) -> int | None:
-    """The database's `nb_cfg` or `next_cfg`, if the daemon's progress `reached()` is still below it after `SETTLING_S`; otherwise None."""
+    """The database's `nb_cfg` or `next_cfg`, if the daemon's progress `reached()` is still below it after `SETTLING_S`;
+    otherwise None.
+    """
     wanted, since = node.sequence_number(database)
     if reached() >= wanted:
         return None
@@ -63,11 +77,20 @@ def switch_daemons(node: Node) -> Iterator[Finding]:
         yield Finding("ovs-vswitchd does not answer", reason, restart_switch())
         return
     if node.is_restart_unfinished:
-        problem = "a restart of the switch has been interrupted, unless ovs-ctl is still running; ovn-controller waits for its end"
+        problem = (
+            "a restart of the switch has been interrupted, unless ovs-ctl is still running; "
+            "ovn-controller waits for its end"
+        )
         yield Finding(problem, f"external_ids:{HostIds.ovs_ctl_restores_flows} is set", command("ovs-ctl", "start"))
-    elif any(SwitchSettings.flow_restore_wait(row.other_config) for row in node.rows(vswitch.OpenvSwitch, "other_config")):
+    elif any(
+        SwitchSettings.flow_restore_wait(row.other_config) for row in node.rows(vswitch.OpenvSwitch, "other_config")
+    ):
         fix = "ovs-vsctl remove Open_vSwitch . other_config flow-restore-wait"
-        yield Finding("ovs-vswitchd waits for its flows to be restored, unless it is just restarting", "flow-restore-wait is true", fix)
+        yield Finding(
+            "ovs-vswitchd waits for its flows to be restored, unless it is just restarting",
+            "flow-restore-wait is true",
+            fix,
+        )
     counter = partial(node.counter, SWITCH)
     if wanted := _missed_number(node, SWITCH, lambda: counter("cur_cfg")):
         evidence = f"cur_cfg is {counter('cur_cfg')}, and next_cfg is {wanted}"
@@ -80,7 +103,9 @@ def controller(node: Node) -> Iterator[Finding]:
     yield from _unusable_flows(node)
     if node.locks_out_controller:
         bridge = node.integration_bridge
-        evidence = f"its protocols are {','.join(node.protocols[bridge])}, and ovn-controller needs {CONTROLLER_PROTOCOL}"
+        evidence = (
+            f"its protocols are {','.join(node.protocols[bridge])}, and ovn-controller needs {CONTROLLER_PROTOCOL}"
+        )
         fix = vsctl("add", "Bridge", bridge, "protocols", CONTROLLER_PROTOCOL)
         yield Finding(f"ovn-controller cannot connect to {bridge}, which refuses its OpenFlow version", evidence, fix)
 
@@ -90,30 +115,47 @@ def _unusable_flows(node: Node) -> Iterator[Finding]:
     from pyovn.core.management import UNUSABLE_FLOWS
 
     if lines := node.reply("ovn-controller", UNUSABLE_FLOWS).splitlines():
-        fix = f"ovn-appctl -t ovn-controller {UNUSABLE_FLOWS}  # lists them; `pyovn problems` finds mistyped rules, else upgrade this host"
-        yield Finding(f"ovn-controller leaves out {counted(len(lines), 'logical flow')} that it cannot parse", lines[0], fix)
+        fix = (
+            f"ovn-appctl -t ovn-controller {UNUSABLE_FLOWS}  # lists them; "
+            "`pyovn problems` finds mistyped rules, else upgrade this host"
+        )
+        yield Finding(
+            f"ovn-controller leaves out {counted(len(lines), 'logical flow')} that it cannot parse", lines[0], fix
+        )
 
 
 def _daemon_faults(node: Node) -> Iterator[Finding]:
     try:
-        status = node.settled(lambda: node.system.ask("ovn-controller", "connection-status").strip(), "connected".__eq__, RECONNECTION_S)
+        status = node.settled(
+            lambda: node.system.ask("ovn-controller", "connection-status").strip(), "connected".__eq__, RECONNECTION_S
+        )
     except CannotCheck as error:
         yield Finding("ovn-controller does not answer", str(error), restart("controller"))
         return
     if node.system.ask("ovn-controller", "debug/status").strip() == "paused":
-        yield Finding("ovn-controller is paused", "its debug/status is `paused`", "ovn-appctl -t ovn-controller debug/resume")
+        yield Finding(
+            "ovn-controller is paused", "its debug/status is `paused`", "ovn-appctl -t ovn-controller debug/resume"
+        )
     elif status != "connected":
         remote = HostIds.ovn_remote(node.settings)
         # On a central node, the other checks use the local socket, which needs no TLS.
-        failure = failure_of(lambda: node.all_chassis) or (failure_of(lambda: node.try_southbound(remote)) if "ssl:" in remote else "")
+        failure = failure_of(lambda: node.all_chassis) or (
+            failure_of(lambda: node.try_southbound(remote)) if "ssl:" in remote else ""
+        )
         evidence = f"its connection-status is `{status}`; {failure or 'the database answers this command'}"
         cause, fix = _tls_fault(node.client_tls_files(), failure) or ("", _REMOTE_FIX)
         problem = f"ovn-controller is not connected to the southbound database {remote}"
-        yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(problem + f", because {cause}" * bool(cause), evidence, fix)
+        yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(
+            problem + f", because {cause}" * bool(cause), evidence, fix
+        )
     elif finding := _wrong_certificate(node):
         yield finding
     elif reason := _registration_failure(node):
-        yield Symptom("ovn-controller cannot register this host as a chassis", reason, "ovn-ctl join  # with the corrected settings")
+        yield Symptom(
+            "ovn-controller cannot register this host as a chassis",
+            reason,
+            "ovn-ctl join  # with the corrected settings",
+        )
     else:
         yield from _refused_rows(node, "ovn-controller")
         if not node.locks_out_controller:
@@ -129,12 +171,17 @@ def _tls_fault(files: Mapping[str, str], failure: str) -> tuple[str, str] | None
         fix = replace + restart("controller", advice="one for that key; or restore the right key")
         return f"the key {key} does not match the certificate {own}", fix
     if "must be configured to use SSL" in failure:
-        return "it lacks TLS files", with_blanks("ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE", "KEY", "CERTIFICATE", "CA_CERTIFICATE")
+        return "it lacks TLS files", with_blanks(
+            "ovs-vsctl set-ssl KEY CERTIFICATE CA_CERTIFICATE", "KEY", "CERTIFICATE", "CA_CERTIFICATE"
+        )
     if failure.startswith(UNUSABLE_TLS_FILES):
         advice = "restore the one that is missing or damaged; if the daemon runs in a container, run pyovn doctor there"
         return "its TLS files cannot be loaded", f"{command('ls', '-l', key, own, authority)}  # {advice}"
     if re.search("certificate verify failed: certificate (has expired|is not yet valid)", failure):
-        return f"the server's certificate or the CA in {authority} is not valid now", "date  # if that is right, renew the certificate"
+        return (
+            f"the server's certificate or the CA in {authority} is not valid now",
+            "date  # if that is right, renew the certificate",
+        )
     if "certificate verify failed" in failure:
         append = with_blanks(f"cat SERVER_CA_CERTIFICATE >> {command(authority)} && ", "SERVER_CA_CERTIFICATE")
         fix = append + restart("controller", advice="if the server is the right one")
@@ -149,8 +196,13 @@ def _older_cluster(node: Node, daemon: str, short: str, problem: str) -> Finding
     """The finding for a disconnected daemon that rejects a server because it has already seen newer data."""
     if not (lines := _OLDER_DATA.findall(node.recent_log(daemon))):
         return None
-    fix = f"ovn-appctl -t {daemon} {short}-cluster-state-reset  # if you recreated the cluster; else run pyovn doctor on its members"
-    return Finding(f"{problem}, because the server has older data than it has seen before", f"its log says `{lines[-1]}`", fix)
+    fix = (
+        f"ovn-appctl -t {daemon} {short}-cluster-state-reset  # if you recreated the cluster; "
+        "else run pyovn doctor on its members"
+    )
+    return Finding(
+        f"{problem}, because the server has older data than it has seen before", f"its log says `{lines[-1]}`", fix
+    )
 
 
 def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
@@ -160,7 +212,10 @@ def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
 
     lines = node.reply(daemon, LEFT_OUT).splitlines()
     if failure := next(filter(None, map(_WRITE_FAILURE.search, lines)), None):
-        fix = command("df", "-h", failure[1]) + "  # on that database's machine; free some space there, or repair the disk"
+        fix = (
+            command("df", "-h", failure[1])
+            + "  # on that database's machine; free some space there, or repair the disk"
+        )
         yield Finding(f"a database cannot write the changes of {daemon} to its disk", failure.string, fix)
     elif lines:
         fix = f"ovn-appctl -t {daemon} {LEFT_OUT}  # lists them all; correct or remove the rows that they conflict with"
@@ -168,17 +223,25 @@ def _refused_rows(node: Node, daemon: str) -> Iterator[Finding]:
 
 
 def _wrong_certificate(node: Node) -> Finding | None:
-    """The finding if RBAC refuses the host's writes because its certificate is not for its `system-id`. Without RBAC, any name works."""
+    """The finding if RBAC refuses the host's writes because its certificate is not for its `system-id`.
+
+    Without RBAC, any name works.
+    """
     name = HostIds.system_id(node.settings)
     remotes = HostIds.ovn_remote(node.settings)
     if not name or "ssl:" not in remotes:
         return None
     with suppress(CannotCheck):
         path = node.tls_files("ovn-controller", SWITCH).get("certificate", "")
-        subject = node.system.run("openssl", "x509", "-noout", "-subject", "-nameopt", "multiline,utf8,-esc_msb", "-in", path)
+        subject = node.system.run(
+            "openssl", "x509", "-noout", "-subject", "-nameopt", "multiline,utf8,-esc_msb", "-in", path
+        )
         given = next(iter(re.findall(r"^\s*commonName\s*= (.*)", subject, re.MULTILINE)), "")
         if given != name and (_logs_refusal(node, given) or (_has_role(node, remotes) and _is_stuck(node))):
-            problem = f"the southbound database refuses the writes of ovn-controller, because its certificate is not for {name}"
+            problem = (
+                "the southbound database refuses the writes of ovn-controller, because its certificate is "
+                f"not for {name}"
+            )
             advice = f"with the common name {name}; or restore the system-id, if that has changed"
             fix = command("cp", Blank("NEW_CERTIFICATE"), path) + " && " + restart("controller", advice=advice)
             return Finding(problem, f"{path} has the common name `{given}`, and RBAC requires the system-id", fix)
@@ -197,13 +260,17 @@ def _has_role(node: Node, remotes: str) -> bool:
 
 
 def _is_stuck(node: Node) -> bool:
-    """Whether the host is unregistered or behind. A role alone proves nothing, because the host may use a relay on the same port."""
+    """Whether the host is unregistered or behind.
+
+    A role alone proves nothing, because the host may use a relay on the same port.
+    """
     return node.is_unregistered or any(_late_hosts(node, [HostIds.system_id(node.settings)], restart("controller")))
 
 
 def _registration_failure(node: Node) -> str:
-    """The reason why pyovn's `ovn-controller` cannot register, such as a second machine with its chassis name. Empty for upstream's
-    `ovn-controller`, which has no `chassis-status` command.
+    """The reason why pyovn's `ovn-controller` cannot register, such as a second machine with its chassis name.
+
+    Empty for upstream's `ovn-controller`, which has no `chassis-status` command.
     """
     # Import late, because loading the module is slow and `pyovn why` on a central node does not need it.
     from pyovn.core.management import CHASSIS_STATUS, CHASSIS_UNREGISTERED
@@ -225,7 +292,9 @@ def _progress(node: Node, names: list[str]) -> dict[str, int]:
 def are_all_behind(node: Node, names: list[str]) -> bool:
     """Whether these hosts report their progress, and none of them has applied the latest changes."""
     reports = any(GlobalOptions.enable_chassis_nb_cfg_update(top.options) for top in node.rows(sb.SBGlobal, "options"))
-    return reports and bool(_missed_number(node, SOUTHBOUND, lambda: max(_progress(node, names).values(), default=math.inf)))
+    return reports and bool(
+        _missed_number(node, SOUTHBOUND, lambda: max(_progress(node, names).values(), default=math.inf))
+    )
 
 
 def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Finding]:
@@ -246,7 +315,9 @@ def _late_hosts(node: Node, names: list[str], fix: Fix) -> Iterator[Finding]:
         elif ahead():
             node.system.sleep(SETTLING_S)
             if late := ahead():
-                yield _not_applied(node.titles(late), "above SB_Global.nb_cfg, which has been lowered, for example by a restore", fix)
+                yield _not_applied(
+                    node.titles(late), "above SB_Global.nb_cfg, which has been lowered, for example by a restore", fix
+                )
 
 
 def _not_applied(hosts: str, comparison: str, fix: Fix) -> Finding:
@@ -267,7 +338,11 @@ def central_daemons(node: Node) -> Iterator[Finding]:
         yield Finding("ovn-northd has not compiled the latest changes", evidence, restart("northd"))
     if node.relies_on_other_northd:
         evidence = "this machine is a cluster member, and has no pid file of ovn-northd"
-        yield Note("no ovn-northd runs here, so another machine must run one", evidence, "ovn-appctl -t ovn-northd status  # on the others")
+        yield Note(
+            "no ovn-northd runs here, so another machine must run one",
+            evidence,
+            "ovn-appctl -t ovn-northd status  # on the others",
+        )
     elif node.expects_northd:
         yield from _northd_connections(node)
         yield from _refused_rows(node, "ovn-northd")
@@ -278,7 +353,8 @@ def _northd_connections(node: Node) -> Iterator[Finding]:
         return node.reply("ovn-northd", f"{short}-connection-status") == "not connected"
 
     for database, short, name in ((NORTHBOUND, "nb", "northbound"), (SOUTHBOUND, "sb", "southbound")):
-        # In a cluster, ovn-northd has to find the new leader after each election. If there is none, the cluster check reports that.
+        # In a cluster, ovn-northd has to find the new leader after each election. If there is none, the cluster check
+        # reports that.
         cluster = node.settled_clusters.get(database)
         seconds = RECOVERY_S if cluster else SETTLING_S
         if not (cluster and cluster.fault) and node.settled(partial(is_disconnected, short), operator.not_, seconds):
@@ -296,9 +372,19 @@ def local_northd(node: Node) -> Finding | None:
     except CannotCheck as error:
         if node.relies_on_other_northd:
             return None
-        problem = "ovn-northd does not answer; unless another node runs it, changes of the northbound database have no effect"
-        return Finding(problem, str(error), restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd"))
-    return Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume") if "paused" in status else None
+        problem = (
+            "ovn-northd does not answer; unless another node runs it, changes of the northbound database have no effect"
+        )
+        return Finding(
+            problem,
+            str(error),
+            restart("northd") if isinstance(error, NoAnswer) else command("ovn-ctl", "start_northd"),
+        )
+    return (
+        Finding("ovn-northd is paused", status.strip(), "ovn-appctl -t ovn-northd resume")
+        if "paused" in status
+        else None
+    )
 
 
 def free_bytes(node: Node, file: str) -> int:
@@ -310,23 +396,41 @@ def disk_space(node: Node) -> Iterator[Finding]:
     """Check that the local databases have space for changes. Without it, their servers still answer."""
     for file in node.database_files:
         if (free := free_bytes(node, file)) < MINIMUM_FREE_BYTES:
-            problem = f"the disk of {file} is " + ("nearly full" if free else "full, so the database may refuse every change")
-            yield Finding(problem, f"{free >> 10} KiB are free", command("df", "-h", file) + "  # free some space on that file system")
+            problem = f"the disk of {file} is " + (
+                "nearly full" if free else "full, so the database may refuse every change"
+            )
+            yield Finding(
+                problem,
+                f"{free >> 10} KiB are free",
+                command("df", "-h", file) + "  # free some space on that file system",
+            )
 
 
 def certificate_files(node: Node) -> dict[str, set[str]]:
-    """The certificate files of the local daemons and of their CA in sorted order, each with the TLS options that name it."""
-    users = [("ovn-controller", SWITCH)] * node.is_host + [(server, database) for database, server in node.servers.items()]
+    """The certificate files of the local daemons and of their CA in sorted order, each with the TLS options that name
+    it.
+    """
+    users = [("ovn-controller", SWITCH)] * node.is_host + [
+        (server, database) for database, server in node.servers.items()
+    ]
     if node.has_northbound_server and not node.servers:
         users += [(server, database) for database, server in node.expected_servers.items()]
     settings = [*(node.tls_files(daemon, database) for daemon, database in users), node.tls_options("ovn-northd")]
     settings += [_relay_files(node)] if node.has_relay else []
-    named = {(path, option) for each in settings for option, path in each.items() if option != "private-key" and path != "none"}
+    named = {
+        (path, option)
+        for each in settings
+        for option, path in each.items()
+        if option != "private-key" and path != "none"
+    }
     return {path: {option for other, option in named if other == path} for path, _ in sorted(named)}
 
 
 def _relay_files(node: Node) -> dict[str, str]:
-    """The relay's TLS files. Its table SSL is a copy of the source's, so the files that it names need not exist on this machine."""
+    """The relay's TLS files.
+
+    Its table SSL is a copy of the source's, so the files that it names need not exist on this machine.
+    """
     rows = []
     with suppress(CannotCheck):
         rows = node.relay_rows(sb.SSL, " ".join(TLS_OPTIONS.values()))
@@ -335,7 +439,9 @@ def _relay_files(node: Node) -> dict[str, str]:
 
 
 def certificates(node: Node) -> Iterator[Finding]:
-    """Check that each certificate file has a certificate that does not expire soon, and that no mandatory revocation list is missing."""
+    """Check that each certificate file has a certificate that does not expire soon, and that no mandatory revocation
+    list is missing.
+    """
     for path, options in certificate_files(node).items():
         if "ca-cert" in options:
             yield from _missing_revocations(node, path)
@@ -343,13 +449,28 @@ def certificates(node: Node) -> Iterator[Finding]:
             end_s = node.system.certificate_end(path)
         except CannotCheck:
             # On other machines the daemon may run in a container, whose files this command cannot see.
-            if node.settled_clusters and failure_of(partial(node.system.read, path)).endswith("No such file or directory"):
-                fix = command("scp", Blank("MEMBER") + f":{path}", path) + "  # and its key; then restart this member's servers"
-                yield Finding(f"{path} is missing, so this member cannot use TLS", "its options or the cluster's table SSL name it", fix)
+            if node.settled_clusters and failure_of(partial(node.system.read, path)).endswith(
+                "No such file or directory"
+            ):
+                fix = (
+                    command("scp", Blank("MEMBER") + f":{path}", path)
+                    + "  # and its key; then restart this member's servers"
+                )
+                yield Finding(
+                    f"{path} is missing, so this member cannot use TLS",
+                    "its options or the cluster's table SSL name it",
+                    fix,
+                )
                 continue
-            if failure_of(partial(node.system.read, path)) or "CERTIFICATE-----" in node.system.read(path).partition("-----END")[2]:
+            if (
+                failure_of(partial(node.system.read, path))
+                or "CERTIFICATE-----" in node.system.read(path).partition("-----END")[2]
+            ):
                 raise
-            fix = command("cp", Blank("BACKUP"), path) + "  # an invited host can instead join again, after `ovn-ctl invite --replace`"
+            fix = (
+                command("cp", Blank("BACKUP"), path)
+                + "  # an invited host can instead join again, after `ovn-ctl invite --replace`"
+            )
             yield Finding(f"{path} contains no certificate", "the file is empty, truncated or not in PEM format", fix)
             continue
         days = (end_s - node.system.now()) / DAY_S
@@ -357,7 +478,10 @@ def certificates(node: Node) -> Iterator[Finding]:
             state = f"expires in {int(days)} days" if days > 0 else "has expired"
             evidence = f"it is valid until {datetime.fromtimestamp(end_s, UTC):%b %e %H:%M:%S %Y} GMT"
             if "certificate" not in options and node.system.read(path).count("BEGIN CERTIFICATE") > 1:
-                fix = f"$EDITOR {command(path)}  # remove the first certificate, once no daemon has a certificate from that CA"
+                fix = (
+                    f"$EDITOR {command(path)}  # remove the first certificate, once no daemon has a "
+                    "certificate from that CA"
+                )
                 yield Note(f"the first of the CA certificates in {path} {state}", evidence, fix)
             else:
                 yield Finding(f"the certificate {path} {state}", evidence, _renewal(node, path, has_expired=days <= 0))
@@ -372,7 +496,10 @@ def _missing_revocations(node: Node, ca_cert: str) -> Iterator[Finding]:
 
 
 def _renewal(node: Node, path: str, *, has_expired: bool) -> str:
-    """The command that renews a certificate. The commands of `ovn-ctl` work only for the sets of files that `invite` and `join` write."""
+    """The command that renews a certificate.
+
+    The commands of `ovn-ctl` work only for the sets of files that `invite` and `join` write.
+    """
 
     def is_from_invitation(daemon: str, database: str, *names: str) -> bool:
         files = node.tls_files(daemon, database)
@@ -383,7 +510,10 @@ def _renewal(node: Node, path: str, *, has_expired: bool) -> str:
         return "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host"
     has_joined = node.is_host and node.system.exists(f"{node.ovn_directory}/host-cacert.pem")
     if not has_joined or not is_from_invitation("ovn-controller", SWITCH, "host-cert", "central-cacert"):
-        return command("cp", Blank("NEW_CERTIFICATE"), path) + "  # from the CA that issued it; upstream's daemons may then need a restart"
+        return (
+            command("cp", Blank("NEW_CERTIFICATE"), path)
+            + "  # from the CA that issued it; upstream's daemons may then need a restart"
+        )
     if has_expired:
         invite = command("ovn-ctl", "invite", "--replace", HostIds.system_id(node.settings))
         return f"{invite}  # on the central node, and then on this host: ovn-ctl join TOKEN"

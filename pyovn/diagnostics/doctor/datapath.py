@@ -40,7 +40,10 @@ class Table(NamedTuple):
 
 
 def limited_zones(node: Node, datapath: str) -> list[Zone]:
-    """The conntrack zones that have their own limit. If there is a default limit, all zones that ovn-controller has assigned."""
+    """The conntrack zones that have their own limit.
+
+    If there is a default limit, all zones that ovn-controller has assigned.
+    """
     ask = node.system.ask
     lines = (line.rpartition(" ") for line in ask("ovn-controller", "ct-zone-list").splitlines())
     owners = {zone: owner for owner, _, zone in lines}
@@ -54,10 +57,13 @@ def limited_zones(node: Node, datapath: str) -> list[Zone]:
 def connection_table(node: Node, datapath: str) -> Table:
     """The datapath's conntrack table. For the kernel module, that is Linux's table."""
     try:
-        count, limit = (int(node.system.ask("ovs-vswitchd", f"dpctl/ct-get-{word}", datapath)) for word in ("nconns", "maxconns"))
+        count, limit = (
+            int(node.system.ask("ovs-vswitchd", f"dpctl/ct-get-{word}", datapath)) for word in ("nconns", "maxconns")
+        )
         return Table(count, limit, "ovs-appctl dpctl/ct-set-maxconns ")
     except CannotCheck:
-        # Raise `CannotCheck` if ovs-vswitchd does not answer at all. If it only refuses these commands, read the kernel's counters.
+        # Raise `CannotCheck` if ovs-vswitchd does not answer at all. If it only refuses these commands, read the
+        # kernel's counters.
         _ = node.switch_version
         count, limit = (int(node.system.read(_NETFILTER + word)) for word in ("count", "max"))
         return Table(count, limit, "sysctl -w net.netfilter.nf_conntrack_max=")
@@ -71,11 +77,16 @@ def conntrack(node: Node) -> Iterator[Finding]:
                 yield _full_zone(node, datapath, zone)
         count, limit, setting = connection_table(node, datapath)
         if limit and count >= NEARLY_FULL * limit:
-            yield Finding("the conntrack table is full", f"it has {count} of {limit} connections", f"{setting}{2 * limit}")
+            yield Finding(
+                "the conntrack table is full", f"it has {count} of {limit} connections", f"{setting}{2 * limit}"
+            )
 
 
 def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
-    """The finding for a zone. Its limit is raised in the northbound database for a VM, and for a router that has its limit there."""
+    """The finding for a zone.
+
+    Its limit is raised in the northbound database for a VM, and for a router that has its limit there.
+    """
     number, owner, count, limit = zone
     problem = f"the conntrack zone of {owner or number} is full"
     evidence = f"zone {number} has {count} of {limit} connections"
@@ -86,7 +97,9 @@ def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
             router = datapath_of(row)
             is_limited = DatapathIds.ct_zone_limit in row.external_ids
             if router.is_router and is_limited and owner in (f"{router.name}_snat", f"{router.name}_dnat"):
-                return Finding(problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}"))
+                return Finding(
+                    problem, evidence, nbctl("set", "Logical_Router", router.name, f"options:ct-zone-limit={2 * limit}")
+                )
     stored = f"ovs-vsctl set-zone-limit {datapath.partition('@')[0]} {number} {2 * limit}"
     fix = f"ovs-appctl dpctl/ct-set-limits zone={number},limit={2 * limit}  # or, if the database has limits: {stored}"
     return Finding(problem, evidence, fix)
@@ -95,13 +108,16 @@ def _full_zone(node: Node, datapath: str, zone: Zone) -> Finding:
 def slow_path(node: Node) -> Iterator[Finding]:
     """Check that the count of packets lost in the slow path does not rise.
 
-    Upstream's userspace datapath is left out. It has no queue that could overflow, and counts packets for ovn-controller as lost.
+    Upstream's userspace datapath is left out. It has no queue that could overflow, and counts packets for
+    ovn-controller as lost.
     """
     is_upstream = "pyovn" not in node.switch_version
     if not is_upstream and node.reply("ovs-vswitchd", "upcall/show-compiled") == "false":
         problem = "ovs-vswitchd runs without its compiled modules, so each datapath miss costs several times as much"
         yield Note(
-            problem, "ovs-appctl upcall/show-compiled prints false", with_blanks("PYOVN_COMPILED=1 pipx install --force SOURCE", "SOURCE")
+            problem,
+            "ovs-appctl upcall/show-compiled prints false",
+            with_blanks("PYOVN_COMPILED=1 pipx install --force SOURCE", "SOURCE"),
         )
 
     def lost() -> int:

@@ -1,6 +1,7 @@
 """Finds the nftables or iptables chain that drops a tunnel's packets on this host.
 
-A rule that cannot be evaluated ends the search in its chain, so a chain is named only if it certainly drops the packets.
+A rule that cannot be evaluated ends the search in its chain, so a chain is named only if it certainly drops the
+packets.
 """
 
 from __future__ import annotations
@@ -70,7 +71,9 @@ def in_nftables(ruleset: Sequence[Mapping[str, Any]], datagram: Datagram) -> Blo
     """Examine the objects of `nft -j list ruleset`."""
     chains = [each["chain"] for each in ruleset if "chain" in each]
     for hook in _HOOKS[datagram.is_outgoing]:
-        for chain in sorted((each for each in chains if each.get("hook") == hook), key=lambda each: each.get("prio", 0)):
+        for chain in sorted(
+            (each for each in chains if each.get("hook") == hook), key=lambda each: each.get("prio", 0)
+        ):
             if not _sees(chain, datagram):
                 continue
             verdict = NftTable(ruleset, chain["family"], chain["table"], datagram).verdict(chain["name"])
@@ -134,7 +137,10 @@ class NftTable:
         return RETURN
 
     def _action(self, statements: Sequence[Mapping[str, Any]]) -> Mapping[str, Any] | None:
-        """The verdict of a rule, if it matches and has one. A match that fails decides even after one that is not understood."""
+        """The verdict of a rule, if it matches and has one.
+
+        A match that fails decides even after one that is not understood.
+        """
         is_doubtful = False
         for statement in statements:
             ((kind, body),) = statement.items()
@@ -158,7 +164,9 @@ class NftTable:
         value = self._value(verdict_map["key"])
         if value is None:
             return None
-        return next((verdict for key, verdict in self._elements(verdict_map["data"]) if self._contains(key, value)), None)
+        return next(
+            (verdict for key, verdict in self._elements(verdict_map["data"]) if self._contains(key, value)), None
+        )
 
     def _elements(self, collection: Any) -> Sequence[Any]:
         elements: Sequence[Any] = self._sets[collection] if isinstance(collection, str) else collection["set"]
@@ -181,7 +189,12 @@ class NftTable:
         if header := field.get("payload"):
             return self._header_value(header.get("protocol"), header.get("field"))
         own, other = ("oif", "iif") if datagram.is_outgoing else ("iif", "oif")
-        meta = {"l4proto": "udp", "nfproto": "ipv6" if datagram.family == "ip6" else "ipv4", "protocol": datagram.family, "pkttype": "host"}
+        meta = {
+            "l4proto": "udp",
+            "nfproto": "ipv6" if datagram.family == "ip6" else "ipv4",
+            "protocol": datagram.family,
+            "pkttype": "host",
+        }
         meta |= {own: datagram.device, f"{own}name": datagram.device, other: "", f"{other}name": ""}
         known = {"meta": meta, "ct": {"state": "new", "status": ""}}
         for kind, values in known.items():
@@ -219,7 +232,9 @@ class NftTable:
         if "prefix" in wanted:
             return ip_address(value) in ip_network((wanted["prefix"]["addr"], wanted["prefix"]["len"]), strict=False)
         if "range" in wanted:
-            low, high, number = (each if isinstance(each, int) else int(ip_address(each)) for each in (*wanted["range"], value))
+            low, high, number = (
+                each if isinstance(each, int) else int(ip_address(each)) for each in (*wanted["range"], value)
+            )
             return low <= number <= high
         raise Unreadable
 
@@ -255,7 +270,9 @@ def _iptables_verdict(lines: Sequence[Sequence[str]], chain: str, datagram: Data
         options = list(_iptables_options(words[2:]))
         target = next((value for name, value, _ in options if name in ("-j", "-g")), "")
         results = [_iptables_match(name, value, datagram) for name, value, _ in options]
-        if target in ("", "LOG", "NFLOG") or any(result == is_negated for result, (_, _, is_negated) in zip(results, options)):
+        if target in ("", "LOG", "NFLOG") or any(
+            result == is_negated for result, (_, _, is_negated) in zip(results, options)
+        ):
             continue
         if None in results:
             return UNKNOWN

@@ -46,9 +46,17 @@ def offered_routers(node: Node, ports: Sequence[sb.PortBinding]) -> dict[str, se
 
 
 def guests(node: Node, ports: Sequence[sb.PortBinding], above: int) -> list[Guest]:
-    """The VMs of these ports whose MTU exceeds `above`. A guest is taken to follow DHCP, unless its own setting can be read."""
+    """The VMs of these ports whose MTU exceeds `above`.
+
+    A guest is taken to follow DHCP, unless its own setting can be read.
+    """
     plugged = (row for row in ports if row.logical_port in node.plugged)
-    large = [(row, guest, is_own) for row in plugged for guest, is_own in [_by_device(node, row.logical_port)] if guest.mtu > above]
+    large = [
+        (row, guest, is_own)
+        for row in plugged
+        for guest, is_own in [_by_device(node, row.logical_port)]
+        if guest.mtu > above
+    ]
     asking = [row for row, _, is_own in large if not is_own]
     offered = {port: mtu.value for port, offer in _offers(node, asking).items() for mtu in offer.get("mtu", ())}
     mtus = ((guest, offered.get(guest.port, guest.mtu)) for _, guest, _ in large)
@@ -56,8 +64,8 @@ def guests(node: Node, ports: Sequence[sb.PortBinding], above: int) -> list[Gues
 
 
 def _by_device(node: Node, port: str) -> tuple[Guest, bool]:
-    """A VM with the MTU of its device (0 if unknown), and whether that is the guest's own setting, as in a container's network namespace.
-    A veth pair carries only the packets that fit both of its ends.
+    """A VM with the MTU of its device (0 if unknown), and whether that is the guest's own setting, as in a container's
+    network namespace. A veth pair carries only the packets that fit both of its ends.
     """
     device = node.plugged[port].name
     mtu = node.plugged[port].mtu or 0
@@ -84,7 +92,9 @@ def _constants(setting: Setting) -> list[Constant]:
 
 
 def tunneled_guests(node: Node, above: int) -> list[Guest]:
-    """Like `guests`, for the VMs that use tunnels: on a switch without a localnet port, or on their way to a gateway."""
+    """Like `guests`, for the VMs that use tunnels: on a switch without a localnet port, or on their way to
+    a gateway.
+    """
     bridged = {row.logical_port for row in node.bound_ports if row.datapath in node.localnets}
     if bridged and node.always_tunnels:
         reason = "NB_Global has options:always_tunnel"
@@ -97,14 +107,19 @@ def tunneled_guests(node: Node, above: int) -> list[Guest]:
     return [*(guest for port, guest in found.items() if port not in bridged), *_redirected(node, routes, found)]
 
 
-def _redirected(node: Node, routes: list[tuple[sb.PortBinding, Link, Link]], found: dict[str, Guest]) -> Iterator[Guest]:
+def _redirected(
+    node: Node, routes: list[tuple[sb.PortBinding, Link, Link]], found: dict[str, Guest]
+) -> Iterator[Guest]:
     """The guests on `routes` to gateways, except those that DHCP sends to other routers."""
     offers = _offers(node, [vm for vm, _, _ in routes])
     limits = _gateway_mtus(node, {entry.port.datapath for _, entry, _ in routes})
     for vm, entry, gateway in routes:
         inside = entry.port.logical_port
         outside = gateway.port.logical_port
-        reason = f"{inside} sends its packets through a tunnel to the gateway of {outside}, which lacks redirect-type=bridged"
+        reason = (
+            f"{inside} sends its packets through a tunnel to the gateway of {outside}, which lacks "
+            "redirect-type=bridged"
+        )
         guest = found[vm.logical_port]._replace(reason=reason, router_port=inside)
         hops = _next_hops(offers.get(guest.port, {}))
         own = set(map(str, addresses_in(entry.port.mac)))
@@ -125,7 +140,10 @@ def _next_hops(offer: Offer) -> dict[str, str]:
 
 
 def _gateway_mtus(node: Node, routers: set[str]) -> dict[str, int]:
-    """The `gateway_mtu` of the routers' ports, or up to 4 bytes less. The southbound database has it only in the flows."""
+    """The `gateway_mtu` of the routers' ports, or up to 4 bytes less.
+
+    The southbound database has it only in the flows.
+    """
     mtus = {}
     for flow in node.flows("lr_in_chk_pkt_len", "match actions", routers):
         if port := match_uses(flow.match).only_port("outport"):

@@ -10,7 +10,15 @@ from pyovn.diagnostics.database.sessions import Sessions
 from pyovn.diagnostics.doctor.daemons import RECONNECTION_S, all_controllers
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.system import Finding, Note
-from pyovn.diagnostics.network.liveness import CHECK_COMMAND, REPORTED_DOWN, SILENT, WITHOUT_SWITCH, doubtful_hosts, is_alive, silent
+from pyovn.diagnostics.network.liveness import (
+    CHECK_COMMAND,
+    REPORTED_DOWN,
+    SILENT,
+    WITHOUT_SWITCH,
+    doubtful_hosts,
+    is_alive,
+    silent,
+)
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.ovsdb.row import replace
 from pyovn.schemas.vswitch_settings import HostIds

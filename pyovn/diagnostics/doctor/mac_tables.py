@@ -16,8 +16,10 @@ from pyovn.schemas.sb_settings import PortOptions
 
 
 def mac_tables(node: Node) -> Iterator[Finding]:
-    """Check that no provider bridge has learned on its uplink the MAC address of a VM or gateway of this host. That happens if the port
-    has moved here without a gratuitous ARP, or if another host sends from its address. The entry lasts until the port sends a frame.
+    """Check that no provider bridge has learned on its uplink the MAC address of a VM or gateway of this host.
+
+    That happens if the port has moved here without a gratuitous ARP, or if another host sends from its address. The
+    entry lasts until the port sends a frame.
     """
     for network, bridge in mapped_bridges(node).items():
         learned = _learned_on_uplinks(node, bridge) if bridge in node.bridges else {}
@@ -25,8 +27,14 @@ def mac_tables(node: Node) -> Iterator[Finding]:
             vlans = {bridge_vlan(node, bridge, row) for row in localnets if network_of(row) == network}
             for (vlan, mac), device in learned.items():
                 if vlan in vlans and mac in macs_in(port.mac) and (port.chassis or is_received_here(node, port)):
-                    problem = f"the bridge {bridge} sends the frames for {port.logical_port} to its uplink, although that port is here"
-                    evidence = f"it has learned {format_mac(mac)} on {device}; the port has moved, or another host sends from its address"
+                    problem = (
+                        f"the bridge {bridge} sends the frames for {port.logical_port} to its uplink, although "
+                        "that port is here"
+                    )
+                    evidence = (
+                        f"it has learned {format_mac(mac)} on {device}; "
+                        "the port has moved, or another host sends from its address"
+                    )
                     yield Note(problem, evidence, command("ovs-appctl", "fdb/flush", bridge), port.logical_port)
 
 
@@ -42,12 +50,16 @@ def _learned_on_uplinks(node: Node, bridge: str) -> dict[tuple[int, int], str]:
 
 
 def _own_ports(node: Node) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
-    """The VMs of this host, and all ports of the routers that have a gateway here, each with the localnet ports of its switch."""
+    """The VMs of this host, and all ports of the routers that have a gateway here, each with the localnet ports of its
+    switch.
+    """
     vms = [row for row in node.bound_ports if not row.type and not row.additional_chassis]
     routers = {row.datapath for row in node.bound_ports if row.type == "chassisredirect"}
     ports = [row for row in node.ports_on(routers) if row.type == "patch"]
     ports += (row for row in node.bound_ports if row.type == "l3gateway")
     peers = node.bindings("logical_port", (PortOptions.peer(row.options) for row in ports))
     switches = {row.logical_port: row.datapath for row in peers}
-    found = [(row, row.datapath) for row in vms] + [(row, switches.get(PortOptions.peer(row.options), "")) for row in ports]
+    found = [(row, row.datapath) for row in vms] + [
+        (row, switches.get(PortOptions.peer(row.options), "")) for row in ports
+    ]
     return [(row, node.localnets[switch]) for row, switch in found if switch in node.localnets]

@@ -43,8 +43,8 @@ class Way(NamedTuple):
 
 
 def mtus(node: Node) -> Iterator[Finding]:
-    """Check that the VMs' largest packets fit through the tunnels, or through the uplinks of their physical network, and through the
-    devices of the other local ports of their switch.
+    """Check that the VMs' largest packets fit through the tunnels, or through the uplinks of their physical network,
+    and through the devices of the other local ports of their switch.
     """
     yield from _of_switches(node)
     for (bridge, way), ports in _ports_by_uplinks(node).items():
@@ -52,7 +52,10 @@ def mtus(node: Node) -> Iterator[Finding]:
     if tunnels(node) and any(row.mtu for row in node.plugged.values()):
         devices = [(underlay_device(node, tunnel), overhead(tunnel)) for tunnel in tunnels(node)[:MAX_PEERS]]
         distinct = sorted({(device["ifname"], device["mtu"], extra) for device, extra in devices})
-        way = min((_underlay(node, name, mtu)._replace(overhead=extra) for name, mtu, extra in distinct), key=lambda way: way.fits)
+        way = min(
+            (_underlay(node, name, mtu)._replace(overhead=extra) for name, mtu, extra in distinct),
+            key=lambda way: way.fits,
+        )
         yield from _too_large(tunneled_guests(node, way.fits), way, "the tunnels")
 
 
@@ -66,7 +69,11 @@ def _of_switches(node: Node) -> Iterator[Finding]:
     for ports in by_switch.values():
         narrowest = min(ports, key=lambda row: (node.plugged[row.logical_port].mtu or 0, row.type != "localport"))
         interface = node.plugged[narrowest.logical_port]
-        larger = [guest for guest in guests(node, ports, interface.mtu or 0) if guest.port != narrowest.logical_port and not guest.doubt]
+        larger = [
+            guest
+            for guest in guests(node, ports, interface.mtu or 0)
+            if guest.port != narrowest.logical_port and not guest.doubt
+        ]
         if not larger:
             continue
         vm = max(larger, key=lambda guest: guest.mtu)
@@ -76,7 +83,9 @@ def _of_switches(node: Node) -> Iterator[Finding]:
         if narrowest.type == "localport":
             yield Finding(problem, evidence, fix, narrowest.logical_port)
         else:
-            yield Note(f"{problem}, which matters only if the VMs exchange larger ones", evidence, fix, narrowest.logical_port)
+            yield Note(
+                f"{problem}, which matters only if the VMs exchange larger ones", evidence, fix, narrowest.logical_port
+            )
 
 
 def narrow_underlay(node: Node, tunnel: vswitch.Interface, size: int) -> Fault | None:
@@ -107,8 +116,15 @@ def _ports_by_uplinks(node: Node) -> dict[tuple[str, Way], list[sb.PortBinding]]
 
 
 def _uplinks(node: Node, bridge: str, vlan: int) -> Way:
-    """The working uplinks that carry a VLAN. A bond may use any of its members, but of several ports, only one need lead to the network."""
-    rows = [row for row in uplinks_of(node, bridge) if row.link_state != "down" and wire_vlan(node.port_of[row.name], vlan) is not None]
+    """The working uplinks that carry a VLAN.
+
+    A bond may use any of its members, but of several ports, only one need lead to the network.
+    """
+    rows = [
+        row
+        for row in uplinks_of(node, bridge)
+        if row.link_state != "down" and wire_vlan(node.port_of[row.name], vlan) is not None
+    ]
     ports = dict[str, list[float]]()
     for row in rows:
         ports.setdefault(node.port_of[row.name].name, []).append(row.mtu or math.inf)
@@ -116,27 +132,42 @@ def _uplinks(node: Node, bridge: str, vlan: int) -> Way:
 
 
 def _hops(interfaces: list[vswitch.Interface]) -> tuple[Hop, ...]:
-    return tuple(Hop(row.mtu, row.name, bool(row.mtu_request) or row.type.startswith("dpdk")) for row in interfaces if row.mtu)
+    return tuple(
+        Hop(row.mtu, row.name, bool(row.mtu_request) or row.type.startswith("dpdk")) for row in interfaces if row.mtu
+    )
 
 
 def _underlay(node: Node, device: str, mtu: int) -> Way:
-    """The way through the device by which a tunnel's packets leave, and through its bridge if it is an internal port."""
-    found = ((bridge, row) for bridge, rows in node.bridges.items() for row in rows if row.name == device and row.type == "internal")
+    """The way through the device by which a tunnel's packets leave, and through its bridge if it is an
+    internal port.
+    """
+    found = (
+        (bridge, row)
+        for bridge, rows in node.bridges.items()
+        for row in rows
+        if row.name == device and row.type == "internal"
+    )
     bridge, own = next(found, ("", None))
     if own is None:
         return Way((Hop(mtu, device),), mtu)
     uplinks = _uplinks(node, bridge, node.port_of[own.name].tag or 0)
     is_pinned = bool(own.mtu_request)
-    # Without mtu_request, ovs-vswitchd gives an internal port the smallest MTU of the bridge's other devices, even of unused ones.
+    # Without mtu_request, ovs-vswitchd gives an internal port the smallest MTU of the bridge's other devices, even of
+    # unused ones.
     members = () if is_pinned else _hops(uplinks_of(node, bridge))
     hops = members if members and min(members).mtu == mtu else (Hop(mtu, device, is_pinned), *uplinks.hops)
     # The userspace datapath sends a tunnel's packets straight to the uplinks.
-    in_userspace = {row.name for row in node.rows(vswitch.Bridge, "name datapath_type") if row.datapath_type == "netdev"}
+    in_userspace = {
+        row.name for row in node.rows(vswitch.Bridge, "name datapath_type") if row.datapath_type == "netdev"
+    }
     return Way(hops, uplinks.sure_mtu if node.integration_bridge in in_userspace else min(mtu, uplinks.sure_mtu))
 
 
 def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
-    """The finding for the worst of the `vms`, whose MTUs all exceed `way.fits`. It is a note unless packets are certainly lost."""
+    """The finding for the worst of the `vms`, whose MTUs all exceed `way.fits`.
+
+    It is a note unless packets are certainly lost.
+    """
 
     def is_lost(vm: Guest) -> bool:
         return vm.sure_mtu + way.overhead > way.sure_mtu
@@ -153,7 +184,11 @@ def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
     fix = " && ".join(_widening(hop, needed) for hop in way.hops if hop.mtu < needed) + f"  # or {advice}"
     fix += f", or options:gateway_mtu={way.fits} on {vm.router_port}" * bool(vm.router_port and is_lost(vm))
     condition = vm.condition if vm.sure_mtu <= way.fits else f"they pass {narrowest.name}"
-    yield Finding(problem, evidence, fix) if is_lost(vm) else Note(f"{problem}, which matters only if {condition}", evidence, fix)
+    yield (
+        Finding(problem, evidence, fix)
+        if is_lost(vm)
+        else Note(f"{problem}, which matters only if {condition}", evidence, fix)
+    )
 
 
 def _widening(hop: Hop, mtu: int) -> Fix:

@@ -21,7 +21,9 @@ MAX_ROUTERS, MAX_GATEWAYS = 8, 8
 
 
 def next_hops(node: Node) -> Iterator[Finding]:
-    wanted = [hop for port, localnets in node.gateway_ports[:MAX_ROUTERS] for hop in hops.of_router(node, port, localnets)]
+    wanted = [
+        hop for port, localnets in node.gateway_ports[:MAX_ROUTERS] for hop in hops.of_router(node, port, localnets)
+    ]
     gateways = list(islice(hops.of_vms(node), MAX_GATEWAYS + 1))
     host = NodeProbeHost(node, THIS_HOST)
     unreachable = set()
@@ -54,7 +56,11 @@ def next_hops(node: Node) -> Iterator[Finding]:
 def _uplink(node: Node, host: NodeProbeHost, localnets: list[sb.PortBinding]) -> Uplink:
     """The connection by which frames from these localnet ports leave this host."""
     for localnet in localnets:
-        uplink = host.uplink(localnet.logical_port) if mapped_bridges(node).get(network_of(localnet)) in node.bridges else None
+        uplink = (
+            host.uplink(localnet.logical_port)
+            if mapped_bridges(node).get(network_of(localnet)) in node.bridges
+            else None
+        )
         if uplink and uplink.devices and uplink.is_watched:
             return uplink
     networks = sorted(set(map(network_of, localnets)))

@@ -1,4 +1,6 @@
-"""Finds the machines on physical networks through which this host's routers and VMs send, and checks the host itself if it is one."""
+"""Finds the machines on physical networks through which this host's routers and VMs send, and checks the host itself if
+it is one.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +32,12 @@ class NextHop(NamedTuple):
 def of_router(node: Node, port: sb.PortBinding, localnets: list[sb.PortBinding]) -> Iterator[NextHop]:
     """The next hops of a gateway port that have to answer ARP or ND. One with a static MAC binding does not."""
     flows = node.rows(sb.LogicalFlow, "actions", "logical_datapath", [port.datapath])
-    hops = {hop for flow in flows if port.logical_port in flow.actions for hop in _routed_to(flow.actions, port.logical_port)}
+    hops = {
+        hop
+        for flow in flows
+        if port.logical_port in flow.actions
+        for hop in _routed_to(flow.actions, port.logical_port)
+    }
     if not hops:
         return
     static = node.rows(sb.StaticMACBinding, "ip", "logical_port", [port.logical_port])
@@ -52,7 +59,11 @@ def _routed_to(actions: str, port: str) -> Iterator[str]:
 
 def of_vms(node: Node) -> Iterator[NextHop]:
     """The routers that DHCP names for this host's VMs on physical networks, each with one VM of its switch."""
-    vms = [row for row in node.bound_ports if not row.type and row.datapath in node.localnets and row.logical_port in node.plugged]
+    vms = [
+        row
+        for row in node.bound_ports
+        if not row.type and row.datapath in node.localnets and row.logical_port in node.plugged
+    ]
     offered = offered_routers(node, vms) if vms else {}
     seen = set()
     for vm in sorted(vms, key=lambda row: row.logical_port):
@@ -76,7 +87,9 @@ def _outside(node: Node, hops: set[str], localnets: list[sb.PortBinding]) -> lis
 
 
 def forwarding_fault(node: Node, next_hop: str, host: str) -> Fault | None:
-    """The fault if this host, whose name is `host`, has the address of a next hop and does not forward the packets that it gets there."""
+    """The fault if this host, whose name is `host`, has the address of a next hop and does not forward the packets that
+    it gets there.
+    """
     for name, device in node.devices.items():
         if all(info["local"] != next_hop for info in device.get("addr_info", ())):
             continue

@@ -1,4 +1,7 @@
-"""Reads and caches the database rows and devices that several checks need. Each is read once, and only when a check asks for it."""
+"""Reads and caches the database rows and devices that several checks need.
+
+Each is read once, and only when a check asks for it.
+"""
 
 from __future__ import annotations
 
@@ -49,11 +52,16 @@ TLS_OPTIONS = {"private-key": "private_key", "certificate": "certificate", "ca-c
 _CLUSTER_FILE = "OVSDB CLUSTER"
 """The beginning of a cluster member's database file."""
 _SHORT_TLS_OPTIONS = {"-p": "private-key", "-c": "certificate", "-C": "ca-cert"}
-_DATABASES = {schema.__name__: schema.SCHEMA for schema in (nb, sb, server_schema, vswitch)} | {Sessions.__module__: sb.SCHEMA}
+_DATABASES = {schema.__name__: schema.SCHEMA for schema in (nb, sb, server_schema, vswitch)} | {
+    Sessions.__module__: sb.SCHEMA
+}
 ROOTS: dict[str, type[Table]] = {SWITCH: vswitch.OpenvSwitch, NORTHBOUND: nb.NBGlobal, SOUTHBOUND: sb.SBGlobal}
 """The table of each database that has one row."""
 _SSL: dict[str, type[Table]] = {SWITCH: vswitch.SSL, NORTHBOUND: nb.SSL, SOUTHBOUND: sb.SSL}
-_BINDING = "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag up parent_port"
+_BINDING = (
+    "logical_port type datapath tunnel_key chassis additional_chassis ha_chassis_group options mac nat_addresses tag "
+    "up parent_port"
+)
 _INTERFACE = "name type ofport error admin_state link_state mtu mtu_request options external_ids bfd_status"
 
 
@@ -69,11 +77,19 @@ def _time_of(line: str) -> float:
         return 0
 
 
-def local_node(system: System, env: Mapping[str, str], options: Mapping[str, str], prepare: Callable[[Node], None] | None = None) -> Node:
-    """This machine. A central node ignores the variables that name servers on the network, such as all members of its cluster.
-    `prepare` is called before any daemon is asked.
+def local_node(
+    system: System, env: Mapping[str, str], options: Mapping[str, str], prepare: Callable[[Node], None] | None = None
+) -> Node:
+    """This machine.
+
+    A central node ignores the variables that name servers on the network, such as all members of its cluster. `prepare`
+    is called before any daemon is asked.
     """
-    local = {name: value for name, value in env.items() if name not in ("OVN_NB_DB", "OVN_SB_DB") or value.startswith("unix:")}
+    local = {
+        name: value
+        for name, value in env.items()
+        if name not in ("OVN_NB_DB", "OVN_SB_DB") or value.startswith("unix:")
+    }
     node = Node(system, local, options)
     if prepare:
         prepare(node)
@@ -87,7 +103,10 @@ class Node:
         self.system = system
         self._env = env
         self._options = options
-        self.remotes = {SWITCH: f"unix:{ovs_paths(env).rundir}/db.sock", NORTHBOUND: options.get("nb") or default_nb_db(env)}
+        self.remotes = {
+            SWITCH: f"unix:{ovs_paths(env).rundir}/db.sock",
+            NORTHBOUND: options.get("nb") or default_nb_db(env),
+        }
         self._default_southbound = default_sb_db(env)
         self._rundir = ovs_paths(env).rundir
         self._ovn_rundir = str(paths_of("ovn-", env).rundir).rstrip("/")
@@ -122,12 +141,18 @@ class Node:
 
     @cached_property
     def has_interconnection_daemon(self) -> bool:
-        """Whether ovn-ic runs here, or has crashed. Remote chassis are no sign of it, because ovn-kubernetes adds them itself."""
+        """Whether ovn-ic runs here, or has crashed.
+
+        Remote chassis are no sign of it, because ovn-kubernetes adds them itself.
+        """
         return self.system.exists(f"{self._ovn_rundir}/ovn-ic.pid")
 
     @cached_property
     def is_host(self) -> bool:
-        """Whether the local Open vSwitch is configured for OVN (`ovn-remote`). Assumed to be true if its database does not answer."""
+        """Whether the local Open vSwitch is configured for OVN (`ovn-remote`).
+
+        Assumed to be true if its database does not answer.
+        """
         try:
             return self.has_switch and bool(HostIds.ovn_remote(self.settings))
         except CannotCheck:
@@ -137,11 +162,14 @@ class Node:
     def has_northbound_server(self) -> bool:
         """Whether the northbound database is served by this machine, or should be."""
         remote = self.remotes[NORTHBOUND]
-        return remote.startswith("unix:") and (self.system.exists(remote.removeprefix("unix:")) or self._has_stopped_northbound_server())
+        return remote.startswith("unix:") and (
+            self.system.exists(remote.removeprefix("unix:")) or self._has_stopped_northbound_server()
+        )
 
     def _has_stopped_northbound_server(self) -> bool:
-        """Whether this machine has the northbound database's file, and still runs or uses a local southbound server. A stopped server
-        leaves no socket, and the file alone may be left from a former central node.
+        """Whether this machine has the northbound database's file, and still runs or uses a local southbound server.
+
+        A stopped server leaves no socket, and the file alone may be left from a former central node.
         """
         if self._options.get("nb") or not self.system.exists(self.database_file(NORTHBOUND)):
             return False
@@ -154,8 +182,9 @@ class Node:
 
     @property
     def expects_northd(self) -> bool:
-        """Whether `ovn-northd` should run on this machine: the northbound socket is in OVN's run directory. A socket elsewhere may
-        belong to a container.
+        """Whether `ovn-northd` should run on this machine: the northbound socket is in OVN's run directory.
+
+        A socket elsewhere may belong to a container.
         """
         directory = self.remotes[NORTHBOUND].removeprefix("unix:").rpartition("/")[0].rstrip("/")
         # Ignore a leading /var, because /var/run is a link to /run.
@@ -164,7 +193,10 @@ class Node:
 
     @cached_property
     def relies_on_other_northd(self) -> bool:
-        """Whether this is a cluster member on which `ovn-northd` neither runs nor has crashed. A cluster needs it on only some members."""
+        """Whether this is a cluster member on which `ovn-northd` neither runs nor has crashed.
+
+        A cluster needs it on only some members.
+        """
         if NORTHBOUND not in self.servers or self.system.exists(f"{self._ovn_rundir}/ovn-northd.pid"):
             return False
         if NORTHBOUND in self.clusters():
@@ -172,12 +204,17 @@ class Node:
         # The server may be a member that does not answer.
         file = self.database_file(NORTHBOUND)
         with suppress(CannotCheck):
-            return self.system.exists(file) and self.system.run("head", "-c", str(len(_CLUSTER_FILE)), file) == _CLUSTER_FILE
+            return (
+                self.system.exists(file)
+                and self.system.run("head", "-c", str(len(_CLUSTER_FILE)), file) == _CLUSTER_FILE
+            )
         return False
 
     @property
     def has_southbound_server(self) -> bool:
-        """Whether the southbound server that is checked runs on this machine, with its control socket in OVN's run directory."""
+        """Whether the southbound server that is checked runs on this machine, with its control socket in OVN's run
+        directory.
+        """
         return self.expects_northd and self.remote(SOUTHBOUND).startswith("unix:") and SOUTHBOUND in self.servers
 
     @property
@@ -206,19 +243,28 @@ class Node:
     @cached_property
     def servers(self) -> dict[str, str]:
         """Those of `SERVERS` that run here, or have crashed."""
-        return {database: server for database, server in SERVERS.items() if self.system.exists(self.control_socket(server))}
+        return {
+            database: server for database, server in SERVERS.items() if self.system.exists(self.control_socket(server))
+        }
 
     @cached_property
     def is_backup(self) -> bool:
-        """Whether the local northbound server is a backup server. An `ovn-northd` beside it cannot write until it is promoted."""
-        return NORTHBOUND in self.servers and "state: backup" in self.reply(SERVERS[NORTHBOUND], "ovsdb-server/sync-status")
+        """Whether the local northbound server is a backup server.
+
+        An `ovn-northd` beside it cannot write until it is promoted.
+        """
+        return NORTHBOUND in self.servers and "state: backup" in self.reply(
+            SERVERS[NORTHBOUND], "ovsdb-server/sync-status"
+        )
 
     @property
     def expected_servers(self) -> dict[str, str]:
         """Those of `SERVERS` that should run here. A machine may have a backup server for only one database."""
         if self.is_backup:
             return {
-                name: server for name, server in SERVERS.items() if name in self.servers or self.system.exists(self.database_file(name))
+                name: server
+                for name, server in SERVERS.items()
+                if name in self.servers or self.system.exists(self.database_file(name))
             }
         return SERVERS if self.has_northbound_server else self.servers
 
@@ -259,7 +305,11 @@ class Node:
         return self.settled(self.clusters, lambda found: all(map(is_complete, found.values())))
 
     def settled(
-        self, read: Callable[[], _State], is_healthy: Callable[[_State], bool], seconds: float = RECOVERY_S, step_s: float = 0.5
+        self,
+        read: Callable[[], _State],
+        is_healthy: Callable[[_State], bool],
+        seconds: float = RECOVERY_S,
+        step_s: float = 0.5,
     ) -> _State:
         """Read a state until it is healthy, for at most `seconds`; returns the last one."""
         state = read()
@@ -287,7 +337,9 @@ class Node:
             return ""
 
     def recent_log(self, daemon: str) -> str:
-        """The last lines that a daemon has logged within `RECENT_S`; empty unless its command line names a log file that can be read."""
+        """The last lines that a daemon has logged within `RECENT_S`; empty unless its command line names a log file
+        that can be read.
+        """
         files = [word.partition("=")[2] for word in self.arguments(daemon) if word.startswith("--log-file=")]
         try:
             lines = self.system.run("tail", "-n", str(RECENT_LINES), "--", files[-1]).splitlines() if files else []
@@ -318,7 +370,11 @@ class Node:
             return self.remotes[database]
         if given := self._options.get("sb"):
             return given
-        return HostIds.ovn_remote(self.settings) if self.is_host and not self.has_northbound_server else self._default_southbound
+        return (
+            HostIds.ovn_remote(self.settings)
+            if self.is_host and not self.has_northbound_server
+            else self._default_southbound
+        )
 
     def rows(self, table: type[T], columns: str, column: str = "", values: Iterable[Any] = ()) -> list[T]:
         """All rows of a table, or those that have one of the values in `column`."""
@@ -332,8 +388,18 @@ class Node:
         return self.rows(table, columns, "_uuid", sorted(set(filter(None, uuids))))
 
     def first_requests(self) -> list[Callable[[], object]]:
-        """One request to each socket that a daemon of this machine can have, and to each database that an option names."""
-        daemons = ("ovsdb-server", "ovs-vswitchd", "ovs-monitor-ipsec", "ovn-controller", "ovn-northd", *SERVERS.values(), RELAY)
+        """One request to each socket that a daemon of this machine can have, and to each database that an
+        option names.
+        """
+        daemons = (
+            "ovsdb-server",
+            "ovs-vswitchd",
+            "ovs-monitor-ipsec",
+            "ovn-controller",
+            "ovn-northd",
+            *SERVERS.values(),
+            RELAY,
+        )
         requests: list[Callable[[], object]] = [partial(self.system.ask, daemon, "version") for daemon in daemons]
         requests += [partial(self.current_rows, vswitch.OpenvSwitch, ""), partial(self.current_rows, nb.NBGlobal, "")]
         requests.append(partial(self.try_southbound, self._options.get("sb") or self._default_southbound))
@@ -343,7 +409,9 @@ class Node:
         """Raise `CannotCheck` if the southbound database does not answer at `remote`."""
         self.fetch(sb.SBGlobal, [[]], ["_uuid"], remote)
 
-    def fetch(self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], remote: str = "") -> list[list[T]]:
+    def fetch(
+        self, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str], remote: str = ""
+    ) -> list[list[T]]:
         """A `Fetch` for the tables of all databases. A server that has failed is not asked again."""
         return self._fetch(_DATABASES[table.__module__], remote, table, conditions, columns)
 
@@ -351,11 +419,15 @@ class Node:
         """Like `fetch`, for one database. It also serves the tables that belong to no schema."""
         return partial(self._fetch, database, "")
 
-    def _fetch(self, database: str, remote: str, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]) -> list[list[T]]:
+    def _fetch(
+        self, database: str, remote: str, table: type[T], conditions: Sequence[list[Any]], columns: Sequence[str]
+    ) -> list[list[T]]:
         remote = remote or self.remote(database)
         if (key := (remote, database)) not in self._connections:
             try:
-                self._connections[key] = typed(self.system.database(database, remote, self.client_tls_files() if "ssl:" in remote else {}))
+                self._connections[key] = typed(
+                    self.system.database(database, remote, self.client_tls_files() if "ssl:" in remote else {})
+                )
             except CannotCheck as error:
                 self._connections[key] = error
         if isinstance(fetch := self._connections[key], CannotCheck):
@@ -373,7 +445,9 @@ class Node:
         return sum(getattr(row, column) for row in self.current_rows(ROOTS[database], column))
 
     def sequence_number(self, database: str) -> tuple[int, float]:
-        """The database's `nb_cfg` or `next_cfg`, which its daemons must catch up with, and the time at which it was read."""
+        """The database's `nb_cfg` or `next_cfg`, which its daemons must catch up with, and the time at which it was
+        read.
+        """
         if database not in self._sequence_numbers:
             column = "next_cfg" if database == SWITCH else "nb_cfg"
             self._sequence_numbers[database] = self.counter(database, column), self.system.now()
@@ -386,8 +460,15 @@ class Node:
 
     def tls_files(self, daemon: str, database: str) -> dict[str, str]:
         """The TLS files in a database's table SSL, and those on a daemon's command line, which take precedence."""
-        rows = self.rows(_SSL[database], " ".join(TLS_OPTIONS.values())) if database != SWITCH or self.has_switch else []
-        files = {option: getattr(row, column) for row in rows for option, column in TLS_OPTIONS.items() if getattr(row, column)}
+        rows = (
+            self.rows(_SSL[database], " ".join(TLS_OPTIONS.values())) if database != SWITCH or self.has_switch else []
+        )
+        files = {
+            option: getattr(row, column)
+            for row in rows
+            for option, column in TLS_OPTIONS.items()
+            if getattr(row, column)
+        }
         return files | self.tls_options(daemon)
 
     def tls_options(self, daemon: str) -> dict[str, str]:
@@ -395,7 +476,11 @@ class Node:
         words = self.arguments(daemon)
         files = {}
         for word, following in zip(words, [*words[1:], ""]):
-            name, _, value = word[2:].partition("=") if word.startswith("--") else (_SHORT_TLS_OPTIONS.get(word[:2], ""), "", word[2:])
+            name, _, value = (
+                word[2:].partition("=")
+                if word.startswith("--")
+                else (_SHORT_TLS_OPTIONS.get(word[:2], ""), "", word[2:])
+            )
             files[name] = value or following
         return {name: path for name, path in files.items() if name in TLS_OPTIONS and not path.startswith("db:")}
 
@@ -488,10 +573,15 @@ class Node:
 
     @cached_property
     def all_chassis(self) -> list[Host]:
-        return hosts_of(self.rows(sb.Chassis, "name hostname encaps other_config transport_zones"), self.rows(sb.Encap, "ip type"))
+        return hosts_of(
+            self.rows(sb.Chassis, "name hostname encaps other_config transport_zones"), self.rows(sb.Encap, "ip type")
+        )
 
     def titles(self, names: Iterable[str]) -> str:
-        """Some chassis as a list for a message. Their names may be UUIDs, so each is called by its host name, if that is unique."""
+        """Some chassis as a list for a message.
+
+        Their names may be UUIDs, so each is called by its host name, if that is unique.
+        """
         uses = Counter(host.title for host in self.all_chassis)
         titles = {host.name: host.title for host in self.all_chassis if uses[host.title] == 1}
         return some_of(sorted(titles.get(name, name) for name in names))
@@ -559,7 +649,9 @@ class Node:
 
     @cached_property
     def gateway_ports(self) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
-        """The router ports on physical networks for which this host is the gateway, each with the localnet ports of its peer switch."""
+        """The router ports on physical networks for which this host is the gateway, each with the localnet ports of its
+        peer switch.
+        """
         return self._on_physical_networks(self.bound_ports)
 
     @cached_property
@@ -570,9 +662,15 @@ class Node:
         asked = (row.uuid for row in groups if not own.isdisjoint(row.ha_chassis))
         return self._on_physical_networks(self.bindings("ha_chassis_group", asked))
 
-    def _on_physical_networks(self, bindings: list[sb.PortBinding]) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
+    def _on_physical_networks(
+        self, bindings: list[sb.PortBinding]
+    ) -> list[tuple[sb.PortBinding, list[sb.PortBinding]]]:
         redirected = (PortOptions.distributed_port(row.options) for row in bindings if row.type == "chassisredirect")
         ports = [*self.bindings("logical_port", redirected), *(row for row in bindings if row.type == "l3gateway")]
         peers = self.bindings("logical_port", (PortOptions.peer(row.options) for row in ports))
         switches = {row.logical_port: row.datapath for row in peers}
-        return [(row, found) for row in ports if (found := self.localnets.get(switches.get(PortOptions.peer(row.options), "")))]
+        return [
+            (row, found)
+            for row in ports
+            if (found := self.localnets.get(switches.get(PortOptions.peer(row.options), "")))
+        ]

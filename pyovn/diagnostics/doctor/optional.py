@@ -1,4 +1,7 @@
-"""Checks of the daemons that only some machines run. A pid file shows that one should: a daemon removes it if it is stopped on purpose."""
+"""Checks of the daemons that only some machines run.
+
+A pid file shows that one should: a daemon removes it if it is stopped on purpose.
+"""
 
 from __future__ import annotations
 
@@ -13,7 +16,10 @@ _IPSEC_OPTIONS = (InterfaceOptions.psk, InterfaceOptions.remote_cert, InterfaceO
 
 
 def _has_crashed(error: CannotCheck) -> bool:
-    """Whether a command has failed because no process holds the pid file. A daemon that runs may have another control socket."""
+    """Whether a command has failed because no process holds the pid file.
+
+    A daemon that runs may have another control socket.
+    """
     return str(error).endswith("(No such process)")
 
 
@@ -23,12 +29,18 @@ def interconnection(node: Node) -> Iterator[Finding]:
         node.system.ask("ovn-ic", "version")
     except CannotCheck as error:
         if isinstance(error, NoAnswer) or _has_crashed(error):
-            problem = "ovn-ic does not answer; unless another node runs it, this availability zone exchanges no changes with the others"
+            problem = (
+                "ovn-ic does not answer; unless another node runs it, this availability zone exchanges no changes "
+                "with the others"
+            )
             yield Finding(problem, str(error), "ovn-ctl restart_ic  # with the options that name its databases")
 
 
 def ipsec(node: Node) -> Iterator[Finding]:
-    """Check that `ovs-monitor-ipsec` can configure strongSwan, if a tunnel asks for IPsec. Upstream's monitor lists no problems."""
+    """Check that `ovs-monitor-ipsec` can configure strongSwan, if a tunnel asks for IPsec.
+
+    Upstream's monitor lists no problems.
+    """
     if all(row.options.keys().isdisjoint(_IPSEC_OPTIONS) for rows in node.bridges.values() for row in rows):
         return
     try:
@@ -38,7 +50,11 @@ def ipsec(node: Node) -> Iterator[Finding]:
         raise
     except CannotCheck as error:
         if _has_crashed(error):
-            yield Finding("ovs-monitor-ipsec has crashed, so strongSwan does not follow the tunnels", str(error), "ovs-ctl start-ovs-ipsec")
+            yield Finding(
+                "ovs-monitor-ipsec has crashed, so strongSwan does not follow the tunnels",
+                str(error),
+                "ovs-ctl start-ovs-ipsec",
+            )
         return
     if failure := next((line for line in problems if "strongSwan" in line), None):
         fix = "systemctl start strongswan  # if it runs already, its log has the reason"

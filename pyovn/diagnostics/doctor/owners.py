@@ -1,4 +1,6 @@
-"""Puts a finding into the words of the cloud that manages the network, which would revert a change of the northbound database."""
+"""Puts a finding into the words of the cloud that manages the network, which would revert a change of the northbound
+database.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,9 @@ def with_owners_fix(node: Node, finding: Finding) -> Finding:
     if not isinstance(direct, Fix) or not direct.details.is_northbound or (cloud := _cloud(node, finding.port)) is None:
         return finding
     subject = cloud.describe(nb.LogicalSwitchPort, finding.port, {}) if finding.port else ""
-    return finding._replace(fix=cloud.fix_line(ReadNetwork(node.fetch_of(nb.SCHEMA), node.fetch_of(sb.SCHEMA)), direct, subject))
+    return finding._replace(
+        fix=cloud.fix_line(ReadNetwork(node.fetch_of(nb.SCHEMA), node.fetch_of(sb.SCHEMA)), direct, subject)
+    )
 
 
 def with_readable_names(node: Node, findings: Sequence[Finding]) -> list[Finding]:
@@ -44,7 +48,9 @@ def _names_of_ports(node: Node, words: Collection[str]) -> dict[str, str]:
     for port in ports:
         in_dns = names_by_address(row for row in records if port.datapath in row.datapaths)
         dns_name = name_in_dns(in_dns, port.mac)
-        names[port.logical_port] = display_name(port.logical_port, port.external_ids, dns_name, switches.get(port.datapath, ""))
+        names[port.logical_port] = display_name(
+            port.logical_port, port.external_ids, dns_name, switches.get(port.datapath, "")
+        )
     uses = Counter(names.values())
     return {port: name for port, name in names.items() if name and uses[name] == 1}
 

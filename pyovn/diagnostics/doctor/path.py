@@ -38,8 +38,8 @@ class LocalCheck(NamedTuple):
     explains_no: bool = False
     """Whether its fault can be the real cause when the databases give a *no*."""
     misleads: bool = False
-    """Whether its fault makes the databases unreliable: the recorded BFD states and port bindings may then differ from how packets are
-    really forwarded.
+    """Whether its fault makes the databases unreliable: the recorded BFD states and port bindings may then differ from
+    how packets are really forwarded.
     """
     links: Link = Link.NONE
     """If the fault concerns only some links of the host, those links."""
@@ -72,9 +72,9 @@ CHECKS = (
     LocalCheck("MAC bindings", explains_no=True),
     LocalCheck("MAC tables", has_relevant_notes=True, is_about_bridged_frames=True),
 )
-"""The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases anyway.
-`UNDERLAY` and `ENDPOINT` are the parts of the doctor's `uplinks` and `tunnels` that concern the tunnel endpoints. A cause comes before its
-consequences.
+"""The doctor checks that `pyovn why` runs. It skips the other checks, because it sees their faults in the databases
+anyway. `UNDERLAY` and `ENDPOINT` are the parts of the doctor's `uplinks` and `tunnels` that concern the tunnel
+endpoints. A cause comes before its consequences.
 """
 
 
@@ -93,7 +93,9 @@ class LocalFault(NamedTuple):
 
 
 def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
-    """The faults on this machine: that of `ovn-northd` if it should run here, and with `as_host` the findings of the `CHECKS`."""
+    """The faults on this machine: that of `ovn-northd` if it should run here, and with `as_host` the findings of the
+    `CHECKS`.
+    """
     if node.expects_northd and (finding := local_northd(node)):
         yield LocalFault("", NORTHD, with_own_service(node, finding))
     if not as_host or not node.is_host:
@@ -118,7 +120,10 @@ def local_faults(node: Node, *, as_host: bool) -> Iterator[LocalFault]:
         for check in CHECKS:
             result = report.result_of(check.name, parts.get(check) or report.CHECKS[check.name].test, node)
             findings = [*result.findings, *result.notes] if check.has_relevant_notes else result.findings
-            faults += (LocalFault(host, check, each, peer=_host_with(node, each.peer), plugged=node.plugged) for each in findings)
+            faults += (
+                LocalFault(host, check, each, peer=_host_with(node, each.peer), plugged=node.plugged)
+                for each in findings
+            )
         subports = _subports(node, {fault.finding.port for fault in faults if fault.finding.port})
     for fault in faults:
         yield fault._replace(subports=subports.get(fault.finding.port, ())) if fault.check.reaches_subports else fault
@@ -142,8 +147,9 @@ def _subports(node: Node, parents: Collection[str]) -> dict[str, list[str]]:
 
 
 def _host_name(node: Node, *, has_wrong_endpoint: bool) -> str:
-    """The name by which `pyovn why` refers to this host. After a change of `system-id`, this is taken from the old Chassis row, which
-    still has the ports.
+    """The name by which `pyovn why` refers to this host.
+
+    After a change of `system-id`, this is taken from the old Chassis row, which still has the ports.
     """
     from pyovn.diagnostics.doctor.tunnels import rivals
 
@@ -162,7 +168,11 @@ def with_faults(answer: Answer, faults: list[LocalFault]) -> Answer:
     """
     possible = (fault for fault in faults if not fault.host or answer.reached or fault.check.explains_no)
     relevant = [fault for fault in possible if not fault.host or _is_on_path(answer, fault)]
-    relevant += [fault for fault in faults if fault not in relevant and (_breaks_tunnel(answer, fault) or _is_unclaimed(answer, fault))]
+    relevant += [
+        fault
+        for fault in faults
+        if fault not in relevant and (_breaks_tunnel(answer, fault) or _is_unclaimed(answer, fault))
+    ]
     # Without ovn-northd, the hosts still forward as the southbound database says.
     notes = (f"{fault.finding.problem}: {labelled(fault.finding.fix)}" for fault in relevant if not fault.host)
     on_host = sorted((fault for fault in relevant if fault.host), key=lambda fault: isinstance(fault.finding, Symptom))
@@ -180,7 +190,9 @@ def _is_tunnel_down(answer: Answer) -> bool:
 
 
 def _is_unclaimed(answer: Answer, fault: LocalFault) -> bool:
-    """Whether an answer blames a port that this host has plugged, and has not bound because of a fault of the whole host."""
+    """Whether an answer blames a port that this host has plugged, and has not bound because of a fault of the whole
+    host.
+    """
     is_unbound = answer.row is not None and answer.row.column in ("up", "options") and answer.row.name in fault.plugged
     return is_unbound and fault.check.explains_no and not fault.finding.port
 
@@ -192,7 +204,10 @@ def _breaks_tunnel(answer: Answer, fault: LocalFault) -> bool:
 
 
 def _as_evidence(faults: list[LocalFault]) -> Iterator[Evidence]:
-    """The evidence of a host's faults, of which the causes come first. If a symptom misleads, so does the first cause."""
+    """The evidence of a host's faults, of which the causes come first.
+
+    If a symptom misleads, so does the first cause.
+    """
     symptom_misleads = any(fault.check.misleads and isinstance(fault.finding, Symptom) for fault in faults)
     for fault in faults:
         misleads = fault.check.misleads or (symptom_misleads and fault.check.explains_no)
@@ -217,7 +232,9 @@ def _is_on_path(answer: Answer, fault: LocalFault) -> bool:
 
 
 def _comes_by_bridge(path: tuple[Hop, ...], fault: LocalFault) -> bool:
-    """Whether a switch delivers a packet to the port of a fault, and its sender on that switch is not on the same host."""
+    """Whether a switch delivers a packet to the port of a fault, and its sender on that switch is not on
+    the same host.
+    """
     for sender, switch, receiver in zip(path, path[1:], path[2:]):
         if switch.kind == "switch" and fault.finding.port in (switch.outport, receiver.inport):
             return sender.kind not in ("port", "router") or sender.host != fault.host

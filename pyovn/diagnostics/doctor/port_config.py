@@ -15,7 +15,9 @@ from pyovn.schemas import vswitch
 from pyovn.schemas.vswitch_settings import InterfaceIds
 
 _DROPPING = {"NO_FWD": "forward", "NO_RECV": "receive"}
-"""The flags that drop a port's packets, each with the action that clears it. ovn-kubernetes sets NO_FLOOD on purpose."""
+"""The flags that drop a port's packets, each with the action that clears it. ovn-kubernetes sets NO_FLOOD
+on purpose.
+"""
 _PORT = re.compile(r"^ *(\d+|LOCAL)\(.*\n +config: +(.*)", re.MULTILINE)
 
 
@@ -24,26 +26,37 @@ def dropping_ports(node: Node) -> Iterator[Finding]:
     _ = node.switch_version
     underlay = {name for name, _ in underlay_addresses(node)}
     for bridge, interfaces in sorted(node.bridges.items()):
-        is_used = bridge in (node.integration_bridge, *mapped_bridges(node).values()) or any(row.name in underlay for row in interfaces)
+        is_used = bridge in (node.integration_bridge, *mapped_bridges(node).values()) or any(
+            row.name in underlay for row in interfaces
+        )
         if is_used and (actions := _clearing_actions(node, bridge)):
             needed = [row for row in interfaces if row.name in underlay] + _needed(node, bridge, set(actions))
-            yield from (_dropping(node, bridge, row, action) for row in needed for action in actions.get(row.ofport or 0, ()))
+            yield from (
+                _dropping(node, bridge, row, action) for row in needed for action in actions.get(row.ofport or 0, ())
+            )
 
 
 def _clearing_actions(node: Node, bridge: str) -> dict[int, list[str]]:
     """For the number of each port that drops packets, the actions of `mod-port` that end it."""
     ports = _PORT.findall(node.system.run(*node.ofctl(bridge), "dump-ports-desc", bridge))
     flags = {LOCAL if number == "LOCAL" else int(number): config.split() for number, config in ports}
-    return {number: actions for number, own in flags.items() if (actions := [_DROPPING[flag] for flag in own if flag in _DROPPING])}
+    return {
+        number: actions
+        for number, own in flags.items()
+        if (actions := [_DROPPING[flag] for flag in own if flag in _DROPPING])
+    }
 
 
 def _needed(node: Node, bridge: str, dropping: set[int]) -> list[vswitch.Interface]:
-    """The interfaces of a bridge that OVN's packets have to pass. One of several uplinks may be blocked to prevent a loop, but a
-    bond does not avoid a blocked member.
+    """The interfaces of a bridge that OVN's packets have to pass.
+
+    One of several uplinks may be blocked to prevent a loop, but a bond does not avoid a blocked member.
     """
     interfaces = node.bridges[bridge]
     if bridge == node.integration_bridge:
-        return [row for row in interfaces if row.type in ("patch", *UDP_PORTS) or InterfaceIds.iface_id(row.external_ids)]
+        return [
+            row for row in interfaces if row.type in ("patch", *UDP_PORTS) or InterfaceIds.iface_id(row.external_ids)
+        ]
     uplinks = uplinks_of(node, bridge)
     to_ovn = [row for row in interfaces if row.type == "patch" and row not in uplinks]
     live = [row for row in uplinks if row.link_state != "down"]

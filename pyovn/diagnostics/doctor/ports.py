@@ -39,11 +39,21 @@ def devices(node: Node) -> Iterator[Finding]:
         if error := row.error:
             fix = vsctl("del-port", name) + "  # if its VM is gone"
             if is_left_plugged(row.external_ids) and row.type in ("", "system") and name not in node.devices:
-                yield Note(f"the device {name} of {port} is missing, which is normal if its instance is shut off", error, fix, port)
+                yield Note(
+                    f"the device {name} of {port} is missing, which is normal if its instance is shut off",
+                    error,
+                    fix,
+                    port,
+                )
             else:
                 yield Finding(f"the device {name} of {port} cannot be used", error, fix, port)
         elif _is_down(node, row):
-            yield Finding(f"the device {name} of {port} is down", "it lacks the flag UP", command("ip", "link", "set", name, "up"), port)
+            yield Finding(
+                f"the device {name} of {port} is down",
+                "it lacks the flag UP",
+                command("ip", "link", "set", name, "up"),
+                port,
+            )
         elif row.type != "internal" and row.link_state == "down":
             fix = with_blanks("ip link set DEVICE up  # in the VM or container", "DEVICE")
             yield Finding(f"the device {name} of {port} is down", "it has no carrier", fix, port)
@@ -54,13 +64,23 @@ def devices(node: Node) -> Iterator[Finding]:
     for port, names in usable.items():
         if port and len(names) > 1:
             fix = with_blanks("ovs-vsctl del-port DEVICE  # the one that the VM does not use", "DEVICE")
-            yield Finding(f"{some_of(sorted(names))} have the iface-id {port}", "only one of them gets the port's packets", fix, port)
+            yield Finding(
+                f"{some_of(sorted(names))} have the iface-id {port}",
+                "only one of them gets the port's packets",
+                fix,
+                port,
+            )
     for bridge, rows in node.bridges.items():
         for row in rows:
             if (port := InterfaceIds.iface_id(row.external_ids)) and port not in node.plugged:
                 _, *naming = interface_fix(row.name, {InterfaceIds.iface_id: port}).words
                 fix = vsctl("del-port", row.name, "--", "add-port", node.integration_bridge, row.name, "--", *naming)
-                yield Finding(f"the device {row.name} of {port} is not on {node.integration_bridge}", f"it is on {bridge}", fix, port)
+                yield Finding(
+                    f"the device {row.name} of {port} is not on {node.integration_bridge}",
+                    f"it is on {bridge}",
+                    fix,
+                    port,
+                )
     yield from _wrong_macs(node)
 
 
@@ -84,8 +104,8 @@ def _wrong_macs(node: Node) -> Iterator[Finding]:
 def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...]) -> tuple[int | None, str]:
     """The MAC address of an interface's VM, if known, and the evidence for it. `entries` are the addresses of its port.
 
-    A device counts as the VM's own only if it has one of those addresses. Otherwise it may just lead to the VM, as a tap device or the
-    port of a bridge does.
+    A device counts as the VM's own only if it has one of those addresses. Otherwise it may just lead to the VM, as a
+    tap device or the port of a bridge does.
     """
     name = interface.name
     ips = set(map(str, addresses_in(entries)))
@@ -98,9 +118,16 @@ def _mac_of_vm(node: Node, interface: vswitch.Interface, entries: tuple[str, ...
 
 
 def _is_down(node: Node, interface: vswitch.Interface) -> bool:
-    """Whether an interface's device lacks the flag UP. An internal port starts that way, so it counts only once it has an address."""
+    """Whether an interface's device lacks the flag UP.
+
+    An internal port starts that way, so it counts only once it has an address.
+    """
     device = node.devices.get(interface.name)
-    return device is not None and "UP" not in device["flags"] and (interface.type != "internal" or bool(device["addr_info"]))
+    return (
+        device is not None
+        and "UP" not in device["flags"]
+        and (interface.type != "internal" or bool(device["addr_info"]))
+    )
 
 
 def bindings(node: Node) -> Iterator[Finding]:
@@ -109,7 +136,11 @@ def bindings(node: Node) -> Iterator[Finding]:
     requests = Counter(name for row in rows.values() for name in listed(PortOptions.requested_chassis(row.options)))
     former_names = set()
     for name in requests:
-        if (fault := changed_hostname(name, node.all_chassis, requests)) and fault.row and fault.row.uuid == node.chassis.uuid:
+        if (
+            (fault := changed_hostname(name, node.all_chassis, requests))
+            and fault.row
+            and fault.row.uuid == node.chassis.uuid
+        ):
             former_names.add(name)
             yield finding_of(fault, f"their devices are here, and their requested-chassis is {name}")
     for port, interface in node.plugged.items():
@@ -138,14 +169,21 @@ def _requested_elsewhere(node: Node, row: sb.PortBinding) -> Finding | None:
     ours = node.chassis
     port = Port(row.logical_port, row.options, holder=row.chassis or "")
     fault = requested_elsewhere(port, ours, node.all_chassis, row.parent_port or "")
-    return finding_of(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}") if fault else None
+    return (
+        finding_of(fault, f"this host has the system-id {ours.name} and the hostname {ours.hostname}")
+        if fault
+        else None
+    )
 
 
 def _unnamed_devices(node: Node) -> Iterator[Finding]:
-    """Findings for devices that have no `iface-id` but have the MAC address or name of an unbound port. Other devices without an
-    `iface-id` are ignored: they may serve mirrors or scripts.
+    """Findings for devices that have no `iface-id` but have the MAC address or name of an unbound port.
+
+    Other devices without an `iface-id` are ignored: they may serve mirrors or scripts.
     """
-    interfaces = [row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row.external_ids)]
+    interfaces = [
+        row for row in node.bridges.get(node.integration_bridge, ()) if not InterfaceIds.iface_id(row.external_ids)
+    ]
     macs = {mac: row.name for row in interfaces if (mac := InterfaceIds.attached_mac(row.external_ids).lower())}
     names = {row.name for row in interfaces if row.type in ("", "system", "internal")} - {node.integration_bridge}
     for row in node.unbound_ports if macs or names else ():
@@ -160,13 +198,21 @@ def _unknown_port(node: Node, port: str, interface: vswitch.Interface) -> Findin
     device = interface.name
     container, network = (interface.external_ids.get(key) for key in ("cni-container", "cni-network"))
     if container and network:
-        fix = command("podman", "restart", container) + "  # or restart it with its own runtime; the CNI plugin then creates a port"
+        fix = (
+            command("podman", "restart", container)
+            + "  # or restart it with its own runtime; the CNI plugin then creates a port"
+        )
     elif container:
-        fix = command("ip", "link", "del", device) + "  # this is a host gateway; the CNI plugin creates it again for the next container"
+        fix = (
+            command("ip", "link", "del", device)
+            + "  # this is a host gateway; the CNI plugin creates it again for the next container"
+        )
     else:
         unbound = [row.logical_port for row in node.unbound_ports]
         owner = port_with_mac(node.unbound_ports, parse_mac(InterfaceIds.attached_mac(interface.external_ids)))
-        similar = (Guess(name, "PORT", "it is an unbound port with a similar name") for name in nearest(port, unbound, 0.6))
+        similar = (
+            Guess(name, "PORT", "it is an unbound port with a similar name") for name in nearest(port, unbound, 0.6)
+        )
         fix = interface_fix(device, {InterfaceIds.iface_id: owner or next(similar, Blank("PORT"))})
     evidence = "no such port is in the southbound database; if it is in the northbound database, check ovn-northd"
     return Finding(f"the iface-id {port} of {device} names no logical port", evidence, fix)
@@ -184,10 +230,18 @@ def _unbound(node: Node, row: sb.PortBinding, interface: vswitch.Interface) -> F
     if finding := _requested_elsewhere(node, row):
         if holder and is_left_plugged(interface.external_ids):
             fix = vsctl("del-port", device) + "  # if its instance has left, and the cloud does not unplug it"
-            return Note(f"{port} is bound to {holder}, which is normal at the end of a live migration", finding.problem, fix)
+            return Note(
+                f"{port} is bound to {holder}, which is normal at the end of a live migration", finding.problem, fix
+            )
         return finding
     if holder:
-        return Finding(f"{port} is bound to another host", f"{holder} has it, too", vsctl("del-port", device) + "  # on the wrong host")
+        return Finding(
+            f"{port} is bound to another host",
+            f"{holder} has it, too",
+            vsctl("del-port", device) + "  # on the wrong host",
+        )
     if node.locks_out_controller:
         raise CannotCheck(f"ovn-controller binds no port while it cannot connect to {node.integration_bridge}")
-    return Symptom(f"{port} is not bound", f"{device} names it, but its port binding has no chassis", restart("controller"))
+    return Symptom(
+        f"{port} is not bound", f"{device} names it, but its port binding has no chassis", restart("controller")
+    )

@@ -11,14 +11,32 @@ from pyovn.diagnostics.doctor.guests import guests
 from pyovn.diagnostics.doctor.mtus import narrow_underlay
 from pyovn.diagnostics.doctor.next_hops import forwarding_fault
 from pyovn.diagnostics.doctor.node import CONTROLLER_PROTOCOL, SOUTHBOUND, Node
-from pyovn.diagnostics.doctor.physical import bridge_vlan, has_address, mapped_bridges, network_of, uplinks_of, wire_vlan
+from pyovn.diagnostics.doctor.physical import (
+    bridge_vlan,
+    has_address,
+    mapped_bridges,
+    network_of,
+    uplinks_of,
+    wire_vlan,
+)
 from pyovn.diagnostics.doctor.system import CannotCheck, Device
 from pyovn.diagnostics.doctor.tunnel_faults import is_encrypted, peer_name, remote_of, route_of
 from pyovn.diagnostics.doctor.tunnels import overhead, tunnels
 from pyovn.diagnostics.doctor.underlay_pings import SMALL_PING, lost_pings
 from pyovn.diagnostics.network.addresses import addresses_in, mac_in
 from pyovn.diagnostics.probe.fault import Fault
-from pyovn.diagnostics.probe.host import Capture, Card, Entrance, LearnedMac, Pattern, RouterPing, Tunnel, Uplink, VmPort, Watched
+from pyovn.diagnostics.probe.host import (
+    Capture,
+    Card,
+    Entrance,
+    LearnedMac,
+    Pattern,
+    RouterPing,
+    Tunnel,
+    Uplink,
+    VmPort,
+    Watched,
+)
 from pyovn.packet.address import parse_mac
 from pyovn.schemas import sb, vswitch
 from pyovn.schemas.sb_settings import ChassisConfig, PortOptions
@@ -73,10 +91,16 @@ class NodeProbeHost:
     def tracked_ports(self, port: str, datapaths: Collection[str]) -> set[int]:
         node = self._node
         owners = {port, *(f"{name}_{kind}" for name in datapaths for kind in ("dnat", "snat"))}
-        bridge = next(row for row in node.rows(vswitch.Bridge, "name external_ids datapath_type") if row.name == node.integration_bridge)
+        bridge = next(
+            row
+            for row in node.rows(vswitch.Bridge, "name external_ids datapath_type")
+            if row.name == node.integration_bridge
+        )
         zones = {zone for key, zone in bridge.external_ids.items() if key.removeprefix(_ZONE_KEY) in owners}
         datapath = f"{bridge.datapath_type}@ovs-{bridge.datapath_type}" if bridge.datapath_type else "system@ovs-system"
-        dumps = (node.system.ask("ovs-vswitchd", "dpctl/dump-conntrack", datapath, f"zone={zone}") for zone in sorted(zones))
+        dumps = (
+            node.system.ask("ovs-vswitchd", "dpctl/dump-conntrack", datapath, f"zone={zone}") for zone in sorted(zones)
+        )
         return {int(number) for dump in dumps for number in re.findall(r"\b(?:sport|dport|id)=(\d+)", dump)}
 
     # Ports
@@ -143,7 +167,9 @@ class NodeProbeHost:
         if binding is None or patch is None or patch.ofport is None or patch.ofport < 0:
             return None
         alive = [row for row in uplinks_of(node, bridge) if row.link_state != "down" and not row.error]
-        cards = (self._card(bridge, row, bridge_vlan(node, bridge, binding)) for row in alive if row.name in node.devices)
+        cards = (
+            self._card(bridge, row, bridge_vlan(node, bridge, binding)) for row in alive if row.name in node.devices
+        )
         entrance = Entrance(bridge, str(patch.ofport), vlan=binding.tag or 0)
         is_watched = all(row.name in node.devices for row in alive)
         return Uplink(network_of(binding), entrance, tuple(filter(None, cards)), has_address(node, bridge), is_watched)
@@ -156,7 +182,9 @@ class NodeProbeHost:
         if tag is None:
             return None
         entrance = Entrance(bridge, "controller", f"output:{interface.ofport}", tag)
-        return Card(interface.name, entrance, parse_mac(device["address"]) or 0, device["mtu"], len(port.interfaces) > 1)
+        return Card(
+            interface.name, entrance, parse_mac(device["address"]) or 0, device["mtu"], len(port.interfaces) > 1
+        )
 
     def forwarding_fault(self, next_hop: str) -> Fault | None:
         return forwarding_fault(self._node, next_hop, self.name)
@@ -168,10 +196,15 @@ class NodeProbeHost:
         return next((self.tunnel_of(row) for row in tunnels(self._node) if remote_of(row) in addresses), None)
 
     def tunnel_of(self, row: vswitch.Interface) -> Tunnel:
-        return Tunnel(row.name, row.ofport or 0, row.type, remote_of(row), peer_name(self._node, row), self._underlay_devices(row))
+        return Tunnel(
+            row.name, row.ofport or 0, row.type, remote_of(row), peer_name(self._node, row), self._underlay_devices(row)
+        )
 
     def _underlay_devices(self, tunnel: vswitch.Interface) -> tuple[str, ...]:
-        """The device of the tunnel's route. For a bridge's own device, its uplinks, which the userspace datapath uses directly."""
+        """The device of the tunnel's route.
+
+        For a bridge's own device, its uplinks, which the userspace datapath uses directly.
+        """
         node = self._node
         if is_encrypted(tunnel):
             return ()
@@ -197,7 +230,9 @@ class NodeProbeHost:
             return []
         if binding.datapath in node.localnets or vm.entrance.vlan:
             return []
-        switch_key = sum(row.tunnel_key for row in node.with_uuids(sb.DatapathBinding, "tunnel_key", [binding.datapath]))
+        switch_key = sum(
+            row.tunnel_key for row in node.with_uuids(sb.DatapathBinding, "tunnel_key", [binding.datapath])
+        )
         pings = []
         for side, router_port in self._distributed_links(binding.datapath):
             peers = self._peers_with_router(router_port.datapath, [tunnel for tunnel in tunnels if tunnel.number > 0])
@@ -208,7 +243,9 @@ class NodeProbeHost:
         return pings
 
     def _distributed_links(self, datapath: str) -> Iterator[tuple[sb.PortBinding, sb.PortBinding]]:
-        """The links of a switch or router that exist on every host which has it, each as its own port and the other one."""
+        """The links of a switch or router that exist on every host which has it, each as its own port and the other
+        one.
+        """
         sides = {PortOptions.peer(row.options): row for row in self._node.ports_on([datapath]) if row.type == "patch"}
         for other in self._node.bindings("logical_port", sorted(sides)):
             side = sides[other.logical_port]
@@ -216,12 +253,15 @@ class NodeProbeHost:
                 yield side, other
 
     def _peers_with_router(self, router: str, wanted: Collection[Tunnel]) -> frozenset[str]:
-        """The endpoints of those hosts that have a port on a router or on one of its switches. A host of another availability zone is
-        left out, because the tunnel keys mean other datapaths there.
+        """The endpoints of those hosts that have a port on a router or on one of its switches.
+
+        A host of another availability zone is left out, because the tunnel keys mean other datapaths there.
         """
         node = self._node
         addresses = {tunnel.peer for tunnel in wanted}
-        hosts = [row for row in node.all_chassis if row.ips & addresses and not ChassisConfig.is_remote(row.other_config)]
+        hosts = [
+            row for row in node.all_chassis if row.ips & addresses and not ChassisConfig.is_remote(row.other_config)
+        ]
         near = {router, *(other.datapath for _, other in self._distributed_links(router))}
         bound = node.bindings("chassis", [host.uuid for host in hosts])
         with_router = {row.chassis for row in bound if row.datapath in near}
@@ -252,4 +292,6 @@ class NodeProbeHost:
 
     def narrow_tunnel(self, tunnel: Tunnel, size: int, evidence: str) -> Fault:
         interface = self._interface(tunnel)
-        return narrow_underlay(self._node, interface, size) or tunnel_faults.narrow_path(tunnel.peer, size + overhead(interface), evidence)
+        return narrow_underlay(self._node, interface, size) or tunnel_faults.narrow_path(
+            tunnel.peer, size + overhead(interface), evidence
+        )

@@ -1,4 +1,5 @@
-"""The checks of `--probe`. They send a few packets, only to this host's tunnel peers and to the next hops of its routers and VMs.
+"""The checks of `--probe`. They send a few packets, only to this host's tunnel peers and to the next hops of its
+routers and VMs.
 
 Each imports its code when it runs, because `pyovn why` loads the list of checks too, and must start quickly.
 """
@@ -29,8 +30,9 @@ def path_mtus(node: Node) -> Iterator[Finding]:
 
 
 def next_hops(node: Node) -> Iterator[Finding]:
-    """Check that the next hops of this host's routers, and the gateways that DHCP names for its VMs on physical networks, answer ARP or
-    ND from the router's or VM's own MAC address, and that the routers have learned the right one.
+    """Check that the next hops of this host's routers, and the gateways that DHCP names for its VMs on physical
+    networks, answer ARP or ND from the router's or VM's own MAC address, and that the routers have learned the right
+    one.
     """
     from pyovn.diagnostics.doctor import next_hop_probes
 

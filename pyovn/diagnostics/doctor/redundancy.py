@@ -19,13 +19,17 @@ _SHORT = {NORTHBOUND: "nb", SOUTHBOUND: "sb"}
 
 
 def clusters(node: Node) -> Iterator[Finding]:
-    """Check that all members that count toward the majority are present, and that no local server has taken the place of a member."""
+    """Check that all members that count toward the majority are present, and that no local server has taken the place
+    of a member.
+    """
     for database, status in node.settled_clusters.items():
         if other := conflicting_cluster(node, database, status):
             yield _second_cluster(node, database, status, other)
         elif status.fault == "failed":
             problem = f"this machine's server of {database} has failed, and does not recover by itself"
-            fix: str = with_its_options(f"restart_{_SHORT[database]}_ovsdb", advice="first fix the cause, such as a full disk")
+            fix: str = with_its_options(
+                f"restart_{_SHORT[database]}_ovsdb", advice="first fix the cause, such as a full disk"
+            )
             yield Finding(problem, "its cluster/status is `failed`, and its log has the reason", fix)
         elif status.fault:
             problem = f"this machine's server of {database} is not connected to its cluster"
@@ -38,7 +42,10 @@ def clusters(node: Node) -> Iterator[Finding]:
 
 
 def _absentees(status: ClusterStatus) -> str:
-    """A clause about the members that a server without a majority misses. `cluster/kick` cannot remove them until it has one again."""
+    """A clause about the members that a server without a majority misses.
+
+    `cluster/kick` cannot remove them until it has one again.
+    """
     present = {member.address for member in status.members if not member.absence}
     names = []
     for member in status.members:
@@ -48,12 +55,15 @@ def _absentees(status: ClusterStatus) -> str:
 
 
 def conflicting_cluster(node: Node, database: str, status: ClusterStatus) -> str:
-    """The ID of another cluster whose members expect one of theirs at the address of the local server, if that server is alone in its
-    cluster; otherwise empty. Those members reconnect every few seconds, and only the server's log shows that.
+    """The ID of another cluster whose members expect one of theirs at the address of the local server, if that server
+    is alone in its cluster; otherwise empty. Those members reconnect every few seconds, and only the server's log shows
+    that.
     """
     if len(status.members) != 1:
         return ""
-    return "".join(re.findall(rf"wrong cluster (\w+) \(expected {status.id}\)", node.recent_log(SERVERS[database]))[-1:])
+    return "".join(
+        re.findall(rf"wrong cluster (\w+) \(expected {status.id}\)", node.recent_log(SERVERS[database]))[-1:]
+    )
 
 
 def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str) -> Finding:
@@ -65,7 +75,8 @@ def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str
     advice += f"if cluster {other} is obsolete, stop it instead"
     return Finding(
         f"this machine's server of {database} has formed a second cluster, at the address of a member of another one",
-        f"it is the only member of cluster {status.id}, and its log shows that members of cluster {other} connect to {status.address}",
+        f"it is the only member of cluster {status.id}, and its log shows that members of cluster {other} connect to "
+        f"{status.address}",
         " && ".join(steps) + " && " + with_its_options(f"start_{short}_ovsdb", option, advice=advice),
     )
 
@@ -73,7 +84,9 @@ def _second_cluster(node: Node, database: str, status: ClusterStatus, other: str
 def _absent(node: Node, database: str, status: ClusterStatus, member: Member) -> Finding:
     kick = command("ovs-appctl", "-t", node.control_socket(SERVERS[database]), "cluster/kick", database, member.id)
     present = [each for each in status.members if not each.absence]
-    count = f"{len(present)} of {len(status.members)} members are present, and writes need {len(status.members) // 2 + 1}"
+    count = (
+        f"{len(present)} of {len(status.members)} members are present, and writes need {len(status.members) // 2 + 1}"
+    )
     name = f"the server {member.id} of {database} at {member.address}"
     if successor := next((each for each in present if each.address == member.address), None):
         evidence = f"the server {successor.id} now has that address; {count}"
@@ -84,7 +97,10 @@ def _absent(node: Node, database: str, status: ClusterStatus, member: Member) ->
 
 
 def _shared_addresses(database: str, status: ClusterStatus) -> Iterator[Finding]:
-    """The findings for addresses at which two members seem present. After a power cut, a follower keeps the old server's connection."""
+    """The findings for addresses at which two members seem present.
+
+    After a power cut, a follower keeps the old server's connection.
+    """
     present = [member.address for member in status.members if not member.absence]
     for address in sorted({address for address in present if present.count(address) > 1}):
         problem = f"a server of {database} at {address} has been replaced, but still counts toward the majority"
@@ -107,10 +123,18 @@ def copies(node: Node) -> list[Copy]:
     for database, daemon in node.servers.items():
         with suppress(CannotCheck):
             if state := re.search(r"^state: backup\n(.*)", node.system.ask(daemon, "ovsdb-server/sync-status"), re.M):
-                found.append(Copy(daemon, database, "" if state[1].startswith("replicating") else f"its sync-status is `{state[1]}`"))
+                found.append(
+                    Copy(
+                        daemon,
+                        database,
+                        "" if state[1].startswith("replicating") else f"its sync-status is `{state[1]}`",
+                    )
+                )
     if node.has_relay:
         with suppress(CannotCheck):
-            found.append(Copy(RELAY, SOUTHBOUND, "" if node.is_relay_connected() else "its row in _Server has connected=false"))
+            found.append(
+                Copy(RELAY, SOUTHBOUND, "" if node.is_relay_connected() else "its row in _Server has connected=false")
+            )
     return found
 
 
@@ -126,9 +150,18 @@ def replication(node: Node) -> Iterator[Finding]:
     for copy in node.settled(lambda: [each for each in copies(node) if each.failure], lambda failed: not failed):
         if copy.daemon == RELAY:
             source = next((word.split(":", 2)[-1] for word in node.arguments(RELAY) if word.startswith("relay:")), "")
-            fix = with_blanks(f"ovn-ctl restart_sb_relay_ovsdb --db-sb-relay-remote=REMOTES  # with its other options, {advice}", "REMOTES")
+            fix = with_blanks(
+                f"ovn-ctl restart_sb_relay_ovsdb --db-sb-relay-remote=REMOTES  # with its other options, {advice}",
+                "REMOTES",
+            )
             yield Finding(f"the relay is not connected to its source {source}".strip(), copy.failure, fix)
         else:
             short = _SHORT[copy.database]
-            problem = f"the backup server of {copy.database} does not replicate, so a failover would lose the latest changes"
-            yield Finding(problem, copy.failure, with_blanks(f"ovn-ctl demote_ovn{short} --db-{short}-sync-from-addr=IP  # {advice}", "IP"))
+            problem = (
+                f"the backup server of {copy.database} does not replicate, so a failover would lose the latest changes"
+            )
+            yield Finding(
+                problem,
+                copy.failure,
+                with_blanks(f"ovn-ctl demote_ovn{short} --db-{short}-sync-from-addr=IP  # {advice}", "IP"),
+            )

@@ -6,7 +6,19 @@ from collections.abc import Callable, Iterator, Sequence
 from enum import Enum
 from typing import NamedTuple
 
-from pyovn.diagnostics.doctor import daemons, datapath, listeners, mtus, optional, physical, port_config, ports, probes, redundancy, tunnels
+from pyovn.diagnostics.doctor import (
+    daemons,
+    datapath,
+    listeners,
+    mtus,
+    optional,
+    physical,
+    port_config,
+    ports,
+    probes,
+    redundancy,
+    tunnels,
+)
 from pyovn.diagnostics.doctor.copies import database_files
 from pyovn.diagnostics.doctor.liveness import other_hosts
 from pyovn.diagnostics.doctor.mac_tables import mac_tables
@@ -98,8 +110,10 @@ class Result(NamedTuple):
 
 
 def examine(node: Node, *, probe: bool) -> list[Result]:
-    """Run the checks that apply to the node. There are none if it runs neither an Open vSwitch configured for OVN, nor a northbound
-    database, nor a cluster member, backup server, relay or `ovn-ic`. The checks that have found only symptoms come last.
+    """Run the checks that apply to the node.
+
+    There are none if it runs neither an Open vSwitch configured for OVN, nor a northbound database, nor a cluster
+    member, backup server, relay or `ovn-ic`. The checks that have found only symptoms come last.
     """
     roles = _roles(node, probe=probe)
     if Role.HOST_OR_CENTRAL in roles:
@@ -134,11 +148,16 @@ def _roles(node: Node, *, probe: bool) -> set[Role]:
 
 
 def _lasting(first: Result, second: Result) -> Result:
-    """The first result without the faults that have ended by the second. A fault's sentence may change, but not together with its fix."""
+    """The first result without the faults that have ended by the second.
+
+    A fault's sentence may change, but not together with its fix.
+    """
     if second.not_checked:
         return first
     remaining = {text for finding in second.findings for text in (finding.problem, finding.fix)}
-    return first._replace(findings=[finding for finding in first.findings if finding.problem in remaining or finding.fix in remaining])
+    return first._replace(
+        findings=[finding for finding in first.findings if finding.problem in remaining or finding.fix in remaining]
+    )
 
 
 def result_of(name: str, check: Test, node: Node) -> Result:
@@ -152,7 +171,9 @@ def result_of(name: str, check: Test, node: Node) -> Result:
             # A daemon whose socket this user may not open seems not to answer, but may well be healthy.
             if finding.evidence.endswith(_DENIED):
                 raise CannotCheck(f"{finding.evidence}; run pyovn doctor as root")
-            (notes if isinstance(finding, Note) else findings).append(with_own_service(node, with_owners_fix(node, finding)))
+            (notes if isinstance(finding, Note) else findings).append(
+                with_own_service(node, with_owners_fix(node, finding))
+            )
     except CannotCheck as error:
         return Result(name, findings, str(error), notes)
     return Result(name, findings, "", notes)

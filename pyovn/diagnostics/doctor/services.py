@@ -1,4 +1,7 @@
-"""Names the services of Kolla-Ansible, MicroOVN and ovn-kubernetes in a fix. Their daemons are not started by `ovn-ctl` and `ovs-ctl`."""
+"""Names the services of Kolla-Ansible, MicroOVN and ovn-kubernetes in a fix.
+
+Their daemons are not started by `ovn-ctl` and `ovs-ctl`.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +14,9 @@ from pyovn.diagnostics.doctor.system import Finding
 _SWITCH = "switch"
 _VERBS = ("start", "restart")
 _DAEMONS = {("ovs-ctl", verb): _SWITCH for verb in _VERBS} | {
-    ("ovn-ctl", f"{verb}_{daemon}"): daemon for verb in _VERBS for daemon in ("controller", "northd", "nb_ovsdb", "sb_ovsdb")
+    ("ovn-ctl", f"{verb}_{daemon}"): daemon
+    for verb in _VERBS
+    for daemon in ("controller", "northd", "nb_ovsdb", "sb_ovsdb")
 }
 """The daemon that each program and subcommand starts."""
 
@@ -61,16 +66,21 @@ INSTALLATIONS = (
         "Kolla-Ansible",
         ("/etc/kolla/ovn-northd", "/etc/kolla/ovn-controller", "/etc/kolla/ovn-nb-db", "/etc/kolla/ovn-sb-db"),
         {
-            "controller": _kolla("ovn_controller"), "northd": _kolla("ovn_northd"), "nb_ovsdb": _kolla("ovn_nb_db"),
-            "sb_ovsdb": _kolla("ovn_sb_db"), _SWITCH: _kolla("openvswitch_db", "openvswitch_vswitchd"),
+            "controller": _kolla("ovn_controller"),
+            "northd": _kolla("ovn_northd"),
+            "nb_ovsdb": _kolla("ovn_nb_db"),
+            "sb_ovsdb": _kolla("ovn_sb_db"),
+            _SWITCH: _kolla("openvswitch_db", "openvswitch_vswitchd"),
         },
     ),
     Installation(
         "MicroOVN",
         ("/var/snap/microovn/common/run",),
         {
-            "controller": _snap("chassis"), "northd": _snap("ovn-northd"),
-            "nb_ovsdb": _snap("ovn-ovsdb-server-nb"), "sb_ovsdb": _snap("ovn-ovsdb-server-sb"),
+            "controller": _snap("chassis"),
+            "northd": _snap("ovn-northd"),
+            "nb_ovsdb": _snap("ovn-ovsdb-server-nb"),
+            "sb_ovsdb": _snap("ovn-ovsdb-server-sb"),
             _SWITCH: _snap("switch"),
         },
     ),
@@ -79,7 +89,7 @@ INSTALLATIONS = (
         ("/var/run/ovn-kubernetes", "/var/run/ovn-ic"),
         dict.fromkeys(("controller", "northd", "nb_ovsdb", "sb_ovsdb"), _DELETE_POD),
     ),
-)  # fmt: skip
+)
 
 
 def with_own_service(node: Node, finding: Finding) -> Finding:
@@ -108,5 +118,7 @@ def _in_installation(step: str, installation: Installation) -> str:
     need = step.details.need
     comments = [need.advice if isinstance(need, _KeepOptions) else step.details.advice]
     if options := " ".join(step.words[2:]):
-        comments.insert(0, f"after you have set the equivalent of {options} in the configuration of {installation.title}")
+        comments.insert(
+            0, f"after you have set the equivalent of {options} in the configuration of {installation.title}"
+        )
     return service.but(host=step.details.host, advice="; ".join(filter(None, comments)))

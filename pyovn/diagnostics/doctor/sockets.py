@@ -1,7 +1,7 @@
 """Finds out which listeners of a local southbound server or relay are open.
 
-Upstream's server reports no error in a listener's `status`, and does not update that column in a cluster. Its list of remotes includes
-those that have failed. So the kernel's list of sockets decides, if it shows the server.
+Upstream's server reports no error in a listener's `status`, and does not update that column in a cluster. Its list of
+remotes includes those that have failed. So the kernel's list of sockets decides, if it shows the server.
 """
 
 from __future__ import annotations
@@ -30,7 +30,8 @@ _ANY_ADDRESS = ("", "*", "0.0.0.0", "::")
 class Listener(NamedTuple):
     """A remote by which other machines are meant to reach a server.
 
-    Its target may be one that `parse_remote` refuses: a mistyped one, or one with a hostname, which upstream's server resolves.
+    Its target may be one that `parse_remote` refuses: a mistyped one, or one with a hostname, which upstream's server
+    resolves.
     """
 
     target: str
@@ -76,7 +77,9 @@ def is_foreign(node: Node, address: str) -> bool:
 
 
 def listeners_of(node: Node, server: str) -> list[Listener]:
-    """A server's listeners on the network, from the table Connection and from its command line, and its established connections."""
+    """A server's listeners on the network, from the table Connection and from its command line, and its established
+    connections.
+    """
     remotes = node.system.ask(server, "ovsdb-server/list-remotes").split()
     reads_table = any(remote.startswith(f"db:{SOUTHBOUND},") for remote in remotes)
     read = node.relay_rows if server == RELAY else node.rows
@@ -98,41 +101,55 @@ def _listener_of(row: sb.Connection, *, is_requested: bool) -> Listener:
     listener = Listener(row.target, row.uuid, is_requested)
     change = ("ovn-sbctl", "set", "Connection", row.uuid)
     if row.read_only:
-        return listener._replace(failure="it is read-only, and hosts must write", fix=command(*change, "read_only=false"))
+        return listener._replace(
+            failure="it is read-only, and hosts must write", fix=command(*change, "read_only=false")
+        )
     if found := re.fullmatch(r"(ptcp|pssl):(.*[.:].*):(\d+)", row.target):
         target = f"{found[1]}:{found[3]}:{found[2]}"
-        return listener._replace(failure="its port must come before its address", fix=command(*change, "target=" + atom(target)))
+        return listener._replace(
+            failure="its port must come before its address", fix=command(*change, "target=" + atom(target))
+        )
     return listener
 
 
 def loopback_sessions(node: Node) -> int:
     """The number of clients at the southbound server's loopback listeners, as far as the table Connection shows."""
     rows = (row for row in node.rows(sb.Connection, "target status is_connected") if row.is_connected)
-    local = (row for row in rows if row.target.startswith(("ptcp:", "pssl:")) and is_loopback(Listener(row.target).address))
+    local = (
+        row for row in rows if row.target.startswith(("ptcp:", "pssl:")) and is_loopback(Listener(row.target).address)
+    )
     return sum(whole_number(row.status.get("n_connections", "")) or 1 for row in local)
 
 
 def _sockets(node: Node, server: str) -> list[_Socket] | None:
     """The machine's listening TCP sockets. None if the server's are not among them, as when it runs in a container."""
     with suppress(CannotCheck):
-        lines = [(line.split(), set(re.findall(r"\bpid=(\d+)", line))) for line in node.output("ss", "-Hlnptx").splitlines()]
+        lines = [
+            (line.split(), set(re.findall(r"\bpid=(\d+)", line))) for line in node.output("ss", "-Hlnptx").splitlines()
+        ]
         # Ignore a leading /var, because /var/run is a link to /run.
         control = node.control_socket(server).removeprefix("/var")
         if own := {pid for words, pids in lines if "".join(words[4:5]).removeprefix("/var") == control for pid in pids}:
             ends = ((words[4].rpartition(":"), pids) for words, pids in lines if words[:1] == ["tcp"])
-            return [_Socket(address.partition("%")[0].strip("[]"), port, bool(own & pids)) for (address, _, port), pids in ends]
+            return [
+                _Socket(address.partition("%")[0].strip("[]"), port, bool(own & pids))
+                for (address, _, port), pids in ends
+            ]
     return None
 
 
 def _examined(node: Node, server: str, listener: Listener, status: dict[str, str]) -> Listener:
-    """The listener, with its failure and fix if it is closed. It counts as open if another one of the server has its port, unless
-    that accepts only IPv4 and this one is for IPv6.
+    """The listener, with its failure and fix if it is closed.
+
+    It counts as open if another one of the server has its port, unless that accepts only IPv4 and this one is for IPv6.
     """
     if listener.failure:
         return listener
     sockets = _sockets(node, server) if listener.port != "0" else None
     on_port = [each for each in sockets or () if each.port == listener.port]
-    own = [each for each in on_port if each.is_own and not is_loopback(each.address) and not is_foreign(node, each.address)]
+    own = [
+        each for each in on_port if each.is_own and not is_loopback(each.address) and not is_foreign(node, each.address)
+    ]
     if any(":" not in listener.address or "." not in each.address for each in own):
         return listener
     if own and listener.address == "::":
@@ -149,7 +166,9 @@ def _examined(node: Node, server: str, listener: Listener, status: dict[str, str
         failure = f"this machine does not have that address; it has {some_of(own_addresses(node)) or 'none'}"
         return listener._replace(failure=failure, fix=_readdressing(node, server, listener))
     if any(not each.is_own for each in on_port):
-        return listener._replace(failure="another program has that port", fix=f"ss -ltnp sport = :{listener.port}  # and stop that program")
+        return listener._replace(
+            failure="another program has that port", fix=f"ss -ltnp sport = :{listener.port}  # and stop that program"
+        )
     fix = with_its_options(f"restart_sb_{'relay_' * (server == RELAY)}ovsdb", advice="first fix the cause")
     return listener._replace(failure=error or "the server has no such socket, and its log has the reason", fix=fix)
 

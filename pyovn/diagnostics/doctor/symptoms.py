@@ -8,7 +8,10 @@ from pyovn.diagnostics.doctor.system import Finding
 
 
 class Symptom(Finding):
-    """A finding that shows only that a daemon has not done its work. Its fix is the last resort, if no other finding names a cause."""
+    """A finding that shows only that a daemon has not done its work.
+
+    Its fix is the last resort, if no other finding names a cause.
+    """
 
     __slots__ = ()
 

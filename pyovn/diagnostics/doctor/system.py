@@ -34,7 +34,10 @@ class UnreadableFile(CannotCheck):
 
 
 class OutOfTime(Exception):
-    """The time limit for all calls together has passed. Unlike `NoAnswer`, this says nothing about the daemon that was asked."""
+    """The time limit for all calls together has passed.
+
+    Unlike `NoAnswer`, this says nothing about the daemon that was asked.
+    """
 
 
 def failure_of(read: Callable[[], object]) -> str:

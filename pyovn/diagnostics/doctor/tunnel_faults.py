@@ -88,8 +88,12 @@ def unknown_source(tunnel: vswitch.Interface, source: str, host: str) -> Fault:
     """The fault if a tunnel's packets arrive from another address than that of its peer."""
     peer = remote_of(tunnel)
     problem = f"the tunnel's packets from {peer} arrive on {host} with the source {source}, so the switch drops them"
-    evidence = f"{tunnel.name} accepts only {peer}; a NAT between the hosts, or a route of the sender, changes the address"
-    return Fault(problem, evidence, advice=f"exempt UDP port {UDP_PORTS[tunnel.type]} from NAT, or make the sender use {peer}")
+    evidence = (
+        f"{tunnel.name} accepts only {peer}; a NAT between the hosts, or a route of the sender, changes the address"
+    )
+    return Fault(
+        problem, evidence, advice=f"exempt UDP port {UDP_PORTS[tunnel.type]} from NAT, or make the sender use {peer}"
+    )
 
 
 def silent(node: Node, tunnel: vswitch.Interface, evidence: str) -> Fault:
@@ -97,15 +101,27 @@ def silent(node: Node, tunnel: vswitch.Interface, evidence: str) -> Fault:
     subject = f"the tunnel to {remote_of(tunnel)} carries nothing"
     if is_encrypted(tunnel):
         problem = f"{subject}: IPsec is not negotiated, a firewall drops ESP, or that host is down"
-        show = command("ovs-appctl", "-t", "ovs-monitor-ipsec", "tunnels/show", advice="on both hosts; strongSwan's log has the reason")
+        show = command(
+            "ovs-appctl",
+            "-t",
+            "ovs-monitor-ipsec",
+            "tunnels/show",
+            advice="on both hosts; strongSwan's log has the reason",
+        )
         return Fault(problem, evidence, advice=show)
     port = UDP_PORTS[tunnel.type]
-    problem = f"{subject}: a firewall drops UDP port {port}, a NAT changes its source, or that host or its switch is down"
+    problem = (
+        f"{subject}: a firewall drops UDP port {port}, a NAT changes its source, or that host or its switch is down"
+    )
     advice = f"if it names no cause, open UDP port {port} between the hosts"
-    return Fault(problem, evidence, advice=command("pyovn", "doctor", "--probe", host=peer_name(node, tunnel), advice=advice))
+    return Fault(
+        problem, evidence, advice=command("pyovn", "doctor", "--probe", host=peer_name(node, tunnel), advice=advice)
+    )
 
 
 def narrow_path(peer: str, size: int, evidence: str) -> Fault:
     """The fault if a device outside this host drops a tunnel's packets of this size."""
-    fix = command("ip", "link", "set", Blank("DEVICE"), "mtu", size, advice="on every hop, or give the VMs a smaller MTU")
+    fix = command(
+        "ip", "link", "set", Blank("DEVICE"), "mtu", size, advice="on every hop, or give the VMs a smaller MTU"
+    )
     return Fault(f"the path to {peer} drops packets of {size} bytes, which the tunnel needs", evidence, fix)

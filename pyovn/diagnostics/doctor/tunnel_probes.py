@@ -23,12 +23,16 @@ MAX_VMS = 16
 
 
 def _to_probe(node: Node) -> list[vswitch.Interface]:
-    """The tunnels to other hosts. Raises `CannotCheck` if one interface serves all of them, if they may be missing or outdated because
-    the host is not known to be registered, or if ovs-vswitchd is down, which may cut off the tunnel endpoint too.
+    """The tunnels to other hosts.
+
+    Raises `CannotCheck` if one interface serves all of them, if they may be missing or outdated because the host is not
+    known to be registered, or if ovs-vswitchd is down, which may cut off the tunnel endpoint too.
     """
     _ = node.chassis, node.switch_version
     found = tunnels(node)
-    if not found and any(row.type in UDP_PORTS and remote_of(row) == "flow" for row in node.bridges.get(node.integration_bridge, ())):
+    if not found and any(
+        row.type in UDP_PORTS and remote_of(row) == "flow" for row in node.bridges.get(node.integration_bridge, ())
+    ):
         raise CannotCheck("flow-based tunnels are not probed")
     return found
 
@@ -91,14 +95,19 @@ def tunnel_traffic(node: Node) -> Iterator[Finding]:
 
 
 def path_mtus(node: Node) -> Iterator[Finding]:
-    vm = max(tunneled_guests(node, 0) if _to_probe(node) else (), key=lambda vm: (vm.sure_mtu, not vm.doubt), default=None)
+    vm = max(
+        tunneled_guests(node, 0) if _to_probe(node) else (), key=lambda vm: (vm.sure_mtu, not vm.doubt), default=None
+    )
     if vm is None or not vm.sure_mtu:
         return
     small: dict[str, TunnelResult] = {}
     with suppress(CannotCheck):
         small = _with_small_packets(node)
     # The check `MTUs` reports a device of this host that is too narrow.
-    sizes = {row.name: min(vm.sure_mtu, underlay_device(node, row)["mtu"] - overhead(row)) for row in tunnels(node)[:MAX_PEERS]}
+    sizes = {
+        row.name: min(vm.sure_mtu, underlay_device(node, row)["mtu"] - overhead(row))
+        for row in tunnels(node)[:MAX_PEERS]
+    }
     broken = [row for row in tunnels(node) if row.name in small and small[row.name].fault and not row.bfd_status]
     rows = [row for row in tunnels(node) if row.name in sizes and row not in broken]
     working = [row for row in rows if row.name in small and small[row.name].works]
@@ -111,18 +120,25 @@ def path_mtus(node: Node) -> Iterator[Finding]:
     untested = [row for row in rows if large.get(row.name, TunnelResult()) == TunnelResult()]
     yield from _by_pings(node, untested, sizes, vm.doubt)
     if broken:
-        raise CannotCheck(f"{some_of([remote_of(row) for row in broken])}: the tunnel does not even carry small packets")
+        raise CannotCheck(
+            f"{some_of([remote_of(row) for row in broken])}: the tunnel does not even carry small packets"
+        )
 
 
-def _by_pings(node: Node, rows: Sequence[vswitch.Interface], inner_sizes: dict[str, int], doubt: str) -> Iterator[Finding]:
+def _by_pings(
+    node: Node, rows: Sequence[vswitch.Interface], inner_sizes: dict[str, int], doubt: str
+) -> Iterator[Finding]:
     """Test the path MTUs with pings between the hosts. `doubt` is the reason why the VMs may not need these sizes."""
     peers = {remote_of(row): row for row in rows}
     sizes = {peer: inner_sizes[row.name] + overhead(row) for peer, row in peers.items()}
     unsent: dict[str, str] = {}
     suspects = lost_pings(node, sizes, unsent)
     silent = lost_pings(node, dict.fromkeys(suspects, SMALL_PING), unsent)
-    # Repeat the large ping, because the first one may only have been late, for example while the peer's MAC address was resolved.
-    narrow = lost_pings(node, {peer: sizes[peer] for peer in suspects if peer not in silent and peer not in unsent}, unsent)
+    # Repeat the large ping, because the first one may only have been late, for example while the peer's MAC address was
+    # resolved.
+    narrow = lost_pings(
+        node, {peer: sizes[peer] for peer in suspects if peer not in silent and peer not in unsent}, unsent
+    )
     if not doubt:
         evidence = "a small ping is answered, and one of that size is not"
         yield from (finding_from(narrow_path(peer, sizes[peer], evidence), peer=peer) for peer in narrow)

@@ -17,7 +17,16 @@ from pyovn.diagnostics.doctor.node import UNREGISTERED, Node
 from pyovn.diagnostics.doctor.routing import needed_peers
 from pyovn.diagnostics.doctor.services import restart, restart_switch
 from pyovn.diagnostics.doctor.symptoms import Symptom
-from pyovn.diagnostics.doctor.system import THIS_HOST, CannotCheck, Finding, IpObject, Note, failure_of, finding_from, finding_of
+from pyovn.diagnostics.doctor.system import (
+    THIS_HOST,
+    CannotCheck,
+    Finding,
+    IpObject,
+    Note,
+    failure_of,
+    finding_from,
+    finding_of,
+)
 from pyovn.diagnostics.doctor.tunnel_faults import UDP_PORTS, firewall_fault, remote_of, route_of, silent
 from pyovn.diagnostics.network.addresses import parse_address
 from pyovn.diagnostics.network.view import datapath_of
@@ -49,9 +58,14 @@ def identity(node: Node) -> Iterator[Finding]:
         for row in rivals(node):
             problem = f"chassis {row.name} has this host's tunnel endpoint; has the host's system-id changed?"
             restore = vsctl("set", "Open_vSwitch", ".", "external_ids:system-id=" + atom(row.name))
-            yield Finding(problem, f"system-id is {name or 'not set'}", f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row.name)}")
+            yield Finding(
+                problem,
+                f"system-id is {name or 'not set'}",
+                f"{restore}  # or {command('ovn-sbctl', 'chassis-del', row.name)}",
+            )
     if not rivals(node) and node.is_unregistered:
-        # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check reports that daemon.
+        # Raise `CannotCheck` unless ovn-controller answers. A stopped one has removed the row, and another check
+        # reports that daemon.
         node.system.ask("ovn-controller", "connection-status")
         evidence = f"no Chassis row is called {name}" if name else "external_ids:system-id is not set"
         yield Symptom("this host is not registered in the southbound database", evidence, restart("controller"))
@@ -64,7 +78,9 @@ def gateways(node: Node) -> Iterator[Finding]:
     placed_by_cms = {row.datapath for row in remote if PortOptions.requested_chassis(row.options)}
     for row in remote:
         if row.datapath in placed_by_cms and not row.chassis:
-            yield finding_of(without_remote_host(Port(row.logical_port, row.options)), "its port binding has no chassis")
+            yield finding_of(
+                without_remote_host(Port(row.logical_port, row.options)), "its port binding has no chassis"
+            )
     unclaimed = _gateways_without_host(node)
     here = [wanted for wanted in unclaimed if node.is_unregistered and HostIds.system_id(node.settings) in wanted]
     for wanted, found in sorted(unclaimed.items()):
@@ -78,7 +94,10 @@ def gateways(node: Node) -> Iterator[Finding]:
 
 
 def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[Gateway]]:
-    """The unbound gateways, by the names of the hosts that they are assigned to. The switches' ports only follow their routers'."""
+    """The unbound gateways, by the names of the hosts that they are assigned to.
+
+    The switches' ports only follow their routers'.
+    """
     ports = [row for row in node.bindings("type", GATEWAYS) if not row.chassis]
     groups = _group_members(node, ports)
     found: dict[tuple[str, ...], dict[Row, Gateway]] = {}
@@ -97,19 +116,25 @@ def _gateways_without_host(node: Node) -> dict[tuple[str, ...], list[Gateway]]:
 
 
 def _with_datapaths(node: Node, ports: list[sb.PortBinding]) -> list[tuple[sb.PortBinding, sb.DatapathBinding]]:
-    datapaths = {row.uuid: row for row in node.with_uuids(sb.DatapathBinding, "tunnel_key external_ids", (row.datapath for row in ports))}
+    datapaths = {
+        row.uuid: row
+        for row in node.with_uuids(sb.DatapathBinding, "tunnel_key external_ids", (row.datapath for row in ports))
+    }
     return [(row, datapaths[row.datapath]) for row in ports if row.datapath in datapaths]
 
 
 def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
-    """The findings for router ports on transit switches whose host ovn-ic cannot announce to the other availability zones.
+    """The findings for router ports on transit switches whose host ovn-ic cannot announce to the other availability
+    zones.
 
     `shared` has the datapaths with ovn-ic's remote ports. Those that are transit routers need no gateway.
     """
     datapaths = node.with_uuids(sb.DatapathBinding, "external_ids", shared)
     sides = node.ports_on(row.uuid for row in datapaths if DatapathIds.logical_router not in row.external_ids)
     ports = node.bindings("logical_port", filter(None, (PortOptions.peer(side.options) for side in sides)))
-    redirects = node.bindings("logical_port", filter(None, (PortOptions.chassis_redirect_port(row.options) for row in ports)))
+    redirects = node.bindings(
+        "logical_port", filter(None, (PortOptions.chassis_redirect_port(row.options) for row in ports))
+    )
     by_name = {row.logical_port: row for row in redirects}
     groups = _group_members(node, redirects)
     unannounced = [row for row in node.all_chassis if not any(flag(row.other_config) for flag in _BETWEEN_ZONES)]
@@ -125,13 +150,17 @@ def _transit_gateways(node: Node, shared: Collection[str]) -> Iterator[Finding]:
         for host in unannounced:
             if host.uuid in roles:
                 problem = f"{host.name}, {roles[host.uuid]} of {port}, is not announced to the other availability zones"
-                yield Finding(problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host.name}")
+                yield Finding(
+                    problem, "its chassis lacks other_config:is-interconn", f"{_INTERCONNECT}  # on {host.name}"
+                )
 
 
 def _group_members(node: Node, ports: list[sb.PortBinding]) -> dict[str | None, list[sb.HAChassis]]:
     """The members of each HA chassis group that these port bindings have."""
     groups = node.with_uuids(sb.HAChassisGroup, "ha_chassis", (row.ha_chassis_group for row in ports))
-    members = node.with_uuids(sb.HAChassis, "chassis external_ids", (uuid for group in groups for uuid in group.ha_chassis))
+    members = node.with_uuids(
+        sb.HAChassis, "chassis external_ids", (uuid for group in groups for uuid in group.ha_chassis)
+    )
     by_uuid = {row.uuid: row for row in members}
     return {group.uuid: [by_uuid[uuid] for uuid in group.ha_chassis if uuid in by_uuid] for group in groups}
 
@@ -143,7 +172,8 @@ def endpoint(node: Node) -> Iterator[Finding]:
 
 
 def tunnel_faults(node: Node, *, has_wrong_endpoint: bool) -> Iterator[Finding]:
-    # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a firewall.
+    # Check BFD only if the endpoints are right. A wrong endpoint also takes BFD down, which would be mistaken for a
+    # firewall.
     if not has_wrong_endpoint:
         yield from _broken_tunnels(node)
     yield from _large_keys(node)
@@ -153,23 +183,33 @@ def tunnel_faults(node: Node, *, has_wrong_endpoint: bool) -> Iterator[Finding]:
 
 
 def _not_interconnected(node: Node, remote: list[Host]) -> Iterator[Finding]:
-    """The finding if this host has no tunnel to the `remote` chassis, although it needs one or no other host is a gateway to them."""
+    """The finding if this host has no tunnel to the `remote` chassis, although it needs one or no other host is a
+    gateway to them.
+    """
     ends = {remote_of(row) for row in node.bridges.get(node.integration_bridge, ()) if row.type in UDP_PORTS}
     if not ends.isdisjoint(["flow", *(ip for row in remote for ip in row.ips)]):
         return
-    # Raise `CannotCheck` if this host is unregistered, because it then has neither tunnels nor its settings in the database.
+    # Raise `CannotCheck` if this host is unregistered, because it then has neither tunnels nor its settings in the
+    # database.
     own = node.chassis
     problem = "there is no tunnel to the other availability zones"
     if not any(ChassisConfig.is_interconn(row.other_config) for row in node.all_chassis):
-        evidence = f"they have the chassis {some_of(sorted(row.name for row in remote))}, but no host here has ovn-is-interconn"
+        evidence = (
+            f"they have the chassis {some_of(sorted(row.name for row in remote))}, but no host here has "
+            "ovn-is-interconn"
+        )
         yield Finding(problem, evidence, _INTERCONNECT)
     elif not ChassisConfig.is_interconn(own.other_config):
         for peer, port in needed_peers(node, remote)[:1]:
-            yield Finding(problem, f"{port} needs one to {peer.name}, but this host lacks ovn-is-interconn", _INTERCONNECT)
+            yield Finding(
+                problem, f"{port} needs one to {peer.name}, but this host lacks ovn-is-interconn", _INTERCONNECT
+            )
 
 
 def _missing_tunnels(node: Node, kind: Kind) -> Iterator[Finding]:
-    """The findings for the hosts to which this one needs a tunnel that a fault of this kind prevents: one for each fix."""
+    """The findings for the hosts to which this one needs a tunnel that a fault of this kind prevents: one
+    for each fix.
+    """
     own = node.configured
     findings = dict[str, Finding]()
     apart = [host for host in node.all_chassis if host.name != own.name and kind in obstacles(own, host)]
@@ -205,25 +245,37 @@ def _wrong_types(node: Node) -> Iterator[Finding]:
     usable = sorted(set().union(*others) or {*UDP_PORTS, *(kind for row in node.all_chassis for kind in row.types)})
     if own.types.isdisjoint(usable):
         fix = vsctl("set", "Open_vSwitch", ".", f"external_ids:ovn-encap-type={usable[0]}")
-        yield Finding("this host has no tunnel type that other hosts use", f"ovn-encap-type is {text or 'not set'}", fix)
+        yield Finding(
+            "this host has no tunnel type that other hosts use", f"ovn-encap-type is {text or 'not set'}", fix
+        )
 
 
 def transport_zones(node: Node) -> Iterator[Finding]:
-    """Check that the host has a transport zone in common with each host that its VMs can reach only through a tunnel."""
+    """Check that the host has a transport zone in common with each host that its VMs can reach only through
+    a tunnel.
+    """
     _ = node.chassis
     yield from _missing_tunnels(node, Kind.TRANSPORT_ZONE)
 
 
 def wrong_endpoints(node: Node) -> Iterator[Finding]:
     """Check that other hosts can use each tunnel endpoint to reach this host."""
-    own = sorted({info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"})
-    fix = vsctl("set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=" + atom(own[0] if len(own) == 1 else Blank("IP")))
+    own = sorted(
+        {info["local"] for device in node.devices.values() for info in device["addr_info"] if info["scope"] == "global"}
+    )
+    fix = vsctl(
+        "set", "Open_vSwitch", ".", "external_ids:ovn-encap-ip=" + atom(own[0] if len(own) == 1 else Blank("IP"))
+    )
     for address in sorted(node.configured.ips) or [""]:
         if is_loopback(address):
             if tunnels(node):
                 yield Finding(f"the tunnel endpoint {address} is a loopback address", "other hosts exist", fix)
         elif address not in own:
-            problem = f"the tunnel endpoint {address} is not an address of this host" if address else "no tunnel endpoint is set"
+            problem = (
+                f"the tunnel endpoint {address} is not an address of this host"
+                if address
+                else "no tunnel endpoint is set"
+            )
             yield Finding(problem, f"its addresses are {some_of(own)}", fix)
 
 
@@ -233,19 +285,29 @@ def _broken_tunnels(node: Node) -> Iterator[Finding]:
     own = node.configured
     peers = list(map(remote_of, tunnels(node)))
     for at, tunnel in enumerate(tunnels(node)):
-        # Describe the peer by the tunnel alone, because this fault may also cut the host off from the southbound database.
+        # Describe the peer by the tunnel alone, because this fault may also cut the host off from the southbound
+        # database.
         peer = own._replace(hostname="its peer", ips=frozenset([remote_of(tunnel)]))
         if Kind.ADDRESS_FAMILY in obstacles(own, peer):
             hosts = [own, *(own._replace(ips=frozenset([address])) for address in peers)]
-            yield finding_of(tunnel_fault(Kind.ADDRESS_FAMILY, peer, own, hosts), f"{tunnel.name} leads to that address")
+            yield finding_of(
+                tunnel_fault(Kind.ADDRESS_FAMILY, peer, own, hosts), f"{tunnel.name} leads to that address"
+            )
         elif at < MAX_PEERS and (reason := _missing_route(node, tunnel)):
-            fix = command("ip", "route", "add", remote_of(tunnel), "via", Blank("GATEWAY")) + "  # or correct the endpoint's prefix length"
+            fix = (
+                command("ip", "route", "add", remote_of(tunnel), "via", Blank("GATEWAY"))
+                + "  # or correct the endpoint's prefix length"
+            )
             yield Finding(f"there is no route to the tunnel peer {remote_of(tunnel)}", reason, fix)
         elif error := tunnel.error:
             yield Finding(f"the tunnel to {remote_of(tunnel)} could not be created", error, restart_switch())
         elif gateway := _gateway_on_standby(tunnel):
             evidence = f"BFD is {DIAGNOSTICS[ADMINISTRATIVE].lower()} on {tunnel.name}"
-            yield Note(f"{gateway} is on standby after a restart", evidence, "ovs-appctl bfd/standby  # on that gateway; it ends by itself")
+            yield Note(
+                f"{gateway} is on standby after a restart",
+                evidence,
+                "ovs-appctl bfd/standby  # on that gateway; it ends by itself",
+            )
         elif tunnel.bfd_status.get("state", "up") != "up":
             yield _blocked(node, tunnel)
 
@@ -256,20 +318,30 @@ def _gateway_on_standby(tunnel: vswitch.Interface) -> str:
     on_purpose = DIAGNOSTICS[ADMINISTRATIVE]
     if status.get("diagnostic") == on_purpose and status.get("forwarding") == "true":
         return "this gateway"
-    return f"the gateway {remote_of(tunnel)}" if (status.get("state"), status.get("remote_diagnostic")) == ("init", on_purpose) else ""
+    return (
+        f"the gateway {remote_of(tunnel)}"
+        if (status.get("state"), status.get("remote_diagnostic")) == ("init", on_purpose)
+        else ""
+    )
 
 
 def _missing_route(node: Node, tunnel: vswitch.Interface) -> str:
     """The kernel's error if neither it nor the switch has a route to a tunnel's other end; otherwise empty."""
     error = failure_of(lambda: route_of(node, tunnel))
     # The userspace datapath can have routes of its own.
-    return error if "Network is unreachable" in error and not node.reply("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel)) else ""
+    return (
+        error
+        if "Network is unreachable" in error and not node.reply("ovs-vswitchd", "ovs/route/lookup", remote_of(tunnel))
+        else ""
+    )
 
 
 def _blocked(node: Node, tunnel: vswitch.Interface) -> Finding:
     """The finding for a tunnel on which BFD is down."""
     firewalls = (firewall_fault(node, tunnel, THIS_HOST, is_outgoing=is_outgoing) for is_outgoing in (True, False))
-    fault = next(filter(None, firewalls), None) or silent(node, tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}")
+    fault = next(filter(None, firewalls), None) or silent(
+        node, tunnel, f"BFD is {tunnel.bfd_status['state']} on {tunnel.name}"
+    )
     return finding_from(fault, peer=remote_of(tunnel))
 
 

@@ -1,5 +1,6 @@
-"""Pings between the hosts' own addresses. They tell an absent host from a blocked tunnel, and test the MTU of a tunnel that has no
-router to answer a probe.
+"""Pings between the hosts' own addresses.
+
+They tell an absent host from a blocked tunnel, and test the MTU of a tunnel that has no router to answer a probe.
 """
 
 from __future__ import annotations
@@ -12,7 +13,8 @@ _PING = ("ping", "-n", "-c", "1", "-W", "0.5", "-M", "do")
 
 
 def lost_pings(node: Node, sizes: dict[str, int], unsent: dict[str, str]) -> list[str]:
-    """Ping all addresses at once, each with a packet of its size, and return those that the packet did not reach or that did not answer.
+    """Ping all addresses at once, each with a packet of its size, and return those that the packet did not reach or
+    that did not answer.
 
     If a ping cannot be sent, its address is added to `unsent` instead, with the error.
     """

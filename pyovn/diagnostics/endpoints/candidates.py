@@ -43,7 +43,10 @@ def named_ports(network: ReadNetwork, text: str) -> Iterator[Candidate]:
     ranks = {rows[uuid].name: rank for uuid, rank in directory.meanings(nb.LogicalSwitchPort, text).items()}
     if text.count(":") == 5:
         for row in network.northbound.where(nb.LogicalSwitchPort, columns="name type addresses dynamic_addresses"):
-            if row.type in MACHINES and text.lower() in " ".join((*row.addresses, row.dynamic_addresses or "")).lower().split():
+            if (
+                row.type in MACHINES
+                and text.lower() in " ".join((*row.addresses, row.dynamic_addresses or "")).lower().split()
+            ):
                 ranks[row.name] = Rank.ID
     for port in _ports(network, ranks):
         if port.kind != JOINED:
@@ -93,7 +96,9 @@ def own_groups(network: ReadNetwork, text: str) -> Iterator[Candidate]:
     if rows := network.northbound.where(nb.PortGroup, "name", name):
         members = [uuid for row in rows for uuid in row.ports]
         names = [each.name for each in network.northbound.among(nb.LogicalSwitchPort, "_uuid", members, columns="name")]
-        yield Candidate(Rank.ID if owner_of(name, {}) else Rank.NAME, f"@{name}", members=tuple(vm_ports(network, names)))
+        yield Candidate(
+            Rank.ID if owner_of(name, {}) else Rank.NAME, f"@{name}", members=tuple(vm_ports(network, names))
+        )
 
 
 def _switches(network: ReadNetwork, name: str) -> Iterator[Candidate]:

@@ -1,7 +1,7 @@
 """The names that the tools show for northbound rows, and the rows that a name means.
 
-A shown name means exactly one row. If a cloud's name for a row would mean anything else too, a part of the row's id is added, as in
-`web~3a1cb157`.
+A shown name means exactly one row. If a cloud's name for a row would mean anything else too, a part of the row's id is
+added, as in `web~3a1cb157`.
 """
 
 from __future__ import annotations
@@ -44,7 +44,9 @@ _PREFIXES = ("-", "@", "switch:", "address:")
 class Directory:
     """The names in one northbound database. Each table is read when it is first needed."""
 
-    def __init__(self, northbound: FetchedRows, memory: ResultCache, stated: Mapping[str, Sequence[str]] | None = None) -> None:
+    def __init__(
+        self, northbound: FetchedRows, memory: ResultCache, stated: Mapping[str, Sequence[str]] | None = None
+    ) -> None:
         """`stated` has the addresses that the user has given to the VMs of some ports."""
         self.northbound = northbound
         self.memory = memory
@@ -166,12 +168,19 @@ class Directory:
         return [row for row in rows if row.name in main]
 
     def main_ports(self, names: Sequence[str]) -> set[str]:
-        """Of the ports that have one readable name, those that the name means. Both are given by their `name` columns."""
+        """Of the ports that have one readable name, those that the name means.
+
+        Both are given by their `name` columns.
+        """
         if len(names) < 2:
             return set(names)
         switches = self._switches_of_ports()
         ports = [row for name in names for row in self._by_name(nb.LogicalSwitchPort).get(name, ())]
-        placed = [PlacedPort(row.name, row.external_ids, switches[row.uuid].external_ids) for row in ports if row.uuid in switches]
+        placed = [
+            PlacedPort(row.name, row.external_ids, switches[row.uuid].external_ids)
+            for row in ports
+            if row.uuid in switches
+        ]
         return {port.name for port in main_ports(placed)}
 
     def meanings(self, table: NamedTable, word: str) -> Meanings:
@@ -267,10 +276,17 @@ class Directory:
         return found
 
     def _in_dns(self, word: str) -> Iterator[str]:
-        """The ports with the addresses of a name in DNS. Tenants may share addresses, so the switches that use a record are preferred."""
+        """The ports with the addresses of a name in DNS.
+
+        Tenants may share addresses, so the switches that use a record are preferred.
+        """
         for record, value in self._dns_entries().get(word, ()):
             for address in addresses_of_record(value):
-                near = [port for switch in self._users().get(record, ()) for port in self._by_address(switch).get(address, ())]
+                near = [
+                    port
+                    for switch in self._users().get(record, ())
+                    for port in self._by_address(switch).get(address, ())
+                ]
                 yield from near or self._anywhere().get(address, [])
 
     @remembered
@@ -323,7 +339,10 @@ class _PartialDirectory(Directory):
 
 
 def directory_for(network: ReadNetwork, ports: Iterable[str]) -> Directory:
-    """A directory with at least these ports. In a large network it has no others, because reading all takes longer than an answer."""
+    """A directory with at least these ports.
+
+    In a large network it has no others, because reading all takes longer than an answer.
+    """
     if len(network.northbound.where(nb.LogicalSwitch, columns=COLUMNS[nb.LogicalSwitch])) <= MANY_SWITCHES:
         return directory_of(network)
     names = sorted(set(ports))

@@ -63,7 +63,11 @@ def single_end(network: ReadNetwork, text: str, sender: End | None = None) -> En
 
     A port's own name takes precedence. See `resolve` for the other names.
     """
-    if text == "any" or text.startswith(("@", "switch:")) or (parse_address(text) and "/" in text and not network.port(text)):
+    if (
+        text == "any"
+        or text.startswith(("@", "switch:"))
+        or (parse_address(text) and "/" in text and not network.port(text))
+    ):
         return None
     end = find_end(network, text, sender)
     return as_target(network, text, end, [sender]) if end and sender else end
@@ -75,8 +79,13 @@ def is_name(network: ReadNetwork, text: str) -> bool:
 
 
 def _has_own_name(network: ReadNetwork, text: str) -> bool:
-    """Whether the column `name` of a port, a switch or a port group has this text. A cloud lets no tenant choose it freely."""
-    return bool(network.port(text) or network.northbound.named(nb.PortGroup, text)) or any(each.name == text for each in network.switches())
+    """Whether the column `name` of a port, a switch or a port group has this text.
+
+    A cloud lets no tenant choose it freely.
+    """
+    return bool(network.port(text) or network.northbound.named(nb.PortGroup, text)) or any(
+        each.name == text for each in network.switches()
+    )
 
 
 @remembered
@@ -93,14 +102,17 @@ def find_groups(network: ReadNetwork, source: str, destination: str, wide: bool 
 def find_group(network: ReadNetwork, text: str, wide: bool = False, senders: EndSet = frozenset()) -> EndGroup:
     """Resolve a comma-separated list of names. A name that begins with `-` is excluded. Raises `Unclear`.
 
-    With `wide`, an endpoint may be a range of external addresses, and a destination address stands for all of its `meanings`, and a
-    destination subnet includes its NAT addresses and VIPs. With `senders`, the names are their destinations.
+    With `wide`, an endpoint may be a range of external addresses, and a destination address stands for all of its
+    `meanings`, and a destination subnet includes its NAT addresses and VIPs. With `senders`, the names are their
+    destinations.
     """
     words = [text] if network.port(text) else text.split(",")
     group: EndGroup = {}
     for word in words:
         if word.startswith("-") and len(words) > 1:
-            for datapath, ends in _named(network, word[1:], wide=wide, senders=senders if wide else frozenset()).items():
+            for datapath, ends in _named(
+                network, word[1:], wide=wide, senders=senders if wide else frozenset()
+            ).items():
                 keys = {end.key for end in ends} | ({NEIGHBOR.key} if INTERNET in ends else set())
                 group[datapath] = frozenset(end for end in group.get(datapath, ()) if end.key not in keys)
         else:
@@ -125,7 +137,9 @@ def _named(network: ReadNetwork, word: str, *, wide: bool, senders: EndSet = fro
         return grouped([end])
     if (found := resolve(network, word)) is None:
         raise unknown_name(network, word)
-    return grouped(machines_on(network, found.switch) if found.switch else (end_of(network, port) for port in found.members))
+    return grouped(
+        machines_on(network, found.switch) if found.switch else (end_of(network, port) for port in found.members)
+    )
 
 
 def _in_subnet(network: ReadNetwork, subnet: str, *, wide: bool, is_target: bool) -> list[End]:

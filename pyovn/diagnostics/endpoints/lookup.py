@@ -9,7 +9,14 @@ from pyovn.core.listing import some_of
 from pyovn.diagnostics.clouds.cloud import Rank
 from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import LogicalPort
-from pyovn.diagnostics.endpoints.candidates import Candidate, cloud_addresses, cloud_groups, cloud_routers, named_ports, own_groups
+from pyovn.diagnostics.endpoints.candidates import (
+    Candidate,
+    cloud_addresses,
+    cloud_groups,
+    cloud_routers,
+    named_ports,
+    own_groups,
+)
 from pyovn.diagnostics.endpoints.directory import directory_of
 from pyovn.diagnostics.network.addresses import (
     NO_UNICAST,
@@ -56,8 +63,8 @@ class End(NamedTuple):
 INTERNET = End("internet", "the internet", None, ("1.1.1.1", "2606:4700:4700::1111"))
 """For single packets, the internet is represented by these two addresses."""
 NEIGHBOR = End("physical", "a neighbor outside", None, ())
-"""The endpoint for any machine on a physical network or in another availability zone. It has no addresses, and only the `never` lines
-of `pyovn check` accept it.
+"""The endpoint for any machine on a physical network or in another availability zone. It has no addresses, and only the
+`never` lines of `pyovn check` accept it.
 """
 
 
@@ -94,7 +101,10 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
         nearest_links = min(far.get(each.datapath, len(far)) for each in ports)
         ports = [each for each in ports if far.get(each.datapath, len(far)) == nearest_links]
     if len(ports) > 1:
-        raise Ambiguous(f"{text} is the address of {len(ports)} ports; name one of them: {some_of(_told_apart(network, text, ports))}")
+        raise Ambiguous(
+            f"{text} is the address of {len(ports)} ports; "
+            f"name one of them: {some_of(_told_apart(network, text, ports))}"
+        )
     end = end_of(network, ports[0]) if ports else None
     return End(end.key if end else address, address, end.port if end else None, (address,))
 
@@ -122,7 +132,10 @@ def candidates(network: ReadNetwork, text: str) -> list[Candidate]:
 
 
 def resolve(network: ReadNetwork, text: str) -> Candidate | None:
-    """The object that a name or id means. Ids outrank the names that tenants choose. Raises `Ambiguous` for any other collision."""
+    """The object that a name or id means.
+
+    Ids outrank the names that tenants choose. Raises `Ambiguous` for any other collision.
+    """
     found = candidates(network, text)
     if len(found) < 2:
         return found[0] if found else None
@@ -133,7 +146,10 @@ def resolve(network: ReadNetwork, text: str) -> Candidate | None:
 
 
 def _told_apart(network: ReadNetwork, text: str, ports: list[LogicalPort]) -> list[str]:
-    """The names that `pyovn graph` shows for the ports that `text` fits. Each has the port's address, unless that is `text`."""
+    """The names that `pyovn graph` shows for the ports that `text` fits.
+
+    Each has the port's address, unless that is `text`.
+    """
     names = []
     for port in ports:
         name = directory_of(network).shown_for(nb.LogicalSwitchPort, port.name)
@@ -156,28 +172,53 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
 
 
 def is_one_vm(network: ReadNetwork, one: End, other: End) -> bool:
-    """Whether two endpoints are addresses of the same VM, one of them through a virtual port. Their traffic does not leave the VM."""
-    return one.port is not None and one.port is other.port and one.key != other.key and all(network.port(end.key) for end in (one, other))
+    """Whether two endpoints are addresses of the same VM, one of them through a virtual port.
+
+    Their traffic does not leave the VM.
+    """
+    return (
+        one.port is not None
+        and one.port is other.port
+        and one.key != other.key
+        and all(network.port(end.key) for end in (one, other))
+    )
 
 
 def check_sender(network: ReadNetwork, end: End) -> None:
-    """Raise `Unclear` if the endpoint is a router port, which opens no connections, or an address that a host shares with a router."""
+    """Raise `Unclear` if the endpoint is a router port, which opens no connections, or an address that a host shares
+    with a router.
+    """
     if end.port is None and end.key != INTERNET.key and network.port(end.key):
         raise Unclear(f"{end.name} is a router port, which does not open connections; name a VM")
-    if end.port is None and end.key != INTERNET.key and any(is_shared_with_host(network, each) for each in end.addresses):
-        fact = f"{end.name} is an address of a gateway router and its host, and the databases do not show the host's routes"
+    if (
+        end.port is None
+        and end.key != INTERNET.key
+        and any(is_shared_with_host(network, each) for each in end.addresses)
+    ):
+        fact = (
+            f"{end.name} is an address of a gateway router and its host, and the databases do not show "
+            "the host's routes"
+        )
         raise Unclear(f"{fact}; name the host's management port, or another address on its physical network")
 
 
 def check_compiled(network: ReadNetwork, ends: Iterable[End]) -> None:
-    """Raise `Unclear` if the southbound database is empty although the northbound one is not. An endpoint with a port disproves that."""
-    if not any(end.port for end in ends) and not network.switches() and network.northbound.where(nb.LogicalSwitch, columns=""):
+    """Raise `Unclear` if the southbound database is empty although the northbound one is not.
+
+    An endpoint with a port disproves that.
+    """
+    if (
+        not any(end.port for end in ends)
+        and not network.switches()
+        and network.northbound.where(nb.LogicalSwitch, columns="")
+    ):
         raise Unclear("the southbound database has no switches; is ovn-northd running?")
 
 
 def is_shared_with_host(network: ReadNetwork, address: str) -> bool:
-    """Whether a gateway router has this address on a physical network, and uses its host's conntrack zone. It needs that zone to share
-    the address with the host, as in ovn-kubernetes.
+    """Whether a gateway router has this address on a physical network, and uses its host's conntrack zone.
+
+    It needs that zone to share the address with the host, as in ovn-kubernetes.
     """
     return any(_uses_zone_of_host(network, port) for port in _gateway_router_ports(network, address))
 
@@ -195,10 +236,11 @@ def _uses_zone_of_host(network: ReadNetwork, port: LogicalPort) -> bool:
 
 @remembered
 def gateways_of_one_host(network: ReadNetwork, address: str) -> list[LogicalPort]:
-    """The ports of the gateway routers that have this address, if all have the same host and MAC address; otherwise empty.
+    """The ports of the gateway routers that have this address, if all have the same host and MAC address; otherwise
+    empty.
 
-    A node of ovn-kubernetes has one for each user-defined network, and its provider bridge decides which gets a packet. The router that
-    shares the address with the host comes first.
+    A node of ovn-kubernetes has one for each user-defined network, and its provider bridge decides which gets a packet.
+    The router that shares the address with the host comes first.
     """
     ports = _gateway_router_ports(network, address)
     if len({(PortOptions.l3gateway_chassis(port.options), mac_in(port.addresses)) for port in ports}) > 1:
@@ -217,13 +259,20 @@ def guest_addresses(network: ReadNetwork, port: LogicalPort) -> tuple[str, ...]:
 
 
 def free_address(network: ReadNetwork, port: LogicalPort) -> str:
-    """An address to assume for a port that has none. It comes from the top of the router's subnet, and differs for each port."""
+    """An address to assume for a port that has none.
+
+    It comes from the top of the router's subnet, and differs for each port.
+    """
     routers = [address for _, address in network.routers(port.datapath)]
     ports = network.ports(port.datapath)
     subnet = next(iter(routers), LINK_LOCAL)
-    taken = {address.ip for each in ports for address in addresses_in(each.addresses)} | {address.ip for address in routers}
+    taken = {address.ip for each in ports for address in addresses_in(each.addresses)} | {
+        address.ip for address in routers
+    }
     ip = subnet.ip | (subnet.mask & -subnet.mask or 1 << 32) - 1
-    for _ in range(sum(each.kind in MACHINES and each.key <= port.key and not addresses_in(each.addresses) for each in ports) or 1):
+    for _ in range(
+        sum(each.kind in MACHINES and each.key <= port.key and not addresses_in(each.addresses) for each in ports) or 1
+    ):
         ip = next((free for free in range(ip - 1, 0, -1) if free not in taken), ip)
     return text_of(ip, ipv6=subnet.ipv6)
 
@@ -234,7 +283,10 @@ def plain_address(text: str) -> str:
 
 
 def sending_port(network: ReadNetwork, port: LogicalPort) -> LogicalPort:
-    """The port by which the packets of a port's machine enter OVN. The machine of an `external` port is on the physical network."""
+    """The port by which the packets of a port's machine enter OVN.
+
+    The machine of an `external` port is on the physical network.
+    """
     return next(iter(network.localnets(port.datapath)), port) if port.kind == "external" else port
 
 
@@ -246,7 +298,8 @@ def owners(network: ReadNetwork, address: str) -> list[LogicalPort]:
 def _holders(network: ReadNetwork, address: str) -> list[LogicalPort]:
     """The ports of any type that have an IP address."""
     rows, texts = _address_texts(network)
-    # Filter cheaply by the last hexadecimal group first: an IPv6 address has several spellings, but all of them contain that group.
+    # Filter cheaply by the last hexadecimal group first: an IPv6 address has several spellings, but all of them contain
+    # that group.
     digits = address.rpartition(":")[2]
     near = [row for row, text in zip(rows, texts) if digits in text]
     names = {row.logical_port for row in near if address in map(str, addresses_in(row.mac))}
@@ -269,7 +322,8 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     rows = [row for row in network.northbound.where(nb.LogicalSwitchPort, columns="name type") if row.type != "router"]
     if any(row.name == text for row in rows):
         return Unclear(
-            f"{text} is not in the southbound database; is ovn-northd running? `pyovn problems` shows whether it skipped the port"
+            f"{text} is not in the southbound database; is ovn-northd running? `pyovn problems` shows whether it "
+            "skipped the port"
         )
     if in_zones := sorted(row.name for row in rows if row.type in MACHINES and row.name.startswith(f"{text}.")):
         return Unclear(f"there is no port, VM or address {text}; did you mean {' or '.join(in_zones[:3])}?")
@@ -282,13 +336,17 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
     switches = [called(each) for each in network.switches()]
     if text in (*groups, *switches):
         kind = "port group" if text in groups else "switch"
-        return Unclear(f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`")
+        return Unclear(
+            f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`"
+        )
     names = {*(row.name for row in rows), *directory_of(network).suggestions(), *groups, *switches, INTERNET.key}
     near = nearest(text, names | network.names_elsewhere(), 0.6)
     advice = f"did you mean {' or '.join(near)}?" if near else "`pyovn graph` shows the names"
     if any(row.type == "remote" for row in rows):
         advice += " " if near else ". "
-        advice += "If it is in another availability zone or on another Kubernetes node, add the databases there with --nb"
+        advice += (
+            "If it is in another availability zone or on another Kubernetes node, add the databases there with --nb"
+        )
     if "@" in text or not near:
         advice += f"{'' if advice.endswith('?') else '.'} If the port was deleted or renamed, ask on the host of its VM"
     return Unclear(f"there is no port, VM or address {text}; {advice}")

@@ -41,5 +41,7 @@ def name_in_dns(names: Mapping[str, str], entries: tuple[str, ...]) -> str:
 
 
 def dns_rows(network: ReadNetwork, datapath: str) -> list[nb.DNS]:
-    switches = network.northbound.where(nb.LogicalSwitch, "_uuid", network.datapath(datapath).northbound, columns="dns_records")
+    switches = network.northbound.where(
+        nb.LogicalSwitch, "_uuid", network.datapath(datapath).northbound, columns="dns_records"
+    )
     return network.northbound.among(nb.DNS, "_uuid", switches[0].dns_records if switches else ())

@@ -22,7 +22,10 @@ class Advice(str):
 
 
 def with_owners_fixes(problems: Iterable[Problem], northbound: Store, southbound: Store | None) -> Iterator[Problem]:
-    """Replace the northbound changes that a cloud would revert. An unmarked rule or route belongs to the cloud that has the ports."""
+    """Replace the northbound changes that a cloud would revert.
+
+    An unmarked rule or route belongs to the cloud that has the ports.
+    """
     ports = northbound.rows(nb.LogicalSwitchPort).values()
     general = next(filter(None, (owner_of(row.name, row.external_ids) for row in ports)), None)
     for problem in problems:
@@ -54,7 +57,9 @@ def with_readable_names(problems: Sequence[Problem], northbound: Fetch) -> list[
     readable = []
     for problem in problems:
         remedy = renamed(problem.remedy, names) if _advice_in(problem) else problem.remedy
-        readable.append(problem._replace(row=_row_name(directory, problem), fact=renamed(problem.fact, names), remedy=remedy))
+        readable.append(
+            problem._replace(row=_row_name(directory, problem), fact=renamed(problem.fact, names), remedy=remedy)
+        )
     return readable
 
 

@@ -1,12 +1,18 @@
-"""Puts readable names into sentences whose authors know only the `name` column of a row, such as the checks of ovn-northd."""
+"""Puts readable names into sentences whose authors know only the `name` column of a row, such as the checks of
+ovn-northd.
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Iterable, Mapping
 
-_WORD = re.compile(r"""`[^`]*`|"[^"\s]*"|\b(?:ovn-[ns]bctl|ovs-vsctl|openstack) [^;`]*|(?:iface-id |[="]*)[\w.-]*[\w-]""")
-"""A word. A command is one word, and the value of a setting or in a match includes its prefix, so that they keep their ids."""
+_WORD = re.compile(
+    r"""`[^`]*`|"[^"\s]*"|\b(?:ovn-[ns]bctl|ovs-vsctl|openstack) [^;`]*|(?:iface-id |[="]*)[\w.-]*[\w-]"""
+)
+"""A word. A command is one word, and the value of a setting or in a match includes its prefix, so that they keep their
+ids.
+"""
 
 
 def words_in(texts: Iterable[str]) -> set[str]:

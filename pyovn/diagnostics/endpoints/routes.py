@@ -23,7 +23,9 @@ def vms_on_routes(network: ReadNetwork, prefix: PortAddress) -> list[LogicalPort
 @remembered
 def published_prefixes(network: ReadNetwork, ipv6: bool) -> list[tuple[PortAddress, LogicalPort]]:
     """The prefixes that routes send to a VM as its own, each with that VM."""
-    routes = ((prefix, hop) for prefix, hop in chain(*routes_by_router(network).values()) if hop and prefix.ipv6 == ipv6)
+    routes = (
+        (prefix, hop) for prefix, hop in chain(*routes_by_router(network).values()) if hop and prefix.ipv6 == ipv6
+    )
     return [(prefix, port) for prefix, hop in routes if is_own_prefix(prefix) for port in owners(network, hop)]
 
 
@@ -35,8 +37,15 @@ def router_addresses(network: ReadNetwork) -> list[tuple[str, PortAddress]]:
 
 
 def best_hops(network: ReadNetwork, router: str, address: PortAddress) -> list[tuple[PortAddress, str]]:
-    """A router's best routes to an address, unless these are default routes. `router` is the UUID of a northbound row."""
-    routes = [(prefix, hop) for prefix, hop in routes_by_router(network).get(router, ()) if prefix.mask and prefix.covers(address)]
+    """A router's best routes to an address, unless these are default routes.
+
+    `router` is the UUID of a northbound row.
+    """
+    routes = [
+        (prefix, hop)
+        for prefix, hop in routes_by_router(network).get(router, ())
+        if prefix.mask and prefix.covers(address)
+    ]
     longest = max((prefix.mask for prefix, _ in routes), default=0)
     return [(prefix, hop) for prefix, hop in routes if prefix.mask == longest]
 
@@ -51,13 +60,16 @@ def routes_by_router(network: ReadNetwork) -> dict[str, list[tuple[PortAddress, 
     """For each router, its subnets and its routes by destination, each with its next hop, if any."""
     northbound = network.northbound
     entries: dict[str, list[tuple[str, str]]] = {
-        row.uuid: [(text, "") for text in row.networks] for row in northbound.where(nb.LogicalRouterPort, columns="networks")
+        row.uuid: [(text, "") for text in row.networks]
+        for row in northbound.where(nb.LogicalRouterPort, columns="networks")
     }
     static = (row for row in northbound.where(nb.LogicalRouterStaticRoute) if "src-ip" not in present(row.policy))
     entries |= {row.uuid: [(row.ip_prefix, plain_address(row.nexthop))] for row in static}
     routers = northbound.where(nb.LogicalRouter, columns="ports static_routes")
     members: dict[str, tuple[str, ...]] = {router.uuid: (*router.ports, *router.static_routes) for router in routers}
     return {
-        router: [(prefix, hop) for uuid in own for text, hop in entries.get(uuid, ()) if (prefix := parse_address(text))]
+        router: [
+            (prefix, hop) for uuid in own for text, hop in entries.get(uuid, ()) if (prefix := parse_address(text))
+        ]
         for router, own in members.items()
     }

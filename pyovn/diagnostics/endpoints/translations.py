@@ -11,7 +11,14 @@ from pyovn.diagnostics.database.memory import remembered
 from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.endpoints.lookup import ADDRESS, INTERNET, End, plain_address
 from pyovn.diagnostics.endpoints.routes import router_addresses
-from pyovn.diagnostics.network.addresses import UNKNOWN_MAC, PortAddress, addresses_in, is_private, mac_in, parse_address
+from pyovn.diagnostics.network.addresses import (
+    UNKNOWN_MAC,
+    PortAddress,
+    addresses_in,
+    is_private,
+    mac_in,
+    parse_address,
+)
 from pyovn.diagnostics.network.balancers import vips_of, without_port
 from pyovn.diagnostics.network.errors import Ambiguous
 from pyovn.diagnostics.network.links import distances, links
@@ -30,7 +37,9 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
     by_address: dict[str, list[str]] = {}
     rules = {row.uuid: row for rows in _inward_rules(network).values() for row in rows}
     if rules:
-        routers: dict[str, Sequence[str]] = {row.uuid: row.nat for row in network.northbound.where(nb.LogicalRouter, columns="nat")}
+        routers: dict[str, Sequence[str]] = {
+            row.uuid: row.nat for row in network.northbound.where(nb.LogicalRouter, columns="nat")
+        }
         for row in network.southbound.where(sb.DatapathBinding):
             for uuid in rules.keys() & routers.get(DatapathIds.logical_router(row.external_ids), ()):
                 by_address.setdefault(plain_address(rules[uuid].external_ip), []).append(row.uuid)
@@ -38,8 +47,9 @@ def external_addresses(network: ReadNetwork) -> dict[str, list[str]]:
 
 
 def meanings(network: ReadNetwork, text: str, end: End) -> list[End]:
-    """The destinations that `text` can stand for, if it names `end` as a source. A VM's address can also be a VIP or a floating IP, for
-    example in another tenant's network.
+    """The destinations that `text` can stand for, if it names `end` as a source.
+
+    A VM's address can also be a VIP or a floating IP, for example in another tenant's network.
     """
     address = plain_address(text)
     if not address and (vip := _reserved_vip(network, end)):
@@ -62,7 +72,10 @@ def _reserved_vip(network: ReadNetwork, end: End) -> str:
 
 
 def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End]) -> End:
-    """The one of the `meanings` that is nearer to the senders. Raises `Ambiguous` if they disagree, or if none of them is a VM."""
+    """The one of the `meanings` that is nearer to the senders.
+
+    Raises `Ambiguous` if they disagree, or if none of them is a VM.
+    """
     end, *others = meanings(network, text, end)
     if end.port is None or not others:
         return end
@@ -82,7 +95,11 @@ def as_target(network: ReadNetwork, text: str, end: End, senders: Iterable[End])
 @remembered
 def translating(network: ReadNetwork, address: str) -> list[str]:
     """The datapaths whose NAT rules or load balancers translate a destination address. Routers come first."""
-    users = (each for balancer in _balancers_by_address(network).get(address, ()) for each in _users(network).get(balancer, ()))
+    users = (
+        each
+        for balancer in _balancers_by_address(network).get(address, ())
+        for each in _users(network).get(balancer, ())
+    )
     ordered = sorted(set(users), key=lambda each: (not each.is_router, each.name, each.uuid))
     return [*external_addresses(network).get(address, ()), *(each.uuid for each in ordered)]
 
@@ -93,7 +110,11 @@ def _users(network: ReadNetwork) -> dict[str, list[Datapath]]:
     columns = ("load_balancer", "load_balancer_group")
     found = dict[str, list[Datapath]]()
     datapaths = {each.northbound: each for each in map(datapath_of, network.southbound.where(sb.DatapathBinding))}
-    rows = (row for table in (nb.LogicalSwitch, nb.LogicalRouter) for row in network.northbound.where(table, columns=" ".join(columns)))
+    rows = (
+        row
+        for table in (nb.LogicalSwitch, nb.LogicalRouter)
+        for row in network.northbound.where(table, columns=" ".join(columns))
+    )
     for row in rows:
         if row.uuid in datapaths:
             for column in columns:
@@ -103,7 +124,10 @@ def _users(network: ReadNetwork) -> dict[str, list[Datapath]]:
 
 
 def router_port_for(network: ReadNetwork, address: PortAddress) -> list[str]:
-    """The router port that has an address, or else a router port in its subnet. Prefers a router that has the address as a VIP."""
+    """The router port that has an address, or else a router port in its subnet.
+
+    Prefers a router that has the address as a VIP.
+    """
     ports = sorted((own.ip != address.ip, name) for name, own in router_addresses(network) if own.covers(address))
     names = [name for _, name in ports]
     if len(ports) > 1 and ports[0][0] and str(address) in balanced(network):
@@ -139,7 +163,8 @@ def _inward_rules(network: ReadNetwork) -> dict[str, list[nb.NAT]]:
 def floating(network: ReadNetwork, end: End) -> list[str]:
     """A VM's external NAT addresses.
 
-    Tenants can use the same private address, so ignore the NAT rules of a router that has the VM's subnet on another logical switch.
+    Tenants can use the same private address, so ignore the NAT rules of a router that has the VM's subnet on another
+    logical switch.
     """
     if end.port is None:
         return []
@@ -149,7 +174,9 @@ def floating(network: ReadNetwork, end: End) -> list[str]:
 
 @remembered
 def _external_by_switch(network: ReadNetwork, address: str) -> dict[str, list[str]]:
-    """The external NAT addresses of a logical address, by the switches on which a VM with that address has them; "" for all switches."""
+    """The external NAT addresses of a logical address, by the switches on which a VM with that address has them; "" for
+    all switches.
+    """
     found: dict[str, list[str]] = {}
     asked = parse_address(address)
     for external in (plain_address(row.external_ip) for row in _inward_rules(network).get(address, ())):
@@ -162,7 +189,10 @@ def _external_by_switch(network: ReadNetwork, address: str) -> dict[str, list[st
 
 
 def seen_from_outside(network: ReadNetwork, goal: End) -> End:
-    """The endpoint with its external addresses, if it has any. It keeps its public addresses of a family that has no external one."""
+    """The endpoint with its external addresses, if it has any.
+
+    It keeps its public addresses of a family that has no external one.
+    """
     external = goal._replace(addresses=tuple(floating(network, goal)))
     if not external.addresses:
         return goal
@@ -205,7 +235,8 @@ def _addresses_of_routers(network: ReadNetwork) -> set[str]:
 
 @remembered
 def node_ports(network: ReadNetwork) -> int:
-    """The bit set of the ports of VIPs on a router's own or NAT addresses, without the ports that Linux gives to clients.
+    """The bit set of the ports of VIPs on a router's own or NAT addresses, without the ports that Linux gives to
+    clients.
 
     If SNAT keeps such a source port, the router takes the reply for a request to the VIP.
     """
@@ -239,8 +270,14 @@ def external_macs(network: ReadNetwork) -> list[int]:
 @remembered
 def floating_addresses(network: ReadNetwork) -> list[PortAddress | None]:
     """The external address of each distributed floating IP."""
-    rows = network.northbound.where(nb.NAT, "type", "dnat_and_snat", columns="type external_ip logical_port external_mac")
-    return [parse_address(row.external_ip) for row in rows if is_distributed_nat(row.type, row.logical_port, row.external_mac)]
+    rows = network.northbound.where(
+        nb.NAT, "type", "dnat_and_snat", columns="type external_ip logical_port external_mac"
+    )
+    return [
+        parse_address(row.external_ip)
+        for row in rows
+        if is_distributed_nat(row.type, row.logical_port, row.external_mac)
+    ]
 
 
 class FloatingIp(NamedTuple):
@@ -262,7 +299,9 @@ def distributed_addresses(network: ReadNetwork, router: str) -> list[FloatingIp]
     routers = network.northbound.where(nb.LogicalRouter, "_uuid", owner, columns="nat") if owner else []
     found = []
     for row in network.northbound.among(nb.NAT, "_uuid", [uuid for each in routers for uuid in each.nat]):
-        if is_distributed_nat(row.type, row.logical_port, row.external_mac) and (inner := parse_address(row.logical_ip)):
+        if is_distributed_nat(row.type, row.logical_port, row.external_mac) and (
+            inner := parse_address(row.logical_ip)
+        ):
             for outer in addresses_in((f"{row.external_mac} {row.external_ip}",)):
                 found.append(FloatingIp(inner, outer, row.logical_port or "", row.uuid))
     return found

@@ -1,7 +1,9 @@
-"""Hosts that have no Chassis row. The name may be wrong, the host may be gone, or its ovn-controller may have been stopped.
+"""Hosts that have no Chassis row. The name may be wrong, the host may be gone, or its ovn-controller may have been
+stopped.
 
-A stopped ovn-controller removes its chassis and its tunnels, but leaves its flows. The host then still forwards the traffic that needs
-no tunnel. The only trace of it in the databases is that its port bindings stay `up`, as they do after `ovn-sbctl chassis-del`.
+A stopped ovn-controller removes its chassis and its tunnels, but leaves its flows. The host then still forwards the
+traffic that needs no tunnel. The only trace of it in the databases is that its port bindings stay `up`, as they do
+after `ovn-sbctl chassis-del`.
 """
 
 from __future__ import annotations
@@ -32,7 +34,8 @@ def is_stranded(network: ReadNetwork, port: LogicalPort) -> bool:
 
 
 def _stranded(network: ReadNetwork, condition: list[object]) -> list[LogicalPort]:
-    # The column `up` is not cached. It changes together with `chassis`, on which the result depends through `network.port`.
+    # The column `up` is not cached. It changes together with `chassis`, on which the result depends through
+    # `network.port`.
     (rows,) = network.southbound.fetch(sb.PortBinding, [condition], ("_uuid", "logical_port", "up"))
     names = sorted(row.logical_port for row in rows if row.up)
     network.southbound.prefetch(sb.PortBinding, "logical_port", names)
@@ -51,7 +54,11 @@ def lagging_hosts(network: ReadNetwork) -> list[Lagging]:
     """The registered hosts that are cut off from the southbound database, or behind it."""
     cut_off = silent(network)
     late = cut_off | behind(network)
-    return [Lagging(host, host.name in cut_off) for host in all_hosts(network) if host.name in late and runs_controller(host)]
+    return [
+        Lagging(host, host.name in cut_off)
+        for host in all_hosts(network)
+        if host.name in late and runs_controller(host)
+    ]
 
 
 def needs_tunnel(question: Question) -> bool:
@@ -67,13 +74,20 @@ def needs_tunnel(question: Question) -> bool:
 
 
 def old_flows(network: ReadNetwork, senders: Iterable[End], targets: Iterable[End]) -> str:
-    """A warning if an absent host may still pass traffic between these endpoints that the logical flows drop. Otherwise empty."""
+    """A warning if an absent host may still pass traffic between these endpoints that the logical flows drop.
+
+    Otherwise empty.
+    """
     stranded = {port.name: port for port in _all_stranded(network)}
     if not stranded:
         return ""
     # Only these endpoints can exchange packets with such a host without a tunnel.
     near = [
-        [end.port for end in ends if end.port is None or end.port.name in stranded or network.localnets(end.port.datapath)]
+        [
+            end.port
+            for end in ends
+            if end.port is None or end.port.name in stranded or network.localnets(end.port.datapath)
+        ]
         for ends in (senders, targets)
     ]
     vms = sorted({port.name for ports in near for port in ports if port} & stranded.keys())
@@ -82,6 +96,6 @@ def old_flows(network: ReadNetwork, senders: Iterable[End], targets: Iterable[En
         return ""
     shown = [shown_port(network, stranded[name]) for name in names]
     return (
-        f"the host of {some_of(shown)} is no longer registered, and keeps its old flows if its ovn-controller has only been stopped; "
-        f"start it, or if the host is gone, run ovn-sbctl set Port_Binding {quote(names[0])} up=false"
+        f"the host of {some_of(shown)} is no longer registered, and keeps its old flows if its ovn-controller has only "
+        f"been stopped; start it, or if the host is gone, run ovn-sbctl set Port_Binding {quote(names[0])} up=false"
     )

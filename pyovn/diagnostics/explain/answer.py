@@ -71,9 +71,9 @@ def answer(
 ) -> Answer:
     """Whether traffic from `source` reaches `destination`. Each is a port, a VM's name, an address, or `internet`.
 
-    The databases are on a server (`pyovn.cli.why.servers.fetch_through`), or in this process (`pyovn.diagnostics.reach.store.fetch_in`).
-    `interfaces` are the Interface rows of the local switch. With a `provenance`, the databases are compared along the path. Raises
-    `Unclear` if a name matches no port, or several.
+    The databases are on a server (`pyovn.cli.why.servers.fetch_through`), or in this process
+    (`pyovn.diagnostics.reach.store.fetch_in`). `interfaces` are the Interface rows of the local switch. With a
+    `provenance`, the databases are compared along the path. Raises `Unclear` if a name matches no port, or several.
     """
     network = ReadNetwork(northbound, southbound, provenance=provenance)
     asked = traffic_of([traffic])
@@ -83,7 +83,9 @@ def answer(
         raise unknown_name(network, destination if start else source)
     if not is_one_kind(asked):
         raise Unclear(f"{traffic}: a port is required, for example tcp/443")
-    question = Question(network, start, as_target(network, destination, goal, [start]), kind_of(asked[0]), on_hosts, interfaces)
+    question = Question(
+        network, start, as_target(network, destination, goal, [start]), kind_of(asked[0]), on_hosts, interfaces
+    )
     return decide(question)
 
 
@@ -102,7 +104,10 @@ def is_one_kind(traffic: tuple[Box, ...]) -> bool:
 
 
 def about_deleted_port(question: Question) -> Answer | None:
-    """The answer if an end names no port, but a local interface has that name as its `iface-id`. The ends have only their names."""
+    """The answer if an end names no port, but a local interface has that name as its `iface-id`.
+
+    The ends have only their names.
+    """
     for end in (question.start, question.goal):
         name, _, address = end.name.partition("@")
         if orphaned_interface(question, name) and not is_name(question.network, name):
@@ -113,11 +118,16 @@ def about_deleted_port(question: Question) -> Answer | None:
 
 
 def decide(question: Question) -> Answer:
-    """Like `explain`, but try both address families, and the receiver's other addresses. One working family makes a *yes*."""
+    """Like `explain`, but try both address families, and the receiver's other addresses.
+
+    One working family makes a *yes*.
+    """
     if len(question.families) < 2:
         return _by_any_address(question, question.goal)
     goal = question.goal
-    ipv4, ipv6 = (_by_any_address(question, goal._replace(addresses=tuple(goal.family(ipv6=each)))) for each in (False, True))
+    ipv4, ipv6 = (
+        _by_any_address(question, goal._replace(addresses=tuple(goal.family(ipv6=each)))) for each in (False, True)
+    )
     if ipv4.awaits_twin or ipv6.awaits_twin:
         return ipv4 if ipv4.awaits_twin else ipv6
     if ipv4.reached and ipv6.reached:
@@ -125,7 +135,12 @@ def decide(question: Question) -> Answer:
     if ipv4.reached or ipv6.reached:
         works, fails, versions = (ipv4, ipv6, "46") if ipv4.reached else (ipv6, ipv4, "64")
         sentence = f"{works.sentence}, by IPv{versions[0]}{' only' if fails.certain else ''}"
-        return replace(works, sentence=sentence, notes=(*works.notes, f"by IPv{versions[1]}: {fails.sentence}"), is_for_one_family=True)
+        return replace(
+            works,
+            sentence=sentence,
+            notes=(*works.notes, f"by IPv{versions[1]}: {fails.sentence}"),
+            is_for_one_family=True,
+        )
     if (ipv4.certain and not ipv6.certain) or _closer(question, ipv4, ipv6) is ipv6:
         return replace(ipv6, notes=(*ipv6.notes, f"by IPv4: {ipv4.sentence}"))
     return ipv4
@@ -134,8 +149,8 @@ def decide(question: Question) -> Answer:
 def _by_any_address(question: Question, goal: End) -> Answer:
     """Like `explain`, but if the answer is *no*, try the receiver's other addresses.
 
-    If another address is reachable, that result becomes the answer for an external sender. For any other sender, it is added as a
-    note.
+    If another address is reachable, that result becomes the answer for an external sender. For any other sender, it is
+    added as a note.
     """
     start = question.start
     first = explain(replace(question, goal=goal))
@@ -155,7 +170,9 @@ def _by_any_address(question: Question, goal: End) -> Answer:
 
 
 def _closer(question: Question, first: Answer, second: Answer) -> Answer:
-    """The more useful of two negative answers: the first, unless only the second packet gets from the internet to the receiver's ACLs."""
+    """The more useful of two negative answers: the first, unless only the second packet gets from the internet to the
+    receiver's ACLs.
+    """
     is_closer = _is_stopped_at(second, question.goal) and not _is_stopped_at(first, question.goal)
     return second if question.is_from_internet and is_closer else first
 
@@ -170,17 +187,28 @@ def explain(question: Question) -> Answer:
     """Trace the packet and its reply, and explain the result."""
     network = question.network
     start = question.start
-    if start.port is question.goal.port and (start.addresses == question.goal.addresses or _is_to_own_address(question)):
+    if start.port is question.goal.port and (
+        start.addresses == question.goal.addresses or _is_to_own_address(question)
+    ):
         raise Unclear(f"the source and the destination are both {start.name}")
     check_sender(network, start)
     check_compiled(network, (start, question.goal))
     start, goal = as_ovn_sees(network, start, question.goal, question.traffic.port)
     question = replace(question, start=start, goal=goal)
-    entries, goal = ([sending_port(network, start.port)], question.goal) if start.port else ways_in(network, start, question.goal)
+    entries, goal = (
+        ([sending_port(network, start.port)], question.goal) if start.port else ways_in(network, start, question.goal)
+    )
     question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
     attempts = _sent(question)
-    answer = _by_flows(question, [Path(each, [sparing_hairpin(each, loss) for loss in causes(each)]) for each in attempts])
-    ends = (port for attempt in attempts for leg in attempt.legs for port in (leg.port, leg.departed if leg.arrived else None))
+    answer = _by_flows(
+        question, [Path(each, [sparing_hairpin(each, loss) for loss in causes(each)]) for each in attempts]
+    )
+    ends = (
+        port
+        for attempt in attempts
+        for leg in attempt.legs
+        for port in (leg.port, leg.departed if leg.arrived else None)
+    )
     answer = replace(answer, incomplete=gaps(network, ends))
     return _if_out_of_step(attempts[0], answer) or _verified(attempts, answer)
 
@@ -209,7 +237,10 @@ def _by_flows(question: Question, paths: list[Path]) -> Answer:
 
 
 def _if_out_of_step(question: Question, answer: Answer) -> Answer | None:
-    """The *unknown* answer if the flows on the path may not be those of the northbound rows. A cause or fix would mix two states."""
+    """The *unknown* answer if the flows on the path may not be those of the northbound rows.
+
+    A cause or fix would mix two states.
+    """
     network = question.network
     if question.there and question.there.context:
         reasons = out_of_step(question.there.context)
@@ -260,12 +291,15 @@ def _relevant(doubts: list[Evidence], verdict: Verdict) -> list[Evidence]:
 
 
 def _by_best_entry(questions: list[Question]) -> Question:
-    """Of several segments of one switch, choose one by which the packet arrives. Of several routers with the destination address, the
-    first gets every packet that no other one serves.
+    """Of several segments of one switch, choose one by which the packet arrives.
+
+    Of several routers with the destination address, the first gets every packet that no other one serves.
     """
     first, *others = questions
     if others and len({each.entry.datapath for each in questions if each.entry}) == 1:
-        return next((each for each in questions if any(sent.there and sent.there.arrived for sent in _sent(each))), first)
+        return next(
+            (each for each in questions if any(sent.there and sent.there.arrived for sent in _sent(each))), first
+        )
     return next(filter(_is_served, others), first)
 
 
@@ -279,16 +313,22 @@ def _is_to_own_address(question: Question) -> bool:
     """Whether a VM with several addresses sends to one of them. Such packets do not leave the VM."""
     start = question.start
     goal = question.goal
-    return start.port is not None and (not set(start.addresses).isdisjoint(goal.addresses) or is_one_vm(question.network, start, goal))
+    return start.port is not None and (
+        not set(start.addresses).isdisjoint(goal.addresses) or is_one_vm(question.network, start, goal)
+    )
 
 
 def _sent(question: Question) -> list[Question]:
-    """One copy of the question for each load balancer backend or ECMP route, with the traces of the request and the reply filled in."""
+    """One copy of the question for each load balancer backend or ECMP route, with the traces of the request and the
+    reply filled in.
+    """
     if question.entry is None or not question.families:
         return [question]
     network = question.network
     ipv6 = question.ipv6
-    sender = member_of(question.start, question.start.family(ipv6=ipv6)[0], question.entry, is_internet=question.is_from_internet)
+    sender = member_of(
+        question.start, question.start.family(ipv6=ipv6)[0], question.entry, is_internet=question.is_from_internet
+    )
     is_inside = is_inside_address(network, question.goal)
     target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port, is_virtual=is_inside)
     parties = Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target})
@@ -298,7 +338,10 @@ def _sent(question: Question) -> list[Question]:
 
 
 def _passing(paths: list[Path]) -> Answer:
-    """The answer if the packet and its reply arrive through at least one backend or route. Its fix is for the first that fails."""
+    """The answer if the packet and its reply arrive through at least one backend or route.
+
+    Its fix is for the first that fails.
+    """
     working = [path.question for path in paths if not path.losses]
     failing = [path.losses[0] for path in paths if path.losses]
     question = working[0]
@@ -312,15 +355,22 @@ def _passing(paths: list[Path]) -> Answer:
         sentence += OTHER_ZONE
     others = ((NOT_ALWAYS if each.is_lost else PERHAPS_NOT_ALWAYS) + each.sentence for each in failing)
     answer = Answer(
-        question.start.name, question.goal.name, str(question.traffic), sentence, hops(question, question.there),
-        hops(question, question.back), notes=tuple(dict.fromkeys([*others, *notes(question)])), always=always, leaves_zone=leaves_zone,
+        question.start.name,
+        question.goal.name,
+        str(question.traffic),
+        sentence,
+        hops(question, question.there),
+        hops(question, question.back),
+        notes=tuple(dict.fromkeys([*others, *notes(question)])),
+        always=always,
+        leaves_zone=leaves_zone,
         target_kind=question.target,
         depends=tuple(dict.fromkeys(line for each in working for line in depends(each))),
         tunnels=tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values())),
         uplinks=tuple(dict.fromkeys(name for each in working for name in used_uplinks(each))),
         missing=tuple(dict.fromkeys(each.missing for each in failing if each.missing)),
         unchecked=unchecked_hosts(question.network, {host for each in working for host in hosts_on_path(each)}),
-    )  # fmt: skip
+    )
     for path in paths:
         if path.verdict is NO and path.losses[0].remedy:
             return with_safe_fix(path.question, replace(answer, row=path.losses[0].row, remedy=path.losses[0].remedy))
@@ -334,9 +384,15 @@ def _lost(path: Path) -> Answer:
     for each in path.losses:
         distinct.setdefault(each.row or each.sentence, each)
     answer = Answer(
-        question.start.name, question.goal.name, str(question.traffic), "", hops(question, question.there), hops(question, question.back),
-        notes=tuple(notes(question)), depends=tuple(assumed_routes(question)) if path.verdict is NO else (),
-    )  # fmt: skip
+        question.start.name,
+        question.goal.name,
+        str(question.traffic),
+        "",
+        hops(question, question.there),
+        hops(question, question.back),
+        notes=tuple(notes(question)),
+        depends=tuple(assumed_routes(question)) if path.verdict is NO else (),
+    )
     answer = judged(answer, distinct.values())
     deciding = next(each for each in distinct.values() if each.sentence == answer.sentence)
     return with_leads(question, answer, deciding)

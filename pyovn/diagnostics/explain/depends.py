@@ -1,5 +1,5 @@
-"""Lists the conditions on which a *yes* from `pyovn why` depends: the rows that allow the traffic, and assumptions about things outside
-the databases.
+"""Lists the conditions on which a *yes* from `pyovn why` depends: the rows that allow the traffic, and assumptions
+about things outside the databases.
 """
 
 from __future__ import annotations
@@ -50,13 +50,20 @@ def depends(question: Question) -> Iterator[str]:
             yield from _of_exit(question, leg, leg.departed)
     for pair, names in used_tunnels(question).items():
         mtu = machine_mtu(question)
-        yield f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if the VMs use {mtu}"
+        yield (
+            f"the tunnel {' – '.join(names)}, which needs an MTU of {mtu + overhead(question, max(pair))} if "
+            f"the VMs use {mtu}"
+        )
 
 
 def assumed_routes(question: Question) -> Iterator[str]:
     """The routes that a *no* assumes, or assumes to be absent."""
     for leg in question.legs:
-        yield from (fact.sentence for fact in leg.facts if leg.arrived and fact.kind is FactKind.GUEST_ROUTE and not fact.is_known)
+        yield from (
+            fact.sentence
+            for fact in leg.facts
+            if leg.arrived and fact.kind is FactKind.GUEST_ROUTE and not fact.is_known
+        )
         if (
             leg.resolved
             and not leg.arrived
@@ -69,7 +76,11 @@ def assumed_routes(question: Question) -> Iterator[str]:
 
 def used_tunnels(question: Question) -> dict[tuple[int, int], tuple[str, ...]]:
     """The pairs of hosts between which the request or the reply takes a tunnel, each with their sorted names."""
-    return {pair: tuple(sorted(host_name(question, host) for host in pair)) for leg in question.legs for pair in tunnels(question, leg)}
+    return {
+        pair: tuple(sorted(host_name(question, host) for host in pair))
+        for leg in question.legs
+        for pair in tunnels(question, leg)
+    }
 
 
 def used_uplinks(question: Question) -> Iterator[str]:
@@ -93,7 +104,9 @@ def deciding_rows(question: Question, leg: Leg) -> Iterator[str]:
 
 
 def _of_row(question: Question, table: TraceStep) -> Iterator[str]:
-    """A description of each northbound row, such as an ACL or a route, that decided the packet's path in this trace step."""
+    """A description of each northbound row, such as an ACL or a route, that decided the packet's path in this trace
+    step.
+    """
     acl = acl_behind(question, table)
     if acl is not None:
         yield acl.with_match(f"{acl.title}, {acl.row.action}")
@@ -106,4 +119,7 @@ def _of_row(question: Question, table: TraceStep) -> Iterator[str]:
         elif isinstance(row, nb.LogicalRouterStaticRoute):
             yield f"route {row.ip_prefix} via {row.nexthop} of {place(table.datapath)}"
         elif isinstance(row, nb.NAT):
-            yield f"{nat_title(question, row)} of {place(table.datapath)}: {row.logical_ip} has the external address {row.external_ip}"
+            yield (
+                f"{nat_title(question, row)} of {place(table.datapath)}: {row.logical_ip} has the external address "
+                f"{row.external_ip}"
+            )

@@ -24,16 +24,24 @@ DHCP_REQUESTS = {
 
 
 def without_lease(network: ReadNetwork, ports: Iterable[LogicalPort]) -> set[str]:
-    """The names of the ports that have DHCPv4 options, but get no reply to a DHCP discovery, for example because of an ACL."""
+    """The names of the ports that have DHCPv4 options, but get no reply to a DHCP discovery, for example because of an
+    ACL.
+    """
     by_switch: dict[str, list[PartyMember]] = {}
     for port, _ in with_options(network, ports):
-        by_switch.setdefault(port.datapath, []).append(PartyMember(port, PortAddress(0, False, -1, mac_in(port.addresses))))
+        by_switch.setdefault(port.datapath, []).append(
+            PartyMember(port, PortAddress(0, False, -1, mac_in(port.addresses)))
+        )
     server, kind = DHCP_REQUESTS[False]
     names = set[str]()
     for clients in by_switch.values():
         walk = sent_on_link(network, clients, server, kind.box(ipv6=False))
         sender = walk.context.sender
         offers = (last for last in walk.delivered if last.fields[slot.TP_DST] == kind.source_port)
-        answered = spread([box for last in offers for box in equal(last.fields[OUTPORT], sender.port, last.boxes)[0]], SENDER)
-        names.update(client.port.name for at, client in sender.members.items() if client.port and not answered >> at & 1)
+        answered = spread(
+            [box for last in offers for box in equal(last.fields[OUTPORT], sender.port, last.boxes)[0]], SENDER
+        )
+        names.update(
+            client.port.name for at, client in sender.members.items() if client.port and not answered >> at & 1
+        )
     return names

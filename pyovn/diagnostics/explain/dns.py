@@ -58,7 +58,10 @@ def checked_name(text: str) -> str:
 
 
 def lookups(question: Question, servers: Sequence[str], domains: Sequence[str], name: str) -> list[Lookup]:
-    """A lookup for each server, the best first. `domains` are those in which the VM searches for a `name`, which may be empty."""
+    """A lookup for each server, the best first.
+
+    `domains` are those in which the VM searches for a `name`, which may be empty.
+    """
     found = []
     for address in servers:
         if goal := single_end(question.network, address, question.start):
@@ -128,7 +131,9 @@ def _of_any_name(question: Question) -> Lookup:
     if not records:
         return Lookup(question, answer)
     if _is_own_router(question) and _is_looked_up(attempts):
-        sentence = f"OVN answers {question.start.name} for the names in its switch's DNS records, such as {min(records)}"
+        sentence = (
+            f"OVN answers {question.start.name} for the names in its switch's DNS records, such as {min(records)}"
+        )
         answer = _by_ovn(question, to_server, sentence)
         note = f"other names are not resolved, because the DNS server {to_server.destination} is the VM's router"
         return Lookup(question, replace(answer, notes=(*answer.notes, note)), min(records), records[min(records)])
@@ -138,7 +143,9 @@ def _of_any_name(question: Question) -> Lookup:
 
 def _is_own_router(question: Question) -> bool:
     assert question.start.port is not None
-    return any(str(address) in question.goal.addresses for _, address in question.network.routers(question.start.port.datapath))
+    return any(
+        str(address) in question.goal.addresses for _, address in question.network.routers(question.start.port.datapath)
+    )
 
 
 def _with_doubt_about_server(attempt: Question, answer: Answer) -> Answer:
@@ -149,9 +156,16 @@ def _with_doubt_about_server(attempt: Question, answer: Answer) -> Answer:
         return answer
     server = there.seen_destination
     gateways = map(str, external_gateways(network, there.departed.datapath))
-    if not is_private(server) or server in stated_machines(network) or server in gateways or is_inside_address(network, attempt.goal):
+    if (
+        not is_private(server)
+        or server in stated_machines(network)
+        or server in gateways
+        or is_inside_address(network, attempt.goal)
+    ):
         return answer
-    doubt = Evidence(f"no database shows whether the DNS server {server} exists", fate=Fate.UNKNOWN, missing=f"the machine {server}")
+    doubt = Evidence(
+        f"no database shows whether the DNS server {server} exists", fate=Fate.UNKNOWN, missing=f"the machine {server}"
+    )
     return replace(judged(answer, [doubt]), advice=(_ASK_THE_SERVER,))
 
 
@@ -166,7 +180,9 @@ def _of_name(question: Question, names: Sequence[str]) -> Lookup:
     if known:
         return Lookup(question, answer, known)
     assert question.start.port is not None
-    lacking = f"switch {called(question.network.datapath(question.start.port.datapath))} has no DNS record for {names[0]}"
+    lacking = (
+        f"switch {called(question.network.datapath(question.start.port.datapath))} has no DNS record for {names[0]}"
+    )
     similar = sorted(name for name in records if name.lower().partition(".")[0] == names[0].partition(".")[0])
     row = None
     if similar:
@@ -174,6 +190,10 @@ def _of_name(question: Question, names: Sequence[str]) -> Lookup:
         row = Row("DNS", similar[0], "records", records[similar[0]].row)
     if not to_server.reached:
         return Lookup(question, replace(answer, sentence=f"{lacking}; {answer.sentence}"), names[0])
-    doubt = Evidence(f"{lacking}; only the DNS server {to_server.destination} knows whether the name exists", row, fate=Fate.PERHAPS_LOST)
+    doubt = Evidence(
+        f"{lacking}; only the DNS server {to_server.destination} knows whether the name exists",
+        row,
+        fate=Fate.PERHAPS_LOST,
+    )
     answer = judged(replace(answer, verdict=YES), [doubt])
     return Lookup(question, replace(answer, advice=(_ASK_THE_SERVER,)), names[0])

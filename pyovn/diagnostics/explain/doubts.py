@@ -14,6 +14,8 @@ from pyovn.diagnostics.twin.features import unmodelled
 
 
 def reasons_to_doubt(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
-    """The outcome is undefined, is decided outside, needs a missing fact, or needs a feature that the engine does not model."""
+    """The outcome is undefined, is decided outside, needs a missing fact, or needs a feature that the engine does not
+    model.
+    """
     for find in (undefined_outcomes, doubtful_router_ports, bypassing_ovn, missing_facts, unmodelled):
         yield from (each for each in find(network, journey) if each.packets)

@@ -1,6 +1,8 @@
-"""Finds the packets that a physical router may forward to their receiver by a route that the model of the outside lacks.
+"""Finds the packets that a physical router may forward to their receiver by a route that the model of the outside
+lacks.
 
-The packets are followed as if it had each `possible_route`. If they fail even so, the missing fact does not matter, and the answer is *no*.
+The packets are followed as if it had each `possible_route`. If they fail even so, the missing fact does not matter, and
+the answer is *no*.
 """
 
 from __future__ import annotations
@@ -16,7 +18,13 @@ from pyovn.diagnostics.explain.doubts import reasons_to_doubt
 from pyovn.diagnostics.network.addresses import PRIVATE, text_of
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.view import OUTWARD
-from pyovn.diagnostics.outside.routers import knows_all_routes, physical_routers, possible_route, stated_machines, tenant_subnets
+from pyovn.diagnostics.outside.routers import (
+    knows_all_routes,
+    physical_routers,
+    possible_route,
+    stated_machines,
+    tenant_subnets,
+)
 from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.reach.exchange import Sending, Stray, replies, routed_in, understood
 from pyovn.diagnostics.reach.origins import Tabulated
@@ -71,7 +79,9 @@ def _untranslated(stray: Stray, boxes: list[Box]) -> tuple[list[Box], list[Box]]
 
 
 def _for_other_machines(stray: Stray) -> Iterator[Box]:
-    """The packets for a machine outside that is behind another port, and those that were translated for a VM on a physical network."""
+    """The packets for a machine outside that is behind another port, and those that were translated for a VM on a
+    physical network.
+    """
     context, _, left = stray
     network = context.network
     receiver = context.receiver
@@ -82,7 +92,9 @@ def _for_other_machines(stray: Stray) -> Iterator[Box]:
             return str(member.address) in machines
         return context.answering and member.port.kind in OUTWARD and not member.is_internet
 
-    yield from divide(left.boxes, receiver.dimension, sum(1 << at for at, member in receiver.members.items() if is_outside(member)))[0]
+    yield from divide(
+        left.boxes, receiver.dimension, sum(1 << at for at, member in receiver.members.items() if is_outside(member))
+    )[0]
     for ip, boxes in cases(left.destination, _untranslated(stray, left.boxes)[1]):
         if any(network.localnets(port.datapath) for port in owners(network, text_of(ip, ipv6=left.ipv6))):
             yield from boxes
@@ -93,11 +105,15 @@ def _for_physical_router(stray: Stray) -> list[Box]:
     network = stray.context.network
     left = stray.left
     switch = stray.left.datapath.uuid
-    near, far = within(left.destination, subnets((own for _, own in network.routers(switch)), ipv6=left.ipv6).ranges(), left.boxes)
+    near, far = within(
+        left.destination, subnets((own for _, own in network.routers(switch)), ipv6=left.ipv6).ranges(), left.boxes
+    )
     if near:
         for hop in physical_routers(network, switch):
             learned = (network.mac_bindings(port.name).get((hop.ip, hop.ipv6)) for port, _ in network.routers(switch))
-            if any(address == hop.ip for address, _ in left.assumed) or any(mac == left.fields[slot.ETH_DST] for mac in learned):
+            if any(address == hop.ip for address, _ in left.assumed) or any(
+                mac == left.fields[slot.ETH_DST] for mac in learned
+            ):
                 return left.boxes
     return far
 
@@ -115,16 +131,21 @@ def _possible_routes(stray: Stray) -> dict[tuple[str, bool], dict[int, int | Non
 
 
 def _with_known_replies(stray: Stray, switch: str, boxes: list[Box]) -> list[Box]:
-    """Of the packets for the VMs of a switch, those whose replies can only take a logical router: they are for a private address on a
-    tenant's VLAN. A sender that bypasses the logical routers has a physical one, which the receiver may use too.
+    """Of the packets for the VMs of a switch, those whose replies can only take a logical router: they are for a
+    private address on a tenant's VLAN. A sender that bypasses the logical routers has a physical one, which the
+    receiver may use too.
     """
     context, sent, left = stray
     if not boxes or left.datapath.uuid == sent.datapath.uuid:
         return []
-    return in_networks(left.destination, tenant_subnets(context.network, switch), in_networks(left.destination, PRIVATE, boxes)[0])[0]
+    return in_networks(
+        left.destination, tenant_subnets(context.network, switch), in_networks(left.destination, PRIVATE, boxes)[0]
+    )[0]
 
 
-def _failing(stray: Stray, boxes: list[Box], switch: str, macs: dict[int, int | None], *, needs_reply: bool) -> list[Box]:
+def _failing(
+    stray: Stray, boxes: list[Box], switch: str, macs: dict[int, int | None], *, needs_reply: bool
+) -> list[Box]:
     """The requests that certainly fail if a physical router sends them to their receivers' next hops on a switch."""
     context = replace(stray.context, on_hosts=False)
     dimension = stray.context.receiver.dimension

@@ -17,7 +17,9 @@ if TYPE_CHECKING:
 _OF_HOSTS = (sb.Chassis, sb.Encap, sb.PortBinding)
 
 
-def known_faults(question: Question, rows: Iterable[tuple[type[Table], str]], *, with_warnings: bool = False) -> list[Evidence]:
+def known_faults(
+    question: Question, rows: Iterable[tuple[type[Table], str]], *, with_warnings: bool = False
+) -> list[Evidence]:
     """The faults of some northbound rows, each given by its table and UUID, in the order of the rows."""
     # Most answers need no check, and these modules import much of ovn-northd.
     from pyovn.northd.problems.contents import problems_at
@@ -29,7 +31,10 @@ def known_faults(question: Question, rows: Iterable[tuple[type[Table], str]], *,
 
 
 def known_fault(question: Question, row: Table, *columns: str) -> Evidence | None:
-    """The first fault or warning that concerns one of these columns of a row. If it blames another row, the column is that row's."""
+    """The first fault or warning that concerns one of these columns of a row.
+
+    If it blames another row, the column is that row's.
+    """
     faults = known_faults(question, [(type(row), row.uuid)], with_warnings=True)
     return next((fault for fault in faults if fault.row and fault.row.column in columns), None)
 

@@ -12,7 +12,10 @@ from pyovn.diagnostics.explain.result import Answer, Leads, Verdict
 
 
 def with_leads(question: Question, answer: Answer, cause: Evidence) -> Answer:
-    """The answer in the words of its cloud, with its leads. It has none if no test follows, or if `cause` lies on a host."""
+    """The answer in the words of its cloud, with its leads.
+
+    It has none if no test follows, or if `cause` lies on a host.
+    """
     safe = with_safe_fix(question, answer)
     if not question.tests_fix or not question.needs_cause or is_of_host(cause):
         return safe

@@ -26,7 +26,18 @@ from pyovn.diagnostics.network.liveness import doubtful_hosts
 from pyovn.diagnostics.network.view import NO_HOST, ReadNetwork
 from pyovn.diagnostics.network.words import called, in_order
 from pyovn.diagnostics.outside.zones import all_remote_ports, gaps
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, TARGET, Box, intersect, is_to_itself, members, subtract, tidy, to_others
+from pyovn.diagnostics.reach.space import (
+    PROTOCOL,
+    SENDER,
+    TARGET,
+    Box,
+    intersect,
+    is_to_itself,
+    members,
+    subtract,
+    tidy,
+    to_others,
+)
 from pyovn.diagnostics.reach.traffic import ALL, as_traffic, describe
 from pyovn.diagnostics.reach.values import HOST, cases, having
 from pyovn.diagnostics.reach.walk import Step
@@ -55,7 +66,10 @@ class TrafficLine(Value, frozen=True):
 
 
 class Part(Protocol):
-    """The reachability result for one batch of senders and targets. `senders` and `targets` map their numbers to the endpoints."""
+    """The reachability result for one batch of senders and targets.
+
+    `senders` and `targets` map their numbers to the endpoints.
+    """
 
     senders: dict[int, End]
     targets: dict[int, End]
@@ -120,29 +134,46 @@ def table_of(network: ReadNetwork, source: str, destination: str, terms: SurveyT
     """Follow all packets from one group to another. Raises `Unclear`."""
     doubts = reviewed(network, survey(network, *find_groups(network, source, destination), terms))
     parts = list(doubts)
-    doubts = {part: found + (_on_doubtful_hosts(network, part) if terms.on_hosts else []) for part, found in doubts.items()}
+    doubts = {
+        part: found + (_on_doubtful_hosts(network, part) if terms.on_hosts else []) for part, found in doubts.items()
+    }
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     passes = lines(network, parts, lambda part: subtract(part.reliable, unknown[part]))
-    sometimes = lines(network, parts, lambda part: subtract(part.answered, [*part.reliable, *unknown[part]]) if part.at_risk else [])
-    blocked = {part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])}) for part in parts}
+    sometimes = lines(
+        network, parts, lambda part: subtract(part.answered, [*part.reliable, *unknown[part]]) if part.at_risk else []
+    )
+    blocked = {
+        part: subtract(part.asked, {(*box[:PROTOCOL], -1, -1, -1) for box in (*part.arrives, *unknown[part])})
+        for part in parts
+    }
     first = next(((part, box) for part in parts for box in to_others(blocked[part])), None)
     ends = _ends(parts).values() if terms.on_hosts else ()
     unbound = {called(end.port) for end in ends if end.port and network.host_of(end.port) == NO_HOST}
     doubt = next((answer for part in parts for _, answer in doubts[part]), None)
     example = doubt or (explained(network, *first, on_hosts=terms.on_hosts) if first else None)
-    # Drop an example packet that arrives, because it would not explain the blocked traffic. That happens for an external sender, for
-    # which `explained` targets the VM's floating IP.
+    # Drop an example packet that arrives, because it would not explain the blocked traffic. That happens for an
+    # external sender, for which `explained` targets the VM's floating IP.
     example = None if example and example.reached else example
     verdict = of_any([YES if passes or sometimes else NO, example.verdict if example else NO])
     late = outdated(network, partial(used_by, network, ends)) if ends else ()
     return TrafficTable(
-        source, destination, describe(terms.traffic), verdict, passes, sometimes,
-        lines(network, parts, lambda part: subtract(part.one_way, unknown[part])), lines(network, parts, blocked.__getitem__),
-        example, tuple(in_order(unbound)), lines(network, parts, unknown.__getitem__),
-        *single_families(network, parts), tuple(each.sentence for each in late),
+        source,
+        destination,
+        describe(terms.traffic),
+        verdict,
+        passes,
+        sometimes,
+        lines(network, parts, lambda part: subtract(part.one_way, unknown[part])),
+        lines(network, parts, blocked.__getitem__),
+        example,
+        tuple(in_order(unbound)),
+        lines(network, parts, unknown.__getitem__),
+        *single_families(network, parts),
+        tuple(each.sentence for each in late),
         unchecked_hosts(network, hosts_of_parts(parts)) if terms.on_hosts and verdict.reached else "",
-        tuple(sorted({gap for part in parts for gap in part.gaps()})), _missing_zones(network, source, destination),
-    )  # fmt: skip
+        tuple(sorted({gap for part in parts for gap in part.gaps()})),
+        _missing_zones(network, source, destination),
+    )
 
 
 def _missing_zones(network: ReadNetwork, *groups: str) -> tuple[str, ...]:
@@ -155,14 +186,19 @@ def _missing_zones(network: ReadNetwork, *groups: str) -> tuple[str, ...]:
 
 
 def _on_doubtful_hosts(network: ReadNetwork, part: Reachability) -> Undecided:
-    """The packets that a doubtful host should drop, and those that pass only if it forwards them. Each set has an example answer."""
+    """The packets that a doubtful host should drop, and those that pass only if it forwards them.
+
+    Each set has an example answer.
+    """
     results: Undecided = []
     for host in doubtful_hosts(network):
         dropped = list[Box]()
         forwarded = list[Box]()
         for step in _steps(part):
             (forwarded if step.uuid else dropped).extend(as_traffic(having(step.fields[HOST], host, -1, step.boxes)[0]))
-        for boxes in map(to_others, (subtract(tidy(dropped), part.answered), intersect(tidy(forwarded), part.answered))):
+        for boxes in map(
+            to_others, (subtract(tidy(dropped), part.answered), intersect(tidy(forwarded), part.answered))
+        ):
             if boxes and not (answer := explained(network, part, min(boxes), on_hosts=True)).certain:
                 reason = next(outdated(network, partial(frozenset.intersection, frozenset([host]))))
                 results.append((boxes, undecided_by(answer, reason) if answer.reached else answer))
@@ -180,14 +216,19 @@ def hosts_of_parts(parts: Sequence[Reachability]) -> set[int]:
     return {host for part in parts for step in _steps(part) for host, _ in cases(step.fields[HOST], step.boxes)}
 
 
-def single_families(network: ReadNetwork, parts: Sequence[Reachability]) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:
+def single_families(
+    network: ReadNetwork, parts: Sequence[Reachability]
+) -> tuple[tuple[TrafficLine, ...], tuple[TrafficLine, ...]]:
     """The traffic that passes only by IPv4, and only by IPv6, between dual-stack endpoints."""
-    return lines(network, parts, lambda part: part.only_by(ipv6=False)), lines(network, parts, lambda part: part.only_by(ipv6=True))
+    return lines(network, parts, lambda part: part.only_by(ipv6=False)), lines(
+        network, parts, lambda part: part.only_by(ipv6=True)
+    )
 
 
 def passing(question: Question) -> str:
-    """Describe all traffic that passes between the question's endpoints and gets replies. An external sender may also use the
-    receiver's VIPs.
+    """Describe all traffic that passes between the question's endpoints and gets replies.
+
+    An external sender may also use the receiver's VIPs.
     """
     terms = SurveyTerms(ALL, question.on_hosts, families=question.families)
     network = question.network
@@ -198,7 +239,9 @@ def passing(question: Question) -> str:
     return describe(box for part in parts for box in part.answered)
 
 
-def explained(network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool, by_pipeline: bool = False) -> Answer:
+def explained(
+    network: ReadNetwork, part: Reachability, box: Box, *, on_hosts: bool, by_pipeline: bool = False
+) -> Answer:
     """The full answer for one packet of a set."""
     sender, target, probe = _sample(part, box)
     start, goal, *_ = part.witness(sender, target, probe) or (part.senders[sender], part.targets[target])
@@ -218,7 +261,10 @@ def _ends(parts: Sequence[Part]) -> dict[int, End]:
 
 
 def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[Box]]) -> tuple[TrafficLine, ...]:
-    """Format the packets that `chosen` selects from each part as few table lines. No pair of endpoints appears twice."""
+    """Format the packets that `chosen` selects from each part as few table lines.
+
+    No pair of endpoints appears twice.
+    """
     by_targets: dict[tuple[int, str], tuple[int, P, Box]] = {}
     for part in parts:
         for box, traffic in _cells(chosen(part)):
@@ -231,23 +277,31 @@ def lines(network: ReadNetwork, parts: Sequence[P], chosen: Callable[[P], list[B
     ends = _ends(parts) if by_senders else {}
     rows = []
     for (senders, traffic), (targets, part, box) in by_senders.items():
-        some, others = ([ends[number] for number in members(_without(*pair))] for pair in ((senders, targets), (targets, senders)))
+        some, others = (
+            [ends[number] for number in members(_without(*pair))] for pair in ((senders, targets), (targets, senders))
+        )
         pairs = senders.bit_count() * targets.bit_count() - (senders & targets).bit_count()
         witness = part.witness(*_sample(part, box))
         briefly = _briefly(network, some), _briefly(network, others)
-        rows.append(TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, *(witness[2:] if witness else ())))
+        rows.append(
+            TrafficLine(_keys(some), _keys(others), traffic, pairs, *briefly, *(witness[2:] if witness else ()))
+        )
     return tuple(sorted(rows, key=lambda line: (-line.pairs, line.senders, line.targets)))
 
 
 def _without(ends: int, others: int) -> int:
-    """The bit set `ends` of a line's senders or targets. If the opposite side, `others`, is a single endpoint, that endpoint is removed
-    from `ends`.
+    """The bit set `ends` of a line's senders or targets.
+
+    If the opposite side, `others`, is a single endpoint, that endpoint is removed from `ends`.
     """
     return ends & ~others if others.bit_count() == 1 else ends
 
 
 def _cells(boxes: list[Box]) -> Iterator[tuple[Box, str]]:
-    """Group senders and targets that have the same traffic. Yields a `Box` of sample packets, and a description of the traffic."""
+    """Group senders and targets that have the same traffic.
+
+    Yields a `Box` of sample packets, and a description of the traffic.
+    """
     words: dict[frozenset[Box], str] = {}
     for senders, theirs in _classes(boxes, SENDER):
         alike: dict[str, Box] = {}
@@ -259,12 +313,16 @@ def _cells(boxes: list[Box]) -> Iterator[tuple[Box, str]]:
 
 
 def _classes(boxes: list[Box], dimension: int) -> list[tuple[int, list[Box]]]:
-    """Group the senders or targets that occur in exactly the same packet sets. Returns each group as a bit set, with those packet sets."""
+    """Group the senders or targets that occur in exactly the same packet sets.
+
+    Returns each group as a bit set, with those packet sets.
+    """
     by_elements: dict[int, list[Box]] = {}
     for box in boxes:
         by_elements.setdefault(box[dimension], []).append(box)
     order = sorted(by_elements, key=int.bit_count, reverse=True)
-    # Precompute the union of all later packet sets, so that a class can be finished as soon as none of them has any of its elements.
+    # Precompute the union of all later packet sets, so that a class can be finished as soon as none of them has any of
+    # its elements.
     later = list(accumulate(reversed(order), or_, initial=0))[:-1]
     final: list[tuple[int, list[Box]]] = []
     open_: list[tuple[int, list[Box]]] = [(-1, [])]

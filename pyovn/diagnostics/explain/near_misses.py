@@ -57,7 +57,9 @@ class NearMiss(NamedTuple):
 
 
 def near_miss(question: Question) -> Iterator[str]:
-    """A note on the ACL or routing policy that nearly allows a dropped request, or that fails to drop a request because of a port group."""
+    """A note on the ACL or routing policy that nearly allows a dropped request, or that fails to drop a request because
+    of a port group.
+    """
     leg = question.there
     if leg is None or not leg.resolved or not leg.tables:
         return
@@ -98,8 +100,13 @@ def _of_policies(question: Question, leg: Leg, step: TraceStep) -> Iterator[Near
 
 
 def _may_fail_open(question: Question, step: TraceStep) -> bool:
-    """Whether a dropping flow uses port groups for more than selecting its own ports. This needs no request to a server."""
-    table = tables_in(question.network).table((step.datapath.uuid, ("ingress" if step.is_ingress else "egress", step.number)))
+    """Whether a dropping flow uses port groups for more than selecting its own ports.
+
+    This needs no request to a server.
+    """
+    table = tables_in(question.network).table(
+        (step.datapath.uuid, ("ingress" if step.is_ingress else "egress", step.number))
+    )
     other_side = "outport" if step.is_ingress else "inport"
     for flow in table.candidates(list(step.packet), [], question.network.port_number.names.__getitem__):
         if "@" not in flow.match or flow.priority <= step.priority or not decides_to_drop(flow.actions):
@@ -134,7 +141,10 @@ def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]
             # A condition on an address implies its family.
             implied = {field.partition(".")[0] for part in failing for field in match_uses(part).fields if "." in field}
             failing = [part for part in failing if part not in implied]
-        is_outranked = deciding is not None and (-acl.row.tier, acl.row.priority) < (-deciding.row.tier, deciding.row.priority)
+        is_outranked = deciding is not None and (-acl.row.tier, acl.row.priority) < (
+            -deciding.row.tier,
+            deciding.row.priority,
+        )
         if (acl.row.direction == "from-lport") != step.is_ingress:
             # The output port is not known yet when a packet enters the switch.
             if not failing and not step.is_ingress and any("outport" in match_uses(part).fields for part in parts):
@@ -152,8 +162,9 @@ def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]
 
 
 def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]:
-    """The ACLs that would allow a packet if its port were in their port group. Only the groups count that are empty or have members on
-    the switch, because the others belong to other tenants.
+    """The ACLs that would allow a packet if its port were in their port group.
+
+    Only the groups count that are empty or have members on the switch, because the others belong to other tenants.
     """
     network = question.network
     side = "inport" if step.is_ingress else "outport"
@@ -163,9 +174,13 @@ def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[
     prefix = f"{step.datapath.key}_"
     own = {group.name for group in port_groups(network, port)}
     names = {
-        row.name.removeprefix(prefix) for row in question.southbound.where(sb.PortGroup, columns="name") if row.name.startswith(prefix)
+        row.name.removeprefix(prefix)
+        for row in question.southbound.where(sb.PortGroup, columns="name")
+        if row.name.startswith(prefix)
     }
-    groups = question.northbound.among(nb.PortGroup, "name", sorted(names - own)) + question.northbound.where(nb.PortGroup, "ports", None)
+    groups = question.northbound.among(nb.PortGroup, "name", sorted(names - own)) + question.northbound.where(
+        nb.PortGroup, "ports", None
+    )
     for group in groups[:MAX_GROUPS]:
         for row in question.northbound.among(nb.ACL, "_uuid", group.acls):
             if row.action in ALLOWING and (row.direction == "from-lport") == step.is_ingress:
@@ -182,13 +197,21 @@ def _is_membership(condition: str, side: str, group: str) -> bool:
 
 
 def _searched_groups(question: Question, step: TraceStep, named: list[str]) -> Iterator[str]:
-    """The port groups in which an ACL for a packet was looked for, besides that of the dropping ACL and those already `named`."""
+    """The port groups in which an ACL for a packet was looked for, besides that of the dropping ACL and those already
+    `named`.
+    """
     port = question.network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT])
     deciding = acl_behind(question, step)
-    names = [group.name for group in port_groups(question.network, port) if not deciding or group.name != deciding.holder]
+    names = [
+        group.name for group in port_groups(question.network, port) if not deciding or group.name != deciding.holder
+    ]
     names = [name for name in names if name not in named]
     if port and names and not cloud_on_path(question):
-        groups = f"port group {names[0]}, which does" if len(names) == 1 else f"the port groups {some_of(names)}, each of which does"
+        groups = (
+            f"port group {names[0]}, which does"
+            if len(names) == 1
+            else f"the port groups {some_of(names)}, each of which does"
+        )
         yield f"{called(port)} is also in {groups} not allow it"
 
 
@@ -201,15 +224,22 @@ def _holds(question: Question, leg: Leg, step: TraceStep, condition: str, *, on_
 
 
 def _by_port_group(question: Question, leg: Leg, step: TraceStep, condition: str) -> str:
-    """The reason if a condition fails because a port group is empty, or because of the way in which hosts see port groups."""
+    """The reason if a condition fails because a port group is empty, or because of the way in which hosts see port
+    groups.
+    """
     titles = {}
     for name in match_uses(condition).port_groups:
         ids = ids_of(question.network, nb.PortGroup, name=name) if name.startswith("pg_") else {}
         titles[name] = describe(nb.PortGroup, name, ids) or f"port group {name}"
     if titles and _holds(question, leg, step, condition, on_one_host=True):
         groups = some_of(list(titles.values()))
-        return f"{called(leg.port)} is on another host, and a host knows only its own members of {groups}; ovn-trace does not show this"
-    if titles and not question.southbound.among(sb.PortGroup, "name", [f"{step.datapath.key}_{name}" for name in titles]):
+        return (
+            f"{called(leg.port)} is on another host, and a host knows only its own members of {groups}; "
+            "ovn-trace does not show this"
+        )
+    if titles and not question.southbound.among(
+        sb.PortGroup, "name", [f"{step.datapath.key}_{name}" for name in titles]
+    ):
         return f"{some_of(list(titles.values()))} has no member on this switch"
     empty = empty_groups(question.network, step.datapath.key, optional_groups(condition))
     if empty and may_run_upstream(question.network, step.host):
@@ -249,7 +279,10 @@ def _by_header(question: Question, leg: Leg, condition: str, number: int) -> Nea
             sets = uses.address_sets
             subject = INTERNET.name if question.has_internet and address in INTERNET.addresses else address
             if sets:
-                return NearMiss(Miss.PEER, f"{subject} is not in {describe(nb.AddressSet, sets[0], {}) or _set_title(question, sets[0])}")
+                return NearMiss(
+                    Miss.PEER,
+                    f"{subject} is not in {describe(nb.AddressSet, sets[0], {}) or _set_title(question, sets[0])}",
+                )
             return NearMiss(Miss.PEER, f"{subject} does not match {condition}")
     if fields and all(field.startswith(f"ip{10 - version}") for field in fields):
         return NearMiss(Miss.FAMILY, f"is only for IPv{10 - version}")

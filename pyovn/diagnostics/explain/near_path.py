@@ -1,4 +1,6 @@
-"""Chooses the northbound rows that may have to do with a lost packet: those on its path, their neighbors, and those with its addresses."""
+"""Chooses the northbound rows that may have to do with a lost packet: those on its path, their neighbors, and those
+with its addresses.
+"""
 
 from __future__ import annotations
 
@@ -132,8 +134,10 @@ def _of_router(question: Question, router: Datapath, addresses: list[str]) -> It
 
 
 def _of_switch(question: Question, switch: Datapath) -> Iterator[Key]:
-    """A switch and its links. The links to routers count only on the switch of a VM that was asked about, because a provider network
-    has those of other tenants.
+    """A switch and its links.
+
+    The links to routers count only on the switch of a VM that was asked about, because a provider network has those of
+    other tenants.
     """
     ends = [port.datapath for port in (question.start.port, question.goal.port) if port]
     ports = [port for port in question.network.ports(switch.uuid) if port.kind != "chassisredirect"]

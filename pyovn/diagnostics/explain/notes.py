@@ -1,4 +1,6 @@
-"""Notes for an answer of `pyovn why`: daemons that are behind, problems that hosts report for the two ports, and MTU problems."""
+"""Notes for an answer of `pyovn why`: daemons that are behind, problems that hosts report for the two ports, and MTU
+problems.
+"""
 
 from __future__ import annotations
 
@@ -37,14 +39,23 @@ def notes(question: Question) -> Iterator[str]:
     """Facts that do not decide the answer but may matter."""
     for end in (question.start, question.goal):
         if end.is_guessed:
-            yield f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; give its address as {end.key}@ADDRESS"
+            yield (
+                f"{end.name} has no IP address in the databases, so {end.addresses[0]} is assumed; "
+                f"give its address as {end.key}@ADDRESS"
+            )
     is_placed = question.start.port or question.is_from_internet or stated_ports(question.network, question.start)
     if question.entry and not is_placed:
-        yield f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through {question.entry.name}"
+        yield (
+            f"{question.start.name} is not a VM of this network, so its packets are assumed to enter through "
+            f"{question.entry.name}"
+        )
     for name in sorted(without_lease(question.network, filter(None, (question.start.port, question.goal.port)))):
         row = question.northbound.named(nb.LogicalSwitchPort, name)
         if row is None or row.enabled is not False:
-            yield f"{name} gets no DHCP reply, so its VM is assumed to have a static address; `pyovn why VM dhcp` says why"
+            yield (
+                f"{name} gets no DHCP reply, so its VM is assumed to have a static address; "
+                "`pyovn why VM dhcp` says why"
+            )
     yield from _outer_addresses(question)
     yield from _translations(question)
     yield from _empty_balancers(question)
@@ -67,13 +78,21 @@ def _outer_addresses(question: Question) -> Iterator[str]:
     exit_port = there.departed
     if exit_port and exit_port.kind == "localnet" and not goal.port and address == there.seen_destination:
         is_near = any(is_within(address, own.with_length) for _, own in network.routers(exit_port.datapath))
-        is_known = address in stated_machines(network) or address in map(str, external_gateways(network, exit_port.datapath))
+        is_known = address in stated_machines(network) or address in map(
+            str, external_gateways(network, exit_port.datapath)
+        )
         if (is_near or is_private(address)) and not is_known and not is_inside_address(network, goal):
             yield f"no port, VIP or NAT rule has {address}, so it is assumed to be a machine outside"
     for rule in question.northbound.where(nb.NAT, "external_ip", address) if there.port.kind == "localnet" else ():
-        sides = (network.port_at(step.packet[OUTPORT]) for step in there.tables if step.datapath.uuid == there.port.datapath)
+        sides = (
+            network.port_at(step.packet[OUTPORT]) for step in there.tables if step.datapath.uuid == there.port.datapath
+        )
         side = next((each for each in sides if each and each.kind in PAIRED), None)
-        row = question.northbound.named(nb.LogicalSwitchPort, side.name) if side and rule.type == "dnat_and_snat" else None
+        row = (
+            question.northbound.named(nb.LogicalSwitchPort, side.name)
+            if side and rule.type == "dnat_and_snat"
+            else None
+        )
         if row and not SwitchPortOptions.nat_addresses(row.options) and not question.ipv6:
             fact = f"{row.name} has no options:nat-addresses, so no gratuitous ARP announces {address}"
             yield f"{fact}; after it has moved, machines outside keep its old MAC address until their entries expire"
@@ -82,7 +101,12 @@ def _outer_addresses(question: Question) -> Iterator[str]:
 def _translations(question: Question) -> Iterator[str]:
     """A note on the NAT rule that has chosen the receiver of a request which does not arrive."""
     there = question.there
-    if there and not there.arrived and (rule := applied_rule(question, there, Stage.LR_IN_DNAT)) and rule.type != "snat":
+    if (
+        there
+        and not there.arrived
+        and (rule := applied_rule(question, there, Stage.LR_IN_DNAT))
+        and rule.type != "snat"
+    ):
         if is_within(there.seen_destination, rule.logical_ip) and not question.goal.port:
             yield f"a {rule.type} rule has translated {rule.external_ip} to {rule.logical_ip}"
 
@@ -91,7 +115,12 @@ def _empty_balancers(question: Question) -> Iterator[str]:
     """A note on the load balancers without VIPs, if no row has the destination of a request."""
     there = question.there
     goal = question.goal
-    if there is None or goal.port or is_on_internet(question.network, goal) or is_inside_address(question.network, goal):
+    if (
+        there is None
+        or goal.port
+        or is_on_internet(question.network, goal)
+        or is_inside_address(question.network, goal)
+    ):
         return
     if not there.is_refused and (not there.arrived or is_private(there.destination)):
         empty = sorted(row.name or row.uuid for row in question.northbound.where(nb.LoadBalancer) if not row.vips)
@@ -122,7 +151,10 @@ def _dhcp(question: Question, port: LogicalPort | None) -> nb.DHCPOptions | None
 
 
 def _machines(question: Question) -> list[LogicalPort]:
-    """The ports of both ends. For a VIP or a NAT address, that is the port at which the packet arrives or is dropped."""
+    """The ports of both ends.
+
+    For a VIP or a NAT address, that is the port at which the packet arrives or is dropped.
+    """
     receiver = question.goal.port
     if receiver is None and question.there and question.there.tables:
         receiver = question.network.port_at(question.there.tables[-1].packet[OUTPORT])
@@ -146,7 +178,11 @@ def _too_long(question: Question, path: str, device: str, mtu: int, added: int =
             # The cloud sets the MTU in another way.
             return
         options = _dhcp(question, question.start.port) or _dhcp(question, question.goal.port)
-        remedy = f": {nbctl('set', 'DHCP_Options', options.uuid, f'options:mtu={mtu - added}')}" if options and not cloud else ""
+        remedy = (
+            f": {nbctl('set', 'DHCP_Options', options.uuid, f'options:mtu={mtu - added}')}"
+            if options and not cloud
+            else ""
+        )
         sentence, evidence, advice = small_mtu(path, device, mtu, added)
         yield f"{sentence}: {evidence}; {advice}{remedy}"
 

@@ -1,7 +1,8 @@
 """Runs queries of ovn-northd on only those rows of the databases that the queries read.
 
-A query runs on the rows that are there. The engine has then recorded each row and each search that the query wanted, so these are fetched,
-and the query runs again. That repeats until it wants nothing new, which makes its result the same as with the whole databases.
+A query runs on the rows that are there. The engine has then recorded each row and each search that the query wanted, so
+these are fetched, and the query runs again. That repeats until it wants nothing new, which makes its result the same as
+with the whole databases.
 """
 
 from __future__ import annotations
@@ -28,7 +29,9 @@ _CHILDREN: dict[type[Table], tuple[type[Table], str]] = {
     nb.LogicalRouterPolicy: (nb.LogicalRouter, "policies"),
     nb.NAT: (nb.LogicalRouter, "nat"),
 }
-"""For some tables, the column that holds their rows. If the key of an index names such a holder, only its own rows can have that key."""
+"""For some tables, the column that holds their rows. If the key of an index names such a holder, only its own rows can
+have that key.
+"""
 
 
 class _Search(NamedTuple):
@@ -40,7 +43,10 @@ class _Search(NamedTuple):
 
 
 class OnDemand:
-    """An engine with the rows that its queries have needed so far. `fetches` reads each table; any other table counts as empty."""
+    """An engine with the rows that its queries have needed so far.
+
+    `fetches` reads each table; any other table counts as empty.
+    """
 
     def __init__(self, fetches: Mapping[type[Table], Fetch]) -> None:
         self._fetches = fetches
@@ -73,7 +79,10 @@ class OnDemand:
         return True
 
     def _searches_for(self, source: Any, *key: Any) -> Iterator[_Search]:
-        """The searches that make one read complete. The engine names a read by its table or index, and its arguments."""
+        """The searches that make one read complete.
+
+        The engine names a read by its table or index, and its arguments.
+        """
         if source is PORTS_TOWARDS:
             yield _Search(nb.LogicalSwitchPort, "options", (SwitchPortOptions.router_port, key[0]))
         elif isinstance(source, Index):
@@ -110,13 +119,18 @@ class OnDemand:
                 self._done.add(_Search(table))
 
     def _conditions(self, table: type[Table], column: str, values: list[Any]) -> list[list[Any]]:
-        """The conditions for some searches. Each search in a set or map scans the table, so one wider search replaces many."""
+        """The conditions for some searches.
+
+        Each search in a set or map scans the table, so one wider search replaces many.
+        """
         if not column:
             return [[]]
         conditions = conditions_for(table, column, values)
         if sum(function == "includes" for _, function, _ in conditions) <= FEW:
             return conditions
-        if (table, column) == (nb.LogicalSwitchPort, "options") and all(key == SwitchPortOptions.router_port for key, _ in values):
+        if (table, column) == (nb.LogicalSwitchPort, "options") and all(
+            key == SwitchPortOptions.router_port for key, _ in values
+        ):
             return [["type", "==", "router"]]
         return [[]]
 

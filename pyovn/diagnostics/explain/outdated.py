@@ -10,7 +10,15 @@ from pyovn.core.listing import some_of
 from pyovn.diagnostics.endpoints.lookup import End
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.hosts import is_compiled
-from pyovn.diagnostics.network.liveness import BEHIND, CHECK_COMMAND, REPORTED_DOWN, SILENT, WITHOUT_SWITCH, doubtful_hosts, is_alive
+from pyovn.diagnostics.network.liveness import (
+    BEHIND,
+    CHECK_COMMAND,
+    REPORTED_DOWN,
+    SILENT,
+    WITHOUT_SWITCH,
+    doubtful_hosts,
+    is_alive,
+)
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.network.words import in_order
 
@@ -34,7 +42,10 @@ def outdated_on_path(question: Question) -> Iterator[Evidence]:
 
 
 def outdated(network: ReadNetwork, relevant: Callable[[frozenset[int]], frozenset[int]]) -> Iterator[Evidence]:
-    """The evidence about ovn-northd, and about the doubtful hosts. If there are any, `relevant` selects those that matter."""
+    """The evidence about ovn-northd, and about the doubtful hosts.
+
+    If there are any, `relevant` selects those that matter.
+    """
     if not is_compiled(network):
         yield Evidence(NOT_COMPILED, fate=Fate.AT_RISK)
     reasons = doubtful_hosts(network)
@@ -55,7 +66,12 @@ def unchecked_hosts(network: ReadNetwork, hosts: Iterable[int], opening: str = "
     unchecked = []
     for host in hosts:
         chassis = network.chassis(host)
-        if chassis and runs_controller(chassis) and not is_alive(network, chassis.name) and host not in doubtful_hosts(network):
+        if (
+            chassis
+            and runs_controller(chassis)
+            and not is_alive(network, chassis.name)
+            and host not in doubtful_hosts(network)
+        ):
             unchecked.append(host)
     names = _names(network, unchecked)
     if not names:

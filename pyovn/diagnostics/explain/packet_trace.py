@@ -1,4 +1,7 @@
-"""Traces one packet and its reply table by table. It uses `pyovn.diagnostics.reach` with a set that contains only this packet."""
+"""Traces one packet and its reply table by table.
+
+It uses `pyovn.diagnostics.reach` with a set that contains only this packet.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,10 @@ _NEXT_HOP = {False: SYMBOLS["reg0"].subfield(), True: SYMBOLS["xxreg0"].subfield
 
 
 class TraceStep(Value, frozen=True):
-    """One table of a trace: the packet before the actions, and the flow that it matched. The flow's texts are empty if none matched."""
+    """One table of a trace: the packet before the actions, and the flow that it matched.
+
+    The flow's texts are empty if none matched.
+    """
 
     datapath: Datapath
     packet: PacketFields
@@ -103,8 +109,8 @@ class Leg(Value, frozen=True):
 
 
 def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
-    """For each load balancer backend or ECMP route, trace the request, its reply, and the third packet of the TCP handshake if that can
-    be treated differently from the first.
+    """For each load balancer backend or ECMP route, trace the request, its reply, and the third packet of the TCP
+    handshake if that can be treated differently from the first.
     """
     sending = _best(requests(context, [packet]))
     for last in _ends(sending):
@@ -116,12 +122,16 @@ def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg 
         for reply in _ends(back):
             returned = _leg(context.network, back, reply, sending.packets)
             later = acknowledgment(context, sending, reply) if returned.arrived and returned.is_understood else None
-            yield there, returned, _leg(context.network, later, (later.arrivals or _ends(later))[0], sending.packets) if later else None
+            yield (
+                there,
+                returned,
+                _leg(context.network, later, (later.arrivals or _ends(later))[0], sending.packets) if later else None,
+            )
 
 
 def _best(sendings: Iterator[Sending]) -> Sending:
-    """Of the attempts through each router, the one in which the packet arrives, or else gets to its receiver's switch, or else the
-    first.
+    """Of the attempts through each router, the one in which the packet arrives, or else gets to its receiver's switch,
+    or else the first.
     """
     return max(sendings, key=lambda each: (bool(each.arrivals), _is_lost_near_receiver(each)))
 
@@ -162,20 +172,37 @@ def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: Packe
     if sending.next_hop is None or sending.walk is None:
         return Leg(port, text(sent.source), text(sent.destination))
     arrived = last in sending.arrivals
-    departed = network.port_at(number_at(last.fields[OUTPORT], 0)) if arrived or last in sending.walk.delivered else None
+    departed = (
+        network.port_at(number_at(last.fields[OUTPORT], 0)) if arrived or last in sending.walk.delivered else None
+    )
     return Leg(
-        port, text(sent.source), text(sent.destination), text(sending.next_hop), sending.is_resolved, tables_passed(network, last),
-        departed, arrived, text(last.source), text(last.destination), bool(understood(request, last)[0]), last.hops > MAX_HOPS,
-        tuple(fact for fact, _ in used_facts(sending, last)), _journey(sending, last, is_request=sent is request),
-        Stray(sending.walk.context, sent, last) if departed and not arrived else None, sending.walk.context, last.is_echo_reply,
-    )  # fmt: skip
+        port,
+        text(sent.source),
+        text(sent.destination),
+        text(sending.next_hop),
+        sending.is_resolved,
+        tables_passed(network, last),
+        departed,
+        arrived,
+        text(last.source),
+        text(last.destination),
+        bool(understood(request, last)[0]),
+        last.hops > MAX_HOPS,
+        tuple(fact for fact, _ in used_facts(sending, last)),
+        _journey(sending, last, is_request=sent is request),
+        Stray(sending.walk.context, sent, last) if departed and not arrived else None,
+        sending.walk.context,
+        last.is_echo_reply,
+    )
 
 
 def _journey(sending: Sending, last: PacketSet, *, is_request: bool) -> Journey:
     """The journey of the one copy of a packet that ends as `last`."""
     steps = [Step(datapath, fields, last.boxes, flow.uuid, flow.actions) for datapath, flow, fields in _steps(last)]
     forwarded = [step for step in steps[:-1] if is_forwarding(step.actions)]
-    return Journey(sending.packets, sending.next_hop, forwarded + steps[-1:], is_request, sending.walk.ties if sending.walk else [])
+    return Journey(
+        sending.packets, sending.next_hop, forwarded + steps[-1:], is_request, sending.walk.ties if sending.walk else []
+    )
 
 
 def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[TraceStep, ...]:

@@ -1,4 +1,6 @@
-"""Compares an answer from the logical flows with connections through the hosts' real pipeline (`pyovn.diagnostics.twin`)."""
+"""Compares an answer from the logical flows with connections through the hosts' real pipeline
+(`pyovn.diagnostics.twin`).
+"""
 
 from __future__ import annotations
 
@@ -23,7 +25,10 @@ _PACKETS = ("the request", "the reply", "the sender's second packet", "the recei
 
 
 def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Evidence]) -> Answer:
-    """The engine's answer with the result of a twin. The twin decides if the path has `features` that the engine does not model."""
+    """The engine's answer with the result of a twin.
+
+    The twin decides if the path has `features` that the engine does not model.
+    """
     if not answer.reached and (reason := _beyond_pipeline(attempts)):
         return replace(answer, pipeline=(f"not run, because {reason}",))
     try:
@@ -34,8 +39,15 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Ev
     lines = tuple(f"{name}: {_path(trace)}" for name, trace in zip(("request", "reply"), worst.traces))
     answer = replace(answer, pipeline=(*lines, "the connection works" if worst.is_open else _failure(worst)))
     results = {each.is_open for each in outcomes}
-    if answer.reached and results == {True} and any(has_race(attempts[0].network, journey) for journey in attempts[0].journeys):
-        sentence = "several hosts answer for the VIP with the router's MAC address, and physical switches use the last host to answer"
+    if (
+        answer.reached
+        and results == {True}
+        and any(has_race(attempts[0].network, journey) for journey in attempts[0].journeys)
+    ):
+        sentence = (
+            "several hosts answer for the VIP with the router's MAC address, and physical switches use the last "
+            "host to answer"
+        )
         return undecided_by(answer, Evidence(sentence))
     if not answer.certain or results == {answer.reached} or (True in results and not answer.always):
         return answer
@@ -43,7 +55,10 @@ def compared(attempts: Sequence[Question], answer: Answer, features: Sequence[Ev
     notes = (*dict.fromkeys(on_path), f"according to the logical flows: {answer.sentence}", *answer.notes)
     answer = replace(answer, notes=notes, always=True)
     if len(results) > 1:
-        sentence = "only some connections pass the hosts' pipeline, depending on their order and on what physical switches have learned"
+        sentence = (
+            "only some connections pass the hosts' pipeline, depending on their order and on what physical "
+            "switches have learned"
+        )
         return undecided_by(answer, Evidence(sentence))
     if not features:
         return undecided_by(answer, Evidence("the logical flows and the hosts' pipeline disagree"))
@@ -74,7 +89,10 @@ def _failure(outcome: Outcome) -> str:
     name = _PACKETS[trace.sent.step]
     is_ipv6 = trace.sent.is_ipv6
     if trace.unresolved is not None:
-        return f"{trace.path[0]} cannot send {name}, because its next hop {text_of(trace.unresolved, ipv6=is_ipv6)} does not answer"
+        return (
+            f"{trace.path[0]} cannot send {name}, because its next hop {text_of(trace.unresolved, ipv6=is_ipv6)} "
+            "does not answer"
+        )
     if trace.received is None:
         return f"{name} gets no further than {trace.path[-1]}"
     return f"{name} arrives from {text_of(trace.received.source, ipv6=is_ipv6)}, and does not fit the connection"

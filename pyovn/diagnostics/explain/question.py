@@ -51,17 +51,27 @@ class PacketKind(Value, frozen=True):
         if self.number == ICMP:
             return {"icmp6.type": 128} if ipv6 else {"icmp4.type": 8}
         ports = {f"{self.protocol}.src": self.source_port, f"{self.protocol}.dst": self.port}
-        return ports | ({"tcp.flags": 2} if self.protocol == "tcp" else {}) if self.number in NAMES else {"ip.proto": self.number}
+        return (
+            ports | ({"tcp.flags": 2} if self.protocol == "tcp" else {})
+            if self.number in NAMES
+            else {"ip.proto": self.number}
+        )
 
     def box(self, *, ipv6: bool) -> Box:
         """The packet set that contains only this packet."""
-        return as_echo(ipv6=ipv6) if self.number == ICMP else with_ports(self.number, 1 << self.port, 1 << self.source_port)
+        return (
+            as_echo(ipv6=ipv6)
+            if self.number == ICMP
+            else with_ports(self.number, 1 << self.port, 1 << self.source_port)
+        )
 
 
 def kind_of(box: Box) -> PacketKind:
     """Choose one packet from a set."""
     sources = box[SOURCE_PORT]
-    return PacketKind(lowest(box[PROTOCOL]), CLIENT_PORT if sources >> CLIENT_PORT & 1 else lowest(sources), lowest(box[PORT]))
+    return PacketKind(
+        lowest(box[PROTOCOL]), CLIENT_PORT if sources >> CLIENT_PORT & 1 else lowest(sources), lowest(box[PORT])
+    )
 
 
 class Question(Value, frozen=True):
@@ -74,7 +84,9 @@ class Question(Value, frozen=True):
     on_hosts: bool = True
     """Whether the state of hosts, such as bindings and tunnels, is considered in addition to the logical network."""
     interfaces: Sequence[vswitch.Interface] = ()
-    """The `Interface` rows of the local Open vSwitch, if there is one. A tunnel's `mtu` is that of its egress device."""
+    """The `Interface` rows of the local Open vSwitch, if there is one. A tunnel's `mtu` is that of its
+    egress device.
+    """
     needs_reply: bool = True
     """False for a `never` line, which a request violates even if it gets no reply."""
     entry: LogicalPort | None = None
@@ -124,7 +136,9 @@ class Question(Value, frozen=True):
 
     @property
     def is_for_one_address(self) -> bool:
-        """Whether the target was given by an address that the sender can use, so that its VIPs and NAT addresses do not count."""
+        """Whether the target was given by an address that the sender can use, so that its VIPs and NAT addresses do not
+        count.
+        """
         name = self.goal.name
         return name in self.goal.addresses and not (is_private(name) and self.is_from_internet)
 
@@ -172,27 +186,43 @@ class Question(Value, frozen=True):
         return row.name if self.network.is_named_uniquely(nb.LoadBalancer, row.name, row.uuid) else row.uuid
 
     def record(self, datapath: Datapath) -> str:
-        """The argument by which a command refers to a switch or router: its name, or its UUID if the name is not unique."""
+        """The argument by which a command refers to a switch or router: its name, or its UUID if the name is not
+        unique.
+        """
         table = nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch
-        return datapath.name if self.network.is_named_uniquely(table, datapath.name, datapath.northbound) else datapath.northbound
+        return (
+            datapath.name
+            if self.network.is_named_uniquely(table, datapath.name, datapath.northbound)
+            else datapath.northbound
+        )
 
     def of_router(self, table: TraceStep, kind: type[Rule], column: str) -> Rule | None:
-        """The northbound row, in the table `kind`, that caused the router flow of a trace step. `column` is the Logical_Router column
-        that refers to such rows.
+        """The northbound row, in the table `kind`, that caused the router flow of a trace step. `column` is the
+        Logical_Router column that refers to such rows.
 
-        Identical flows of several routers share one Logical_Flow row, so the stage hint can name another router's row. This router's
-        equal row is then returned.
+        Identical flows of several routers share one Logical_Flow row, so the stage hint can name another router's row.
+        This router's equal row is then returned.
         """
         row = self.northbound.hinted(kind, table.hint)
         router = self.northbound.row(nb.LogicalRouter, table.datapath.northbound)
         if row is None and router is not None and table.hint:
-            # Upstream ovn-northd keeps the old stage hint when a row is recreated unchanged. Search the router's rows for one that matches
-            # the flow.
-            return next((each for each in self.northbound.among(kind, "_uuid", elements(router, column)) if _fits(each, table)), None)
+            # Upstream ovn-northd keeps the old stage hint when a row is recreated unchanged. Search the router's rows
+            # for one that matches the flow.
+            return next(
+                (each for each in self.northbound.among(kind, "_uuid", elements(router, column)) if _fits(each, table)),
+                None,
+            )
         if row is None or router is None or row.uuid in elements(router, column):
             return row
         twins = self.northbound.among(kind, "_uuid", elements(router, column))
-        return next((twin for twin in twins if all(getattr(twin, name) == getattr(row, name) for name in NORTHBOUND[kind].split())), row)
+        return next(
+            (
+                twin
+                for twin in twins
+                if all(getattr(twin, name) == getattr(row, name) for name in NORTHBOUND[kind].split())
+            ),
+            row,
+        )
 
 
 def _fits(row: nb.NAT | nb.LogicalRouterPolicy | nb.LogicalRouterStaticRoute, table: TraceStep) -> bool:

@@ -1,7 +1,9 @@
-"""Lists the rows, keys and members on a path whose removal may let a packet pass. `cli/why/repair.py` tries them on a copy.
+"""Lists the rows, keys and members on a path whose removal may let a packet pass. `cli/why/repair.py` tries them on a
+copy.
 
-A removal invents no value, so it can find a cause for which no check exists. But it never takes away a protection: a rule that drops or
-rejects, port security, a member of a group, or a setting that separates networks, such as a VLAN or a route table.
+A removal invents no value, so it can find a cause for which no check exists. But it never takes away a protection: a
+rule that drops or rejects, port security, a member of a group, or a setting that separates networks, such as a VLAN or
+a route table.
 """
 
 from __future__ import annotations
@@ -54,14 +56,34 @@ _OPTIONAL: dict[type[Table], tuple[str, ...]] = {
 }
 """The columns that may be cleared."""
 _SETTINGS = settings_of(nb_settings)
-_SEPARATING = {"router-port", "network_name", "route_table", "vlan-passthru", "ethtype", "requested-chassis", "iface-id-ver"}
+_SEPARATING = {
+    "router-port",
+    "network_name",
+    "route_table",
+    "vlan-passthru",
+    "ethtype",
+    "requested-chassis",
+    "iface-id-ver",
+}
 """The keys that decide which network or which host a port belongs to."""
-_WITHOUT_EFFECT = ("mcast_", "requested-tnl-key", "subnet", "exclude_ips", "ipv6_prefix", "mac_binding_age", "fdb_age", "qos_")
+_WITHOUT_EFFECT = (
+    "mcast_",
+    "requested-tnl-key",
+    "subnet",
+    "exclude_ips",
+    "ipv6_prefix",
+    "mac_binding_age",
+    "fdb_age",
+    "qos_",
+)
 """The beginnings of common keys that do not change where a unicast packet goes. They would only use up the trials."""
 
 
 def removals(question: Question) -> tuple[Evidence, ...]:
-    """The removals to try, each with a sentence that names the removed part. Whole rows come first, and those near the loss."""
+    """The removals to try, each with a sentence that names the removed part.
+
+    Whole rows come first, and those near the loss.
+    """
     rows = [_whole(question, *key) for key in dict.fromkeys(_used_rows(question))]
     parts = [(kind, row) for kind in (_members, _keys, _columns) for row in rows if row is not None]
     candidates = chain(_matched_rows(question), chain.from_iterable(kind(row) for kind, row in parts))
@@ -99,7 +121,9 @@ def _matched_rows(question: Question) -> Iterator[Evidence]:
             yield Evidence(f"{_title(rule)} of {place(datapath)}", row, (nbctl(*removal, column, rule.uuid),))
         elif step.stage in STAGES and (balancer := question.northbound.hinted(nb.LoadBalancer, step.hint)):
             row = Row(holder.__table__, called(datapath), "load_balancer", datapath.northbound)
-            yield Evidence(f"{_title(balancer)} on {place(datapath)}", row, (nbctl(*removal, "load_balancer", balancer.uuid),))
+            yield Evidence(
+                f"{_title(balancer)} on {place(datapath)}", row, (nbctl(*removal, "load_balancer", balancer.uuid),)
+            )
 
 
 def _used_rows(question: Question) -> Iterator[Key]:

@@ -58,7 +58,10 @@ class Target(Enum):
 
 
 class Suggestion(Value, frozen=True):
-    """The removal of one row, key or member that lets the traffic pass in a copy. It is always a guess, so scripts should not run it."""
+    """The removal of one row, key or member that lets the traffic pass in a copy.
+
+    It is always a guess, so scripts should not run it.
+    """
 
     row: Row
     """The row that is removed or changed."""
@@ -84,12 +87,16 @@ class Leads(Value, frozen=True):
     has_certain_fix: bool = False
     """Whether the northbound change has neither a blank nor a guess. A cloud's answer may have only advice instead."""
     is_forbidden: bool = False
-    """Whether an ACL or port security drops the packet. To undo the change that has added one would take a protection away."""
+    """Whether an ACL or port security drops the packet. To undo the change that has added one would take a protection
+    away.
+    """
     is_of_cloud: bool = False
     target: Target = Target.OUTSIDE
 
     def misses_target(self, other: Answer) -> bool:
-        """Whether the *yes* for another state of the network is about something else, because that state lacks the target."""
+        """Whether the *yes* for another state of the network is about something else, because that state lacks the
+        target.
+        """
         return other.reached and self.target is not Target.OUTSIDE and other.target_kind is not self.target
 
 
@@ -113,8 +120,8 @@ class Answer(Value, frozen=True):
     remedy: tuple[str, ...] = ()
     """The commands that would let the traffic pass, or pass through a backend or route that fails."""
     depends: tuple[str, ...] = ()
-    """The conditions on which a *yes* depends. If a remedy was tried on a copy of the databases, the conditions on which its success
-    depends.
+    """The conditions on which a *yes* depends. If a remedy was tried on a copy of the databases, the conditions on
+    which its success depends.
     """
     notes: tuple[str, ...] = ()
     """Further findings on the path."""
@@ -134,19 +141,25 @@ class Answer(Value, frozen=True):
     changes: tuple[object, ...] = ()
     """All traffic that the remedy changes, like the `reachability` of a preview."""
     advice: tuple[str, ...] = ()
-    """The necessary change, if no command is known to be safe: a cloud owns the row, or the command has failed its test."""
+    """The necessary change, if no command is known to be safe: a cloud owns the row, or the command has failed its
+    test.
+    """
     ports_briefly: tuple[str, ...] = ()
     """The ports that the texts may name, besides those of the path. Not in the JSON output."""
     tunnels: tuple[tuple[str, ...], ...] = ()
     """If the answer is *yes*, the sorted pairs of hosts between which the request or the reply takes a tunnel."""
     uplinks: tuple[str, ...] = ()
-    """If the answer is *yes*, the hosts on which the request or the reply leaves for a physical network or arrives from one."""
+    """If the answer is *yes*, the hosts on which the request or the reply leaves for a physical network or arrives from
+    one.
+    """
     pipeline: tuple[str, ...] = ()
     """The paths and the result of a connection through a copy of the hosts, if one was needed or requested."""
     missing: tuple[str, ...] = ()
     """If the answer is *unknown*, the facts about the outside that would decide it."""
     always: bool | None = True
-    """For a *yes*, whether it holds for every backend and route. None if that is unknown for some, and none is known to fail."""
+    """For a *yes*, whether it holds for every backend and route. None if that is unknown for some, and none is known to
+    fail.
+    """
     unchecked: str = ""
     """For a *yes*, a line about the hosts of the path for which nothing shows that they are alive."""
     incomplete: tuple[str, ...] = ()

@@ -15,7 +15,9 @@ from pyovn.logical.uses import action_uses
 
 
 class Crossing(NamedTuple):
-    """Packets that leave by one physical network, and reach their host by another segment of the same logical switch."""
+    """Packets that leave by one physical network, and reach their host by another segment of the same
+    logical switch.
+    """
 
     router: str
     """The description of the router that this needs."""

@@ -64,11 +64,15 @@ def _way(question: Question, port: LogicalPort) -> tuple[Hop, ...]:
 
 
 def _refusal(question: Question, port: LogicalPort, service: str, cause: Evidence) -> Answer:
-    return with_safe_fix(question, judged(Answer(question.start.name, service, service, "", _way(question, port)), [cause]))
+    return with_safe_fix(
+        question, judged(Answer(question.start.name, service, service, "", _way(question, port)), [cause])
+    )
 
 
 def _options(question: Question, port: LogicalPort, *, ipv6: bool) -> nb.DHCPOptions | None:
-    for row in question.northbound.where(nb.LogicalSwitchPort, "name", port.name, columns="dhcpv4_options dhcpv6_options"):
+    for row in question.northbound.where(
+        nb.LogicalSwitchPort, "name", port.name, columns="dhcpv4_options dhcpv6_options"
+    ):
         if uuid := row.dhcpv6_options if ipv6 else row.dhcpv4_options:
             return question.northbound.row(nb.DHCPOptions, uuid)
     return None
@@ -89,7 +93,11 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
                 gains.append(f"{lease} by DHCP{'v6' * ipv6}")
     sentence = f"{question.start.name} gets {' and '.join(gains)}"
     if gains and not failures:
-        late = tuple(outdated(question.network, lambda hosts: hosts & {question.network.host_of(port)})) if question.on_hosts else ()
+        late = (
+            tuple(outdated(question.network, lambda hosts: hosts & {question.network.host_of(port)}))
+            if question.on_hosts
+            else ()
+        )
         return judged(Answer(question.start.name, "dhcp", "dhcp", sentence, _way(question, port)), late)
     row = Row("Logical_Switch_Port", port.name, "addresses")
     is_certain = not _may_have_other_server(question, port)
@@ -102,7 +110,10 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
 
 def _advertises_prefix(question: Question, port: LogicalPort) -> bool:
     """Whether the VM makes its IPv6 address from a router advertisement."""
-    return any(row.ipv6_ra_configs.get("address_mode") in ("slaac", "dhcpv6_stateless") for row in _router_ports(question, port))
+    return any(
+        row.ipv6_ra_configs.get("address_mode") in ("slaac", "dhcpv6_stateless")
+        for row in _router_ports(question, port)
+    )
 
 
 def dhcp_families(question: Question) -> list[bool]:
@@ -114,13 +125,17 @@ def dhcp_families(question: Question) -> list[bool]:
 
 
 def _router_ports(question: Question, port: LogicalPort) -> list[nb.LogicalRouterPort]:
-    return question.northbound.among(nb.LogicalRouterPort, "name", [side.name for side, _ in question.network.routers(port.datapath)])
+    return question.northbound.among(
+        nb.LogicalRouterPort, "name", [side.name for side, _ in question.network.routers(port.datapath)]
+    )
 
 
 def _may_have_other_server(question: Question, port: LogicalPort) -> bool:
     """Whether a request may reach a DHCP server on a physical network, or behind a relay."""
     switch = question.northbound.row(nb.LogicalSwitch, question.network.datapath(port.datapath).northbound)
-    return bool(question.network.localnets(port.datapath)) or (switch is not None and "dhcp_relay_port" in switch.other_config)
+    return bool(question.network.localnets(port.datapath)) or (
+        switch is not None and "dhcp_relay_port" in switch.other_config
+    )
 
 
 def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str | Evidence:
@@ -135,26 +150,45 @@ def _lease(question: Question, port: LogicalPort, addresses: list[str]) -> str |
             return Evidence(f"{fact}, so only a server outside OVN can answer it", row, fate=Fate.PERHAPS_LOST)
         used = (_options(question, each, ipv6=ipv6) for each in question.network.ports(port.datapath, ""))
         covering = (each.uuid for each in used if each and is_within(addresses[0], each.cidr))
-        fitting = next((Guess(uuid, "OPTIONS", "other ports of the subnet use these options") for uuid in covering), Blank("OPTIONS"))
-        return Evidence(fact, row, (nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, addresses[0])),))
+        fitting = next(
+            (Guess(uuid, "OPTIONS", "other ports of the subnet use these options") for uuid in covering),
+            Blank("OPTIONS"),
+        )
+        return Evidence(
+            fact,
+            row,
+            (nbctl(f"lsp-set-dhcp{version}-options", port.name, fitting, need=EnableDhcp(port, addresses[0])),),
+        )
     offered = next((each for each in addresses if is_within(each, options.cidr)), None)
     if offered is None:
-        return Evidence(f"the DHCP{version} options of {called(port)} are for {options.cidr}, which lacks {addresses[0]}", row)
+        return Evidence(
+            f"the DHCP{version} options of {called(port)} are for {options.cidr}, which lacks {addresses[0]}", row
+        )
     decided = Row("DHCP_Options", options.cidr, "options", options.uuid)
     if phrases := question.network.not_understood(options):
         fact = f"the DHCP options for {options.cidr} have {', '.join(phrases)}"
-        return Evidence(f"{fact}, whose meaning in {question.network.newer_release} pyovn does not know", decided, fate=Fate.PERHAPS_LOST)
+        return Evidence(
+            f"{fact}, whose meaning in {question.network.newer_release} pyovn does not know",
+            decided,
+            fate=Fate.PERHAPS_LOST,
+        )
     if not is_served(options):
         return Evidence(f"a DHCP option for {options.cidr} is missing or invalid; `pyovn problems` names it", decided)
     if options.options.get("dhcpv6_stateless") == "true":
         return Evidence(
-            f"DHCPv6 for {options.cidr} is stateless, and no router of OVN advertises the prefix", decided, fate=Fate.PERHAPS_LOST
+            f"DHCPv6 for {options.cidr} is stateless, and no router of OVN advertises the prefix",
+            decided,
+            fate=Fate.PERHAPS_LOST,
         )
     return next(_losses(question, port, *DHCP_REQUESTS[ipv6], port), offered)
 
 
-def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort) -> Iterator[Evidence]:
-    """The cause if a request from the unspecified or the link-local address, or OVN's reply to it, does not arrive at `receiver`."""
+def _losses(
+    question: Question, port: LogicalPort, target: PortAddress, kind: PacketKind, receiver: LogicalPort
+) -> Iterator[Evidence]:
+    """The cause if a request from the unspecified or the link-local address, or OVN's reply to it, does not arrive at
+    `receiver`.
+    """
     network = question.network
     mac = mac_in(port.addresses)
     client = PartyMember(port, PortAddress(link_local(mac) if target.ipv6 else 0, target.ipv6, -1, mac))
@@ -171,7 +205,9 @@ def _losses(question: Question, port: LogicalPort, target: PortAddress, kind: Pa
         if acl and acl.row.action in ("drop", "reject"):
             yield _by_acl(question, port, acl, target, kind)
     switch = network.datapath(port.datapath)
-    yield Evidence(f"{place(switch)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else ""))
+    yield Evidence(
+        f"{place(switch)} does not answer {kind}" + (f": it is lost in {steps[-1].stage_name}" if steps else "")
+    )
 
 
 def _by_acl(question: Question, port: LogicalPort, acl: HeldAcl, target: PortAddress, kind: PacketKind) -> Evidence:
@@ -230,23 +266,32 @@ def _metadata(question: Question, port: LogicalPort) -> Answer:
     hop = dict(routing_tables(lease.options)[0]).get(f"{_METADATA}/32") if lease else None
     server = next((each for each in servers if {hop, _METADATA} & set(ips_of(each)) or not has_ipv4), None)
     if server is None:
-        missing = f"DHCP gives {called(port)} no route to {_METADATA} through" if servers else f"the switch of {called(port)} lacks"
+        missing = (
+            f"DHCP gives {called(port)} no route to {_METADATA} through"
+            if servers
+            else f"the switch of {called(port)} lacks"
+        )
         cause = Evidence(
-            f"{missing} a metadata port, of type localport", fate=lost_if(hop is None and not network.localnets(port.datapath))
+            f"{missing} a metadata port, of type localport",
+            fate=lost_if(hop is None and not network.localnets(port.datapath)),
         )
         return _refusal(question, port, "metadata", cause)
     if fault := next(port_faults(question, server), None):
         return _refusal(question, port, "metadata", fault)
     lost6 = None
     if question.start.family(ipv6=True):
-        lost6 = next(_losses(question, port, PortAddress(_METADATA6, True, -1, mac_in(server.addresses)), _HTTP, server), None)
+        lost6 = next(
+            _losses(question, port, PortAddress(_METADATA6, True, -1, mac_in(server.addresses)), _HTTP, server), None
+        )
     if has_ipv4:
         found = decide(metadata_request(question))
         found = replace(found, notes=(*found.notes, f"by IPv6: {lost6.sentence}")) if lost6 and found.reached else found
     elif lost6:
         return _refusal(question, port, "metadata", lost6)
     else:
-        found = Answer(question.start.name, "metadata", str(_HTTP), f"{called(port)} reaches fe80::a9fe:a9fe", _way(question, port))
+        found = Answer(
+            question.start.name, "metadata", str(_HTTP), f"{called(port)} reaches fe80::a9fe:a9fe", _way(question, port)
+        )
     if found.reached and question.on_hosts and not is_plugged_here(question, port):
         note = f"only {found.way[0].host} shows whether the metadata port has an interface; ask there"
         return judged(found, [Evidence(note, fate=Fate.AT_RISK)])

@@ -1,4 +1,5 @@
-"""Finds the requests that a host may answer, because it shares its address with a gateway router, as a node of ovn-kubernetes does.
+"""Finds the requests that a host may answer, because it shares its address with a gateway router, as a node of
+ovn-kubernetes does.
 
 The flows of the host's provider bridge, which are in no database, decide whether the host or the router gets a packet.
 """
@@ -23,13 +24,19 @@ from pyovn.packet import slot
 
 
 def for_host(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
-    """The requests for a shared address that a router drops or routes untranslated, apart from those for NodePorts, with a sentence."""
+    """The requests for a shared address that a router drops or routes untranslated, apart from those for NodePorts,
+    with a sentence.
+    """
     for step, port in router_ports(network, journey, INPORT):
         if not journey.is_request or port.kind != "l3gateway":
             continue
         for own in addresses_in(port.addresses):
             boxes = equal(step.destination, own.ip, step.boxes)[0] if own.ipv6 == journey.sent.ipv6 else []
-            if boxes and is_shared_with_host(network, str(own)) and (boxes := _without_node_ports(network, step, boxes)):
+            if (
+                boxes
+                and is_shared_with_host(network, str(own))
+                and (boxes := _without_node_ports(network, step, boxes))
+            ):
                 fact = f"router {called(step.datapath)} does not serve it, but its host may share the address {own}"
                 yield doubt(f"{fact}, and the databases do not show what the host accepts", boxes)
 
@@ -42,7 +49,10 @@ def _without_node_ports(network: ReadNetwork, step: Step, boxes: list[Box]) -> l
 
 
 def for_local_services(network: ReadNetwork, journey: Journey) -> Iterator[list[Box]]:
-    """The requests from outside that a node passes to its management port. Sets of packets do not take that path; single packets do."""
+    """The requests from outside that a node passes to its management port.
+
+    Sets of packets do not take that path; single packets do.
+    """
     sent = journey.sent
     if journey.is_request and network.localnet_at(sent.fields[INPORT]):
         for step, port in router_ports(network, journey, INPORT):

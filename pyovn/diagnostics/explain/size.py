@@ -1,4 +1,6 @@
-"""Applies `pyovn why --size` to an answer: compares a packet's size with the MTUs that the databases and this host show."""
+"""Applies `pyovn why --size` to an answer: compares a packet's size with the MTUs that the databases and this host
+show.
+"""
 
 from __future__ import annotations
 
@@ -31,11 +33,19 @@ def with_size(question: Question, answer: Answer, size: int) -> Answer:
 def _of_machines(question: Question, size: int) -> Iterator[Evidence]:
     mtu = machine_mtu(question, default=0)
     if 0 < mtu < size:
-        yield Evidence(f"packets of {size} bytes do not fit the MTU {mtu} that DHCP or a device gives to one of the VMs")
+        yield Evidence(
+            f"packets of {size} bytes do not fit the MTU {mtu} that DHCP or a device gives to one of the VMs"
+        )
 
 
 def _of_routers(question: Question, answer: Answer, size: int) -> Iterator[Evidence]:
-    names = [name for hop in (*answer.way, *answer.back) if hop.kind == "router" for name in (hop.inport, hop.outport) if name]
+    names = [
+        name
+        for hop in (*answer.way, *answer.back)
+        if hop.kind == "router"
+        for name in (hop.inport, hop.outport)
+        if name
+    ]
     for name in dict.fromkeys(names):
         row = question.northbound.named(nb.LogicalRouterPort, name)
         mtu = RouterPortOptions.gateway_mtu(row.options) if row else 0

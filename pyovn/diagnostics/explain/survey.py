@@ -1,4 +1,7 @@
-"""Computes the traffic between two groups of endpoints. All senders of one switch are followed together, to all targets at once."""
+"""Computes the traffic between two groups of endpoints.
+
+All senders of one switch are followed together, to all targets at once.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +26,18 @@ from pyovn.diagnostics.outside.places import exits_toward
 from pyovn.diagnostics.outside.zones import gaps, ports_toward_zone
 from pyovn.diagnostics.reach.parties import Party, PartyMember, member_of
 from pyovn.diagnostics.reach.passage import Passage
-from pyovn.diagnostics.reach.space import PROTOCOL, SENDER, SOURCE_PORT, TARGET, Box, divide, intersect, subtract, tidy, to_others
+from pyovn.diagnostics.reach.space import (
+    PROTOCOL,
+    SENDER,
+    SOURCE_PORT,
+    TARGET,
+    Box,
+    divide,
+    intersect,
+    subtract,
+    tidy,
+    to_others,
+)
 from pyovn.diagnostics.reach.traffic import CLIENT_PORT, NO_PORT, as_traffic
 from pyovn.diagnostics.reach.used_facts import UsedFact, used_facts
 from pyovn.diagnostics.reach.values import OUTPORT, cases
@@ -33,8 +47,8 @@ from pyovn.packet import slot
 from pyovn.packet.address import format_mac
 
 MAX_PARTS = 1000
-"""When the databases are watched for changes, up to this many pairs of logical switches are computed separately, so that a change
-invalidates few results.
+"""When the databases are watched for changes, up to this many pairs of logical switches are computed separately, so
+that a change invalidates few results.
 """
 USUAL_SOURCE_PORTS = NO_PORT | 1 << CLIENT_PORT
 
@@ -71,13 +85,17 @@ class Reachability:
         self.senders = _numbered(network, senders)
         self.targets = _numbered(network, targets)
         own = _between(network, _within_one_vm(network, senders, targets))
-        self.asked = subtract([(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic], own)
+        self.asked = subtract(
+            [(_elements(network, senders), _elements(network, targets), *box[PROTOCOL:]) for box in terms.traffic], own
+        )
         self.passages = list(_passages(network, senders, targets, terms))
         self.at_risk = _real([box for each in self.passages for box in each.at_risk])
         if terms.by_aliases and (others := _aliases(network, targets)):
             self.targets = self.targets | _numbered(network, others)
             self.passages += _passages(network, senders, others, terms)
-            own += _between(network, ((end, alias) for end in senders for alias in aliases(network, end) if alias in others))
+            own += _between(
+                network, ((end, alias) for end in senders for alias in aliases(network, end) if alias in others)
+            )
         self.arrives = _real(subtract([box for each in self.passages for box in each.arrives], own))
         self.answered = _real(subtract([box for each in self.passages for box in each.answered], own))
 
@@ -92,7 +110,8 @@ class Reachability:
 
     @property
     def missing(self) -> list[Box]:
-        """The requested packets that do not always arrive and get a reply, unless they fail only if their source port is a NodePort.
+        """The requested packets that do not always arrive and get a reply, unless they fail only if their source port
+        is a NodePort.
 
         It is not cached, because the load balancers can change without affecting these packets.
         """
@@ -101,7 +120,11 @@ class Reachability:
     def without_node_ports(self, boxes: list[Box]) -> list[Box]:
         """The packet sets that have some source port other than a NodePort."""
         # Test the usual source ports first, because `node_ports` reads all load balancers.
-        return [box for box in boxes if box[SOURCE_PORT] & USUAL_SOURCE_PORTS or box[SOURCE_PORT] & ~node_ports(self._network)]
+        return [
+            box
+            for box in boxes
+            if box[SOURCE_PORT] & USUAL_SOURCE_PORTS or box[SOURCE_PORT] & ~node_ports(self._network)
+        ]
 
     @property
     def fails_from_node_ports(self) -> bool:
@@ -115,7 +138,9 @@ class Reachability:
 
     def only_by(self, *, ipv6: bool) -> list[Box]:
         """The packets that succeed in this address family and fail in the other."""
-        own, others = ([each for each in self.passages if each.context.sender.ipv6 == family] for family in (ipv6, not ipv6))
+        own, others = (
+            [each for each in self.passages if each.context.sender.ipv6 == family] for family in (ipv6, not ipv6)
+        )
         tried = {(each.context.sender.everybody, each.context.receiver.everybody) for each in others}
         boxes = [box for each in own for box in each.answered] if tried else []
         return _real(subtract(intersect(boxes, tried), (box for each in others for box in each.answered)))
@@ -142,10 +167,12 @@ class Reachability:
         return gaps(self._network, map(self._network.port_at, numbers))
 
     def landings(self) -> Iterator[tuple[Landing, list[Box]]]:
-        """The ports that receive the traffic for targets without a port of their own, such as VIPs, each with its packets. Traffic that
-        leaves OVN untranslated is omitted.
+        """The ports that receive the traffic for targets without a port of their own, such as VIPs, each with its
+        packets. Traffic that leaves OVN untranslated is omitted.
         """
-        for context, each in ((passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply):
+        for context, each in (
+            (passage.context, each) for passage in self.passages for each in passage.arrivals if not each.is_echo_reply
+        ):
             outport = each.fields[OUTPORT]
             address = each.destination
             port = each.fields[slot.TP_DST]
@@ -156,7 +183,9 @@ class Reachability:
                     yield Landing(there.name, text, port if isinstance(port, int) and text else 0), as_traffic(boxes)
 
     def witness(self, sender: int, target: int, probe: PacketKind) -> Example | None:
-        """An example packet that arrives: both endpoints with only its addresses, and its microflow for `ovn-trace` and `inject-pkt`."""
+        """An example packet that arrives: both endpoints with only its addresses, and its microflow for `ovn-trace` and
+        `inject-pkt`.
+        """
         packet = sender, target, probe.number, probe.source_port, probe.port
         for passage in sorted(self.passages, key=lambda each: not each.is_answered(packet)):
             hop = passage.first_hop(packet)
@@ -167,29 +196,45 @@ class Reachability:
                 source = str(start.address)
                 destination = str(goal.address)
                 words = {
-                    "inport": quote(start.port.name if start.port else ""), "eth.src": format_mac(start.address.mac),
-                    "eth.dst": format_mac(hop), f"ip{version}.src": source, f"ip{version}.dst": destination, "ip.ttl": 64,
+                    "inport": quote(start.port.name if start.port else ""),
+                    "eth.src": format_mac(start.address.mac),
+                    "eth.dst": format_mac(hop),
+                    f"ip{version}.src": source,
+                    f"ip{version}.dst": destination,
+                    "ip.ttl": 64,
                     **probe.fields(ipv6=start.address.ipv6),
-                }  # fmt: skip
-                return Example(*self.ends(passage, sender, target), " && ".join(f"{field} == {value}" for field, value in words.items()))
+                }
+                return Example(
+                    *self.ends(passage, sender, target),
+                    " && ".join(f"{field} == {value}" for field, value in words.items()),
+                )
         return None
 
     def ends(self, passage: Passage, sender: int, target: int) -> tuple[End, End]:
         """The sender and the target, each reduced to the one address that it uses in `passage`."""
         source = passage.context.sender.members[sender].address
         destination = passage.context.receiver.members[target].address
-        return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(addresses=(str(destination),))
+        return self.senders[sender]._replace(addresses=(str(source),)), self.targets[target]._replace(
+            addresses=(str(destination),)
+        )
 
 
 def _between(network: ReadNetwork, pairs: Iterable[tuple[End, End]]) -> list[Box]:
     """All packets from the first endpoint of each pair to the second."""
-    return [(1 << network.end_number(sender.key), 1 << network.end_number(target.key), -1, -1, -1) for sender, target in pairs]
+    return [
+        (1 << network.end_number(sender.key), 1 << network.end_number(target.key), -1, -1, -1)
+        for sender, target in pairs
+    ]
 
 
 def _within_one_vm(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[tuple[End, End]]:
     """The pairs of a virtual port and the VM that holds its address, in both directions."""
-    yield from ((one, other) for one in _on_other_ports(network, senders) for other in targets if is_one_vm(network, one, other))
-    yield from ((one, other) for other in _on_other_ports(network, targets) for one in senders if is_one_vm(network, one, other))
+    yield from (
+        (one, other) for one in _on_other_ports(network, senders) for other in targets if is_one_vm(network, one, other)
+    )
+    yield from (
+        (one, other) for other in _on_other_ports(network, targets) for one in senders if is_one_vm(network, one, other)
+    )
 
 
 @remembered
@@ -203,7 +248,9 @@ def _real(boxes: list[Box]) -> list[Box]:
 
 
 def survey(network: ReadNetwork, senders: EndGroup, targets: EndGroup, terms: SurveyTerms) -> list[Reachability]:
-    """The traffic from one group of endpoints to another, with one `Reachability` for each logical switch that has senders."""
+    """The traffic from one group of endpoints to another, with one `Reachability` for each logical switch that has
+    senders.
+    """
     for end in senders.get(OUTSIDE, ()):
         check_sender(network, end)
     is_fine = network.memory.watching and len(senders) * len(targets) <= MAX_PARTS
@@ -232,15 +279,24 @@ def _aliases(network: ReadNetwork, ends: EndSet) -> EndSet:
 
 
 def _passages(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[Passage]:
-    """Follow the traffic from each sender address to each target address. External senders use the nearest entry port."""
-    ways = _by_entry(network, senders, targets, terms) if any(end.port is None for end in senders) else _of_vms(network, senders, targets)
+    """Follow the traffic from each sender address to each target address.
+
+    External senders use the nearest entry port.
+    """
+    ways = (
+        _by_entry(network, senders, targets, terms)
+        if any(end.port is None for end in senders)
+        else _of_vms(network, senders, targets)
+    )
     for (some, entry, ends), ipv6 in product(ways, terms.families):
         for sender in _parties(network, some, SENDER, ipv6, entry):
             for target in _parties(network, ends, TARGET, ipv6, None):
                 yield _passage(network, sender, target, terms._replace(by_aliases=False, families=()))
 
 
-def _of_vms(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[tuple[EndSet, LogicalPort | None, EndSet]]:
+def _of_vms(
+    network: ReadNetwork, senders: EndSet, targets: EndSet
+) -> Iterator[tuple[EndSet, LogicalPort | None, EndSet]]:
     """Like `_by_entry`, for senders with ports. They use these ports, except for nodes that send to services."""
     nodes = {end: node for end in senders if (node := node_of(network, end.key))}
     yield senders.difference(nodes), None, targets
@@ -250,7 +306,9 @@ def _of_vms(network: ReadNetwork, senders: EndSet, targets: EndSet) -> Iterator[
         yield frozenset([end._replace(port=None, addresses=node.masquerade())]), node.localnet, services
 
 
-def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
+def _by_entry(
+    network: ReadNetwork, senders: EndSet, targets: EndSet, terms: SurveyTerms
+) -> Iterator[tuple[EndSet, LogicalPort, EndSet]]:
     """The external senders that enter by the same port, with that port and the targets for which they use it."""
     alike: dict[tuple[object, ...], list[End]] = {}
     for sender in sorted(senders, key=lambda end: end.key):
@@ -271,8 +329,8 @@ def _by_entry(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Sur
 
 @remembered
 def _parties(network: ReadNetwork, ends: EndSet, dimension: int, ipv6: bool, entry: LogicalPort | None) -> list[Party]:
-    """Split the endpoints into sets with one address each: a `Party` with every endpoint's first address of a family, another with the
-    second addresses, and so on. The senders of `external` ports get sets of their own.
+    """Split the endpoints into sets with one address each: a `Party` with every endpoint's first address of a family,
+    another with the second addresses, and so on. The senders of `external` ports get sets of their own.
     """
     ranks: dict[tuple[int, bool], dict[int, PartyMember]] = {}
     for number, end in _numbered(network, ends).items():

@@ -73,20 +73,34 @@ def connection_of(attempts: Sequence[Question]) -> Connection:
     ports = [port for datapath in sorted(datapaths) for port in network.ports(datapath)]
     machines = _machines(question, there, legs, ports)
     hosts = {machine.attachment.host for machine in machines}
-    hosts |= {port.chassis for port in ports if port.kind in _GATEWAYS and (network.peer(port) or port).datapath in datapaths}
+    hosts |= {
+        port.chassis for port in ports if port.kind in _GATEWAYS and (network.peer(port) or port).datapath in datapaths
+    }
     is_on_wire = any(network.localnets(table.datapath.uuid) for leg in legs for table in leg.tables)
     bystanders = _bystander(network, ports, hosts) if is_on_wire else {}
     # The parent of a subport can be on a switch that the connection does not pass.
     datapaths |= {port.datapath for machine in machines if (port := network.port(machine.attachment.port))}
     requests = _requests(question, there, ROUNDS * len(attempts))
     same = {name: entry.networks[0] for entry in network.outside.segment for name in entry.networks}
-    return Connection(datapaths, hosts - {""}, machines, requests, _Behavior(question, legs, machines), same, bystanders)
+    return Connection(
+        datapaths, hosts - {""}, machines, requests, _Behavior(question, legs, machines), same, bystanders
+    )
 
 
 def _requests(question: Question, there: Leg, count: int) -> list[Packet]:
-    """The first packets of several connections. They differ in their source ports, unless the question is about a certain one."""
+    """The first packets of several connections.
+
+    They differ in their source ports, unless the question is about a certain one.
+    """
     kind = question.traffic
-    first = Packet(question.ipv6, address_of(there.source).ip, address_of(there.destination).ip, kind.number, kind.source_port, kind.port)
+    first = Packet(
+        question.ipv6,
+        address_of(there.source).ip,
+        address_of(there.destination).ip,
+        kind.number,
+        kind.source_port,
+        kind.port,
+    )
     ports = range(CLIENT_PORT, CLIENT_PORT + count)
     if kind.number == ICMP:
         return [first._replace(source_port=port, destination_port=port) for port in ports]
@@ -94,12 +108,19 @@ def _requests(question: Question, there: Leg, count: int) -> list[Packet]:
 
 
 def _bystander(network: ReadNetwork, ports: list[LogicalPort], hosts: set[str]) -> dict[str, str]:
-    """One further host that has a VM or a standby gateway of these ports' networks, with the datapath that makes it a member.
+    """One further host that has a VM or a standby gateway of these ports' networks, with the datapath that makes it a
+    member.
 
     Such a host sees the networks' broadcasts on the physical network, and may answer them.
     """
     for port in ports:
-        members = [port.chassis] if port.kind == "" else _standby_hosts(network, port) if port.kind == "chassisredirect" else []
+        members = (
+            [port.chassis]
+            if port.kind == ""
+            else _standby_hosts(network, port)
+            if port.kind == "chassisredirect"
+            else []
+        )
         for host in members:
             if host and host not in hosts:
                 return {host: port.datapath}
@@ -108,7 +129,11 @@ def _bystander(network: ReadNetwork, ports: list[LogicalPort], hosts: set[str]) 
 
 def _standby_hosts(network: ReadNetwork, port: LogicalPort) -> list[str]:
     uuids = [port.uuid]
-    for table, column in ((sb.PortBinding, "ha_chassis_group"), (sb.HAChassisGroup, "ha_chassis"), (sb.HAChassis, "chassis")):
+    for table, column in (
+        (sb.PortBinding, "ha_chassis_group"),
+        (sb.HAChassisGroup, "ha_chassis"),
+        (sb.HAChassis, "chassis"),
+    ):
         found = network.southbound.fetch(table, [["_uuid", "==", ["uuid", uuid]] for uuid in uuids], ("_uuid", column))
         uuids = [uuid for row in chain(*found) for uuid in elements(row, column)]
     return uuids
@@ -134,7 +159,9 @@ def _machines(question: Question, there: Leg, legs: list[Leg], ports: list[Logic
     for port in ports:
         if port.kind in MACHINES and port in receivers and port is not question.start.port:
             if attachment := _attachment(network, port, sender):
-                machines.append(_machine(question, port, attachment, [leg for leg in legs if leg.arrived and leg.departed is port]))
+                machines.append(
+                    _machine(question, port, attachment, [leg for leg in legs if leg.arrived and leg.departed is port])
+                )
         elif (port.kind == "localnet" and network.segment(port)[0]) or (port.kind in PHYSICAL and port.chassis):
             outside = _outside(question, port, ports)
             if all(machine.name != outside.name for machine in machines):
@@ -180,7 +207,10 @@ def _attachment(network: ReadNetwork, port: LogicalPort, sender: Identity | None
 
 
 def _machine(question: Question, port: LogicalPort, attachment: Attachment, arrived: Sequence[Leg] = ()) -> Identity:
-    """The machine of a port. It has the port's addresses, those that the question gives it, and those that the answer assumes."""
+    """The machine of a port.
+
+    It has the port's addresses, those that the question gives it, and those that the answer assumes.
+    """
     addresses = {address_of(address).ip for address in guest_addresses(question.network, port)}
     for end in (question.start, question.goal):
         if end.port is port:
@@ -190,17 +220,24 @@ def _machine(question: Question, port: LogicalPort, attachment: Attachment, arri
         if not question.goal.port and leg.seen_destination == leg.destination:
             addresses.add(address_of(leg.destination).ip)
             macs += (leg.tables[-1].packet[slot.ETH_DST],)
-    return Identity(called(port), attachment, mac_in((*port.addresses, *port.security)), addresses.__contains__, macs.__contains__)
+    return Identity(
+        called(port), attachment, mac_in((*port.addresses, *port.security)), addresses.__contains__, macs.__contains__
+    )
 
 
 def _outside(question: Question, port: LogicalPort, ports: list[LogicalPort]) -> Identity:
-    """One machine for all those behind a port to a physical network. It has each address that is not known to be elsewhere."""
+    """One machine for all those behind a port to a physical network.
+
+    It has each address that is not known to be elsewhere.
+    """
     network = question.network
     name, vlan = l2_segment(question.network, port)
 
     def has_ip(ip: int) -> bool:
         text = text_of(ip, ipv6=question.ipv6)
-        is_elsewhere = contains(addresses_elsewhere(network, port), ip) or is_inside_address(network, End(text, text, None, (text,)))
+        is_elsewhere = contains(addresses_elsewhere(network, port), ip) or is_inside_address(
+            network, End(text, text, None, (text,))
+        )
         # Besides the stated machines, only the addresses of the connection can be behind a complete segment.
         is_used = any(text in (leg.source, leg.seen_destination) for leg in question.legs)
         is_elsewhere |= absent_from_segment(network, port).has(ip) and not is_used
@@ -212,12 +249,18 @@ def _outside(question: Question, port: LogicalPort, ports: list[LogicalPort]) ->
     if not name and port.kind != "vtep":
         raise NoTwin(f"{port.name} names no physical network")
     if port.kind == "vtep":
-        return Identity(f"a machine behind {port.name}", Attachment(port.name, port.chassis), UNKNOWN_MAC, has_ip, has_mac)
-    return Identity(f"a machine on {segment_name((name, vlan))}", Attachment(network=name, vlan=vlan), UNKNOWN_MAC, has_ip, has_mac)
+        return Identity(
+            f"a machine behind {port.name}", Attachment(port.name, port.chassis), UNKNOWN_MAC, has_ip, has_mac
+        )
+    return Identity(
+        f"a machine on {segment_name((name, vlan))}", Attachment(network=name, vlan=vlan), UNKNOWN_MAC, has_ip, has_mac
+    )
 
 
 class _Behavior:
-    """The machines use the next hops that the engine has found, and the physical routers those of the model of the outside."""
+    """The machines use the next hops that the engine has found, and the physical routers those of the model of the
+    outside.
+    """
 
     def __init__(self, question: Question, legs: list[Leg], machines: list[Identity]) -> None:
         self._question = question
@@ -225,8 +268,12 @@ class _Behavior:
         self._destination = address_of(legs[0].destination).ip
         self._ports = {leg.tables[-1].packet[slot.TP_DST] for leg in legs if leg.arrived}
         """The L4 ports on which the receivers listen, if the engine has found any."""
-        self._unrouted = {(address_of(leg.source).ip, address_of(leg.destination).ip) for leg in legs if not leg.next_hop}
-        self._routes = {(address_of(leg.source).ip, address_of(leg.destination).ip): leg for leg in reversed(legs) if leg.next_hop}
+        self._unrouted = {
+            (address_of(leg.source).ip, address_of(leg.destination).ip) for leg in legs if not leg.next_hop
+        }
+        self._routes = {
+            (address_of(leg.source).ip, address_of(leg.destination).ip): leg for leg in reversed(legs) if leg.next_hop
+        }
 
     def next_hop(self, machine: Identity, packet: Packet) -> NextHop | None:
         leg = self._routes.get((packet.source, packet.destination))
@@ -234,8 +281,14 @@ class _Behavior:
             return None
         hop = address_of(leg.next_hop).ip
         network = self._question.network
-        subnets = [own for _, own in network.routers(leg.port.datapath) if own.covers(PortAddress(hop, packet.is_ipv6, -1))]
-        if leg.port.kind not in PHYSICAL or not subnets or subnets[0].covers(PortAddress(packet.source, packet.is_ipv6, -1)):
+        subnets = [
+            own for _, own in network.routers(leg.port.datapath) if own.covers(PortAddress(hop, packet.is_ipv6, -1))
+        ]
+        if (
+            leg.port.kind not in PHYSICAL
+            or not subnets
+            or subnets[0].covers(PortAddress(packet.source, packet.is_ipv6, -1))
+        ):
             return NextHop(hop, packet.source)
         # A router outside forwards the packet, and asks from its own address.
         gateways = (each.ip for each in external_gateways(network, leg.port.datapath) if subnets[0].covers(each))
@@ -252,7 +305,9 @@ class _Behavior:
         if is_on_internet(self._question.network, goal) and not self._has_route_from_internet(packet):
             return False
         is_translated = packet.destination != self._destination
-        return machine.has_ip(packet.destination) and (is_translated or not is_inside_address(self._question.network, goal))
+        return machine.has_ip(packet.destination) and (
+            is_translated or not is_inside_address(self._question.network, goal)
+        )
 
     def _has_route_from_internet(self, packet: Packet) -> bool:
         """Whether a packet's source is public, or on a provider network, whose router may translate it."""
@@ -270,8 +325,14 @@ class _Behavior:
     def forwards(self, machine: Identity, packet: Packet) -> Iterator[tuple[Identity, NextHop]]:
         network = self._question.network
         destination = PortAddress(packet.destination, packet.is_ipv6, -1)
-        outside = {(each.attachment.network, each.attachment.vlan): each for each in self._machines if each.mac == UNKNOWN_MAC}
-        ports = (port for port in chain(*physical_ports(network).values()) if outside.get(l2_segment(network, port)) is machine)
+        outside = {
+            (each.attachment.network, each.attachment.vlan): each for each in self._machines if each.mac == UNKNOWN_MAC
+        }
+        ports = (
+            port
+            for port in chain(*physical_ports(network).values())
+            if outside.get(l2_segment(network, port)) is machine
+        )
         for router in dict.fromkeys(router for port in ports for router in routers_on(network, port.datapath)):
             for _, route in best_routes(network, router, destination):
                 if route and (further := outside.get((joined(network, route.segment[0]), route.segment[1]))):

@@ -1,4 +1,6 @@
-"""Finds the packets whose outcome the databases cannot decide, for example because they leave OVN or use a duplicate address."""
+"""Finds the packets whose outcome the databases cannot decide, for example because they leave OVN or use a duplicate
+address.
+"""
 
 from __future__ import annotations
 
@@ -38,8 +40,8 @@ Undecided: TypeAlias = list[tuple[list[Box], Answer]]
 
 
 def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = True) -> Undecided:
-    """The packets whose answer is *unknown* because they or their replies leave by an unexpected port, or because a host may answer
-    them. Each set has an example answer.
+    """The packets whose answer is *unknown* because they or their replies leave by an unexpected port, or because a
+    host may answer them. Each set has an example answer.
     """
     results = []
     for passage in part.passages:
@@ -47,7 +49,11 @@ def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = T
         shared = (list(each.packets) for journey in passage.journeys for each in for_host(network, journey))
         beside = (list(each.packets) for journey in passage.journeys for each in bypassing_ovn(network, journey))
         # A host is not the VM that has the same address as a VIP, so only targets without a port count.
-        for boxes in (*returning, *beside, *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared)):
+        for boxes in (
+            *returning,
+            *beside,
+            *(divide(boxes, TARGET, passage.context.receiver.portless)[0] for boxes in shared),
+        ):
             boxes = to_others(subtract(as_traffic(boxes), part.answered))
             answer = _explained(network, part, passage, min(boxes), needs_reply=needs_reply) if boxes else None
             if answer and not answer.certain and not answer.awaits_twin:
@@ -57,7 +63,11 @@ def undecided(network: ReadNetwork, part: Reachability, *, needs_reply: bool = T
 
 def not_followed(network: ReadNetwork, part: Reachability) -> Undecided:
     """The packets that may arrive or be lost because of something that pyovn does not understand."""
-    reasons = [(passage, each) for passage in part.passages for each in _effective(not_understood(passage.context), part.arrives)]
+    reasons = [
+        (passage, each)
+        for passage in part.passages
+        for each in _effective(not_understood(passage.context), part.arrives)
+    ]
     return _unknown(network, part, reasons)
 
 
@@ -67,10 +77,19 @@ def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reacha
     twins = iter(range(MAX_TWINS))
     for part in parts:
         reasons = [(passage, reason) for passage in part.passages for reason in _reasons(network, passage)]
-        unknown = _unknown(network, part, [(passage, reason) for passage, reason in reasons if reason.fate is not Fate.UNMODELLED])
+        unknown = _unknown(
+            network, part, [(passage, reason) for passage, reason in reasons if reason.fate is not Fate.UNMODELLED]
+        )
         unknown += undecided(network, part)
         for passage in dict.fromkeys(passage for passage, reason in reasons if reason.fate is Fate.UNMODELLED):
-            boxes = tidy([box for each, reason in reasons if each is passage and reason.fate is Fate.UNMODELLED for box in reason.packets])
+            boxes = tidy(
+                [
+                    box
+                    for each, reason in reasons
+                    if each is passage and reason.fate is Fate.UNMODELLED
+                    for box in reason.packets
+                ]
+            )
             for box in _classes(passage, subtract(boxes, (box for some, _ in unknown for box in some))):
                 answer = _explained(network, part, passage, box, may_use_twin=next(twins, None) is not None)
                 part = _settled(part, passage, box, answer, unknown)
@@ -79,7 +98,9 @@ def reviewed(network: ReadNetwork, parts: Iterable[Reachability]) -> dict[Reacha
 
 
 def _classes(passage: Passage, boxes: list[Box]) -> Iterator[Box]:
-    """Split packets into sets that one packet can stand for: they have the same outcome in the engine, and the same hosts."""
+    """Split packets into sets that one packet can stand for: they have the same outcome in the engine, and the same
+    hosts.
+    """
     sender = passage.context.sender
     receiver = passage.context.receiver
     for same_outcome in (intersect(boxes, passage.answered), subtract(boxes, passage.answered)):
@@ -90,7 +111,10 @@ def _classes(passage: Passage, boxes: list[Box]) -> Iterator[Box]:
 
 
 def _settled(part: Reachability, passage: Passage, box: Box, answer: Answer, unknown: Undecided) -> Reachability:
-    """Apply the answer for one packet to its set. If it contradicts the engine, it stands only for one pair and one kind of traffic."""
+    """Apply the answer for one packet to its set.
+
+    If it contradicts the engine, it stands only for one pair and one kind of traffic.
+    """
     if answer.certain and answer.reached == bool(intersect([box], passage.answered)):
         return part
     if answer.certain and is_one_kind((box,)) and box[SENDER].bit_count() == box[TARGET].bit_count() == 1:
@@ -105,7 +129,10 @@ def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passa
     by_sentence: dict[str, tuple[list[Box], Answer]] = {}
     for passage, reason in reasons:
         if reason.sentence not in by_sentence:
-            by_sentence[reason.sentence] = [], undecided_by(_explained(network, part, passage, min(reason.packets)), reason)
+            by_sentence[reason.sentence] = (
+                [],
+                undecided_by(_explained(network, part, passage, min(reason.packets)), reason),
+            )
         by_sentence[reason.sentence][0].extend(reason.packets)
     return [(tidy(boxes), answer) for boxes, answer in by_sentence.values()]
 
@@ -113,18 +140,27 @@ def _unknown(network: ReadNetwork, part: Reachability, reasons: list[tuple[Passa
 def _reasons(network: ReadNetwork, passage: Passage) -> Iterator[Evidence]:
     reasons = list(not_understood(passage.context))
     for journey in passage.journeys:
-        reasons += (replace(each.faults[0], fate=Fate.UNKNOWN, packets=tuple(boxes)) for each, boxes in duplicates_on(network, journey))
+        reasons += (
+            replace(each.faults[0], fate=Fate.UNKNOWN, packets=tuple(boxes))
+            for each, boxes in duplicates_on(network, journey)
+        )
         reasons += reasons_to_doubt(network, journey)
         reasons += (doubt("", boxes, fate=Fate.UNMODELLED) for boxes in for_local_services(network, journey))
     for arrival in passage.arrivals:
         for router, boxes in snat_without_gateway(network, passage.context.sender.ip, arrival):
-            sentence = f"only an external route can bring replies back: {called(router)} has a snat rule, but no gateway chassis"
+            sentence = (
+                f"only an external route can bring replies back: {called(router)} has a snat rule, but no "
+                "gateway chassis"
+            )
             reasons.append(doubt(sentence, boxes, fate=Fate.AT_RISK))
     return _effective(reasons, passage.answered)
 
 
 def _effective(reasons: Iterable[Evidence], passing: list[Box]) -> Iterator[Evidence]:
-    """Each reason with only those packets whose verdict it changes. `passing` has the packets for which the engine says *yes*."""
+    """Each reason with only those packets whose verdict it changes.
+
+    `passing` has the packets for which the engine says *yes*.
+    """
     for reason in reasons:
         boxes = as_traffic(reason.packets)
         if boxes := to_others(intersect(boxes, passing) if verdict_after([reason], NO).certain else boxes):
@@ -132,8 +168,8 @@ def _effective(reasons: Iterable[Evidence], passing: list[Box]) -> Iterator[Evid
 
 
 def _may_return(stray: Stray, *, needs_reply: bool) -> Iterator[list[Box]]:
-    """For each output port, the packets that might still be forwarded to their receiver: by the VM behind that port, or by a physical
-    network.
+    """For each output port, the packets that might still be forwarded to their receiver: by the VM behind that port, or
+    by a physical network.
     """
     context, _, packets = stray
     network = context.network
@@ -152,22 +188,37 @@ def _for_other_backends(stray: Stray) -> list[Box]:
         return []
     backend = text_of(left.destination, ipv6=left.ipv6)
     receiver = context.receiver
-    others = sum(1 << at for at, member in receiver.members.items() if member.port and backend not in ips_of(member.port))
+    others = sum(
+        1 << at for at, member in receiver.members.items() if member.port and backend not in ips_of(member.port)
+    )
     return divide(equal(left.destination, sent.destination, left.boxes)[1], receiver.dimension, others)[0]
 
 
 def _explained(
-    network: ReadNetwork, part: Reachability, passage: Passage, box: Box, *, needs_reply: bool = True, may_use_twin: bool = False
+    network: ReadNetwork,
+    part: Reachability,
+    passage: Passage,
+    box: Box,
+    *,
+    needs_reply: bool = True,
+    may_use_twin: bool = False,
 ) -> Answer:
     sender = next(each for each in members(box[SENDER]) if 1 << each != box[TARGET])
     target = next(iter(members(box[TARGET] & ~(1 << sender))))
-    question = Question(network, *part.ends(passage, sender, target), kind_of(box), passage.context.on_hosts, needs_reply=needs_reply)
+    question = Question(
+        network, *part.ends(passage, sender, target), kind_of(box), passage.context.on_hosts, needs_reply=needs_reply
+    )
     return explain(question if may_use_twin else replace(question, pipeline="never"))
 
 
 def is_stranger(network: ReadNetwork, end: End) -> bool:
     """Whether an endpoint is an address that no port, router, NAT rule or load balancer has."""
-    if end.port or end.key == INTERNET.key or network.port(end.key) or end.key in (*balanced(network), *external_addresses(network)):
+    if (
+        end.port
+        or end.key == INTERNET.key
+        or network.port(end.key)
+        or end.key in (*balanced(network), *external_addresses(network))
+    ):
         return False
     return not any(str(own) == end.key for switch in network.switches() for _, own in network.routers(switch.uuid))
 
@@ -175,8 +226,8 @@ def is_stranger(network: ReadNetwork, end: End) -> bool:
 def may_be_outside(network: ReadNetwork, address: str) -> bool:
     """Whether a machine outside OVN may have this address.
 
-    An address in a router's subnet may be outside if that logical switch leads outside. Any other address may be outside if it is
-    public, or if any logical switch leads outside.
+    An address in a router's subnet may be outside if that logical switch leads outside. Any other address may be
+    outside if it is public, or if any logical switch leads outside.
     """
     parsed = address_of(address)
     switches = [each.uuid for each in network.switches()]

@@ -15,12 +15,16 @@ NO = Verdict.NO
 
 _CHANGES = {
     YES: {
-        Fate.LOST: NO, Fate.PERHAPS_LOST: UNKNOWN, Fate.AT_RISK: UNCONFIRMED, Fate.UNKNOWN: UNCONFIRMED, Fate.UNMODELLED: UNCONFIRMED,
+        Fate.LOST: NO,
+        Fate.PERHAPS_LOST: UNKNOWN,
+        Fate.AT_RISK: UNCONFIRMED,
+        Fate.UNKNOWN: UNCONFIRMED,
+        Fate.UNMODELLED: UNCONFIRMED,
     },
     UNCONFIRMED: {Fate.LOST: UNKNOWN, Fate.PERHAPS_LOST: UNKNOWN},
     NO: {Fate.UNKNOWN: UNKNOWN, Fate.UNMODELLED: UNKNOWN, Fate.ARRIVES: YES},
     UNKNOWN: {},
-}  # fmt: skip
+}
 """The verdict after one more piece of evidence. Every other combination leaves the verdict as it is.
 
 Packets start with *yes*. The losses come first, in the order of the path, then the twin's result, and then the doubts.
@@ -51,7 +55,10 @@ def is_always(verdicts: Collection[Verdict]) -> bool | None:
 
 
 def judged(answer: Answer, evidence: Iterable[Evidence]) -> Answer:
-    """An answer with further evidence. The evidence that overturns it gives the sentence, the row and the fix, and the rest are notes."""
+    """An answer with further evidence.
+
+    The evidence that overturns it gives the sentence, the row and the fix, and the rest are notes.
+    """
     verdict = answer.verdict
     deciding = None
     notes = list[str]()

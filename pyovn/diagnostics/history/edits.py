@@ -12,13 +12,16 @@ from pyovn.ovsdb.change import Change, changed_columns
 from pyovn.ovsdb.row import Table, columns_of, make, replaced, values_of
 
 FEW_VALUES = 4
-"""A set of values, such as a port's addresses, is one edit unless it has more members. Half of a replacement would be a state that
-nobody has made.
+"""A set of values, such as a port's addresses, is one edit unless it has more members. Half of a replacement would be a
+state that nobody has made.
 """
 
 
 class Edit(NamedTuple):
-    """A smallest part of a change. A row that is no root comes and goes with the edit of the column that refers to it."""
+    """A smallest part of a change.
+
+    A row that is no root comes and goes with the edit of the column that refers to it.
+    """
 
     key: Key
     column: str = ""
@@ -60,12 +63,17 @@ def reverted(rows: Rows, older: Rows, edits: Iterable[Edit]) -> Rows:
         if column:
             members.setdefault(key, {}).setdefault(column, set()).add(member)
         elif key in older:
-            found[key] = replaced(older[key], {name: () for name, reference in references(key[0]).items() if reference.is_set}, "")
+            found[key] = replaced(
+                older[key], {name: () for name, reference in references(key[0]).items() if reference.is_set}, ""
+            )
         else:
             found.pop(key, None)
     for key, columns in members.items():
         if key in found:
-            values = {name: _value(getattr(found[key], name), getattr(older.get(key), name, ()), some) for name, some in columns.items()}
+            values = {
+                name: _value(getattr(found[key], name), getattr(older.get(key), name, ()), some)
+                for name, some in columns.items()
+            }
             found[key] = replaced(found[key], values, "")
     return _consistent(found)
 
@@ -99,7 +107,10 @@ def _consistent(rows: Rows) -> Rows:
 
 
 def aligned(older: Rows, newer: Rows) -> Rows:
-    """The older state, in which each row that was later deleted and made again has its new uuid. Restoring a backup does that to all."""
+    """The older state, in which each row that was later deleted and made again has its new uuid.
+
+    Restoring a backup does that to all.
+    """
     gone = _by_identity(older, newer)
     come = _by_identity(newer, older)
     uuids = {old: new for identity, some in gone.items() for old, new in zip(some, come.get(identity, ()))}

@@ -1,7 +1,8 @@
-"""Finds the user's transaction behind a change that a daemon has made in response: a BFD status, or a route that ovn-ic has learned.
+"""Finds the user's transaction behind a change that a daemon has made in response: a BFD status, or a route that ovn-ic
+has learned.
 
-Such a change passes through hosts or other availability zones, so no copy can repeat it. Only the time and the changed rows connect it
-with a transaction.
+Such a change passes through hosts or other availability zones, so no copy can repeat it. Only the time and the changed
+rows connect it with a transaction.
 """
 
 from __future__ import annotations
@@ -31,12 +32,17 @@ def _writer(edit: Edit, difference: Difference) -> str:
         return NORTHD
     key = (nb.LogicalRouterStaticRoute, edit.member) if edit.column == "static_routes" else edit.key
     route = difference.older.get(key) or difference.newer.get(key)
-    return INTERCONNECTION if isinstance(route, nb.LogicalRouterStaticRoute) and RouteIds.ic_learned_route in route.external_ids else ""
+    return (
+        INTERCONNECTION
+        if isinstance(route, nb.LogicalRouterStaticRoute) and RouteIds.ic_learned_route in route.external_ids
+        else ""
+    )
 
 
 def trigger_of(timeline: Timeline, position: int, suspects: Suspects) -> Cause | None:
-    """The latest user's transaction that changes rows near the path, shortly before the daemon's commit at `position`. One with a
-    comment is preferred, because daemons write none.
+    """The latest user's transaction that changes rows near the path, shortly before the daemon's commit at `position`.
+
+    One with a comment is preferred, because daemons write none.
     """
     found = []
     for earlier in reversed(range(position)):

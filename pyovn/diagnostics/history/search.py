@@ -1,8 +1,9 @@
-"""Searches a timeline for the latest state in which the traffic passed, and reduces the changes after it to those that matter.
+"""Searches a timeline for the latest state in which the traffic passed, and reduces the changes after it to those that
+matter.
 
-The verdict may have changed several times, and a long log has too many states to test each. So the search goes backwards through a
-sample of the states until one passes. It then bisects between all neighbors whose answers differ, because the traffic may also have
-passed between two different faults.
+The verdict may have changed several times, and a long log has too many states to test each. So the search goes
+backwards through a sample of the states until one passes. It then bisects between all neighbors whose answers differ,
+because the traffic may also have passed between two different faults.
 """
 
 from __future__ import annotations
@@ -56,11 +57,15 @@ class Finding(NamedTuple):
 
 
 class Search:
-    """The search for the cause of the present outcome. `test` gives the outcome of any state. With `positions`, the search is short:
-    it begins only with these states, and accepts only one in which the traffic passes.
+    """The search for the cause of the present outcome.
+
+    `test` gives the outcome of any state. With `positions`, the search is short: it begins only with these states, and
+    accepts only one in which the traffic passes.
     """
 
-    def __init__(self, timeline: Timeline, test: Callable[[Rows], Outcome], words: Sequence[str], positions: Sequence[int] = ()) -> None:
+    def __init__(
+        self, timeline: Timeline, test: Callable[[Rows], Outcome], words: Sequence[str], positions: Sequence[int] = ()
+    ) -> None:
         self.timeline = timeline
         self.test = test
         self.now = test(timeline.present)
@@ -77,8 +82,9 @@ class Search:
         return Suspects(self.timeline, self._words, self.now.answer)
 
     def find(self, backup: Rows | None, least: Grade = Grade.UNKNOWN) -> Finding | None:
-        """The cause; None if no tested state is better than the present. If none has a *yes*, the best grade takes its place, unless it
-        is below `least`.
+        """The cause; None if no tested state is better than the present.
+
+        If none has a *yes*, the best grade takes its place, unless it is below `least`.
         """
         if self.now.grade is Grade.YES:
             return None
@@ -133,7 +139,11 @@ class Search:
     def _passes_before_any(self, causes: list[Cause]) -> bool:
         """Whether the traffic passed just before one of these commits, in a period that the sample has missed."""
         commits = [cause.commit for cause in causes]
-        return any(self._passes_at(at) for at, commit in enumerate(self.timeline.commits) if any(commit is each for each in commits))
+        return any(
+            self._passes_at(at)
+            for at, commit in enumerate(self.timeline.commits)
+            if any(commit is each for each in commits)
+        )
 
     def _in_log(self) -> Finding:
         timeline = self.timeline
@@ -143,20 +153,31 @@ class Search:
             self.wanted = self.outcomes[good].grade
             first = Cause(timeline.commits[good], self._difference(timeline.rows(good), timeline.rows(good + 1)))
             older, _, edits, _ = first.difference
-            if good + 1 == timeline.end or self._passes(reverted(timeline.present, aligned(older, timeline.present), edits)):
+            if good + 1 == timeline.end or self._passes(
+                reverted(timeline.present, aligned(older, timeline.present), edits)
+            ):
                 return Finding(good, self.outcomes[good], [first])
             lasting = self._attributed(self._difference(timeline.rows(good), timeline.present), good)
             later = [cause for cause in lasting if cause.commit is not first.commit]
             if not self._passes_before_any(later):
-                return Finding(good, self.outcomes[good], [first._replace(is_repaired=len(later) == len(lasting)), *later])
+                return Finding(
+                    good, self.outcomes[good], [first._replace(is_repaired=len(later) == len(lasting)), *later]
+                )
 
     def _bisect(self) -> int:
-        """Find the latest state that passes, and the transactions after it that change the answer. Returns its position, or -1."""
+        """Find the latest state that passes, and the transactions after it that change the answer.
+
+        Returns its position, or -1.
+        """
         outcomes = self.outcomes
         while True:
             good = max((at for at, outcome in outcomes.items() if outcome.grade >= self.wanted), default=-1)
             gaps = [(at, later) for at, later in pairwise(sorted(outcomes)) if good <= at < later - 1]
-            gaps = [(at, later) for at, later in gaps if at == good or (self._spare_tests and outcomes[at].differs(outcomes[later]))]
+            gaps = [
+                (at, later)
+                for at, later in gaps
+                if at == good or (self._spare_tests and outcomes[at].differs(outcomes[later]))
+            ]
             if not gaps:
                 return good
             at, later = gaps[-1]
@@ -164,7 +185,9 @@ class Search:
             self._passes_at((at + later) // 2)
 
     def _difference(self, older: Rows, newer: Rows) -> Difference:
-        """The fewest edits that must be taken back to restore the traffic, and the fewest others that they need to break it."""
+        """The fewest edits that must be taken back to restore the traffic, and the fewest others that they need to
+        break it.
+        """
         older = aligned(older, newer)
         edits = sorted(edits_between(older, newer), key=lambda edit: not self._suspects.has(edit))
         harmful, is_smallest = smallest(edits, lambda some: self._passes(reverted(newer, older, some)))
@@ -187,7 +210,10 @@ class Search:
         groups: dict[int, list[Edit]] = {}
         for edit in difference.edits:
             groups.setdefault(made_at.get(edit, made_at.get(edit._replace(member=None), -1)), []).append(edit)
-        return [Cause(self.timeline.commits[at] if at >= 0 else None, difference._replace(edits=groups[at])) for at in sorted(groups)]
+        return [
+            Cause(self.timeline.commits[at] if at >= 0 else None, difference._replace(edits=groups[at]))
+            for at in sorted(groups)
+        ]
 
 
 def _without(edits: list[Edit], some: list[Edit]) -> list[Edit]:
@@ -196,7 +222,8 @@ def _without(edits: list[Edit], some: list[Edit]) -> list[Edit]:
 
 
 def smallest(edits: list[Edit], suffice: Callable[[list[Edit]], bool]) -> tuple[list[Edit], bool]:
-    """Reduce edits that suffice together, while none do not. Returns those that are needed, and whether the reduction has finished.
+    """Reduce edits that suffice together, while none do not. Returns those that are needed, and whether the reduction
+    has finished.
 
     Each round finds the shortest beginning of the list that suffices, whose last edit is therefore needed.
     """

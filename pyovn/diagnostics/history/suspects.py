@@ -17,8 +17,8 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 
 
 class Suspects:
-    """The ports of a path, its switches and routers, the groups of these ports, their linked switches and routers, and all rows that
-    these refer to, except other VMs.
+    """The ports of a path, its switches and routers, the groups of these ports, their linked switches and routers, and
+    all rows that these refer to, except other VMs.
     """
 
     def __init__(self, timeline: Timeline, words: Collection[str], answer: Answer | None) -> None:
@@ -30,7 +30,9 @@ class Suspects:
         self._addresses = set(words)
         uuids = {*(hop.uuid for hop in hops), answer.row.uuid if answer and answer.row else ""}
         rows = _last_versions(timeline)
-        self._keys = {key for key, row in rows.items() if key[1] in uuids or key[0] is nb.NBGlobal or self._is_named(row)}
+        self._keys = {
+            key for key, row in rows.items() if key[1] in uuids or key[0] is nb.NBGlobal or self._is_named(row)
+        }
         ports = {uuid for table, uuid in self._keys if table is nb.LogicalSwitchPort}
         for uuid in ports:
             self._addresses.update(_addresses(rows[nb.LogicalSwitchPort, uuid]))
@@ -42,7 +44,9 @@ class Suspects:
         self._links = {uuid for (table, uuid), row in rows.items() if table is nb.LogicalSwitchPort and not _is_vm(row)}
 
     def _is_named(self, row: Table) -> bool:
-        if isinstance(row, nb.LogicalSwitchPort) and not self._names.isdisjoint((*_addresses(row), *row.external_ids.values())):
+        if isinstance(row, nb.LogicalSwitchPort) and not self._names.isdisjoint(
+            (*_addresses(row), *row.external_ids.values())
+        ):
             return True
         if isinstance(row, nb.NAT):
             return row.external_ip in self._names
@@ -51,8 +55,15 @@ class Suspects:
         return name_of(row) in self._names
 
     def _add_linked(self, rows: Rows) -> None:
-        """Add the routers of the suspect switches, and then the switches of the suspect routers. A lost packet may not get that far."""
-        sides = {key: SwitchPortOptions.router_port(row.options) for key, row in rows.items() if isinstance(row, nb.LogicalSwitchPort)}
+        """Add the routers of the suspect switches, and then the switches of the suspect routers.
+
+        A lost packet may not get that far.
+        """
+        sides = {
+            key: SwitchPortOptions.router_port(row.options)
+            for key, row in rows.items()
+            if isinstance(row, nb.LogicalSwitchPort)
+        }
         router_ports = {key: row.name for key, row in rows.items() if isinstance(row, nb.LogicalRouterPort)}
         holders = parents(rows)
         for near, far in ((sides, router_ports), (router_ports, sides)):
@@ -77,7 +88,9 @@ class Suspects:
         if table is nb.AddressSet:
             return edit.member is None or edit.member in self._addresses
         if table in (nb.PortGroup, nb.LogicalSwitch) and edit.column == "ports":
-            return (nb.LogicalSwitchPort, edit.member) in self._keys or (edit.key in self._keys and edit.member in self._links)
+            return (nb.LogicalSwitchPort, edit.member) in self._keys or (
+                edit.key in self._keys and edit.member in self._links
+            )
         reference = references(table).get(edit.column)
         if reference and (reference.target, edit.member) in self._keys:
             return True
@@ -87,7 +100,11 @@ class Suspects:
         """The positions of the latest suspect commits, back to the one that has created a VM of the path."""
         positions: list[int] = []
         for position in reversed(range(len(commits))):
-            created = (change for change in commits[position].changes if change.old is None and change.new and _is_vm(change.new))
+            created = (
+                change
+                for change in commits[position].changes
+                if change.old is None and change.new and _is_vm(change.new)
+            )
             if len(positions) == limit or any((change.table, change.uuid) in self._keys for change in created):
                 break
             if self.has_commit(commits[position]):

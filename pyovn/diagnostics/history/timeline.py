@@ -20,7 +20,9 @@ _PROGRESS = {
     nb.LogicalSwitchPort: ("up",),
     nb.LogicalRouterPort: ("status",),
 }
-"""The columns that report the progress of daemons. They change often, and the `ovn-northd` of a copy writes its own values."""
+"""The columns that report the progress of daemons. They change often, and the `ovn-northd` of a copy writes its own
+values.
+"""
 
 
 class Timeline:
@@ -42,7 +44,9 @@ class Timeline:
         return dict(self._rows)
 
     def continued(self, rows: Rows) -> Timeline:
-        """The timeline with one more commit, which has no name and leads to these rows; itself if they are the present ones."""
+        """The timeline with one more commit, which has no name and leads to these rows; itself if they are the present
+        ones.
+        """
         changes = tuple(changes_between(self.present, rows))
         return Timeline(rows, [*self.commits, PastCommit("", 0, "", changes)]) if changes else self
 
@@ -68,7 +72,9 @@ def _differ(old: Table | None, new: Table | None) -> bool:
 
 @cache
 def _ignored(table: type[Table]) -> dict[str, Any]:
-    """The defaults of the columns that are no part of a state: those of `_PROGRESS`, and those that a file need not store."""
+    """The defaults of the columns that are no part of a state: those of `_PROGRESS`, and those that a file need not
+    store.
+    """
     ephemeral = [name for name, column in table_schema(table).columns.items() if column.ephemeral]
     return {name: defaults_of(table)[name] for name in (*_PROGRESS.get(table, ()), *ephemeral)}
 
@@ -85,9 +91,14 @@ def _origin(database: Database) -> list[Change]:
 
 
 def state_in(database: Database) -> Rows:
-    """The state of a database with any release's schema. For a newer release, it includes the record of the contents that do not fit."""
+    """The state of a database with any release's schema.
+
+    For a newer release, it includes the record of the contents that do not fit.
+    """
     origin = _origin(database)
-    return state_of([*origin, *(each for each in rows_in_database(tables_of(nb), database) if origin or each.table is not Misfit)])
+    return state_of(
+        [*origin, *(each for each in rows_in_database(tables_of(nb), database) if origin or each.table is not Misfit)]
+    )
 
 
 def timeline_of(database: Database, commits: Sequence[PastCommit]) -> Timeline:
@@ -97,11 +108,17 @@ def timeline_of(database: Database, commits: Sequence[PastCommit]) -> Timeline:
     fitters = {name: row_fitter(classes, data) for name, data in database.tables.items()}
 
     def fitted(row: Table | None) -> Rows:
-        return state_of(each for each in fitters[row.__table__](row) if is_newer or each.table is not Misfit) if row else {}
+        return (
+            state_of(each for each in fitters[row.__table__](row) if is_newer or each.table is not Misfit)
+            if row
+            else {}
+        )
 
     found = []
     for commit in commits:
-        changes = [each for change in commit.changes for each in changes_between(fitted(change.old), fitted(change.new))]
+        changes = [
+            each for change in commit.changes for each in changes_between(fitted(change.old), fitted(change.new))
+        ]
         if changes:
             found.append(commit._replace(changes=tuple(changes)))
     return Timeline(state_in(database), found)

@@ -57,7 +57,9 @@ def outcome_of(ask: Callable[[], Answer]) -> Outcome:
 
 
 def unless_same_path(outcome: Outcome, present: Outcome) -> Outcome:
-    """The outcome for a search in which only a state counts as better whose traffic passes in another way than at present."""
+    """The outcome for a search in which only a state counts as better whose traffic passes in another way than at
+    present.
+    """
     if outcome.answer is None or present.answer is None or outcome.grade < Grade.PARTLY:
         return outcome._replace(grade=min(outcome.grade, Grade.UNCONFIRMED))
     old, new = ((each.way, each.back, each.depends) for each in (outcome.answer, present.answer))
@@ -73,11 +75,18 @@ class Trial:
     """Moves a `Preview` from state to state, so that its ovn-northd compiles only the differences."""
 
     def __init__(
-        self, preview: Preview, rows: Rows, ask: Callable[[Fetch, Fetch], Answer], holders: Mapping[str, str], renamed: Collection[str]
+        self,
+        preview: Preview,
+        rows: Rows,
+        ask: Callable[[Fetch, Fetch], Answer],
+        holders: Mapping[str, str],
+        renamed: Collection[str],
     ) -> None:
-        """`rows` are those with which the preview was made. `ask` answers the question from a northbound and a southbound database.
-        `holders` names the VM that has each virtual port now, which is assumed for all states. `renamed` has the former names
-        of ports, which their interfaces are assumed to have still.
+        """`rows` are those with which the preview was made.
+
+        `ask` answers the question from a northbound and a southbound database. `holders` names the VM that has each
+        virtual port now, which is assumed for all states. `renamed` has the former names of ports, which their
+        interfaces are assumed to have still.
         """
         self.preview = preview
         self._rows = rows
@@ -96,7 +105,9 @@ class Trial:
         return outcome_of(lambda: self._ask(*self.preview.fetches))
 
     def move_to(self, rows: Rows) -> None:
-        """Compile a state. The preview then describes the step from the previous state. Raises `OvsdbError` and changes nothing if the
+        """Compile a state.
+
+        The preview then describes the step from the previous state. Raises `OvsdbError` and changes nothing if the
         state is invalid.
         """
         preview = self.preview
@@ -150,7 +161,9 @@ class Trial:
         return found
 
     def _claims(self) -> list[Update]:
-        """Bind each refused port to its host in the states that set other conditions for it, and release it in all others."""
+        """Bind each refused port to its host in the states that set other conditions for it, and release it in all
+        others.
+        """
         updates = []
         for name, (now, host) in self._refused.items():
             for row in self.preview.stores[1].find(sb.PortBinding, "logical_port", name):
@@ -158,7 +171,9 @@ class Trial:
                 is_allowed = not wanted or host.name in wanted or host.hostname in wanted
                 chassis = host.uuid if is_allowed and _conditions(row) != _conditions(now) else None
                 if chassis != row.chassis:
-                    updates.append(Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": chassis, "up": chassis is not None}))
+                    updates.append(
+                        Update(sb.PortBinding, by_uuid(row.uuid), {"chassis": chassis, "up": chassis is not None})
+                    )
         return updates
 
     def _former_bindings(self) -> list[Update]:
@@ -185,11 +200,17 @@ class Trial:
             elif row.type == "chassisredirect":
                 group = groups.get(row.ha_chassis_group) if row.ha_chassis_group else None
                 registered = [members[uuid] for uuid in group.ha_chassis if members[uuid].chassis] if group else []
-                found[row.logical_port] = row, max(registered, key=lambda each: each.priority).chassis if registered else None
+                found[row.logical_port] = (
+                    row,
+                    max(registered, key=lambda each: each.priority).chassis if registered else None,
+                )
         return found
 
     def _moved_gateways(self) -> list[Update]:
-        """Bind each gateway port to the host that a state prefers. If that is the same as now, keep the result of any failover."""
+        """Bind each gateway port to the host that a state prefers.
+
+        If that is the same as now, keep the result of any failover.
+        """
         updates = []
         for name, (row, host) in self._gateways().items():
             if host == self._preferred.get(name):

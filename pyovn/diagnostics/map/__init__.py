@@ -1,6 +1,7 @@
 """A live map of the network for browsers, and metrics for Prometheus: `pyovn map`.
 
-The server (`site.py`) is a state machine with a stream for each browser, and only reads the databases. It redraws the picture when rows
-have changed (`view.py`), and answers the page's questions with `pyovn.diagnostics.explain`. A browser gets only the part of the network
-(`parts.py`) that it shows (`content.py`). The page's static files are in this directory.
+The server (`site.py`) is a state machine with a stream for each browser, and only reads the databases. It redraws the
+picture when rows have changed (`view.py`), and answers the page's questions with `pyovn.diagnostics.explain`. A browser
+gets only the part of the network (`parts.py`) that it shows (`content.py`). The page's static files are in this
+directory.
 """

@@ -2,12 +2,12 @@
 
 A box is a switch, router, physical network or host in the drawing. The query parameters of `/state` choose the view:
 
-- `by`: the groups by `router`, `project`, `namespace` or `host`; `all` for the whole network; empty for the whole network if it is
-  readable, and else a list of groups
+- `by`: the groups by `router`, `project`, `namespace` or `host`; `all` for the whole network; empty for the whole
+  network if it is readable, and else a list of groups
 - `by` and `group`: one group
 - `box`: one box and its surroundings; `row` names a port, ACL or load balancer that must be listed
-- `way`: the ids of the boxes on a packet's path, one on each line. `ends` has the names of the path's endpoints in the same form,
-  and `row` the database row that decided the outcome
+- `way`: the ids of the boxes on a packet's path, one on each line. `ends` has the names of the path's endpoints in the
+  same form, and `row` the database row that decided the outcome
 """
 
 from __future__ import annotations
@@ -38,7 +38,9 @@ def content(parts: Parts, query: Mapping[str, str]) -> Content:
     counts = Counter[str](place.kind for place in parts.whole.places) + Counter(port=len(parts.ports))
     views = [*parts.groupings(), *(["all"] if len(parts.places) <= MAX_WHOLE else [])]
     mistakes = sum(not problem.is_idle for problem in parts.whole.problems)
-    return {"counts": counts, "views": views, "mistakes": mistakes, "by": "", "title": "", "notice": ""} | _view(parts, query)
+    return {"counts": counts, "views": views, "mistakes": mistakes, "by": "", "title": "", "notice": ""} | _view(
+        parts, query
+    )
 
 
 def _view(parts: Parts, query: Mapping[str, str]) -> Content:
@@ -50,7 +52,9 @@ def _view(parts: Parts, query: Mapping[str, str]) -> Content:
         path = parts.path(way, set(query.get("ends", "").splitlines()), row)
         return _drawn(parts, path, _readable(path) or draw(path, 0)) | {"title": "path"}
     if box in parts.places:
-        members = next((group.members for group in parts.groups("router").values() if group.id == box), (parts.places[box],))
+        members = next(
+            (group.members for group in parts.groups("router").values() if group.id == box), (parts.places[box],)
+        )
         return _group(parts, alone(parts.places[box])._replace(members=members), row)
     groups = parts.groups(by) if by in GROUPINGS else {}
     if key in groups:
@@ -102,18 +106,24 @@ def _tiles(groups: list[tuple[Group, dict[str, str]]]) -> list[Content]:
 def _tile(group: Group, view: dict[str, str]) -> Content:
     """One tile. If another has the same name, it also shows the names of its first ports."""
     ports = [port for place in group.members for port in place.ports]
-    switches = sorted((place.title for place in group.members if place.kind == "switch" and place.id != group.id), key=natural)
+    switches = sorted(
+        (place.title for place in group.members if place.kind == "switch" and place.id != group.id), key=natural
+    )
     notes = group.members[0].notes if group.kind in ("switch", "host") else _first(switches)
     note = ", ".join(notes)
     if QUALIFIER in group.title:
         names = ", ".join(_first(sorted((port.title for port in ports), key=natural)))
         note = ": ".join(filter(None, (note, names)))
     return {
-        "kind": group.kind, "title": group.title, "view": view, "note": note,
+        "kind": group.kind,
+        "title": group.title,
+        "view": view,
+        "note": note,
         "places": [] if group.kind in OWNERS else [place.id for place in group.members],
-        "counts": {"switch": len(switches), "port": len(ports)}, "down": sum(port.state == "down" for port in ports),
+        "counts": {"switch": len(switches), "port": len(ports)},
+        "down": sum(port.state == "down" for port in ports),
         "mistakes": sum(not problem.is_idle for problem in dict(_located(group.members))),
-    }  # fmt: skip
+    }
 
 
 def _first(names: list[str]) -> list[str]:
@@ -127,7 +137,11 @@ def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:
     return {
         "tiles": [],
         "picture": svg(drawing) if picture.places else "",
-        "ports": [_port(port) | {"places": [switch, hosts.get(port.host, "")]} for port, switch in parts.ports if port.name in shown],
+        "ports": [
+            _port(port) | {"places": [switch, hosts.get(port.host, "")]}
+            for port, switch in parts.ports
+            if port.name in shown
+        ],
         "rules": {ref: _rules(rule_set) for ref, rule_set in sets.items()},
         "places": {place.id: [rule_set.id for rule_set in place.rules] for place in picture.places if place.rules},
         "problems": _problems(picture.places),
@@ -137,27 +151,41 @@ def _drawn(parts: Parts, picture: Picture, drawing: Drawing) -> Content:
 def _located(places: Iterable[Element]) -> Iterator[tuple[Problem, str]]:
     """The problems of boxes and of their ports, ACLs and load balancers, each with the box's id.
 
-    A port is listed in its host's box and in its switch's box. Hosts come first, so that a dict built from the result maps the
-    port's problem to the switch.
+    A port is listed in its host's box and in its switch's box. Hosts come first, so that a dict built from the result
+    maps the port's problem to the switch.
     """
     for place in sorted(places, key=lambda place: place.kind != "host"):
         own = (*place.problems, *(item for port in place.ports for item in port.problems))
-        yield from ((problem, place.id) for problem in (*own, *(item for rule_set in place.rules for item in rule_set.problems)))
+        yield from (
+            (problem, place.id) for problem in (*own, *(item for rule_set in place.rules for item in rule_set.problems))
+        )
 
 
 def _problems(places: Iterable[Element], problems: Iterable[Problem] | None = None) -> list[Content]:
     """The given problems, or by default all problems of the boxes, each with the box at which it is marked."""
     where = dict(_located(places))
     listed = where if problems is None else problems
-    return [{"text": each.text, "remedy": labelled(each.remedy), "idle": each.is_idle, "place": where.get(each, "")} for each in listed]
+    return [
+        {"text": each.text, "remedy": labelled(each.remedy), "idle": each.is_idle, "place": where.get(each, "")}
+        for each in listed
+    ]
 
 
 def _port(port: ShownPort) -> Content:
     """The JSON object for a port. `ask` is the name by which a reachability question refers to it."""
     return {
-        "name": port.name, "title": port.title, "ask": port.title, "switch": port.switch, "state": port.state, "addresses": port.addresses,
-    }  # fmt: skip
+        "name": port.name,
+        "title": port.title,
+        "ask": port.title,
+        "switch": port.switch,
+        "state": port.state,
+        "addresses": port.addresses,
+    }
 
 
 def _rules(some: RuleSet) -> Content:
-    return {"kind": some.kind, "title": some.title, "rules": [{"title": rule.title, "detail": rule.detail} for rule in some.rules]}
+    return {
+        "kind": some.kind,
+        "title": some.title,
+        "rules": [{"title": rule.title, "detail": rule.detail} for rule in some.rules],
+    }

@@ -1,5 +1,5 @@
-"""One connection of an HTTP server that answers only GET and HEAD. h11 implements HTTP/1.1; this module adds size limits and
-compression.
+"""One connection of an HTTP server that answers only GET and HEAD. h11 implements HTTP/1.1; this module adds size
+limits and compression.
 """
 
 from __future__ import annotations
@@ -95,7 +95,9 @@ class Connection:
 
     def begin(self, status: int, fields: Mapping[str, str]) -> bytes:
         """Serialize the status line and header fields of a response."""
-        return self._h11.send(h11.Response(status_code=status, reason=HTTPStatus(status).phrase, headers=list(fields.items())))
+        return self._h11.send(
+            h11.Response(status_code=status, reason=HTTPStatus(status).phrase, headers=list(fields.items()))
+        )
 
     def more(self, body: bytes) -> bytes:
         """The next chunk of a streamed response."""
@@ -129,4 +131,6 @@ def _request(event: h11.Request) -> Request:
     if parts.scheme:
         # The host in the request target overrides the `Host` field (RFC 9112, section 3.2.2).
         headers["host"] = parts.netloc
-    return Request(event.method.decode(), parts.path or "/", {name: values[-1] for name, values in query.items()}, headers)
+    return Request(
+        event.method.decode(), parts.path or "/", {name: values[-1] for name, values in query.items()}, headers
+    )

@@ -1,6 +1,7 @@
 """Metrics in the text format of Prometheus, for daemons, ports, problems and traffic.
 
-Names follow Prometheus's conventions, with the unit, and `_total` for counters. A metric that cannot be read is omitted.
+Names follow Prometheus's conventions, with the unit, and `_total` for counters. A metric that cannot be read is
+omitted.
 """
 
 from __future__ import annotations
@@ -30,9 +31,15 @@ class Metric(NamedTuple):
 
 
 TRAFFIC = {
-    "rx_bytes": "receive_bytes", "tx_bytes": "transmit_bytes", "rx_packets": "receive_packets", "tx_packets": "transmit_packets",
-    "rx_dropped": "receive_drop", "tx_dropped": "transmit_drop", "rx_errors": "receive_errs", "tx_errors": "transmit_errs",
-}  # fmt: skip
+    "rx_bytes": "receive_bytes",
+    "tx_bytes": "transmit_bytes",
+    "rx_packets": "receive_packets",
+    "tx_packets": "transmit_packets",
+    "rx_dropped": "receive_drop",
+    "tx_dropped": "transmit_drop",
+    "rx_errors": "receive_errs",
+    "tx_errors": "transmit_errs",
+}
 """Maps each key of `Interface.statistics` to the name that Prometheus' node exporter uses for the same counter."""
 
 
@@ -54,7 +61,12 @@ def _southbound(store: Store) -> Iterator[Metric]:
     hosts = sorted(store.rows(sb.Chassis).values(), key=lambda row: row.name)
     names = {row.name for row in hosts}
     bound = Counter(row.chassis for row in store.rows(sb.PortBinding).values() if row.chassis and not row.type)
-    yield Metric("ovn_chassis_info", "gauge", "The hosts.", [({"chassis": row.name, "hostname": row.hostname}, 1) for row in hosts])
+    yield Metric(
+        "ovn_chassis_info",
+        "gauge",
+        "The hosts.",
+        [({"chassis": row.name, "hostname": row.hostname}, 1) for row in hosts],
+    )
     ports = [({"chassis": row.name}, bound[row.uuid]) for row in hosts]
     yield Metric("ovn_chassis_ports", "gauge", "VMs and containers on the host.", ports)
     reports = store.rows(sb.ChassisPrivate).values()
@@ -73,7 +85,9 @@ def connections(is_connected: Mapping[str, bool]) -> Metric:
 
 def configuration_numbers(nb_cfg: int, sb_cfg: int, hv_cfg: int) -> Metric:
     """Metrics for the sequence numbers in NB_Global."""
-    samples = [({"at": place}, number) for place, number in (("northbound", nb_cfg), ("southbound", sb_cfg), ("hosts", hv_cfg))]
+    samples = [
+        ({"at": place}, number) for place, number in (("northbound", nb_cfg), ("southbound", sb_cfg), ("hosts", hv_cfg))
+    ]
     text = "The latest configuration number at that stage; see ovn-nbctl --wait=hv sync."
     return Metric("ovn_configuration_number", "gauge", text, samples)
 
@@ -88,8 +102,14 @@ def host_progress(reports: Mapping[str, tuple[int, int]]) -> Iterator[Metric]:
 
 
 def traffic(interfaces: Mapping[str, tuple[Mapping[str, str], Mapping[str, int]]]) -> Iterator[Metric]:
-    """Traffic metrics from `external_ids` and `statistics` of each interface. The label `port` is the logical port, if there is one."""
-    rows = [({"device": name, "port": ids.get("iface-id", "")}, counted) for name, (ids, counted) in sorted(interfaces.items())]
+    """Traffic metrics from `external_ids` and `statistics` of each interface.
+
+    The label `port` is the logical port, if there is one.
+    """
+    rows = [
+        ({"device": name, "port": ids.get("iface-id", "")}, counted)
+        for name, (ids, counted) in sorted(interfaces.items())
+    ]
     for counter, name in TRAFFIC.items():
         samples = [(labels, counted[counter]) for labels, counted in rows if counter in counted]
         yield Metric(f"ovs_interface_{name}_total", "counter", f"The interface's {counter}.", samples)
@@ -107,8 +127,12 @@ def _network(network: Picture) -> Iterator[Metric]:
 
 def _problems(problems: Sequence[Problem]) -> Metric:
     found = Counter((problem.table, "idle" if problem.is_idle else "mistake") for problem in problems)
-    samples = [({"table": table, "kind": kind}, found[table, kind]) for table, kind in sorted(found)] or [({"table": "", "kind": ""}, 0)]
-    return Metric("ovn_problems", "gauge", "Invalid rows, and rows that have no effect yet; pyovn problems lists them.", samples)
+    samples = [({"table": table, "kind": kind}, found[table, kind]) for table, kind in sorted(found)] or [
+        ({"table": "", "kind": ""}, 0)
+    ]
+    return Metric(
+        "ovn_problems", "gauge", "Invalid rows, and rows that have no effect yet; pyovn problems lists them.", samples
+    )
 
 
 def exposition(found: Iterable[Metric]) -> str:

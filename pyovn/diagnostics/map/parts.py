@@ -1,4 +1,5 @@
-"""Divides a picture into parts that a window can show: groups by router, project, namespace or host, a box's surroundings, and a path.
+"""Divides a picture into parts that a window can show: groups by router, project, namespace or host, a box's
+surroundings, and a path.
 
 A box is one drawn switch, router, host or physical network.
 """
@@ -15,8 +16,8 @@ from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort
 OWNERS = ("project", "namespace")
 GROUPINGS = ("router", *OWNERS, "host")
 MAX_NEIGHBORS = 6
-"""A logical switch's routers are drawn beside it only if there are at most this many. The same limit applies to the switches and
-routers that a router shares with others.
+"""A logical switch's routers are drawn beside it only if there are at most this many. The same limit applies to the
+switches and routers that a router shares with others.
 """
 
 
@@ -54,21 +55,33 @@ class Parts:
     def groups(self, by: str) -> dict[str, Group]:
         """The groups of one of `GROUPINGS`, by their title, or by their id if several have the same title."""
         if by not in self._groups:
-            found = list(self._by_router() if by == "router" else self._by_host() if by == "host" else self._by_owner(by))
+            found = list(
+                self._by_router() if by == "router" else self._by_host() if by == "host" else self._by_owner(by)
+            )
             titles = Counter(group.title for group in found)
             self._groups[by] = {group.title if titles[group.title] == 1 else group.id: group for group in found}
         return self._groups[by]
 
     def _by_router(self) -> Iterator[Group]:
-        """Each router with its own switches. A switch that has no router, several routers or a physical network is a group by itself."""
+        """Each router with its own switches.
+
+        A switch that has no router, several routers or a physical network is a group by itself.
+        """
         for place in self.places.values():
             if place.kind == "router":
-                yield Group(place.id, "router", place.title, (place, *(each for each in self._near[place.id] if each.id in self._private)))
+                yield Group(
+                    place.id,
+                    "router",
+                    place.title,
+                    (place, *(each for each in self._near[place.id] if each.id in self._private)),
+                )
             elif place.kind == "switch" and place.id not in self._private:
                 yield alone(place)
 
     def _has_one_router(self, place: Element) -> bool:
-        return place.kind == "switch" and [each.kind for each in self._near[place.id] if each.kind != "switch"] == ["router"]
+        return place.kind == "switch" and [each.kind for each in self._near[place.id] if each.kind != "switch"] == [
+            "router"
+        ]
 
     def _by_host(self) -> Iterator[Group]:
         return (alone(place) for place in self.places.values() if place.kind == "host")
@@ -79,11 +92,16 @@ class Parts:
             if owner := port.project if by == "project" else port.namespace:
                 owned[owner].setdefault(switch, []).append(port)
         for owner in sorted(owned, key=natural):
-            yield Group(owner, by, owner, tuple(self.places[ref]._replace(ports=tuple(ports)) for ref, ports in owned[owner].items()))
+            yield Group(
+                owner,
+                by,
+                owner,
+                tuple(self.places[ref]._replace(ports=tuple(ports)) for ref, ports in owned[owner].items()),
+            )
 
     def around(self, members: Sequence[Element], pinned: Iterable[str] = ()) -> Picture:
-        """The picture of the boxes `members` with their surroundings: the routers of their switches, the switches and routers that
-        those routers share with others, and adjacent physical networks.
+        """The picture of the boxes `members` with their surroundings: the routers of their switches, the switches and
+        routers that those routers share with others, and adjacent physical networks.
         """
         shown = {place.id: place for place in members}
         for switch in members:
@@ -97,11 +115,16 @@ class Parts:
         return self.only(outside | shown, pinned)
 
     def only(self, shown: dict[str, Element], pinned: Iterable[str] = ()) -> Picture:
-        """The picture of only the boxes in `shown`. Each box gets a note with the number of its links that are left out."""
+        """The picture of only the boxes in `shown`.
+
+        Each box gets a note with the number of its links that are left out.
+        """
         places = []
         for place in (shown[ref] for ref in self.places if ref in shown):
             hidden = sum(each.id not in shown for each in self._near[place.id])
-            places.append(place._replace(notes=(*place.notes, f"{hidden:,} more link{'s' * (hidden > 1)}")) if hidden else place)
+            places.append(
+                place._replace(notes=(*place.notes, f"{hidden:,} more link{'s' * (hidden > 1)}")) if hidden else place
+            )
         links = tuple(link for link in self.whole.links if link.ends[0] in shown and link.ends[1] in shown)
         return Picture(tuple(places), links, self.whole.problems, frozenset(pinned))
 
@@ -111,11 +134,14 @@ class Parts:
         The endpoints and `row`, the ACL or load balancer that decided the outcome, are always listed in their boxes.
         """
         endpoints = [
-            (port, switch) for port, switch in self.ports
+            (port, switch)
+            for port, switch in self.ports
             if ends & {port.name, port.title, *(port.addresses if switch in way else ())}
-        ]  # fmt: skip
+        ]
         refs = (*way, *(switch for _, switch in endpoints))
-        return self.only({ref: self.places[ref] for ref in refs if ref in self.places}, (row, *(port.name for port, _ in endpoints)))
+        return self.only(
+            {ref: self.places[ref] for ref in refs if ref in self.places}, (row, *(port.name for port, _ in endpoints))
+        )
 
 
 def alone(place: Element) -> Group:
@@ -126,4 +152,6 @@ def alone(place: Element) -> Group:
 def _summary(place: Element) -> Element:
     """A box without its ports and rules, for a switch or router that several groups share."""
     count = len(place.ports)
-    return place._replace(notes=(*place.notes, *([f"{count:,} port{'s' * (count > 1)}"] if count else [])), ports=(), rules=())
+    return place._replace(
+        notes=(*place.notes, *([f"{count:,} port{'s' * (count > 1)}"] if count else [])), ports=(), rules=()
+    )

@@ -1,4 +1,6 @@
-"""The map's search: finds the groups, switches, routers, hosts, ports, ACLs and load balancers that contain all search words."""
+"""The map's search: finds the groups, switches, routers, hosts, ports, ACLs and load balancers that contain all search
+words.
+"""
 
 from __future__ import annotations
 
@@ -38,13 +40,22 @@ class Index:
         matches = [entry for entry in self._entries if entry.word or not only_ports]
         for word in text.lower().split():
             matches = [entry for entry in matches if word in entry.text]
-        listed = [{"title": each.title, "detail": each.detail, "view": each.view, "ask": each.word} for each in matches[:MAX_LISTED]]
+        listed = [
+            {"title": each.title, "detail": each.detail, "view": each.view, "ask": each.word}
+            for each in matches[:MAX_LISTED]
+        ]
         if only_ports:
             return {"count": len(matches), "results": listed}
         places = {ref for each in matches for ref in each.places}
         ports = [each.view["row"] for each in matches if each.word]
         owners = {owner for each in matches for owner in each.owners}
-        return {"count": len(matches), "results": listed, "places": sorted(places), "ports": ports, "owners": sorted(owners)}
+        return {
+            "count": len(matches),
+            "results": listed,
+            "places": sorted(places),
+            "ports": ports,
+            "owners": sorted(owners),
+        }
 
 
 def _entries(parts: Parts) -> Iterator[_Entry]:

@@ -1,6 +1,7 @@
 """A read-only HTTP server, as a state machine with a stream for each client.
 
-Cross-site requests and requests for another hostname are refused, so other web pages cannot read the network through a user's browser.
+Cross-site requests and requests for another hostname are refused, so other web pages cannot read the network through a
+user's browser.
 """
 
 from __future__ import annotations
@@ -15,8 +16,10 @@ from pyovn.core.machine import NEVER, Close, Closed, Opened
 from pyovn.diagnostics.map.http import BadRequest, Connection, Request, Response
 
 FIELDS = {
-    "Content-Security-Policy": "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; "
-    "base-uri 'none'; form-action 'none'; frame-ancestors 'none'",
+    "Content-Security-Policy": (
+        "default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src 'self'; base-uri 'none'; "
+        "form-action 'none'; frame-ancestors 'none'"
+    ),
     "Cross-Origin-Opener-Policy": "same-origin",
     "Cross-Origin-Resource-Policy": "same-origin",
     "X-Content-Type-Options": "nosniff",
@@ -51,8 +54,9 @@ class Server(ABC):
 
     @abstractmethod
     def _answer(self, port: int, request: Request) -> None:
-        """Answer a request that has passed the hostname and origin checks, with `_send` or `_defer`. `port` identifies the client's
-        connection.
+        """Answer a request that has passed the hostname and origin checks, with `_send` or `_defer`.
+
+        `port` identifies the client's connection.
         """
 
     # The `Machine` interface
@@ -104,7 +108,9 @@ class Server(ABC):
                     self._answer(port, request)
         except BadRequest as error:
             fields = FIELDS | {"Connection": "close"} | ({"Allow": "GET, HEAD"} if error.status == 405 else {})
-            self._effects.append((port, stream.connection.respond(Response(f"{error}\n".encode(), status=error.status), fields)))
+            self._effects.append(
+                (port, stream.connection.respond(Response(f"{error}\n".encode(), status=error.status), fields))
+            )
             self._leave(port, str(error))
 
     def _defer(self, port: int) -> Callable[[Response], None]:
@@ -139,7 +145,10 @@ class Server(ABC):
         return ""
 
     def _is_own(self, name: str) -> bool:
-        """Whether a request's hostname is this server's. An IP address is always accepted, because DNS rebinding needs a name."""
+        """Whether a request's hostname is this server's.
+
+        An IP address is always accepted, because DNS rebinding needs a name.
+        """
         try:
             ip_address(name)
         except ValueError:

@@ -21,7 +21,9 @@ LOOK_S, BEAT_S = 1.0, 20.0
 
 Then = Callable[[bytes], None]
 Ask = Callable[[str, str, str, Then], bool]
-"""Submits a reachability question: source, destination, traffic, and a callback for the answer. Returns False if the queue is full."""
+"""Submits a reachability question: source, destination, traffic, and a callback for the answer. Returns False if the
+queue is full.
+"""
 
 
 class Seen(Protocol):
@@ -41,7 +43,12 @@ class Site(Server):
     """The HTTP server of `pyovn map`: serves the page's files, the `View`, reachability answers and metrics."""
 
     def __init__(
-        self, view: Seen, ask: Ask, metrics: Callable[[], str], names: Collection[str] = (), ask_briefly: Ask | None = None
+        self,
+        view: Seen,
+        ask: Ask,
+        metrics: Callable[[], str],
+        names: Collection[str] = (),
+        ask_briefly: Ask | None = None,
     ) -> None:
         """`ask_briefly` answers without testing the fix."""
         super().__init__(names)
@@ -54,7 +61,9 @@ class Site(Server):
         self._look_at = self._beat_at = 0.0
 
     def tick(self, now: float) -> None:
-        """Send the picture's version to the event streams if it has changed or a keepalive is due, and disconnect idle clients."""
+        """Send the picture's version to the event streams if it has changed or a keepalive is due, and disconnect idle
+        clients.
+        """
         self._watchers = {port: sent_version for port, sent_version in self._watchers.items() if port in self._streams}
         if self._watchers and now >= self._look_at:
             self._look_at = now + LOOK_S

@@ -23,9 +23,14 @@ KEPT_VIEWS = 16
 
 
 class View:
-    """The picture of the network in a northbound and a southbound database. Without a southbound database, there are no hosts."""
+    """The picture of the network in a northbound and a southbound database.
 
-    def __init__(self, northbound: Store, southbound: Store | None, *, is_live: bool = True, drawn: Picture | None = None) -> None:
+    Without a southbound database, there are no hosts.
+    """
+
+    def __init__(
+        self, northbound: Store, southbound: Store | None, *, is_live: bool = True, drawn: Picture | None = None
+    ) -> None:
         """`drawn` is the picture, if the databases never change and it has already been made."""
         self._drawn = drawn
         self.picture = Picture((), ())
@@ -61,7 +66,9 @@ class View:
         return self.number
 
     def _draw(self) -> Picture:
-        return picture(self.northbound, self.southbound, self._finder.find(newer_release_in(map(fetch_in, self.stores))))
+        return picture(
+            self.northbound, self.southbound, self._finder.find(newer_release_in(map(fetch_in, self.stores)))
+        )
 
     def is_connected(self) -> bool:
         """Whether the rows of all databases are up to date."""
@@ -93,20 +100,38 @@ class View:
         zone = f"the row is in zone {result.zone}" if result.zone else ""
         notes = [
             note
-            for note in dict.fromkeys((zone, *result.guesses, *result.advice, *result.incomplete, *result.notes, result.unchecked))
+            for note in dict.fromkeys(
+                (zone, *result.guesses, *result.advice, *result.incomplete, *result.notes, result.unchecked)
+            )
             if note
         ]
-        return json.dumps({
-            "reached": result.reached, "sentence": result.sentence, "way": way, "places": self._places(result.way),
-            "back": self._places(result.back),
-            "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
-            "remedy": result.remedy, "depends": result.depends, "notes": notes, "certain": result.certain,
-            "stop": "".join(last[-1:]), "uuid": result.row.uuid if result.row else "", "owner": result.owner, "effect": result.effect,
-            "opens": result.opens, "closes": result.closes, "testable": is_testable(result.remedy) and not result.effect,
-        }).encode()  # fmt: skip
+        return json.dumps(
+            {
+                "reached": result.reached,
+                "sentence": result.sentence,
+                "way": way,
+                "places": self._places(result.way),
+                "back": self._places(result.back),
+                "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
+                "remedy": result.remedy,
+                "depends": result.depends,
+                "notes": notes,
+                "certain": result.certain,
+                "stop": "".join(last[-1:]),
+                "uuid": result.row.uuid if result.row else "",
+                "owner": result.owner,
+                "effect": result.effect,
+                "opens": result.opens,
+                "closes": result.closes,
+                "testable": is_testable(result.remedy) and not result.effect,
+            }
+        ).encode()
 
     def _places(self, way: Sequence[Hop]) -> list[str]:
-        """The ids of the boxes on a path. A hop's UUID is preferred to its name, because switches and routers may share a name."""
+        """The ids of the boxes on a path.
+
+        A hop's UUID is preferred to its name, because switches and routers may share a name.
+        """
         named = {(str(place.kind), place.title): place.id for place in self.picture.places}
         return [ref for hop in way if (ref := hop.uuid or named.get((PLACES.get(hop.kind, ""), hop.name)))]
 

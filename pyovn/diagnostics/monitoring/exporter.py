@@ -33,7 +33,9 @@ class Exporter(Server):
         """Send the result of a collection that has ended."""
         if (ended := self._collection) is not None and ended.done:
             problem = f"The metrics could not be collected: {ended.problem}\n"
-            response = Response(problem.encode(), status=503) if ended.problem else Response(ended.text.encode(), CONTENT_TYPE)
+            response = (
+                Response(problem.encode(), status=503) if ended.problem else Response(ended.text.encode(), CONTENT_TYPE)
+            )
             waiting, self._waiting, self._collection = self._waiting, [], None
             for respond in waiting:
                 respond(response)

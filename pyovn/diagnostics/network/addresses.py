@@ -11,7 +11,9 @@ from pyovn.packet.address_list import IpAddress, parse_address_lists, parse_ip
 from pyovn.packet.flow import SCTP, TCP, UDP
 
 UNKNOWN_MAC = 0x7E93D1C5A6B7
-"""A placeholder for a MAC address that no database row provides. It is random, because a port that had it would get wrong answers."""
+"""A placeholder for a MAC address that no database row provides. It is random, because a port that had it would get
+wrong answers.
+"""
 
 
 class PortAddress(Value, frozen=True):
@@ -31,7 +33,10 @@ class PortAddress(Value, frozen=True):
 
     @property
     def has_subnet(self) -> bool:
-        """False for a /32 or /128. A router port with such an address serves all VMs of its switch, as on Incus's `l3only` networks."""
+        """False for a /32 or /128.
+
+        A router port with such an address serves all VMs of its switch, as on Incus's `l3only` networks.
+        """
         return not self.mask & 1
 
     def covers(self, other: PortAddress) -> bool:
@@ -70,9 +75,13 @@ def addresses_in(entries: tuple[str, ...]) -> tuple[PortAddress, ...]:
 
 @lru_cache(maxsize=1 << 14)
 def allowed_by(security: tuple[str, ...]) -> tuple[PortAddress, ...]:
-    """The IP addresses that a port's `port_security` lists for the port's own MAC addresses, without those of invalid entries."""
+    """The IP addresses that a port's `port_security` lists for the port's own MAC addresses, without those of invalid
+    entries.
+    """
     entries = [entry for entry in entries_in_effect(security) if not entry.is_virtual]
-    return tuple(PortAddress(int(ip), ip.version == 6, int(ip.netmask), entry.mac) for entry in entries for ip in entry.ips)
+    return tuple(
+        PortAddress(int(ip), ip.version == 6, int(ip.netmask), entry.mac) for entry in entries for ip in entry.ips
+    )
 
 
 @lru_cache(maxsize=1 << 14)

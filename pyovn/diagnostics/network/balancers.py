@@ -27,7 +27,10 @@ def without_port(text: str) -> str:
 
 
 def vips_of(network: ReadNetwork, balancer: nb.LoadBalancer) -> Iterator[tuple[str, str]]:
-    """A load balancer's VIPs with their backends. A VIP with template variables is listed once for each chassis of its zone."""
+    """A load balancer's VIPs with their backends.
+
+    A VIP with template variables is listed once for each chassis of its zone.
+    """
     for vip, backends in balancer.vips.items():
         if "^" not in vip and "^" not in backends:
             yield vip, backends
@@ -76,5 +79,7 @@ def hairpin_sources(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, 
             protocol = PROTOCOLS[balancer.protocol or "tcp"]
             for text, _ in vips_of(network, balancer):
                 if (vip := parse_endpoint(text.strip())) and vip.ipv6 == ipv6:
-                    sources_by_vip.setdefault(vip.address, []).append(HairpinSource(protocol if vip.port else 0, vip.port, source.ip))
+                    sources_by_vip.setdefault(vip.address, []).append(
+                        HairpinSource(protocol if vip.port else 0, vip.port, source.ip)
+                    )
     return sources_by_vip

@@ -4,7 +4,10 @@ from __future__ import annotations
 
 
 class Unclear(Exception):
-    """The question is invalid: a name matches nothing or is ambiguous, or the traffic does not parse. The message says how to fix it."""
+    """The question is invalid: a name matches nothing or is ambiguous, or the traffic does not parse.
+
+    The message says how to fix it.
+    """
 
 
 class Ambiguous(Unclear):

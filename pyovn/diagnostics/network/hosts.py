@@ -36,8 +36,8 @@ def is_compiled(network: ReadNetwork) -> bool:
 
 
 def is_linked(network: ReadNetwork, datapath: str, near: int, far: int) -> bool:
-    """Whether packets on host `near` can get to host `far`: through a tunnel or, if `near` is `ANY_HOST`, from the physical network of
-    the logical switch `datapath`.
+    """Whether packets on host `near` can get to host `far`: through a tunnel or, if `near` is `ANY_HOST`, from the
+    physical network of the logical switch `datapath`.
     """
     if near == far or far in (ANY_HOST, NO_HOST):
         return far != NO_HOST

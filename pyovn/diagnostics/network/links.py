@@ -16,7 +16,9 @@ from pyovn.schemas.sb_settings import PortOptions
 @remembered
 def links(network: ReadNetwork) -> dict[str, set[str]]:
     """Maps each datapath to its directly linked datapaths. The zones' copies of a switch count as linked."""
-    rows = network.southbound.among(sb.PortBinding, "type", (*PAIRED, "remote"), columns="logical_port datapath options")
+    rows = network.southbound.among(
+        sb.PortBinding, "type", (*PAIRED, "remote"), columns="logical_port datapath options"
+    )
     datapath_of = {row.logical_port: row.datapath for row in rows}
     linked: dict[str, set[str]] = {}
     for row in rows:
@@ -41,7 +43,10 @@ def distances(network: ReadNetwork, datapath: str, avoiding: Collection[str] = (
 
 
 def tenant_of(network: ReadNetwork, datapath: str) -> set[str]:
-    """The datapaths that are linked to one, up to and including the switches that lead to a physical network. Tenants share those."""
+    """The datapaths that are linked to one, up to and including the switches that lead to a physical network.
+
+    Tenants share those.
+    """
     found = {datapath}
     queue = [datapath]
     linked = links(network)
@@ -66,15 +71,21 @@ def has_gateway(port: LogicalPort) -> bool:
 
 @remembered
 def has_disabled_gateway(network: ReadNetwork, switch: str) -> bool:
-    """Whether the default gateway of a logical switch's VMs is a disabled router. A router whose gateway port is on this switch is not
-    their default gateway.
+    """Whether the default gateway of a logical switch's VMs is a disabled router.
+
+    A router whose gateway port is on this switch is not their default gateway.
     """
-    return any(not row.gateway_chassis and not present(row.ha_chassis_group) for row in _disabled_router_ports(network, switch))
+    return any(
+        not row.gateway_chassis and not present(row.ha_chassis_group) for row in _disabled_router_ports(network, switch)
+    )
 
 
 @remembered
 def disabled_addresses(network: ReadNetwork, switch: str) -> set[int]:
-    """The addresses that disabled routers have on a switch, also by NAT. They answer nobody, and no machine outside has them."""
+    """The addresses that disabled routers have on a switch, also by NAT.
+
+    They answer nobody, and no machine outside has them.
+    """
     northbound = network.northbound
     texts = list[str]()
     for port in _disabled_router_ports(network, switch):

@@ -1,7 +1,8 @@
-"""Tells, without writing anything, whether a host is alive. The rows of a dead host stay as they were, so they prove nothing alone.
+"""Tells, without writing anything, whether a host is alive. The rows of a dead host stay as they were, so they prove
+nothing alone.
 
-The signs are the host's session with pyovn's southbound server, the BFD state that other hosts report, and the `nb_cfg` and its timestamp
-that a cloud's heartbeat leaves.
+The signs are the host's session with pyovn's southbound server, the BFD state that other hosts report, and the `nb_cfg`
+and its timestamp that a cloud's heartbeat leaves.
 """
 
 from __future__ import annotations
@@ -17,7 +18,9 @@ from pyovn.schemas import nb, sb
 from pyovn.schemas.sb_settings import ChassisReports
 
 HEARTBEAT_MS = 120_000
-"""A host that has applied `nb_cfg` within this time counts as alive. Neutron raises that number about twice a minute."""
+"""A host that has applied `nb_cfg` within this time counts as alive. Neutron raises that number about twice
+a minute.
+"""
 CHECK_COMMAND = "ovn-nbctl --wait=hv --timeout=10 sync"
 BEHIND = "behind"
 SILENT = "silent"
@@ -33,7 +36,9 @@ def sessions(network: ReadNetwork) -> Sessions:
 def behind(network: ReadNetwork) -> frozenset[str]:
     """The chassis whose `nb_cfg` is behind. They are down, or still use older flows."""
     wanted = max((row.sb_cfg for row in network.northbound.where(nb.NBGlobal)), default=0)
-    return frozenset(row.name for row in network.southbound.where(sb.ChassisPrivate, columns="name nb_cfg") if row.nb_cfg < wanted)
+    return frozenset(
+        row.name for row in network.southbound.where(sb.ChassisPrivate, columns="name nb_cfg") if row.nb_cfg < wanted
+    )
 
 
 @remembered
@@ -42,7 +47,9 @@ def silent(network: ReadNetwork) -> frozenset[str]:
     server = sessions(network)
     if not server.is_complete:
         return frozenset()
-    names = sorted({row.name for row in network.southbound.where(sb.ChassisPrivate, columns="name")}.difference(server.hosts))
+    names = sorted(
+        {row.name for row in network.southbound.where(sb.ChassisPrivate, columns="name")}.difference(server.hosts)
+    )
     return frozenset(row.name for row in network.southbound.among(sb.Chassis, "name", names) if runs_controller(row))
 
 
@@ -53,12 +60,17 @@ def is_alive(network: ReadNetwork, chassis: str) -> bool:
     if chassis in server.hosts or server.is_complete or not server.time_ms:
         return chassis in server.hosts
     rows = network.southbound.where(sb.ChassisPrivate, "name", chassis, columns="nb_cfg_timestamp")
-    return chassis not in behind(network) and any(abs(server.time_ms - row.nb_cfg_timestamp) <= HEARTBEAT_MS for row in rows)
+    return chassis not in behind(network) and any(
+        abs(server.time_ms - row.nb_cfg_timestamp) <= HEARTBEAT_MS for row in rows
+    )
 
 
 @remembered
 def _reports(network: ReadNetwork) -> dict[str, dict[str, bool]]:
-    """For each chassis, those that report that BFD to it is down, each with whether that has lasted. A silent host reports nothing."""
+    """For each chassis, those that report that BFD to it is down, each with whether that has lasted.
+
+    A silent host reports nothing.
+    """
     found: dict[str, dict[str, bool]] = {}
     for row in network.southbound.where(sb.ChassisPrivate, columns="name external_ids"):
         down = ChassisReports.ovn_tunnels_down(row.external_ids)
@@ -99,9 +111,14 @@ def is_starting(network: ReadNetwork, one: str, other: str) -> bool:
 @remembered
 def doubtful_hosts(network: ReadNetwork) -> dict[int, str]:
     """The hosts that may be down or have older flows, by number, each with its reason, such as `SILENT`."""
-    reported = [name for name, reports in _reports(network).items() if any(reports.values()) and not is_alive(network, name)]
+    reported = [
+        name for name, reports in _reports(network).items() if any(reports.values()) and not is_alive(network, name)
+    ]
     rows = network.southbound.where(sb.ChassisPrivate, columns="name external_ids")
     reasons = dict.fromkeys(reported, REPORTED_DOWN)
     reasons |= {row.name: WITHOUT_SWITCH for row in rows if ChassisReports.ovn_switch_down(row.external_ids)}
     reasons |= dict.fromkeys(silent(network), SILENT) | dict.fromkeys(behind(network), BEHIND)
-    return {network.host_number(row.uuid): reasons[row.name] for row in network.southbound.among(sb.Chassis, "name", sorted(reasons))}
+    return {
+        network.host_number(row.uuid): reasons[row.name]
+        for row in network.southbound.among(sb.Chassis, "name", sorted(reasons))
+    }

@@ -1,4 +1,7 @@
-"""The types of the model. Their field names are the keys of its file. Addresses have been validated, and are in canonical form."""
+"""The types of the model.
+
+Their field names are the keys of its file. Addresses have been validated, and are in canonical form.
+"""
 
 from __future__ import annotations
 
@@ -76,7 +79,9 @@ class Zone(Entry, frozen=True):
 
 
 class GatewayBridge(Entry, frozen=True):
-    """The provider bridge of a Kubernetes node, which divides the node's addresses between the node and its gateway router."""
+    """The provider bridge of a Kubernetes node, which divides the node's addresses between the node and its gateway
+    router.
+    """
 
     router_port: str
     management_port: str

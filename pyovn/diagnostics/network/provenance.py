@@ -1,4 +1,7 @@
-"""Where the rows of a zone came from. Files are copied one by one, so the two databases need not show the same moment."""
+"""Where the rows of a zone came from.
+
+Files are copied one by one, so the two databases need not show the same moment.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,9 @@ class Copy(NamedTuple):
     is_live: bool = False
     """Whether it is a server that is read while the question is answered."""
     tail: tuple[tuple[Change, ...], ...] = ()
-    """The transactions at the end of a northbound cluster member's log, which may or may not have committed. The rows lack them."""
+    """The transactions at the end of a northbound cluster member's log, which may or may not have committed. The rows
+    lack them.
+    """
     moving_ports: frozenset[str] = frozenset()
     """The UUIDs of the port bindings whose host such a transaction of a southbound member changes."""
 

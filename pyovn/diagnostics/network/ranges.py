@@ -1,4 +1,7 @@
-"""Sets of wide numbers, such as addresses, stored as ranges. They support the same operators as the integers that serve as bit sets."""
+"""Sets of wide numbers, such as addresses, stored as ranges.
+
+They support the same operators as the integers that serve as bit sets.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +12,8 @@ from functools import lru_cache
 from pyovn.logical.sets import Range, merge
 
 SHORT = 700
-"""Many results of set operations are cached if the two sets together have fewer range bounds than this, and else only a few.
-The set of unicast MAC addresses has 256.
+"""Many results of set operations are cached if the two sets together have fewer range bounds than this, and else only a
+few. The set of unicast MAC addresses has 256.
 """
 FEW = 32
 """Combining a long set with one that has fewer bounds than this costs less than a look-up in a cache."""
@@ -108,7 +111,9 @@ def matching(value: int, mask: int, bits: int) -> RangeSet:
     size = mask & -mask or 1 << bits
     open_bits = (1 << bits) - size & ~mask
     if open_bits.bit_count() > MAX_SCATTER:
-        raise Undecidable(f"a flow tests scattered bits of an address (mask {mask:#x}), which can be analyzed only for single packets")
+        raise Undecidable(
+            f"a flow tests scattered bits of an address (mask {mask:#x}), which can be analyzed only for single packets"
+        )
     firsts = [value & mask]
     for bit in (1 << at for at in range(open_bits.bit_length()) if open_bits >> at & 1):
         firsts += [first | bit for first in firsts]

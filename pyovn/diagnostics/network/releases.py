@@ -1,4 +1,6 @@
-"""Checks databases of any release: whether two belong together, and which contents of their rows pyovn does not know."""
+"""Checks databases of any release: whether two belong together, and which contents of their rows pyovn does
+not know.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,9 @@ _OF_CLOUDS = ("name", "e2e_timestamp")
 def require_one_network(northbound: Fetch, southbound: Fetch) -> None:
     """Raise `Unclear` if both databases have switches or routers, and they share none."""
     rows = southbound(sb.DatapathBinding, [[]], ("_uuid", "external_ids"))[0]
-    compiled = [row.external_ids.get("logical-switch") or row.external_ids.get("logical-router") or row.uuid for row in rows]
+    compiled = [
+        row.external_ids.get("logical-switch") or row.external_ids.get("logical-router") or row.uuid for row in rows
+    ]
     if not compiled:
         return
     tables: tuple[type[Table], ...] = nb.LogicalSwitch, nb.LogicalRouter
@@ -35,27 +39,35 @@ def require_one_network(northbound: Fetch, southbound: Fetch) -> None:
     configured = {row.uuid for table in tables for row in northbound(table, [[]], ("_uuid",))[0]}
     if configured and configured.isdisjoint(compiled):
         raise Unclear(
-            "the northbound and the southbound database share no switch or router: they belong to different clouds or nodes, "
-            "or ovn-northd has not compiled this northbound database"
+            "the northbound and the southbound database share no switch or router: they belong to different clouds or "
+            "nodes, or ovn-northd has not compiled this northbound database"
         )
 
 
 def unknown_contents(fetch: Fetch, row: Table) -> list[str]:
-    """A phrase for each column, option and value of a northbound row that pyovn does not know. NB_Global also has one for each unknown
-    table that has rows.
+    """A phrase for each column, option and value of a northbound row that pyovn does not know.
+
+    NB_Global also has one for each unknown table that has rows.
     """
-    # The compiler's modules are imported in the functions below, because they load slowly and only a newer release needs them.
+    # The compiler's modules are imported in the functions below, because they load slowly and only a newer release
+    # needs them.
     table = type(row)
     misfits = fetch(Misfit, [["table", "==", table.__table__]], ("_uuid", "table", "phrases"))[0]
     found = [phrase for each in misfits if each.uuid == row.uuid for phrase in each.phrases]
     if table is nb.NBGlobal:
         known = tables_of(nb)
-        found += sorted({f"table {each.table}" for each in fetch(Misfit, [[]], ("_uuid", "table"))[0] if each.table not in known})
+        found += sorted(
+            {f"table {each.table}" for each in fetch(Misfit, [[]], ("_uuid", "table"))[0] if each.table not in known}
+        )
     for whole in fetch(table, [["_uuid", "==", ["uuid", row.uuid]]], ("_uuid", *table.__columns__))[0]:
         for column in table.__columns__:
             value = getattr(whole, column)
             if value != default_of(column_type(table, column)):
-                found += _unknown_settings(table, column, value) if column in _SETTINGS else _unknown_values(table, column, value)
+                found += (
+                    _unknown_settings(table, column, value)
+                    if column in _SETTINGS
+                    else _unknown_values(table, column, value)
+                )
     return found
 
 
@@ -71,7 +83,10 @@ def _unknown_settings(table: type[Table], column: str, settings: Mapping[str, st
 
 
 def _is_known_elsewhere(table: type[Table], key: str) -> bool:
-    """Whether a key is a DHCP option, or belongs to a cloud. No key of OVN has a prefix such as `neutron:` or `k8s.ovn.org/`."""
+    """Whether a key is a DHCP option, or belongs to a cloud.
+
+    No key of OVN has a prefix such as `neutron:` or `k8s.ovn.org/`.
+    """
     from pyovn.northd.problems.dhcp import OWN
 
     if table is nb.DHCPOptions and (key in DHCPV4_OPTIONS or key in DHCPV6_OPTIONS or key in OWN):

@@ -28,7 +28,10 @@ _LEADING_NOWHERE = (Load, Log, Sample, CtCommit)
 
 
 class Drop(Enum):
-    """The reasons for which stages drop packets. `why` adds the northbound row to each, and `observe` has only the flow."""
+    """The reasons for which stages drop packets.
+
+    `why` adds the northbound row to each, and `observe` has only the flow.
+    """
 
     ACL = auto()
     PORT_SECURITY = auto()

@@ -40,9 +40,14 @@ NORTHBOUND: dict[type[Table], str] = {
     nb.LogicalRouterPort: "name enabled mac networks peer options gateway_chassis ha_chassis_group ipv6_ra_configs",
     nb.LogicalRouterStaticRoute: "ip_prefix nexthop output_port policy route_table bfd options",
     nb.LogicalSwitch: "name ports acls load_balancer load_balancer_group other_config dns_records",
-    nb.LogicalSwitchPort: "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options",
+    nb.LogicalSwitchPort: (
+        "name type addresses dynamic_addresses enabled up options external_ids parent_name tag dhcpv4_options"
+    ),
     nb.Mirror: "type sink",
-    nb.NAT: "type external_ip logical_ip logical_port external_mac match allowed_ext_ips exempted_ext_ips gateway_port options",
+    nb.NAT: (
+        "type external_ip logical_ip logical_port external_mac match allowed_ext_ips exempted_ext_ips "
+        "gateway_port options"
+    ),
     nb.NBGlobal: "nb_cfg sb_cfg options",
     nb.NetworkFunction: "inport outport",
     nb.PortGroup: "name ports acls",
@@ -62,8 +67,8 @@ SOUTHBOUND: dict[type[Table], str] = {
     sb.MACBinding: "logical_port ip mac",
     sb.MulticastGroup: "datapath name ports",
     sb.PortBinding: (
-        "logical_port type tunnel_key datapath options external_ids port_security chassis additional_chassis mac tag virtual_parent "
-        "parent_port"
+        "logical_port type tunnel_key datapath options external_ids port_security chassis additional_chassis mac tag "
+        "virtual_parent parent_port"
     ),
     sb.PortGroup: "name ports",
     sb.StaticMACBinding: "logical_port ip mac override_dynamic_mac",
@@ -81,8 +86,8 @@ EVERYWHERE = ("patch", "localnet", "localport", "external")
 """The port types that exist on every host."""
 
 ANY_HOST, NO_HOST = 0, 1
-"""Special host numbers: `ANY_HOST` for packets from a physical network, which reach every host, and `NO_HOST` for packets from an
-unbound port.
+"""Special host numbers: `ANY_HOST` for packets from a physical network, which reach every host, and `NO_HOST` for
+packets from an unbound port.
 """
 STEPS_BETWEEN_CHORES = 10_000
 TRANSLATED = GlobalOptions.acl_ct_translation
@@ -105,8 +110,9 @@ class Numbering:
 
 
 class ReadNetwork:
-    """A lazily fetched view of the northbound and southbound databases. It numbers ports, multicast groups and chassis globally rather than
-    per datapath.
+    """A lazily fetched view of the northbound and southbound databases.
+
+    It numbers ports, multicast groups and chassis globally rather than per datapath.
     """
 
     def __init__(
@@ -139,19 +145,29 @@ class ReadNetwork:
         self.end_number = Numbering()
         """Numbers the endpoints, as elements of the `SENDER` and `TARGET` dimensions."""
         self.spoofer_number = Numbering()
-        """Numbers the spoofing senders, as elements of the `SENDER` dimension. One endpoint can have several numbers."""
+        """Numbers the spoofing senders, as elements of the `SENDER` dimension. One endpoint can have
+        several numbers.
+        """
         self.steps = 0
-        """A measure of work: the number of flows tried, with more weight for packet sets that consist of many `Box`es."""
+        """A measure of work: the number of flows tried, with more weight for packet sets that consist of
+        many `Box`es.
+        """
         self.unreadable_tests = 0
         """How often packets have been tested against a text that does not parse."""
         self.remote_exits: set[str] = set()
-        """The remote ports whose zones an answer lacks: unicast packets have been followed to them, or may come from them."""
+        """The remote ports whose zones an answer lacks: unicast packets have been followed to them, or may come from
+        them.
+        """
         self.physical_exits: set[str] = set()
-        """The single addresses to which packets have been followed on a physical network. Another zone may have them."""
+        """The single addresses to which packets have been followed on a physical network. Another zone may
+        have them.
+        """
         self.names_elsewhere: Callable[[], set[str]] = set
         """Returns the names in the availability zones that were given but not loaded, for suggestions."""
         self.chores: list[Callable[[], None]] = []
-        """Functions to call periodically during a long analysis, for example to answer the servers' inactivity probes."""
+        """Functions to call periodically during a long analysis, for example to answer the servers'
+        inactivity probes.
+        """
         self._paused_at = 0
 
     def pause(self) -> None:
@@ -163,7 +179,9 @@ class ReadNetwork:
 
     @cached_property
     def newer_release(self) -> str:
-        """The release or schema of the databases, such as `OVN 26.09.0`; empty unless one of them is newer than pyovn knows."""
+        """The release or schema of the databases, such as `OVN 26.09.0`; empty unless one of them is newer than pyovn
+        knows.
+        """
         return newer_release_in((self.northbound.fetch, self.southbound.fetch))
 
     def is_named_uniquely(self, table: type[Table], name: str, uuid: str) -> bool:
@@ -180,8 +198,8 @@ class ReadNetwork:
         return self._provenance
 
     def not_understood(self, row: Table) -> list[str]:
-        """A phrase such as `options:override-connected` for each column, option and value of a northbound row that pyovn does not know.
-        Always empty unless the release is newer. The row may have been fetched with any columns.
+        """A phrase such as `options:override-connected` for each column, option and value of a northbound row that
+        pyovn does not know. Always empty unless the release is newer. The row may have been fetched with any columns.
         """
         return self._unknown_contents(row) if self.newer_release else []
 
@@ -199,7 +217,9 @@ class ReadNetwork:
         """All switches, sorted by name."""
         rows = self.southbound.where(sb.DatapathBinding)
         self.southbound.note(sb.DatapathBinding, "_uuid", rows)
-        return sorted((each for row in rows if not (each := self.datapath(row.uuid)).is_router), key=lambda each: each.name)
+        return sorted(
+            (each for row in rows if not (each := self.datapath(row.uuid)).is_router), key=lambda each: each.name
+        )
 
     @remembered
     def port(self, name: str) -> LogicalPort | None:
@@ -208,7 +228,10 @@ class ReadNetwork:
         return port_of(row, self.addresses(row)) if row else None
 
     def addresses(self, binding: sb.PortBinding) -> tuple[str, ...]:
-        """The address entries of a Port_Binding row. Only the northbound database has the addresses that ovn-northd has assigned."""
+        """The address entries of a Port_Binding row.
+
+        Only the northbound database has the addresses that ovn-northd has assigned.
+        """
         if not is_dynamic(binding):
             return binding.mac
         own = self.northbound.where(nb.LogicalSwitchPort, "name", binding.logical_port, columns="dynamic_addresses")
@@ -245,10 +268,17 @@ class ReadNetwork:
     @remembered
     def ports(self, datapath: str, kind: str | None = None) -> list[LogicalPort]:
         """The ports of a datapath, or those of one type, sorted by name."""
-        return [port for row in self.bindings(datapath) if kind in (None, row.type) and (port := self.port(row.logical_port))]
+        return [
+            port
+            for row in self.bindings(datapath)
+            if kind in (None, row.type) and (port := self.port(row.logical_port))
+        ]
 
     def prefetch_links(self) -> None:
-        """Fetch all ports that link datapaths. Many single look-ups would fetch the whole table, most of whose rows are VMs."""
+        """Fetch all ports that link datapaths.
+
+        Many single look-ups would fetch the whole table, most of whose rows are VMs.
+        """
         for rows in self.southbound.prefetch(sb.PortBinding, "type", PAIRED).found.values():
             self.southbound.note(sb.PortBinding, "logical_port", rows.values())
 
@@ -267,7 +297,11 @@ class ReadNetwork:
         addresses = []
         for port in (port for each in joined for port in self.peers(each)):
             addresses += [(port, address) for address in addresses_in(port.addresses)]
-            if not addresses_in(port.addresses) and port.datapath not in joined and not self.datapath(port.datapath).is_router:
+            if (
+                not addresses_in(port.addresses)
+                and port.datapath not in joined
+                and not self.datapath(port.datapath).is_router
+            ):
                 joined.append(port.datapath)
         for home in () if addresses else self.homes(switch).values():
             if router := self.peer(home):
@@ -308,7 +342,11 @@ class ReadNetwork:
         """The MAC bindings of a router port, keyed by IP address and whether that is IPv6."""
         static = self.southbound.where(sb.StaticMACBinding, "logical_port", port)
         learned = self.southbound.where(sb.MACBinding, "logical_port", port)
-        rows: list[sb.MACBinding | sb.StaticMACBinding] = [*static, *learned, *(row for row in static if row.override_dynamic_mac)]
+        rows: list[sb.MACBinding | sb.StaticMACBinding] = [
+            *static,
+            *learned,
+            *(row for row in static if row.override_dynamic_mac),
+        ]
         return {(ip.ip, ip.ipv6): mac for row in rows if (ip := parse_address(row.ip)) and (mac := parse_mac(row.mac))}
 
     @remembered
@@ -327,12 +365,16 @@ class ReadNetwork:
         """Whether a flow belongs to an ACL that matches the protocol and ports of the connection's first packet."""
         if not ("tcp" in flow.match or "udp" in flow.match or "sctp" in flow.match) or not self.translates_acls():
             return False
-        return any(TRANSLATED in row.tags for row in self.southbound.where(sb.LogicalFlow, "_uuid", flow.uuid, columns="tags"))
+        return any(
+            TRANSLATED in row.tags for row in self.southbound.where(sb.LogicalFlow, "_uuid", flow.uuid, columns="tags")
+        )
 
     # Chassis and their tunnels
 
     def host_of(self, port: LogicalPort) -> int:
-        """The number of the host on which packets enter and leave by a port; `ANY_HOST` for port types that exist on every host."""
+        """The number of the host on which packets enter and leave by a port; `ANY_HOST` for port types that exist on
+        every host.
+        """
         return ANY_HOST if port.kind in EVERYWHERE else self.host_number(port.chassis)
 
     def chassis(self, host: int) -> sb.Chassis | None:
@@ -341,7 +383,10 @@ class ReadNetwork:
 
     @remembered
     def template_variables(self, host: int, datapath: str) -> list[dict[str, str]]:
-        """The template variables of a host. For an unknown host, use those of a gateway router's chassis, or else of every chassis."""
+        """The template variables of a host.
+
+        For an unknown host, use those of a gateway router's chassis, or else of every chassis.
+        """
         if chassis := self.chassis(host):
             names = {chassis.name}
         elif self.datapath(datapath).is_router:

@@ -35,7 +35,10 @@ def any_address(version: int) -> str:
 
 
 def cidr_note(version: int) -> str:
-    return f"replace {CIDR} by the addresses to allow; a test uses {any_address(version)}, which is everybody, also other VMs"
+    return (
+        f"replace {CIDR} by the addresses to allow; a test uses {any_address(version)}, which is everybody, "
+        "also other VMs"
+    )
 
 
 def set_port(name: str, column: str, value: str, **settings: Any) -> Fix:
@@ -71,7 +74,10 @@ def in_order(names: Iterable[str]) -> list[str]:
 
 
 def missing_zone(port: sb.PortBinding, chassis: sb.Chassis | None) -> str:
-    """The sentence for a path that passes a remote port whose zone was not given. A node of ovn-kubernetes is a zone of its own."""
+    """The sentence for a path that passes a remote port whose zone was not given.
+
+    A node of ovn-kubernetes is a zone of its own.
+    """
     host = port.external_ids.get("node") or (chassis.hostname or chassis.name if chassis else "")
     zone = f"the availability zone of {host}" if host else "another availability zone"
     return f"{port.logical_port} leads to {zone}; add that zone's ovnnb_db.db with --nb, and its ovnsb_db.db with --sb"

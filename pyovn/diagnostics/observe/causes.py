@@ -1,4 +1,7 @@
-"""Derives the reason for a drop from the packet's last logical flows. It uses only southbound rows, because a host has no others."""
+"""Derives the reason for a drop from the packet's last logical flows.
+
+It uses only southbound rows, because a host has no others.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +45,11 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Explan
         return _by_acl(passed)
     if reason is Drop.DISABLED_PORT:
         return last.cause("disabled", f"the port of {last.place} that has {packet.eth_dst} is disabled")
-    if last.stage is Stage.LS_IN_APPLY_PORT_SEC and len(passed) > 1 and action_uses(passed[-2].flow.actions).sets(PORT_SEC_DROP):
+    if (
+        last.stage is Stage.LS_IN_APPLY_PORT_SEC
+        and len(passed) > 1
+        and action_uses(passed[-2].flow.actions).sets(PORT_SEC_DROP)
+    ):
         return passed[-2].cause("disabled", f"the sender's port on {last.place} is disabled")
     if reason is Drop.PORT_SECURITY and is_refusal(flow.actions):
         whose = (
@@ -55,7 +62,8 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Explan
         return last.cause("no-backend", f"load balancer {_balancer(db, packet, last)} has no backend")
     if reason is Drop.ROUTE:
         return last.cause(
-            "route", f"a route of {last.place} discards it" if flow.priority else f"{last.place} has no route to {packet.dst}"
+            "route",
+            f"a route of {last.place} discards it" if flow.priority else f"{last.place} has no route to {packet.dst}",
         )
     if reason is Drop.POLICY:
         return last.cause("policy", f"policy {flow.priority} of {last.place}")
@@ -64,12 +72,18 @@ def cause_of(db: Engine, packet: Sampled, passed: Sequence[TraceStep]) -> Explan
     if "ip.ttl" in match_uses(flow.match).fields:
         return last.cause("ttl", f"its TTL expires at {last.place}")
     if is_refusal(flow.actions):
-        return last.cause("flow", f"{last.place} in {FlowIds.stage_name(flow.external_ids) or 'a stage'}: {flow.flow_desc or flow.match}")
+        return last.cause(
+            "flow",
+            f"{last.place} in {FlowIds.stage_name(flow.external_ids) or 'a stage'}: {flow.flow_desc or flow.match}",
+        )
     return last.cause("undelivered", f"{last.place} has no path from this host to the port")
 
 
 def _by_acl(passed: Sequence[TraceStep]) -> Explanation:
-    """The cause of a drop in an ACL stage. The ACL's own flow only stores a verdict, so it is searched for earlier in the trace."""
+    """The cause of a drop in an ACL stage.
+
+    The ACL's own flow only stores a verdict, so it is searched for earlier in the trace.
+    """
     last = passed[-1]
     deciding = next((each for each in reversed(passed) if each.stage in ACL_EVAL), last)
     flow = deciding.flow
@@ -79,16 +93,24 @@ def _by_acl(passed: Sequence[TraceStep]) -> Explanation:
             return last.cause("acl", f"a {direction} ACL of {last.place} that has since been changed or deleted")
         return last.cause("acl-default", f"no {direction} ACL of {last.place} allows it, and default_acl_drop is set")
     if not 0 <= flow.priority - ABOVE_DEFAULTS <= MAX_ACL_PRIORITY:
-        return deciding.cause("conntrack", f"conntrack of {last.place}: the packet is invalid, or an ACL has ended its connection")
+        return deciding.cause(
+            "conntrack", f"conntrack of {last.place}: the packet is invalid, or an ACL has ended its connection"
+        )
     groups = match_uses(flow.match).port_groups
     whose = f"for port group {groups[0]} on {last.place}" if groups else f"of {last.place}"
     return deciding.cause("acl", f"ACL {direction} {flow.priority - ABOVE_DEFAULTS} {whose}")
 
 
 def _balancer(db: Engine, packet: Sampled, last: TraceStep) -> str:
-    """The name of the load balancer for the packet's destination, or `for ADDRESS` if the host does not have its row."""
+    """The name of the load balancer for the packet's destination, or `for ADDRESS` if the host does not
+    have its row.
+    """
     vips = {packet.dst, f"[{packet.dst}]:{packet.dst_port}" if ":" in packet.dst else f"{packet.dst}:{packet.dst_port}"}
-    rows = [row for ref in db.every(sb.LoadBalancer) if (row := db.get(sb.LoadBalancer, ref)) and not vips.isdisjoint(row.vips)]
+    rows = [
+        row
+        for ref in db.every(sb.LoadBalancer)
+        if (row := db.get(sb.LoadBalancer, ref)) and not vips.isdisjoint(row.vips)
+    ]
     hint = FlowIds.stage_hint(last.flow.external_ids)
     named = (row.name for row in rows if hint and row.external_ids.get("lb_id", row.uuid).startswith(hint))
     return next(filter(None, named), f"for {packet.dst}")

@@ -29,7 +29,8 @@ _ON_PURPOSE = ("acl", "acl-default", "port-security", "disabled")
 
 
 def reply(db: Engine, flows: dict[int, str], request: str) -> str:
-    """Describe the packets in `request`, a JSON `DescribeRequest` from `pyovn observe`, and return the JSON `DescribeReply`.
+    """Describe the packets in `request`, a JSON `DescribeRequest` from `pyovn observe`, and return the JSON
+    `DescribeReply`.
 
     `flows` caches logical flows by their cookies, which are the first 32 bits of their uuids.
     """
@@ -51,8 +52,13 @@ def reply(db: Engine, flows: dict[int, str], request: str) -> str:
     ).decode()
 
 
-def _passed(db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]) -> list[TraceStep]:
-    """The logical flows that a packet has matched. Empty if the last flow is unknown, so that no earlier flow is blamed wrongly."""
+def _passed(
+    db: Engine, flows: dict[int, str], directory: Directory, trail: Sequence[tuple[int, int, int]]
+) -> list[TraceStep]:
+    """The logical flows that a packet has matched.
+
+    Empty if the last flow is unknown, so that no earlier flow is blamed wrongly.
+    """
     steps: list[TraceStep] = []
     for _, cookie, key in (each for each in trail if each[1] and _is_logical(each[0])):
         flow = db.get(sb.LogicalFlow, flows.get(cookie, ""))
@@ -106,8 +112,8 @@ def without_agent(packet: Sampled) -> Described | None:
 
 
 def by_switch(packet: Sampled) -> Explanation | None:
-    """Explain the outcomes that ovs-vswitchd decides without a logical flow: a new connection, an exceeded MTU or a full conntrack
-    zone. None for others.
+    """Explain the outcomes that ovs-vswitchd decides without a logical flow: a new connection, an exceeded MTU or a
+    full conntrack zone. None for others.
     """
     return {
         "new": Explanation("forwarded", f"out by {packet.out_port}"),
@@ -131,7 +137,10 @@ def is_chatter(packet: Sampled) -> bool:
 
 
 def _answers_too_big(last: TraceStep) -> bool:
-    """Whether the logical flow answers an oversized packet with an ICMP error. Such a drop is reported when that error is sampled."""
+    """Whether the logical flow answers an oversized packet with an ICMP error.
+
+    Such a drop is reported when that error is sampled.
+    """
     return action_uses(last.flow.actions).calls("icmp4.frag_mtu", "icmp6.frag_mtu")
 
 

@@ -1,5 +1,7 @@
-"""Finds the port that owns an address. Tenants may share addresses, so the search starts near the packet and covers only connected
-networks."""
+"""Finds the port that owns an address.
+
+Tenants may share addresses, so the search starts near the packet and covers only connected networks.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,9 @@ from pyovn.schemas.vswitch_settings import InterfaceIds
 
 def name_of(datapath: sb.DatapathBinding) -> str:
     """The display name of a switch or router."""
-    return DatapathIds.name2(datapath.external_ids) or DatapathIds.name(datapath.external_ids) or str(datapath.tunnel_key)
+    return (
+        DatapathIds.name2(datapath.external_ids) or DatapathIds.name(datapath.external_ids) or str(datapath.tunnel_key)
+    )
 
 
 def _switch_names(datapath: sb.DatapathBinding) -> tuple[str, ...]:
@@ -37,10 +41,15 @@ class Directory:
 
     def datapath(self, key: int) -> sb.DatapathBinding | None:
         """The switch or router with a tunnel key."""
-        return next((self._db.get(sb.DatapathBinding, ref) for ref in self._db.find(sb.DatapathBinding, "tunnel_key", key)), None)
+        return next(
+            (self._db.get(sb.DatapathBinding, ref) for ref in self._db.find(sb.DatapathBinding, "tunnel_key", key)),
+            None,
+        )
 
     def port(self, name: str) -> sb.PortBinding | None:
-        return next((self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "logical_port", name)), None)
+        return next(
+            (self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "logical_port", name)), None
+        )
 
     def behind(self, interface: str) -> sb.PortBinding | None:
         """The logical port of an interface. None if it has none, or if nested containers share the interface."""
@@ -66,31 +75,52 @@ class Directory:
         if port is None or datapath is None:
             return End(address)
         return End(
-            address, port.logical_port, name_of(datapath), self._groups(port.logical_port), self._names_of(port), _switch_names(datapath)
+            address,
+            port.logical_port,
+            name_of(datapath),
+            self._groups(port.logical_port),
+            self._names_of(port),
+            _switch_names(datapath),
         )
 
     def knows(self, name: str) -> bool:
         """Whether a port, VM, switch or port group has this name, with or without `switch:` or `@`."""
-        datapaths = (row for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref)))
+        datapaths = (
+            row for ref in self._db.every(sb.DatapathBinding) if (row := self._db.get(sb.DatapathBinding, ref))
+        )
         switches = (each for row in datapaths for each in _switch_names(row))
         groups = map(self._group_name, self._db.every(sb.PortGroup))
         machines = (
-            own for ref in self._db.every(sb.PortBinding) if (port := self._db.get(sb.PortBinding, ref)) for own in self._names_of(port)
+            own
+            for ref in self._db.every(sb.PortBinding)
+            if (port := self._db.get(sb.PortBinding, ref))
+            for own in self._names_of(port)
         )
         return (
-            self.port(name) is not None or name.removeprefix("switch:") in switches or name.removeprefix("@") in groups or name in machines
+            self.port(name) is not None
+            or name.removeprefix("switch:") in switches
+            or name.removeprefix("@") in groups
+            or name in machines
         )
 
     def _addresses_in(self, datapath: str) -> tuple[dict[str, sb.PortBinding], set[str]]:
         """A datapath's ports, keyed by addresses, and the datapaths that it is connected to."""
-        ports = [row for ref in self._db.find(sb.PortBinding, "datapath", datapath) if (row := self._db.get(sb.PortBinding, ref))]
+        ports = [
+            row
+            for ref in self._db.find(sb.PortBinding, "datapath", datapath)
+            if (row := self._db.get(sb.PortBinding, ref))
+        ]
         peers = (self.port(name) for port in ports if (name := PortOptions.peer(port.options)))
         machines_last = sorted(ports, key=lambda port: not port.type)
-        owners = {address: port for port in machines_last if port.type != "chassisredirect" for address in _addresses_of(port)}
+        owners = {
+            address: port for port in machines_last if port.type != "chassisredirect" for address in _addresses_of(port)
+        }
         return owners, {peer.datapath for peer in peers if peer is not None and peer.datapath}
 
     def _dns_names_in(self, datapath: str) -> dict[str, str]:
-        return names_by_address(row for ref in self._db.find(sb.DNS, "datapaths", datapath) if (row := self._db.get(sb.DNS, ref)))
+        return names_by_address(
+            row for ref in self._db.find(sb.DNS, "datapaths", datapath) if (row := self._db.get(sb.DNS, ref))
+        )
 
     def _names_of(self, port: sb.PortBinding) -> tuple[str, ...]:
         """The names of a port's VM, the most readable first."""

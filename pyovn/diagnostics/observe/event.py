@@ -39,7 +39,10 @@ class Batch(Struct, frozen=True):
 
 
 class End(Struct, frozen=True):
-    """The sender or receiver of a packet. Only `address` is set if no port in the packet's logical network has that address."""
+    """The sender or receiver of a packet.
+
+    Only `address` is set if no port in the packet's logical network has that address.
+    """
 
     address: str
     port: str = ""
@@ -78,7 +81,9 @@ class DescribeRequest(Struct, frozen=True):
 
 
 class DescribeReply(Struct, frozen=True):
-    """ovn-controller's reply: each packet's description (None if it is to be ignored), and the names that the host does not know."""
+    """ovn-controller's reply: each packet's description (None if it is to be ignored), and the names that the host does
+    not know.
+    """
 
     packets: list[Described | None]
     unknown: list[str]

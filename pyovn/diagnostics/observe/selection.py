@@ -15,7 +15,10 @@ INTERNET = "internet"
 
 
 class Selection:
-    """Selects packets by comma-separated lists of senders and receivers, and by traffic. The constructor raises `BadTraffic`."""
+    """Selects packets by comma-separated lists of senders and receivers, and by traffic.
+
+    The constructor raises `BadTraffic`.
+    """
 
     def __init__(self, senders: str, receivers: str, traffic: Sequence[str]) -> None:
         self._senders = senders.split(",")
@@ -23,24 +26,35 @@ class Selection:
         self._traffic = parse_traffic(traffic) if traffic else None
 
     def names(self) -> Iterator[str]:
-        """The senders and receivers that are names of ports, switches or port groups, rather than addresses or keywords."""
+        """The senders and receivers that are names of ports, switches or port groups, rather than addresses or
+        keywords.
+        """
         words = (word.removeprefix("-") for word in (*self._senders, *self._receivers))
         return (word for word in words if word not in (ANY, INTERNET) and _network(word) is None)
 
     def has(self, packet: Sampled, described: Described) -> bool:
         """Whether a packet passes the filter."""
-        return _is_among(described.sender, self._senders) and _is_among(described.receiver, self._receivers) and self._has_traffic(packet)
+        return (
+            _is_among(described.sender, self._senders)
+            and _is_among(described.receiver, self._receivers)
+            and self._has_traffic(packet)
+        )
 
     def _has_traffic(self, packet: Sampled) -> bool:
         if self._traffic is None:
             return True
         protocol = ICMP if packet.protocol == ICMPV6 else packet.protocol
         port = packet.dst_port if packet.protocol in NAMES else 0
-        return packet.eth_type in (ETH_IPV4, ETH_IPV6) and any(box[PROTOCOL] >> protocol & box[PORT] >> port & 1 for box in self._traffic)
+        return packet.eth_type in (ETH_IPV4, ETH_IPV6) and any(
+            box[PROTOCOL] >> protocol & box[PORT] >> port & 1 for box in self._traffic
+        )
 
 
 def _is_among(end: End, words: Sequence[str]) -> bool:
-    """Whether a list of selectors includes an endpoint. The last matching selector decides, and a leading `-` excludes."""
+    """Whether a list of selectors includes an endpoint.
+
+    The last matching selector decides, and a leading `-` excludes.
+    """
     return next((not word.startswith("-") for word in reversed(words) if _means(word.removeprefix("-"), end)), False)
 
 

@@ -13,7 +13,9 @@ from pyovn.diagnostics.reach.traffic import NAMES
 from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6
 
 
-def lines(packets: Iterable[tuple[Sampled, Described]], clock: Callable[[float], str], *, as_json: bool) -> Iterator[str]:
+def lines(
+    packets: Iterable[tuple[Sampled, Described]], clock: Callable[[float], str], *, as_json: bool
+) -> Iterator[str]:
     """One line for each group of similar packets. `clock` formats a timestamp as the time of day."""
     alike: dict[tuple[Described, str], list[Sampled]] = {}
     for packet, described in packets:
@@ -22,7 +24,11 @@ def lines(packets: Iterable[tuple[Sampled, Described]], clock: Callable[[float],
         verdict = "dropped" if described.is_dropped else "new"
         if as_json:
             ends = {"from": described.sender, "to": described.receiver, "traffic": traffic}
-            yield json.dumps(to_builtins({"time": some[0].time, **ends, "verdict": verdict, "cause": described.cause, "count": len(some)}))
+            yield json.dumps(
+                to_builtins(
+                    {"time": some[0].time, **ends, "verdict": verdict, "cause": described.cause, "count": len(some)}
+                )
+            )
         else:
             count = f"    {len(some)} {'packets' if described.is_dropped else 'connections'}" * (len(some) > 1)
             ends_text = f"{_called(described.sender)} → {_called(described.receiver)}"

@@ -28,7 +28,9 @@ def whole_outside(network: ReadNetwork) -> Outside:
     names = {network.segment(port)[0] for port in chain(*physical_ports(network).values())}
     single = sorted(names.difference([""], *(entry.networks for entry in stated.segment)))
     segments = (*stated.segment, *(JoinedNetworks((name,)) for name in single))
-    return Outside(segments, routers, tuple(machines.values()), tuple(guests.values()), tuple(zones.values()), tuple(bridges))
+    return Outside(
+        segments, routers, tuple(machines.values()), tuple(guests.values()), tuple(zones.values()), tuple(bridges)
+    )
 
 
 def _routers(network: ReadNetwork) -> tuple[Router, ...]:
@@ -46,10 +48,16 @@ def _next_hops(network: ReadNetwork) -> Iterator[Machine]:
     """The next hops of static routes that can only be on one segment, apart from the physical routers."""
     for hop in sorted({hop for _, hop in chain(*routes_by_router(network).values()) if hop}):
         address = address_of(hop)
-        switches = [switch for switch in physical_ports(network) if any(own.covers(address) for _, own in network.routers(switch))]
+        switches = [
+            switch
+            for switch in physical_ports(network)
+            if any(own.covers(address) for _, own in network.routers(switch))
+        ]
         segments = {network.segment(port) for switch in switches for port in network.localnets(switch)}
         taken = {gateway.ip for switch in switches for gateway in external_gateways(network, switch)}
-        if len(segments) == 1 and address.ip not in taken.union(*(own_addresses(network, switch) for switch in switches)):
+        if len(segments) == 1 and address.ip not in taken.union(
+            *(own_addresses(network, switch) for switch in switches)
+        ):
             yield Machine(hop, *segments.pop())
 
 

@@ -43,7 +43,9 @@ class Fact(NamedTuple):
 
     kind: FactKind
     subject: object
-    """The addresses or other values that tell two facts of a kind apart. The sentence may also have names that a change replaces."""
+    """The addresses or other values that tell two facts of a kind apart. The sentence may also have names that a change
+    replaces.
+    """
     sentence: str
     """The statement as a noun phrase."""
     is_known: bool = False
@@ -64,10 +66,22 @@ def machine_behind(network: ReadNetwork, address: str, port: LogicalPort, *, is_
         return Fact(FactKind.MACHINE, (address, port.name), sentence, address in guest_addresses(network, port))
     machine = stated_machines(network).get(address)
     is_known = address in INTERNET.addresses or (machine is not None and port in ports_of_machine(network, machine))
-    is_known |= bool(stated_routers(network, port.datapath)) and address in map(str, external_gateways(network, port.datapath))
-    is_known |= any(zone.port == port.name and is_within(address, prefix) for zone in network.outside.zone for prefix in zone.prefixes)
+    is_known |= bool(stated_routers(network, port.datapath)) and address in map(
+        str, external_gateways(network, port.datapath)
+    )
+    is_known |= any(
+        zone.port == port.name and is_within(address, prefix)
+        for zone in network.outside.zone
+        for prefix in zone.prefixes
+    )
     where = network.segment(port) if port.kind == "localnet" else port.name
-    return Fact(FactKind.MACHINE, (address, where), f"a machine with the address {address} behind {port.name}", is_known, is_implied)
+    return Fact(
+        FactKind.MACHINE,
+        (address, where),
+        f"a machine with the address {address} behind {port.name}",
+        is_known,
+        is_implied,
+    )
 
 
 def route_inward(network: ReadNetwork, destination: str, via: str, port: LogicalPort) -> Fact:
@@ -81,17 +95,28 @@ def route_inward(network: ReadNetwork, destination: str, via: str, port: Logical
 
 
 def physical_route(router: Router, route: PhysicalRoute, *, is_known: bool) -> Fact:
-    subject = f"route to {route.prefix.with_length} via {route.via}" if route.via else f"interface {route.source.with_length}"
+    subject = (
+        f"route to {route.prefix.with_length} via {route.via}" if route.via else f"interface {route.source.with_length}"
+    )
     key = route.source, route.prefix, route.via
-    return Fact(FactKind.PHYSICAL_ROUTE, key, f"the {subject} of the physical router {router.name}", is_known, segment=route.segment)
+    return Fact(
+        FactKind.PHYSICAL_ROUTE,
+        key,
+        f"the {subject} of the physical router {router.name}",
+        is_known,
+        segment=route.segment,
+    )
 
 
 def missing_routes(network: ReadNetwork, port: LogicalPort) -> str:
-    """The missing fact if packets leave by a port to a physical network; empty if the model has all routes from there."""
+    """The missing fact if packets leave by a port to a physical network; empty if the model has all routes
+    from there.
+    """
     if knows_all_routes(network, port.datapath):
         return ""
     return (
-        f"a complete [[router]] for each physical router from {segment_name(network.segment(port)) or port.name} to the provider networks"
+        f"a complete [[router]] for each physical router from {segment_name(network.segment(port)) or port.name} to "
+        "the provider networks"
     )
 
 
@@ -101,7 +126,9 @@ def missing_place(network: ReadNetwork, address: str) -> str:
 
 def missing_guest(network: ReadNetwork, port: LogicalPort) -> str:
     guest = network.guests.get(port.name)
-    return "" if guest and guest.complete else f"all addresses of the [[guest]] {port.name}, and that it forwards nothing"
+    return (
+        "" if guest and guest.complete else f"all addresses of the [[guest]] {port.name}, and that it forwards nothing"
+    )
 
 
 def replies_symmetrically(network: ReadNetwork, port: LogicalPort) -> bool:

@@ -68,7 +68,9 @@ def _line_of(text: str, place: Place) -> int:
         if isinstance(part, str):
             parent = re.escape(part)
             skipped = 0
-            found = list(re.finditer(rf"""(?m)^[ \t]*\[[\w.\[ ]*?\b{parent}\b|(?<![\w-]){parent}["']?[ \t]*=""", text[start:]))
+            found = list(
+                re.finditer(rf"""(?m)^[ \t]*\[[\w.\[ ]*?\b{parent}\b|(?<![\w-]){parent}["']?[ \t]*=""", text[start:])
+            )
         else:
             # The entries of a list either have a heading each, or are in braces.
             is_heading = text[start:].lstrip().startswith("[")
@@ -89,7 +91,9 @@ def _converted(value: object, kind: Any, place: Place) -> Any:
             form = f"[[{key}]]" if len(place) == 1 else f"{key} = [{'…' if element in _SCALARS else '{ … }'}]"
             raise _Mistake(place, f"{key} is a list; write {form}")
         is_flat = element in _SCALARS
-        return tuple(_converted(each, element, place if is_flat else (*place, index)) for index, each in enumerate(value))
+        return tuple(
+            _converted(each, element, place if is_flat else (*place, index)) for index, each in enumerate(value)
+        )
     if get_origin(kind) is Literal:
         if value not in get_args(kind):
             raise _Mistake(place, f"{key} must be {' or '.join(map(_toml, get_args(kind)))}")
@@ -119,7 +123,9 @@ def _entry(value: object, kind: type[Entry], key: str, place: Place) -> Entry:
         value = value | {"prefix": "::/0" if ":" in str(value.get("via")) else "0.0.0.0/0"}
     given = {name: _converted(inner, fields[name].type, (*place, name)) for name, inner in value.items()}
     if kind is Router:
-        given.setdefault("name", next((own.address.partition("/")[0] for own in given.get("interfaces", ())), "without interfaces"))
+        given.setdefault(
+            "name", next((own.address.partition("/")[0] for own in given.get("interfaces", ())), "without interfaces")
+        )
     for field in fields.values():
         if field.required and field.name not in given:
             raise _Mistake(place, f"this entry of {key} lacks {field.name}; {listing}")
@@ -133,7 +139,11 @@ def _address(text: str, key: str, place: Place) -> str:
     if address is None:
         raise _Mistake(place, f'{key} = "{text}" is not an IP {"prefix" if key in _PREFIXES else "address"}')
     if key not in _PREFIXES and ("/" in text) != is_interface:
-        form = f'with a prefix length, such as "{address}/{64 if address.ipv6 else 24}"' if is_interface else "without a prefix length"
+        form = (
+            f'with a prefix length, such as "{address}/{64 if address.ipv6 else 24}"'
+            if is_interface
+            else "without a prefix length"
+        )
         raise _Mistake(place, f'{key} = "{text}" must be an IP address {form}')
     return address.with_length if key in _PREFIXES or is_interface else str(address)
 
@@ -168,7 +178,10 @@ def _port_names(outside: Outside) -> list[str]:
 
 
 def unused_entries(network: ReadNetwork) -> Iterator[str]:
-    """Warnings about the entries that refer to nothing in the databases. They are no errors, because a change may add their ports."""
+    """Warnings about the entries that refer to nothing in the databases.
+
+    They are no errors, because a change may add their ports.
+    """
     outside = network.outside
     names = _port_names(outside) + [machine.port for machine in outside.machine if machine.port]
     for name in names + [bridge.management_port for bridge in outside.gateway_bridge]:
@@ -182,7 +195,11 @@ def unused_entries(network: ReadNetwork) -> Iterator[str]:
         if not any(router in connected_routers(network, switch) for switch in physical_ports(network)):
             yield f"no logical switch is on a network and VLAN of router {router.name}"
     for machine in outside.machine:
-        if machine.network and not ports_of_machine(network, machine) and (machine.network, machine.vlan) not in segments:
+        if (
+            machine.network
+            and not ports_of_machine(network, machine)
+            and (machine.network, machine.vlan) not in segments
+        ):
             yield f"no logical switch or router is on the network and VLAN of {machine.address}"
     yield from _unknown_networks(network)
     yield from _dead_routes(network)
@@ -191,7 +208,9 @@ def unused_entries(network: ReadNetwork) -> Iterator[str]:
 def _unknown_networks(network: ReadNetwork) -> Iterator[str]:
     outside = network.outside
     known = {network.segment(port)[0] for ports in physical_ports(network).values() for port in ports}
-    known |= {own.network for router in outside.router for own in router.interfaces} | {machine.network for machine in outside.machine}
+    known |= {own.network for router in outside.router for own in router.interfaces} | {
+        machine.network for machine in outside.machine
+    }
     for name in chain.from_iterable(segment.networks for segment in outside.segment):
         if name not in known:
             near = get_close_matches(name, known, 1)
@@ -199,12 +218,19 @@ def _unknown_networks(network: ReadNetwork) -> Iterator[str]:
 
 
 def _dead_routes(network: ReadNetwork) -> Iterator[str]:
-    """The routes to logical subnets that lead nowhere. Other routes may well lead to a router that the file does not describe."""
-    subnets = [own for row in network.northbound.where(nb.LogicalRouterPort) for own in map(parse_address, row.networks) if own]
+    """The routes to logical subnets that lead nowhere.
+
+    Other routes may well lead to a router that the file does not describe.
+    """
+    subnets = [
+        own for row in network.northbound.where(nb.LogicalRouterPort) for own in map(parse_address, row.networks) if own
+    ]
     for router in network.outside.router:
         table = routing_table(router)
         for route in table:
-            is_logical = route.prefix.mask and any(route.prefix.covers(own) or own.covers(route.prefix) for own in subnets)
+            is_logical = route.prefix.mask and any(
+                route.prefix.covers(own) or own.covers(route.prefix) for own in subnets
+            )
             if route.via is None or not is_logical:
                 continue
             subject = f"the route of router {router.name} to {route.prefix.with_length} leads to {route.via}"
@@ -215,12 +241,18 @@ def _dead_routes(network: ReadNetwork) -> Iterator[str]:
 
 
 def _addresses_on(network: ReadNetwork, segment: Segment) -> set[int]:
-    """The addresses of the logical ports and of the user's entries on a physical segment, and on those that are bridged to it."""
+    """The addresses of the logical ports and of the user's entries on a physical segment, and on those that are bridged
+    to it.
+    """
     outside = network.outside
     name, vlan = segment
-    bridged = {(other, vlan) for entry in outside.segment if name in entry.networks for other in entry.networks} | {segment}
+    bridged = {(other, vlan) for entry in outside.segment if name in entry.networks for other in entry.networks} | {
+        segment
+    }
     switches = {port.datapath for each in bridged for port in ports_on_segment(network, each)}
-    stated = [own.address for router in outside.router for own in router.interfaces if (own.network, own.vlan) in bridged]
+    stated = [
+        own.address for router in outside.router for own in router.interfaces if (own.network, own.vlan) in bridged
+    ]
     stated += [machine.address for machine in outside.machine if (machine.network, machine.vlan) in bridged]
     for guest in outside.guest:
         if (port := network.port(guest.port)) and port.datapath in switches:
@@ -232,7 +264,9 @@ def format_outside(outside: Outside) -> str:
     text = _HEADER
     for table, entries in msgspec.to_builtins(outside).items():
         for entry in entries:
-            text += f"\n[[{table}]]\n" + "".join(f"{key} = {_toml(value)}\n" for key, value in entry.items() if value != "")
+            text += f"\n[[{table}]]\n" + "".join(
+                f"{key} = {_toml(value)}\n" for key, value in entry.items() if value != ""
+            )
     return text
 
 

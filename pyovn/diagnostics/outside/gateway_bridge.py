@@ -1,8 +1,8 @@
 """The gateway bridges of Kubernetes nodes, whose flows are in no database.
 
-A node sends packets for pods through its management port. It sends those for services through the bridge to its gateway router, from an
-address of the masquerade subnet. In the mode `local`, the node also receives the packets for its NodePorts, and sends those of a service
-that keeps the client's address through its management port.
+A node sends packets for pods through its management port. It sends those for services through the bridge to its gateway
+router, from an address of the masquerade subnet. In the mode `local`, the node also receives the packets for its
+NodePorts, and sends those of a service that keeps the client's address through its management port.
 """
 
 from __future__ import annotations
@@ -35,7 +35,10 @@ class BridgedNode(NamedTuple):
     localnet: LogicalPort
 
     def masquerade(self, position: int = _NODE) -> tuple[str, ...]:
-        return tuple(text_of(subnet.ip + position, ipv6=subnet.ipv6) for subnet in map(address_of, self.bridge.masquerade_subnets))
+        return tuple(
+            text_of(subnet.ip + position, ipv6=subnet.ipv6)
+            for subnet in map(address_of, self.bridge.masquerade_subnets)
+        )
 
 
 def node_of(network: ReadNetwork, name: str) -> BridgedNode | None:
@@ -43,7 +46,11 @@ def node_of(network: ReadNetwork, name: str) -> BridgedNode | None:
     for bridge in network.outside.gateway_bridge:
         if name in (bridge.management_port, bridge.router_port):
             return _with_ports(network, bridge)
-    return _default(network, name.removeprefix(_MANAGEMENT).removeprefix(_UPLINK)) if name.startswith((_MANAGEMENT, _UPLINK)) else None
+    return (
+        _default(network, name.removeprefix(_MANAGEMENT).removeprefix(_UPLINK))
+        if name.startswith((_MANAGEMENT, _UPLINK))
+        else None
+    )
 
 
 def _with_ports(network: ReadNetwork, bridge: GatewayBridge) -> BridgedNode | None:
@@ -67,9 +74,13 @@ def _default(network: ReadNetwork, name: str) -> BridgedNode | None:
             masquerade.append(prefix.with_length)
     if management is None or not masquerade:
         return None
-    is_local = any(route.policy == "src-ip" for route in northbound.among(nb.LogicalRouterStaticRoute, "nexthop", ips_of(management)))
+    is_local = any(
+        route.policy == "src-ip"
+        for route in northbound.among(nb.LogicalRouterStaticRoute, "nexthop", ips_of(management))
+    )
     return _with_ports(
-        network, GatewayBridge(_UPLINK + name, management.name, tuple(sorted(masquerade)), "local" if is_local else "shared")
+        network,
+        GatewayBridge(_UPLINK + name, management.name, tuple(sorted(masquerade)), "local" if is_local else "shared"),
     )
 
 
@@ -84,7 +95,9 @@ def masquerade_addresses(network: ReadNetwork, switch: str) -> set[str]:
 def addresses_of_other_nodes(network: ReadNetwork, node: BridgedNode) -> list[PortAddress]:
     """The addresses on which the other nodes have NodePorts. A node forwards the packets for them outside OVN."""
     gateways = (port for vip in balanced(network) for port in gateways_of_one_host(network, vip)[:1])
-    others = {port.name: port for port in gateways if port.name != node.router_port.name and node_of(network, port.name)}
+    others = {
+        port.name: port for port in gateways if port.name != node.router_port.name and node_of(network, port.name)
+    }
     return [address_of(address) for port in others.values() for address in ips_of(port)]
 
 
@@ -103,7 +116,9 @@ def local_services(network: ReadNetwork, node: BridgedNode) -> int:
         return 0
     addresses = node.masquerade(_LOCAL_SERVICES)
     ports = 0
-    for row in network.northbound.among(nb.LoadBalancer, "_uuid", sorted(balancers_of(network, node.management.datapath))):
+    for row in network.northbound.among(
+        nb.LoadBalancer, "_uuid", sorted(balancers_of(network, node.management.datapath))
+    ):
         for vip, _ in vips_of(network, row):
             if without_port(vip) in addresses and (endpoint := parse_endpoint(vip)):
                 ports |= 1 << endpoint.port

@@ -1,5 +1,7 @@
-"""The configuration inside VMs. By default, a VM has the addresses of its port and the routes from DHCP (`leases.py`). It may also have
-the addresses in its port security, and those that routes send to it.
+"""The configuration inside VMs.
+
+By default, a VM has the addresses of its port and the routes from DHCP (`leases.py`). It may also have the addresses in
+its port security, and those that routes send to it.
 """
 
 from __future__ import annotations
@@ -12,7 +14,14 @@ from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.endpoints.routes import best_hops, routes_by_router
 from pyovn.diagnostics.endpoints.translations import translated_to
-from pyovn.diagnostics.network.addresses import PortAddress, address_of, addresses_in, allowed_by, is_within, parse_address
+from pyovn.diagnostics.network.addresses import (
+    PortAddress,
+    address_of,
+    addresses_in,
+    allowed_by,
+    is_within,
+    parse_address,
+)
 from pyovn.diagnostics.network.prefixes import subnets
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, PAIRED, ReadNetwork
@@ -24,11 +33,15 @@ from pyovn.schemas import nb
 from pyovn.schemas.nb_settings import RouterAdvertisements, SwitchPortOptions
 
 RoutingTable: TypeAlias = tuple[Sequence[Range], PortAddress | None, list[tuple[PortAddress, int]]]
-"""The numbers of some VMs' ports, the sources to which their routes apply (None for all), and the prefixes with their next hops."""
+"""The numbers of some VMs' ports, the sources to which their routes apply (None for all), and the prefixes with their
+next hops.
+"""
 
 
 def pairs_behind(network: ReadNetwork, address: PortAddress) -> Iterator[tuple[PortAddress, LogicalPort]]:
-    """The backends, NAT targets and next hops for an address that only the `port_security` of a VM has, each with that VM."""
+    """The backends, NAT targets and next hops for an address that only the `port_security` of a VM has, each with that
+    VM.
+    """
     hops = {hop for router in routes_by_router(network) for _, hop in best_hops(network, router, address)}
     for inner in filter(None, map(parse_address, sorted(translated_to(network, str(address)) | hops))):
         if inner.ip != address.ip and not owners(network, str(inner)):
@@ -49,12 +62,16 @@ def guests_in_subnet(network: ReadNetwork, address: PortAddress) -> Iterator[Log
 
 def may_use(port: LogicalPort, address: PortAddress) -> bool:
     """Whether a port's `port_security` allows an address. An entry with host bits stands only for itself."""
-    return lists_address(port, address) or any(not each.ip & ~each.mask and each.covers(address) for each in allowed_by(port.security))
+    return lists_address(port, address) or any(
+        not each.ip & ~each.mask and each.covers(address) for each in allowed_by(port.security)
+    )
 
 
 @remembered
 def further_addresses(network: ReadNetwork, switch: str) -> dict[PortAddress, list[LogicalPort]]:
-    """The single addresses in the `port_security` of a switch's VMs that no port has in `addresses`, like Neutron's address pairs."""
+    """The single addresses in the `port_security` of a switch's VMs that no port has in `addresses`, like Neutron's
+    address pairs.
+    """
     listed = {own.ip for port in network.ports(switch) for own in addresses_in(port.addresses)}
     found: dict[PortAddress, list[LogicalPort]] = {}
     for port in network.ports(switch, ""):
@@ -67,12 +84,17 @@ def further_addresses(network: ReadNetwork, switch: str) -> dict[PortAddress, li
 
 def held_by(address: str, port: LogicalPort) -> str:
     """The sentence for a destination that only a port's `port_security` has."""
-    return f"only the port security of {port.name} has {address}; if that VM uses the address, write {port.name}@{address}"
+    return (
+        f"only the port security of {port.name} has {address}; if that VM uses the address, write {port.name}@{address}"
+    )
 
 
 @remembered
 def stated_routes(network: ReadNetwork, switch: str) -> list[RoutingTable]:
-    """The tables of the VMs of a switch for which the user has stated routes. These replace only DHCP's routes for the same prefix."""
+    """The tables of the VMs of a switch for which the user has stated routes.
+
+    These replace only DHCP's routes for the same prefix.
+    """
     tables: list[RoutingTable] = []
     for guest in network.outside.guest:
         if guest.routes and (port := network.port(guest.port)) and port.datapath == switch:
@@ -88,8 +110,13 @@ def stated_routes(network: ReadNetwork, switch: str) -> list[RoutingTable]:
     return tables
 
 
-def _likely_subnets(port: LogicalPort, routes: list[tuple[PortAddress, int]], routers: Sequence[PortAddress]) -> Iterator[PortAddress]:
-    """The usual subnets of a VM whose router is gone. No row has their size any more, but the VM still reaches its neighbors directly."""
+def _likely_subnets(
+    port: LogicalPort, routes: list[tuple[PortAddress, int]], routers: Sequence[PortAddress]
+) -> Iterator[PortAddress]:
+    """The usual subnets of a VM whose router is gone.
+
+    No row has their size any more, but the VM still reaches its neighbors directly.
+    """
     hops = {hop for _, hop in routes} - {own.ip for own in routers}
     for own in addresses_in(port.addresses):
         subnet = address_of(f"{own}/{64 if own.ipv6 else 24}")
@@ -100,8 +127,8 @@ def _likely_subnets(port: LogicalPort, routes: list[tuple[PortAddress, int]], ro
 
 @remembered
 def doubtful_routers(network: ReadNetwork, switch: str, number: int | None) -> list[tuple[int, RangeSet, str]]:
-    """For a port with a doubtful default router: its number, the destinations that do not need that router, and a sentence. Without a
-    number, for each such port of the switch.
+    """For a port with a doubtful default router: its number, the destinations that do not need that router, and a
+    sentence. Without a number, for each such port of the switch.
     """
     found = []
     for port, row in clients(network, switch, number):
@@ -119,7 +146,9 @@ def doubtful_routers(network: ReadNetwork, switch: str, number: int | None) -> l
 
 @remembered
 def _fault_of_router(network: ReadNetwork, switch: str, router: str) -> str:
-    """A clause that says why an address is neither that of an OVN router on a switch nor an external one; otherwise empty."""
+    """A clause that says why an address is neither that of an OVN router on a switch nor an external one; otherwise
+    empty.
+    """
     if parse_address(router) is None or any(str(own) == router for _, own in network.routers(switch)):
         return ""
     ports = network.ports(switch)
@@ -131,7 +160,9 @@ def _fault_of_router(network: ReadNetwork, switch: str, router: str) -> str:
 
 
 def _is_proxy_for(network: ReadNetwork, port: LogicalPort, address: str) -> bool:
-    """Whether a port that connects to a router answers ARP for an address, as ovn-kubernetes does for the gateway of KubeVirt's VMs."""
+    """Whether a port that connects to a router answers ARP for an address, as ovn-kubernetes does for the gateway of
+    KubeVirt's VMs.
+    """
     return any(is_within(address, word) for word in proxied_by(network, port))
 
 
@@ -142,11 +173,17 @@ def proxied_by(network: ReadNetwork, port: LogicalPort) -> list[str]:
 
 
 def advertised(network: ReadNetwork, switch: str) -> set[tuple[str, int, int, bool]]:
-    """The IPv6 prefixes that routers advertise on a switch: each router's northbound uuid, the prefix, its mask, and whether VMs need
-    DHCPv6 for an address.
+    """The IPv6 prefixes that routers advertise on a switch: each router's northbound uuid, the prefix, its mask, and
+    whether VMs need DHCPv6 for an address.
     """
     prefixes = [(port, own) for port, own in network.routers(switch) if own.ipv6]
-    rows = network.northbound.among(nb.LogicalRouterPort, "name", [port.name for port, _ in prefixes], columns="name ipv6_ra_configs")
+    rows = network.northbound.among(
+        nb.LogicalRouterPort, "name", [port.name for port, _ in prefixes], columns="name ipv6_ra_configs"
+    )
     modes = {row.name: RouterAdvertisements.address_mode(row.ipv6_ra_configs) for row in rows}
-    advertising = ((network.datapath(port.datapath), own, mode) for port, own in prefixes if (mode := modes.get(port.name)))
-    return {(router.northbound, own.ip & own.mask, own.mask, mode == "dhcpv6_stateful") for router, own, mode in advertising}
+    advertising = (
+        (network.datapath(port.datapath), own, mode) for port, own in prefixes if (mode := modes.get(port.name))
+    )
+    return {
+        (router.northbound, own.ip & own.mask, own.mask, mode == "dhcpv6_stateful") for router, own, mode in advertising
+    }

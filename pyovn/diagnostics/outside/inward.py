@@ -1,7 +1,7 @@
 """The routes that the model's physical routers may have into the logical network.
 
-Until a physical router is complete, it may have a route for every address that an OVN router or a VM takes in, except for the private
-addresses that SNAT hides from it.
+Until a physical router is complete, it may have a route for every address that an OVN router or a VM takes in, except
+for the private addresses that SNAT hides from it.
 """
 
 from __future__ import annotations
@@ -33,7 +33,10 @@ _COLUMNS: dict[type[Table], str] = {
     nb.LogicalRouterPolicy: "action",
     nb.LogicalRouterPort: "name networks",
 }
-_UNROUTED = {ipv6: subnets(map(parse_address, ("169.254.0.0/16", "fe80::/10")), ipv6=ipv6) | MULTICAST[ipv6] for ipv6 in (False, True)}
+_UNROUTED = {
+    ipv6: subnets(map(parse_address, ("169.254.0.0/16", "fe80::/10")), ipv6=ipv6) | MULTICAST[ipv6]
+    for ipv6 in (False, True)
+}
 """The link-local and multicast addresses, keyed by whether they are IPv6."""
 
 
@@ -54,21 +57,31 @@ def forwarded_between(network: ReadNetwork, source: str, target: str, ipv6: bool
     """The destinations for which physical routers may forward packets from one logical switch to another."""
     if not knows_all_routes(network, source):
         return ANY_ADDRESS[ipv6]
-    return subnets((route.prefix for router in network.outside.router for route in routes_onto(network, router, target)), ipv6=ipv6)
+    return subnets(
+        (route.prefix for router in network.outside.router for route in routes_onto(network, router, target)), ipv6=ipv6
+    )
 
 
 @remembered
 def routes_into(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, RangeSet]:
-    """For each MAC address of a switch's routers and distributed floating IPs, the destinations that an external router may send to it."""
+    """For each MAC address of a switch's routers and distributed floating IPs, the destinations that an external router
+    may send to it.
+    """
     found: dict[int, RangeSet] = {}
     for port in dict.fromkeys(port for port, _ in network.routers(switch)):
         router = _router(network, port.datapath, ipv6)
         own = addresses_in(port.addresses)
         if router is None:
             continue
-        floating = addresses_in(tuple(f"{mac} {row.external_ip}" for row in router.nat for mac in present(row.external_mac)))
-        stated = (route for each in stated_routers(network, switch) for route in each.routes if route.via in map(str, own))
-        taken = _taken_in(network, router, port, switch, ipv6=ipv6) | subnets((address_of(route.prefix) for route in stated), ipv6=ipv6)
+        floating = addresses_in(
+            tuple(f"{mac} {row.external_ip}" for row in router.nat for mac in present(row.external_mac))
+        )
+        stated = (
+            route for each in stated_routers(network, switch) for route in each.routes if route.via in map(str, own)
+        )
+        taken = _taken_in(network, router, port, switch, ipv6=ipv6) | subnets(
+            (address_of(route.prefix) for route in stated), ipv6=ipv6
+        )
         for mac, addresses in ((own[0].mac, taken), *((each.mac, _hosts([each], ipv6=ipv6)) for each in floating)):
             found[mac] = found.get(mac, NOTHING) | addresses
     return found
@@ -76,8 +89,8 @@ def routes_into(network: ReadNetwork, switch: str, ipv6: bool) -> dict[int, Rang
 
 @remembered
 def tenant_of(network: ReadNetwork, datapath: str, ipv6: bool) -> tuple[frozenset[str], RangeSet]:
-    """The datapaths that are linked to one without crossing a physical network, and the destinations for which no packet leaves them.
-    The second set is empty unless they have a single router without routing policies.
+    """The datapaths that are linked to one without crossing a physical network, and the destinations for which no
+    packet leaves them. The second set is empty unless they have a single router without routing policies.
     """
     island = _islands(network).get(datapath, frozenset())
     routers = _routers(network, island, ipv6=ipv6)
@@ -85,7 +98,9 @@ def tenant_of(network: ReadNetwork, datapath: str, ipv6: bool) -> tuple[frozense
         return island, NOTHING
     routed = subnets((prefix for prefix, row in routers[0].routes if prefix.mask or row.policy == "src-ip"), ipv6=ipv6)
     inner = _ports_off_physical_networks(network)
-    kept, others = (union(some for name, some in routers[0].networks.items() if (name in inner) == each) for each in (True, False))
+    kept, others = (
+        union(some for name, some in routers[0].networks.items() if (name in inner) == each) for each in (True, False)
+    )
     return island, kept - others - routed
 
 
@@ -106,7 +121,9 @@ def routed_to_vm(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> Rang
 def routes_with_vms(
     network: ReadNetwork, switch: str, vms: Mapping[str, RangeSet], next_hops: Iterable[str], *, ipv6: bool
 ) -> dict[int, RangeSet]:
-    """Like `routes_into`, with the routes to the addresses of some VMs, and to the prefixes that are routed to the ports in `next_hops`."""
+    """Like `routes_into`, with the routes to the addresses of some VMs, and to the prefixes that are routed to the
+    ports in `next_hops`.
+    """
     routes = defaultdict(RangeSet, routes_into(network, switch, ipv6))
     for port in network.ports(switch):
         if port.name in vms and port.kind in MACHINES:
@@ -131,7 +148,10 @@ def _prefixes_by_next_hop(network: ReadNetwork, switch: str, ipv6: bool) -> dict
 
 
 def _taken_in(network: ReadNetwork, router: _Router, port: LogicalPort, switch: str, *, ipv6: bool) -> RangeSet:
-    """The destinations that an external router may send to a router port. Those that would only be routed out again are left out."""
+    """The destinations that an external router may send to a router port.
+
+    Those that would only be routed out again are left out.
+    """
     own = _hosts(addresses_in(port.addresses), ipv6=ipv6)
     known = routed_to(network, switch, ipv6)
     connected = union(some for name, some in router.networks.items() if name != port.name)
@@ -159,7 +179,11 @@ def _routed_inward(network: ReadNetwork, router: _Router, port: LogicalPort, *, 
     on_link = addresses_in(port.addresses)
     for prefix, row in router.routes:
         hop = parse_address(row.nexthop)
-        is_outward = row.output_port == port.name if row.output_port is not None else hop is None or any(own.covers(hop) for own in on_link)
+        is_outward = (
+            row.output_port == port.name
+            if row.output_port is not None
+            else hop is None or any(own.covers(hop) for own in on_link)
+        )
         if not is_outward:
             prefixes.append(prefix)
     return subnets(prefixes, ipv6=ipv6)
@@ -185,7 +209,9 @@ def _router(network: ReadNetwork, datapath: str, ipv6: bool) -> _Router | None:
     return _Router(row, networks, nat, list(_snat_rules(network, nat, networks, ipv6=ipv6)), routes)
 
 
-def _snat_rules(network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, RangeSet], *, ipv6: bool) -> Iterator[tuple[RangeSet, str]]:
+def _snat_rules(
+    network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, RangeSet], *, ipv6: bool
+) -> Iterator[tuple[RangeSet, str]]:
     for row in nat:
         external = parse_address(row.external_ip)
         if row.type != "snat" or external is None or external.ipv6 != ipv6:
@@ -193,7 +219,11 @@ def _snat_rules(network: ReadNetwork, nat: list[nb.NAT], networks: dict[str, Ran
         outport = match_uses(row.match or "").only_port("outport")
         if (row.match and not outport) or row.allowed_ext_ips or row.exempted_ext_ips:
             continue
-        named = [outport] if outport else [port.name for port in _rows(network, nb.LogicalRouterPort, present(row.gateway_port))]
+        named = (
+            [outport]
+            if outport
+            else [port.name for port in _rows(network, nb.LogicalRouterPort, present(row.gateway_port))]
+        )
         # Of several distributed gateway ports, a rule belongs to the one in whose subnet its external address is.
         near = (network.port(name) for name, some in networks.items() if some.has(external.ip))
         named = named or [port.name for port in near if port and PortOptions.chassis_redirect_port in port.options]
@@ -216,7 +246,9 @@ def _islands(network: ReadNetwork) -> dict[str, frozenset[str]]:
 def _behind(network: ReadNetwork, island: frozenset[str], ipv6: bool) -> tuple[RangeSet, RangeSet]:
     """The subnets of the routers among some datapaths, and the sources of their SNAT rules."""
     routers = _routers(network, island, ipv6=ipv6)
-    return union(some for each in routers for some in each.networks.values()), union(some for each in routers for some, _ in each.snat)
+    return union(some for each in routers for some in each.networks.values()), union(
+        some for each in routers for some, _ in each.snat
+    )
 
 
 @remembered

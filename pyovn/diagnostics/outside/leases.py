@@ -38,8 +38,13 @@ def default_routes(options: Mapping[str, str]) -> list[tuple[str, str]]:
 
 
 def routing_tables(options: Mapping[str, str]) -> list[list[tuple[str, str]]]:
-    """The prefixes and next hops that a client may install. One that gets classless routes ignores `router` (RFC 3442)."""
-    return [list(zip(words[::2], words[1::2])) for key in ROUTES if (words := _words(options, key))] or [default_routes(options)]
+    """The prefixes and next hops that a client may install.
+
+    One that gets classless routes ignores `router` (RFC 3442).
+    """
+    return [list(zip(words[::2], words[1::2])) for key in ROUTES if (words := _words(options, key))] or [
+        default_routes(options)
+    ]
 
 
 def _words(options: Mapping[str, str], key: str) -> list[str]:
@@ -75,5 +80,12 @@ def leases(network: ReadNetwork, switch: str, number: int | None = None) -> list
             routes = [] if _words(row.options, "netmask") == ["255.255.255.255"] else [(subnet, ON_LINK)]
             routes += ((prefix, hop.ip) for prefix, hop in parsed if prefix and hop)
             routes += [] if default_routes(row.options) else [(PortAddress(0, False, 0), NO_ROUTE)]
-            found.append(Lease(row, subnet, sorted(routes, key=lambda route: -route[0].mask), merge((each, each) for each in numbers)))
+            found.append(
+                Lease(
+                    row,
+                    subnet,
+                    sorted(routes, key=lambda route: -route[0].mask),
+                    merge((each, each) for each in numbers),
+                )
+            )
     return found

@@ -1,5 +1,7 @@
-"""The places of the machines that have no logical port. By default, a machine is where the routers' routes send its address, or else on
-the physical network that is nearest to the other end of its connection.
+"""The places of the machines that have no logical port.
+
+By default, a machine is where the routers' routes send its address, or else on the physical network that is nearest to
+the other end of its connection.
 """
 
 from __future__ import annotations
@@ -40,20 +42,34 @@ from pyovn.diagnostics.outside.routers import (
     stated_machines,
     stated_routers,
 )
-from pyovn.diagnostics.outside.segments import physical_ports, ports_of_machine, ports_on_segment, segment_at, segments_of, toward_outside
+from pyovn.diagnostics.outside.segments import (
+    physical_ports,
+    ports_of_machine,
+    ports_on_segment,
+    segment_at,
+    segments_of,
+    toward_outside,
+)
 from pyovn.diagnostics.outside.zones import ports_toward_zone
 from pyovn.logical.sets import Range
 from pyovn.schemas.nb_settings import SwitchPortOptions
 from pyovn.schemas.sb_settings import PortOptions
 
 
-def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool = True) -> tuple[list[LogicalPort], End]:
-    """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this sender uses. These
-    are its external addresses if `is_translated`, unless the sender is in another availability zone or on an inner physical network.
+def ways_in(
+    network: ReadNetwork, sender: End, goal: End, *, is_translated: bool = True
+) -> tuple[list[LogicalPort], End]:
+    """The ports by which the packets of a sender without a port may enter, and the goal with the addresses that this
+    sender uses. These are its external addresses if `is_translated`, unless the sender is in another availability zone
+    or on an inner physical network.
     """
     stated = stated_ports(network, sender) or beside_stated_router(network, sender)
     is_translated = is_translated and not _is_routed(network, sender, goal)
-    ports = [] if is_on_internet(network, sender) else stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
+    ports = (
+        []
+        if is_on_internet(network, sender)
+        else stated or ports_toward_zone(network, sender) or inner_entries(network, sender, goal)
+    )
     if ports and (home := goal.port.datapath if goal.port else next(iter(translating(network, goal.key)), "")):
         far = distances(network, home)
         ports = sorted((port for port in ports if port.datapath in far), key=lambda port: far[port.datapath]) or stated
@@ -68,7 +84,9 @@ def ways_in(network: ReadNetwork, sender: End, goal: End, *, is_translated: bool
 
 
 def stated_ports(network: ReadNetwork, end: End) -> list[LogicalPort]:
-    """`ports_of_machine` for an endpoint; empty unless the user has placed it, or it is a node on its gateway bridge."""
+    """`ports_of_machine` for an endpoint; empty unless the user has placed it, or it is a node on its
+    gateway bridge.
+    """
     if end.port is None and (node := node_of(network, end.key)):
         return [node.localnet]
     machine = stated_machines(network).get(end.key)
@@ -87,14 +105,23 @@ def beside_stated_router(network: ReadNetwork, end: End) -> list[LogicalPort]:
 
 @remembered
 def is_on_internet(network: ReadNetwork, end: End) -> bool:
-    """Whether an endpoint is `internet`, or a public address that neither the databases nor the user place anywhere else."""
+    """Whether an endpoint is `internet`, or a public address that neither the databases nor the user place anywhere
+    else.
+    """
     if end.key == INTERNET.key:
         return True
     address = None if end.port or network.port(end.key) else parse_address(next(iter(end.addresses), ""))
-    if address is None or is_private(str(address)) or end.key in stated_machines(network) or is_inside_address(network, end):
+    if (
+        address is None
+        or is_private(str(address))
+        or end.key in stated_machines(network)
+        or is_inside_address(network, end)
+    ):
         return False
     subnets_near = [own for _, own in router_addresses(network)]
-    subnets_near += (route.prefix for router in network.outside.router for route in routing_table(router) if route.prefix.mask)
+    subnets_near += (
+        route.prefix for router in network.outside.router for route in routing_table(router) if route.prefix.mask
+    )
     is_inner = any(place.is_likely for place in exits_toward(network, end))
     return not (is_inner or ports_toward_zone(network, end) or any(subnet.covers(address) for subnet in subnets_near))
 
@@ -110,18 +137,28 @@ def uplinks_of(network: ReadNetwork, sender: End) -> frozenset[str]:
 
 def _is_routed(network: ReadNetwork, sender: End, goal: End) -> bool:
     """Whether the user has named the goal by an address to which a stated route leads from this sender."""
-    if not network.outside.router or goal.name not in goal.addresses or (is_private(goal.name) and is_on_internet(network, sender)):
+    if (
+        not network.outside.router
+        or goal.name not in goal.addresses
+        or (is_private(goal.name) and is_on_internet(network, sender))
+    ):
         return False
     prefixes = (route.prefix for router in network.outside.router for route in routing_table(router))
     return any(prefix.mask and prefix.covers(address_of(goal.name)) for prefix in prefixes)
 
 
 def _segments_for(network: ReadNetwork, entry: LogicalPort, goal: End) -> list[LogicalPort]:
-    """The port itself, or, of several localnet ports of its switch, those that the host of the goal's address may use."""
+    """The port itself, or, of several localnet ports of its switch, those that the host of the goal's
+    address may use.
+    """
     if not segment_at(network, network.port_number(entry.name)):
         return [entry]
     hosts = {network.host_of(port) for port in _announcing(network, entry.datapath, goal) if port} or {ANY_HOST}
-    return [port for port in network.localnets(entry.datapath) if any(port in segments_of(network, port.datapath, each) for each in hosts)]
+    return [
+        port
+        for port in network.localnets(entry.datapath)
+        if any(port in segments_of(network, port.datapath, each) for each in hosts)
+    ]
 
 
 def _announcing(network: ReadNetwork, switch: str, goal: End) -> list[LogicalPort | None]:
@@ -133,14 +170,18 @@ def _announcing(network: ReadNetwork, switch: str, goal: End) -> list[LogicalPor
         if goal.port.datapath == switch:
             return [goal.port]
         routers = toward_outside(network, goal.port.datapath)[0]
-    machines = [each.port for router in routers for each in distributed_addresses(network, router) if str(each.outer) == address]
-    gateways = [PortOptions.chassis_redirect_port(port.options) or port.name for port, _ in sides if port.datapath in routers]
+    machines = [
+        each.port for router in routers for each in distributed_addresses(network, router) if str(each.outer) == address
+    ]
+    gateways = [
+        PortOptions.chassis_redirect_port(port.options) or port.name for port, _ in sides if port.datapath in routers
+    ]
     return list(map(network.port, machines or gateways))
 
 
 def _entries_of_one_host(network: ReadNetwork, goal: End) -> list[LogicalPort]:
-    """The localnet ports for an address that several gateway routers of one host have: that of the first router, and those of the
-    routers that translate the address. Empty for any other address.
+    """The localnet ports for an address that several gateway routers of one host have: that of the first router, and
+    those of the routers that translate the address. Empty for any other address.
     """
     asked = parse_address(goal.addresses[0]) if goal.addresses else None
     if asked is None or (goal.port and str(asked) in ips_of(goal.port)) or _owner_counts(network)[asked.ip] < 2:
@@ -157,11 +198,18 @@ def _owner_counts(network: ReadNetwork) -> Counter[int]:
 
 
 def _entry_of(network: ReadNetwork, sender: End, goal: End) -> LogicalPort | None:
-    """The port by which packets from a physical network enter for an endpoint. Of several, that with the sender's subnet."""
+    """The port by which packets from a physical network enter for an endpoint.
+
+    Of several, that with the sender's subnet.
+    """
     asked = parse_address(goal.addresses[0]) if goal.addresses else None
     near = list(external_addresses(network).get(str(asked), ()))
     # Packets for a VIP enter at the router that has it, even if the backend's own switch has a physical network.
-    if asked is not None and not near and (goal.port is None or (str(asked) not in ips_of(goal.port) and str(asked) in balanced(network))):
+    if (
+        asked is not None
+        and not near
+        and (goal.port is None or (str(asked) not in ips_of(goal.port) and str(asked) in balanced(network)))
+    ):
         near = [port.datapath for name in router_port_for(network, asked) if (port := network.port(name))]
         near = near or [each for each in translating(network, str(asked)) if network.datapath(each).is_router]
     near += [goal.port.datapath] if goal.port else []
@@ -173,19 +221,24 @@ def _entry_of(network: ReadNetwork, sender: End, goal: End) -> LogicalPort | Non
     providers = (port for port in found if len(found) == 1 or is_provider_network(network, port.datapath))
     shared = (port for port in on_link if not is_routed_only_by_ovn(network, port.datapath))
     near_sender = uplinks_of(network, sender) if len(found) > 1 else frozenset()
-    beside_sender = (port for port in found if port.datapath in near_sender and not (on_link and _has_detour(network, port.datapath)))
+    beside_sender = (
+        port for port in found if port.datapath in near_sender and not (on_link and _has_detour(network, port.datapath))
+    )
     return next(chain(beside_sender, shared, providers, on_link, found), None)
 
 
 def _has_detour(network: ReadNetwork, switch: str) -> bool:
-    """Whether a switch is a tenant's VLAN with a physical gateway, by which its machines may reach a provider network."""
+    """Whether a switch is a tenant's VLAN with a physical gateway, by which its machines may reach a
+    provider network.
+    """
     return not is_provider_network(network, switch) and not is_routed_only_by_ovn(network, switch)
 
 
 @remembered
 def _nearest_outside(network: ReadNetwork, datapath: str) -> list[LogicalPort]:
-    """The ports to physical networks that are the fewest links away from a datapath. A tenant's VLAN does not count, because the
-    internet is behind its router.
+    """The ports to physical networks that are the fewest links away from a datapath.
+
+    A tenant's VLAN does not count, because the internet is behind its router.
     """
     physical = physical_ports(network)
     uplinks = list[str]()
@@ -231,7 +284,9 @@ def absent_from_segment(network: ReadNetwork, port: LogicalPort) -> RangeSet:
 
 @remembered
 def unused_neighbors(network: ReadNetwork, port: LogicalPort) -> RangeSet:
-    """Those of `absent_from_segment` that are in the subnets of the port's switch, so that no router leads to them either."""
+    """Those of `absent_from_segment` that are in the subnets of the port's switch, so that no router leads to them
+    either.
+    """
     if not (absent := absent_from_segment(network, port)):
         return absent
     near = [*external_gateways(network, port.datapath), *(own for _, own in network.routers(port.datapath))]

@@ -1,5 +1,5 @@
-"""The places inside the logical network where the machine with an address may be, if the model of the outside does not state one: behind a
-VM, or on a physical network on the inner side of a router, such as a tenant's VLAN.
+"""The places inside the logical network where the machine with an address may be, if the model of the outside does not
+state one: behind a VM, or on a physical network on the inner side of a router, such as a tenant's VLAN.
 """
 
 from __future__ import annotations
@@ -42,9 +42,13 @@ def may_be_behind(address: str, port: LogicalPort) -> str:
 
 @remembered
 def behind_vms(network: ReadNetwork, address: PortAddress) -> list[Place]:
-    """The VMs that may have an address: by a route, by their port security, or by `unknown` addresses on a switch without a segment."""
+    """The VMs that may have an address: by a route, by their port security, or by `unknown` addresses on a switch
+    without a segment.
+    """
     published = {port for prefix, port in published_prefixes(network, address.ipv6) if prefix.covers(address)}
-    places = [Place(port, port in published) for port in vms_on_routes(network, address) if missing_guest(network, port)]
+    places = [
+        Place(port, port in published) for port in vms_on_routes(network, address) if missing_guest(network, port)
+    ]
     for port in guests_in_subnet(network, address):
         is_overlay = not network.localnets(port.datapath)
         if may_use(port, address) or (is_overlay and "unknown" in port.addresses):
@@ -59,13 +63,17 @@ def inner_exits(network: ReadNetwork, address: PortAddress) -> tuple[Place, ...]
     for router in routes_by_router(network):
         for prefix, hop in best_hops(network, router, address)[:1]:
             exits = _exits_by_router(network, hop or str(address)).get(router, ())
-            places += (place._replace(is_likely=False) if hop and not is_own_prefix(prefix) else place for place in exits)
+            places += (
+                place._replace(is_likely=False) if hop and not is_own_prefix(prefix) else place for place in exits
+            )
     return tuple(places)
 
 
 @remembered
 def _exits_by_router(network: ReadNetwork, hop: str) -> dict[str, list[Place]]:
-    """The inner physical networks that have the subnet of a next hop without a port, by the northbound UUIDs of their routers."""
+    """The inner physical networks that have the subnet of a next hop without a port, by the northbound UUIDs of their
+    routers.
+    """
     found: dict[str, list[Place]] = {}
     if owners(network, hop):
         return found
@@ -74,7 +82,9 @@ def _exits_by_router(network: ReadNetwork, hop: str) -> dict[str, list[Place]]:
         if side and (localnets := network.localnets(side.datapath)):
             is_tenant = is_routed_only_by_ovn(network, side.datapath)
             if is_tenant or network.ports(port.datapath, "chassisredirect"):
-                found.setdefault(network.datapath(port.datapath).northbound, []).append(Place(localnets[0], is_tenant, port.datapath))
+                found.setdefault(network.datapath(port.datapath).northbound, []).append(
+                    Place(localnets[0], is_tenant, port.datapath)
+                )
     return found
 
 
@@ -96,4 +106,8 @@ def _router_ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
     if end.port:
         return [port for port, _ in network.routers(end.port.datapath)]
     addresses = list(filter(None, map(parse_address, end.addresses)))
-    return [port for name, own in router_addresses(network) if any(map(own.covers, addresses)) and (port := network.port(name))]
+    return [
+        port
+        for name, own in router_addresses(network)
+        if any(map(own.covers, addresses)) and (port := network.port(name))
+    ]

@@ -1,5 +1,7 @@
-"""The physical routers. By default, a logical switch with a localnet port has one, whose addresses are the default gateways that its
-routers and VMs use. That router forwards between these subnets, and nothing is known about its other routes.
+"""The physical routers.
+
+By default, a logical switch with a localnet port has one, whose addresses are the default gateways that its routers and
+VMs use. That router forwards between these subnets, and nothing is known about its other routes.
 """
 
 from __future__ import annotations
@@ -38,9 +40,13 @@ def physical_routers(network: ReadNetwork, switch: str) -> list[PortAddress]:
         return []
     northbound = network.northbound
     owners = [network.datapath(port.datapath).northbound for port, _ in routers]
-    rows = northbound.among(nb.LogicalRouter, "_uuid", list(filter(None, dict.fromkeys(owners))), columns="static_routes")
+    rows = northbound.among(
+        nb.LogicalRouter, "_uuid", list(filter(None, dict.fromkeys(owners))), columns="static_routes"
+    )
     own = {uuid for row in rows for uuid in row.static_routes}
-    routes = (row for row in northbound.among(nb.LogicalRouterStaticRoute, "ip_prefix", _DEFAULT_ROUTES) if row.uuid in own)
+    routes = (
+        row for row in northbound.among(nb.LogicalRouterStaticRoute, "ip_prefix", _DEFAULT_ROUTES) if row.uuid in own
+    )
     hops = filter(None, map(parse_address, sorted({row.nexthop for row in routes})))
     inside = own_addresses(network, switch)
     return [hop for hop in hops if hop.ip not in inside and any(address.covers(hop) for _, address in routers)]
@@ -53,7 +59,9 @@ def is_provider_network(network: ReadNetwork, switch: str) -> bool:
 
 @remembered
 def is_routed_only_by_ovn(network: ReadNetwork, switch: str) -> bool:
-    """Whether the VMs of a switch send their replies to an OVN router: it is no provider network, and DHCP names no router outside."""
+    """Whether the VMs of a switch send their replies to an OVN router: it is no provider network, and DHCP names no
+    router outside.
+    """
     if is_provider_network(network, switch):
         return False
     hops = {hop for lease in leases(network, switch) for _, hop in lease.routes if hop > ON_LINK}
@@ -61,17 +69,29 @@ def is_routed_only_by_ovn(network: ReadNetwork, switch: str) -> bool:
 
 
 def tenant_subnets(network: ReadNetwork, switch: str) -> list[PortAddress]:
-    """The routers' addresses on a switch, if its machines use those routers. A physical machine in such a subnet does so too."""
+    """The routers' addresses on a switch, if its machines use those routers.
+
+    A physical machine in such a subnet does so too.
+    """
     return [own for _, own in network.routers(switch)] if is_routed_only_by_ovn(network, switch) else []
 
 
 @remembered
 def _default_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
-    """The addresses, with their netmasks, of the machines outside that a switch's routers or VMs use as their default gateway."""
+    """The addresses, with their netmasks, of the machines outside that a switch's routers or VMs use as their default
+    gateway.
+    """
     routers = [own for _, own in network.routers(switch)]
     offers = leases(network, switch)
-    found = {replace(hop, mask=own.mask) for hop in physical_routers(network, switch) for own in routers if own.covers(hop)}
-    offered = {replace(each.subnet, ip=hop) for each in offers for prefix, hop in each.routes if not prefix.mask and hop > ON_LINK}
+    found = {
+        replace(hop, mask=own.mask) for hop in physical_routers(network, switch) for own in routers if own.covers(hop)
+    }
+    offered = {
+        replace(each.subnet, ip=hop)
+        for each in offers
+        for prefix, hop in each.routes
+        if not prefix.mask and hop > ON_LINK
+    }
     inside = own_addresses(network, switch) if offered else set()
     return sorted(found | {each for each in offered if each.ip not in inside}, key=lambda each: (each.ip, each.mask))
 
@@ -127,7 +147,12 @@ def routers_on(network: ReadNetwork, switch: str) -> list[Router]:
 @remembered
 def external_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
     """The addresses of physical routers on a logical switch, with their netmasks."""
-    return [route.source for router in routers_on(network, switch) for route in routes_onto(network, router, switch) if not route.via]
+    return [
+        route.source
+        for router in routers_on(network, switch)
+        for route in routes_onto(network, router, switch)
+        if not route.via
+    ]
 
 
 def stated_gateways(network: ReadNetwork, switch: str) -> list[PortAddress]:
@@ -142,19 +167,26 @@ def connected_routers(network: ReadNetwork, switch: str) -> list[Router]:
     for router in found:
         segments = {bridged(network, route.segment) for route in routing_table(router)}
         others = [other for other in network.outside.router if other not in found]
-        found += [other for other in others if any(bridged(network, route.segment) in segments for route in routing_table(other))]
+        found += [
+            other
+            for other in others
+            if any(bridged(network, route.segment) in segments for route in routing_table(other))
+        ]
     return found
 
 
 @remembered
 def knows_all_routes(network: ReadNetwork, switch: str) -> bool:
-    """Whether the user has stated every path from the segments of a logical switch back to the logical network. A provider network that
-    none of these routers is on may be reachable through a default route.
+    """Whether the user has stated every path from the segments of a logical switch back to the logical network.
+
+    A provider network that none of these routers is on may be reachable through a default route.
     """
     routers = connected_routers(network, switch)
     if not routers or not all(router.complete for router in routers):
         return False
-    unconnected = (other for other in physical_ports(network) if set(routers).isdisjoint(stated_routers(network, other)))
+    unconnected = (
+        other for other in physical_ports(network) if set(routers).isdisjoint(stated_routers(network, other))
+    )
     return not any(network.localnets(other) and is_provider_network(network, other) for other in unconnected)
 
 
@@ -165,7 +197,9 @@ def stated_machines(network: ReadNetwork) -> dict[str, Machine]:
 
 
 def routers_near(network: ReadNetwork, switch: str, address: PortAddress) -> list[Router]:
-    """The physical routers that may be the first to get the packets from an address, if these are on their way to a logical switch."""
+    """The physical routers that may be the first to get the packets from an address, if these are on their way to a
+    logical switch.
+    """
     routers = connected_routers(network, switch)
     local = stated_routers(network, switch)
     machine = stated_machines(network).get(str(address))
@@ -182,11 +216,16 @@ def translates(network: ReadNetwork, switch: str) -> bool:
 
 @remembered
 def routed_to(network: ReadNetwork, switch: str, ipv6: bool) -> RangeSet:
-    """The destinations that external routers may send to a logical switch: the subnets of its router ports, and public addresses. If
-    the switch has no router, any unicast address.
+    """The destinations that external routers may send to a logical switch: the subnets of its router ports, and public
+    addresses. If the switch has no router, any unicast address.
     """
     own = [address for _, address in network.routers(switch)]
-    own += [route.source for router in stated_routers(network, switch) for route in routes_onto(network, router, switch) if own]
+    own += [
+        route.source
+        for router in stated_routers(network, switch)
+        for route in routes_onto(network, router, switch)
+        if own
+    ]
     return PUBLIC[ipv6] | subnets(own, ipv6=ipv6) if own else ANY_ADDRESS[ipv6] - MULTICAST[ipv6]
 
 
@@ -204,18 +243,24 @@ class PossibleRoute(NamedTuple):
 def possible_route(network: ReadNetwork, address: PortAddress, port: LogicalPort | None) -> PossibleRoute | None:
     """The route to an address of a port or, without a port, to a VIP or NAT address.
 
-    A physical router may be on any segment. It may route public addresses, floating IPs and a provider network's subnets to the logical
-    router in front of them. It is assumed to have no route to other private addresses.
+    A physical router may be on any segment. It may route public addresses, floating IPs and a provider network's
+    subnets to the logical router in front of them. It is assumed to have no route to other private addresses.
     """
     text = str(address)
     if port and network.localnets(port.datapath):
         is_own = text in guest_addresses(network, port) or not translating(network, text)
         return PossibleRoute(port.datapath, address.mac, is_direct=True) if is_own else None
-    homes = [port.datapath] if port else [each for each in translating(network, text) if network.datapath(each).is_router]
+    homes = (
+        [port.datapath] if port else [each for each in translating(network, text) if network.datapath(each).is_router]
+    )
     uplinks = [uplink for home in homes for uplink in _uplinks(network, home)]
     uplinks = [(switch, own) for switch, own in uplinks if own.ip == address.ip] or uplinks
     is_floating = port is None and text in external_addresses(network)
-    hops = {(switch, own.mac) for switch, own in uplinks if is_floating or routed_to(network, switch, address.ipv6).has(address.ip)}
+    hops = {
+        (switch, own.mac)
+        for switch, own in uplinks
+        if is_floating or routed_to(network, switch, address.ipv6).has(address.ip)
+    }
     if not hops:
         return None
     switch, mac = min(hops)
@@ -254,7 +299,10 @@ def follow_routes(
     split: Callable[[PortAddress, list[T]], tuple[list[T], list[T]]],
     before: tuple[tuple[Router, PhysicalRoute], ...] = (),
 ) -> Iterator[tuple[PhysicalPath, list[T]]]:
-    """The paths from a router along all best routes, each with its packets. `split` divides packets by whether they are for a prefix."""
+    """The paths from a router along all best routes, each with its packets.
+
+    `split` divides packets by whether they are for a prefix.
+    """
     table = [] if any(router is passed for passed, _ in before) else routing_table(router)
     for _, routes in groupby(table, lambda route: route.prefix.mask):
         unrouted = packets
@@ -280,7 +328,11 @@ def _next_router(network: ReadNetwork, route: PhysicalRoute) -> Router | None:
     return None
 
 
-def best_routes(network: ReadNetwork, router: Router, address: PortAddress) -> Iterator[tuple[Router, PhysicalRoute | None]]:
+def best_routes(
+    network: ReadNetwork, router: Router, address: PortAddress
+) -> Iterator[tuple[Router, PhysicalRoute | None]]:
     """The last router and the last route of each path to an address."""
-    paths = follow_routes(network, router, [address], lambda prefix, some: (some, []) if prefix.covers(address) else ([], some))
+    paths = follow_routes(
+        network, router, [address], lambda prefix, some: (some, []) if prefix.covers(address) else ([], some)
+    )
     return ((path.last, path.route) for path, _ in paths)

@@ -1,7 +1,7 @@
 """The physical segments: each is a physical network and a VLAN, to which a localnet port leads.
 
-A logical switch can have several, as in a routed provider network. A host then uses only the one whose physical network it maps. If the
-host is unknown or maps none, packets may use every segment.
+A logical switch can have several, as in a routed provider network. A host then uses only the one whose physical network
+it maps. If the host is unknown or maps none, packets may use every segment.
 """
 
 from __future__ import annotations
@@ -33,7 +33,9 @@ def physical_ports(network: ReadNetwork) -> dict[str, list[LogicalPort]]:
 
 
 def toward_outside(network: ReadNetwork, datapath: str) -> tuple[set[str], list[str]]:
-    """The datapaths that are nearer to `datapath` than any physical network, and the nearest switches with a physical network."""
+    """The datapaths that are nearer to `datapath` than any physical network, and the nearest switches with a physical
+    network.
+    """
     nearer = set[str]()
     frontier = {datapath}
     physical = physical_ports(network)
@@ -71,8 +73,16 @@ def segment_at(network: ReadNetwork, number: object) -> LogicalPort | None:
 
 @remembered
 def ports_on_segment(network: ReadNetwork, segment: Segment) -> list[LogicalPort]:
-    """The localnet and l2gateway ports that lead to a segment, or to one that is bridged to it. The former come first."""
-    ports = (port for ports in physical_ports(network).values() for port in ports if l2_segment(network, port) == bridged(network, segment))
+    """The localnet and l2gateway ports that lead to a segment, or to one that is bridged to it.
+
+    The former come first.
+    """
+    ports = (
+        port
+        for ports in physical_ports(network).values()
+        for port in ports
+        if l2_segment(network, port) == bridged(network, segment)
+    )
     return sorted(ports, key=lambda port: network.segment(port) != segment)
 
 

@@ -1,4 +1,7 @@
-"""The other availability zones. By default, a zone has the addresses that routes send to its port, and passes all traffic."""
+"""The other availability zones.
+
+By default, a zone has the addresses that routes send to its port, and passes all traffic.
+"""
 
 from __future__ import annotations
 
@@ -18,20 +21,25 @@ from pyovn.schemas import sb
 
 
 def ports_toward_zone(network: ReadNetwork, end: End) -> list[LogicalPort]:
-    """The remote ports that lead to an endpoint in another availability zone: those that have its address, and the next hops of the
-    routers' best routes to it. A default route does not count.
+    """The remote ports that lead to an endpoint in another availability zone: those that have its address, and the next
+    hops of the routers' best routes to it. A default route does not count.
     """
     asked = parse_address(end.addresses[0]) if end.port is None and end.addresses and end.key != INTERNET.key else None
     if asked is None or not all_remote_ports(network):
         return []
-    stated = [zone.port for zone in network.outside.zone if any(address_of(prefix).covers(asked) for prefix in zone.prefixes)]
+    stated = [
+        zone.port for zone in network.outside.zone if any(address_of(prefix).covers(asked) for prefix in zone.prefixes)
+    ]
     if own := list(filter(None, map(network.port, stated))) or _remote_ports_for(network, str(asked)):
         return own
     return [port for router in routes_by_router(network) for port in ports_on_route(network, router, asked)]
 
 
 def ports_on_route(network: ReadNetwork, router: str, address: PortAddress) -> list[LogicalPort]:
-    """The remote ports that are next hops of a router's best routes to an address. `router` is the UUID of a northbound row."""
+    """The remote ports that are next hops of a router's best routes to an address.
+
+    `router` is the UUID of a northbound row.
+    """
     hops = [hop for _, hop in best_hops(network, router, address)]
     return [port for hop in hops for port in _remote_ports_for(network, hop)] if all(hops) else []
 
@@ -52,7 +60,9 @@ def _remote_ports_for(network: ReadNetwork, text: str) -> list[LogicalPort]:
 
 
 @remembered
-def _remote_addresses(network: ReadNetwork) -> tuple[dict[str, list[LogicalPort]], list[tuple[LogicalPort, PortAddress]]]:
+def _remote_addresses(
+    network: ReadNetwork,
+) -> tuple[dict[str, list[LogicalPort]], list[tuple[LogicalPort, PortAddress]]]:
     """The remote ports keyed by their addresses, and those of routers with each of their subnets."""
     by_address: dict[str, list[LogicalPort]] = {}
     for port in all_remote_ports(network):
@@ -65,7 +75,9 @@ def _remote_addresses(network: ReadNetwork) -> tuple[dict[str, list[LogicalPort]
 def default_zones(network: ReadNetwork) -> list[Zone]:
     prefixes: dict[str, set[str]] = {}
     for port in all_remote_ports(network):
-        routers = {network.datapath(uuid).northbound for uuid in (port.datapath, *links(network).get(port.datapath, ()))}
+        routers = {
+            network.datapath(uuid).northbound for uuid in (port.datapath, *links(network).get(port.datapath, ()))
+        }
         for prefix, hop in chain(*(routes_by_router(network).get(router, ()) for router in routers)):
             if hop and prefix.mask and port in _remote_ports_for(network, hop):
                 prefixes.setdefault(port.name, set()).add(prefix.with_length)
@@ -73,9 +85,15 @@ def default_zones(network: ReadNetwork) -> list[Zone]:
 
 
 def gaps(network: ReadNetwork, ports: Iterable[LogicalPort | None]) -> tuple[str, ...]:
-    """For the remote ports among these, a sentence that names the zone and the databases that a complete answer needs."""
+    """For the remote ports among these, a sentence that names the zone and the databases that a complete
+    answer needs.
+    """
     found = []
     for port in ports:
-        if port and port.kind == "remote" and (row := network.southbound.one(sb.PortBinding, "logical_port", port.name)):
+        if (
+            port
+            and port.kind == "remote"
+            and (row := network.southbound.one(sb.PortBinding, "logical_port", port.name))
+        ):
             found.append(port.options.get(GAP) or missing_zone(row, network.chassis(network.host_of(port))))
     return tuple(sorted(set(found)))

@@ -1,7 +1,7 @@
 """Computes the positions of a picture's boxes, and of the lines (wires) that show their links.
 
-Each box is drawn above its children, and each subtree fills a rectangle. Rectangles are packed into rows, and the wire to the lower
-rows runs along their left side. So the wires of a tree never cross.
+Each box is drawn above its children, and each subtree fills a rectangle. Rectangles are packed into rows, and the wire
+to the lower rows runs along their left side. So the wires of a tree never cross.
 """
 
 from __future__ import annotations
@@ -21,7 +21,9 @@ WIDTH, MAX_WIDTH, GAP = 232, 900, 36
 TITLE_LETTER, NAME_LETTER, NOTE_LETTER = 9.0, 7.6, 7.0
 """Upper bounds for the average character width in titles, names and notes."""
 TITLE_ROOM, LINE_ROOM, NOTE_ROOM = 64, 52, 24
-"""In pixels: the horizontal space that a box needs in addition to the text of its title, of a port's line, and of a note."""
+"""In pixels: the horizontal space that a box needs in addition to the text of its title, of a port's line, and of a
+note.
+"""
 RULE_LETTERS = 30
 """The minimum number of characters that a box shows of a load balancer's backends."""
 HEAD, NOTE, LINE, FOOT = 30, 17, 22, 8
@@ -53,7 +55,10 @@ class Box(NamedTuple):
 
 
 class Wire(NamedTuple):
-    """The line that shows a link, with its corner points. A link that is not an edge of the spanning tree is drawn as a curve."""
+    """The line that shows a link, with its corner points.
+
+    A link that is not an edge of the spanning tree is drawn as a curve.
+    """
 
     link: Link
     corners: tuple[Point, ...]
@@ -81,7 +86,10 @@ class _Block(NamedTuple):
 
 
 def draw(picture: Picture, limit: int | None = None) -> Drawing:
-    """Lay out a picture: the logical network above the hosts. A box lists up to `limit` ports; the default depends on their total."""
+    """Lay out a picture: the logical network above the hosts.
+
+    A box lists up to `limit` ports; the default depends on their total.
+    """
     limit = limit_of(picture) if limit is None else limit
     hosts = [place for place in picture.places if place.kind == "host"]
     network = [place for place in picture.places if place.kind != "host"]
@@ -101,7 +109,9 @@ def draw(picture: Picture, limit: int | None = None) -> Drawing:
         # The hosts may use the full width of the logical network above them.
         room = max(width, *(blocks[ref].width for ref in forest.roots), _room([blocks[ref] for ref in forest.roots]))
         corners, width, height = _pack([(ref, blocks[ref]) for ref in forest.roots], room)
-        placed = dict(_boxes(forest, blocks, [(ref, x + MARGIN, top + y + HEADING) for ref, x, top in corners], listed, sizes))
+        placed = dict(
+            _boxes(forest, blocks, [(ref, x + MARGIN, top + y + HEADING) for ref, x, top in corners], listed, sizes)
+        )
         boxes |= placed
         wires += _wires(forest, placed)
         y += HEADING + height + MARGIN
@@ -118,8 +128,13 @@ def letters(text: str) -> int:
 def _size(place: Element, listed: Sequence[Line]) -> Point:
     """The size of a box, wide enough to show names whole."""
     details = map(_detail_letters, listed)
-    needs = [LINE_ROOM + letters(line.title) * NAME_LETTER + detail * NOTE_LETTER for line, detail in zip(listed, details)]
-    needs += [TITLE_ROOM + letters(place.title) * TITLE_LETTER, *(NOTE_ROOM + letters(note) * NOTE_LETTER for note in place.notes)]
+    needs = [
+        LINE_ROOM + letters(line.title) * NAME_LETTER + detail * NOTE_LETTER for line, detail in zip(listed, details)
+    ]
+    needs += [
+        TITLE_ROOM + letters(place.title) * TITLE_LETTER,
+        *(NOTE_ROOM + letters(note) * NOTE_LETTER for note in place.notes),
+    ]
     return min(max(WIDTH, ceil(max(needs)) + 1), MAX_WIDTH), HEAD + NOTE * len(place.notes) + LINE * len(listed) + FOOT
 
 
@@ -166,9 +181,12 @@ def _blocks(forest: Trees, sizes: dict[str, Point]) -> dict[str, _Block]:
 
 
 def _boxes(
-    forest: Trees, blocks: dict[str, _Block], corners: Sequence[tuple[str, int, int]], listed: dict[str, tuple[Line, ...]],
+    forest: Trees,
+    blocks: dict[str, _Block],
+    corners: Sequence[tuple[str, int, int]],
+    listed: dict[str, tuple[Line, ...]],
     sizes: dict[str, Point],
-) -> Iterator[tuple[str, Box]]:  # fmt: skip
+) -> Iterator[tuple[str, Box]]:
     waiting = list(reversed(corners))
     while waiting:
         ref, x, y = waiting.pop()

@@ -1,8 +1,8 @@
 """Shortens the matches of the ACLs in one box, so that each row shows the part in which it differs from the others.
 
-Matches that a cloud management system writes often begin alike, with long generated names. In a match that is too long, these names are
-abbreviated first. Then terms are dropped, the most common ones first, except terms that distinguish it from another row. If a single
-term is still too long, the text starts shortly before its first difference.
+Matches that a cloud management system writes often begin alike, with long generated names. In a match that is too long,
+these names are abbreviated first. Then terms are dropped, the most common ones first, except terms that distinguish it
+from another row. If a single term is still too long, the text starts shortly before its first difference.
 Different matches that would then look the same are not shortened.
 """
 
@@ -17,7 +17,9 @@ from pyovn.diagnostics.reach.conjuncts import conjuncts
 WANTED, LONGEST = 44, 64
 """The preferred and the maximum length of a match in a box, in characters."""
 CONTEXT = 16
-"""When the start of a match is cut off, this many characters are kept before its first difference from another match."""
+"""When the start of a match is cut off, this many characters are kept before its first difference from
+another match.
+"""
 GAP = "…"
 _LONG_NAME = re.compile(r"[@$]\w{20,}")
 
@@ -26,7 +28,10 @@ def shortened(matches: Sequence[str]) -> list[str]:
     """The shortened form of each match, in the same order."""
     names = {name: f"{name[:10]}{GAP}{name[-4:]}" for match in matches for name in _LONG_NAME.findall(match)}
     uses = Counter(names.values())
-    rows = [[_LONG_NAME.sub(lambda found: _name(found[0], names, uses), term) for term in _terms(match)] for match in matches]
+    rows = [
+        [_LONG_NAME.sub(lambda found: _name(found[0], names, uses), term) for term in _terms(match)]
+        for match in matches
+    ]
     texts = [match if len(match) <= WANTED else _without_shared_terms(row, rows) for match, row in zip(matches, rows)]
     short = {match: _from_difference(text, texts) for match, text in zip(matches, texts)}
     counts = Counter(short.values())
@@ -55,7 +60,9 @@ def _without_shared_terms(row: list[str], rows: Sequence[list[str]]) -> str:
 
 def _joined(row: list[str], kept: set[str]) -> str:
     """Join the kept terms, and mark each run of omitted terms once."""
-    shown = [term if term in kept else GAP for at, term in enumerate(row) if term in kept or at == 0 or row[at - 1] in kept]
+    shown = [
+        term if term in kept else GAP for at, term in enumerate(row) if term in kept or at == 0 or row[at - 1] in kept
+    ]
     return " && ".join(shown).replace(f"&& {GAP}", GAP).replace(f"{GAP} &&", GAP)
 
 

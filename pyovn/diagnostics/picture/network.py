@@ -47,15 +47,25 @@ def picture(northbound: Store, southbound: Store | None, problems: Sequence[Prob
     routers = list(_routers(northbound, hosts, faults, rules, names))
     outside = [Element(ref, "physical network", ref.removeprefix(NETWORK)) for ref in sorted(networks)]
     ports = [port for switch in switches for port in switch.ports]
-    return Picture((*outside, *_listed_once([*routers, *switches]), *hosts.places(ports, faults)), tuple(all_links), tuple(problems))
+    return Picture(
+        (*outside, *_listed_once([*routers, *switches]), *hosts.places(ports, faults)),
+        tuple(all_links),
+        tuple(problems),
+    )
 
 
 def _floating_ips(store: Store, all_links: Iterable[Link]) -> dict[tuple[str, str], list[str]]:
-    """The floating IPs for each switch and logical address. Tenants share addresses, so only a router's own switches count."""
+    """The floating IPs for each switch and logical address.
+
+    Tenants share addresses, so only a router's own switches count.
+    """
     routers = store.rows(nb.LogicalRouter)
     nats = store.rows(nb.NAT)
     found = defaultdict[tuple[str, str], list[str]](list)
-    rules = {ref: [nats[each] for each in row.nat if each in nats and nats[each].type == "dnat_and_snat"] for ref, row in routers.items()}
+    rules = {
+        ref: [nats[each] for each in row.nat if each in nats and nats[each].type == "dnat_and_snat"]
+        for ref, row in routers.items()
+    }
     by_router: dict[str, list[nb.NAT]] = {str(ref): rows for ref, rows in rules.items() if rows}
     for router, switch in (ends for link in all_links for ends in (link.ends, link.ends[::-1]) if ends[0] in by_router):
         for rule in by_router[router]:
@@ -76,7 +86,11 @@ def _listed_once(places: Iterable[Element]) -> Iterator[Element]:
     first: dict[str, str] = {}
     for place in places:
         sets = [each for each in place.rules if each.kind == "load balancer"]
-        uuids = [rule.uuid for each in sets for rule in each.rules] if sum(len(each.rules) for each in sets) <= SEVERAL else []
+        uuids = (
+            [rule.uuid for each in sets for rule in each.rules]
+            if sum(len(each.rules) for each in sets) <= SEVERAL
+            else []
+        )
         yield place._replace(repeated=tuple((uuid, first[uuid]) for uuid in uuids if uuid in first))
         first |= {uuid: f"{place.kind} {place.title}" for uuid in uuids if uuid not in first}
 
@@ -104,7 +118,9 @@ class _Hosts:
             for ref, row in self._chassis.items()
         }
         self._encaps = dict(store.rows(sb.Encap)) if store else {}
-        self._bound = {row.logical_port: row for row in store.rows(sb.PortBinding).values() if row.chassis} if store else {}
+        self._bound = (
+            {row.logical_port: row for row in store.rows(sb.PortBinding).values() if row.chassis} if store else {}
+        )
 
     def of(self, port: str) -> str:
         """The title of the host that a port is bound to; empty if there is none."""
@@ -133,7 +149,16 @@ def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: 
         guests.sort(key=lambda port: natural(port.title))
         wrong = _wrong(row, faults)
         joints = [problem for port in held if port.type in JOINTS for problem in faults.get(port.uuid, ())]
-        yield Element(row.uuid, "switch", name, tuple(networks[row.uuid]), tuple(guests), (*wrong, *joints), rules.of(row), (row.name,))
+        yield Element(
+            row.uuid,
+            "switch",
+            name,
+            tuple(networks[row.uuid]),
+            tuple(guests),
+            (*wrong, *joints),
+            rules.of(row),
+            (row.name,),
+        )
 
 
 def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults, names: Directory) -> ShownPort:
@@ -152,7 +177,9 @@ def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults,
     shown = names.shown(nb.LogicalSwitchPort, row.uuid)
     owner = tenant(row.external_ids)
     problems = tuple(faults.get(row.uuid, ()))
-    return ShownPort(row.name, shown, switch, addresses, host, state, problems, owner.get("project", ""), owner.get("namespace", ""))
+    return ShownPort(
+        row.name, shown, switch, addresses, host, state, problems, owner.get("project", ""), owner.get("namespace", "")
+    )
 
 
 def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: Directory) -> Iterator[Element]:
@@ -161,15 +188,28 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: D
     titles = {ref: names.shown(nb.LogicalRouter, ref) for ref in store.rows(nb.LogicalRouter)}
     for row in sorted(store.rows(nb.LogicalRouter).values(), key=lambda row: (natural(titles[row.uuid]), row.uuid)):
         held = [ports[ref] for ref in row.ports if ref in ports]
-        # Check both names: all ports of a gateway router are bound to its host, but a distributed gateway port is bound as `cr-PORT`.
+        # Check both names: all ports of a gateway router are bound to its host, but a distributed gateway port is bound
+        # as `cr-PORT`.
         gateways = dict.fromkeys(host for port in held if (host := hosts.of(f"cr-{port.name}") or hosts.of(port.name)))
         notes = [f"gateway on {host}" for host in gateways]
         notes += [f"{len(row.nat)} NAT rule{'s' if len(row.nat) > 1 else ''}"] if row.nat else []
         notes += ["disabled"] if row.enabled is False else []
         wrong = _wrong(row, faults)
         joints = [problem for port in held for problem in faults.get(port.uuid, ())]
-        addresses = *(text for port in held for text in port.networks), *(nats[ref].external_ip for ref in row.nat if ref in nats)
-        yield Element(row.uuid, "router", titles[row.uuid], tuple(notes), (), (*wrong, *joints), rules.of(row), (row.name, *addresses))
+        addresses = (
+            *(text for port in held for text in port.networks),
+            *(nats[ref].external_ip for ref in row.nat if ref in nats),
+        )
+        yield Element(
+            row.uuid,
+            "router",
+            titles[row.uuid],
+            tuple(notes),
+            (),
+            (*wrong, *joints),
+            rules.of(row),
+            (row.name, *addresses),
+        )
 
 
 def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:
@@ -187,8 +227,12 @@ def _networks(store: Store) -> dict[str, list[str]]:
         for port in (ports[ref] for ref in switch.ports if ref in ports and ports[ref].type in JOINTS):
             if port.type == "localnet" and port.tag:
                 networks[switch.uuid].append(f"VLAN {port.tag}")
-            for other in store.find(nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options) or port.name):
-                networks[switch.uuid] += [network for text in other.networks if (network := _network(text)) not in networks[switch.uuid]]
+            for other in store.find(
+                nb.LogicalRouterPort, "name", SwitchPortOptions.router_port(port.options) or port.name
+            ):
+                networks[switch.uuid] += [
+                    network for text in other.networks if (network := _network(text)) not in networks[switch.uuid]
+                ]
         subnet = switch.other_config.get("subnet", "")
         if subnet and subnet not in networks[switch.uuid]:
             networks[switch.uuid].append(subnet)

@@ -72,7 +72,9 @@ class Element(NamedTuple):
     problems: tuple[Problem, ...] = ()
     rules: tuple[RuleSet, ...] = ()
     keywords: tuple[str, ...] = ()
-    """Words that can be searched for but are not drawn: the row's own name, and a router's own and external NAT addresses."""
+    """Words that can be searched for but are not drawn: the row's own name, and a router's own and external NAT
+    addresses.
+    """
     repeated: tuple[tuple[str, str], ...] = ()
     """The UUID of each load balancer that another box lists, with that box's kind and title."""
 
@@ -83,7 +85,9 @@ class Link(NamedTuple):
     ends: tuple[str, str]
     """The ids of the two boxes."""
     titles: tuple[str, ...] = ()
-    """The names and addresses of the ports that form the link. Parallel links between two boxes are merged, with a title for each."""
+    """The names and addresses of the ports that form the link. Parallel links between two boxes are merged, with a
+    title for each.
+    """
 
 
 class Picture(NamedTuple):
@@ -94,7 +98,9 @@ class Picture(NamedTuple):
     problems: tuple[Problem, ...] = ()
     """All problems, including those that belong to no box."""
     pinned: frozenset[str] = frozenset()
-    """The names of ports, and the uuids of ACLs and load balancers, that get their own line even if their box summarizes the others."""
+    """The names of ports, and the uuids of ACLs and load balancers, that get their own line even if their box
+    summarizes the others.
+    """
 
 
 class Line(NamedTuple):
@@ -123,10 +129,15 @@ def limit_of(picture: Picture) -> int:
 
 
 def lines(place: Element, limit: int, pinned: Container[str] = ()) -> list[Line]:
-    """The lines of a box: its ports, load balancers and ACLs. If a kind has more than `limit` entries, only entries that are pinned or have
-    problems get their own line.
+    """The lines of a box: its ports, load balancers and ACLs.
+
+    If a kind has more than `limit` entries, only entries that are pinned or have problems get their own line.
     """
-    return [*_ports(place, limit, pinned), *_rules(place, "load balancer", limit, pinned), *_rules(place, "ACL", limit, pinned)]
+    return [
+        *_ports(place, limit, pinned),
+        *_rules(place, "load balancer", limit, pinned),
+        *_rules(place, "ACL", limit, pinned),
+    ]
 
 
 def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -> list[Line]:
@@ -137,7 +148,10 @@ def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -
     shown = rules if len(rules) <= limit else _singled_out(rules, lambda rule: rule.uuid in pinned)
     shown = [rule for rule in shown if rule.uuid not in repeated or rule.uuid in pinned]
     briefs = shortened([rule.detail for rule in shown]) if kind == "ACL" else [""] * len(shown)
-    found = [Line(rule.title, rule.detail, kind, rule.problems, uuid=rule.uuid, brief=brief) for rule, brief in zip(shown, briefs)]
+    found = [
+        Line(rule.title, rule.detail, kind, rule.problems, uuid=rule.uuid, brief=brief)
+        for rule, brief in zip(shown, briefs)
+    ]
     rest = len(rules) - len(shown)
     where = f"of {len(groups)} groups" if len(groups) > 1 else "".join(groups)
     where = f"as on {some_of(sorted(set(repeated.values())), 2)}" if repeated else where
@@ -145,7 +159,9 @@ def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -
 
 
 def _singled_out(items: Sequence[Item], is_pinned: Callable[[Item], bool]) -> list[Item]:
-    return sorted((item for item in items if item.problems or is_pinned(item)), key=lambda item: not is_pinned(item))[:SEVERAL]
+    return sorted((item for item in items if item.problems or is_pinned(item)), key=lambda item: not is_pinned(item))[
+        :SEVERAL
+    ]
 
 
 def _ports(place: Element, limit: int, pinned: Container[str]) -> list[Line]:
@@ -161,7 +177,10 @@ def _ports(place: Element, limit: int, pinned: Container[str]) -> list[Line]:
         for state in states:
             groups[state, ""] = set[ShownPort]().union(*(groups.pop(key) for key in list(groups) if key[0] == state))
     ordered = sorted(groups.items(), key=lambda item: (-len(item[1]), item[0]))
-    return [*(_line(port, place) for port in named), *(_group(place, state, name, ports) for (state, name), ports in ordered)]
+    return [
+        *(_line(port, place) for port in named),
+        *(_group(place, state, name, ports) for (state, name), ports in ordered),
+    ]
 
 
 def _beside(port: ShownPort, place: Element) -> str:
@@ -172,13 +191,19 @@ def _beside(port: ShownPort, place: Element) -> str:
 def _group(place: Element, state: State, name: str, ports: set[ShownPort]) -> Line:
     spread = len({_beside(port, place) for port in ports} - {""})
     several = f"in {spread} switches" if place.kind == "host" else f"on {spread} hosts"
-    return Line(f"{len(ports):,} port{'s' if len(ports) > 1 else ''}", _joined(name or (several if spread > 1 else ""), state), state)
+    return Line(
+        f"{len(ports):,} port{'s' if len(ports) > 1 else ''}",
+        _joined(name or (several if spread > 1 else ""), state),
+        state,
+    )
 
 
 def _line(port: ShownPort, place: Element) -> Line:
     where = _beside(port, place) if port.state == "up" else ""
     floating = (f"floating {address}" for address in port.floating[:1])
-    return Line(port.title, _joined(*port.addresses[:1], *floating, where, port.state), port.state, port.problems, port.name)
+    return Line(
+        port.title, _joined(*port.addresses[:1], *floating, where, port.state), port.state, port.problems, port.name
+    )
 
 
 def _joined(*words: str) -> str:

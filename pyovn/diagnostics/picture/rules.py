@@ -32,7 +32,10 @@ class Rules:
     def of(self, row: nb.LogicalSwitch | nb.LogicalRouter) -> tuple[RuleSet, ...]:
         """The rule sets that apply to a switch or router."""
         acls = self._acls(row.uuid, "", getattr(row, "acls", ())), *self._by_switch.get(row.uuid, ())
-        balancers = self._balancers(row.uuid, "", row.load_balancer), *filter(None, map(self._shared.get, row.load_balancer_group))
+        balancers = (
+            self._balancers(row.uuid, "", row.load_balancer),
+            *filter(None, map(self._shared.get, row.load_balancer_group)),
+        )
         return tuple(each for each in (*balancers, *acls) if each.rules)
 
     def _acls(self, holder: str, title: str, refs: Iterable[Ref[nb.ACL]]) -> RuleSet:
@@ -43,9 +46,16 @@ class Rules:
 
     def _balancers(self, holder: str, title: str, refs: Iterable[Ref[nb.LoadBalancer]]) -> RuleSet:
         rows = list(filter(None, map(self._store.rows(nb.LoadBalancer).get, refs)))
-        details = ("; ".join(f"{vip} → {backends or 'no backends'}" for vip, backends in row.vips.items()) for row in rows)
-        rules = (self._rule(row.uuid, self._names.shown(nb.LoadBalancer, row.uuid), detail) for row, detail in zip(rows, details))
-        return _rule_set(f"{holder} load balancers", "load balancer", title, tuple(sorted(rules, key=lambda rule: rule.title)))
+        details = (
+            "; ".join(f"{vip} → {backends or 'no backends'}" for vip, backends in row.vips.items()) for row in rows
+        )
+        rules = (
+            self._rule(row.uuid, self._names.shown(nb.LoadBalancer, row.uuid), detail)
+            for row, detail in zip(rows, details)
+        )
+        return _rule_set(
+            f"{holder} load balancers", "load balancer", title, tuple(sorted(rules, key=lambda rule: rule.title))
+        )
 
     def _rule(self, uuid: str, title: str, detail: str) -> Rule:
         return Rule(uuid, title, detail, tuple(self._faults.get(uuid, ())))

@@ -1,4 +1,7 @@
-"""Writes a drawing as SVG. User-supplied text is escaped, and truncated to fit its box; the tooltip has the full text."""
+"""Writes a drawing as SVG.
+
+User-supplied text is escaped, and truncated to fit its box; the tooltip has the full text.
+"""
 
 from __future__ import annotations
 
@@ -30,10 +33,13 @@ from pyovn.northd.flow import Problem
 PADDING = 12
 DOT = 4
 ICONS = {
-    "physical network": "M2 8h12M8 8V3M4 8v5M12 8v5", "switch": "M2 6h10l-3-3M14 10H4l3 3", "router": "M8 2v12M2 8h12M5 5l6 6M11 5l-6 6",
-    "host": "M3 3h10v4H3zM3 9h10v4H3zM5 5h1M5 11h1", "ACL": "M8 2l5 2v4c0 3-2 5-5 6c-3-1-5-3-5-6V4z",
+    "physical network": "M2 8h12M8 8V3M4 8v5M12 8v5",
+    "switch": "M2 6h10l-3-3M14 10H4l3 3",
+    "router": "M8 2v12M2 8h12M5 5l6 6M11 5l-6 6",
+    "host": "M3 3h10v4H3zM3 9h10v4H3zM5 5h1M5 11h1",
+    "ACL": "M8 2l5 2v4c0 3-2 5-5 6c-3-1-5-3-5-6V4z",
     "load balancer": "M1 8h13M6 8l8-5M6 8l8 5",
-}  # fmt: skip
+}
 """A 16 by 16 icon for each kind of box and rule."""
 
 
@@ -41,7 +47,9 @@ def svg(drawing: Drawing, style: str = "") -> str:
     """Render a drawing. `style` is the CSS for a standalone file, and empty for SVG that is embedded in a page."""
     width = drawing.width
     height = drawing.height
-    parts = [f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" height="{height}">']
+    parts = [
+        f'<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 {width} {height}" width="{width}" height="{height}">'
+    ]
     parts += [f"<style>{style}</style>" if style else ""]
     parts += (f'<text class="heading" x="24" y="{y}">{text}</text>' for text, y in drawing.headings)
     parts += (_wire(wire) for wire in drawing.wires)
@@ -93,17 +101,28 @@ def _box(box: Box) -> str:
     place = box.place
     width = box.width
     kind = place.kind.replace(" ", "-")
-    return "".join([
-        f'<g class="place {kind}{_grade(place.problems)}" data-id="{attribute(place.id)}" transform="translate({box.x} {box.y})">',
-        _title(f"{place.kind} {place.title}", *place.notes, *(problem.text for problem in place.problems)),
-        f'<rect class="box" width="{width}" height="{box.height}" rx="6"/>',
-        f'<path class="icon" transform="translate({PADDING} 8)" d="{ICONS[place.kind]}"/>',
-        f'<text class="title" x="{PADDING + 24}" y="21">{escape(cut(place.title, (width - TITLE_ROOM) / TITLE_LETTER))}</text>',
-        _mark(width - PADDING - DOT, 16) if place.problems else "",
-        *_notes(box),
-        *(_line(line, width, HEAD + NOTE * len(place.notes) + LINE * number) for number, line in enumerate(box.lines)),
-        "</g>",
-    ])  # fmt: skip
+    return "".join(
+        [
+            (
+                f'<g class="place {kind}{_grade(place.problems)}" data-id="{attribute(place.id)}" '
+                f'transform="translate({box.x} {box.y})">'
+            ),
+            _title(f"{place.kind} {place.title}", *place.notes, *(problem.text for problem in place.problems)),
+            f'<rect class="box" width="{width}" height="{box.height}" rx="6"/>',
+            f'<path class="icon" transform="translate({PADDING} 8)" d="{ICONS[place.kind]}"/>',
+            (
+                f'<text class="title" x="{PADDING + 24}" '
+                f'y="21">{escape(cut(place.title, (width - TITLE_ROOM) / TITLE_LETTER))}</text>'
+            ),
+            _mark(width - PADDING - DOT, 16) if place.problems else "",
+            *_notes(box),
+            *(
+                _line(line, width, HEAD + NOTE * len(place.notes) + LINE * number)
+                for number, line in enumerate(box.lines)
+            ),
+            "</g>",
+        ]
+    )
 
 
 def _notes(box: Box) -> Iterator[str]:
@@ -115,22 +134,33 @@ def _notes(box: Box) -> Iterator[str]:
 def _line(line: Line, width: int, y: int) -> str:
     name = cut(line.title, (width - LINE_ROOM) / NAME_LETTER)
     detail = cut(line.brief or line.detail, (width - LINE_ROOM - letters(name) * NAME_LETTER) / NOTE_LETTER)
-    data = f' data-port="{attribute(line.port)}"' if line.port else f' data-uuid="{attribute(line.uuid)}"' if line.uuid else ""
+    data = (
+        f' data-port="{attribute(line.port)}"'
+        if line.port
+        else f' data-uuid="{attribute(line.uuid)}"'
+        if line.uuid
+        else ""
+    )
     if line.state in ICONS:
         kind = "rule"
         sign = f'<path class="icon" transform="translate({PADDING - 2} 5) scale(.75)" d="{ICONS[line.state]}"/>'
     else:
         kind = f"port {line.state}"
         sign = f'<circle cx="{PADDING + DOT}" cy="{LINE // 2}" r="{DOT}"/>'
-    return "".join([
-        f'<g class="{kind}{_grade(line.problems)}"{data} transform="translate(0 {y})">',
-        _title(f"{f'{line.state} ' * bool(line.uuid)}{line.title}  {line.detail}", *(problem.text for problem in line.problems)),
-        f'<rect class="row" x="4" width="{width - 8}" height="{LINE}" rx="4"/>',
-        sign,
-        f'<text class="name" x="{PADDING + 14}" y="15">{escape(name)}</text>',
-        f'<text class="detail" x="{width - PADDING}" y="15">{escape(detail)}</text>',
-        "</g>",
-    ])  # fmt: skip
+    return "".join(
+        [
+            f'<g class="{kind}{_grade(line.problems)}"{data} transform="translate(0 {y})">',
+            _title(
+                f"{f'{line.state} ' * bool(line.uuid)}{line.title}  {line.detail}",
+                *(problem.text for problem in line.problems),
+            ),
+            f'<rect class="row" x="4" width="{width - 8}" height="{LINE}" rx="4"/>',
+            sign,
+            f'<text class="name" x="{PADDING + 14}" y="15">{escape(name)}</text>',
+            f'<text class="detail" x="{width - PADDING}" y="15">{escape(detail)}</text>',
+            "</g>",
+        ]
+    )
 
 
 def _grade(problems: Sequence[Problem]) -> str:

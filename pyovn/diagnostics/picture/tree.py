@@ -1,4 +1,7 @@
-"""Arranges the boxes of a picture as spanning trees along their links. Physical networks are the preferred roots, then routers."""
+"""Arranges the boxes of a picture as spanning trees along their links.
+
+Physical networks are the preferred roots, then routers.
+"""
 
 from __future__ import annotations
 

@@ -1,7 +1,7 @@
 """Recognizes the tenants that others see only as their NAT addresses on a provider switch.
 
-Most tenants of a cloud are of this kind, and many have the same private subnets. A rule of one tenant then cannot match the private
-addresses of another, and gets connections from other tenants only through a floating IP.
+Most tenants of a cloud are of this kind, and many have the same private subnets. A rule of one tenant then cannot match
+the private addresses of another, and gets connections from other tenants only through a floating IP.
 """
 
 from __future__ import annotations
@@ -37,7 +37,9 @@ class Border(NamedTuple):
 
 
 def border_of(network: ReadNetwork, router: str, providers: frozenset[str], *, ipv6: bool) -> Border | None:
-    """None if a physical router may have a route to the private subnets, or if the router has no single gateway port."""
+    """None if a physical router may have a route to the private subnets, or if the router has no single
+    gateway port.
+    """
     uplinks = _uplinks(network, providers).get(router, {})
     if len(uplinks) != 1:
         return None
@@ -62,7 +64,11 @@ def _replaced(rules: list[nb.NAT], ipv6: bool) -> RangeSet:
     # One rule with exempted addresses can keep all others from applying.
     if any(rule.match or rule.allowed_ext_ips or rule.exempted_ext_ips for rule in rules):
         return NOTHING
-    valid = (rule for rule in rules if rule.type == "snat" and _hosts([rule.external_ip], ipv6) and "/" not in rule.external_ip)
+    valid = (
+        rule
+        for rule in rules
+        if rule.type == "snat" and _hosts([rule.external_ip], ipv6) and "/" not in rule.external_ip
+    )
     return subnets((parse_address(rule.logical_ip) for rule in valid), ipv6=ipv6)
 
 

@@ -50,10 +50,14 @@ class NewProblem(Value, frozen=True):
 
 
 class Consequences(Value, frozen=True):
-    """The result of previewing a northbound change: its effects on logical flows, configuration problems and reachability."""
+    """The result of previewing a northbound change: its effects on logical flows, configuration problems and
+    reachability.
+    """
 
     verdict: str
-    """`changed`, `unknown` or `unchanged`. It is `unchanged` only if all pairs of endpoints were compared and `dependencies` is empty."""
+    """`changed`, `unknown` or `unchanged`. It is `unchanged` only if all pairs of endpoints were compared and
+    `dependencies` is empty.
+    """
     flows: tuple[FlowChange, ...]
     """The logical flows that are gained or lost."""
     problems: tuple[NewProblem, ...]
@@ -71,9 +75,17 @@ class Consequences(Value, frozen=True):
 
 
 def consequences(
-    preview: Preview, known: set[Problem] | None, max_steps: int | None, *, unusual: bool = True, servers: tuple[str, ...] = ()
+    preview: Preview,
+    known: set[Problem] | None,
+    max_steps: int | None,
+    *,
+    unusual: bool = True,
+    servers: tuple[str, ...] = (),
 ) -> Consequences:
-    """Compare the networks before and after the change. `known` are the problems before it; with None, problems are not compared."""
+    """Compare the networks before and after the change.
+
+    `known` are the problems before it; with None, problems are not compared.
+    """
     networks = preview.networks()
     flows = flow_difference(networks, preview.southbound, preview.is_compiled)
     comparison = Comparison(networks, preview.southbound, flows, servers)
@@ -84,7 +96,9 @@ def consequences(
         for flow in sorted(some, key=lambda flow: (not flow.is_for_row, flow))
     )
     problems = (
-        tuple(NewProblem(each.text, labelled(each.remedy)) for each in sorted(preview.problems() - known)) if known is not None else ()
+        tuple(NewProblem(each.text, labelled(each.remedy)) for each in sorted(preview.problems() - known))
+        if known is not None
+        else ()
     )
     traffic, behind = comparison.differences()
     needs = tuple(preview.dependencies())

@@ -1,7 +1,8 @@
-"""Lists what a northbound change requires of running VMs, hosts and physical networks. Logical flows do not show these requirements.
+"""Lists what a northbound change requires of running VMs, hosts and physical networks. Logical flows do not show these
+requirements.
 
-Each column is either covered by `difference.py`, has no effect on packets, or is reported here. Reporting is the default, so a
-column that is not listed is never mistaken for harmless.
+Each column is either covered by `difference.py`, has no effect on packets, or is reported here. Reporting is the
+default, so a column that is not listed is never mistaken for harmless.
 """
 
 from __future__ import annotations
@@ -35,7 +36,10 @@ FOLLOWED = {
     "Load_Balancer": "vips protocol selection_fields options",
     "Load_Balancer_Group": "load_balancer",
     "Logical_Router": "ports static_routes policies enabled nat load_balancer load_balancer_group",
-    "Logical_Switch": "ports acls load_balancer load_balancer_group other_config:subnet other_config:exclude_ips other_config:ipv6_prefix",
+    "Logical_Switch": (
+        "ports acls load_balancer load_balancer_group other_config:subnet other_config:exclude_ips "
+        "other_config:ipv6_prefix"
+    ),
     "NAT": "logical_ip type allowed_ext_ips exempted_ext_ips gateway_port priority match options",
     "NB_Global": "options:default_acl_drop options:acl_ct_translation nb_cfg sb_cfg nb_cfg_timestamp sb_cfg_timestamp",
     "Port_Group": "ports acls",
@@ -44,8 +48,8 @@ FOLLOWED = {
     ROUTE: "route_table ip_prefix policy nexthop output_port selection_fields",
     ROUTER_PORT: "enabled peer options:route_table",
 }
-"""For each northbound table, the columns and keys whose effects `difference.py` finds, or that have no effect. `external_ids` never has
-any.
+"""For each northbound table, the columns and keys whose effects `difference.py` finds, or that have no effect.
+`external_ids` never has any.
 """
 
 _LEASE = "its VMs get different DHCP replies, or none, when their leases expire"
@@ -63,7 +67,10 @@ NEEDS = {
     (PORT, "dhcpv4_options"): "its VM gets a different DHCP reply, or none, when its lease expires",
     (PORT, "dhcpv6_options"): "its VM gets a different DHCPv6 reply, or none, when its lease expires",
     (PORT, "name"): "its VM's interface must have the iface-id {new} instead of {old}",
-    (PORT, "options:network_name"): "hosts need a bridge to the physical network {new}, and it must reach the switch's neighbors",
+    (
+        PORT,
+        "options:network_name",
+    ): "hosts need a bridge to the physical network {new}, and it must reach the switch's neighbors",
     (PORT, "options:requested-chassis"): "its VM must run on {new}",
     (PORT, "options:virtual-ip"): "its parents must announce {new} instead of {old} when they take over",
     (PORT, "parent_name"): "its VM must run in {new}",
@@ -83,10 +90,12 @@ NEEDS = {
     ("DHCP_Options", ""): _LEASE,
     ("NAT", "external_ip"): "external routers must route {new} to this network",
 }
-"""Maps (table, column or key) to the requirement that a change of it creates. An empty column name stands for any column."""
+"""Maps (table, column or key) to the requirement that a change of it creates. An empty column name stands for any
+column.
+"""
 NOT_CUTTING_OFF = "activation-strategy hostname mcast_flood mcast_flood_reports qos_min_rate qos_max_rate qos_burst"
-"""The options of a switch port that cannot block its unicast traffic. `activation-strategy` applies only during a migration, and
-`twin/features.py` reports the paths through such a port.
+"""The options of a switch port that cannot block its unicast traffic. `activation-strategy` applies only during a
+migration, and `twin/features.py` reports the paths through such a port.
 """
 BINDING = ("name", "type", "parent_name", "options:iface-id-ver", "options:requested-chassis")
 """The columns and keys of a switch port by which a host finds its interface."""
@@ -95,8 +104,8 @@ OWN_ADDRESSES = ("addresses", "dynamic_addresses", "networks")
 
 
 class Dependency(Value, frozen=True):
-    """A condition outside the databases, such as a VM using its new address, that must hold for a change to have only the reported
-    effect.
+    """A condition outside the databases, such as a VM using its new address, that must hold for a change to have only
+    the reported effect.
     """
 
     table: str
@@ -112,13 +121,18 @@ class Dependency(Value, frozen=True):
 
 
 def dependencies(after: Store, network: ReadNetwork, changes: Sequence[Change]) -> list[Dependency]:
-    """The dependencies of `changes`. `after` is the northbound database with these changes applied, and `network` is its network."""
+    """The dependencies of `changes`.
+
+    `after` is the northbound database with these changes applied, and `network` is its network.
+    """
     found: list[Dependency] = []
     unbound = set()
     for change in _by_name(changes):
         own = list(_of_columns(after, network, change))
         found += chain(own, _of_way_out(after, change), _of_health_checks(network, change), _of_offers(after, change))
-        may_unbind = any(each.ports and each.column in BINDING and not _frees_host(change.new, each.column) for each in own)
+        may_unbind = any(
+            each.ports and each.column in BINDING and not _frees_host(change.new, each.column) for each in own
+        )
         if isinstance(old := change.old, nb.LogicalSwitchPort) and (may_unbind or network.port(old.name) is None):
             unbound.add(old.name)
     if unbound:
@@ -132,12 +146,21 @@ def dependencies(after: Store, network: ReadNetwork, changes: Sequence[Change]) 
 
 def _by_name(changes: Sequence[Change]) -> Iterator[Change]:
     """The changes, with a deleted and re-created port treated as a modified one."""
-    gone = {(each.table, _name(each.old)): each.old for each in changes if each.new is None and each.table.__table__ in (PORT, ROUTER_PORT)}
+    gone = {
+        (each.table, _name(each.old)): each.old
+        for each in changes
+        if each.new is None and each.table.__table__ in (PORT, ROUTER_PORT)
+    }
     return (each._replace(old=each.old or gone.get((each.table, _name(each.new)))) for each in changes)
 
 
 def _name(row: Any) -> str:
-    return str(next(filter(None, (getattr(row, column, "") for column in ("name", "ip_prefix", "external_ip", "cidr"))), row.uuid[:8]))
+    return str(
+        next(
+            filter(None, (getattr(row, column, "") for column in ("name", "ip_prefix", "external_ip", "cidr"))),
+            row.uuid[:8],
+        )
+    )
 
 
 def _of_columns(after: Store, network: ReadNetwork, change: Change) -> Iterator[Dependency]:
@@ -158,7 +181,9 @@ def _of_columns(after: Store, network: ReadNetwork, change: Change) -> Iterator[
         is_followed = not {key, key.partition(":")[0]}.isdisjoint(("external_ids", *FOLLOWED.get(table, "").split()))
         if not is_followed and not _is_harmless(change, key, old, new):
             need, ports = _requirement(after, network, change, key)
-            yield Dependency(table, _name(row), key, need.format(key=key, old=_shown(old), new=_shown(new)), tuple(sorted(ports)))
+            yield Dependency(
+                table, _name(row), key, need.format(key=key, old=_shown(old), new=_shown(new)), tuple(sorted(ports))
+            )
 
 
 def _requirement(after: Store, network: ReadNetwork, change: Change, key: str) -> tuple[str, set[str]]:
@@ -181,7 +206,9 @@ def _requirement(after: Store, network: ReadNetwork, change: Change, key: str) -
         return need, set()
     if isinstance(row, nb.DHCPOptions):
         return need, {
-            port.name for port in after.rows(nb.LogicalSwitchPort).values() if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)
+            port.name
+            for port in after.rows(nb.LogicalSwitchPort).values()
+            if row.uuid in (port.dhcpv4_options, port.dhcpv6_options)
         }
     return need, {row.name} if isinstance(row, nb.LogicalSwitchPort | nb.LogicalRouterPort) else set()
 
@@ -199,7 +226,9 @@ def _changed(change: Change) -> Iterator[tuple[str, Any, Any]]:
         old = getattr(change.old, column) if change.old else defaults_of(change.table)[column]
         new = getattr(change.new, column)
         if column in ("options", "other_config"):
-            yield from ((f"{column}:{key}", old.get(key), new.get(key)) for key in {key for key, _ in old.items() ^ new.items()})
+            yield from (
+                (f"{column}:{key}", old.get(key), new.get(key)) for key in {key for key, _ in old.items() ^ new.items()}
+            )
         elif old != new:
             yield column, old, new
 
@@ -222,7 +251,9 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
         return is_equivalent(change.old, change.new)
     if key == "ipv6_ra_configs":
         was, now = (getattr(row, key, {}) for row in (change.old, change.new))
-        return "address_mode" not in was or all(was[each] == now.get(each) for each in ("address_mode", "send_periodic") if each in was)
+        return "address_mode" not in was or all(
+            was[each] == now.get(each) for each in ("address_mode", "send_periodic") if each in was
+        )
     if not isinstance(change.new, nb.LogicalSwitchPort):
         return False
     if key == "options:requested-chassis":
@@ -240,8 +271,9 @@ def _keeps_vms_connected(after: Store, network: ReadNetwork, change: Change, key
 
 
 def _is_only_way_out(network: ReadNetwork, name: str) -> bool:
-    """Whether no other port of a port's switch is a localnet port or has `unknown` addresses. Frames for a MAC address that is learned on
-    the port then go where flooding would send them.
+    """Whether no other port of a port's switch is a localnet port or has `unknown` addresses.
+
+    Frames for a MAC address that is learned on the port then go where flooding would send them.
     """
     port = network.port(name)
     others = (each for each in network.ports(port.datapath) if each.name != name) if port else ()
@@ -249,8 +281,8 @@ def _is_only_way_out(network: ReadNetwork, name: str) -> bool:
 
 
 def _keeps_host(network: ReadNetwork, old: Any, row: nb.LogicalSwitchPort) -> bool:
-    """Whether the first host in `requested-chassis` is the one on which the port is bound, as at the start of a live migration. For a
-    port that is not bound and has requested no host, any existing host will do.
+    """Whether the first host in `requested-chassis` is the one on which the port is bound, as at the start of a live
+    migration. For a port that is not bound and has requested no host, any existing host will do.
     """
     port = network.port(row.name)
     first = SwitchPortOptions.requested_chassis(row.options).partition(",")[0]
@@ -271,14 +303,27 @@ def _shown(value: Any) -> str:
 
 
 def _with_same_key(after: Store, row: Any) -> list[Any]:
-    """A row, and the other switches that request its tunnel key if it is a switch. It is undefined which of them gets the key."""
+    """A row, and the other switches that request its tunnel key if it is a switch.
+
+    It is undefined which of them gets the key.
+    """
     key = SwitchConfig.requested_tnl_key(row.other_config) if isinstance(row, nb.LogicalSwitch) else None
     switches = after.rows(nb.LogicalSwitch).values() if key else ()
-    return [row, *(each for each in switches if each.uuid != row.uuid and SwitchConfig.requested_tnl_key(each.other_config) == key)]
+    return [
+        row,
+        *(
+            each
+            for each in switches
+            if each.uuid != row.uuid and SwitchConfig.requested_tnl_key(each.other_config) == key
+        ),
+    ]
 
 
 def _ports_of_other_zones(network: ReadNetwork, datapaths: list[str]) -> set[str]:
-    """The ports of other availability zones to which links lead from some datapaths. Without a datapath, all of them."""
+    """The ports of other availability zones to which links lead from some datapaths.
+
+    Without a datapath, all of them.
+    """
     connected = {each for uuid in datapaths for each in distances(network, uuid)}
     return {port.name for port in all_remote_ports(network) if not connected or port.datapath in connected}
 
@@ -304,7 +349,10 @@ def _of_health_checks(network: ReadNetwork, change: Change) -> Iterator[Dependen
 
 
 def _of_offers(after: Store, change: Change) -> Iterator[Dependency]:
-    """The new addresses that DHCP offers to a VM that keeps its old one in the database. The VM then gives up the old one."""
+    """The new addresses that DHCP offers to a VM that keeps its old one in the database.
+
+    The VM then gives up the old one.
+    """
     old = change.old
     new = change.new
     if not isinstance(old, nb.LogicalSwitchPort) or not isinstance(new, nb.LogicalSwitchPort):
@@ -326,7 +374,9 @@ def _of_tunnel_key(after: Store, change: Change) -> Iterator[Dependency]:
         return
     if isinstance(change.old, nb.LogicalSwitchPort) and requested(change.old.options) == key:
         return
-    beside = {uuid for switch in after.rows(nb.LogicalSwitch).values() if row.uuid in switch.ports for uuid in switch.ports} - {row.uuid}
+    beside = {
+        uuid for switch in after.rows(nb.LogicalSwitch).values() if row.uuid in switch.ports for uuid in switch.ports
+    } - {row.uuid}
     for other in after.rows(nb.LogicalSwitchPort).values():
         if other.uuid in beside and requested(other.options) == key:
             sentence = f"{other.name} must keep the tunnel key {key}, which both ports request"
@@ -340,14 +390,25 @@ def _of_way_out(after: Store, change: Change) -> Iterator[Dependency]:
     if set(changed_columns(change)) <= {"external_ids"}:
         return
     if isinstance(row, nb.NAT) and change.new is None and row.type != "dnat":
-        yield Dependency(table, _name(row), "", f"external routers must route {row.logical_ip} here, unless another rule applies")
+        yield Dependency(
+            table, _name(row), "", f"external routers must route {row.logical_ip} here, unless another rule applies"
+        )
     if not isinstance(row, nb.LogicalRouterStaticRoute | nb.LogicalRouterPolicy):
         return
     hops = {row.nexthop, *getattr(row, "nexthops", ())} - {None, "", "discard"}
-    own = {text.partition("/")[0] for port in after.rows(nb.LogicalRouterPort).values() for text in port.networks} if hops else set()
+    own = (
+        {text.partition("/")[0] for port in after.rows(nb.LogicalRouterPort).values() for text in port.networks}
+        if hops
+        else set()
+    )
     if hops and change.new is None:
-        yield Dependency(table, _name(row), "", "the next hop of another route, if one applies, must forward its packets")
+        yield Dependency(
+            table, _name(row), "", "the next hop of another route, if one applies, must forward its packets"
+        )
     elif hops - own:
         yield Dependency(
-            table, _name(row), "nexthop", f"a next hop at {', '.join(sorted(map(str, hops - own)))} must exist and forward packets"
+            table,
+            _name(row),
+            "nexthop",
+            f"a next hop at {', '.join(sorted(map(str, hops - own)))} must exist and forward packets",
         )

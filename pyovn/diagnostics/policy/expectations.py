@@ -48,7 +48,10 @@ TRUSTED = (
     "machines on physical networks or in other availability zones (--well-behaved)"
 )
 SAMPLED = f"for `must`, internet addresses other than {' and '.join(INTERNET.addresses)}"
-NODE_PORTS = "for `must`, connections from source ports that are also the ports of VIPs on a router's addresses, such as NodePorts"
+NODE_PORTS = (
+    "for `must`, connections from source ports that are also the ports of VIPs on a router's addresses, "
+    "such as NodePorts"
+)
 OTHER_ZONES = "for `must`, the part of a path that is in another availability zone"
 FORWARDED = "packets that another availability zone translates, or forwards from the internet"
 _COMMENT = re.compile(r"""('[^']*'|"(?:\\.|[^"\\])*"|\\.)|(?<!\S)#.*""")
@@ -96,8 +99,10 @@ class CheckResult(Value, frozen=True):
 
 
 def parse_expectations(name: str, text: str) -> list[Expectation]:
-    """Parse lines of the form `must|never SRC DST [TRAFFIC…]`, with a shell's quotes and comments. Raises `Unclear` for the first invalid
-    one."""
+    """Parse lines of the form `must|never SRC DST [TRAFFIC…]`, with a shell's quotes and comments.
+
+    Raises `Unclear` for the first invalid one.
+    """
     expectations = []
     for number, line in enumerate(re.split("\r\n?|\n", text.removeprefix("\ufeff").replace("\xa0", " ")), 1):
         try:
@@ -114,7 +119,9 @@ def _expectation(number: int, words: list[str]) -> Expectation:
     if len(words) < 3 or words[0] not in ("must", "never"):
         raise Unclear("a line is `must SRC DST [TRAFFIC...]` or `never SRC DST [TRAFFIC...]`")
     must = words[0] == "must"
-    return Expectation(number, shlex.join(words), must, words[1], words[2], traffic_of(words[3:] or ["icmp" if must else "all"]))
+    return Expectation(
+        number, shlex.join(words), must, words[1], words[2], traffic_of(words[3:] or ["icmp" if must else "all"])
+    )
 
 
 def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_behaved: bool = False) -> CheckResult:
@@ -127,7 +134,9 @@ def check(network: ReadNetwork, expected: Expectation, on_hosts: bool, well_beha
 def groups_of(network: ReadNetwork, expected: Expectation) -> list[EndGroup]:
     """The senders and the targets of an expectation. Raises `Unclear`."""
     groups = list(find_groups(network, expected.source, expected.destination, not expected.must))
-    return [grouped(end for end in ends_in(group) if end.key not in keys) for group, keys in zip(groups, expected.left_out)] or groups
+    return [
+        grouped(end for end in ends_in(group) if end.key not in keys) for group, keys in zip(groups, expected.left_out)
+    ] or groups
 
 
 def ends_of(network: ReadNetwork, expected: Expectation) -> list[EndSet]:
@@ -172,11 +181,17 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
     zones: tuple[str, ...] = (f"{OTHER_ZONES}: {incomplete[0]}",) if incomplete else ()
     unchecked = unchecked_hosts(network, hosts_of_parts(parts), "whether") if on_hosts else ""
     zones += (unchecked,) if unchecked else ()
-    return replace(found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6, incomplete=incomplete)
+    return replace(
+        found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6, incomplete=incomplete
+    )
 
 
-def _address_pairs(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> Iterator[str]:
-    """The doubts if a target of a `never` line leads to an address that a VM may use, and the line does not hold for that VM."""
+def _address_pairs(
+    network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool
+) -> Iterator[str]:
+    """The doubts if a target of a `never` line leads to an address that a VM may use, and the line does not hold for
+    that VM.
+    """
     named = sorted(text for end in groups[1].get(OUTSIDE, ()) if end != INTERNET for text in end.addresses)
     for target in filter(None, map(parse_address, named)):
         for address, port in pairs_behind(network, target):
@@ -185,10 +200,13 @@ def _address_pairs(network: ReadNetwork, expected: Expectation, groups: list[End
 
 
 def _neighbor_to_host(network: ReadNetwork, expected: Expectation, groups: list[EndGroup]) -> str:
-    """The doubt if `physical` sends to an address that a host shares with its router. A neighbor has no address, so `internet` stands
-    in for it.
+    """The doubt if `physical` sends to an address that a host shares with its router.
+
+    A neighbor has no address, so `internet` stands in for it.
     """
-    shared = [end for end in groups[1].get(OUTSIDE, ()) if any(is_shared_with_host(network, each) for each in end.addresses)]
+    shared = [
+        end for end in groups[1].get(OUTSIDE, ()) if any(is_shared_with_host(network, each) for each in end.addresses)
+    ]
     if NEIGHBOR not in groups[0].get(OUTSIDE, ()) or not shared:
         return ""
     parts = survey(network, grouped([INTERNET]), grouped(shared), SurveyTerms(expected.traffic, False, by_aliases=True))
@@ -196,15 +214,19 @@ def _neighbor_to_host(network: ReadNetwork, expected: Expectation, groups: list[
 
 
 def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], well_behaved: bool) -> CheckResult:
-    """Check a `never` line. Try ordinary packets between known addresses first, because they are few and easiest to explain, and then
-    spoofed packets.
+    """Check a `never` line.
+
+    Try ordinary packets between known addresses first, because they are few and easiest to explain, and then spoofed
+    packets.
     """
     limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
     limits += [FORWARDED] if OUTSIDE in groups[0] | groups[1] and all_remote_ports(network) else []
     external = sorted(end.port.name for end in ends_in(groups[1]) if end.port and end.port.kind == "external")
     limits += [f"forged packets for the external port {name}" for name in dict.fromkeys(external)]
     known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
-    parts = survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
+    parts = (
+        survey(network, known[0], known[1], SurveyTerms(expected.traffic, False, by_aliases=True)) if all(known) else []
+    )
     limits += _assumed_absent(network, parts)
     plain = _judged(network, expected, parts, on_hosts=False)
     if plain.result == FAILED:
@@ -216,10 +238,15 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
         plain = CheckResult(expected.line, expected.text, UNCLEAR, reason.sentence)
     arrived = list(arrivals(*search))
     sure = [each for each in arrived if not each.doubt]
-    # For a path through an external router, prefer the example of `arrived`, which has a packet and continues to the receiver.
+    # For a path through an external router, prefer the example of `arrived`, which has a packet and continues to the
+    # receiver.
     is_routed_back = any(each.doubt == OUTSIDE_ROUTER for each in arrived)
     if not sure and not is_routed_back and (plain.result != OK or not arrived):
-        return replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED)) if plain.result == OK else plain
+        return (
+            replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED))
+            if plain.result == OK
+            else plain
+        )
     example = best_witness(sure or arrived).answer()
     listed = lines(network, [Exposed(network, sure or arrived)], lambda part: part.boxes)
     if sure:
@@ -229,14 +256,25 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
 
 def _assumed_absent(network: ReadNetwork, parts: list[Reachability]) -> list[str]:
     """The physical routers that get packets of a `never` line, and whose routes the model does not state."""
-    exits = {network.localnet_at(stray.left.fields[OUTPORT]) for part in parts for passage in part.passages for stray in passage.strayed}
+    exits = {
+        network.localnet_at(stray.left.fields[OUTPORT])
+        for part in parts
+        for passage in part.passages
+        for stray in passage.strayed
+    }
     names = sorted({segment_name(network.segment(port)) for port in exits if port and missing_routes(network, port)})
-    return [f"routes of the physical router on {name} to private addresses behind SNAT; state its routes with --outside" for name in names]
+    return [
+        f"routes of the physical router on {name} to private addresses behind SNAT; state its routes with --outside"
+        for name in names
+    ]
 
 
 @remembered
 def _outdated(network: ReadNetwork, expected: Expectation) -> str:
-    """A warning if ovn-northd is behind, or if the expectation depends on hosts that are behind, down or absent. Otherwise empty."""
+    """A warning if ovn-northd is behind, or if the expectation depends on hosts that are behind, down or absent.
+
+    Otherwise empty.
+    """
     senders, targets = groups_of(network, expected)
 
     def relevant(late: frozenset[int]) -> frozenset[int]:
@@ -252,18 +290,24 @@ def _outdated(network: ReadNetwork, expected: Expectation) -> str:
 def _judged(network: ReadNetwork, expected: Expectation, parts: list[Reachability], *, on_hosts: bool) -> CheckResult:
     """Turn the reachability results for an expectation into a `CheckResult`.
 
-    The expectation fails only if a violation is certain. Otherwise it is unclear if the outcome of any packet is unknown.
+    The expectation fails only if a violation is certain. Otherwise it is unclear if the outcome of any packet is
+    unknown.
     """
     unread = {} if expected.must else {part: not_followed(network, part) for part in parts}
     doubts = (
-        reviewed(network, parts) if expected.must else {part: unread[part] + undecided(network, part, needs_reply=False) for part in parts}
+        reviewed(network, parts)
+        if expected.must
+        else {part: unread[part] + undecided(network, part, needs_reply=False) for part in parts}
     )
     parts = list(doubts)
     unknown = {part: [box for boxes, _ in doubts[part] for box in boxes] for part in parts}
     if expected.must:
         wrong = {part: to_others(subtract(part.missing, unknown[part])) for part in parts}
     else:
-        wrong = {part: to_others(subtract(part.arrives, (box for boxes, _ in unread[part] for box in boxes))) for part in parts}
+        wrong = {
+            part: to_others(subtract(part.arrives, (box for boxes, _ in unread[part] for box in boxes)))
+            for part in parts
+        }
     failing = [part for part in parts if wrong[part]]
     if failing:
         example = explained(network, failing[0], min(wrong[failing[0]]), on_hosts=on_hosts)
@@ -295,20 +339,30 @@ def _is_certain_failure(example: Answer) -> bool:
 
 
 def _strangers(network: ReadNetwork, portless: set[End]) -> Iterator[str]:
-    """Notes on the addresses in an expectation that were treated as external. Raises `Unclear` for an address that cannot be external,
-    which is probably a typo, and for one that a VM may have, by a route or by its port security.
+    """Notes on the addresses in an expectation that were treated as external.
+
+    Raises `Unclear` for an address that cannot be external, which is probably a typo, and for one that a VM may have,
+    by a route or by its port security.
     """
     for text in sorted(end.key for end in portless if end != NEIGHBOR and is_stranger(network, end)):
         if not may_be_outside(network, text):
             raise Unclear(f"there is no VM in {text}" if "/" in text else f"no port has the address {text}")
         if (prefix := parse_address(text)) and (vms := vms_on_routes(network, prefix)):
-            raise Unclear(f"a route sends packets for {text} to {vms[0].name}; name the VM with an address, as in {vms[0].name}@ADDRESS")
+            raise Unclear(
+                f"a route sends packets for {text} to {vms[0].name}; "
+                f"name the VM with an address, as in {vms[0].name}@ADDRESS"
+            )
         if prefix and (held := next(_on_provider_vms(network, prefix), "")):
             raise Unclear(held)
-        yield f"whether a machine has {'an address in' if '/' in text else 'the address'} {text}; it was treated as external"
+        yield (
+            f"whether a machine has {'an address in' if '/' in text else 'the address'} {text}; "
+            "it was treated as external"
+        )
 
 
 def _on_provider_vms(network: ReadNetwork, prefix: PortAddress) -> Iterator[str]:
     """A sentence for each address in a prefix that only the port security of a VM on a physical network has."""
-    further = (each for switch in sorted(physical_ports(network)) for each in further_addresses(network, switch).items())
+    further = (
+        each for switch in sorted(physical_ports(network)) for each in further_addresses(network, switch).items()
+    )
     return (held_by(str(address), ports[0]) for address, ports in further if prefix.covers(address))

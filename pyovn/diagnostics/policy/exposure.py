@@ -16,7 +16,15 @@ from pyovn.diagnostics.endpoints.groups import EndSet
 from pyovn.diagnostics.endpoints.lookup import INTERNET, NEIGHBOR, End, sending_port
 from pyovn.diagnostics.endpoints.routes import router_addresses
 from pyovn.diagnostics.explain.verdict import NO, verdict_after
-from pyovn.diagnostics.network.addresses import PROTOCOLS, UNKNOWN_MAC, PortAddress, addresses_in, allowed_by, mac_in, parse_address
+from pyovn.diagnostics.network.addresses import (
+    PROTOCOLS,
+    UNKNOWN_MAC,
+    PortAddress,
+    addresses_in,
+    allowed_by,
+    mac_in,
+    parse_address,
+)
 from pyovn.diagnostics.network.prefixes import ANY_ADDRESS, MULTICAST, PUBLIC, subnets, union
 from pyovn.diagnostics.network.ranges import RangeSet, exactly
 from pyovn.diagnostics.network.view import MACHINES, OUTWARD, ReadNetwork
@@ -31,7 +39,18 @@ from pyovn.diagnostics.reach.neighbors import owned
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.parties import PartyMember
 from pyovn.diagnostics.reach.physical import vm_addresses
-from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, Box, divide, intersect, members, spread, subtract, tidy
+from pyovn.diagnostics.reach.space import (
+    PORT,
+    PROTOCOL,
+    SENDER,
+    Box,
+    divide,
+    intersect,
+    members,
+    spread,
+    subtract,
+    tidy,
+)
 from pyovn.diagnostics.reach.traffic import ANY_PORT, OTHERS, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at, within
 from pyovn.logical.port_security import entries_in_effect
@@ -44,7 +63,9 @@ DATAPATHS = "whether it arrives depends on the datapath's connection tracking"
 
 
 class ExposureTerms(NamedTuple):
-    """The options of a search for spoofed packets: the traffic to look for, the assumptions about the senders, and the work limit."""
+    """The options of a search for spoofed packets: the traffic to look for, the assumptions about the senders, and the
+    work limit.
+    """
 
     traffic: tuple[Box, ...]
     well_behaved: bool = False
@@ -53,7 +74,9 @@ class ExposureTerms(NamedTuple):
     through_external_routers: bool = True
     """Whether to follow the packets that an external router may send back in."""
     sources: tuple[RangeSet, RangeSet] = (ANY_ADDRESS[False], ANY_ADDRESS[True])
-    """The IPv4 and IPv6 source addresses to try for the senders that can choose them. A family without any is left out."""
+    """The IPv4 and IPv6 source addresses to try for the senders that can choose them. A family without any
+    is left out.
+    """
     destinations: tuple[RangeSet, RangeSet] = (ANY_ADDRESS[False], ANY_ADDRESS[True])
     bystanders: frozenset[str] = frozenset()
     """See `Watch`."""
@@ -79,7 +102,10 @@ class _Plan(NamedTuple):
 
 
 def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms) -> Iterator[Arrival]:
-    """All packets of `terms.traffic` from the senders that arrive, or may arrive, at the targets. Raises `Undecidable`."""
+    """All packets of `terms.traffic` from the senders that arrive, or may arrive, at the targets.
+
+    Raises `Undecidable`.
+    """
     for ipv6 in (False, True):
         attack = _attack(network, senders, targets, terms, ipv6) if terms.sources[ipv6] else None
         if attack is None:
@@ -101,7 +127,9 @@ def arrivals(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Expo
                 yield Arrival(attack, ends, target, packets.copy(boxes), doubt or DATAPATHS)
 
 
-def ways_not_followed(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms) -> Iterator[Evidence]:
+def ways_not_followed(
+    network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms
+) -> Iterator[Evidence]:
     """The things that pyovn does not understand, and that may let further packets of the senders arrive."""
     for ipv6 in (False, True):
         if attack := _attack(network, senders, targets, terms, ipv6):
@@ -126,10 +154,18 @@ def _is_same(sender: End, target: End, watch: Watch, packets: PacketSet) -> bool
 def _attack(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: ExposureTerms, ipv6: bool) -> Attack | None:
     spoofers = _plan(network, senders, targets, terms, ipv6).spoofers
     # Send to all L4 ports, because a load balancer may translate another port to one that the expectation names.
-    packets = divide(headers.all_packets(ipv6=ipv6), PROTOCOL, sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)))[0]
-    packets = headers.restricted(packets, {IP_SRC: terms.sources[ipv6], IP_DST: terms.destinations[ipv6], PORT: terms.ports})
+    packets = divide(
+        headers.all_packets(ipv6=ipv6),
+        PROTOCOL,
+        sum(protocols_of(box, ipv6=ipv6) for box in _by_protocol(terms.traffic)),
+    )[0]
+    packets = headers.restricted(
+        packets, {IP_SRC: terms.sources[ipv6], IP_DST: terms.destinations[ipv6], PORT: terms.ports}
+    )
     packets = headers.well_behaved(packets, ipv6=ipv6) if terms.well_behaved else packets
-    watch = watch_of(network, targets, ipv6)._replace(through_external_routers=terms.through_external_routers, bystanders=terms.bystanders)
+    watch = watch_of(network, targets, ipv6)._replace(
+        through_external_routers=terms.through_external_routers, bystanders=terms.bystanders
+    )
     return Attack(network, spoofers, watch, packets, max_steps=terms.max_steps) if spoofers else None
 
 
@@ -138,11 +174,18 @@ def _by_protocol(traffic: tuple[Box, ...]) -> list[Box]:
 
 
 def protocols_of(traffic: Box, *, ipv6: bool) -> int:
-    """The protocol numbers of some traffic. `icmp` means the family's own ICMP, and `other` all protocols without a name."""
+    """The protocol numbers of some traffic.
+
+    `icmp` means the family's own ICMP, and `other` all protocols without a name.
+    """
     found = int(traffic[PROTOCOL])
     icmp = 1 << headers.icmp_of(ipv6=ipv6)
     named = icmp | sum(1 << number for number in PROTOCOLS.values())
-    return found & ~(1 << ICMP) | (icmp if found >> ICMP & 1 else 0) | (headers.BYTES & ~named if found & OTHERS == OTHERS else 0)
+    return (
+        found & ~(1 << ICMP)
+        | (icmp if found >> ICMP & 1 else 0)
+        | (headers.BYTES & ~named if found & OTHERS == OTHERS else 0)
+    )
 
 
 def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
@@ -153,7 +196,9 @@ def _asked(packets: PacketSet, traffic: tuple[Box, ...]) -> list[Box]:
     for kind in traffic:
         has_ports = not is_ping(kind) and not kind[PROTOCOL] & OTHERS and kind[PORT] != ANY_PORT
         is_any = not has_ports or (isinstance(port, int) and kind[PORT] >> port & 1)
-        found += headers.restricted(left, {PROTOCOL: protocols_of(kind, ipv6=packets.ipv6), PORT: -1 if is_any else kind[PORT]})
+        found += headers.restricted(
+            left, {PROTOCOL: protocols_of(kind, ipv6=packets.ipv6), PORT: -1 if is_any else kind[PORT]}
+        )
     return found
 
 
@@ -172,8 +217,9 @@ def _plan(network: ReadNetwork, senders: EndSet, targets: EndSet, terms: Exposur
 
 
 def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
-    """A `Spoofer` for each port by which an external sender's packets can enter. A sender on the internet can use only destinations
-    that external routers would send to that port.
+    """A `Spoofer` for each port by which an external sender's packets can enter.
+
+    A sender on the internet can use only destinations that external routers would send to that port.
     """
     ipv6 = watch.ipv6
     span = span_of(end, ipv6=watch.ipv6)
@@ -186,7 +232,9 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
             if is_far and end != INTERNET:
                 # A named subnet may be the operator's own, with routes to the private addresses that are used outside.
                 destinations = union([destinations, *routes_toward(network, port.datapath, watch).values()])
-            sources = span if end != INTERNET else span - _inside(network, ipv6) if terms.well_behaved else ANY_ADDRESS[ipv6]
+            sources = (
+                span if end != INTERNET else span - _inside(network, ipv6) if terms.well_behaved else ANY_ADDRESS[ipv6]
+            )
             usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
             macs, source_macs = (UNICAST, _source_macs(network)) if is_far else (ANY_MAC, UNICAST)
             yield Spoofer(PartyMember(port, usual), sources, macs, destinations, source_macs, (end.key, is_far))
@@ -199,22 +247,32 @@ def _inside(network: ReadNetwork, ipv6: bool) -> RangeSet:
 
 
 def _source_macs(network: ReadNetwork) -> RangeSet:
-    """The MAC addresses that an external router may have. That of OVN's health checks, which bypasses all ACLs, is not among them."""
+    """The MAC addresses that an external router may have.
+
+    That of OVN's health checks, which bypasses all ACLs, is not among them.
+    """
     rows = network.southbound.where(sb.AddressSet, "name", "svc_monitor_mac")
     return UNICAST - exactly({mac_in((text,)) for row in rows for text in row.addresses} - {UNKNOWN_MAC})
 
 
 def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms) -> Iterator[Spoofer]:
-    """A `Spoofer` for the VM's own port and for each port of its containers, which it can use by VLAN tag. Port security is applied
-    later, when the packets are followed.
+    """A `Spoofer` for the VM's own port and for each port of its containers, which it can use by VLAN tag.
+
+    Port security is applied later, when the packets are followed.
     """
     ipv6 = watch.ipv6
     anywhere = ANY_ADDRESS[watch.ipv6]
     is_named = "@" in end.key and not network.port(end.key)
     ports = [port for port in ports_of(network, end) if port.kind in MACHINES]
-    for port in ports if terms.well_behaved else [*ports, *(child for each in ports for child in children(network).get(each.name, ()))]:
+    for port in (
+        ports
+        if terms.well_behaved
+        else [*ports, *(child for each in ports for child in children(network).get(each.name, ()))]
+    ):
         named = (parse_address(text, mac_in((*port.addresses, *port.security))) for text in end.addresses)
-        own = next((each for each in named if each and each.ipv6 == ipv6), PortAddress(1, ipv6, -1, mac_in(port.addresses)))
+        own = next(
+            (each for each in named if each and each.ipv6 == ipv6), PortAddress(1, ipv6, -1, mac_in(port.addresses))
+        )
         secured = None if is_named or port.datapath in watch.near else secured_addresses(port, ipv6=ipv6)
         entry = sending_port(network, port)
         if secured is not None and not terms.well_behaved:
@@ -222,13 +280,22 @@ def _machine(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms)
         elif not terms.well_behaved or is_named:
             yield Spoofer(PartyMember(entry, own), span_of(end, ipv6=ipv6) if is_named else anywhere, ANY_MAC, anywhere)
         else:
-            usable = {each.ip: each for each in (*allowed_by(port.security), *addresses_in(port.addresses)) if each.ipv6 == ipv6}
+            usable = {
+                each.ip: each
+                for each in (*allowed_by(port.security), *addresses_in(port.addresses))
+                if each.ipv6 == ipv6
+            }
             usable = usable if usable or not end.family(ipv6=ipv6) else {own.ip: own}
-            yield from (Spoofer(PartyMember(entry, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values())
+            yield from (
+                Spoofer(PartyMember(entry, each), None, UNICAST, anywhere - MULTICAST[ipv6]) for each in usable.values()
+            )
 
 
 def secured_addresses(port: LogicalPort, *, ipv6: bool) -> list[PortAddress] | None:
-    """All source addresses that port security allows toward a router. None unless `port_security` lists each address individually."""
+    """All source addresses that port security allows toward a router.
+
+    None unless `port_security` lists each address individually.
+    """
     listed = allowed_by(port.security)
     is_exact = all(each.ip & ~each.mask or each.mask & 1 for each in listed)
     is_plain = [entry.ips and not entry.is_virtual for entry in entries_in_effect(port.security)]
@@ -274,7 +341,9 @@ def _for_end(attack: Attack, end: End, port: LogicalPort, packets: PacketSet, te
     return packets.boxes
 
 
-def _relayed(attack: Attack, targets: EndSet, port: LogicalPort, packets: PacketSet) -> Iterator[tuple[End, PacketSet, str]]:
+def _relayed(
+    attack: Attack, targets: EndSet, port: LogicalPort, packets: PacketSet
+) -> Iterator[tuple[End, PacketSet, str]]:
     """Packets for a target that are delivered to another VM, which may forward them."""
     is_diverted = not is_chosen(packets.fields[slot.ETH_DST]) or port.name in attack.watch.relays
     is_flooded = packets.fields[slot.ETH_DST] == UNKNOWN_MAC and attack.network.localnets(port.datapath)
@@ -284,6 +353,10 @@ def _relayed(attack: Attack, targets: EndSet, port: LogicalPort, packets: Packet
     for end in targets:
         if strays and port not in ports_of(attack.network, end):
             whole = end.port is not None and is_whole(attack.network, end) and not end.is_guessed
-            span = addresses_of(attack.network, end.port, ipv6=packets.ipv6) if whole and end.port else span_of(end, ipv6=packets.ipv6)
+            span = (
+                addresses_of(attack.network, end.port, ipv6=packets.ipv6)
+                if whole and end.port
+                else span_of(end, ipv6=packets.ipv6)
+            )
             doubt = f"it goes to {called(port)}, which may forward it"
             yield end, packets.copy(within(packets.destination, span.ranges(), strays)[0]), doubt

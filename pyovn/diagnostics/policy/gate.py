@@ -15,7 +15,17 @@ from pyovn.diagnostics.network.errors import Ambiguous, Unclear
 from pyovn.diagnostics.network.ranges import Undecidable
 from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.policy.dependencies import Dependency
-from pyovn.diagnostics.policy.expectations import FAILED, OK, UNCLEAR, CheckResult, Expectation, check, ends_of, groups_of, parts_of
+from pyovn.diagnostics.policy.expectations import (
+    FAILED,
+    OK,
+    UNCLEAR,
+    CheckResult,
+    Expectation,
+    check,
+    ends_of,
+    groups_of,
+    parts_of,
+)
 from pyovn.diagnostics.policy.exposure import ExposureTerms, arrivals
 from pyovn.diagnostics.policy.new_facts import LineFacts, changed_facts
 from pyovn.diagnostics.policy.preview import Preview
@@ -24,25 +34,31 @@ from pyovn.diagnostics.reach.space import SENDER, TARGET, Box, divide, intersect
 from pyovn.schemas import sb
 
 WITH_UPSTREAM = (
-    "it would fail with upstream's ovn-northd; if the network runs pyovn's, repeat the command on the machine where that is active"
+    "it would fail with upstream's ovn-northd; if the network runs pyovn's, repeat the command on the machine where "
+    "that is active"
 )
 
 
 class Gate:
     """Checks expectations on the logical networks before and after a change."""
 
-    def __init__(self, preview: Preview, needs: Sequence[Dependency], *, well_behaved: bool = False, up: Collection[str] = ()) -> None:
+    def __init__(
+        self, preview: Preview, needs: Sequence[Dependency], *, well_behaved: bool = False, up: Collection[str] = ()
+    ) -> None:
         """`up` has the names of the ports that are up, if the preview lacks the hosts' state."""
         self._before, self._after = preview.networks()
         self._upstream = preview.upstream_networks()
         self._well_behaved = well_behaved
         self._up = up
         self._at_risk = [(need, _without(self._after, need.ports)) for need in needs if need.ports]
-        self._rebinds = any(each.old and each.new and each.table in (sb.PortBinding, sb.DatapathBinding) for each in preview.southbound)
+        self._rebinds = any(
+            each.old and each.new and each.table in (sb.PortBinding, sb.DatapathBinding) for each in preview.southbound
+        )
 
     def newly_failing(self, expectations: Sequence[Expectation]) -> Iterator[CheckResult]:
-        """The results of the expectations that hold only before the change, that fail for more traffic after it, or that hold after it
-        only under a new assumption. An expectation with an ambiguous name is among them, because it cannot be checked.
+        """The results of the expectations that hold only before the change, that fail for more traffic after it, or
+        that hold after it only under a new assumption. An expectation with an ambiguous name is among them, because it
+        cannot be checked.
         """
         for expected in expectations:
             if ambiguity := _ambiguity(self._after, expected):
@@ -55,7 +71,10 @@ class Gate:
                 yield CheckResult(expected.line, expected.text, UNCLEAR, doubt)
 
     def partly_protected(self, expectations: Sequence[Expectation]) -> Iterator[str]:
-        """A phrase for each of these lines that fails, is unclear or leaves the zone. They must not be among the newly failing ones."""
+        """A phrase for each of these lines that fails, is unclear or leaves the zone.
+
+        They must not be among the newly failing ones.
+        """
         for expected in expectations:
             found = check(self._after, expected, False, self._well_behaved)
             if not ends_of(self._after, expected):
@@ -69,7 +88,10 @@ class Gate:
     def no_longer_covered(self, expectations: Sequence[Expectation]) -> Iterator[str]:
         """A phrase for each line that would stop naming some VMs, although their ports remain."""
         for expected in expectations:
-            old, new = ({end for ends in ends_of(each, expected) for end in ends if end.port} for each in (self._before, self._after))
+            old, new = (
+                {end for ends in ends_of(each, expected) for end in ends if end.port}
+                for each in (self._before, self._after)
+            )
             kept = {end.key for end in new}
             if names := sorted(end.name for end in old if end.key not in kept and self._after.port(end.key)):
                 yield f"{some_of(names)}, which would no longer be in the groups of line {expected.line}"
@@ -84,26 +106,35 @@ class Gate:
         return result if earlier == OK or is_newly_lost or self._is_worse((after, before), expected) else None
 
     def _is_worse(self, sides: tuple[ReadNetwork, ReadNetwork], expected: Expectation) -> bool:
-        """Whether an expectation that fails in both networks is violated or unclear for additional packets in the first. Packets that
-        are certainly lost there count too, if their outcome is unknown in the second.
+        """Whether an expectation that fails in both networks is violated or unclear for additional packets in the
+        first. Packets that are certainly lost there count too, if their outcome is unknown in the second.
         """
         if expected.must:
-            new, old = ([box for part in reviewed(network, parts_of(network, expected)) for box in part.missing] for network in sides)
+            new, old = (
+                [box for part in reviewed(network, parts_of(network, expected)) for box in part.missing]
+                for network in sides
+            )
             doubts, known = (_doubted(network, expected) for network in sides)
-            newly_doubted = (box for sentence, boxes in doubts.items() for box in subtract(boxes, known.get(sentence, [])))
+            newly_doubted = (
+                box for sentence, boxes in doubts.items() for box in subtract(boxes, known.get(sentence, []))
+            )
             unknown, hoped = (_undecided(network, expected) for network in sides)
             ruled_out = subtract(intersect(hoped, new), unknown)
             return bool(to_others([*subtract([*new, *newly_doubted], old), *ruled_out]))
         terms = ExposureTerms(expected.traffic, self._well_behaved)
         try:
-            some, others = (list(arrivals(each, ends[0], ends[1], terms)) if (ends := ends_of(each, expected)) else [] for each in sides)
+            some, others = (
+                list(arrivals(each, ends[0], ends[1], terms)) if (ends := ends_of(each, expected)) else []
+                for each in sides
+            )
         except Undecidable:
             return True
         return any(only_in(some, others, [], is_loss=False))
 
     def _doubts(self, expected: Expectation) -> Iterator[str]:
         """The reasons why a `must` line may fail after the change, although its logical flows are no worse."""
-        # A physical router may deliver the traffic for a VIP or NAT address today. Without its row, it would count as a machine outside.
+        # A physical router may deliver the traffic for a VIP or NAT address today. Without its row, it would count as a
+        # machine outside.
         hoped = spread(_undecided(self._before, expected), TARGET)
         for part in parts_of(self._before, expected):
             for end in filter(None, map(part.targets.get, members(hoped))):
@@ -116,12 +147,20 @@ class Gate:
         yield from changed_facts(before, after)
         for need, network in self._at_risk:
             is_lost = any(port.name in need.ports for port in after.ports) or not _passes(network, expected)
-            if is_lost or any(self._lost_on_hosts(network, expected)) or any(changed_facts(after, LineFacts(network, expected))):
+            if (
+                is_lost
+                or any(self._lost_on_hosts(network, expected))
+                or any(changed_facts(after, LineFacts(network, expected)))
+            ):
                 yield f"it would depend on {need.table} {need.row}: {need.sentence}"
-        yield from (f"it would fail on the hosts as they are now: {reason}" for reason in self._faults_of_hosts(expected))
+        yield from (
+            f"it would fail on the hosts as they are now: {reason}" for reason in self._faults_of_hosts(expected)
+        )
 
     def _faults_of_hosts(self, expected: Expectation) -> Iterator[str]:
-        """The reasons why traffic that passes now would be lost on the hosts as they are, for example at an unbound port."""
+        """The reasons why traffic that passes now would be lost on the hosts as they are, for example at an unbound
+        port.
+        """
         for part, lost in self._lost_on_hosts(self._after, expected):
             example = explained(self._after, part, min(lost), on_hosts=True)
             yield example.notes[0] if example.reached and example.notes else example.sentence

@@ -13,7 +13,10 @@ from pyovn.schemas.nb_settings import RouterPortOptions
 
 
 def moved_ports(after: Store, network: ReadNetwork, change: Change, key: str) -> set[str]:
-    """The ports that a change of a router's chassis, or of a list of gateway hosts, may move. Empty if it only affects standby hosts."""
+    """The ports that a change of a router's chassis, or of a list of gateway hosts, may move.
+
+    Empty if it only affects standby hosts.
+    """
     row: Any = change.new
     ports = after.rows(nb.LogicalRouterPort)
     if isinstance(row, nb.LogicalRouter):
@@ -26,12 +29,18 @@ def moved_ports(after: Store, network: ReadNetwork, change: Change, key: str) ->
     uuids = {port.uuid for port, _ in users}
     for router in after.rows(nb.LogicalRouter).values():
         if not uuids.isdisjoint(router.ports):
-            names |= {ports[uuid].name for uuid in router.ports if RouterPortOptions.reside_on_redirect_chassis(ports[uuid].options)}
+            names |= {
+                ports[uuid].name
+                for uuid in router.ports
+                if RouterPortOptions.reside_on_redirect_chassis(ports[uuid].options)
+            }
     return names
 
 
 def _users(after: Store, uuid: str) -> Iterator[tuple[Any, list[Any]]]:
-    """The router ports and `external` ports whose host depends on a row, each with its `HA_Chassis` or `Gateway_Chassis` rows."""
+    """The router ports and `external` ports whose host depends on a row, each with its `HA_Chassis` or
+    `Gateway_Chassis` rows.
+    """
     external = (port for port in after.rows(nb.LogicalSwitchPort).values() if port.type == "external")
     ports: list[Any] = [*after.rows(nb.LogicalRouterPort).values(), *external]
     for port in ports:
@@ -44,16 +53,25 @@ def _users(after: Store, uuid: str) -> Iterator[tuple[Any, list[Any]]]:
 
 
 def _stays(network: ReadNetwork, name: str, members: list[Any], former: set[str]) -> bool:
-    """Whether a port keeps its host. `former` has the UUIDs of the members before the change, if the change is one of their list."""
+    """Whether a port keeps its host.
+
+    `former` has the UUIDs of the members before the change, if the change is one of their list.
+    """
     port = network.port(f"cr-{name}") or network.port(name)
     uuids = {each.uuid for each in members}
     host = network.chassis(network.host_number(port.chassis)) if port else None
     active = {each.uuid for each in members if host and each.chassis_name == host.name}
     only_loses_standbys = bool(active) and uuids < former
-    return only_loses_standbys or any(_outrank({each}, members) for each in active) or (former < uuids and _outrank(former, members))
+    return (
+        only_loses_standbys
+        or any(_outrank({each}, members) for each in active)
+        or (former < uuids and _outrank(former, members))
+    )
 
 
 def _outrank(uuids: set[str], members: list[Any]) -> bool:
-    """Whether some members have a higher priority than all others, which then cannot take over from a working gateway."""
+    """Whether some members have a higher priority than all others, which then cannot take over from a
+    working gateway.
+    """
     own = [each.priority for each in members if each.uuid in uuids]
     return bool(own) and all(each.priority < min(own) for each in members if each.uuid not in uuids)

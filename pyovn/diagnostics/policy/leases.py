@@ -30,7 +30,10 @@ def is_equivalent(old: nb.DHCPOptions, new: nb.DHCPOptions) -> bool:
 
 
 def _fit(options: Iterable[tuple[str, str]]) -> bool:
-    """Whether the values fit into one DHCPv4 option each. Upstream's ovn-controller sends a malformed reply for a longer one."""
+    """Whether the values fit into one DHCPv4 option each.
+
+    Upstream's ovn-controller sends a malformed reply for a longer one.
+    """
     values = ["offerip = 0.0.0.0", *(f"{name} = {value}" for name, value in options if name not in OWN)]
     try:
         actions, _ = parse_actions(f"{DHCP_RESULT} = put_dhcp_opts({', '.join(values)});")
@@ -51,7 +54,10 @@ def _keeps_routes(old: Mapping[str, str], new: Mapping[str, str]) -> bool:
 
 
 def _is_followed(route: tuple[str, str]) -> bool:
-    """Whether a route has a private prefix and a next hop. Without one, the analysis assumes that any machine outside is on the link."""
+    """Whether a route has a private prefix and a next hop.
+
+    Without one, the analysis assumes that any machine outside is on the link.
+    """
     prefix, hop = map(parse_address, route)
     if prefix is None or hop is None or hop.ip == ON_LINK:
         return False
@@ -59,14 +65,19 @@ def _is_followed(route: tuple[str, str]) -> bool:
 
 
 def offers(port: nb.LogicalSwitchPort, row: nb.DHCPOptions) -> set[PortAddress]:
-    """The addresses that DHCP options offer to a port: of each entry of its addresses, the first one in their subnet."""
+    """The addresses that DHCP options offer to a port: of each entry of its addresses, the first one in
+    their subnet.
+    """
     entries = (addresses_in((entry,)) for entry in (*port.addresses, port.dynamic_addresses or ""))
     firsts = (next((each for each in entry if is_within(str(each), row.cidr)), None) for entry in entries)
     return set() if row.options.get("dhcpv6_stateless") == "true" else set(filter(None, firsts))
 
 
 def fits_switch(network: ReadNetwork, name: str, row: nb.DHCPOptions) -> bool:
-    """Whether DHCP options give a port the subnet and the router that its switch has. Any subnet fits a switch without routers."""
+    """Whether DHCP options give a port the subnet and the router that its switch has.
+
+    Any subnet fits a switch without routers.
+    """
     port = network.port(name)
     subnet = parse_address(row.cidr)
     if port is None or subnet is None or not is_served(row) or not row.options.keys().isdisjoint(_OVERRIDES):
@@ -85,8 +96,15 @@ def fits_switch(network: ReadNetwork, name: str, row: nb.DHCPOptions) -> bool:
 
 
 def _leads_to(row: nb.DHCPOptions, routers: list[PortAddress]) -> bool:
-    """Whether DHCP options have a default route, and all routes use these routers, except those to the metadata service."""
+    """Whether DHCP options have a default route, and all routes use these routers, except those to the metadata
+    service.
+    """
     default = default_routes(row.options)
     tables = routing_tables(row.options)
-    hops = {hop for table in (default, *tables) for prefix, hop in table if not is_within(prefix.partition("/")[0], _LINK_LOCAL)}
+    hops = {
+        hop
+        for table in (default, *tables)
+        for prefix, hop in table
+        if not is_within(prefix.partition("/")[0], _LINK_LOCAL)
+    }
     return all("0.0.0.0/0" in dict(table) for table in tables) and hops <= set(map(str, routers))

@@ -1,5 +1,6 @@
-"""Finds the protocols and L4 ports of the connections whose packets can match changed flows. Like the limits of `scope.py`, the result may
-admit too much, but never too little.
+"""Finds the protocols and L4 ports of the connections whose packets can match changed flows.
+
+Like the limits of `scope.py`, the result may admit too much, but never too little.
 """
 
 from __future__ import annotations
@@ -46,18 +47,26 @@ class MatchedTraffic:
 
     def protocols(self) -> tuple[Box, ...]:
         """All traffic of the protocols that can match."""
-        return ALL if self.is_all else tuple(with_ports(number) for number in PROTOCOLS.values() if number in self._ports)
+        return (
+            ALL if self.is_all else tuple(with_ports(number) for number in PROTOCOLS.values() if number in self._ports)
+        )
 
     def requests(self) -> tuple[Box, ...]:
         """The connections whose requests can match, before or after a load balancer."""
-        return tuple(with_ports(number, ports) for number, own in self._ports.items() if (ports := self._leading_to(own) & ANY_PORT))
+        return tuple(
+            with_ports(number, ports)
+            for number, own in self._ports.items()
+            if (ports := self._leading_to(own) & ANY_PORT)
+        )
 
     def replies(self) -> tuple[Box, ...]:
         """The connections whose replies can match, because their clients have these ports."""
         if self._port_range_types():
             # A reply may be addressed to the port that SNAT has given to its client.
             return self.protocols()
-        return tuple(with_ports(number, sources=own & CLIENT_PORTS) for number, own in self._ports.items() if own & CLIENT_PORTS)
+        return tuple(
+            with_ports(number, sources=own & CLIENT_PORTS) for number, own in self._ports.items() if own & CLIENT_PORTS
+        )
 
     def forged_ports(self) -> int:
         """The destination ports to which forged packets must be sent."""
@@ -81,7 +90,11 @@ class MatchedTraffic:
 @remembered
 def _types_with_port_ranges(network: ReadNetwork) -> set[str]:
     """The types of the NAT rules that change L4 ports. Of a request, `snat` changes only the source port."""
-    return {row.type for row in network.northbound.where(nb.NAT, columns="type external_port_range") if row.external_port_range}
+    return {
+        row.type
+        for row in network.northbound.where(nb.NAT, columns="type external_port_range")
+        if row.external_port_range
+    }
 
 
 def _translated_ports(network: ReadNetwork) -> Iterator[tuple[int, int]]:

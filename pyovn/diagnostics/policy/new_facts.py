@@ -1,7 +1,8 @@
 """Compares the facts about the outside that the traffic of a `must` line uses before and after a change.
 
-Logical flows can pass the traffic on both sides of a change that breaks it. So the traffic may need no new fact: only those that it uses
-today are known to be true. It may also lose no alternative, such as an address family, because the VMs may use just that one.
+Logical flows can pass the traffic on both sides of a change that breaks it. So the traffic may need no new fact: only
+those that it uses today are known to be true. It may also lose no alternative, such as an address family, because the
+VMs may use just that one.
 """
 
 from __future__ import annotations
@@ -31,11 +32,15 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 
 _ALL_PACKETS: list[Box] = [(-1, -1, -1, -1, -1)]
 _FOR_EACH_VM = (FactKind.ROUTE, FactKind.ZONE_ROUTE, FactKind.STATIC_ADDRESS)
-"""The kinds of facts that every new member of a group brings with it. They count only for traffic that passes before the change."""
+"""The kinds of facts that every new member of a group brings with it. They count only for traffic that passes before
+the change.
+"""
 
 
 def changed_facts(before: LineFacts, after: LineFacts) -> Iterator[str]:
-    """A sentence for each fact that the traffic needs only after a change, and for each alternative that it has only before."""
+    """A sentence for each fact that the traffic needs only after a change, and for each alternative that it has only
+    before.
+    """
     true = {fact.key for fact, _ in before.needs(before)}
     for fact, boxes in after.needs(before):
         if not fact.is_known and fact.key not in true:
@@ -74,10 +79,15 @@ class LineFacts:
         return chain(self._plain_addresses(), self._segments(), self._families(), self._vm_addresses(today))
 
     def _plain_addresses(self) -> Iterator[UsedFact]:
-        """If an address in a line stands for a port on only one side of a change, the line holds for other traffic there."""
+        """If an address in a line stands for a port on only one side of a change, the line holds for other traffic
+        there.
+        """
         for dimension, ends in enumerate(self._ends):
             for key in sorted(end.key for end in ends if end.port is None):
-                yield Fact(FactKind.PLAIN_ADDRESS, (dimension, key), f"{key} as an address that leads to no port"), _ALL_PACKETS
+                yield (
+                    Fact(FactKind.PLAIN_ADDRESS, (dimension, key), f"{key} as an address that leads to no port"),
+                    _ALL_PACKETS,
+                )
 
     def _of_vms(self, today: LineFacts) -> Iterator[UsedFact]:
         network = self.network
@@ -93,11 +103,18 @@ class LineFacts:
             if self._up and port and not port.kind:
                 yield Fact(FactKind.RUNNING, name, f"{name}, whose port is not up", name in self._up), boxes
         for name in sorted(without_lease(network, ports)):
-            yield Fact(FactKind.STATIC_ADDRESS, name, f"a static address in {name}, which would get no DHCP reply"), self.answered
+            yield (
+                Fact(FactKind.STATIC_ADDRESS, name, f"a static address in {name}, which would get no DHCP reply"),
+                self.answered,
+            )
         for sending in self._sendings:
             sent = sending.packets
             switch = sending.packets.datapath
-            is_routed = sent.ipv6 and sending.next_hop != sent.destination and network.kind_at(sent.fields[INPORT]) not in OUTWARD
+            is_routed = (
+                sent.ipv6
+                and sending.next_hop != sent.destination
+                and network.kind_at(sent.fields[INPORT]) not in OUTWARD
+            )
             if is_routed and advertised(today.network, switch.uuid) not in (set(), advertised(network, switch.uuid)):
                 sentence = f"the VMs of {place(switch)} to work with other router advertisements, or none"
                 yield Fact(FactKind.ADVERTISEMENTS, switch.uuid, sentence), self.answered
@@ -110,33 +127,56 @@ class LineFacts:
         for (name, prefix), sending in product(_new_claims(self.network, today), self._sendings):
             for arrival in sending.arrivals:
                 fields = sending.packets.destination, *(hop for hop, _ in arrival.assumed)
-                for address in (text_of(number, ipv6=arrival.ipv6) for field in fields for number, _ in cases(field, arrival.boxes)):
+                for address in (
+                    text_of(number, ipv6=arrival.ipv6) for field in fields for number, _ in cases(field, arrival.boxes)
+                ):
                     if is_within(address, prefix):
-                        yield Fact(FactKind.ARP_REPLY, address, f"the physical network not to learn {address} from {name}"), _ALL_PACKETS
+                        yield (
+                            Fact(
+                                FactKind.ARP_REPLY, address, f"the physical network not to learn {address} from {name}"
+                            ),
+                            _ALL_PACKETS,
+                        )
 
     def _segments(self) -> Iterator[UsedFact]:
-        """The segments that carry unicast packets. If a switch has only one, the facts of the paths show whether it is needed."""
+        """The segments that carry unicast packets.
+
+        If a switch has only one, the facts of the paths show whether it is needed.
+        """
         network = self.network
         ports = []
         for sending in chain(*(passage.sendings for passage in self._passages if passage.answered)):
             for arrival in sending.arrivals:
-                ports += [network.localnet_at(sending.packets.fields[INPORT]), *(network.port(name) for _, name in arrival.assumed)]
-                ports += [port for fact in arrival.facts if fact.segment for port in ports_on_segment(network, fact.segment)]
+                ports += [
+                    network.localnet_at(sending.packets.fields[INPORT]),
+                    *(network.port(name) for _, name in arrival.assumed),
+                ]
+                ports += [
+                    port for fact in arrival.facts if fact.segment for port in ports_on_segment(network, fact.segment)
+                ]
         for port in dict.fromkeys(ports):
             if port and port.kind == "localnet" and "unknown" in port.addresses:
                 sentence = f"its path through the physical network and VLAN of {port.name}"
-                yield Fact(FactKind.SEGMENT, network.segment(port), sentence, len(network.localnets(port.datapath)) == 1), _ALL_PACKETS
+                yield (
+                    Fact(FactKind.SEGMENT, network.segment(port), sentence, len(network.localnets(port.datapath)) == 1),
+                    _ALL_PACKETS,
+                )
 
     def _families(self) -> Iterator[UsedFact]:
         for ipv6 in (False, True):
             boxes = []
             for part in self.parts:
-                answered = (box for passage in part.passages if passage.context.sender.ipv6 == ipv6 for box in passage.answered)
+                answered = (
+                    box for passage in part.passages if passage.context.sender.ipv6 == ipv6 for box in passage.answered
+                )
                 boxes += subtract(part.asked, part.without_node_ports(subtract(part.asked, answered)))
             yield Fact(FactKind.FAMILY, ipv6, f"its path by IPv{6 if ipv6 else 4}"), boxes
 
     def _vm_addresses(self, today: LineFacts) -> Iterator[UsedFact]:
-        """The addresses of the VMs that have several of one family today. A new address stands in for those that are gone."""
+        """The addresses of the VMs that have several of one family today.
+
+        A new address stands in for those that are gone.
+        """
         for end, addresses in today._by_address.items():
             dimension, element, _ = end
             own = self._by_address.get(end, {})
@@ -148,7 +188,9 @@ class LineFacts:
 
     @cached_property
     def _by_address(self) -> dict[tuple[int, int, bool], dict[str, list[Box]]]:
-        """For the dimension, element and family of each endpoint, the answered packets of the parties that have each of its addresses."""
+        """For the dimension, element and family of each endpoint, the answered packets of the parties that have each of
+        its addresses.
+        """
         by_party: dict[Party, list[Box]] = {}
         for passage in self._passages:
             for party in (passage.context.sender, passage.context.receiver):
@@ -156,21 +198,27 @@ class LineFacts:
         found: dict[tuple[int, int, bool], dict[str, list[Box]]] = {}
         for party, boxes in by_party.items():
             for element, member in party.members.items():
-                found.setdefault((party.dimension, element, party.ipv6), {}).setdefault(str(member.address), []).extend(boxes)
+                found.setdefault((party.dimension, element, party.ipv6), {}).setdefault(str(member.address), []).extend(
+                    boxes
+                )
         return found
 
 
 @remembered
 def _new_claims(network: ReadNetwork, today: ReadNetwork) -> list[tuple[str, str]]:
-    """The prefixes on physical networks for which a further router starts to answer ARP, each after a name for that router.
+    """The prefixes on physical networks for which a further router starts to answer ARP, each after a name for that
+    router.
 
-    `checks/contested.py` trusts gateway routers and ARP proxies to share addresses on purpose. A change does not get that trust.
+    `checks/contested.py` trusts gateway routers and ARP proxies to share addresses on purpose. A change does not get
+    that trust.
     """
     claims = sorted(_arp_proxies(network) - _arp_proxies(today))
     for address, routers in routers_by_address(network).items():
         if len(routers) > 1 and len(routers) > len(routers_by_address(today).get(address, ())):
             is_on_link = any(
-                is_within(address, own.with_length) for switch in physical_ports(network) for _, own in network.routers(switch)
+                is_within(address, own.with_length)
+                for switch in physical_ports(network)
+                for _, own in network.routers(switch)
             )
             if is_on_link and len(gateways_of_one_host(network, address)) < len(routers):
                 claims.append(("a further router that has it", address))
@@ -180,4 +228,8 @@ def _new_claims(network: ReadNetwork, today: ReadNetwork) -> list[tuple[str, str
 def _arp_proxies(network: ReadNetwork) -> set[tuple[str, str]]:
     names = [port.name for switch in physical_ports(network) for kind in PAIRED for port in network.ports(switch, kind)]
     rows = network.northbound.among(nb.LogicalSwitchPort, "name", names)
-    return {(f"the arp_proxy of {row.name}", word) for row in rows for word in SwitchPortOptions.arp_proxy(row.options).split()}
+    return {
+        (f"the arp_proxy of {row.name}", word)
+        for row in rows
+        for word in SwitchPortOptions.arp_proxy(row.options).split()
+    }

@@ -1,6 +1,8 @@
-"""Compiles the logical flows of ports by datapath, when they are read or may change. They are most of a network's flows.
+"""Compiles the logical flows of ports by datapath, when they are read or may change. They are most of a network's
+flows.
 
-The ovn-northd of a copy writes all other flows to its southbound database. These are kept beside it, without datapath groups.
+The ovn-northd of a copy writes all other flows to its southbound database. These are kept beside it, without datapath
+groups.
 """
 
 from __future__ import annotations
@@ -178,26 +180,46 @@ def _row(uuid: str, datapath: str, flow: Flow) -> sb.LogicalFlow:
     ids = {str(FlowIds.source): flow.source, str(FlowIds.stage_name): flow.stage.stage_name}
     if flow.hint:
         ids[str(FlowIds.stage_hint)] = flow.hint[:8]
-    columns: dict[str, Any] = {"logical_datapath": datapath, "pipeline": flow.stage.pipeline, "table_id": flow.stage.number}
-    columns |= {"priority": flow.priority, "match": flow.match, "actions": flow.actions, "tags": tags, "external_ids": ids}
+    columns: dict[str, Any] = {
+        "logical_datapath": datapath,
+        "pipeline": flow.stage.pipeline,
+        "table_id": flow.stage.number,
+    }
+    columns |= {
+        "priority": flow.priority,
+        "match": flow.match,
+        "actions": flow.actions,
+        "tags": tags,
+        "external_ids": ids,
+    }
     return sb.LogicalFlow(uuid, **columns, controller_meter=flow.meter, flow_desc=flow.desc)
 
 
 def _is_of_acls(change: Change) -> bool:
-    """Whether a change concerns only ACLs. The ports of a switch depend on these only by the switch's own `acl_policy.Policy`."""
+    """Whether a change concerns only ACLs.
+
+    The ports of a switch depend on these only by the switch's own `acl_policy.Policy`.
+    """
     rows: list[Any] = [row for row in (change.old, change.new) if row is not None]
     if change.table is nb.ACL:
         return not any(row.network_function_group for row in rows)
     if change.table not in (nb.LogicalSwitch, nb.PortGroup) or len(rows) < 2:
         return False
-    return all(getattr(change.old, column) == getattr(change.new, column) for column in change.table.__columns__ if column != "acls")
+    return all(
+        getattr(change.old, column) == getattr(change.new, column)
+        for column in change.table.__columns__
+        if column != "acls"
+    )
 
 
 def _switches_with_acls(db: Engine, change: Change) -> Iterator[str]:
     """The switches to which a changed ACL applies, or the ACLs of a changed switch or port group."""
     holders = [change.uuid]
     if change.table is nb.ACL:
-        holders = [*db.referrers(nb.LogicalSwitch, "acls", change.uuid), *db.referrers(nb.PortGroup, "acls", change.uuid)]
+        holders = [
+            *db.referrers(nb.LogicalSwitch, "acls", change.uuid),
+            *db.referrers(nb.PortGroup, "acls", change.uuid),
+        ]
     for holder in holders:
         group = db.get(nb.PortGroup, holder)
         if group is None:

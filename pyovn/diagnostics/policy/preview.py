@@ -41,13 +41,18 @@ _ONLY_PYOVN = "only pyovn's ovn-northd makes some of the changed flows; with ups
 class Preview:
     """Two in-process databases and an ovn-northd that compiles each transaction immediately."""
 
-    def __init__(self, northbound: Local, southbound: Local, compiler: Northd | None = None, outside: Outside = DEFAULTS) -> None:
-        """If given, `compiler` is an existing ovn-northd that has already compiled this southbound database. It is reconnected to the
-        given stores.
+    def __init__(
+        self, northbound: Local, southbound: Local, compiler: Northd | None = None, outside: Outside = DEFAULTS
+    ) -> None:
+        """If given, `compiler` is an existing ovn-northd that has already compiled this southbound database.
+
+        It is reconnected to the given stores.
         """
         self.outside = outside
         self.newer_release = newer_release_in(map(fetch_in, (northbound, southbound)))
-        versions = {GlobalOptions.northd_internal_version(row.options) for row in northbound.rows(nb.NBGlobal).values()} - {""}
+        versions = {
+            GlobalOptions.northd_internal_version(row.options) for row in northbound.rows(nb.NBGlobal).values()
+        } - {""}
         self._may_be_upstream = compiler is None and bool(versions)
         """Whether the network may run upstream's ovn-northd. One of its releases writes the same version as pyovn's."""
         self._is_upstream = self._may_be_upstream and INTERNAL_VERSION not in versions
@@ -62,8 +67,8 @@ class Preview:
         self.compiler.tick(0.0)
         self._port_flows = None if compiler else PortFlows(self.compiler)
         self.stores = northbound, southbound
-        """The northbound and southbound copies. Callers may only read them, and only ovn-northd may call their `take_changes()`. The
-        southbound one may lack logical flows, which `fetches` has.
+        """The northbound and southbound copies. Callers may only read them, and only ovn-northd may call their
+        `take_changes()`. The southbound one may lack logical flows, which `fetches` has.
         """
         compiled = fetch_in(southbound, KEPT_ROWS)
         if self._port_flows:
@@ -72,7 +77,9 @@ class Preview:
             compiled = marked_as_unpatched(compiled, self.fork, is_only_source=lacks_southbound)
         self._compiled = fetch_in(northbound), compiled
         self.rows: list[Change] = []
-        """The northbound changes that the transactions have made, without those that ovn-northd has made in response."""
+        """The northbound changes that the transactions have made, without those that ovn-northd has made in
+        response.
+        """
         self.northbound: list[Change] = []
         self.southbound: list[Change] = []
         """Unlike `rows`, `northbound` and `southbound` also include the changes made by ovn-northd."""
@@ -90,12 +97,17 @@ class Preview:
     def _changes_own_flows(self) -> bool:
         """Whether the transactions add or remove flows that the network's ovn-northd may lack."""
         changes = [change for change in self.southbound if change.table is sb.LogicalFlow]
-        before = own_flows((change.old for change in changes if isinstance(change.old, sb.LogicalFlow)), self._acls_before)
+        before = own_flows(
+            (change.old for change in changes if isinstance(change.old, sb.LogicalFlow)), self._acls_before
+        )
         after = own_flows((change.new for change in changes if isinstance(change.new, sb.LogicalFlow)), self._acls())
         return before != after
 
     def is_compiled(self, datapath: str) -> bool:
-        """Whether the flows of a datapath's ports have been compiled on demand. Another row may then have the same flow as one of them."""
+        """Whether the flows of a datapath's ports have been compiled on demand.
+
+        Another row may then have the same flow as one of them.
+        """
         return self._port_flows is not None and self._port_flows.is_compiled(datapath)
 
     @property
@@ -108,17 +120,23 @@ class Preview:
         return self._compiled[0], without_own_flows(southbound, self._acls()) if as_upstream else southbound
 
     def _overwritten_bindings(self) -> Iterator[str]:
-        """The MAC bindings for addresses that OVN starts to answer for, or announces with another MAC address. Routers will learn the
-        new one instead.
+        """The MAC bindings for addresses that OVN starts to answer for, or announces with another MAC address.
+
+        Routers will learn the new one instead.
         """
         claimed = {address for change in self.southbound for address in _answered(change.new)}
         claimed -= {address for change in self.southbound for address in _answered(change.old)}
-        claimed |= {address for change in self.southbound for _, address in _announced(change.new) - _announced(change.old)}
+        claimed |= {
+            address for change in self.southbound for _, address in _announced(change.new) - _announced(change.old)
+        }
         bindings = self.stores[1].rows(sb.MACBinding).values() if claimed else ()
         return (row.uuid for row in bindings if plain_address(row.ip) in claimed)
 
     def transact(self, operations: Sequence[Any]) -> Any:
-        """Commit operations to the northbound copy, and compile them. Returns the error that a server would reply with, or None."""
+        """Commit operations to the northbound copy, and compile them.
+
+        Returns the error that a server would reply with, or None.
+        """
         before = len(self.northbound)
         results = transact_json(self.stores[0].database, operations) or []
         self.rows = _net([*self.rows, *self.northbound[before:]])
@@ -129,7 +147,9 @@ class Preview:
         """Undo all transactions, so that others can be tried instead."""
         database = self.stores[0].database
         earlier = [change.old for change in self.southbound if change.old is not None]
-        database.apply([(database.tables[change.table.__table__], change.uuid, change.old) for change in self.northbound])
+        database.apply(
+            [(database.tables[change.table.__table__], change.uuid, change.old) for change in self.northbound]
+        )
         self._compile()
         if updates := list(self._reports_of_hosts(earlier)):
             self.stores[1].transact(updates)
@@ -139,7 +159,9 @@ class Preview:
         self.southbound = []
 
     def _reports_of_hosts(self, earlier: Iterable[Table]) -> Iterator[Update]:
-        """Restore the columns that hosts had written into these southbound rows. ovn-northd may have created the rows again."""
+        """Restore the columns that hosts had written into these southbound rows. ovn-northd may have created the rows
+        again.
+        """
         southbound = self.stores[1]
         for old in earlier:
             if isinstance(old, sb.PortBinding):
@@ -151,17 +173,26 @@ class Preview:
                         yield Update(sb.ServiceMonitor, by_uuid(monitor.uuid), {"status": old.status})
 
     def pass_health_checks(self) -> bool:
-        """Report the backends as online whose health checks the transactions have added or changed. Returns whether there are any."""
+        """Report the backends as online whose health checks the transactions have added or changed.
+
+        Returns whether there are any.
+        """
         monitors = (change.new for change in self.southbound if isinstance(change.new, sb.ServiceMonitor))
         conditions = [["_uuid", "==", ["uuid", row.uuid]] for row in monitors if row.status != "online"]
         if conditions:
-            updates = [{"op": "update", "table": "Service_Monitor", "where": [each], "row": {"status": "online"}} for each in conditions]
+            updates = [
+                {"op": "update", "table": "Service_Monitor", "where": [each], "row": {"status": "online"}}
+                for each in conditions
+            ]
             transact_json(self.stores[1].database, updates)
             self._compile()
         return bool(conditions)
 
     def claim_gateway_ports(self) -> bool:
-        """Bind the ports that the transactions have given to gateway routers, as their hosts would. Returns whether there are any."""
+        """Bind the ports that the transactions have given to gateway routers, as their hosts would.
+
+        Returns whether there are any.
+        """
         southbound = self.stores[1]
         updates = []
         ports = (change.new for change in self.southbound if isinstance(change.new, sb.PortBinding))
@@ -185,7 +216,9 @@ class Preview:
         self.northbound, self.southbound = _net(self.northbound), _net(self.southbound)
 
     def problems(self) -> set[Problem]:
-        """The findings of `ovn-nbctl problems`, except for unclaimed gateways, because a copy has no hosts that could claim them."""
+        """The findings of `ovn-nbctl problems`, except for unclaimed gateways, because a copy has no hosts that could
+        claim them.
+        """
         shown = (problem for problem in self.compiler.db.items(SHOWN) if problem.table != "Port_Binding")
         return set(in_release((*self.compiler.problems, *shown), self.newer_release))
 
@@ -209,7 +242,9 @@ class Preview:
             for network, row in zip(networks, (change.old, change.new)):
                 if row is not None and (phrases := network.not_understood(row)):
                     name = getattr(row, "name", "") or row.uuid[:8]
-                    yield Dependency(change.table.__table__, name, "", f"the effect of {', '.join(phrases)} is not examined")
+                    yield Dependency(
+                        change.table.__table__, name, "", f"the effect of {', '.join(phrases)} is not examined"
+                    )
 
     def _options_of_fork(self) -> Iterator[Dependency]:
         """The changed options that only the fork's ovn-northd reads."""
@@ -226,7 +261,10 @@ class Preview:
         return self._networks(as_upstream=self._is_upstream)
 
     def upstream_networks(self) -> tuple[ReadNetwork, ReadNetwork] | None:
-        """Like `networks`, with upstream's flows. None unless they differ from pyovn's and either ovn-northd may be running."""
+        """Like `networks`, with upstream's flows.
+
+        None unless they differ from pyovn's and either ovn-northd may be running.
+        """
         if self._is_upstream or not self._may_be_upstream:
             return None
         (flows,) = self._compiled[1](sb.LogicalFlow, [[]], sb.LogicalFlow.__columns__)
@@ -248,7 +286,11 @@ def _answered(row: Table | None) -> set[str]:
     """The addresses for which a southbound row makes OVN answer or divert ARP and ND requests."""
     if isinstance(row, sb.LogicalFlow):
         return set(_targets_in(row.match))
-    return set(map(plain_address, row.addresses)) if isinstance(row, sb.AddressSet) and row.name.startswith(VIP_SETS) else set()
+    return (
+        set(map(plain_address, row.addresses))
+        if isinstance(row, sb.AddressSet) and row.name.startswith(VIP_SETS)
+        else set()
+    )
 
 
 def _targets_in(match: str) -> Iterator[str]:
@@ -263,7 +305,11 @@ def _targets_in(match: str) -> Iterator[str]:
 
 def _announced(row: Table | None) -> set[tuple[int, str]]:
     """The MAC and IPv4 addresses that a southbound row makes hosts announce with gratuitous ARP."""
-    entries = (entry.partition(" is_chassis_resident")[0] for entry in row.nat_addresses) if isinstance(row, sb.PortBinding) else ()
+    entries = (
+        (entry.partition(" is_chassis_resident")[0] for entry in row.nat_addresses)
+        if isinstance(row, sb.PortBinding)
+        else ()
+    )
     return {(each.mac, str(each)) for entry in entries for each in addresses_in((entry,)) if not each.ipv6}
 
 

@@ -1,8 +1,8 @@
 """Finds the pairs of endpoints whose packets can match a changed flow, without following any packet.
 
-Each term of a flow's match limits the two ends of a matching packet: by its ports, its addresses, and the tenant that has
-the flow. A tenant is a set of datapaths that are linked without a provider switch. Every limit may admit too many pairs, but never
-too few.
+Each term of a flow's match limits the two ends of a matching packet: by its ports, its addresses, and the tenant that
+has the flow. A tenant is a set of datapaths that are linked without a provider switch. Every limit may admit too many
+pairs, but never too few.
 """
 
 from __future__ import annotations
@@ -25,7 +25,16 @@ from pyovn.diagnostics.outside.segments import physical_ports
 from pyovn.diagnostics.policy.behind_snat import Border, border_of
 from pyovn.diagnostics.policy.exposure import secured_addresses
 from pyovn.diagnostics.policy.matched_traffic import MatchedTraffic
-from pyovn.diagnostics.policy.watched import addresses_of, children, diverts, leading_to, next_hops, span_of, translated_from, watch_of
+from pyovn.diagnostics.policy.watched import (
+    addresses_of,
+    children,
+    diverts,
+    leading_to,
+    next_hops,
+    span_of,
+    translated_from,
+    watch_of,
+)
 from pyovn.diagnostics.reach.match_terms import ACL_HINT, Term, families_of, has_transport, terms_of
 from pyovn.diagnostics.reach.space import TARGET, Box, members, spread, tidy
 from pyovn.schemas import nb, sb
@@ -98,7 +107,10 @@ class _SnatTenant(NamedTuple):
 
 
 class Scope:
-    """Collects the pairs that a change can affect. `ends` has the endpoints of the network before and after it, keyed by their names."""
+    """Collects the pairs that a change can affect.
+
+    `ends` has the endpoints of the network before and after it, keyed by their names.
+    """
 
     def __init__(self, networks: tuple[ReadNetwork, ReadNetwork], ends: list[dict[str, End]]) -> None:
         self._numbers = {key: number for number, key in enumerate(ends[0] | ends[1])}
@@ -110,12 +122,16 @@ class Scope:
         self.forged: Pairs = []
         """The same for the requests of senders that choose their headers freely."""
         self.sources = {False: NOTHING, True: NOTHING}
-        """The source addresses with which forged requests must be sent, for IPv4 and IPv6. A family without any is not affected."""
+        """The source addresses with which forged requests must be sent, for IPv4 and IPv6. A family without any is not
+        affected.
+        """
         self.outward = {False: NOTHING, True: NOTHING}
         """The destination addresses with which forged requests for the outside must be sent."""
         self.internet = 1 << self._numbers[INTERNET.key]
         described = [{key: (end.addresses, end.port and end.port.name) for key, end in own.items()} for own in ends]
-        if changed := sum(1 << number for key, number in self._numbers.items() if described[0].get(key) != described[1].get(key)):
+        if changed := sum(
+            1 << number for key, number in self._numbers.items() if described[0].get(key) != described[1].get(key)
+        ):
             self.add(both_ways([(changed, EVERYBODY)]))
 
     def elements(self, ends: EndSet | set[End]) -> int:
@@ -144,7 +160,10 @@ class Scope:
         self._add(pairs, _swapped(pairs), pairs, headers)
 
     def _add(self, requests: Pairs, replies: Pairs, forged: Pairs, headers: Mapping[bool, Headers]) -> None:
-        """Add the senders and targets of connections. `headers` has the families of the packets, with the addresses as sent."""
+        """Add the senders and targets of connections.
+
+        `headers` has the families of the packets, with the addresses as sent.
+        """
         self._requests = tidy(list({*self._requests, *requests}))
         self._replies = tidy(list({*self._replies, *replies}))
         self.forged = tidy(list({*self.forged, *forged}))
@@ -159,7 +178,9 @@ class Scope:
             self.add(both_ways(side.through(datapath)))
 
     def add_outside(self, datapath: str) -> None:
-        """Add the pairs of a router's tenant and the outside, because the assumed routes of physical routers depend on its rows."""
+        """Add the pairs of a router's tenant and the outside, because the assumed routes of physical routers depend on
+        its rows.
+        """
         for side in self._sides:
             inward = [(side.outside, side.members(datapath))]
             self.add(inward, {ipv6: (addresses, NOTHING) for ipv6, addresses in ANY_ADDRESS.items()})
@@ -187,7 +208,8 @@ class Scope:
             replies = _swapped(ordinary) if side.sees_replies(datapath, stage, term) else []
             headers = {ipv6: side.headers(term, ipv6=ipv6) for ipv6 in families}
         else:
-            # The flow may match ARP or ND. Their answers travel towards the sender, and a next hop may be of the other family.
+            # The flow may match ARP or ND. Their answers travel towards the sender, and a next hop may be of the other
+            # family.
             replies = _swapped(ordinary)
             forged = both_ways(forged)
             headers = _ANY_HEADERS
@@ -208,7 +230,9 @@ class _Side:
         self._rewritten: dict[bool, dict[str, RangeSet]] = {}
         self._snat_tenants: dict[bool, dict[str, _SnatTenant]] = {}
         portless = {bit: end for bit, end in self._ends.items() if end.port is None}
-        self._portless = {ipv6: {bit: _parsed(end.addresses, ipv6) for bit, end in portless.items()} for ipv6 in (False, True)}
+        self._portless = {
+            ipv6: {bit: _parsed(end.addresses, ipv6) for bit, end in portless.items()} for ipv6 in (False, True)
+        }
         self._internet = 1 << numbers[INTERNET.key]
         self._on_switch: dict[str, int] = {}
         for bit, end in self._ends.items():
@@ -236,7 +260,8 @@ class _Side:
             if addresses := _owned_addresses(term, field, ipv6):
                 pairs = _common(pairs, self._resolving(addresses, ipv6))
         for field, ipv6 in _IP_FIELDS.items():
-            # On a switch, a flow for IPv6 addresses may also match ND, and a forged frame can reach a port with any destination.
+            # On a switch, a flow for IPv6 addresses may also match ND, and a forged frame can reach a port with any
+            # destination.
             may_be_nd = ipv6 and not has_transport(term)
             is_free = is_forged and field.endswith("dst")
             addresses = _owned_addresses(term, field, ipv6)
@@ -247,7 +272,10 @@ class _Side:
     # Ports
 
     def sees_replies(self, switch: str, stage: str, term: Term) -> bool:
-        """Whether the replies of ordinary connections may reach a flow. No ACL sees them at a port whose connections are tracked."""
+        """Whether the replies of ordinary connections may reach a flow.
+
+        No ACL sees them at a port whose connections are tracked.
+        """
         if "_acl_" not in stage or ACL_HINT not in term or diverts(self._network):
             return True
         names = term.get("inport" if stage.startswith("ls_in_") else "outport")
@@ -281,7 +309,9 @@ class _Side:
             if any(child.name in names for child in some):
                 found |= sum(bit for bit, end in self._ends.items() if end.key == parent)
         for ipv6 in (False, True):
-            destinations = watch_of(network, frozenset(end for end in beside.values() if end.key in names), ipv6).destinations
+            destinations = watch_of(
+                network, frozenset(end for end in beside.values() if end.key in names), ipv6
+            ).destinations
             if destinations == ANY_ADDRESS[ipv6]:
                 return EVERYBODY
             found |= sum(bit for bit, span in self._portless[ipv6].items() if span & destinations)
@@ -296,10 +326,14 @@ class _Side:
         if field.endswith("src"):
             ends &= ~self._translated_for(datapath, addresses, ipv6)
         ends |= self._nodes
-        pairs = [(EVERYBODY, ends)] if field.endswith("dst") else [(ends | (self._forgers if is_forged else 0), EVERYBODY)]
+        pairs = (
+            [(EVERYBODY, ends)] if field.endswith("dst") else [(ends | (self._forgers if is_forged else 0), EVERYBODY)]
+        )
         if is_forged and field.endswith("dst"):
             # A forged packet counts for the port that gets it, which may be a next hop or a backend.
-            pairs = [(EVERYBODY, ends | self._having(next_hops(self._network, ipv6), ipv6) | self._with_unknown_addresses)]
+            pairs = [
+                (EVERYBODY, ends | self._having(next_hops(self._network, ipv6), ipv6) | self._with_unknown_addresses)
+            ]
         for translator, own in self._rewrites(ipv6).items():
             if own & addresses:
                 pairs += both_ways(self.through(translator))
@@ -328,7 +362,9 @@ class _Side:
         """The endpoints that have one of these addresses. The internet stands for all that are not in the databases."""
         if (addresses, ipv6) not in self._with_address:
             spans = {bit: span for bit, span in self._spans_of(ipv6).items() if span & addresses}
-            known = union([*(span for span in spans.values() if span != ANY_ADDRESS[ipv6]), *self._rewrites(ipv6).values()])
+            known = union(
+                [*(span for span in spans.values() if span != ANY_ADDRESS[ipv6]), *self._rewrites(ipv6).values()]
+            )
             is_unknown = addresses - known or addresses & _parsed(INTERNET.addresses, ipv6)
             self._with_address[addresses, ipv6] = sum(spans) | (self._internet if is_unknown else 0)
         return self._with_address[addresses, ipv6]
@@ -351,25 +387,35 @@ class _Side:
         parents = children(self._network)
         found = self._internet
         for bit, end in self._ends.items():
-            if end.port and (not _is_plain(end) or end.key in parents or secured_addresses(end.port, ipv6=False) is None):
+            if end.port and (
+                not _is_plain(end) or end.key in parents or secured_addresses(end.port, ipv6=False) is None
+            ):
                 found |= bit
         return found
 
     @cached_property
     def _nodes(self) -> int:
-        """The management ports of Kubernetes nodes, which also send with other addresses, and by their provider switch."""
+        """The management ports of Kubernetes nodes, which also send with other addresses, and by their
+        provider switch.
+        """
         return sum(bit for bit, end in self._ends.items() if node_of(self._network, end.key))
 
     @cached_property
     def _with_unknown_addresses(self) -> int:
-        return self._internet | sum(bit for bit, end in self._ends.items() if end.port and "unknown" in end.port.addresses)
+        return self._internet | sum(
+            bit for bit, end in self._ends.items() if end.port and "unknown" in end.port.addresses
+        )
 
     @cached_property
     def _rows(self) -> dict[str, nb.LogicalRouter | nb.LogicalSwitch]:
         """The northbound row of each datapath."""
         northbound = self._network.northbound
-        rows: dict[str, nb.LogicalRouter | nb.LogicalSwitch] = {row.uuid: row for row in northbound.where(nb.LogicalRouter)}
-        rows |= {row.uuid: row for row in northbound.where(nb.LogicalSwitch, columns="load_balancer load_balancer_group")}
+        rows: dict[str, nb.LogicalRouter | nb.LogicalSwitch] = {
+            row.uuid: row for row in northbound.where(nb.LogicalRouter)
+        }
+        rows |= {
+            row.uuid: row for row in northbound.where(nb.LogicalSwitch, columns="load_balancer load_balancer_group")
+        }
         datapaths = map(datapath_of, self._network.southbound.where(sb.DatapathBinding))
         return {each.uuid: rows[each.northbound] for each in datapaths if each.northbound in rows}
 
@@ -377,7 +423,9 @@ class _Side:
         northbound = self._network.northbound
         row = self._rows[datapath]
         groups = northbound.among(nb.LoadBalancerGroup, "_uuid", row.load_balancer_group)
-        return northbound.among(nb.LoadBalancer, "_uuid", [*row.load_balancer, *(each for group in groups for each in group.load_balancer)])
+        return northbound.among(
+            nb.LoadBalancer, "_uuid", [*row.load_balancer, *(each for group in groups for each in group.load_balancer)]
+        )
 
     def _rewrites(self, ipv6: bool) -> dict[str, RangeSet]:
         """The addresses that each datapath writes into packets in place of a VM's address."""
@@ -408,7 +456,9 @@ class _Side:
         switches = list(physical_ports(self._network))
         for switch in switches:
             linked = links(self._network).get(switch, ())
-            switches += (other for other in linked if other not in switches and not self._network.datapath(other).is_router)
+            switches += (
+                other for other in linked if other not in switches and not self._network.datapath(other).is_router
+            )
         return frozenset(switches)
 
     @cached_property
@@ -417,12 +467,17 @@ class _Side:
         return self._internet | self._nodes | sum(self._on_switch.get(switch, 0) for switch in self.providers)
 
     def through(self, datapath: str) -> Pairs:
-        """The ends of the packets that can pass a datapath. Packets of other tenants come only if they have one of its addresses."""
+        """The ends of the packets that can pass a datapath.
+
+        Packets of other tenants come only if they have one of its addresses.
+        """
         own = self.members(datapath)
         return ALL_PAIRS if own == EVERYBODY else [(own | self.outside, EVERYBODY), (EVERYBODY, own)]
 
     def members(self, datapath: str) -> int:
-        """The VMs of a datapath's tenant, its VIPs and NAT addresses, and the endpoints that are translated to or from these."""
+        """The VMs of a datapath's tenant, its VIPs and NAT addresses, and the endpoints that are translated to or from
+        these.
+        """
         if datapath in self.providers or datapath not in self._rows or not self._has_plain_routing:
             return EVERYBODY
         if len(self._members) > MAX_TENANTS:
@@ -432,7 +487,10 @@ class _Side:
             found = sum(self._on_switch.get(each, 0) for each in tenant)
             for ipv6 in (False, True):
                 own = [span for bit, span in self._spans_of(ipv6).items() if bit & found and span != ANY_ADDRESS[ipv6]]
-                own += self._addresses_of_routers(tenant, ipv6) & union(self._rewrites(ipv6).values()), self._backends(tenant, ipv6)
+                own += (
+                    self._addresses_of_routers(tenant, ipv6) & union(self._rewrites(ipv6).values()),
+                    self._backends(tenant, ipv6),
+                )
                 own += (self._rewrites(ipv6).get(each, NOTHING) for each in tenant)
                 found |= self._having(leading_to(self._network, union(own), None, ipv6=ipv6), ipv6)
             self._members[tenant] = found
@@ -441,7 +499,10 @@ class _Side:
     # Tenants behind SNAT
 
     def connections_through(self, datapath: str, families: tuple[bool, ...]) -> Pairs:
-        """The senders and targets of the connections whose packets can pass a datapath. Without `families`, ARP and ND count too."""
+        """The senders and targets of the connections whose packets can pass a datapath.
+
+        Without `families`, ARP and ND count too.
+        """
         is_router = self._network.datapath(datapath).is_router
         if is_router and not families:
             return ALL_PAIRS
@@ -461,7 +522,9 @@ class _Side:
         return pairs
 
     def _unreachable_from(self, tenant: _SnatTenant, ipv6: bool) -> int:
-        """The VMs of other tenants that no packet from a tenant can reach, not even with the help of a VM that forwards it."""
+        """The VMs of other tenants that no packet from a tenant can reach, not even with the help of a VM that forwards
+        it.
+        """
         if not tenant.is_simple or self._provider_has_forwarders:
             return 0
         return self._unreachable[ipv6] & ~tenant.vms
@@ -482,7 +545,9 @@ class _Side:
         return any(next_hop_vms) or not self._are_simple(vms)
 
     def _translated_for(self, datapath: str, addresses: RangeSet, ipv6: bool) -> int:
-        """The endpoints of other tenants whose packets have none of these source addresses on a datapath, unless NAT writes it."""
+        """The endpoints of other tenants whose packets have none of these source addresses on a datapath, unless NAT
+        writes it.
+        """
         tenants = self._behind_snat(ipv6)
         if not tenants or datapath not in self._rows:
             return 0
@@ -531,10 +596,18 @@ class _Side:
         seen: set[int] = set()
         for bit in _bits(vms):
             end = self._ends[bit]
-            if end.port is None or not _is_plain(end) or bit & self._parents or "unknown" in end.port.addresses or not end.addresses:
+            if (
+                end.port is None
+                or not _is_plain(end)
+                or bit & self._parents
+                or "unknown" in end.port.addresses
+                or not end.addresses
+            ):
                 return False
             macs = {mac_in((entry,)) for entry in end.port.addresses}
-            if macs & seen or any(address not in end.addresses for mac in macs for address in self._bindings.get(mac, ())):
+            if macs & seen or any(
+                address not in end.addresses for mac in macs for address in self._bindings.get(mac, ())
+            ):
                 return False
             seen |= macs
         return True
@@ -551,8 +624,9 @@ class _Side:
     # Routers that forged packets need not enter
 
     def bystanders(self, ends: EndSet) -> frozenset[str]:
-        """The routers of the tenants that have none of the endpoints and no part in the change, and translate only to their own subnets.
-        The only packets that they would send on are those from outside, whose sender could as well send them directly.
+        """The routers of the tenants that have none of the endpoints and no part in the change, and translate only to
+        their own subnets. The only packets that they would send on are those from outside, whose sender could as well
+        send them directly.
         """
         switches = {end.port.datapath for end in ends if end.port}
         if switches & self.providers or len(switches) + len(self._members) > MAX_TENANTS or not self._has_plain_routing:
@@ -572,7 +646,9 @@ class _Side:
         return frozenset(found)
 
     def _is_dead_end(self, router: str) -> bool:
-        """Whether a router has no load balancer, no other router behind it, and no NAT rule that leads out of its own switches."""
+        """Whether a router has no load balancer, no other router behind it, and no NAT rule that leads out of its own
+        switches.
+        """
         row = self._rows[router]
         linked = links(self._network)
         inner = linked.get(router, set()) - self.providers
@@ -589,7 +665,9 @@ class _Side:
 
     @cached_property
     def _has_plain_routing(self) -> bool:
-        """Whether a router gets the packets of another tenant only for its own addresses, or by a static route or policy."""
+        """Whether a router gets the packets of another tenant only for its own addresses, or by a static route or
+        policy.
+        """
         network = self._network
         links_ = network.northbound.where(nb.LogicalSwitchPort, "type", "router", columns="options")
         has_proxy = any(SwitchPortOptions.arp_proxy in row.options for row in links_)
@@ -603,7 +681,9 @@ class _Side:
             while entering:
                 tenant.update(*(distances(self._network, each, self.providers) for each in entering))
                 own = [self._addresses_of_routers(tenant, ipv6) for ipv6 in (False, True)]
-                entering = {router for router, hops in self._hops.items() if hops[0] & own[0] or hops[1] & own[1]} - tenant
+                entering = {
+                    router for router, hops in self._hops.items() if hops[0] & own[0] or hops[1] & own[1]
+                } - tenant
             self._tenants[datapath] = frozenset(tenant)
         return self._tenants[datapath]
 
@@ -623,7 +703,10 @@ class _Side:
         """The IP addresses that routers have bound to each MAC address."""
         southbound = self._network.southbound
         found = dict[int, list[str]]()
-        rows: list[sb.MACBinding | sb.StaticMACBinding] = [*southbound.where(sb.MACBinding), *southbound.where(sb.StaticMACBinding)]
+        rows: list[sb.MACBinding | sb.StaticMACBinding] = [
+            *southbound.where(sb.MACBinding),
+            *southbound.where(sb.StaticMACBinding),
+        ]
         for row in rows:
             found.setdefault(mac_in((row.mac,)), []).append(row.ip)
         return found
@@ -631,9 +714,18 @@ class _Side:
     def _backends(self, tenant: frozenset[str], ipv6: bool) -> RangeSet:
         """The addresses to which a tenant translates destinations."""
         balancers = (row for each in tenant & self._rows.keys() for row in self._balancers(each))
-        texts = [without_port(each) for row in balancers for _, backends in vips_of(self._network, row) for each in backends.split(",")]
-        rules = self._network.northbound.among(nb.NAT, "_uuid", [uuid for router in self._routers(tenant) for uuid in router.nat])
-        return translated_from(self._network, _parsed([*texts, *(rule.logical_ip for rule in rules if rule.type != "snat")], ipv6), ipv6)
+        texts = [
+            without_port(each)
+            for row in balancers
+            for _, backends in vips_of(self._network, row)
+            for each in backends.split(",")
+        ]
+        rules = self._network.northbound.among(
+            nb.NAT, "_uuid", [uuid for router in self._routers(tenant) for uuid in router.nat]
+        )
+        return translated_from(
+            self._network, _parsed([*texts, *(rule.logical_ip for rule in rules if rule.type != "snat")], ipv6), ipv6
+        )
 
     @cached_property
     def _hops(self) -> dict[str, list[RangeSet]]:
@@ -642,7 +734,9 @@ class _Side:
         found = {}
         for datapath, row in self._rows.items():
             if isinstance(row, nb.LogicalRouter):
-                texts = [route.nexthop for route in northbound.among(nb.LogicalRouterStaticRoute, "_uuid", row.static_routes)]
+                texts = [
+                    route.nexthop for route in northbound.among(nb.LogicalRouterStaticRoute, "_uuid", row.static_routes)
+                ]
                 for policy in northbound.among(nb.LogicalRouterPolicy, "_uuid", row.policies):
                     texts += (*present(policy.nexthop), *policy.nexthops)
                 found[datapath] = [_parsed(texts, ipv6) for ipv6 in (False, True)]

@@ -1,8 +1,8 @@
-"""Compares unusual packets before and after a change. These are packets that ordinary VMs do not send, but that the `never` lines of
-`pyovn check` cover.
+"""Compares unusual packets before and after a change. These are packets that ordinary VMs do not send, but that the
+`never` lines of `pyovn check` cover.
 
-Every packet that arrives only after the change is reported. A packet that arrives only before the change is reported unless its
-source is spoofed.
+Every packet that arrives only after the change is reported. A packet that arrives only before the change is reported
+unless its source is spoofed.
 """
 
 from __future__ import annotations
@@ -29,9 +29,12 @@ from pyovn.diagnostics.reach.traffic import ANY_PORT, is_ping
 from pyovn.diagnostics.reach.values import OUTPORT, is_chosen, number_at
 
 
-def only_in(some: Iterable[Arrival], others: Iterable[Arrival], reported: list[Box], *, is_loss: bool) -> Iterator[Arrival]:
-    """The packets that arrive in `some`, but in `others` either do not arrive or arrive only possibly. The ordinary traffic in
-    `reported` is omitted.
+def only_in(
+    some: Iterable[Arrival], others: Iterable[Arrival], reported: list[Box], *, is_loss: bool
+) -> Iterator[Arrival]:
+    """The packets that arrive in `some`, but in `others` either do not arrive or arrive only possibly.
+
+    The ordinary traffic in `reported` is omitted.
     """
     theirs: dict[tuple[str, bool], list[Arrival]] = {}
     for each in others:
@@ -60,18 +63,24 @@ class _Rivals:
             rivals = (other for other in self._arrived if own.doubt or not other.doubt)
             self._known[key] = {box for other in rivals for box in _as_sent_by(own, other) if box[SENDER] & key[1]}
         boxes = [box for box in own.packets.boxes if box not in self._known[key]]
-        # Most other arrivals have different destinations. Filter them out first, because `subtract` compares every pair of boxes.
+        # Most other arrivals have different destinations. Filter them out first, because `subtract` compares every pair
+        # of boxes.
         destinations = reduce(or_, (box[IP_DST] for box in boxes), NOTHING)
         near = [box for box in self._known[key] if box[IP_DST] & destinations] if boxes else []
         return subtract(boxes, standing_for(own.packets, near))
 
 
 def _is_also_internet(arrival: Arrival) -> bool:
-    """Whether an arrival at the endpoint `physical` includes packets to public addresses, which are already reported for the endpoint
-    `internet`.
+    """Whether an arrival at the endpoint `physical` includes packets to public addresses, which are already reported
+    for the endpoint `internet`.
     """
     port = arrival.attack.network.port_at(number_at(arrival.packets.fields[OUTPORT], 0))
-    return arrival.target == NEIGHBOR and port is not None and port.kind in PHYSICAL and is_chosen(arrival.packets.destination)
+    return (
+        arrival.target == NEIGHBOR
+        and port is not None
+        and port.kind in PHYSICAL
+        and is_chosen(arrival.packets.destination)
+    )
 
 
 def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
@@ -85,9 +94,9 @@ def _as_sent_by(own: Arrival, other: Arrival) -> Iterator[Box]:
         for twin in members(spread(other.packets.boxes, SENDER)):
             mine = own.attack.spoofers[element]
             theirs = other.attack.spoofers[twin]
-            if _entry_key(own.senders[element], mine) != _entry_key(other.senders[twin], theirs) or (mine.sources is None) == (
-                theirs.sources is None
-            ):
+            if _entry_key(own.senders[element], mine) != _entry_key(other.senders[twin], theirs) or (
+                mine.sources is None
+            ) == (theirs.sources is None):
                 continue
             address = (mine if mine.sources is None else theirs).member.address
             pinned = {SENDER: 1 << twin, IP_SRC: exactly([address.ip]), ETH_SRC: exactly([address.mac])}
@@ -101,12 +110,16 @@ def _entry_key(end: End, spoofer: Spoofer) -> tuple[str, str]:
 
 
 def _widened(arrival: Arrival, reported: list[Box]) -> Iterator[Box]:
-    """All packets, with any other header fields, that have the endpoints, protocols and L4 ports of the ordinary traffic in `reported`."""
+    """All packets, with any other header fields, that have the endpoints, protocols and L4 ports of the ordinary
+    traffic in `reported`.
+    """
     number = arrival.attack.network.end_number
     everything = _everything(ipv6=arrival.packets.ipv6)
     for box in reported:
         if box[TARGET] >> number(arrival.target.key) & 1:
-            senders = sum(1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1)
+            senders = sum(
+                1 << element for element, end in arrival.senders.items() if box[SENDER] >> number(end.key) & 1
+            )
             ports = -1 if is_ping(box) or box[PORT] in (ANY_PORT, 1) else box[PORT]
             if senders:
                 yield (senders, -1, protocols_of(box, ipv6=arrival.packets.ipv6), -1, ports, *everything)
@@ -136,10 +149,16 @@ def _genuine(arrival: Arrival, boxes: list[Box]) -> list[Box]:
 
 @remembered
 def _of_neighbors(network: ReadNetwork, ipv6: bool) -> RangeSet:
-    """The possible addresses of external neighbors: those of the physical subnets, and private ones that are not used inside."""
+    """The possible addresses of external neighbors: those of the physical subnets, and private ones that are not used
+    inside.
+    """
     outward = list[PortAddress]()
     closed = list[PortAddress]()
     for switch in network.switches():
-        (outward if switch.uuid in physical_ports(network) else closed).extend(own for _, own in network.routers(switch.uuid))
-    machines = RangeSet.of(each for end in ends_in(everybody(network)) if end.port for each in span_of(end, ipv6=ipv6).ranges())
+        (outward if switch.uuid in physical_ports(network) else closed).extend(
+            own for _, own in network.routers(switch.uuid)
+        )
+    machines = RangeSet.of(
+        each for end in ends_in(everybody(network)) if end.port for each in span_of(end, ipv6=ipv6).ranges()
+    )
     return (ANY_ADDRESS[ipv6] - PUBLIC[ipv6] - subnets(closed, ipv6=ipv6) | subnets(outward, ipv6=ipv6)) - machines

@@ -26,7 +26,9 @@ _PRIORITIES = frozenset(priority for _, priority in OWN_FLOWS)
 
 
 def own_flows(flows: Iterable[sb.LogicalFlow], acls: Iterable[nb.ACL]) -> set[str]:
-    """The UUIDs of the flows that upstream's ovn-northd does not make, including those of `Difference.FUNCTION_GROUP`."""
+    """The UUIDs of the flows that upstream's ovn-northd does not make, including those of
+    `Difference.FUNCTION_GROUP`.
+    """
     ignored = _ignored_hints(acls)
     return {flow.uuid for flow in flows if _is_own(flow, ignored)}
 
@@ -65,13 +67,19 @@ def misread(before: ReadNetwork, after: ReadNetwork, changes: Sequence[Change]) 
 
 
 def _vips_on_snat(network: ReadNetwork) -> Iterator[tuple[str, str, tuple[str, ...]]]:
-    """The SNAT addresses that are also VIPs without an L4 port, each with the names of its router and of that router's ports."""
+    """The SNAT addresses that are also VIPs without an L4 port, each with the names of its router and of that router's
+    ports.
+    """
     northbound = network.northbound
     vips = {row.uuid: set(map(plain_address, row.vips)) - {""} for row in northbound.where(nb.LoadBalancer)}
     columns = "name nat ports load_balancer load_balancer_group"
     for router in northbound.where(nb.LogicalRouter, columns=columns) if any(vips.values()) else ():
         groups = northbound.among(nb.LoadBalancerGroup, "_uuid", router.load_balancer_group)
-        attached = {vip for uuid in chain(router.load_balancer, *(group.load_balancer for group in groups)) for vip in vips.get(uuid, ())}
+        attached = {
+            vip
+            for uuid in chain(router.load_balancer, *(group.load_balancer for group in groups))
+            for vip in vips.get(uuid, ())
+        }
         rules = northbound.among(nb.NAT, "_uuid", router.nat) if attached else []
         for address in attached & {plain_address(rule.external_ip) for rule in rules if rule.type != "dnat"}:
             ports = northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)

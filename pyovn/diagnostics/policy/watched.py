@@ -1,9 +1,10 @@
-"""Decides at which ports spoofed packets are treated as delivered to a target, and which destination addresses can lead there.
+"""Decides at which ports spoofed packets are treated as delivered to a target, and which destination addresses can lead
+there.
 
-On a target's own logical switch, any destination can. Elsewhere a packet must pass a router, which sends it to the target only if
-its next hop has the target's MAC address. So the packet needs one of the target's addresses, or an address that NAT or a load
-balancer translates to one of them. That argument fails for a target to which routes, policies or mirrors divert packets. For such a
-target, all destinations are followed everywhere.
+On a target's own logical switch, any destination can. Elsewhere a packet must pass a router, which sends it to the
+target only if its next hop has the target's MAC address. So the packet needs one of the target's addresses, or an
+address that NAT or a load balancer translates to one of them. That argument fails for a target to which routes,
+policies or mirrors divert packets. For such a target, all destinations are followed everywhere.
 """
 
 from __future__ import annotations
@@ -60,7 +61,11 @@ def outward_ports(network: ReadNetwork) -> list[LogicalPort]:
     """The ports to physical networks and to other availability zones."""
     rows = network.southbound.among(sb.PortBinding, "type", OUTWARD, columns="logical_port")
     physical_ports(network)
-    return [port for name in sorted(row.logical_port for row in rows) if (port := network.port(name)) and port.kind in OUTWARD]
+    return [
+        port
+        for name in sorted(row.logical_port for row in rows)
+        if (port := network.port(name)) and port.kind in OUTWARD
+    ]
 
 
 @remembered
@@ -86,7 +91,11 @@ def ports_of(network: ReadNetwork, end: End) -> list[LogicalPort]:
 def addresses_of(network: ReadNetwork, port: LogicalPort, *, ipv6: bool) -> RangeSet:
     """All addresses that the databases list for a port. If they list none, any address."""
     guest = network.guests.get(port.name)
-    listed = [*addresses_in(port.addresses), *allowed_by(port.security), *map(address_of, guest.addresses if guest else ())]
+    listed = [
+        *addresses_in(port.addresses),
+        *allowed_by(port.security),
+        *map(address_of, guest.addresses if guest else ()),
+    ]
     if not listed:
         return ANY_ADDRESS[ipv6]
     # A `port_security` entry with host bits allows only that address.
@@ -114,10 +123,16 @@ def watch_of(network: ReadNetwork, targets: EndSet, ipv6: bool) -> Watch:
     named = [span_of(end, ipv6=ipv6) for end in targets]
     addresses = union([*named, *(own for own in owned.values() if own != ANY_ADDRESS[ipv6])])
     resolved = union([addresses, *owned.values(), *_by_mac(network, machines, ipv6=ipv6)])
-    is_transit = diverts(network) or bool(next_hops(network, ipv6) & resolved) or any("unknown" in port.addresses for port in machines)
+    is_transit = (
+        diverts(network)
+        or bool(next_hops(network, ipv6) & resolved)
+        or any("unknown" in port.addresses for port in machines)
+    )
     near = _near(network, ports.values())
     homes = near if all(end.port for end in targets) else None
-    destinations = ANY_ADDRESS[ipv6] if is_transit else leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
+    destinations = (
+        ANY_ADDRESS[ipv6] if is_transit else leading_to(network, resolved, homes, ipv6=ipv6) | MULTICAST[ipv6]
+    )
     virtual = {*balanced(network), *external_addresses(network)}
     portless = {address for end in targets if end.port is None for address in end.addresses}
     translated = _parsed(portless & virtual, ipv6=ipv6)
@@ -134,7 +149,10 @@ def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) ->
     """Further IP addresses that routers resolve to one of the VMs' MAC addresses, or to a multicast address."""
     macs = {mac_in((entry,)) for port in machines for entry in port.addresses}
     for switch in {port.datapath for port in machines}:
-        yield subnets((own for port in network.ports(switch) for own in addresses_in(port.addresses) if own.mac in macs), ipv6=ipv6)
+        yield subnets(
+            (own for port in network.ports(switch) for own in addresses_in(port.addresses) if own.mac in macs),
+            ipv6=ipv6,
+        )
     if machines:
         bound = [(row.ip, parse_mac(row.mac) or 0) for row in network.southbound.where(sb.MACBinding)]
         bound += [(row.ip, parse_mac(row.mac) or 0) for row in network.southbound.where(sb.StaticMACBinding)]
@@ -143,7 +161,10 @@ def _by_mac(network: ReadNetwork, machines: list[LogicalPort], *, ipv6: bool) ->
 
 @remembered
 def next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
-    """The next hops of all routes, policies and DHCP relays. Any address, if some route has a next hop of the other family."""
+    """The next hops of all routes, policies and DHCP relays.
+
+    Any address, if some route has a next hop of the other family.
+    """
     northbound = network.northbound
     rows: list[nb.LogicalRouterStaticRoute | sb.LearnedRoute] = [
         *northbound.where(nb.LogicalRouterStaticRoute, columns="ip_prefix nexthop"),
@@ -152,18 +173,28 @@ def next_hops(network: ReadNetwork, ipv6: bool) -> RangeSet:
     if any((":" in row.ip_prefix) == ipv6 != (":" in row.nexthop) and parse_address(row.nexthop) for row in rows):
         return ANY_ADDRESS[ipv6]
     policies = northbound.where(nb.LogicalRouterPolicy, columns="nexthop nexthops")
-    hops = [*(row.nexthop for row in rows), *(hop for row in policies for hop in (*present(row.nexthop), *row.nexthops))]
-    return _parsed([*hops, *(server for row in northbound.where(nb.DHCPRelay) for server in present(row.servers))], ipv6=ipv6)
+    hops = [
+        *(row.nexthop for row in rows),
+        *(hop for row in policies for hop in (*present(row.nexthop), *row.nexthops)),
+    ]
+    return _parsed(
+        [*hops, *(server for row in northbound.where(nb.DHCPRelay) for server in present(row.servers))], ipv6=ipv6
+    )
 
 
 def diverts(network: ReadNetwork) -> bool:
     """Whether the network has features that divert packets in ways that this module does not analyze."""
     northbound = network.northbound
-    return bool(_has_port_mirrors(network) or northbound.where(nb.ForwardingGroup) or northbound.where(nb.NetworkFunction))
+    return bool(
+        _has_port_mirrors(network) or northbound.where(nb.ForwardingGroup) or northbound.where(nb.NetworkFunction)
+    )
 
 
 def _has_port_mirrors(network: ReadNetwork) -> bool:
-    """Whether any mirror has the type `lport`. Filters locally, because servers before OVN 25.09 reject a condition on that value."""
+    """Whether any mirror has the type `lport`.
+
+    Filters locally, because servers before OVN 25.09 reject a condition on that value.
+    """
     return any(row.type == "lport" for row in network.northbound.where(nb.Mirror))
 
 
@@ -175,26 +206,42 @@ def _relays(network: ReadNetwork) -> frozenset[str]:
 @remembered
 def _translations(network: ReadNetwork, ipv6: bool) -> list[tuple[int, int]]:
     """The (original, translated) pairs of destination addresses of all DNAT rules and load balancer backends."""
-    texts = [(row.external_ip, row.logical_ip) for row in network.northbound.among(nb.NAT, "type", ("dnat", "dnat_and_snat"))]
-    texts += [(vip, without_port(each)) for vip, lists in balanced(network).items() for each in ",".join(lists).split(",")]
+    texts = [
+        (row.external_ip, row.logical_ip) for row in network.northbound.among(nb.NAT, "type", ("dnat", "dnat_and_snat"))
+    ]
+    texts += [
+        (vip, without_port(each)) for vip, lists in balanced(network).items() for each in ",".join(lists).split(",")
+    ]
     pairs = ((parse_address(outer), parse_address(inner)) for outer, inner in texts)
     return [(outer.ip, inner.ip) for outer, inner in pairs if outer and inner and outer.ipv6 == ipv6]
 
 
 def leading_to(network: ReadNetwork, addresses: RangeSet, homes: frozenset[str] | None, *, ipv6: bool) -> RangeSet:
-    """These addresses, and all that are translated to them in any number of steps. If the receivers are on the switches in `homes`,
-    the translations of other tenants to the same private addresses are left out.
+    """These addresses, and all that are translated to them in any number of steps.
+
+    If the receivers are on the switches in `homes`, the translations of other tenants to the same private addresses are
+    left out.
     """
     while True:
-        pairs = ((outer, inner) for outer, inner in _translations(network, ipv6) if addresses.has(inner) and not addresses.has(outer))
-        more = exactly(outer for outer, inner in pairs if homes is None or not _ends_elsewhere(network, outer, inner, homes, ipv6=ipv6))
+        pairs = (
+            (outer, inner)
+            for outer, inner in _translations(network, ipv6)
+            if addresses.has(inner) and not addresses.has(outer)
+        )
+        more = exactly(
+            outer
+            for outer, inner in pairs
+            if homes is None or not _ends_elsewhere(network, outer, inner, homes, ipv6=ipv6)
+        )
         if not more:
             return addresses
         addresses |= more
 
 
 def _ends_elsewhere(network: ReadNetwork, outer: int, inner: int, homes: frozenset[str], *, ipv6: bool) -> bool:
-    """Whether the packets that are translated from one address to another stay in tenants that have none of the switches in `homes`."""
+    """Whether the packets that are translated from one address to another stay in tenants that have none of the
+    switches in `homes`.
+    """
     tenants = [tenant_of(network, each, ipv6) for each in translating(network, text_of(outer, ipv6=ipv6))]
     reached = _leading_from(network, inner, ipv6)
     return bool(tenants) and all(homes.isdisjoint(datapaths) and not reached - kept for datapaths, kept in tenants)
@@ -218,7 +265,11 @@ def _near(network: ReadNetwork, ports: Iterable[LogicalPort]) -> frozenset[str]:
     seen = set(switches)
     for switch in switches:
         joined = {peer.datapath for peer in network.peers(switch) if not network.datapath(peer.datapath).is_router}
-        joined |= {other.datapath for port in network.localnets(switch) for other in ports_on_segment(network, network.segment(port))}
+        joined |= {
+            other.datapath
+            for port in network.localnets(switch)
+            for other in ports_on_segment(network, network.segment(port))
+        }
         joined |= {home.datapath for home in network.homes(switch).values()}
         switches += joined - seen
         seen |= joined

@@ -1,4 +1,7 @@
-"""Chooses an example from a set of delivered packets: the most ordinary one. Also describes its unusual properties and its path."""
+"""Chooses an example from a set of delivered packets: the most ordinary one.
+
+Also describes its unusual properties and its path.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +57,9 @@ class Witness(NamedTuple):
     @property
     def addresses(self) -> tuple[int, int]:
         """The source and destination IP addresses."""
-        source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if self.arrival.packets.ipv6 else (slot.NW_SRC, slot.NW_DST)
+        source, destination = (
+            (slot.IPV6_SRC, slot.IPV6_DST) if self.arrival.packets.ipv6 else (slot.NW_SRC, slot.NW_DST)
+        )
         return self.fields[source], self.fields[destination]
 
     @property
@@ -85,10 +90,13 @@ class Witness(NamedTuple):
         version = 6 if ipv6 else 4
         source, destination = (text_of(each, ipv6=ipv6) for each in self.addresses)
         words: dict[str, object] = {
-            "inport": quote(self.port.name), "eth.src": format_mac(fields[slot.ETH_SRC]),
-            "eth.dst": format_mac(fields[slot.ETH_DST]), f"ip{version}.src": source, f"ip{version}.dst": destination,
+            "inport": quote(self.port.name),
+            "eth.src": format_mac(fields[slot.ETH_SRC]),
+            "eth.dst": format_mac(fields[slot.ETH_DST]),
+            f"ip{version}.src": source,
+            f"ip{version}.dst": destination,
             "ip.ttl": fields[slot.NW_TTL],
-        }  # fmt: skip
+        }
         if protocol in NAMES:
             words |= {f"{NAMES[protocol]}.src": fields[slot.TP_SRC], f"{NAMES[protocol]}.dst": fields[slot.TP_DST]}
         elif protocol == headers.icmp_of(ipv6=ipv6):
@@ -96,9 +104,13 @@ class Witness(NamedTuple):
         else:
             words["ip.proto"] = protocol
         optional = {
-            "tcp.flags": fields[slot.TCP_FLAGS], "ip.dscp": fields[slot.NW_TOS] >> 2, "ip.ecn": fields[slot.NW_TOS] & 3,
-            "ip.frag": fields[slot.NW_FRAG], "ip6.label": fields[slot.IPV6_LABEL], "vlan.tci": fields[slot.VLAN_TCI],
-        }  # fmt: skip
+            "tcp.flags": fields[slot.TCP_FLAGS],
+            "ip.dscp": fields[slot.NW_TOS] >> 2,
+            "ip.ecn": fields[slot.NW_TOS] & 3,
+            "ip.frag": fields[slot.NW_FRAG],
+            "ip6.label": fields[slot.IPV6_LABEL],
+            "vlan.tci": fields[slot.VLAN_TCI],
+        }
         words |= {field: value for field, value in optional.items() if value}
         return " && ".join(f"{field} == {value}" for field, value in words.items())
 
@@ -122,8 +134,10 @@ class Witness(NamedTuple):
             f"to the MAC address {format_mac(hop)}": hop >> MULTICAST_BIT & 1 or is_detour,
             f"from port {kind.source_port}": kind.number in NAMES and not CLIENT_PORTS >> kind.source_port & 1,
             "to port 0": kind.number in NAMES and not kind.port,
-            f"of type {icmp[0]}, code {icmp[1]}": kind.number == ICMP and icmp != (ANSWERS[headers.icmp_of(ipv6=ipv6)][0], 0),
-            f"with the TCP flags {fields[slot.TCP_FLAGS]:#x}": kind.number == TCP and fields[slot.TCP_FLAGS] != headers.SYN,
+            f"of type {icmp[0]}, code {icmp[1]}": kind.number == ICMP
+            and icmp != (ANSWERS[headers.icmp_of(ipv6=ipv6)][0], 0),
+            f"with the TCP flags {fields[slot.TCP_FLAGS]:#x}": kind.number == TCP
+            and fields[slot.TCP_FLAGS] != headers.SYN,
             f"with DSCP {fields[slot.NW_TOS] >> 2}": fields[slot.NW_TOS] >> 2,
             f"with ECN {fields[slot.NW_TOS] & 3}": fields[slot.NW_TOS] & 3,
             f"with TTL {fields[slot.NW_TTL]}": fields[slot.NW_TTL] != headers.USUAL_TTL,
@@ -141,12 +155,30 @@ class Witness(NamedTuple):
         target = self.arrival.target
         network = attack.network
         outport = self.arrival.packets.fields[OUTPORT]
-        box = tuple(exactly([at]) if isinstance(each, RangeSet) else 1 << at for at, each in zip(self.point, self.arrival.packets.boxes[0]))
+        box = tuple(
+            exactly([at]) if isinstance(each, RangeSet) else 1 << at
+            for at, each in zip(self.point, self.arrival.packets.boxes[0])
+        )
         element = self.point[SENDER]
-        alone = Attack(network, {element: attack.spoofers[element]}, attack.watch, [(box[SENDER], -1, *box[PROTOCOL:])], tracing=True)
+        alone = Attack(
+            network,
+            {element: attack.spoofers[element]},
+            attack.watch,
+            [(box[SENDER], -1, *box[PROTOCOL:])],
+            tracing=True,
+        )
         last = next((each for each in (*alone.delivered, *alone.reflected) if each.fields[OUTPORT] == outport), None)
         departed = network.port_at(number_in(outport, self.point)) if last in alone.delivered else None
-        leg = Leg(self.port, "", "", "", True, tables_passed(network, last, self.point) if last else (), departed, departed is not None)
+        leg = Leg(
+            self.port,
+            "",
+            "",
+            "",
+            True,
+            tables_passed(network, last, self.point) if last else (),
+            departed,
+            departed is not None,
+        )
         question = Question(network, sender, target, self.kind)
         odd = ", ".join(self.oddities())
         sentence = f"{sender.name} reaches {target.name}"
@@ -154,7 +186,9 @@ class Witness(NamedTuple):
         assumed = (f"a machine behind {port} that answers for the next hop" for _, port in self.arrival.packets.assumed)
         depends = tuple(dict.fromkeys((*deciding_rows(question, leg), *by_chance, *assumed)))
         traffic = f"{self.kind} {odd}".strip()
-        answer = Answer(sender.name, target.name, traffic, sentence, hops(question, leg), depends=depends, packet=self.microflow())
+        answer = Answer(
+            sender.name, target.name, traffic, sentence, hops(question, leg), depends=depends, packet=self.microflow()
+        )
         return undecided_by(answer, Evidence(self.arrival.doubt)) if self.arrival.doubt else answer
 
 
@@ -164,14 +198,30 @@ def witness_of(arrival: Arrival, box: Box) -> Witness:
     ipv6 = arrival.packets.ipv6
     spoofer = arrival.attack.spoofers[element]
     target = arrival.target
-    addresses = [each for each in map(parse_address, (*target.addresses, *INTERNET.addresses)) if each and each.ipv6 == ipv6]
-    protocol = next((each for each in (headers.icmp_of(ipv6=ipv6), *NAMES) if box[PROTOCOL] >> each & 1), lowest(box[PROTOCOL]))
+    addresses = [
+        each for each in map(parse_address, (*target.addresses, *INTERNET.addresses)) if each and each.ipv6 == ipv6
+    ]
+    protocol = next(
+        (each for each in (headers.icmp_of(ipv6=ipv6), *NAMES) if box[PROTOCOL] >> each & 1), lowest(box[PROTOCOL])
+    )
     ports = (CLIENT_PORT, 1) if protocol in NAMES else (ANSWERS[protocol][0], 0) if protocol in ANSWERS else (0, 0)
     usual = (
-        element, 0, protocol, *ports, spoofer.member.address.mac, mac_in(target.port.addresses) if target.port else UNKNOWN_MAC, 0,
-        spoofer.member.address.ip, next((each.ip for each in addresses if box[headers.IP_DST].has(each.ip)), addresses[0].ip), 0, 0,
-        headers.USUAL_TTL, headers.SYN, 0, 0,
-    )  # fmt: skip
+        element,
+        0,
+        protocol,
+        *ports,
+        spoofer.member.address.mac,
+        mac_in(target.port.addresses) if target.port else UNKNOWN_MAC,
+        0,
+        spoofer.member.address.ip,
+        next((each.ip for each in addresses if box[headers.IP_DST].has(each.ip)), addresses[0].ip),
+        0,
+        0,
+        headers.USUAL_TTL,
+        headers.SYN,
+        0,
+        0,
+    )
     point = tuple(map(_nearest, box, usual))
     return Witness(arrival, point, [number_in(value, point) for value in arrival.attack.fields_of(spoofer)])
 
@@ -187,7 +237,10 @@ def best_witness(found: Sequence[Arrival]) -> Witness:
     """The most ordinary of the packets that arrive."""
     ranked = sorted(found, key=lambda each: (bool(each.packets.assumed), each.packets.ipv6, each.target.key))
     candidates = islice((witness_of(each, box) for each in ranked for box in each.packets.boxes), MAX_CANDIDATES)
-    return min(candidates, key=lambda each: (len(each.arrival.packets.assumed), len(list(each.oddities())), not each.has_usual_source))
+    return min(
+        candidates,
+        key=lambda each: (len(each.arrival.packets.assumed), len(list(each.oddities())), not each.has_usual_source),
+    )
 
 
 class Exposed:
@@ -198,10 +251,14 @@ class Exposed:
         self._found = found
         self.senders: dict[int, End] = {}
         self.targets = {self._number(each.target.key): each.target for each in found}
-        self.boxes = tidy(list({plain for each in found for box in each.packets.boxes for plain in self._plain(each, box)}))
+        self.boxes = tidy(
+            list({plain for each in found for box in each.packets.boxes for plain in self._plain(each, box)})
+        )
 
     def _plain(self, arrival: Arrival, box: Box) -> Iterator[Box]:
-        ends = {self._number(arrival.senders[element].key): arrival.senders[element] for element in members(box[SENDER])}
+        ends = {
+            self._number(arrival.senders[element].key): arrival.senders[element] for element in members(box[SENDER])
+        }
         self.senders |= ends
         pair = sum(1 << number for number in ends), 1 << self._number(arrival.target.key)
         icmp = headers.icmp_of(ipv6=arrival.packets.ipv6)
@@ -219,8 +276,16 @@ class Exposed:
         theirs = []
         for each in self._found:
             if each.target == goal:
-                elements = sum(1 << element for element in members(spread(each.packets.boxes, SENDER)) if each.senders[element] == start)
-                theirs += [each._replace(packets=each.packets.copy(divide(each.packets.boxes, SENDER, elements)[0]))] if elements else []
+                elements = sum(
+                    1 << element
+                    for element in members(spread(each.packets.boxes, SENDER))
+                    if each.senders[element] == start
+                )
+                theirs += (
+                    [each._replace(packets=each.packets.copy(divide(each.packets.boxes, SENDER, elements)[0]))]
+                    if elements
+                    else []
+                )
         found = best_witness(theirs)
         how = f"{found.kind} {', '.join(found.oddities())}".strip()
         return Example(start, goal, found.microflow(), how, found.unusual_source)

@@ -1,4 +1,6 @@
-"""`pyovn why --probe`: decides whether this host sends a question's probe, waits for it, or has nothing to do with it."""
+"""`pyovn why --probe`: decides whether this host sends a question's probe, waits for it, or has nothing to
+do with it.
+"""
 
 from __future__ import annotations
 
@@ -71,7 +73,9 @@ def _should_wait(host: ProbeHost, plan: Plan | None, predicted: Answer) -> bool:
 
 
 def _host_of(asked: Asked, sender: LogicalPort) -> str:
-    return host_name(asked.question, asked.question.network.host_of(sender)) or f"the host of {asked.question.start.name}"
+    return (
+        host_name(asked.question, asked.question.network.host_of(sender)) or f"the host of {asked.question.start.name}"
+    )
 
 
 def _elsewhere(asked: Asked, sender: LogicalPort, predicted: Answer, here: str) -> ProbeResult:
@@ -100,7 +104,9 @@ def _plan(asked: Asked) -> Plan | None:
     addresses = best.record.addresses if best.record else question.start.addresses
     record_type = dns.AAAA if all(":" in each for each in addresses) else dns.A
     plan = plan_for(best.question, best.name, record_type if best.name else NAME_SERVERS)
-    return plan._replace(service=asked.service, is_answered_by_ovn=best.record is not None, has_alternative=len(lookups) > 1)
+    return plan._replace(
+        service=asked.service, is_answered_by_ovn=best.record is not None, has_alternative=len(lookups) > 1
+    )
 
 
 def _without_plan(session: Session, vm: VmPort, asked: Asked, predicted: Answer) -> Outcome:

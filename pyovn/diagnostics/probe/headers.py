@@ -1,4 +1,7 @@
-"""Reads the headers of captured frames. Unlike the parsers of `pyovn.packet`, it accepts first fragments and the packets in ICMP errors."""
+"""Reads the headers of captured frames.
+
+Unlike the parsers of `pyovn.packet`, it accepts first fragments and the packets in ICMP errors.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +50,9 @@ def headers_of(frame: bytes) -> Headers | None:
     headers = parse(frame[start + 2 :]) if parse else None
     if headers is None:
         return None
-    return headers._replace(source_mac=int.from_bytes(frame[6:12]), destination_mac=int.from_bytes(frame[:6]), vlan=vlan)
+    return headers._replace(
+        source_mac=int.from_bytes(frame[6:12]), destination_mac=int.from_bytes(frame[:6]), vlan=vlan
+    )
 
 
 def _arp(data: bytes) -> Headers | None:

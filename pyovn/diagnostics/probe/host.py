@@ -159,7 +159,9 @@ class ProbeHost(Protocol):
     def send(self, frames: Sequence[tuple[Entrance, bytes]]) -> None: ...
 
     def tracked_ports(self, port: str, datapaths: Collection[str]) -> set[int]:
-        """The L4 ports and ICMP identifiers of the connections in the conntrack zones of a logical port and of some routers."""
+        """The L4 ports and ICMP identifiers of the connections in the conntrack zones of a logical port and of some
+        routers.
+        """
 
     def vm_port(self, name: str) -> VmPort | None: ...
 
@@ -177,8 +179,9 @@ class ProbeHost(Protocol):
     def learned_mac(self, router_port: str, address: str) -> LearnedMac | None: ...
 
     def sending_fault(self, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
-        """The setting or state of this host that stops a tunnel's packets, in either direction. `has_left` says whether they were
-        seen on their way out.
+        """The setting or state of this host that stops a tunnel's packets, in either direction.
+
+        `has_left` says whether they were seen on their way out.
         """
 
     def receiving_fault(self, tunnel: Tunnel, source: str) -> Fault | None:

@@ -1,7 +1,7 @@
 """Tests whether a neighbor on a physical network answers ARP or neighbor discovery.
 
-The request is sent twice: from the addresses of the router or VM that needs the neighbor, and from the network card's own MAC address.
-A hypervisor or a switch port that filters MAC addresses passes only the second.
+The request is sent twice: from the addresses of the router or VM that needs the neighbor, and from the network card's
+own MAC address. A hypervisor or a switch port that filters MAC addresses passes only the second.
 """
 
 from __future__ import annotations
@@ -65,7 +65,9 @@ def second_owner(session: Session, link: Link) -> Fault | None:
     if trial is None or trial.reply is None or trial.reply.mac == link.sender.mac:
         return None
     other = format_mac(trial.reply.mac)
-    problem = f"another machine on the physical network {link.uplink.network} has the address {link.sender} of {link.port}"
+    problem = (
+        f"another machine on the physical network {link.uplink.network} has the address {link.sender} of {link.port}"
+    )
     evidence = f"{other} answers {trial.probe.title} for it on {link.uplink.title}"
     return Fault(problem, evidence, advice=f"give the machine with the MAC address {other} another IP address")
 
@@ -75,7 +77,10 @@ def _devices(uplink: Uplink) -> list[Watched]:
 
 
 def _from_card(session: Session, uplink: Uplink, wanted: PortAddress, waits_s: tuple[float, ...]) -> Trial | None:
-    """Ask from a card's own MAC address. A member of a bond is not used, because it may share that address with the active member."""
+    """Ask from a card's own MAC address.
+
+    A member of a bond is not used, because it may share that address with the active member.
+    """
     card = next((card for card in uplink.cards if not card.is_bonded), None)
     if card is None:
         return None
@@ -85,14 +90,20 @@ def _from_card(session: Session, uplink: Uplink, wanted: PortAddress, waits_s: t
 
 
 def _address_of(card: Card, *, ipv6: bool) -> PortAddress:
-    """An ARP request from 0.0.0.0 changes no neighbor's cache (RFC 5227). A solicitation from :: would be answered to all nodes."""
+    """An ARP request from 0.0.0.0 changes no neighbor's cache (RFC 5227).
+
+    A solicitation from :: would be answered to all nodes.
+    """
     return PortAddress(link_local(card.mac) if ipv6 else 0, ipv6, -1, card.mac)
 
 
 def _stale(link: Link, trial: Trial) -> Fault | None:
     if trial.reply is None or link.learned is None or link.learned.mac == trial.reply.mac:
         return None
-    problem = f"the MAC binding of {link.learned.router_port} for {link.neighbor} is stale: it has {format_mac(link.learned.mac)}"
+    problem = (
+        f"the MAC binding of {link.learned.router_port} for {link.neighbor} is stale: it has "
+        f"{format_mac(link.learned.mac)}"
+    )
     evidence = f"{format_mac(trial.reply.mac)} answers {trial.probe.title} for that address"
     return Fault(problem, evidence, command("ovn-sbctl", "destroy", "MAC_Binding", link.learned.uuid))
 
@@ -104,12 +115,16 @@ def _unanswered(link: Link, own: Trial, by_card: Trial | None) -> Fault:
     if not own.requests:
         problem = f"the bridge {bridge} does not pass frames on to the physical network {uplink.network}"
         evidence = f"{request} from {link.port} leaves by none of its devices"
-        return Fault(problem, evidence, advice=f"check the ports, VLAN settings and flows of {bridge}", is_in_switch=True)
+        return Fault(
+            problem, evidence, advice=f"check the ports, VLAN settings and flows of {bridge}", is_in_switch=True
+        )
     if by_card and by_card.reply:
         mac = format_mac(own.probe.source.mac)
         problem = f"the physical network {uplink.network} does not accept the MAC address {mac} of {link.port}"
         evidence = f"{request} on {uplink.title} is answered from the card's own MAC address, but not from that one"
-        return Fault(problem, evidence, advice="allow further MAC addresses on the hypervisor's or the physical switch's port")
+        return Fault(
+            problem, evidence, advice="allow further MAC addresses on the hypervisor's or the physical switch's port"
+        )
     vlan = next((card.entrance.vlan for card in uplink.cards), 0)
     carried = f"VLAN {vlan}" if vlan else "untagged frames"
     advice = f"check that {link.neighbor} is up, and that the physical network carries {carried} to it"

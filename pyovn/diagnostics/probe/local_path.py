@@ -94,7 +94,9 @@ class LocalPath:
     def receiver_at(self, sighting: Sighting) -> LogicalPort | None:
         if sighting.outer:
             return None
-        return next((port for port, vm in self.receivers.items() if vm.device and vm.device.name == sighting.device), None)
+        return next(
+            (port for port, vm in self.receivers.items() if vm.device and vm.device.name == sighting.device), None
+        )
 
     def uplink_at(self, sighting: Sighting) -> Uplink | None:
         if sighting.outer:
@@ -102,7 +104,10 @@ class LocalPath:
         return next((uplink for uplink in self._uplinks.values() if sighting.device in uplink.devices), None)
 
     def tunnel_at(self, sighting: Sighting) -> Tunnel | None:
-        """The tunnel of a sighting. A packet from an unknown address is taken for one of the tunnel by which it should arrive."""
+        """The tunnel of a sighting.
+
+        A packet from an unknown address is taken for one of the tunnel by which it should arrive.
+        """
         if sighting.outer is None:
             return None
         peer = outer_peer(sighting)
@@ -110,7 +115,10 @@ class LocalPath:
         return next((tunnel for tunnel in known if tunnel.peer == peer), known[0] if known else None)
 
     def is_departure(self, sighting: Sighting) -> bool:
-        """Whether the switch has passed a packet on. A bridge's own device receives the packets that the switch gives to the host."""
+        """Whether the switch has passed a packet on.
+
+        A bridge's own device receives the packets that the switch gives to the host.
+        """
         uplink = self.uplink_at(sighting)
         if uplink and sighting.device == uplink.entrance.bridge:
             return not sighting.is_outgoing
@@ -156,14 +164,23 @@ class LocalPath:
         return None
 
     def unlearned_next_hop(self) -> UnlearnedHop | None:
-        """The next hop whose MAC address a router on this host lacks. The router holds the request back while it asks for that."""
+        """The next hop whose MAC address a router on this host lacks.
+
+        The router holds the request back while it asks for that.
+        """
         for attempt in self.plan.attempts:
             steps = attempt.there.tables if attempt.there else ()
             for step in steps:
-                is_lookup = step.stage is Stage.LR_IN_ARP_RESOLVE and ("get_arp" in step.actions or "get_nd" in step.actions)
+                is_lookup = step.stage is Stage.LR_IN_ARP_RESOLVE and (
+                    "get_arp" in step.actions or "get_nd" in step.actions
+                )
                 port = self._network.port_at(step.packet[OUTPORT]) if is_lookup and step.host == self._here else None
                 address = PortAddress(step.next_hop(ipv6=attempt.ipv6), attempt.ipv6, -1)
-                if port and not self._is_static(port, address) and self.host.learned_mac(port.name, str(address)) is None:
+                if (
+                    port
+                    and not self._is_static(port, address)
+                    and self.host.learned_mac(port.name, str(address)) is None
+                ):
                     return UnlearnedHop(port, address, host_name(attempt, steps[-1].host))
         return None
 
@@ -219,7 +236,9 @@ class LocalPath:
         if mac in external_macs(self._network):
             floating = PortAddress(address_of(leg.seen_source).ip, attempt.ipv6, -1, mac)
             return Link(uplink, neighbor, title, self.plan.sender.name, floating, learned)
-        return Link(uplink, neighbor, title, router_port.name, address_towards(router_port.addresses, neighbor), learned)
+        return Link(
+            uplink, neighbor, title, router_port.name, address_towards(router_port.addresses, neighbor), learned
+        )
 
 
 def outer_peer(sighting: Sighting) -> str:

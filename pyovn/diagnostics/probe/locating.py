@@ -1,4 +1,6 @@
-"""Narrows down where an unanswered probe is lost: from the places at which it was seen, and by further probes of single hops."""
+"""Narrows down where an unanswered probe is lost: from the places at which it was seen, and by further probes of single
+hops.
+"""
 
 from __future__ import annotations
 
@@ -20,7 +22,10 @@ GUEST_CAUSES = "the guest's own firewall, a guest that is down, or a missing add
 
 
 class Locator:
-    """`vm` is the sender's port, or None on the other hosts. `should_pass` says whether the databases let the traffic pass."""
+    """`vm` is the sender's port, or None on the other hosts.
+
+    `should_pass` says whether the databases let the traffic pass.
+    """
 
     def __init__(self, session: Session, path: LocalPath, vm: VmPort | None, *, should_pass: bool) -> None:
         self._session = session
@@ -86,9 +91,17 @@ class Locator:
             if fault := probe_link(self._session, link).fault:
                 return self._found(fault)
         if hop := path.unlearned_next_hop():
-            self._session.steps.append(f"the router holds the probe back, because it has no MAC binding for {hop.address}")
-            advice = command("pyovn", "doctor", "--probe", host=hop.host, advice="it tests the next hops on physical networks")
-            return Outcome(LOCATED, f"the next hop {hop.address} of {called(hop.router_port)} does not answer the router", advice=advice)
+            self._session.steps.append(
+                f"the router holds the probe back, because it has no MAC binding for {hop.address}"
+            )
+            advice = command(
+                "pyovn", "doctor", "--probe", host=hop.host, advice="it tests the next hops on physical networks"
+            )
+            return Outcome(
+                LOCATED,
+                f"the next hop {hop.address} of {called(hop.router_port)} does not answer the router",
+                advice=advice,
+            )
         return self._dropped_here("the probe")
 
     def _arrival_fault(self, arrival: Sighting) -> Fault | None:
@@ -100,7 +113,9 @@ class Locator:
             if card.name == arrival.device and card.entrance.vlan != arrival.packet.vlan:
                 problem = f"the physical network delivers the packets to {self._host.name} in another VLAN"
                 evidence = f"they arrive {self._path.where_from(arrival)}, and should have {_tag(card.entrance.vlan)}"
-                return Fault(problem, evidence, advice=f"correct the VLAN settings of the physical switch's port for {card.name}")
+                return Fault(
+                    problem, evidence, advice=f"correct the VLAN settings of the physical switch's port for {card.name}"
+                )
         return None
 
     def _lost_reply(self, trial: Trial) -> Outcome:
@@ -120,13 +135,19 @@ class Locator:
     def _silent_guest(self, receiver: LogicalPort) -> Outcome:
         name = called(receiver)
         if self._ignores_neighbors(receiver):
-            sentence = f"{name} does not answer for its address {self._path.plan.probe.target}: the guest is down, or has another address"
+            sentence = (
+                f"{name} does not answer for its address {self._path.plan.probe.target}: the guest is down, or has "
+                "another address"
+            )
             return Outcome(LOCATED, sentence, advice=f"check the network settings inside {name}")
         sentence = f"the probe is delivered to {name}, which does not answer; the cause is {GUEST_CAUSES}"
         return Outcome(UNLOCATED, sentence, advice=f"capture inside {name}, and check its firewall and routes")
 
     def _ignores_neighbors(self, receiver: LogicalPort) -> bool:
-        """Whether a guest on the sender's own switch and host leaves an ARP request unanswered. OVN would answer that in its place."""
+        """Whether a guest on the sender's own switch and host leaves an ARP request unanswered.
+
+        OVN would answer that in its place.
+        """
         plan = self._path.plan
         vm = self._path.receivers[receiver]
         is_neighbor = receiver.datapath == plan.sender.datapath and str(plan.next_hop) == str(plan.probe.target)
@@ -135,7 +156,9 @@ class Locator:
         entrance = vm.entrance._replace(in_port="controller", actions=f"output:{vm.entrance.in_port}")
         trial = Trial(NeighborQuery(plan.probe.source, plan.probe.target), entrance, [vm.device.name])
         self._session.run([trial], [vm.device], SHORT_WAITS_S)
-        self._session.steps.append(f"{trial.probe.title} straight to that device got {'its' if trial.reply else 'no'} reply")
+        self._session.steps.append(
+            f"{trial.probe.title} straight to that device got {'its' if trial.reply else 'no'} reply"
+        )
         return trial.reply is None
 
     def _through(self, tunnel: Tunnel, size: int = 0) -> TunnelResult:
@@ -147,7 +170,9 @@ class Locator:
         result = probe_tunnels(self._session, pings[:1], [tunnel], size)[tunnel]
         if result.works:
             ping = f"a ping of {size} bytes" if size else "a ping"
-            self._session.steps.append(f"the tunnel alone works: the router on {tunnel.host} answered {ping} through it")
+            self._session.steps.append(
+                f"the tunnel alone works: the router on {tunnel.host} answered {ping} through it"
+            )
         return result
 
     def _tunnel_fault(self, result: TunnelResult, tunnel: Tunnel, *, has_left: bool) -> Fault | None:
@@ -162,8 +187,12 @@ class Locator:
             return self._found(fault, may_wait=True)
         causes = [f"the switch of {tunnel.host}", self._causes_at_end()]
         if result.works:
-            return self._unlocated(f"the probe gets no reply, although the tunnel to {tunnel.host} works; the cause is {', '.join(causes)}")
-        return self._unlocated(f"the probe gets no reply; the cause is the tunnel to {tunnel.host}, {', '.join(causes)}")
+            return self._unlocated(
+                f"the probe gets no reply, although the tunnel to {tunnel.host} works; the cause is {', '.join(causes)}"
+            )
+        return self._unlocated(
+            f"the probe gets no reply; the cause is the tunnel to {tunnel.host}, {', '.join(causes)}"
+        )
 
     def _causes_at_end(self) -> str:
         there = self._path.plan.question.there
@@ -183,12 +212,18 @@ class Locator:
                 self._session.steps.append(f"{link.neighbor} answers for its MAC address on {link.uplink.title}")
             works = works and result.works
         if not works:
-            return self._unlocated(f"the probe is {where}, and gets no reply; the cause is the physical network, or the target itself")
+            return self._unlocated(
+                f"the probe is {where}, and gets no reply; the cause is the physical network, or the target itself"
+            )
         if links[0].neighbor.ip == departure.packet.destination:
             sentence = f"{links[0].neighbor} is on the physical network, but does not answer the probe"
-            return self._unlocated(f"{sentence}; the cause is its own firewall, its route back, or a filter in the network")
+            return self._unlocated(
+                f"{sentence}; the cause is its own firewall, its route back, or a filter in the network"
+            )
         sentence = f"the probe gets to the next hop {links[0].neighbor}, and no reply returns"
-        outcome = self._unlocated(f"{sentence}; the cause is a route, NAT rule or firewall there or further on, or the target itself")
+        outcome = self._unlocated(
+            f"{sentence}; the cause is a route, NAT rule or firewall there or further on, or the target itself"
+        )
         return outcome._replace(advice=f"capture on {links[0].neighbor}, and check its routes and filters")
 
     def _fault_behind(self, link: Link) -> Fault | None:
@@ -218,7 +253,9 @@ class Locator:
     def _narrow_tunnel(self, tunnel: Tunnel, trial: Trial) -> Fault | None:
         size = trial.probe.size
         if tunnel.devices and not any(each.outer for each in trial.requests):
-            return self._host.narrow_tunnel(tunnel, size, f"{trial.probe.title} does not leave by {'/'.join(tunnel.devices)}")
+            return self._host.narrow_tunnel(
+                tunnel, size, f"{trial.probe.title} does not leave by {'/'.join(tunnel.devices)}"
+            )
         return self.narrow_tunnel(tunnel, size)
 
     def narrow_tunnel(self, tunnel: Tunnel, size: int) -> Fault | None:
@@ -231,9 +268,14 @@ class Locator:
         neighbor = replace(link.neighbor, mac=lost.target.mac)
         if self._vm is None or self.answers_ping(neighbor, size) or not self.answers_ping(neighbor, 0):
             return None
-        problem = f"the physical network {link.uplink.network} loses packets of {size} bytes between {link.uplink.title} and {neighbor}"
+        problem = (
+            f"the physical network {link.uplink.network} loses packets of {size} bytes between {link.uplink.title} "
+            f"and {neighbor}"
+        )
         evidence = f"{neighbor} answers a small ping, and not one of that size"
-        return Fault(problem, evidence, advice=f"give every device on that way the MTU {size}, or give the VMs a smaller one")
+        return Fault(
+            problem, evidence, advice=f"give every device on that way the MTU {size}, or give the VMs a smaller one"
+        )
 
     def answers_ping(self, target: PortAddress, size: int) -> bool:
         """Whether the target or a hop of the path answers a ping from the sender."""
@@ -252,7 +294,9 @@ def narrow_device(name: str, vm: VmPort, size: int) -> Fault | None:
     problem = f"packets of {size} bytes do not fit through the device of {name}"
     evidence = f"{device} has the MTU {vm.device_mtu}"
     if vm.mtu < size:
-        return Fault(problem, evidence, advice=f"give {name} and its device the MTU {size}, or give the other VMs a smaller one")
+        return Fault(
+            problem, evidence, advice=f"give {name} and its device the MTU {size}, or give the other VMs a smaller one"
+        )
     return Fault(problem, evidence, command("ip", "link", "set", device, "mtu", vm.mtu))
 
 

@@ -40,7 +40,9 @@ def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> An
     if outcome.fate is None:
         return answer
     if outcome.fate is ANSWERED and predicted.verdict is NO:
-        disagreement = Evidence("the probe is answered, although the databases say that the traffic fails", fate=UNLOCATED)
+        disagreement = Evidence(
+            "the probe is answered, although the databases say that the traffic fails", fate=UNLOCATED
+        )
         return _overturned(answer, disagreement)
     if outcome.fate is ANSWERED:
         return _confirmed(answer, outcome.sentence)
@@ -51,7 +53,10 @@ def with_outcome(predicted: Answer, outcome: Outcome, result: ProbeResult) -> An
         advice = []
     answer = _overturned(answer, Evidence(outcome.sentence, remedy=fixes, fate=outcome.fate))
     if result.wait_on:
-        advice.append(f"to follow the probe, start `{result.command}` on {' and on '.join(result.wait_on)}, and then send it again")
+        advice.append(
+            f"to follow the probe, start `{result.command}` on {' and on '.join(result.wait_on)}, and "
+            "then send it again"
+        )
     if not advice and not fixes:
         advice.append("run `pyovn doctor --probe` on the hosts of the path")
     return replace(answer, advice=tuple(advice))
@@ -70,4 +75,14 @@ def _confirmed(answer: Answer, addition: str) -> Answer:
         sentence = f"{answer.source} reaches {answer.destination}"
     if answer.verdict is YES:
         return replace(answer, sentence=sentence + addition)
-    return replace(answer, verdict=YES, sentence=sentence + addition, row=None, remedy=(), advice=(), owner=(), missing=(), effect="")
+    return replace(
+        answer,
+        verdict=YES,
+        sentence=sentence + addition,
+        row=None,
+        remedy=(),
+        advice=(),
+        owner=(),
+        missing=(),
+        effect="",
+    )

@@ -1,7 +1,7 @@
 """The kinds of probes. Each builds its frame, and recognises itself and its reply.
 
-A probe carries a mark of 16 bits in a field that NAT keeps and that the reply repeats. The mark finds it anywhere on its path, also on
-another host. Only the sender's addresses and source port identify the reply that counts.
+A probe carries a mark of 16 bits in a field that NAT keeps and that the reply repeats. The mark finds it anywhere on
+its path, also on another host. Only the sender's addresses and source port identify the reply that counts.
 """
 
 from __future__ import annotations
@@ -27,12 +27,19 @@ _MSS_OPTION = 2
 _SOLICITED_NODE = 0xFF0200000000000000000001FF << 24
 _SOLICITED_MAC = 0x3333FF << 24
 _ERRORS = {
-    (False, icmp4.UNREACHABLE): {0: "network unreachable", 1: "host unreachable", 2: "protocol unreachable", 3: "port unreachable"},
+    (False, icmp4.UNREACHABLE): {
+        0: "network unreachable",
+        1: "host unreachable",
+        2: "protocol unreachable",
+        3: "port unreachable",
+    },
     (True, icmp6.UNREACHABLE): {0: "no route", 3: "address unreachable", 4: "port unreachable"},
     (False, icmp4.TIME_EXCEEDED): {0: "time exceeded"},
     (True, icmp6.TIME_EXCEEDED): {0: "time exceeded"},
 }
-"""The names of the codes of ICMP errors, by whether they are IPv6 and by their type. The other codes are those of filters."""
+"""The names of the codes of ICMP errors, by whether they are IPv6 and by their type. The other codes are those of
+filters.
+"""
 _DNS_ERRORS = {1: "FORMERR", 2: "SERVFAIL", 3: "NXDOMAIN", 4: "NOTIMP", 5: "REFUSED"}
 
 
@@ -141,7 +148,9 @@ def has_wrong_checksum(packet: Headers) -> bool:
     if packet.protocol == UDP and packet.number(4) != len(packet.body):
         # This is the first of several fragments.
         return False
-    return bool(checksum(packet.body, pseudo_header(packet.source, packet.destination, packet.protocol, len(packet.body))))
+    return bool(
+        checksum(packet.body, pseudo_header(packet.source, packet.destination, packet.protocol, len(packet.body)))
+    )
 
 
 @dataclass(frozen=True)
@@ -186,8 +195,9 @@ class Ping(Probe):
 
 @dataclass(frozen=True)
 class Syn(Probe):
-    """The first segment of a TCP connection, whose sequence number begins with the mark. A large one is padded with data, which the
-    receiver discards because the connection is never completed.
+    """The first segment of a TCP connection, whose sequence number begins with the mark.
+
+    A large one is padded with data, which the receiver discards because the connection is never completed.
     """
 
     service: int = 0
@@ -208,7 +218,9 @@ class Syn(Probe):
 
     def frame(self) -> bytes:
         option = bytes((_MSS_OPTION, 4)) + (self.mtu - self.ip_header - 20).to_bytes(2)
-        return self._segment(tcp.Tcp(self.port, self.service, self._sequence, 0, tcp.SYN, 0xFFFF, bytes(self._padding), option))
+        return self._segment(
+            tcp.Tcp(self.port, self.service, self._sequence, 0, tcp.SYN, 0xFFFF, bytes(self._padding), option)
+        )
 
     def reset(self) -> bytes:
         """The frame that makes the receiver forget the half-open connection."""
@@ -264,7 +276,11 @@ class DnsQuery(Probe):
         return self._udp_frame(self.port, dns.PORT, dns.build(query))
 
     def _is_message(self, packet: Headers, *, is_response: bool) -> bool:
-        if packet.protocol != UDP or packet.number(8) != self.mark or bool(packet.number(10) & dns.RESPONSE) != is_response:
+        if (
+            packet.protocol != UDP
+            or packet.number(8) != self.mark
+            or bool(packet.number(10) & dns.RESPONSE) != is_response
+        ):
             return False
         # A server that refuses a query may leave the question out.
         return not packet.number(12) or packet.body[20:].lower().startswith(dns.encode_name(self.name))
@@ -398,7 +414,12 @@ class NeighborQuery(Probe):
         return ethernet.build(ethernet.Ethernet(_SOLICITED_MAC | low, source.mac, ETH_IPV6, packet))
 
     def _is_discovery(self, packet: Headers, kind: int) -> bool:
-        return packet.ipv6 and packet.protocol == ICMP and packet.number(0, 1) == kind and packet.number(8, 16) == self.target.ip
+        return (
+            packet.ipv6
+            and packet.protocol == ICMP
+            and packet.number(0, 1) == kind
+            and packet.number(8, 16) == self.target.ip
+        )
 
     def is_request(self, packet: Headers) -> bool:
         if packet.source != self.source.ip:

@@ -1,4 +1,7 @@
-"""Turns a question of `pyovn why` into a probe and its predicted path. It refuses every question for which a probe would not be safe."""
+"""Turns a question of `pyovn why` into a probe and its predicted path.
+
+It refuses every question for which a probe would not be safe.
+"""
 
 from __future__ import annotations
 
@@ -50,7 +53,9 @@ class Plan(NamedTuple):
     def offered_mtu(self) -> int:
         """The MTU that DHCP gives to the receiver; 0 if that is not known."""
         receivers = (each.there.departed for each in self.attempts if each.there and each.there.departed)
-        mtus = (whole_number(row.options.get("mtu", ""), 0) for _, row in with_options(self.question.network, receivers))
+        mtus = (
+            whole_number(row.options.get("mtu", ""), 0) for _, row in with_options(self.question.network, receivers)
+        )
         return min(filter(None, mtus), default=0)
 
     @property
@@ -67,7 +72,10 @@ class Plan(NamedTuple):
 
 
 def sending_port(question: Question) -> LogicalPort:
-    """The port of the VM that sends. Raises `Unclear` unless it is known to have the source addresses of the question."""
+    """The port of the VM that sends.
+
+    Raises `Unclear` unless it is known to have the source addresses of the question.
+    """
     start = question.start
     network = question.network
     port = start.port
@@ -88,13 +96,19 @@ def check_traffic(question: Question) -> None:
     """Raise `Unclear` unless the traffic has a first packet that is harmless and gets a reply."""
     kind = question.traffic
     if kind.number not in (ICMP, TCP) and (kind.number, kind.port) != (UDP, dns.PORT):
-        raise Unclear(f"--probe cannot send {kind}, which has no harmless request with a known reply; it sends icmp, tcp/PORT and udp/53")
+        raise Unclear(
+            f"--probe cannot send {kind}, which has no harmless request with a known reply; "
+            "it sends icmp, tcp/PORT and udp/53"
+        )
     if kind.number != ICMP and kind.source_port != CLIENT_PORT:
         raise Unclear("--probe chooses a free source port itself; leave it out")
 
 
 def plan_for(question: Question, name: str = "", record_type: int = NAME_SERVERS) -> Plan:
-    """The plan for a question between two endpoints. `name` and `record_type` are those of a DNS query. Raises `Unclear`."""
+    """The plan for a question between two endpoints.
+
+    `name` and `record_type` are those of a DNS query. Raises `Unclear`.
+    """
     sender = sending_port(question)
     check_traffic(question)
     if question.goal.is_guessed:

@@ -59,7 +59,11 @@ class Sender:
         if self._size > self._vm.mtu:
             self._session.steps.append(f"nothing was sent, because the VM has the MTU {self._vm.mtu}")
             sentence = f"{self._predicted.source} cannot send packets of {self._size} bytes: its MTU is {self._vm.mtu}"
-            return Outcome() if self._predicted.verdict is NO else Outcome(LOCATED, sentence, advice="ask about a smaller size")
+            return (
+                Outcome()
+                if self._predicted.verdict is NO
+                else Outcome(LOCATED, sentence, advice="ask about a smaller size")
+            )
         resolving = from_vm(self._vm, NeighborQuery(self._probe.source, next_hop))
         exchange = self._session.run([resolving], self._devices)
         if resolving.reply is None:
@@ -70,13 +74,19 @@ class Sender:
                 return outcome
         self._probe = dataclasses.replace(self._probe, target=replace(self._probe.target, mac=resolving.reply.mac))
         outcome = self._to_target()
-        self._session.steps.append(f"these packets had the addresses of {self._predicted.source}, whose guest receives any replies")
+        self._session.steps.append(
+            f"these packets had the addresses of {self._predicted.source}, whose guest receives any replies"
+        )
         return outcome
 
     def _trial(self, size: int) -> Trial:
         attempts = self._plan.attempts
-        routers = {step.datapath for each in attempts for leg in each.legs for step in leg.tables if step.datapath.is_router}
-        port = self._session.free_port(self._vm, {name for each in routers for name in (each.uuid, each.name, each.northbound)})
+        routers = {
+            step.datapath for each in attempts for leg in each.legs for step in leg.tables if step.datapath.is_router
+        }
+        port = self._session.free_port(
+            self._vm, {name for each in routers for name in (each.uuid, each.name, each.northbound)}
+        )
         return from_vm(self._vm, dataclasses.replace(self._probe, port=port, size=size))
 
     def _send(self, trial: Trial, detail: str = "") -> Exchange:
@@ -116,10 +126,14 @@ class Sender:
         return self._failure_of_other_paths(trial.reply) or self._failure_at_full_size(trial.reply) or outcome
 
     def _loss_of(self, trial: Trial, exchange: Exchange) -> Outcome:
-        """Locate the loss of the first probe, and then send it once more: a router may have been busy resolving its next hop."""
+        """Locate the loss of the first probe, and then send it once more: a router may have been busy resolving its
+        next hop.
+        """
         if self._plan.is_answered_by_ovn and self._path.is_watched:
             name = self._session.host.name
-            loss = Outcome(LOCATED, f"ovn-controller on {name} does not answer the query", advice=f"run `pyovn doctor` on {name}")
+            loss = Outcome(
+                LOCATED, f"ovn-controller on {name} does not answer the query", advice=f"run `pyovn doctor` on {name}"
+            )
         elif self._size:
             small = self._trial(0)
             self._send(small)
@@ -133,18 +147,27 @@ class Sender:
         if trial.reply:
             self._note(trial, " that was sent last")
         if loss.fate is LOCATED and self._plan.has_alternative:
-            return loss._replace(fate=UNLOCATED, sentence=f"{loss.sentence}; the VM may still use its other DNS servers")
+            return loss._replace(
+                fate=UNLOCATED, sentence=f"{loss.sentence}; the VM may still use its other DNS servers"
+            )
         return loss
 
     def _judged(self, trial: Trial, reply: Reply) -> Outcome:
         """The meaning of a reply."""
         target = self._predicted.destination
         if reply.kind is ReplyKind.DAMAGED:
-            advice = "turn off checksum offload (`ethtool -K DEVICE tx off`) on the target, if its switch uses the userspace datapath"
+            advice = (
+                "turn off checksum offload (`ethtool -K DEVICE tx off`) on the target, if its switch uses the "
+                "userspace datapath"
+            )
             return Outcome(LOCATED, "the reply arrives with a wrong checksum, so the guest discards it", advice=advice)
         if reply.kind in (ReplyKind.ERROR, ReplyKind.TOO_BIG):
             fate = UNLOCATED if self._plan.has_alternative else LOCATED
-            return Outcome(fate, f"{trial.probe.title} to {target} gets {reply.text}", advice="check the machine that has sent the error")
+            return Outcome(
+                fate,
+                f"{trial.probe.title} to {target} gets {reply.text}",
+                advice="check the machine that has sent the error",
+            )
         if reply.kind is ReplyKind.RESET:
             return self._reset(trial)
         if isinstance(trial.probe, DnsQuery) and self._plan.service:
@@ -157,10 +180,15 @@ class Sender:
             return Outcome(LOCATED, f"the switch of {self._session.host.name} itself resets the connection")
         is_from_guest = any(self._path.receiver_at(each) for each in trial.replies)
         if self._predicted.verdict is not YES and not is_from_guest:
-            return Outcome(UNLOCATED, f"the probe gets a reset, either from the target, whose port {traffic} is then closed, or from OVN")
+            return Outcome(
+                UNLOCATED,
+                f"the probe gets a reset, either from the target, whose port {traffic} is then closed, or from OVN",
+            )
         if self._plan.service:
             sentence = f"the path to the {self._plan.service} service works, but nothing listens on {traffic}"
-            return Outcome(LOCATED, sentence, advice=f"start the {self._plan.service} service on {self._session.host.name}")
+            return Outcome(
+                LOCATED, sentence, advice=f"start the {self._plan.service} service on {self._session.host.name}"
+            )
         return Outcome(ANSWERED, f", but the port {traffic} is closed")
 
     def _resolution(self, query: DnsQuery, reply: Reply) -> Outcome:
@@ -170,7 +198,11 @@ class Sender:
             return Outcome(ANSWERED, "" if is_known else f", which resolves {query.name} to {some_of(reply.addresses)}")
         advice = f"check the records and the settings of {server}"
         if query.name:
-            return Outcome(LOCATED, f"{server} has no address for {query.name}: {reply.error or 'its reply is empty'}", advice=advice)
+            return Outcome(
+                LOCATED,
+                f"{server} has no address for {query.name}: {reply.error or 'its reply is empty'}",
+                advice=advice,
+            )
         if reply.error:
             sentence = f"{server} replies with {reply.error} for the root zone, but may know some names"
             return Outcome(UNLOCATED, sentence, advice="add a name after `dns`")
@@ -190,7 +222,9 @@ class Sender:
         answered = sum(trial.is_answered for trial in trials)
         paths = counted(len(self._plan.attempts), "path")
         with_size = f" to {size} bytes" if size else ""
-        self._session.steps.append(f"the traffic has {paths}; {answered} of {len(trials)} further source ports got a reply{with_size}")
+        self._session.steps.append(
+            f"the traffic has {paths}; {answered} of {len(trials)} further source ports got a reply{with_size}"
+        )
         return trials
 
     def _unless_other_paths_work(self, failure: Outcome, size: int) -> Outcome:
@@ -221,7 +255,10 @@ class Sender:
     # The size of packets
 
     def _full_size(self, reply: Reply) -> int:
-        """The size of the largest packets that the two guests would exchange. A narrower device on this host does not limit that."""
+        """The size of the largest packets that the two guests would exchange.
+
+        A narrower device on this host does not limit that.
+        """
         local = [vm.mtu for vm in self._path.receivers.values()]
         of_receiver = reply.mtu or min(local, default=0) or self._plan.offered_mtu
         return min(self._vm.mtu, of_receiver or self._vm.mtu)
@@ -248,16 +285,23 @@ class Sender:
         if self._plan.has_gateway_mtu:
             # Such a router limits the packets of both ends.
             size = passing_size
-        return self._failure_on_way_back(size, has_shrunk=passing_size < size) or self._loss_of_large_replies(passing_size)
+        return self._failure_on_way_back(size, has_shrunk=passing_size < size) or self._loss_of_large_replies(
+            passing_size
+        )
 
     def _loss_of_large_replies(self, size: int) -> Outcome | None:
-        """The reply to a SYN is small, so let a VM that answers pings send a large one. The answer says if that is not possible."""
+        """The reply to a SYN is small, so let a VM that answers pings send a large one.
+
+        The answer says if that is not possible.
+        """
         if isinstance(self._probe, Ping):
             return None
         target = self._probe.target
         is_one_vm = self._plan.question.goal.port is not None and len(self._plan.attempts) == 1
         if not is_one_vm or not self._locator.answers_ping(target, 0):
-            self._session.steps.append("large replies of the target were not tested; that needs one VM which answers pings")
+            self._session.steps.append(
+                "large replies of the target were not tested; that needs one VM which answers pings"
+            )
             return None
         if self._locator.answers_ping(target, size):
             self._session.steps.append(f"a ping of {size} bytes got its reply, so large replies pass too")
@@ -265,11 +309,16 @@ class Sender:
         self._session.steps.append(f"a small ping got its reply, and one of {size} bytes did not")
         sentence = f"connections open, but replies of {size} bytes are lost, or else the target ignores large pings"
         return Outcome(
-            UNLOCATED, sentence, advice=f"compare the MTUs on the way back, and check the firewall of {self._predicted.destination}"
+            UNLOCATED,
+            sentence,
+            advice=f"compare the MTUs on the way back, and check the firewall of {self._predicted.destination}",
         )
 
     def _failure_on_way_back(self, size: int, *, has_shrunk: bool) -> Outcome | None:
-        """Test the tunnel with large packets, unless a reply of that size has already passed it. The reply to a SYN is always small."""
+        """Test the tunnel with large packets, unless a reply of that size has already passed it.
+
+        The reply to a SYN is always small.
+        """
         tunnel = self._path.next_tunnel()
         if tunnel is None or (isinstance(self._probe, Ping) and not has_shrunk):
             return None
@@ -279,7 +328,9 @@ class Sender:
         self._session.steps.append(fault.evidence)
         if not has_shrunk:
             return located(fault)
-        sentence = f"{fault.problem}; the sender is told to use smaller ones, but the target's large packets may be lost"
+        sentence = (
+            f"{fault.problem}; the sender is told to use smaller ones, but the target's large packets may be lost"
+        )
         return Outcome(UNLOCATED, sentence, fault.fix, fault.advice)
 
     def _largest_probe(self, size: int) -> Trial:
@@ -288,7 +339,11 @@ class Sender:
         self._send(trial)
         for _ in range(MAX_SHRINKS):
             reply = trial.reply
-            if reply is None or reply.kind is not ReplyKind.TOO_BIG or not SMALLEST_FULL_SIZE <= reply.mtu < trial.probe.size:
+            if (
+                reply is None
+                or reply.kind is not ReplyKind.TOO_BIG
+                or not SMALLEST_FULL_SIZE <= reply.mtu < trial.probe.size
+            ):
                 break
             trial = self._trial(reply.mtu)
             self._send(trial)
@@ -317,7 +372,9 @@ class Sender:
 
 def _only_sometimes(failure: Outcome) -> Outcome:
     sentence = "only some connections work"
-    return failure._replace(fate=UNLOCATED, sentence=f"{sentence}: {failure.sentence}" if failure.sentence else sentence)
+    return failure._replace(
+        fate=UNLOCATED, sentence=f"{sentence}: {failure.sentence}" if failure.sentence else sentence
+    )
 
 
 def probe_dhcp(session: Session, vm: VmPort, probes: Sequence[Probe], predicted: Answer) -> Outcome:
@@ -325,7 +382,9 @@ def probe_dhcp(session: Session, vm: VmPort, probes: Sequence[Probe], predicted:
     trials = [from_vm(vm, dataclasses.replace(probe, port=session.free_port(vm))) for probe in probes]
     session.run(trials, [device_of(vm)])
     for trial in trials:
-        session.steps.append(f"{trial.probe.title} got {trial.reply.text if trial.reply else f'no offer in {trial.tries} tries'}")
+        session.steps.append(
+            f"{trial.probe.title} got {trial.reply.text if trial.reply else f'no offer in {trial.tries} tries'}"
+        )
     session.steps.append(f"no lease has changed; the guest of {predicted.source} receives any offers, and ignores them")
     lost = [trial for trial in trials if not trial.is_answered]
     if not lost:
@@ -334,6 +393,13 @@ def probe_dhcp(session: Session, vm: VmPort, probes: Sequence[Probe], predicted:
     if predicted.verdict is NO:
         return Outcome()
     if predicted.reached:
-        return Outcome(LOCATED, f"ovn-controller on {name} does not answer {lost[0].probe.title}", advice=f"run `pyovn doctor` on {name}")
-    sentence = f"{lost[0].probe.title} gets no offer; the cause is the physical network, or a server outside OVN that is slow or absent"
+        return Outcome(
+            LOCATED,
+            f"ovn-controller on {name} does not answer {lost[0].probe.title}",
+            advice=f"run `pyovn doctor` on {name}",
+        )
+    sentence = (
+        f"{lost[0].probe.title} gets no offer; the cause is the physical network, or a server outside OVN that is "
+        "slow or absent"
+    )
     return Outcome(UNLOCATED, sentence)

@@ -1,4 +1,6 @@
-"""Sends probes, repeats them while they are unanswered, and collects the places at which they and their replies are seen."""
+"""Sends probes, repeats them while they are unanswered, and collects the places at which they and their replies are
+seen.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,9 @@ SOURCE_PORTS = range(49152, 61000)
 HOP_MARK = 0x9F0B
 """The mark of the pings that test one hop."""
 _MARK_OFFSETS = range(38, 164, 2)
-"""The offsets that a mark can have: from the L4 header of a plain IPv4 frame, to that of IPv6 in a tagged IPv6 tunnel."""
+"""The offsets that a mark can have: from the L4 header of a plain IPv4 frame, to that of IPv6 in a tagged
+IPv6 tunnel.
+"""
 _NEIGHBOR_PATTERNS = (
     *(Pattern(offset, ETH_ARP) for offset in (12, 16)),
     *(Pattern(offset, kind << 8) for offset in (54, 58) for kind in (icmp6.NEIGHBOR_SOLICIT, icmp6.NEIGHBOR_ADVERT)),
@@ -160,7 +164,9 @@ class Session:
             return port
         raise CannotCheck(f"the connections of {vm.name} use all source ports")
 
-    def run(self, trials: Sequence[Trial], devices: Collection[Watched], waits_s: Sequence[float] = WAITS_S) -> Exchange:
+    def run(
+        self, trials: Sequence[Trial], devices: Collection[Watched], waits_s: Sequence[float] = WAITS_S
+    ) -> Exchange:
         capture = self.host.capture(devices, patterns_for([trial.probe for trial in trials]))
         exchange = Exchange(self.host, trials, capture)
         self._exchanges.append(exchange)

@@ -1,7 +1,7 @@
 """Predicts a probe on a host that cannot read the northbound database, as most hosts cannot.
 
-The logical flows decide a packet's path by themselves. Only the sender's routes and DNS servers need northbound rows, and those are
-recovered from the flows. No other row is known, so an answer names none.
+The logical flows decide a packet's path by themselves. Only the sender's routes and DNS servers need northbound rows,
+and those are recovered from the flows. No other row is known, so an answer names none.
 """
 
 from __future__ import annotations
@@ -57,7 +57,10 @@ def rows_of_sender(network: ReadNetwork, port: LogicalPort) -> list[Table]:
     rows: list[Table] = [nb.DNS(row.uuid, records=row.records) for row in records]
     rows.append(nb.LogicalSwitch(switch.northbound, name=switch.name, dns_records=tuple(row.uuid for row in records)))
     if options := next(_dhcp_options(network, port), None):
-        rows += options, nb.LogicalSwitchPort(port.uuid, name=port.name, addresses=port.addresses, dhcpv4_options=options.uuid)
+        rows += (
+            options,
+            nb.LogicalSwitchPort(port.uuid, name=port.name, addresses=port.addresses, dhcpv4_options=options.uuid),
+        )
     return rows
 
 
@@ -68,7 +71,8 @@ def _dhcp_options(network: ReadNetwork, port: LogicalPort) -> Iterator[nb.DHCPOp
         for action in action_uses(flow.actions).of(PutDhcpOptions):
             options = {setting.option.name: setting.format().partition(" = ")[2] for setting in action.settings}
             subnet = ip_network(options.pop("offerip") + "/" + options.get("netmask", "32"), strict=False)
-            # A row without a server's MAC address counts as invalid. The real one is in another flow, and decides nothing here.
+            # A row without a server's MAC address counts as invalid. The real one is in another flow, and decides
+            # nothing here.
             options["server_mac"] = format_mac(UNKNOWN_MAC)
             yield nb.DHCPOptions(flow.uuid, cidr=str(subnet), options=options)
 

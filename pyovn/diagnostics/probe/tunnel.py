@@ -1,7 +1,8 @@
 """Tests tunnels alone, without the guest at their other end.
 
-A tunnel endpoint answers nothing by itself, so the probe is a ping from a local VM to its router, put into the tunnel. The other host's
-instance of the router answers. The same ping is first sent on this host, which shows whether the flows allow its reply at all.
+A tunnel endpoint answers nothing by itself, so the probe is a ping from a local VM to its router, put into the tunnel.
+The other host's instance of the router answers. The same ping is first sent on this host, which shows whether the flows
+allow its reply at all.
 """
 
 from __future__ import annotations
@@ -27,12 +28,19 @@ class TunnelResult(NamedTuple):
     fault: Fault | None = None
 
 
-def probe_tunnels(session: Session, pings: Iterable[RouterPing], tunnels: Sequence[Tunnel], size: int = 0) -> dict[Tunnel, TunnelResult]:
-    """Send a ping through each tunnel. A fault at a `size` is that of a narrow path, so small pings must be known to pass."""
+def probe_tunnels(
+    session: Session, pings: Iterable[RouterPing], tunnels: Sequence[Tunnel], size: int = 0
+) -> dict[Tunnel, TunnelResult]:
+    """Send a ping through each tunnel.
+
+    A fault at a `size` is that of a narrow path, so small pings must be known to pass.
+    """
     results = dict.fromkeys(tunnels, TunnelResult())
     attempts = dict.fromkeys(tunnels, 0)
     for ping in pings:
-        undecided = [tunnel for tunnel in tunnels if results[tunnel] == TunnelResult() and attempts[tunnel] < MAX_SENDERS]
+        undecided = [
+            tunnel for tunnel in tunnels if results[tunnel] == TunnelResult() and attempts[tunnel] < MAX_SENDERS
+        ]
         if not undecided:
             break
         chosen = [tunnel for tunnel in undecided if tunnel.peer in ping.peers]

@@ -1,4 +1,6 @@
-"""`pyovn why --probe` on another host of the path: waits for the sender's probes, and tells what this host does with them."""
+"""`pyovn why --probe` on another host of the path: waits for the sender's probes, and tells what this host does with
+them.
+"""
 
 from __future__ import annotations
 
@@ -29,9 +31,15 @@ def wait_for_probe(session: Session, path: LocalPath, predicted: Answer, sender_
         raise CannotCheck(f"{name} has no kernel device on which the probe could be captured")
     trials = _by_size(path, _sightings(session, path))
     if not trials:
-        session.steps.append(f"nothing arrived on {'/'.join(sorted(each.name for each in path.devices))} within {PATIENCE_S} s")
+        session.steps.append(
+            f"nothing arrived on {'/'.join(sorted(each.name for each in path.devices))} within {PATIENCE_S} s"
+        )
         sentence = f"no probe has arrived on {name}; if {sender_host} has sent one, it is lost on its way here"
-        return Outcome(UNLOCATED, sentence, advice=f"check the network between the hosts, or send the probe on {sender_host} in time")
+        return Outcome(
+            UNLOCATED,
+            sentence,
+            advice=f"check the network between the hosts, or send the probe on {sender_host} in time",
+        )
     session.steps.extend(_described(path, trial) for trial in trials)
     locator = Locator(session, path, None, should_pass=predicted.reached)
     for trial in trials:
@@ -95,4 +103,6 @@ def _described(path: LocalPath, trial: Trial) -> str:
         events.append("got a reply that did not leave this host")
     elif departure:
         events.append("got no reply")
-    return f"{probe.title} {', '.join(events[:-1])}, and {events[-1]}" if len(events) > 1 else f"{probe.title} {events[0]}"
+    return (
+        f"{probe.title} {', '.join(events[:-1])}, and {events[-1]}" if len(events) > 1 else f"{probe.title} {events[0]}"
+    )

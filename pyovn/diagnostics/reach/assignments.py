@@ -22,8 +22,8 @@ _ADDRESSES = {False: (slot.NW_SRC,), True: (slot.IPV6_SRC, slot.ND_TARGET)}
 def symbolic(number: int, own: Bits, boxes: list[Box]) -> Bits:
     """Return the symbolic value `own` if it equals `number` in all of these packets, and otherwise `number`.
 
-    Tables with one flow for each port, such as `eth.dst = MAC`, split a set by receiver. If each constant is replaced by "the receiver's
-    MAC address", the parts have equal fields and are merged again in the next table.
+    Tables with one flow for each port, such as `eth.dst = MAC`, split a set by receiver. If each constant is replaced
+    by "the receiver's MAC address", the parts have equal fields and are merged again in the next table.
     """
     return number if isinstance(own, int) or having(own, number, -1, boxes)[1] else own
 

@@ -1,5 +1,7 @@
-"""Turns parsed matches into predicates that split a set of packets. No cross product is built: each operand of `&&` and `||` splits only
-the packets that are still undecided."""
+"""Turns parsed matches into predicates that split a set of packets.
+
+No cross product is built: each operand of `&&` and `||` splits only the packets that are still undecided.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,9 @@ from pyovn.logical.symbols import Symbol
 from pyovn.openflow.fields import Subfield
 
 Predicate: TypeAlias = Callable[[ReadNetwork, PacketSet, list[Box]], Divided]
-"""A function that splits the given packets (a list of `Box`) of a packet set into those that match and those that do not."""
+"""A function that splits the given packets (a list of `Box`) of a packet set into those that match and those that do
+not.
+"""
 
 
 def term(at: int, wanted: int, mask: int) -> Predicate:
@@ -100,7 +104,8 @@ def predicate_of(expression: Expression) -> Predicate:
     if isinstance(expression, Truth):
         return ALWAYS if expression.value else NEVER
     if isinstance(expression, And):
-        # Prerequisites come last in an expression. Test them first, so that L4 ports are tested only in packets that have ports.
+        # Prerequisites come last in an expression. Test them first, so that L4 ports are tested only in packets that
+        # have ports.
         wanted, parts = _gathered(expression.parts, "!=")
         return every([*map(predicate_of, reversed(parts)), *map(negated, wanted)])
     wanted, parts = _gathered(expression.parts, "==")
@@ -108,13 +113,18 @@ def predicate_of(expression: Expression) -> Predicate:
 
 
 def _whole_slot(symbol: Symbol) -> int | None:
-    """The index of the packet field that a symbol covers completely; None if the symbol is only part of a field, or spans several."""
+    """The index of the packet field that a symbol covers completely; None if the symbol is only part of a field, or
+    spans several.
+    """
     source = symbol.source
     return source.slot if source is not None and source.parts == 1 and symbol.bits == WIDTHS[source.slot] else None
 
 
 def _gathered(parts: tuple[Expression, ...], operator: str) -> tuple[list[Predicate], list[Expression]]:
-    """Combine the prefix comparisons of each field into one range predicate. Returns these predicates and the remaining parts."""
+    """Combine the prefix comparisons of each field into one range predicate.
+
+    Returns these predicates and the remaining parts.
+    """
     ranges: dict[int, list[Range]] = {}
     others = []
     for part in parts:
@@ -133,7 +143,8 @@ def _compare(compare: Compare) -> Predicate:
     if isinstance(value, str):
         same = _port_is(symbol.subfield().field.slot, value)
     elif symbol.source is not None and symbol.source.parts > 1 and len(terms_of(symbol, (value, mask))) > 1:
-        # Compare an address in a wide register as a whole, because a condition on its low 32 bits alone is not a short list of ranges.
+        # Compare an address in a wide register as a whole, because a condition on its low 32 bits alone is not a short
+        # list of ranges.
         same = _bits_are(symbol.subfield(), value, mask)
     else:
         same = every([term(*each) for each in terms_of(symbol, (value, mask))] if mask else [])

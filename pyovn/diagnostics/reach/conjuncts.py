@@ -9,7 +9,9 @@ from pyovn.diagnostics.reach.values import INPORT, OUTPORT
 
 _STRUCTURE = re.compile(r'"(?:[^"\\]|\\.)*"|[()]|&&|\|\||/[/*]')
 _FLAT = re.compile(r'[^"()|/]*(?:(?:/(?![/*])|"[^"\\&]*")[^"()|/]*)*')
-"""Matches a text in which every `&&` is a top-level operator: it has no parentheses, `||`, comments or unusual strings."""
+"""Matches a text in which every `&&` is a top-level operator: it has no parentheses, `||`, comments or
+unusual strings.
+"""
 _IN_GROUP = re.compile(r"(in|out)port == @([A-Za-z_][\w.]*)")
 KEPT = 1 << 15
 """The maximum number of entries in each cache that is keyed by the text of a match or of actions."""
@@ -39,6 +41,12 @@ def conjuncts(match: str) -> list[str]:
 
 @lru_cache(maxsize=KEPT)
 def port_group_of(match: str) -> tuple[int, str] | None:
-    """If a match requires `inport` or `outport` to be in a port group: the index of that packet field, and the group's name."""
-    found = next(filter(None, map(_IN_GROUP.fullmatch, conjuncts(match))), None) if "@" in match and "^" not in match else None
+    """If a match requires `inport` or `outport` to be in a port group: the index of that packet field, and the group's
+    name.
+    """
+    found = (
+        next(filter(None, map(_IN_GROUP.fullmatch, conjuncts(match))), None)
+        if "@" in match and "^" not in match
+        else None
+    )
     return found and (INPORT if found[1] == "in" else OUTPORT, found[2])

@@ -16,18 +16,28 @@ ANSWERS = {ICMP: (8, 0), ICMPV6: (128, 129)}
 """The ICMP types of an echo request and its reply, by protocol."""
 
 Ends: TypeAlias = tuple[Bits, ...]
-"""A connection tuple: protocol, IPv4 source and destination, IPv6 source and destination, source and destination port."""
+"""A connection tuple: protocol, IPv4 source and destination, IPv6 source and destination, source and
+destination port.
+"""
 _SLOTS = (slot.NW_PROTO, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST)
 ORIGINAL = (
-    slot.CT_NW_PROTO, slot.CT_NW_SRC, slot.CT_NW_DST, slot.CT_IPV6_SRC, slot.CT_IPV6_DST, slot.CT_TP_SRC, slot.CT_TP_DST,
-)  # fmt: skip
+    slot.CT_NW_PROTO,
+    slot.CT_NW_SRC,
+    slot.CT_NW_DST,
+    slot.CT_IPV6_SRC,
+    slot.CT_IPV6_DST,
+    slot.CT_TP_SRC,
+    slot.CT_TP_DST,
+)
 """The indexes of the `ct_*` fields that hold the connection's original tuple, in the order of `Ends`."""
 CT_SLOTS = (slot.CT_STATE, slot.CT_ZONE, slot.CT_MARK, slot.CT_LABEL, *ORIGINAL)
 """The indexes of the fields that `ct_clear` resets."""
 
 
 Zone: TypeAlias = tuple[str, Bits, Bits]
-"""A conntrack zone: datapath, chassis, and either a port number or a negative number for the datapath's DNAT or SNAT zone."""
+"""A conntrack zone: datapath, chassis, and either a port number or a negative number for the datapath's DNAT or SNAT
+zone.
+"""
 
 
 class CommittedConnection(NamedTuple):
@@ -45,7 +55,10 @@ class CommittedConnection(NamedTuple):
 
     @property
     def is_half_open(self) -> bool:
-        """Whether this entry is in a port's zone, has no NAT, and has seen no reply. Linux then treats the TCP client's ACK as invalid."""
+        """Whether this entry is in a port's zone, has no NAT, and has seen no reply.
+
+        Linux then treats the TCP client's ACK as invalid.
+        """
         is_of_port = not isinstance(self.zone[2], int) or self.zone[2] > 0
         return is_of_port and not self.is_answered and self.answer == turned(self.sent)
 

@@ -1,5 +1,6 @@
-"""The behavior of ordinary VMs: they send the first packet of a connection to their next hop, and reply to the packets that they
-receive."""
+"""The behavior of ordinary VMs: they send the first packet of a connection to their next hop, and reply to the packets
+that they receive.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +39,18 @@ from pyovn.diagnostics.reach.space import (
     tidy,
 )
 from pyovn.diagnostics.reach.ties import Tie
-from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, bits_of, dimension_of, equal, having, number_at, within
+from pyovn.diagnostics.reach.values import (
+    HOST,
+    INPORT,
+    OUTPORT,
+    Bits,
+    bits_of,
+    dimension_of,
+    equal,
+    having,
+    number_at,
+    within,
+)
 from pyovn.diagnostics.reach.walk import SetWalk, Step, WalkContext, new_visits
 from pyovn.packet import slot
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
@@ -46,8 +58,14 @@ from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, TCP
 EFFECTS = (assignments, lookups, neighbors, output, tracking)
 """Importing these modules registers the implementations of the actions."""
 TTL = 64
-_VARYING = {slot.NW_PROTO: BitSource(PROTOCOL, 8), slot.TP_SRC: BitSource(SOURCE_PORT, 16), slot.TP_DST: BitSource(PORT, 16)}
-_SYN, _SYN_ACK = (bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) | {TCP: flags})) for flags in (0x02, 0x12))
+_VARYING = {
+    slot.NW_PROTO: BitSource(PROTOCOL, 8),
+    slot.TP_SRC: BitSource(SOURCE_PORT, 16),
+    slot.TP_DST: BitSource(PORT, 16),
+}
+_SYN, _SYN_ACK = (
+    bits_of(Tabulated(PROTOCOL, 12, dict.fromkeys(range(256), 0) | {TCP: flags})) for flags in (0x02, 0x12)
+)
 
 
 class Journey(NamedTuple):
@@ -69,7 +87,9 @@ class Stray(NamedTuple):
 
 
 class Sending(Value, frozen=True):
-    """The packets that were sent to one next hop, their walk through the logical flows, and the subsets that arrived."""
+    """The packets that were sent to one next hop, their walk through the logical flows, and the subsets
+    that arrived.
+    """
 
     packets: PacketSet
     next_hop: Bits | None = None
@@ -83,7 +103,11 @@ class Sending(Value, frozen=True):
 
     def journey(self, *, is_request: bool) -> Journey:
         """The journey of all the packets and their copies."""
-        steps = [*self.walk.forwarded, *(Step(each.datapath, each.fields, each.boxes) for each in self.walk.lost)] if self.walk else []
+        steps = (
+            [*self.walk.forwarded, *(Step(each.datapath, each.fields, each.boxes) for each in self.walk.lost)]
+            if self.walk
+            else []
+        )
         return Journey(self.packets, self.next_hop, steps, is_request, self.walk.ties if self.walk else [])
 
     def departures(self) -> list[PacketSet]:
@@ -105,9 +129,14 @@ def requests(context: WalkContext, traffic: list[Box]) -> Iterator[Sending]:
     return _send(context, packets, partial(_at_target, context, packets))
 
 
-def sent_on_link(network: ReadNetwork, clients: list[PartyMember], server: PortAddress, traffic: Box, *, tracing: bool = False) -> SetWalk:
+def sent_on_link(
+    network: ReadNetwork, clients: list[PartyMember], server: PortAddress, traffic: Box, *, tracing: bool = False
+) -> SetWalk:
     """Send requests from VMs of one switch straight to a server's MAC address."""
-    parties = Party(network, SENDER, dict(enumerate(clients, 1))), Party(network, TARGET, {0: PartyMember(None, server)})
+    parties = (
+        Party(network, SENDER, dict(enumerate(clients, 1))),
+        Party(network, TARGET, {0: PartyMember(None, server)}),
+    )
     context = WalkContext(network, *parties, tracing=tracing, visits=new_visits(network))
     packets = _first_packets(context, [traffic])
     packets.fields[slot.ETH_DST] = server.mac
@@ -150,10 +179,11 @@ def replies(context: WalkContext, arrival: PacketSet) -> Iterator[Sending]:
 
 
 def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> Sending | None:
-    """Send the third packet of the TCP handshake, if it may be treated differently from the first; otherwise return None.
+    """Send the third packet of the TCP handshake, if it may be treated differently from the first; otherwise return
+    None.
 
-    It may differ if the reply has bypassed conntrack, or if a logical switch's load balancer has chosen the backend. In the second
-    case, the sender's ACLs see the VIP in the first packet, and the backend in all later ones.
+    It may differ if the reply has bypassed conntrack, or if a logical switch's load balancer has chosen the backend. In
+    the second case, the sender's ACLs see the VIP in the first packet, and the backend in all later ones.
     """
     translating = (each.zone[0] for each in reply.connections if each.answer != turned(each.sent))
     boxes = divide(reply.boxes, PROTOCOL, 1 << TCP)[0]
@@ -168,9 +198,17 @@ def acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> 
 
 
 def routed_in(context: WalkContext, left: PacketSet, localnet: LogicalPort, mac: Bits) -> Sending:
-    """Send requests that have left OVN to a MAC address behind `localnet`, as an external router on that port's VLAN would."""
-    packets = entering(context.network.datapath(localnet.datapath), context.network.port_number(localnet.name), ANY_HOST, left.boxes)
-    packets.fields[: slot.REG0], packets.connections, packets.choices = left.fields[: slot.REG0], left.connections, left.choices
+    """Send requests that have left OVN to a MAC address behind `localnet`, as an external router on that port's VLAN
+    would.
+    """
+    packets = entering(
+        context.network.datapath(localnet.datapath), context.network.port_number(localnet.name), ANY_HOST, left.boxes
+    )
+    packets.fields[: slot.REG0], packets.connections, packets.choices = (
+        left.fields[: slot.REG0],
+        left.connections,
+        left.choices,
+    )
     packets.fields[slot.ETH_SRC] = UNKNOWN_MAC
     packets.fields[slot.ETH_DST] = mac
     return _forward(context, packets, packets.destination, partial(_at_target, context, packets))
@@ -199,15 +237,21 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
     if last.is_echo_reply:
         return _at_sender(context, last.copy(anywhere))
     if ends_of(last.fields) == turned(ends_of(sent.fields)) and not any(each.mark for each in last.connections):
-        # Report no arrival: the packet has no L4 ports and was sent to the router's SNAT address, so conntrack has mistaken it for a
-        # reply. Hairpin traffic of a load balancer looks the same, but has a `ct_mark`.
+        # Report no arrival: the packet has no L4 ports and was sent to the router's SNAT address, so conntrack has
+        # mistaken it for a reply. Hairpin traffic of a load balancer looks the same, but has a `ct_mark`.
         return []
     port = context.network.port_at(outport) if anywhere else None
     if port and (elsewhere := addresses_elsewhere(context.network, port)):
         anywhere = within(last.destination, elsewhere, anywhere)[1]
-    # A packet that returns to its sender's network arrives only if OVN has translated both addresses, so that the reply passes OVN too.
+    # A packet that returns to its sender's network arrives only if OVN has translated both addresses, so that the reply
+    # passes OVN too.
     is_translated = last.destination != sent.destination and last.source != sent.source
-    if port and port.kind in OUTWARD and outport == context.sender.port and not (is_translated and port.kind == "localnet"):
+    if (
+        port
+        and port.kind in OUTWARD
+        and outport == context.sender.port
+        and not (is_translated and port.kind == "localnet")
+    ):
         anywhere = []
     elif port and _is_bystander(context, port, last):
         anywhere = neighbors.owned(context, port, last.copy(anywhere))[0]
@@ -215,21 +259,32 @@ def _at_target(context: WalkContext, sent: PacketSet, last: PacketSet) -> list[B
         # Exclude the addresses of routers, NAT rules and load balancers, because no machine owns them.
         anywhere = divide(anywhere, TARGET, target.virtual)[1]
     elif port and port.kind in PHYSICAL:
-        # Exclude packets for a VM's address: a load balancer or NAT rule chose the VM, but a route or policy has sent them outside.
+        # Exclude packets for a VM's address: a load balancer or NAT rule chose the VM, but a route or policy has sent
+        # them outside.
         anywhere = within(last.destination, vm_addresses(context.network, last.ipv6), anywhere)[1]
     elif port and port.kind in MACHINES and last.destination != sent.destination:
-        # Exclude packets for another VM's address, which arrive here if this port has the VIP and has answered the ARP request for it.
+        # Exclude packets for another VM's address, which arrive here if this port has the VIP and has answered the ARP
+        # request for it.
         own, others = neighbors.owned(context, port, last.copy(anywhere))
-        anywhere = own + (within(last.destination, vm_addresses(context.network, last.ipv6), others)[1] if others else [])
-    return equal(outport, target.port, boxes)[0] + anywhere + (_at_external_port(context, last) if target.external else [])
+        anywhere = own + (
+            within(last.destination, vm_addresses(context.network, last.ipv6), others)[1] if others else []
+        )
+    return (
+        equal(outport, target.port, boxes)[0] + anywhere + (_at_external_port(context, last) if target.external else [])
+    )
 
 
 def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
-    """The frames for a target of type `external` that have left by a localnet port of its switch. Its machine is on that network."""
+    """The frames for a target of type `external` that have left by a localnet port of its switch.
+
+    Its machine is on that network.
+    """
     target = context.receiver
     mac = last.fields[slot.ETH_DST]
     port = context.network.port_at(last.fields[OUTPORT])
-    boxes = divide(last.boxes, TARGET, target.external & on_segments(context.network, target).get(port, 0) if port else 0)[0]
+    boxes = divide(
+        last.boxes, TARGET, target.external & on_segments(context.network, target).get(port, 0) if port else 0
+    )[0]
     if mac == UNKNOWN_MAC and last.assumed:
         # The machine of a disabled port has answered ARP from the physical network.
         return equal(last.assumed[-1][0], target.ip, boxes)[0]
@@ -237,7 +292,9 @@ def _at_external_port(context: WalkContext, last: PacketSet) -> list[Box]:
 
 
 def _is_bystander(context: WalkContext, port: LogicalPort, last: PacketSet) -> bool:
-    """Whether a VM with `unknown` addresses has received a flooded copy of a frame for a machine on its physical network."""
+    """Whether a VM with `unknown` addresses has received a flooded copy of a frame for a machine on its physical
+    network.
+    """
     network = context.network
     mac = last.fields[slot.ETH_DST]
     if port.kind not in MACHINES or "unknown" not in port.addresses or not network.localnets(port.datapath):
@@ -255,17 +312,28 @@ def _is_ignored(context: WalkContext, last: PacketSet) -> bool:
 
 
 def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
-    """Send packets by the routes that their sender is known to have. Without such a route, send them by the addresses of the switch."""
+    """Send packets by the routes that their sender is known to have.
+
+    Without such a route, send them by the addresses of the switch.
+    """
     left = packets.boxes
     routers = [own for _, own in context.network.routers(packets.datapath.uuid)]
     is_external = context.network.kind_at(packets.fields[INPORT]) == "localnet"
     for hop, routed in _by_known_routes(context, packets):
         sendings = (
-            [Sending(routed)] if hop == NO_ROUTE else _to_hop(context, routed, packets.destination if hop == ON_LINK else hop, arrived)
+            [Sending(routed)]
+            if hop == NO_ROUTE
+            else _to_hop(context, routed, packets.destination if hop == ON_LINK else hop, arrived)
         )
         for sending in sendings:
-            # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and not the route.
-            if sending.is_resolved or is_external or hop <= ON_LINK or in_networks(packets.source, routers, sending.packets.boxes)[0]:
+            # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and
+            # not the route.
+            if (
+                sending.is_resolved
+                or is_external
+                or hop <= ON_LINK
+                or in_networks(packets.source, routers, sending.packets.boxes)[0]
+            ):
                 left = subtract(left, sending.packets.boxes)
                 yield sending
     if left or not packets.boxes:
@@ -276,7 +344,9 @@ def _by_known_routes(context: WalkContext, packets: PacketSet) -> Iterator[tuple
     network = context.network
     localnet = context.network.localnet_at(packets.fields[INPORT])
     if localnet is None:
-        yield from ((hop, packets.copy(tidy(boxes))) for hop, boxes in routing.by_next_hop(network, packets).items() if boxes)
+        yield from (
+            (hop, packets.copy(tidy(boxes))) for hop, boxes in routing.by_next_hop(network, packets).items() if boxes
+        )
         return
     for port, hop, boxes in routing.from_outside(context, packets, localnet):
         if boxes:
@@ -292,7 +362,11 @@ def _at_sender(context: WalkContext, last: PacketSet) -> list[Box]:
     port = network.localnet_at(last.fields[OUTPORT])
     if entry is None or port is None or not network.outside.router:
         return equal(last.fields[OUTPORT], context.sender.port, last.boxes)[0]
-    routes = (route for router in connected_routers(network, entry.datapath) for route in routes_onto(network, router, port.datapath))
+    routes = (
+        route
+        for router in connected_routers(network, entry.datapath)
+        for route in routes_onto(network, router, port.datapath)
+    )
     if port is not entry and next_hops(network, last).isdisjoint(route.source.ip for route in routes):
         return []
     return within(last.destination, addresses_elsewhere(network, port), last.boxes)[1]
@@ -301,7 +375,10 @@ def _at_sender(context: WalkContext, last: PacketSet) -> list[Box]:
 def _by_subnets(
     context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet], list[Box]], *, forwards: bool = False
 ) -> Iterator[Sending]:
-    """Send packets directly if their receiver is in the sender's subnet. Otherwise try each router of the subnet until they arrive."""
+    """Send packets directly if their receiver is in the sender's subnet.
+
+    Otherwise try each router of the subnet until they arrive.
+    """
     routers = [address for _, address in context.network.routers(packets.datapath.uuid) if address.ipv6 == packets.ipv6]
     # A VM can use only the routers in its own subnet, whereas an external router can use every router on the switch.
     forwards = forwards or context.network.kind_at(packets.fields[INPORT]) in OUTWARD
@@ -316,9 +393,12 @@ def _by_subnets(
             yield from _by_subnets(context, packets.copy(others), arrived, forwards=True)
     near, far = routing.on_link(packets, routers, routed, forwards=forwards)
     if context.network.kind_at(packets.fields[INPORT]) in PHYSICAL and not context.tracing:
-        # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them anyway, because their
-        # path shows which NAT rule is missing.
-        far = subtract(far, in_networks(packets.destination, PRIVATE, routing.from_internet(context, packets.copy(far), routers))[0])
+        # Drop packets from the internet to private addresses, to which it has no routes. When tracing, send them
+        # anyway, because their path shows which NAT rule is missing.
+        far = subtract(
+            far,
+            in_networks(packets.destination, PRIVATE, routing.from_internet(context, packets.copy(far), routers))[0],
+        )
     beside, alone = routing.beside(context, packets.copy(alone)) if alone else ([], [])
     if near or beside:
         yield from _to_hop(context, packets.copy(tidy(near + beside)), packets.destination, arrived)
@@ -328,7 +408,8 @@ def _by_subnets(
         yield Sending(packets.copy(alone))
     gateways = physical_routers(context.network, packets.datapath.uuid) if far and not forwards else []
     for gateway in gateways:
-        # On a provider network, send packets for public addresses to the physical router, which is the VMs' default gateway.
+        # On a provider network, send packets for public addresses to the physical router, which is the VMs' default
+        # gateway.
         private, public = in_networks(packets.destination, PRIVATE, far) if gateway.ipv6 == packets.ipv6 else (far, [])
         if public:
             yield from _to_hop(context, packets.copy(public), gateway.ip, arrived)
@@ -336,18 +417,27 @@ def _by_subnets(
     if far:
         for router in routers:
             boxes = far if forwards else in_networks(packets.source, [router], far)[0]
-            is_guessed = not forwards and any(each is not router and router.covers(each) for each in (*routers, *gateways))
+            is_guessed = not forwards and any(
+                each is not router and router.covers(each) for each in (*routers, *gateways)
+            )
             if boxes:
                 for sending in _to_hop(context, packets.copy(boxes), router.ip, arrived):
                     yield replace(sending, is_guessed=is_guessed)
-                    far = [] if router is routers[-1] else subtract(far, (box for each in sending.arrivals for box in each.boxes))
+                    far = (
+                        []
+                        if router is routers[-1]
+                        else subtract(far, (box for each in sending.arrivals for box in each.boxes))
+                    )
 
 
-def _to_hop(context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]) -> Iterator[Sending]:
+def _to_hop(
+    context: WalkContext, packets: PacketSet, hop: Bits, arrived: Callable[[PacketSet], list[Box]]
+) -> Iterator[Sending]:
     """Resolve the MAC address of the next hop, and send the packets to it."""
     asker = packets.copy()
     if not packets.ipv6 and context.network.kind_at(packets.fields[INPORT]) in OUTWARD:
-        # Send an external router's ARP request from an address in the next hop's subnet, because OVN routers answer no others.
+        # Send an external router's ARP request from an address in the next hop's subnet, because OVN routers answer no
+        # others.
         asker.fields[slot.NW_SRC] = _neighbor_of(hop, packets.boxes)
     resolution = neighbors.Resolution(context, asker, hop)
     yield from (_forward(context, ready, hop, arrived) for ready in resolution.packets(packets))
@@ -360,9 +450,21 @@ def _neighbor_of(address: Bits, boxes: list[Box]) -> Bits:
     dimension = dimension_of(address)
     if dimension is None:
         return number_at(address, 0) ^ 1
-    return bits_of(Tabulated(dimension, 32, {element: number_at(address, element) ^ 1 for element in members(spread(boxes, dimension))}))
+    return bits_of(
+        Tabulated(
+            dimension, 32, {element: number_at(address, element) ^ 1 for element in members(spread(boxes, dimension))}
+        )
+    )
 
 
-def _forward(context: WalkContext, packets: PacketSet, hop: Bits | None, arrived: Callable[[PacketSet], list[Box]]) -> Sending:
+def _forward(
+    context: WalkContext, packets: PacketSet, hop: Bits | None, arrived: Callable[[PacketSet], list[Box]]
+) -> Sending:
     walk = SetWalk(context, [packets])
-    return Sending(packets, hop, walk, tuple(last.copy(boxes) for last in walk.delivered if (boxes := arrived(last))), is_resolved=True)
+    return Sending(
+        packets,
+        hop,
+        walk,
+        tuple(last.copy(boxes) for last in walk.delivered if (boxes := arrived(last))),
+        is_resolved=True,
+    )

@@ -1,4 +1,7 @@
-"""An index of one table's flows by the address or port that they require. Flows that the index excludes are never parsed."""
+"""An index of one table's flows by the address or port that they require.
+
+Flows that the index excludes are never parsed.
+"""
 
 from __future__ import annotations
 
@@ -21,15 +24,18 @@ _OCTET = r"(?:0|[1-9]\d*)"
 _IPV4 = rf"{_OCTET}(?:\.{_OCTET}){{3}}"
 _MAC = "(?:[0-9a-f]{2}:){5}[0-9a-f]{2}"
 _COMPARISON = re.compile(
-    r'(?:^|&& |\()((?:in|out)port(?= == ")|eth\.(?:src|dst)(?= == \w\w:)|(?:ip4\.(?:src|dst)|arp\.tpa|reg0)(?= == \{?\d+\.)'
+    r'(?:^|&& |\()((?:in|out)port(?= == ")|eth\.(?:src|dst)(?= == \w\w:)|(?:ip4\.(?:src|dst)|arp\.tpa|reg0)(?= == '
+    r"\{?\d+\.)"
     r"|ip6\.(?:src|dst)|nd\.target|xxreg0)"
     rf' == (?:"([^"]+)"|({_IPV4}|{_MAC})|\{{?([0-9a-f:./]+(?:, [0-9a-f:./]+)*)\}}?)'
     r"(?= &&|\)|$)"
 )
-"""Matches a comparison that can be indexed. Its groups are the field, and then a port name, an address in canonical form, or a list of
-addresses and prefixes that must be parsed.
+"""Matches a comparison that can be indexed. Its groups are the field, and then a port name, an address in canonical
+form, or a list of addresses and prefixes that must be parsed.
 """
-_FOR_EACH_VM = re.compile(rf'outport == "[\w.-]+" && reg0 == ({_IPV4})|arp\.tpa == ({_IPV4}) && [\w.:" =&-]*|eth\.dst == ({_MAC})')
+_FOR_EACH_VM = re.compile(
+    rf'outport == "[\w.-]+" && reg0 == ({_IPV4})|arp\.tpa == ({_IPV4}) && [\w.:" =&-]*|eth\.dst == ({_MAC})'
+)
 """A shortcut for the most numerous flows. `_FOR_EACH_VM_FIELDS` has the field of each group."""
 _FOR_EACH_VM_FIELDS = {1: "reg0", 2: "arp.tpa", 3: "eth.dst"}
 _ODD_NAME = re.compile(r'"(?![ ,)}]|$)[^"]*[&()]')
@@ -46,8 +52,8 @@ _UNKNOWN = ("", -1, "")
 
 
 def required_part(match: str) -> str:
-    """The parts of a match that every matching packet must satisfy: negated and alternative parts in parentheses are replaced by `_`.
-    Empty if the match is too unusual for `_COMPARISON`.
+    """The parts of a match that every matching packet must satisfy: negated and alternative parts in parentheses are
+    replaced by `_`. Empty if the match is too unusual for `_COMPARISON`.
     """
     if "\\" in match or "^" in match or "//" in match or "/*" in match or _ODD_NAME.search(match):
         return ""
@@ -67,7 +73,9 @@ def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
     if not comparisons:
         return (_UNKNOWN,)
     # Index ARP flows by `arp.tpa`, which is more selective than their `eth.dst` or `inport`.
-    for field, port, address, _ in comparisons[:1] if comparisons[0][0] == "arp.tpa" and comparisons[0][2] else reversed(comparisons):
+    for field, port, address, _ in (
+        comparisons[:1] if comparisons[0][0] == "arp.tpa" and comparisons[0][2] else reversed(comparisons)
+    ):
         if port or (address and field in _FIELDS and field != "xxreg0"):
             return ((field, -1, port or address),)
     field = comparisons[-1][0]
@@ -78,7 +86,11 @@ def keys_of(match: str) -> tuple[tuple[str, int, str], ...]:
 @lru_cache(maxsize=1 << 10)
 def _networks(field: str, text: str, ipv6: bool) -> tuple[tuple[str, int, str], ...]:
     parsed = [parse_address(word) for word in text.split(", ")]
-    keys = [(field, each.mask, _FORMATS[128 if ipv6 else 32](each.ip & each.mask)) for each in parsed if each and each.ipv6 == ipv6]
+    keys = [
+        (field, each.mask, _FORMATS[128 if ipv6 else 32](each.ip & each.mask))
+        for each in parsed
+        if each and each.ipv6 == ipv6
+    ]
     return tuple(keys) if len(keys) == len(parsed) else (_UNKNOWN,)
 
 
@@ -102,7 +114,9 @@ class FlowIndex:
         self._sorted.clear()
         if old and self._filed:
             for field, mask, value in keys_of(old.match):
-                self._filed[field, mask][value] = [other for other in self._filed[field, mask][value] if other is not old]
+                self._filed[field, mask][value] = [
+                    other for other in self._filed[field, mask][value] if other is not old
+                ]
         if flow is not None:
             self.flows[uuid] = flow
             self._file([flow] if self._filed else [])
@@ -129,7 +143,9 @@ class FlowIndex:
             source = _FIELDS.get(field) or _IPV6_FIELDS[field]
             value = read(fields, source)
             if isinstance(origin := value and whole_origin(value), WideSource):
-                matching += {id(flow): flow for key in self._within(field, mask, origin, boxes) for flow in buckets[key]}.values()
+                matching += {
+                    id(flow): flow for key in self._within(field, mask, origin, boxes) for flow in buckets[key]
+                }.values()
                 continue
             values = few_numbers(value, boxes, 2 * len(buckets))
             show = name_of if field.endswith("port") else _FORMATS[source.bits]

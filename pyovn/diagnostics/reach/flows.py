@@ -1,5 +1,7 @@
-"""The logical flows of datapaths. Flows are fetched and cached for each datapath and each datapath group (their owner), so a group's
-flows are stored once.
+"""The logical flows of datapaths.
+
+Flows are fetched and cached for each datapath and each datapath group (their owner), so a group's flows are stored
+once.
 """
 
 from __future__ import annotations
@@ -31,13 +33,16 @@ COLUMNS = ("_uuid", "pipeline", "table_id", "priority", "match", "actions")
 _DROPS = re.compile(r"\bdrop\b|reject \{|reg8\[1[78]\] = 1")
 """Matches actions that drop or reject a packet, or that record such an ACL verdict."""
 LARGE = 32
-"""A datapath or datapath group with more flows than this in one table keeps its own `FlowIndex`. Smaller sets of flows are merged into
-one index.
+"""A datapath or datapath group with more flows than this in one table keeps its own `FlowIndex`. Smaller sets of flows
+are merged into one index.
 """
 
 
 def precedence(flow: sb.LogicalFlow) -> tuple[int, bool, str, str]:
-    """The sort key for trying flows. OVN leaves the order of equal priorities undefined; here, a flow that drops comes first."""
+    """The sort key for trying flows.
+
+    OVN leaves the order of equal priorities undefined; here, a flow that drops comes first.
+    """
     return -flow.priority, lets_pass(flow.actions), flow.match, flow.actions
 
 
@@ -53,28 +58,37 @@ class PossibleFlows(NamedTuple):
     flows: list[sb.LogicalFlow]
     """The unindexed flows that the packets may match, by precedence."""
     loads: tuple[Term, ...] | None
-    """The register writes of the first flow, if all packets match that flow and it only sets registers; otherwise None."""
+    """The register writes of the first flow, if all packets match that flow and it only sets registers;
+    otherwise None.
+    """
     by_group: dict[int, dict[str, list[sb.LogicalFlow]]]
-    """Further flows, which apply only to members of a port group. Keyed by the index of the field `inport` or `outport`, then by group
-    name.
+    """Further flows, which apply only to members of a port group. Keyed by the index of the field `inport` or
+    `outport`, then by group name.
     """
 
 
 GroupsOf: TypeAlias = Callable[[int, Mapping[str, list[sb.LogicalFlow]]], Iterable[str]]
-"""Given the index of the field `inport` or `outport` and the flows of each port group, returns the groups that may contain that port
-for the packets being traced.
+"""Given the index of the field `inport` or `outport` and the flows of each port group, returns the groups that may
+contain that port for the packets being traced.
 """
 
 
 class LogicalTable:
-    """One logical table, shared by the datapaths that have the same flows in it. Flows for specific addresses and ports are indexed."""
+    """One logical table, shared by the datapaths that have the same flows in it.
+
+    Flows for specific addresses and ports are indexed.
+    """
 
     __slots__ = ("_guarded", "_indexes", "_listed", "_parts", "_possible", "_top", "is_idle", "stage_name")
 
     def __init__(self, parts: list[FlowIndex]) -> None:
         self._parts = parts
         small = [part for part in parts if len(part.flows) <= LARGE]
-        merged = small[0] if len(small) == 1 else FlowIndex({uuid: flow for part in small for uuid, flow in part.flows.items()})
+        merged = (
+            small[0]
+            if len(small) == 1
+            else FlowIndex({uuid: flow for part in small for uuid, flow in part.flows.items()})
+        )
         indexes = [*(part for part in parts if len(part.flows) > LARGE), merged]
         flows = sorted((flow for index in indexes for flow in index.unkeyed()), key=precedence)
         self._listed = [(flow, guard_of(flow.match)) for flow in flows]
@@ -104,9 +118,16 @@ class LogicalTable:
         return PossibleFlows([flow for flow in flows if not port_group_of(flow.match)], loads, by_group)
 
     def candidates(
-        self, fields: list[Bits], boxes: list[Box], name_of: Callable[[int], str], groups_of: GroupsOf = lambda at, flows: flows
+        self,
+        fields: list[Bits],
+        boxes: list[Box],
+        name_of: Callable[[int], str],
+        groups_of: GroupsOf = lambda at, flows: flows,
     ) -> list[sb.LogicalFlow]:
-        """The flows that some of these packets may match, by precedence. `name_of` returns the name of a port number."""
+        """The flows that some of these packets may match, by precedence.
+
+        `name_of` returns the name of a port number.
+        """
         listed, _, by_group = self.possible_flows(fields)
         if not self._indexes and not by_group:
             return listed
@@ -133,7 +154,9 @@ class LogicalTables:
         """The flow indexes of each datapath or datapath group, by table."""
         self._owners: dict[str, set[str]] = {}
         self._parts: dict[str, dict[TableId, list[FlowIndex]]] = {}
-        """For each datapath, `_owners` has the datapath itself and its groups, and `_parts` has their flow indexes by table."""
+        """For each datapath, `_owners` has the datapath itself and its groups, and `_parts` has their flow indexes by
+        table.
+        """
         self._tables: dict[tuple[str, TableId], LogicalTable] = {}
         self._shared: dict[frozenset[FlowIndex], LogicalTable] = {}
         """The tables, keyed by their flow indexes, so that switches with equal flows share one table."""
@@ -151,7 +174,11 @@ class LogicalTables:
         """The name of a table's stage, which is fetched on first use; empty if the table has no flows."""
         if table.stage_name is None:
             uuid = table.any_uuid()
-            rows = self._southbound.fetch(sb.LogicalFlow, [["_uuid", "==", ["uuid", uuid]]], ("_uuid", "external_ids"))[0] if uuid else []
+            rows = (
+                self._southbound.fetch(sb.LogicalFlow, [["_uuid", "==", ["uuid", uuid]]], ("_uuid", "external_ids"))[0]
+                if uuid
+                else []
+            )
             table.stage_name = FlowIds.stage_name(rows[0].external_ids) if rows else ""
         return table.stage_name
 
@@ -166,7 +193,9 @@ class LogicalTables:
 
     def _parts_of(self, datapath: str) -> dict[TableId, list[FlowIndex]]:
         if datapath not in self._owners:
-            groups = self._southbound.prefetch(sb.LogicalDPGroup, "datapaths", [datapath], columns="").found.get(datapath, {})
+            groups = self._southbound.prefetch(sb.LogicalDPGroup, "datapaths", [datapath], columns="").found.get(
+                datapath, {}
+            )
             self._fetch("logical_datapath", [datapath])
             self._fetch("logical_dp_group", groups)
             self._owners[datapath] = {datapath, *groups}
@@ -179,11 +208,16 @@ class LogicalTables:
     def _fetch(self, column: str, owners: Iterable[str]) -> None:
         missing = [owner for owner in owners if owner not in self._flows]
         conditions = [[column, "==", ["uuid", owner]] for owner in missing]
-        for owner, flows in zip(missing, self._southbound.fetch(sb.LogicalFlow, conditions, COLUMNS) if missing else ()):
+        for owner, flows in zip(
+            missing, self._southbound.fetch(sb.LogicalFlow, conditions, COLUMNS) if missing else ()
+        ):
             self._flows[owner] = self._kept.get(owner, flows, partial(_by_table, flows))
 
     def take(self, changes: list[RowChange]) -> list[tuple[str, sb.LogicalFlow]]:
-        """Apply the changes of one transaction. Returns each flow that a cached datapath has gained or lost, with the datapath."""
+        """Apply the changes of one transaction.
+
+        Returns each flow that a cached datapath has gained or lost, with the datapath.
+        """
         flows = [(old, new) for table, old, new in changes if table is sb.LogicalFlow]
         groups = [(old, new) for table, old, new in changes if table is sb.LogicalDPGroup]
         lost = [each for old, _ in flows if old for each in self._put(old, None)]
@@ -199,11 +233,14 @@ class LogicalTables:
             self._tables.pop((datapath, (flow.pipeline, flow.table_id)), None)
             self._parts.pop(datapath, None)
             self._shared.clear()
-        # Report only real changes: a flow that has moved between a datapath and a datapath group, or between two groups, is unchanged
-        # for the datapaths that have it both before and after.
+        # Report only real changes: a flow that has moved between a datapath and a datapath group, or between two
+        # groups, is unchanged for the datapaths that have it both before and after.
         before, after = (
             {
-                (datapath, flow.uuid, flow.pipeline, flow.table_id, flow.priority, flow.match, flow.actions): (datapath, flow)
+                (datapath, flow.uuid, flow.pipeline, flow.table_id, flow.priority, flow.match, flow.actions): (
+                    datapath,
+                    flow,
+                )
                 for datapath, flow in some
             }
             for some in (lost, gained)

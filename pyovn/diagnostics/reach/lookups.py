@@ -75,7 +75,12 @@ def _from_own_backend(walk: SetWalk, packets: PacketSet) -> Divided:
     """The replies to hairpin packets."""
     zone = nat_zone(packets, "snat")
     ends = ends_of(packets.fields)
-    boxes = [box for each in packets.connections if each.zone == zone for box in same_ends(each.answer, ends, packets.boxes)[0]]
+    boxes = [
+        box
+        for each in packets.connections
+        if each.zone == zone
+        for box in same_ends(each.answer, ends, packets.boxes)[0]
+    ]
     return boxes, subtract(packets.boxes, boxes)
 
 
@@ -85,8 +90,8 @@ CHECKS: dict[str, Callable[[SetWalk, PacketSet], Divided]] = {
     "chk_lb_hairpin": _to_own_backend,
     "chk_lb_hairpin_reply": _from_own_backend,
 }
-"""Maps each modeled action to a function that splits packets by whether the action returns 1. Other such actions concern earlier
-connections, so they return 0.
+"""Maps each modeled action to a function that splits packets by whether the action returns 1. Other such actions
+concern earlier connections, so they return 0.
 """
 
 
@@ -105,8 +110,8 @@ def check(walk: SetWalk, packets: PacketSet, action: checks.Check) -> Sequence[P
 
 @effect(checks.CheckPktLarger, checks.DnsLookup, checks.CheckEvpnArp)
 def no(walk: SetWalk, packets: PacketSet, action: checks.CheckPktLarger) -> None:
-    """`check_pkt_larger` and `dns_lookup` return 0: packets are assumed to be small, and to query no name that OVN knows. So does
-    `chk_evpn_arp`.
+    """`check_pkt_larger` and `dns_lookup` return 0: packets are assumed to be small, and to query no name that OVN
+    knows. So does `chk_evpn_arp`.
     """
     write(packets.fields, subfield_of(action.target), 0)
 
@@ -114,13 +119,17 @@ def no(walk: SetWalk, packets: PacketSet, action: checks.CheckPktLarger) -> None
 @effect(neighbors.LookupMac, neighbors.LookupMacIp, neighbors.LookupFdb)
 @effect(dhcp.DhcpRelayCheck)
 def yes(walk: SetWalk, packets: PacketSet, action: neighbors.LookupMac) -> None:
-    """`lookup_arp` and similar actions return 1, so nothing is learned. `dhcp_relay_req_chk` returns 1, for a valid request."""
+    """`lookup_arp` and similar actions return 1, so nothing is learned.
+
+    `dhcp_relay_req_chk` returns 1, for a valid request.
+    """
     write(packets.fields, subfield_of(action.target), 1)
 
 
 @effect(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options, PutRaOptions)
 def serve(walk: SetWalk, packets: PacketSet, action: dhcp.PutDhcpOptions) -> None:
-    """`put_dhcp_opts` and similar actions return 1 for an ordinary VM. They return 0 for a spoofing sender, whose request may be
-    invalid and is then forwarded.
+    """`put_dhcp_opts` and similar actions return 1 for an ordinary VM.
+
+    They return 0 for a spoofing sender, whose request may be invalid and is then forwarded.
     """
     write(packets.fields, subfield_of(action.target), int(walk.context.watched is None))

@@ -29,7 +29,9 @@ def receiving_host(network: ReadNetwork, packets: PacketSet) -> Bits:
     if dimension is None or is_chosen(mac):
         return ANY_HOST
     elements = members(spread(packets.boxes, dimension))
-    return bits_of(Tabulated(dimension, 32, {each: host_of_mac(network, switch, number_at(mac, each)) for each in elements}))
+    return bits_of(
+        Tabulated(dimension, 32, {each: host_of_mac(network, switch, number_at(mac, each)) for each in elements})
+    )
 
 
 def host_of_mac(network: ReadNetwork, switch: str, mac: int) -> int:
@@ -40,7 +42,9 @@ def host_of_mac(network: ReadNetwork, switch: str, mac: int) -> int:
 @remembered
 def _hosts_by_mac(network: ReadNetwork, switch: str) -> dict[int, int]:
     routers = network.routers(switch)
-    floating = (each for port, _ in routers if has_gateway(port) for each in distributed_addresses(network, port.datapath))
+    floating = (
+        each for port, _ in routers if has_gateway(port) for each in distributed_addresses(network, port.datapath)
+    )
     hosts = {each.outer.mac: network.host_of(vm) for each in floating if (vm := network.port(each.port))}
     hosts |= {mac: network.host_of(port) for port in network.ports(switch, "") for mac in macs_in(port.addresses)}
     return hosts | {address.mac: host_of_router_port(network, port) for port, address in routers}
@@ -48,7 +52,9 @@ def _hosts_by_mac(network: ReadNetwork, switch: str) -> dict[int, int]:
 
 @remembered
 def host_of_router_port(network: ReadNetwork, port: LogicalPort) -> int:
-    """The only host that accepts a physical network's frames for a router port; `ANY_HOST` if the port is distributed."""
+    """The only host that accepts a physical network's frames for a router port; `ANY_HOST` if the port is
+    distributed.
+    """
     if gateway := network.port(PortOptions.chassis_redirect_port(port.options)):
         return network.host_of(gateway)
     rows = network.northbound.where(nb.LogicalRouterPort, "name", port.name, columns="options")
@@ -58,13 +64,16 @@ def host_of_router_port(network: ReadNetwork, port: LogicalPort) -> int:
 
 
 def is_flooded(network: ReadNetwork, packets: PacketSet) -> bool:
-    """Whether packets have entered by a localnet port, and are for a router port with `reside-on-redirect-chassis` whose host sends
-    from its own MAC address. The physical network never learns the router port's address, so all hosts receive the frames for it.
+    """Whether packets have entered by a localnet port, and are for a router port with `reside-on-redirect-chassis`
+    whose host sends from its own MAC address. The physical network never learns the router port's address, so all hosts
+    receive the frames for it.
     """
     localnet = network.localnet_at(packets.fields[INPORT])
     if localnet is None:
         return False
-    ports = (port for port, address in network.routers(localnet.datapath) if address.mac == packets.fields[slot.ETH_DST])
+    ports = (
+        port for port, address in network.routers(localnet.datapath) if address.mac == packets.fields[slot.ETH_DST]
+    )
     hosts = (network.chassis(host_of_router_port(network, port)) for port in ports if not has_gateway(port))
     return any(chassis and has_own_mac(chassis, PortOptions.network_name(localnet.options)) for chassis in hosts)
 

@@ -1,7 +1,7 @@
 """Reads from a parsed match which ports, addresses and protocols its packets can have.
 
-The result is a list of terms, of which each matching packet meets at least one. Other conditions are ignored, and so is a part that does
-not parse. The terms may therefore admit too many packets, but never too few.
+The result is a list of terms, of which each matching packet meets at least one. Other conditions are ignored, and so is
+a part that does not parse. The terms may therefore admit too many packets, but never too few.
 """
 
 from __future__ import annotations
@@ -34,7 +34,18 @@ ACL_HINT = "ACL hint"
 _ETH_TYPES = {False: 0x800, True: 0x86DD}
 _WITH_PORTS = exactly(PROTOCOLS[name] for name in ("tcp", "udp", "sctp"))
 _ACL_HINTS = {annotate(parse(f"reg0[{bit}] == 1")) for bit in (7, 8, 9, 10)}
-_OWN_KEYS = ("inport", "outport", "eth.type", "ip.proto", "ip4.src", "ip4.dst", "ip6.src", "ip6.dst", "arp.tpa", "nd.target")
+_OWN_KEYS = (
+    "inport",
+    "outport",
+    "eth.type",
+    "ip.proto",
+    "ip4.src",
+    "ip4.dst",
+    "ip6.src",
+    "ip6.dst",
+    "arp.tpa",
+    "nd.target",
+)
 _KEYS = {name: name for name in _OWN_KEYS} | dict.fromkeys(("tcp.dst", "udp.dst", "sctp.dst"), DESTINATION_PORT)
 
 

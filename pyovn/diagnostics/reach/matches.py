@@ -1,4 +1,7 @@
-"""Compiles the text of a match to a predicate. Each `&&` operand is parsed once, and only when a packet has matched the earlier ones."""
+"""Compiles the text of a match to a predicate.
+
+Each `&&` operand is parsed once, and only when a packet has matched the earlier ones.
+"""
 
 from __future__ import annotations
 
@@ -46,13 +49,19 @@ def match_predicate(match: str) -> Predicate:
 
 
 def _unreadable(network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
-    """The predicate for a text that does not parse. The count lets a walk notice that, without a cost for all other flows."""
+    """The predicate for a text that does not parse.
+
+    The count lets a walk notice that, without a cost for all other flows.
+    """
     network.unreadable_tests += 1
     return [], boxes
 
 
 def is_unreadable(match: str) -> bool:
-    """Whether a part of a match fails to parse, whatever its sets contain. Parts with template variables are not checked."""
+    """Whether a part of a match fails to parse, whatever its sets contain.
+
+    Parts with template variables are not checked.
+    """
     return any(_is_unreadable_part(part) for part in conjuncts(_IN_LABEL.sub(r"ct_mark.\1", match)) if "^" not in part)
 
 
@@ -78,10 +87,20 @@ def _later(part: str) -> Predicate:
 
 
 def _cost(part: str) -> int:
-    """The sort key for a match's operands. Registers, logical ports and ARP come first: they exclude most packets before an address set
-    must be fetched or packets are split by L4 port.
+    """The sort key for a match's operands.
+
+    Registers, logical ports and ARP come first: they exclude most packets before an address set must be fetched or
+    packets are split by L4 port.
     """
-    return 0 if part.startswith(("reg", "flags")) else 1 if part.startswith(("inport", "outport", "(arp.op")) else 3 if "$" in part else 2
+    return (
+        0
+        if part.startswith(("reg", "flags"))
+        else 1
+        if part.startswith(("inport", "outport", "(arp.op"))
+        else 3
+        if "$" in part
+        else 2
+    )
 
 
 def _split_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
@@ -91,7 +110,9 @@ def _split_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: lis
 def _split_named(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:
     key = packets.datapath.key if "@" in part else 0
     if key and "inport" in part and packets.pipeline is Pipeline.EGRESS:
-        return _on_each_host(packets, boxes, lambda host, some: _named(network, part, key, host)(network, packets, some))
+        return _on_each_host(
+            packets, boxes, lambda host, some: _named(network, part, key, host)(network, packets, some)
+        )
     return _named(network, part, key, ANY_HOST)(network, packets, boxes)
 
 
@@ -107,7 +128,9 @@ def _unless_ignored(groups: list[str], network: ReadNetwork, packets: PacketSet,
     """Leave out the packets on hosts that ignore a flow with these port groups (`Difference.EMPTY_PORT_GROUP`)."""
     if not empty_groups(network, packets.datapath.key, groups):
         return boxes, []
-    return _on_each_host(packets, boxes, lambda host, some: ([], some) if may_run_upstream(network, host) else (some, []))
+    return _on_each_host(
+        packets, boxes, lambda host, some: ([], some) if may_run_upstream(network, host) else (some, [])
+    )
 
 
 def empty_groups(network: ReadNetwork, datapath_key: int, groups: list[str]) -> list[str]:
@@ -130,14 +153,21 @@ def _ports_for_host(network: ReadNetwork, group: sb.PortGroup, host: int) -> Seq
         return names
     network.southbound.prefetch(sb.PortBinding, "logical_port", names)
     ports = filter(None, map(network.port, names))
-    return [port.name for port in ports if port.kind in ("remote", JOINED) or network.host_of(port) in (ANY_HOST, NO_HOST, host)]
+    return [
+        port.name
+        for port in ports
+        if port.kind in ("remote", JOINED) or network.host_of(port) in (ANY_HOST, NO_HOST, host)
+    ]
 
 
-def groups_of(network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[str, list[sb.LogicalFlow]]) -> Collection[str]:
-    """The port groups that may contain the packets' `inport` or `outport`; `at` is the index of that field. `flows` has the flows of
-    each group.
+def groups_of(
+    network: ReadNetwork, packets: PacketSet, at: int, flows: Mapping[str, list[sb.LogicalFlow]]
+) -> Collection[str]:
+    """The port groups that may contain the packets' `inport` or `outport`; `at` is the index of that field. `flows` has
+    the flows of each group.
 
-    If the packets have many different ports, all groups are returned, and the sets that their flows need are fetched together.
+    If the packets have many different ports, all groups are returned, and the sets that their flows need are fetched
+    together.
     """
     ports = few_numbers(packets.fields[at], packets.boxes, len(flows) // 2)
     if ports is None:
@@ -179,7 +209,10 @@ def _parsed(part: str, scope: Scope) -> Predicate:
 
 @remembered
 def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Predicate:
-    """The predicate for a part with address sets or port groups. A port group without a row for the datapath is empty there."""
+    """The predicate for a part with address sets or port groups.
+
+    A port group without a row for the datapath is empty there.
+    """
     sets: dict[str, dict[str, Sequence[str]]] = {"$": {}, "@": {}}
     for sign, name in _SET.findall(part):
         row: sb.AddressSet | sb.PortGroup | None
@@ -191,7 +224,9 @@ def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Pre
             sets[sign][name] = row.addresses if isinstance(row, sb.AddressSet) else _ports_for_host(network, row, host)
         elif sign == "@":
             sets[sign][name] = []
-    if (simple := _IN_SET.fullmatch(part)) and (predicate := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))):
+    if (simple := _IN_SET.fullmatch(part)) and (
+        predicate := _in_addresses(simple[1], simple[2], tuple(sets["$"].get(simple[3], ())))
+    ):
         return predicate
     predicate = _parsed(part, Scope(sets["$"], sets["@"]))
     # ovn-controller is known to ignore a flow whose address set is missing, or has a member that does not fit.
@@ -200,10 +235,17 @@ def _named(network: ReadNetwork, part: str, datapath_key: int, host: int) -> Pre
 
 @lru_cache(maxsize=256)
 def _in_addresses(version: str, side: str, texts: tuple[str, ...]) -> Predicate | None:
-    """A fast predicate for `ip4.src == $set`. None unless all members are plain addresses or prefixes of that family."""
+    """A fast predicate for `ip4.src == $set`.
+
+    None unless all members are plain addresses or prefixes of that family.
+    """
     symbol = SYMBOLS[f"ip{version}.{side}"]
     found = [each for text in texts if (each := _range_of(text, version))]
-    return every([_plain(f"ip{version}"), among(symbol.subfield().field.slot, merge(found))]) if len(found) == len(texts) else None
+    return (
+        every([_plain(f"ip{version}"), among(symbol.subfield().field.slot, merge(found))])
+        if len(found) == len(texts)
+        else None
+    )
 
 
 def _range_of(text: str, version: str) -> Range | None:
@@ -220,7 +262,9 @@ def _range_of(text: str, version: str) -> Range | None:
 def actions_of(text: str, pipeline: Pipeline, table: int) -> tuple[tuple[Action, ...], Predicate]:
     """A flow's actions and the predicate for their prerequisites. Actions that do not parse apply to no packet."""
     try:
-        actions, needs = parse_actions(_IN_LABEL.sub(r"ct_mark.\1", text), ActionContext(pipeline, table).of_any_release())
+        actions, needs = parse_actions(
+            _IN_LABEL.sub(r"ct_mark.\1", text), ActionContext(pipeline, table).of_any_release()
+        )
         return actions, ALWAYS if needs is None else predicate_of(annotate(needs))
     except LogicalError:
         return (), _unreadable

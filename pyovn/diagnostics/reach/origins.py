@@ -1,5 +1,5 @@
-"""The sources that a symbolic field value can refer to: a dimension of the packet set, such as the L4 port, or an attribute of each
-sender or target, such as its address.
+"""The sources that a symbolic field value can refer to: a dimension of the packet set, such as the L4 port, or an
+attribute of each sender or target, such as its address.
 """
 
 from __future__ import annotations
@@ -73,12 +73,14 @@ class Tabulated(BitSource):
 
     def within(self, ranges: Sequence[Range]) -> int:
         if id(ranges) not in self._within:
-            # Cache by identity, because address sets are too long to hash on each call. Keeping a reference ensures that the id is not
-            # reused.
+            # Cache by identity, because address sets are too long to hash on each call. Keeping a reference ensures
+            # that the id is not reused.
             self._within[id(ranges)] = ranges, self._find(ranges)
         return self._within[id(ranges)][1]
 
     def _find(self, ranges: Sequence[Range]) -> int:
         if len(ranges) < len(self._values) > sum(last - first for first, last in ranges):
-            return sum(self.having(value, (1 << self.bits) - 1) for first, last in ranges for value in range(first, last + 1))
+            return sum(
+                self.having(value, (1 << self.bits) - 1) for first, last in ranges for value in range(first, last + 1)
+            )
         return sum(1 << element for element, own in self._values.items() if contains(ranges, own))

@@ -19,7 +19,19 @@ from pyovn.diagnostics.reach.physical import by_localnet, distribute, host_pairs
 from pyovn.diagnostics.reach.physical_router import Forwarded, forwarded
 from pyovn.diagnostics.reach.segments import on_other_segment
 from pyovn.diagnostics.reach.space import Box, subtract, tidy
-from pyovn.diagnostics.reach.values import FLAGS, HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, same_host, write
+from pyovn.diagnostics.reach.values import (
+    FLAGS,
+    HOST,
+    INPORT,
+    OUTPORT,
+    Bits,
+    cases,
+    cut,
+    equal,
+    having,
+    same_host,
+    write,
+)
 from pyovn.diagnostics.reach.walk import SetWalk, Step, effect
 from pyovn.logical.actions import balance, flow
 from pyovn.logical.actions.reader import subfield_of
@@ -51,15 +63,18 @@ def output(walk: SetWalk, packets: PacketSet, action: flow.Output) -> None:
 
 @effect(flow.Mirror)
 def mirror(walk: SetWalk, packets: PacketSet, action: flow.Mirror) -> None:
-    """`mirror(PORT);`: follow the copy only if spoofed packets must not reach that port. Otherwise ignore it, because copies are not
-    part of a connection.
+    """`mirror(PORT);`: follow the copy only if spoofed packets must not reach that port.
+
+    Otherwise ignore it, because copies are not part of a connection.
     """
     if action.port in (walk.context.watched or ()):
         _to_egress(walk, packets.copy(), walk.network.port_number(action.port), ANY_HOST)
 
 
 def alternatives(packets: PacketSet, count: int) -> Iterator[PacketSet]:
-    """One copy of the packets for each of `count` alternatives, such as ECMP routes, among which ovs-vswitchd would choose by a hash."""
+    """One copy of the packets for each of `count` alternatives, such as ECMP routes, among which ovs-vswitchd would
+    choose by a hash.
+    """
     for choice in range(count):
         further = packets.onward()
         further.choices += (choice,) if count > 1 else ()
@@ -89,7 +104,9 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
     context = walk.context
     outport = packets.fields[OUTPORT]
     if not isinstance(outport, int):
-        _to_port(walk, packets, outport, context.receiver.host if outport == context.receiver.port else context.sender.host)
+        _to_port(
+            walk, packets, outport, context.receiver.host if outport == context.receiver.port else context.sender.host
+        )
         return
     port = network.port_at(outport)
     if port is not None and port.datapath == packets.datapath.uuid:
@@ -98,9 +115,18 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
             # Unlike a flooded packet, this one has no copy on the segment that its host uses.
             _lose(walk, packets, on_other_segment(network, packets, outport, ANY_HOST))
         # A packet from a physical network needs no bridging, because it reaches the gateway chassis too.
-        if name != port.name and PortOptions.redirect_type(port.options) == "bridged" and packets.fields[HOST] != ANY_HOST:
+        if (
+            name != port.name
+            and PortOptions.redirect_type(port.options) == "bridged"
+            and packets.fields[HOST] != ANY_HOST
+        ):
             _bridge(walk, packets, network.port(name), network.host_of(port))
-        if context.watched and name in context.watched and network.host_of(port) == NO_HOST and packets.fields[HOST] != ANY_HOST:
+        if (
+            context.watched
+            and name in context.watched
+            and network.host_of(port) == NO_HOST
+            and packets.fields[HOST] != ANY_HOST
+        ):
             # An unbound port may later be bound to any host, so also follow its packets through the physical network.
             for localnet in network.localnets(packets.datapath.uuid):
                 _to_egress(walk, packets.copy(), network.port_number(localnet.name), ANY_HOST)
@@ -108,26 +134,37 @@ def _to_outport(walk: SetWalk, packets: PacketSet) -> None:
         return
     walk.lost.append(packets)
     for port in network.multicast_group(packets.datapath.uuid, network.port_number.names[outport]):
-        # Deliver a flooded packet to a VM only if the VM owns the destination address, because it would ignore the others.
+        # Deliver a flooded packet to a VM only if the VM owns the destination address, because it would ignore the
+        # others.
         real = network.home(port)
-        is_known = real.kind in MACHINES and "unknown" not in real.addresses and real.name not in (context.watched or ())
+        is_known = (
+            real.kind in MACHINES and "unknown" not in real.addresses and real.name not in (context.watched or ())
+        )
         boxes = owned(context, real, packets)[0] if is_known else packets.boxes
         if boxes:
             member = symbolic(network.port_number(_egress_port(port)), context.receiver.port, boxes)
             further = packets.copy(boxes)
             host = network.host_of(port) if isinstance(member, int) else context.receiver.host
-            # Send no tunnel copies to other hosts: the localnet port is in the multicast group too, and delivers the packet there.
-            further.boxes = subtract(boxes, (box for _, some in by_localnet(network, further, member, host) for box in some))
+            # Send no tunnel copies to other hosts: the localnet port is in the multicast group too, and delivers the
+            # packet there.
+            further.boxes = subtract(
+                boxes, (box for _, some in by_localnet(network, further, member, host) for box in some)
+            )
             _to_egress(walk, further, member, host)
 
 
 def _egress_port(port: LogicalPort) -> str:
-    """The port whose egress pipeline runs for an output port. A chassisredirect port stands for its distributed port on one host."""
+    """The port whose egress pipeline runs for an output port.
+
+    A chassisredirect port stands for its distributed port on one host.
+    """
     return PortOptions.distributed_port(port.options) if port.kind == "chassisredirect" else port.name
 
 
 def _to_port(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is_redirected: bool = False) -> None:
-    """Send packets to one port: on this host, through a tunnel, or through the physical network of the port's logical switch."""
+    """Send packets to one port: on this host, through a tunnel, or through the physical network of the port's logical
+    switch.
+    """
     for localnet, boxes in list(by_localnet(walk.network, packets, outport, host)):
         packets.boxes = subtract(packets.boxes, boxes)
         _to_egress(walk, packets.copy(boxes), walk.network.port_number(localnet.name), ANY_HOST)
@@ -135,8 +172,9 @@ def _to_port(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, is
 
 
 def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host: int) -> None:
-    """For `redirect-type=bridged`: move packets from other hosts to the gateway chassis over the physical network, where they are routed
-    again."""
+    """For `redirect-type=bridged`: move packets from other hosts to the gateway chassis over the physical network,
+    where they are routed again.
+    """
     network = walk.network
     side = network.peer(gateway) if gateway else None
     if side is None:
@@ -155,7 +193,9 @@ def _bridge(walk: SetWalk, packets: PacketSet, gateway: LogicalPort | None, host
 
 
 def _note_departure(walk: SetWalk, packets: PacketSet, host: int, localnet: LogicalPort) -> None:
-    """Record that packets leave a host by a localnet port without a logical flow, so that their change of segments is examined."""
+    """Record that packets leave a host by a localnet port without a logical flow, so that their change of segments is
+    examined.
+    """
     fields = packets.copy().fields
     fields[HOST], fields[OUTPORT] = host, walk.network.port_number(localnet.name)
     walk.forwarded.append(Step(walk.network.datapath(localnet.datapath), fields, packets.boxes, actions="output;"))
@@ -177,7 +217,11 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
         pairs = host_pairs(packets, host)
         datapath = packets.datapath.uuid
         absent = walk.context.absent
-        cut_off = (some for one, other, some in pairs if {one, other} & absent or not is_linked(walk.network, datapath, one, other))
+        cut_off = (
+            some
+            for one, other, some in pairs
+            if {one, other} & absent or not is_linked(walk.network, datapath, one, other)
+        )
         _lose(walk, packets, [box for some in cut_off for box in some])
     by_vxlan = [] if host == ANY_HOST else loses_inport(walk.network, packets, host)
     if (
@@ -201,8 +245,8 @@ def _to_egress(walk: SetWalk, packets: PacketSet, outport: Bits, host: Bits, *, 
         further.fields[INPORT] = 0
         walk.send(further)
     if near != ANY_HOST and (fields[FLAGS] or fields[slot.CT_STATE] or fields[slot.NW_FRAG] == AS_TRACKED):
-        # Clear the flags and conntrack state of packets that go to another host: a tunnel carries only the packet and its logical
-        # ports.
+        # Clear the flags and conntrack state of packets that go to another host: a tunnel carries only the packet and
+        # its logical ports.
         packets.boxes, far = same_host(near, fields[HOST], packets.boxes)
         if far:
             walk.send(on_wire(_cleared(packets.copy(far))))
@@ -214,7 +258,10 @@ def _to_other_zone(walk: SetWalk, packets: PacketSet, home: LogicalPort, by_vxla
     """Start the egress pipeline of a port in its own zone. There, the input port is a remote one."""
     network = walk.network
     known = _remote_numbers(network, home.datapath)
-    parts = [(known.get(number, 0), boxes) for number, boxes in cases(packets.fields[INPORT], subtract(packets.boxes, by_vxlan))]
+    parts = [
+        (known.get(number, 0), boxes)
+        for number, boxes in cases(packets.fields[INPORT], subtract(packets.boxes, by_vxlan))
+    ]
     for inport, boxes in (*parts, (0, by_vxlan)):
         if boxes:
             further = on_wire(_cleared(packets.copy(tidy(boxes))))
@@ -228,7 +275,9 @@ def _to_other_zone(walk: SetWalk, packets: PacketSet, home: LogicalPort, by_vxla
 @remembered
 def _remote_numbers(network: ReadNetwork, switch: str) -> dict[int, int]:
     """For the number of each port in another zone, that of its remote port on a switch."""
-    return {network.port_number(home.name): network.port_number(port.name) for port, home in network.homes(switch).items()}
+    return {
+        network.port_number(home.name): network.port_number(port.name) for port, home in network.homes(switch).items()
+    }
 
 
 def _lose(walk: SetWalk, packets: PacketSet, boxes: list[Box]) -> None:
@@ -276,8 +325,8 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
 def _placed(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[PacketSet]:
     """The packets that go to a router port, with some moved to its gateway chassis.
 
-    Other availability zones send their packets to that host. Packets from unbound ports are moved too if the switch has no localnet
-    port: no other host could route them, and ovn-kubernetes puts all pods of such a switch there.
+    Other availability zones send their packets to that host. Packets from unbound ports are moved too if the switch has
+    no localnet port: no other host could route them, and ovn-kubernetes puts all pods of such a switch there.
     """
     network = walk.network
     name = PortOptions.chassis_redirect_port(peer.options)
@@ -299,7 +348,10 @@ def _placed(walk: SetWalk, packets: PacketSet, peer: LogicalPort) -> list[Packet
 
 
 def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
-    """Send packets to a physical network, from hosts with a bridge mapping. Packets that enter OVN again are removed from the set."""
+    """Send packets to a physical network, from hosts with a bridge mapping.
+
+    Packets that enter OVN again are removed from the set.
+    """
     network = walk.network
     if isinstance(target := packets.fields[slot.ND_TARGET] or packets.destination, int):
         network.physical_exits.add(text_of(target, ipv6=packets.ipv6))
@@ -309,12 +361,18 @@ def _to_physical(walk: SetWalk, packets: PacketSet, port: LogicalPort) -> None:
     if walk.follows_physical_networks and packets.boxes:
         inside, outside = distribute(walk.context, packets, port)
         routed = list(forwarded(walk.context, packets.copy(outside), port)) if outside else []
-        for localnet, further, is_for_ovn in (*(Forwarded(localnet, packets.copy(boxes), True) for localnet, boxes in inside), *routed):
+        for localnet, further, is_for_ovn in (
+            *(Forwarded(localnet, packets.copy(boxes), True) for localnet, boxes in inside),
+            *routed,
+        ):
             further.fields[HOST] = ANY_HOST
             if is_for_ovn:
                 _enter(walk, on_wire(further), localnet)
             else:
-                further.datapath, further.fields[OUTPORT] = network.datapath(localnet.datapath), network.port_number(localnet.name)
+                further.datapath, further.fields[OUTPORT] = (
+                    network.datapath(localnet.datapath),
+                    network.port_number(localnet.name),
+                )
                 walk.delivered.append(further)
         if not inside:
             _lose(walk, packets, subtract(packets.boxes, outside))

@@ -15,8 +15,8 @@ from pyovn.packet.flow import ETH_IPV6
 from pyovn.schemas import sb
 
 Trail: TypeAlias = "tuple[Trail, Datapath, sb.LogicalFlow, list[Bits]] | None"
-"""A linked list of visited tables. Each node holds the previous node, the datapath, the matching flow, and the fields before its actions.
-If no flow matched, the flow is a stub with only the `_uuid` of some flow of that table.
+"""A linked list of visited tables. Each node holds the previous node, the datapath, the matching flow, and the fields
+before its actions. If no flow matched, the flow is a stub with only the `_uuid` of some flow of that table.
 """
 
 
@@ -24,8 +24,8 @@ class PacketSet:
     """Packets whose fields are equal as symbolic values."""
 
     __slots__ = (
-        "assumed", "boxes", "choices", "connections", "datapath", "doubt", "facts", "fields", "gone", "hops", "pipeline", "stack",
-        "table", "trail",
+        "assumed", "boxes", "choices", "connections", "datapath", "doubt", "facts", "fields", "gone", "hops",
+        "pipeline", "stack", "table", "trail",
     )  # fmt: skip
 
     def __init__(self, datapath: Datapath, fields: list[Bits], boxes: list[Box]) -> None:
@@ -40,21 +40,32 @@ class PacketSet:
         """The conntrack entries that were committed on the path."""
         self.stack: tuple[Bits, ...] = ()
         self.choices: tuple[int, ...] = ()
-        """For each choice on the path among several load balancer backends or ECMP next hops, the index of the one taken."""
+        """For each choice on the path among several load balancer backends or ECMP next hops, the index of the one
+        taken.
+        """
         self.assumed: tuple[tuple[Bits, str], ...] = ()
         """Addresses that are assumed to exist behind a port, each with the port's name."""
         self.facts: tuple[Fact, ...] = ()
         """The routes of physical routers that the packets have taken."""
         self.doubt = ""
-        """If this path depends on something that the databases do not show, a sentence that describes it; otherwise empty."""
+        """If this path depends on something that the databases do not show, a sentence that describes it; otherwise
+        empty.
+        """
         self.trail: Trail = None
         self.gone = False
-        """Whether the actions have forwarded a copy of these packets. If so, reaching the end of the actions does not drop them."""
+        """Whether the actions have forwarded a copy of these packets. If so, reaching the end of the actions does not
+        drop them.
+        """
 
     def copy(self, boxes: list[Box] | None = None) -> PacketSet:
         """A copy of all or some of the packets, with its own fields."""
         duplicate = PacketSet(self.datapath, self.fields.copy(), self.boxes if boxes is None else boxes)
-        duplicate.pipeline, duplicate.table, duplicate.hops, duplicate.connections = self.pipeline, self.table, self.hops, self.connections
+        duplicate.pipeline, duplicate.table, duplicate.hops, duplicate.connections = (
+            self.pipeline,
+            self.table,
+            self.hops,
+            self.connections,
+        )
         duplicate.stack = self.stack
         duplicate.choices = self.choices
         duplicate.assumed = self.assumed
@@ -79,7 +90,16 @@ class PacketSet:
 
     def state(self) -> tuple[Any, ...]:
         """The key for merging: two sets at the same position can be merged if their keys are equal."""
-        return (*self.fields, self.connections, self.stack, self.choices, self.assumed, self.facts, self.doubt, id(self.trail))
+        return (
+            *self.fields,
+            self.connections,
+            self.stack,
+            self.choices,
+            self.assumed,
+            self.facts,
+            self.doubt,
+            id(self.trail),
+        )
 
     @property
     def ipv6(self) -> bool:

@@ -1,5 +1,6 @@
-"""The set of senders, or the set of targets, of an analysis (a `Party`). All its endpoints are analyzed at once, so its addresses are
-symbolic values.
+"""The set of senders, or the set of targets, of an analysis (a `Party`).
+
+All its endpoints are analyzed at once, so its addresses are symbolic values.
 """
 
 from __future__ import annotations
@@ -38,8 +39,9 @@ class PartyMember(Value, frozen=True):
 
 
 class Party:
-    """A set of senders or of targets of one address family. `members` is keyed by each endpoint's element in the `SENDER` or `TARGET`
-    dimension.
+    """A set of senders or of targets of one address family.
+
+    `members` is keyed by each endpoint's element in the `SENDER` or `TARGET` dimension.
     """
 
     def __init__(self, network: ReadNetwork, dimension: int, members: Mapping[int, PartyMember]) -> None:
@@ -56,7 +58,9 @@ class Party:
         self.external = self._those(lambda each: each.port is not None and each.port.kind == "external")
         self.virtual = self._those(lambda each: each.is_virtual)
         self.entitled = self._those(_is_entitled)
-        """The set of members whose port security is known to allow their own addresses, so that it need not be evaluated."""
+        """The set of members whose port security is known to allow their own addresses, so that it need not be
+        evaluated.
+        """
 
     def _bits(self, bits: int, of: Callable[[PartyMember], int]) -> Bits:
         values = {element: of(member) for element, member in self.members.items()}
@@ -82,11 +86,15 @@ def _is_entitled(member: PartyMember) -> bool:
     security = member.port.security if member.port else ()
     listed = allowed_by(security)
     own = member.address
-    is_listed = own in listed or (own.ip == link_local(own.mac) and any(each.ipv6 and each.mac == own.mac for each in listed))
+    is_listed = own in listed or (
+        own.ip == link_local(own.mac) and any(each.ipv6 and each.mac == own.mac for each in listed)
+    )
     return is_listed or not entries_in_effect(security)
 
 
-def member_of(end: End, address: str, port: LogicalPort | None, *, is_internet: bool = False, is_virtual: bool = False) -> PartyMember:
+def member_of(
+    end: End, address: str, port: LogicalPort | None, *, is_internet: bool = False, is_virtual: bool = False
+) -> PartyMember:
     """Convert an endpoint with one of its addresses to a member of a `Party`."""
     asked = parse_address(address, mac_in((*end.port.addresses, *end.port.security)) if end.port else UNKNOWN_MAC)
     assert asked is not None, address

@@ -19,7 +19,8 @@ from pyovn.packet import slot
 
 
 class Passage:
-    """The outcome of sending `traffic` from the senders to the targets of a `WalkContext`: which packets arrive, and which get a reply.
+    """The outcome of sending `traffic` from the senders to the targets of a `WalkContext`: which packets arrive, and
+    which get a reply.
 
     Each result is a list of `Box`es, which may overlap.
     """
@@ -45,14 +46,18 @@ class Passage:
         for boxes in filter(None, ([box for box in traffic if not is_ping(box)], pings)):
             for sending in requests(context, boxes):
                 self._reply(sending)
-        self.arrives, self.answered, self.at_risk = (tidy(as_traffic(boxes)) for boxes in (self.arrives, self.answered, self.at_risk))
+        self.arrives, self.answered, self.at_risk = (
+            tidy(as_traffic(boxes)) for boxes in (self.arrives, self.answered, self.at_risk)
+        )
 
     def _reply(self, sending: Sending) -> None:
         self.journeys.append(sending.journey(is_request=True))
         self._note_risk(sending)
         self.sendings.append(sending)
         self.strayed += sending.strays()
-        self._hops.append((sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes)))
+        self._hops.append(
+            (sending.packets.fields[slot.ETH_DST], as_traffic(box for each in sending.arrivals for box in each.boxes))
+        )
         self.arrivals += sending.arrivals
         for arrival in sending.arrivals:
             answered = understood(sending.packets, arrival)[0] if arrival.is_echo_reply else []
@@ -73,7 +78,11 @@ class Passage:
         """The replies that match the request, and after which the TCP handshake completes."""
         boxes = understood(sending.packets, reply)[0]
         later = acknowledgment(self.context, sending, reply.copy(boxes))
-        return subtract(boxes, subtract(later.packets.boxes, (box for each in later.arrivals for box in each.boxes))) if later else boxes
+        return (
+            subtract(boxes, subtract(later.packets.boxes, (box for each in later.arrivals for box in each.boxes)))
+            if later
+            else boxes
+        )
 
     def _note_risk(self, sending: Sending) -> None:
         if sending.walk and sending.arrivals:
@@ -92,19 +101,26 @@ class Passage:
         return next((number_at(mac, packet[SENDER if dimension_of(mac) == SENDER else TARGET]) for mac in macs), None)
 
     def meets(self, flows: dict[tuple[str, TableId], set[str]]) -> bool:
-        """Whether changed flows can affect this result. `flows` maps each (datapath, table) to the matches of its changed flows; the
-        answer is True if a packet that reached that table satisfies one of them.
+        """Whether changed flows can affect this result.
+
+        `flows` maps each (datapath, table) to the matches of its changed flows; the answer is True if a packet that
+        reached that table satisfies one of them.
         """
         network = self.context.network
         visits = self.context.visits or {}
-        tried = ((match, packets) for place in flows.keys() & visits.keys() for match in flows[place] for packets in visits[place])
+        tried = (
+            (match, packets)
+            for place in flows.keys() & visits.keys()
+            for match in flows[place]
+            for packets in visits[place]
+        )
         views = ((match, seen) for match, packets in tried for seen in {packets, packets.as_tracked()})
         return any("^" in match or match_predicate(match)(network, seen, seen.boxes)[0] for match, seen in views)
 
 
 def take_southbound(network: ReadNetwork, changes: list[RowChange]) -> None:
-    """Apply a southbound transaction to a `ReadNetwork` that tracks dependencies (`watching`), and invalidate the results that it can
-    affect.
+    """Apply a southbound transaction to a `ReadNetwork` that tracks dependencies (`watching`), and invalidate the
+    results that it can affect.
     """
     network.southbound.take(changes)
     flows: dict[tuple[str, TableId], set[str]] = {}
@@ -112,6 +128,6 @@ def take_southbound(network: ReadNetwork, changes: list[RowChange]) -> None:
         flows.setdefault((datapath, (flow.pipeline, flow.table_id)), set()).add(flow.match)
     results = ((key, network.memory.results.get(key)) for key in network.memory.walks)
     passages = [(key, each) for key, each in results if isinstance(each, Passage | Attack)] if flows else []
-    # Test the new flows on behalf of each result, so that the result also depends on their address sets: a flow may start to match
-    # when a set changes.
+    # Test the new flows on behalf of each result, so that the result also depends on their address sets: a flow may
+    # start to match when a set changes.
     network.memory.forget([key for key, passage in passages if network.memory.on_behalf(key, passage.meets, flows)])

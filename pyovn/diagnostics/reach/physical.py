@@ -1,13 +1,13 @@
 """Models physical networks and tunnels, which carry packets between hosts and appear in no logical flow.
 
-`ovn-controller` sends a packet for a port on another host through a tunnel, unless the port's switch has a localnet port whose network
-is bridged on this host. In that case the packet leaves by the localnet port, and enters the ingress pipeline again on the other hosts,
-with the localnet port as its input port. A packet that a logical flow sends to the localnet port enters again in the same way, on all
-switches of the same *segment*: the same physical network and VLAN. Packets that have just entered are on `ANY_HOST`, until a flow or a
-port ties them to a host.
+`ovn-controller` sends a packet for a port on another host through a tunnel, unless the port's switch has a localnet
+port whose network is bridged on this host. In that case the packet leaves by the localnet port, and enters the ingress
+pipeline again on the other hosts, with the localnet port as its input port. A packet that a logical flow sends to the
+localnet port enters again in the same way, on all switches of the same *segment*: the same physical network and VLAN.
+Packets that have just entered are on `ANY_HOST`, until a flow or a port ties them to a host.
 
-A frame is followed back in only on the switches that may accept it. Otherwise each ARP request for the physical router would visit the
-gateway routers of all hosts.
+A frame is followed back in only on the switches that may accept it. Otherwise each ARP request for the physical router
+would visit the gateway routers of all hosts.
 """
 
 from __future__ import annotations
@@ -43,11 +43,19 @@ _ADDRESS_COLUMNS = "logical_port datapath type mac options"
 
 def host_pairs(packets: PacketSet, far: Bits) -> Iterator[tuple[int, int, list[Box]]]:
     """Split packets by their current host and their destination host."""
-    return ((one, other, some) for one, boxes in cases(packets.fields[HOST], packets.boxes) for other, some in cases(far, boxes))
+    return (
+        (one, other, some)
+        for one, boxes in cases(packets.fields[HOST], packets.boxes)
+        for other, some in cases(far, boxes)
+    )
 
 
-def by_localnet(network: ReadNetwork, packets: PacketSet, outport: Bits, far: Bits) -> Iterator[tuple[LogicalPort, list[Box]]]:
-    """The packets for a port on another host that do not take a tunnel, grouped by the localnet port through which they leave."""
+def by_localnet(
+    network: ReadNetwork, packets: PacketSet, outport: Bits, far: Bits
+) -> Iterator[tuple[LogicalPort, list[Box]]]:
+    """The packets for a port on another host that do not take a tunnel, grouped by the localnet port through which they
+    leave.
+    """
     localnets = [] if far == ANY_HOST or packets.datapath.is_router else network.localnets(packets.datapath.uuid)
     if not localnets or packets.fields[HOST] == ANY_HOST or _always_tunnels(network):
         return
@@ -67,7 +75,9 @@ def localnet_on(network: ReadNetwork, localnets: list[LogicalPort], host: int) -
 
 @remembered
 def _always_tunnels(network: ReadNetwork) -> bool:
-    return any(GlobalOptions.always_tunnel(row.options) for row in network.northbound.where(nb.NBGlobal, columns="options"))
+    return any(
+        GlobalOptions.always_tunnel(row.options) for row in network.northbound.where(nb.NBGlobal, columns="options")
+    )
 
 
 @remembered
@@ -82,7 +92,12 @@ def loses_inport(network: ReadNetwork, packets: PacketSet, far: Bits) -> list[Bo
     """The packets that go to their host by VXLAN, which has no room for the input port."""
     if packets.fields[HOST] == ANY_HOST or not _has_vxlan(network):
         return []
-    return [box for one, other, boxes in host_pairs(packets, far) if one != other and is_vxlan(network, one, other) for box in boxes]
+    return [
+        box
+        for one, other, boxes in host_pairs(packets, far)
+        if one != other and is_vxlan(network, one, other)
+        for box in boxes
+    ]
 
 
 def misdirected(network: ReadNetwork, packets: PacketSet, outport: Bits, by_vxlan: list[Box]) -> list[Box]:
@@ -109,7 +124,11 @@ def is_vxlan(network: ReadNetwork, near: int, far: int) -> bool:
     """Whether two hosts use VXLAN. They prefer Geneve if both support it."""
     one = network.chassis(near)
     other = network.chassis(far)
-    return one is not None and other is not None and best_type(network.tunnel_types(one), network.tunnel_types(other)) == "vxlan"
+    return (
+        one is not None
+        and other is not None
+        and best_type(network.tunnel_types(one), network.tunnel_types(other)) == "vxlan"
+    )
 
 
 class Attachment(NamedTuple):
@@ -126,12 +145,20 @@ class Attachment(NamedTuple):
 
 @remembered
 def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachment]:
-    """The logical switches on `segment`, which is a physical network and a VLAN, and on the segments that are bridged to it."""
+    """The logical switches on `segment`, which is a physical network and a VLAN, and on the segments that are bridged
+    to it.
+    """
     localnets = sorted(network.southbound.where(sb.PortBinding, "type", "localnet"), key=attrgetter("logical_port"))
     network.southbound.note(sb.PortBinding, "logical_port", localnets)
-    found = {row.logical_port: row.datapath for row in localnets if bridged(network, segment_of(row)) == bridged(network, segment)}
+    found = {
+        row.logical_port: row.datapath
+        for row in localnets
+        if bridged(network, segment_of(row)) == bridged(network, segment)
+    }
     # Read only the columns with addresses, because ovn-kubernetes has a switch on the segment for each host.
-    rows = network.southbound.among(sb.PortBinding, "datapath", list(dict.fromkeys(found.values())), columns=_ADDRESS_COLUMNS)
+    rows = network.southbound.among(
+        sb.PortBinding, "datapath", list(dict.fromkeys(found.values())), columns=_ADDRESS_COLUMNS
+    )
     sides = {PortOptions.peer(row.options): row.datapath for row in rows if row.type in PAIRED}
     machines: dict[str, list[str]] = {switch: [] for switch in found.values()}
     peers: dict[str, list[tuple[PortAddress, ...]]] = {switch: [] for switch in found.values()}
@@ -141,7 +168,9 @@ def attachments(network: ReadNetwork, segment: tuple[str, int]) -> list[Attachme
             machines[row.datapath] += network.addresses(row)
     for row in network.southbound.among(sb.PortBinding, "logical_port", list(sides), columns="logical_port mac"):
         peers[sides[row.logical_port]].append(addresses_in(network.addresses(row)))
-    return [_attachment(name, machines[switch], _routers(network, switch, peers[switch])) for name, switch in found.items()]
+    return [
+        _attachment(name, machines[switch], _routers(network, switch, peers[switch])) for name, switch in found.items()
+    ]
 
 
 def _routers(network: ReadNetwork, switch: str, peers: list[tuple[PortAddress, ...]]) -> list[PortAddress]:
@@ -159,8 +188,8 @@ def _attachment(localnet: str, entries: list[str], routers: list[PortAddress]) -
 
 
 def is_foreign(network: ReadNetwork, localnet: LogicalPort, mac: Bits) -> bool:
-    """Whether a switch drops the frames for `mac` that enter by `localnet`: the address belongs to an external machine or only to other
-    switches of the segment, and no port takes unknown addresses.
+    """Whether a switch drops the frames for `mac` that enter by `localnet`: the address belongs to an external machine
+    or only to other switches of the segment, and no port takes unknown addresses.
     """
     if not isinstance(mac, int) or _floods(network, localnet):
         return False
@@ -204,19 +233,26 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
     outside = packets.boxes
     entering: dict[str, list[Box]] = {}
     for switch in switches:
-        boxes = (within(asked, switch.ips[packets.ipv6], packets.boxes) if is_request else within(mac, switch.macs, packets.boxes))[0]
+        boxes = (
+            within(asked, switch.ips[packets.ipv6], packets.boxes)
+            if is_request
+            else within(mac, switch.macs, packets.boxes)
+        )[0]
         if boxes:
             entering[switch.localnet], outside = boxes, subtract(outside, boxes)
-    # Also pass frames whose destination belongs to no known port to the switches with routers, because routers answer for their NAT and
-    # load balancer addresses too.
+    # Also pass frames whose destination belongs to no known port to the switches with routers, because routers answer
+    # for their NAT and load balancer addresses too.
     if is_request:
         for_routers = [] if not outside or _is_external_next_hop(network, asked, ipv6=packets.ipv6) else outside
     else:
-        for_routers, outside = within(mac, _floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
+        for_routers, outside = (
+            within(mac, _floating_macs(network), outside) if outside and mac != UNKNOWN_MAC else ([], outside)
+        )
     for switch in switches:
         if switch.has_routers and for_routers:
             entering[switch.localnet] = entering.get(switch.localnet, []) + for_routers
-    # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no database.
+    # Also follow the remaining frames to the receiver's switch, because the receiver may have addresses that are in no
+    # database.
     if outside:
         for port, machines in on_segments(network, context.receiver).items():
             if l2_segment(network, port) == l2_segment(network, localnet):
@@ -225,17 +261,25 @@ def distribute(context: WalkContext, packets: PacketSet, localnet: LogicalPort) 
                 direct = within(packets.destination, merge((hop, hop) for hop in hops), outside)[0] if hops else outside
                 boxes = subtract(divide(direct, context.receiver.dimension, machines)[0], entering.get(port.name, ()))
                 entering[port.name] = entering.get(port.name, []) + boxes
-    # A frame from an unbound port need not enter the sending switch again, which has already delivered it to all of its own ports.
-    # The exception is a router whose gateway is bound, because it accepts the frame only on that host.
-    own = localnet.datapath if packets.fields[HOST] == NO_HOST and not _has_bound_gateway(network, localnet.datapath) else ""
+    # A frame from an unbound port need not enter the sending switch again, which has already delivered it to all of its
+    # own ports. The exception is a router whose gateway is bound, because it accepts the frame only on that host.
+    own = (
+        localnet.datapath
+        if packets.fields[HOST] == NO_HOST and not _has_bound_gateway(network, localnet.datapath)
+        else ""
+    )
     ports = ((network.port(name), boxes) for name, boxes in entering.items() if boxes)
     inside = ((port, boxes) for port, boxes in ports if port and port.datapath != own)
-    # A physical router may forward a frame to any segment of its switch. Only the copy on the segment of the receiver's host gets there.
+    # A physical router may forward a frame to any segment of its switch. Only the copy on the segment of the receiver's
+    # host gets there.
     return Distribution([(each, boxes) for port, boxes in inside for each in network.localnets(port.datapath)], outside)
 
 
 def next_hops(network: ReadNetwork, packets: PacketSet) -> set[int]:
-    """The external IP addresses for which the sender of some packets has resolved their destination MAC address. Empty for ARP and ND."""
+    """The external IP addresses for which the sender of some packets has resolved their destination MAC address.
+
+    Empty for ARP and ND.
+    """
     mac = packets.fields[slot.ETH_DST]
     inport = packets.fields[INPORT]
     if packets.fields[slot.ETH_TYPE] == ETH_ARP or packets.fields[slot.ND_TARGET]:
@@ -244,7 +288,11 @@ def next_hops(network: ReadNetwork, packets: PacketSet) -> set[int]:
         return {address for address, _ in packets.assumed[-1:] if isinstance(address, int)}
     side = network.port_at(inport)
     port = network.peer(side) if side else None
-    return {ip for (ip, ipv6), own in network.mac_bindings(port.name).items() if (own, ipv6) == (mac, packets.ipv6)} if port else set()
+    return (
+        {ip for (ip, ipv6), own in network.mac_bindings(port.name).items() if (own, ipv6) == (mac, packets.ipv6)}
+        if port
+        else set()
+    )
 
 
 @remembered

@@ -35,10 +35,13 @@ class Forwarded(NamedTuple):
 
 
 def forwarded(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> Iterator[Forwarded]:
-    """Of the packets that have left by a localnet port, those that a physical router sends to a segment of the logical network."""
+    """Of the packets that have left by a localnet port, those that a physical router sends to a segment of the logical
+    network.
+    """
     network = context.network
     switch = localnet.datapath
-    # The default router has no other subnets. Test them first, because finding that router reads the routes of all logical routers.
+    # The default router has no other subnets. Test them first, because finding that router reads the routes of all
+    # logical routers.
     if (
         not stated_routers(network, switch)
         and not within(packets.destination, _subnets_of(network, switch, packets.ipv6), packets.boxes)[0]
@@ -54,10 +57,14 @@ def forwarded(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -
 @remembered
 def _subnets_of(network: ReadNetwork, switch: str, ipv6: bool) -> Sequence[Range]:
     """The subnets of a switch's routers and DHCP options."""
-    return subnets([*(own for _, own in network.routers(switch)), *(each.subnet for each in leases(network, switch))], ipv6=ipv6).ranges()
+    return subnets(
+        [*(own for _, own in network.routers(switch)), *(each.subnet for each in leases(network, switch))], ipv6=ipv6
+    ).ranges()
 
 
-def _from_router(context: WalkContext, packets: PacketSet, router: Router, localnet: LogicalPort) -> Iterator[Forwarded]:
+def _from_router(
+    context: WalkContext, packets: PacketSet, router: Router, localnet: LogicalPort
+) -> Iterator[Forwarded]:
     network = context.network
     is_stated = router in network.outside.router
     for (last, route, before), boxes in by_path(network, router, packets):
@@ -79,7 +86,11 @@ def _onto(context: WalkContext, packets: PacketSet, entry: LogicalPort, route: P
     network = context.network
     source = route.source
     asker = entering(network.datapath(entry.datapath), network.port_number(entry.name), ANY_HOST, packets.boxes)
-    asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = UNKNOWN_MAC, packets.fields[slot.ETH_TYPE], packets.hops + 1
+    asker.fields[slot.ETH_SRC], asker.fields[slot.ETH_TYPE], asker.hops = (
+        UNKNOWN_MAC,
+        packets.fields[slot.ETH_TYPE],
+        packets.hops + 1,
+    )
     asker.fields[slot.IPV6_SRC if source.ipv6 else slot.NW_SRC] = source.ip
     for mac, boxes, assumed in Resolution(context, asker, route.via.ip if route.via else packets.destination).found:
         if not assumed:
@@ -88,6 +99,10 @@ def _onto(context: WalkContext, packets: PacketSet, entry: LogicalPort, route: P
             again.fields[slot.ETH_DST] = mac
             yield Forwarded(entry, again, is_for_ovn=True)
     if not route.via and entry.datapath != packets.datapath.uuid:
-        machines = [address_of(machine.address) for machine in network.outside.machine if entry in ports_of_machine(network, machine)]
+        machines = [
+            address_of(machine.address)
+            for machine in network.outside.machine
+            if entry in ports_of_machine(network, machine)
+        ]
         if boxes := in_networks(packets.destination, machines, packets.boxes)[0]:
             yield Forwarded(entry, packets.copy(boxes), is_for_ovn=False)

@@ -1,5 +1,6 @@
-"""A fast path for logical flows that only test and set registers, as most do. Such flows never split a packet set, and reduce to a few
-masked comparisons and writes.
+"""A fast path for logical flows that only test and set registers, as most do.
+
+Such flows never split a packet set, and reduce to a few masked comparisons and writes.
 """
 
 from __future__ import annotations
@@ -30,10 +31,14 @@ _HEADER = re.compile(r"(ip[46]?|arp|tcp|udp|sctp|icmp[46]?)(?:\.(?:src|dst|type|
 _ND_OR_MLD = re.compile(r"(?:nd|mld)\w*(?: \|\| (?:nd|mld)\w*)*")
 _ALIKE = ~(ETH_IPV4 ^ ETH_IPV6) & 0xFFFF
 _FRAMES = {
-    "ip4": (slot.ETH_TYPE, ETH_IPV4, 0xFFFF), "ip6": (slot.ETH_TYPE, ETH_IPV6, 0xFFFF), "arp": (slot.ETH_TYPE, ETH_ARP, 0xFFFF),
+    "ip4": (slot.ETH_TYPE, ETH_IPV4, 0xFFFF),
+    "ip6": (slot.ETH_TYPE, ETH_IPV6, 0xFFFF),
+    "arp": (slot.ETH_TYPE, ETH_ARP, 0xFFFF),
     "ip": (slot.ETH_TYPE, ETH_IPV4 & _ALIKE, _ALIKE),
-}  # fmt: skip
-"""The `eth.type` that each protocol requires. `ip` tests the bits that IPv4 and IPv6 have in common, which excludes ARP."""
+}
+"""The `eth.type` that each protocol requires. `ip` tests the bits that IPv4 and IPv6 have in common, which excludes
+ARP.
+"""
 _LOADS = re.compile(r"(?:(?:reg\d|flags)[\w.\[\]]* = \d+; )*next;")
 
 
@@ -74,7 +79,11 @@ def _of_part(part: str) -> Guard:
         found = None
     terms: list[Term] = []
     for each in found.parts if isinstance(found, And) else (found,):
-        if not isinstance(each, Compare) or isinstance(each.value, str) or (each.operator != "==" and each.mask.bit_count() != 1):
+        if (
+            not isinstance(each, Compare)
+            or isinstance(each.value, str)
+            or (each.operator != "==" and each.mask.bit_count() != 1)
+        ):
             return Guard((), part == "1")
         terms += terms_of(each.symbol, (each.value if each.operator == "==" else each.value ^ each.mask, each.mask))
     return Guard(tuple(terms), True)
@@ -96,4 +105,8 @@ def loads_of(actions: str) -> tuple[Term, ...] | None:
             write(masks, target, (1 << target.bits) - 1)
         elif not isinstance(action, flow.Next):
             return None
-    return tuple((at, number_at(values[at], 0), number_at(mask, 0)) for at, mask in enumerate(masks) if mask) if parsed else None
+    return (
+        tuple((at, number_at(values[at], 0), number_at(mask, 0)) for at, mask in enumerate(masks) if mask)
+        if parsed
+        else None
+    )

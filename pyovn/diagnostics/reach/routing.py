@@ -1,4 +1,6 @@
-"""Divides the packets of VMs and of machines outside by whether they go to a neighbor or to a router, and to which one."""
+"""Divides the packets of VMs and of machines outside by whether they go to a neighbor or to a router, and
+to which one.
+"""
 
 from __future__ import annotations
 
@@ -36,14 +38,17 @@ from pyovn.diagnostics.reach.walk import WalkContext
 
 
 def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]]:
-    """The packets for which their VM has a route from the user, from DHCP or to a stated router, by the route's next hop."""
+    """The packets for which their VM has a route from the user, from DHCP or to a stated router, by the route's next
+    hop.
+    """
     inport = packets.fields[INPORT]
     switch = packets.datapath.uuid
     left = packets.boxes
     tables = stated_routes(network, switch)
     if not packets.ipv6:
         tables = tables + [
-            (lease.ports, lease.subnet, lease.routes) for lease in leases(network, switch, inport if isinstance(inport, int) else None)
+            (lease.ports, lease.subnet, lease.routes)
+            for lease in leases(network, switch, inport if isinstance(inport, int) else None)
         ]
     found: dict[int, list[Box]] = {}
     for ports, sources, routes in tables:
@@ -64,7 +69,9 @@ def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]
 
 def by_path(network: ReadNetwork, router: Router, packets: PacketSet) -> Iterator[tuple[PhysicalPath, list[Box]]]:
     """Split packets by their paths from a physical router."""
-    return follow_routes(network, router, packets.boxes, lambda prefix, boxes: in_networks(packets.destination, [prefix], boxes))
+    return follow_routes(
+        network, router, packets.boxes, lambda prefix, boxes: in_networks(packets.destination, [prefix], boxes)
+    )
 
 
 class Entering(NamedTuple):
@@ -76,7 +83,9 @@ class Entering(NamedTuple):
 
 
 def from_outside(context: WalkContext, packets: PacketSet, localnet: LogicalPort) -> list[Entering]:
-    """The packets from behind a localnet port for which the model of the outside has a route, or is known to have none."""
+    """The packets from behind a localnet port for which the model of the outside has a route, or is known
+    to have none.
+    """
     found: list[Entering] = []
     if context.network.outside.router or context.network.outside.machine:
         for source, boxes in cases(packets.source, packets.boxes):
@@ -85,7 +94,9 @@ def from_outside(context: WalkContext, packets: PacketSet, localnet: LogicalPort
     return [*found, Entering(localnet, ON_LINK, beyond_routers(context, packets.copy(left)))]
 
 
-def _by_stated_routes(context: WalkContext, packets: PacketSet, localnet: LogicalPort, source: PortAddress) -> Iterator[Entering]:
+def _by_stated_routes(
+    context: WalkContext, packets: PacketSet, localnet: LogicalPort, source: PortAddress
+) -> Iterator[Entering]:
     network = context.network
     switch = localnet.datapath
     own = [address for _, address in network.routers(switch)]
@@ -96,14 +107,18 @@ def _by_stated_routes(context: WalkContext, packets: PacketSet, localnet: Logica
         left = in_networks(packets.destination, [subnet for subnet in physical if subnet.covers(source)], left)[1]
         yield Entering(localnet, address_of(machine.gateway).ip, left)
         return
-    uses_ovn = any(subnet.covers(source) for subnet in tenant_subnets(network, switch)) and not (machine and machine.gateway)
+    uses_ovn = any(subnet.covers(source) for subnet in tenant_subnets(network, switch)) and not (
+        machine and machine.gateway
+    )
     routers = routers_near(network, switch, source)
     if uses_ovn or not routers or str(source) in masquerade_addresses(network, switch):
         return
     if not (context.answering and translates(network, switch)):
         # The internet has no routes to private addresses. Those of a provider network may be translated outside.
         beyond = in_networks(packets.destination, own, left)[1]
-        left = subtract(left, in_networks(packets.destination, PRIVATE, from_internet(context, packets.copy(beyond), own))[0])
+        left = subtract(
+            left, in_networks(packets.destination, PRIVATE, from_internet(context, packets.copy(beyond), own))[0]
+        )
     undecided: list[Box] = []
     for router in routers:
         for (last, route, _), boxes in by_path(network, router, packets.copy(left)):
@@ -116,16 +131,23 @@ def _by_stated_routes(context: WalkContext, packets: PacketSet, localnet: Logica
 
 
 def _entry_for(network: ReadNetwork, route: PhysicalRoute, localnet: LogicalPort) -> LogicalPort | None:
-    """The port by which a route leads into the logical network. That is `localnet` if the route leads to any segment of its switch."""
+    """The port by which a route leads into the logical network.
+
+    That is `localnet` if the route leads to any segment of its switch.
+    """
     ports = ports_on_segment(network, route.segment)
     if any(port in ports for port in network.localnets(localnet.datapath)):
         ports = [localnet, *ports]
-    return next((port for port in ports if not route.via or route.via.ip in own_addresses(network, port.datapath)), None)
+    return next(
+        (port for port in ports if not route.via or route.via.ip in own_addresses(network, port.datapath)), None
+    )
 
 
 def beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
-    """The packets that a physical router sends directly, although no OVN router is in their subnet. They are for a subnet of that router,
-    a distributed floating IP, or the public address of a VM on the physical network.
+    """The packets that a physical router sends directly, although no OVN router is in their subnet.
+
+    They are for a subnet of that router, a distributed floating IP, or the public address of a VM on the physical
+    network.
     """
     network = context.network
     receiver = context.receiver
@@ -142,14 +164,22 @@ def beyond_routers(context: WalkContext, packets: PacketSet) -> list[Box]:
 
 
 def with_router(senders: Party, routers: list[PortAddress]) -> int:
-    """The bit set of the VMs that have an address in a router's subnet. They use that router from their other addresses too."""
-    listed = ((element, own) for element, each in senders.members.items() if each.port for own in addresses_in(each.port.addresses))
+    """The bit set of the VMs that have an address in a router's subnet.
+
+    They use that router from their other addresses too.
+    """
+    listed = (
+        (element, own)
+        for element, each in senders.members.items()
+        if each.port
+        for own in addresses_in(each.port.addresses)
+    )
     return sum({1 << element for element, own in listed if any(router.covers(own) for router in routers)})
 
 
 def from_internet(context: WalkContext, packets: PacketSet, routers: list[PortAddress]) -> list[Box]:
-    """The packets that come from the internet: requests from the `internet` endpoint, and replies from public addresses beyond the physical
-    network.
+    """The packets that come from the internet: requests from the `internet` endpoint, and replies from public addresses
+    beyond the physical network.
     """
     if context.answering:
         return in_networks(packets.source, [*PRIVATE, *routers], packets.boxes)[1]
@@ -171,7 +201,9 @@ def beside(context: WalkContext, packets: PacketSet) -> Divided:
     """Split the packets of VMs without a router by whether their receiver may be in the same L2 domain."""
     ports = context.network.ports(packets.datapath.uuid)
     peers = context.network.peers(packets.datapath.uuid)
-    leads_outside = any(port.kind in PHYSICAL for port in ports) and not has_disabled_gateway(context.network, packets.datapath.uuid)
+    leads_outside = any(port.kind in PHYSICAL for port in ports) and not has_disabled_gateway(
+        context.network, packets.datapath.uuid
+    )
     if leads_outside or not all(context.network.datapath(peer.datapath).is_router for peer in peers):
         return packets.boxes, []
     near: list[Box] = []

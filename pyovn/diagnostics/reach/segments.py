@@ -10,7 +10,9 @@ from pyovn.diagnostics.reach.values import HOST, INPORT, Bits, cases
 
 
 def on_other_segment(network: ReadNetwork, packets: PacketSet, outport: Bits, far: Bits) -> list[Box]:
-    """The packets that cannot go to `outport` on host `far`, because they would enter or leave by a segment that the host does not use."""
+    """The packets that cannot go to `outport` on host `far`, because they would enter or leave by a segment that the
+    host does not use.
+    """
     inport = packets.fields[INPORT]
     near = packets.fields[HOST]
     entry = segment_at(network, inport) if near == ANY_HOST and isinstance(inport, int) else None
@@ -19,4 +21,6 @@ def on_other_segment(network: ReadNetwork, packets: PacketSet, outport: Bits, fa
         return [] if entry is leaving else packets.boxes
     port, hosts = (leaving, near) if leaving else (entry, far)
     parts = cases(hosts, packets.boxes) if port else ()
-    return [box for host, boxes in parts if port and port not in segments_of(network, port.datapath, host) for box in boxes]
+    return [
+        box for host, boxes in parts if port and port not in segments_of(network, port.datapath, host) for box in boxes
+    ]

@@ -1,10 +1,12 @@
-"""Sets of packets as boxes. A box is a Cartesian product: it has a set of values for each dimension, stored as the bits of an integer.
-
-A set of packets is a list of disjoint boxes. A condition on one dimension splits a box in two. No other operation is needed, so every
-answer is exact. A set of L4 ports that includes 65535 also includes all higher numbers, which makes it a short negative integer.
-
-The packets of ordinary senders have five dimensions. Spoofed packets have more (`headers.py`), and the wide ones use a `RangeSet` instead
+"""Sets of packets as boxes. A box is a Cartesian product: it has a set of values for each dimension, stored as the bits
 of an integer.
+
+A set of packets is a list of disjoint boxes. A condition on one dimension splits a box in two. No other operation is
+needed, so every answer is exact. A set of L4 ports that includes 65535 also includes all higher numbers, which makes it
+a short negative integer.
+
+The packets of ordinary senders have five dimensions. Spoofed packets have more (`headers.py`), and the wide ones use a
+`RangeSet` instead of an integer.
 """
 
 from __future__ import annotations
@@ -119,7 +121,9 @@ def _joined(boxes: list[Box], dimension: int, others: Callable[[Box], object]) -
 @cache
 def _keys(*varying: int) -> list[tuple[int, Callable[[Box], object]]]:
     """Each of these dimensions, the last first, with a function that gives a box's values in the others."""
-    return [(dimension, itemgetter(*(each for each in varying if each != dimension))) for dimension in reversed(varying)]
+    return [
+        (dimension, itemgetter(*(each for each in varying if each != dimension))) for dimension in reversed(varying)
+    ]
 
 
 def subtract(boxes: list[Box], others: Iterable[Box]) -> list[Box]:

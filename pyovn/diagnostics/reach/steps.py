@@ -17,7 +17,9 @@ from pyovn.schemas.sb_settings import PortOptions
 
 def router_ports(network: ReadNetwork, journey: Journey, at: int) -> Iterator[tuple[Step, LogicalPort]]:
     """The steps in routers, each with the port in the field `at`."""
-    return ((step, port) for step in journey.steps if step.datapath.is_router and (port := network.port_at(step.fields[at])))
+    return (
+        (step, port) for step in journey.steps if step.datapath.is_router and (port := network.port_at(step.fields[at]))
+    )
 
 
 def is_gateway_port(port: LogicalPort) -> bool:
@@ -27,7 +29,9 @@ def is_gateway_port(port: LogicalPort) -> bool:
 def marked_ports(
     network: ReadNetwork, journey: Journey, mark: Callable[[ReadNetwork, LogicalPort], str]
 ) -> Iterator[tuple[LogicalPort, str, list[Box]]]:
-    """The ports on a journey for which `mark` returns a text, each with that text and with the packets that pass the port."""
+    """The ports on a journey for which `mark` returns a text, each with that text and with the packets that pass the
+    port.
+    """
     for step in journey.steps:
         for number in (step.fields[INPORT], step.fields[OUTPORT]):
             for port, text in _marked(network, step.datapath.uuid, number if isinstance(number, int) else None, mark):

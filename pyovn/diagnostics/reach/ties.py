@@ -1,6 +1,7 @@
 """Finds the flows that have the same priority as a matching flow and would treat its packets differently.
 
-OVN leaves it undefined which of two such flows applies. On a host, it depends on the order in which they were installed.
+OVN leaves it undefined which of two such flows applies. On a host, it depends on the order in which they were
+installed.
 """
 
 from __future__ import annotations
@@ -28,13 +29,21 @@ _OBSERVING = (Log, Sample, Mirror, SetQueue, SetMeter)
 """The actions that only record, copy or pace a packet."""
 _OF_CONNECTION = (
     *(registers.COMMIT_WANTED, registers.ACL_STATELESS, registers.ACL_LABEL, registers.ACL_ID, registers.ACL_PERSIST),
-    *(registers.OBSERVED_BY, registers.POINT_NEW, registers.POINT_ESTABLISHED, registers.COLLECTOR_NEW, registers.COLLECTOR_ESTABLISHED),
+    *(
+        registers.OBSERVED_BY,
+        registers.POINT_NEW,
+        registers.POINT_ESTABLISHED,
+        registers.COLLECTOR_NEW,
+        registers.COLLECTOR_ESTABLISHED,
+    ),
 )
 """The registers in which ACLs that allow a packet note how to track and sample its connection."""
 _OF_NETWORK_FUNCTION = (registers.NETWORK_FUNCTION, registers.NETWORK_FUNCTION_ID, registers.IS_REQUEST)
 """A path through a network function has a doubt of its own."""
 _OWN_ADDRESS = (registers.SOURCE_IPV4, registers.SOURCE_IPV6, "reg1", "flags.network_id")
-"""The router's address on the next hop's network, of which a port may have several. Earlier releases keep it in `reg1`."""
+"""The router's address on the next hop's network, of which a port may have several. Earlier releases keep
+it in `reg1`.
+"""
 _IGNORED_FIELDS = frozenset(map(field_named, (*_OF_CONNECTION, *_OF_NETWORK_FUNCTION, *_OWN_ADDRESS, "ip.dscp")))
 _EQUALITY = re.compile(r'(?:^|&& |\()([\w.\[\]]+) == ("[^"]*"|\d[\d.]*|[0-9a-f]*:[0-9a-f:]*)(/\d+)?(?= &&|\)|$)')
 """Only an index for speed: the flows that it does not tell apart are compared through the parser."""
@@ -51,7 +60,10 @@ class Tie(NamedTuple):
 
 @lru_cache(maxsize=KEPT)
 def decision_of(actions: str) -> tuple[Action, ...]:
-    """A flow's actions, without those that are known not to affect where a packet goes. Empty if the flow drops or rejects it."""
+    """A flow's actions, without those that are known not to affect where a packet goes.
+
+    Empty if the flow drops or rejects it.
+    """
     if decides_to_drop(actions):
         return ()
     return tuple(filter(_may_matter, action_uses(actions).actions))
@@ -75,7 +87,10 @@ def _equalities(match: str) -> tuple[tuple[str, ...], tuple[str, ...]]:
 
 
 class Rivals:
-    """The flows of one table and priority. They are indexed by the values that they require, because most exclude each other."""
+    """The flows of one table and priority.
+
+    They are indexed by the values that they require, because most exclude each other.
+    """
 
     def __init__(self, flows: list[sb.LogicalFlow]) -> None:
         self._filed: dict[tuple[str, ...], dict[tuple[str, ...], list[sb.LogicalFlow]]] = {}

@@ -14,7 +14,20 @@ from pyovn.diagnostics.reach.mac_hosts import is_flooded, receiving_host
 from pyovn.diagnostics.reach.output import alternatives
 from pyovn.diagnostics.reach.packets import PacketSet
 from pyovn.diagnostics.reach.space import Box, divide, subtract
-from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, Bits, cases, cut, equal, having, looked_up, same_host, within, write
+from pyovn.diagnostics.reach.values import (
+    HOST,
+    INPORT,
+    OUTPORT,
+    Bits,
+    cases,
+    cut,
+    equal,
+    having,
+    looked_up,
+    same_host,
+    within,
+    write,
+)
 from pyovn.diagnostics.reach.walk import SetWalk, effect
 from pyovn.logical.actions import balance, checks, conntrack, flow, learned
 from pyovn.logical.actions.environment import SNAT_ZONE
@@ -29,11 +42,11 @@ _UNKNOWN_HOSTS = ((ANY_HOST, NO_HOST),)
 
 
 def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
-    """The conntrack zone that the packets use. A logical switch has one zone for each port, and a router has a DNAT and an SNAT zone;
-    `of_router` selects between those two.
+    """The conntrack zone that the packets use. A logical switch has one zone for each port, and a router has a DNAT and
+    an SNAT zone; `of_router` selects between those two.
 
-    The zones of routers, of router ports with ACLs and of localnet ports exist separately on each host. A patch port without ACLs has
-    no zone, so packets on their way to it stay in the zone of their input port.
+    The zones of routers, of router ports with ACLs and of localnet ports exist separately on each host. A patch port
+    without ACLs has no zone, so packets on their way to it stay in the zone of their input port.
     """
     if packets.datapath.is_router:
         return nat_zone(packets, of_router)
@@ -52,11 +65,20 @@ def _zone(walk: SetWalk, packets: PacketSet, of_router: str) -> Zone:
 
 def nat_zone(packets: PacketSet, of_router: str) -> Zone:
     """A datapath's DNAT or SNAT zone."""
-    return packets.datapath.uuid, packets.fields[HOST] if packets.datapath.is_router else ANY_HOST, -2 if of_router == "dnat" else -1
+    return (
+        packets.datapath.uuid,
+        packets.fields[HOST] if packets.datapath.is_router else ANY_HOST,
+        -2 if of_router == "dnat" else -1,
+    )
 
 
-def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterator[tuple[PacketSet, CommittedConnection | None, bool]]:
-    """Split packets by conntrack entry, and say whether each part is a reply. With `translated`, the packets have already passed NAT."""
+def _find(
+    packets: PacketSet, zone: Zone, *, translated: bool = False
+) -> Iterator[tuple[PacketSet, CommittedConnection | None, bool]]:
+    """Split packets by conntrack entry, and say whether each part is a reply.
+
+    With `translated`, the packets have already passed NAT.
+    """
     ends = ends_of(packets.fields)
     left = packets.boxes
     for known in packets.connections:
@@ -74,7 +96,10 @@ def _find(packets: PacketSet, zone: Zone, *, translated: bool = False) -> Iterat
 
 
 def _on_same_host(packets: PacketSet, one: Bits, other: Bits, boxes: list[Box]) -> list[Box]:
-    """The packets for which two zones are on the same host. In a switch, a zone on an unknown host may be on any host."""
+    """The packets for which two zones are on the same host.
+
+    In a switch, a zone on an unknown host may be on any host.
+    """
     same, different = same_host(one, other, boxes)
     if not different or packets.datapath.is_router:
         return same
@@ -85,8 +110,9 @@ def _on_same_host(packets: PacketSet, one: Bits, other: Bits, boxes: list[Box]) 
 
 
 def _has_begun(packets: PacketSet, connection: CommittedConnection) -> bool:
-    """Whether these are the first packets of `connection`, to which a router has just applied DNAT. If they hairpin to their sender,
-    they would otherwise be mistaken for replies.
+    """Whether these are the first packets of `connection`, to which a router has just applied DNAT.
+
+    If they hairpin to their sender, they would otherwise be mistaken for replies.
     """
     is_translated = packets.datapath.is_router and packets.fields[slot.CT_STATE] == _UNKNOWN | ct.DNAT
     return is_translated and connection.sent == tuple(packets.fields[at] for at in ct.ORIGINAL)
@@ -108,9 +134,13 @@ def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet
         if known is None:
             yield from _unknown(part)
             continue
-        state = ct.ESTABLISHED | ct.REPLY if is_reply else ct.ESTABLISHED if part.fields[slot.TCP_FLAGS] == ACK else ct.NEW
+        state = (
+            ct.ESTABLISHED | ct.REPLY if is_reply else ct.ESTABLISHED if part.fields[slot.TCP_FLAGS] == ACK else ct.NEW
+        )
         if is_reply:
-            part.connections = tuple(each._replace(is_answered=True) if each is known else each for each in part.connections)
+            part.connections = tuple(
+                each._replace(is_answered=True) if each is known else each for each in part.connections
+            )
         elif state == ct.ESTABLISHED and known.is_half_open:
             state = ct.INVALID
         if nat and known.answer != turned(known.sent):
@@ -122,13 +152,18 @@ def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet
 
 
 def _unknown(packets: PacketSet) -> Iterator[PacketSet]:
-    """Mark packets without a conntrack entry as new or invalid. TCP segments with ACK and echo replies are invalid. For spoofed
-    packets, the `VALIDITY` dimension decides.
+    """Mark packets without a conntrack entry as new or invalid.
+
+    TCP segments with ACK and echo replies are invalid. For spoofed packets, the `VALIDITY` dimension decides.
     """
     if len(packets.boxes[0]) > headers.VALIDITY:
         divided = divide(packets.boxes, headers.VALIDITY, headers.INVALID)
     else:
-        divided = (packets.boxes, []) if packets.is_echo_reply else having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
+        divided = (
+            (packets.boxes, [])
+            if packets.is_echo_reply
+            else having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)
+        )
     for state, boxes in zip((ct.INVALID, ct.NEW), divided):
         if boxes:
             some = packets.copy(boxes)
@@ -173,7 +208,9 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
         inner = part.copy()
         inner.fields[slot.CT_MARK], inner.fields[slot.CT_LABEL] = old.mark, old.label
         walk.act(inner, action.actions)
-        new = old._replace(mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL], is_answered=old.is_answered or is_reply)
+        new = old._replace(
+            mark=inner.fields[slot.CT_MARK], label=inner.fields[slot.CT_LABEL], is_answered=old.is_answered or is_reply
+        )
         part.connections = tuple(new if each is old else each for each in part.connections)
         if not known and part.pipeline is Pipeline.INGRESS and is_flooded(walk.network, part):
             # The other hosts commit the connection too, before they drop the frame.
@@ -184,7 +221,9 @@ def ct_commit(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommit) -> 
 
 
 @effect(conntrack.CtCommitToZone, conntrack.CtCommitNat)
-def ct_commit_to_zone(walk: SetWalk, packets: PacketSet, action: conntrack.CtCommitToZone | conntrack.CtCommitNat) -> None:
+def ct_commit_to_zone(
+    walk: SetWalk, packets: PacketSet, action: conntrack.CtCommitToZone | conntrack.CtCommitNat
+) -> None:
     """`ct_commit_to_zone(ZONE);` and `ct_commit_nat(ZONE);`"""
     zone = _zone(walk, packets, action.zone)
     for further in _look_up(packets, zone, nat=isinstance(action, conntrack.CtCommitNat)):
@@ -199,7 +238,9 @@ def _translate(packets: PacketSet, zone: Zone, side: str, to: tuple[str, int], m
     address = parse_address(to[0])
     sent = ends_of(packets.fields)
     assert address is not None
-    ipv4, ipv6, port = (slot.NW_SRC, slot.IPV6_SRC, slot.TP_SRC) if side == "src" else (slot.NW_DST, slot.IPV6_DST, slot.TP_DST)
+    ipv4, ipv6, port = (
+        (slot.NW_SRC, slot.IPV6_SRC, slot.TP_SRC) if side == "src" else (slot.NW_DST, slot.IPV6_DST, slot.TP_DST)
+    )
     fields[ipv6 if address.ipv6 else ipv4], fields[port] = address.ip, to[1] or fields[port]
     _track(packets, ct.NEW | _translated(sent, ends_of(fields)), _commit(packets, zone, sent, mark))
 
@@ -211,9 +252,18 @@ def ct_nat(walk: SetWalk, packets: PacketSet, action: conntrack.CtNat) -> None:
     zone = nat_zone(packets, "snat" if register == SNAT_ZONE else "dnat")
     for further in _look_up(packets, zone, nat=True):
         # A connection that has been committed without a translation does not get one afterwards.
-        if action.address and further.fields[slot.CT_STATE] == _UNKNOWN and not any(known for _, known, _ in _find(further, zone)):
+        if (
+            action.address
+            and further.fields[slot.CT_STATE] == _UNKNOWN
+            and not any(known for _, known, _ in _find(further, zone))
+        ):
             _translate(further, zone, side, (action.address, 0))
-        elif action.address and side == "src" and further.fields[slot.CT_STATE] == ct.INVALID | ct.TRACKED and walk.context.answering:
+        elif (
+            action.address
+            and side == "src"
+            and further.fields[slot.CT_STATE] == ct.INVALID | ct.TRACKED
+            and walk.context.answering
+        ):
             _translate_after_handshake(walk, further, zone, action.address)
         if further.boxes:
             walk.go_on(further)
@@ -222,14 +272,16 @@ def ct_nat(walk: SetWalk, packets: PacketSet, action: conntrack.CtNat) -> None:
 def _translate_after_handshake(walk: SetWalk, packets: PacketSet, zone: Zone, address: str) -> None:
     """Apply SNAT to the TCP replies of a connection whose SYN has bypassed the zone, and remove them from the set.
 
-    The SYN-ACK is invalid and keeps its source, but conntrack takes the server's next segment for a new connection and translates it. If
-    the client or a load balancer on the way expects the untranslated source, that segment decides the outcome.
+    The SYN-ACK is invalid and keeps its source, but conntrack takes the server's next segment for a new connection and
+    translates it. If the client or a load balancer on the way expects the untranslated source, that segment decides the
+    outcome.
     """
     segments = having(packets.fields[slot.TCP_FLAGS], ACK, ACK, packets.boxes)[0]
     boxes, others = equal(packets.source, walk.context.sender.ip, segments)
     for known in packets.connections:
         if known.zone[0] != zone[0] and known.answer[1::2] != turned(known.sent)[1::2]:
-            # Compare only the source's address and port, because SNAT on the request's way may have changed the destination.
+            # Compare only the source's address and port, because SNAT on the request's way may have changed the
+            # destination.
             more, others = same_ends(known.answer[1::2], ends_of(packets.fields)[1::2], others)
             boxes = boxes + more
     if boxes:
@@ -259,7 +311,9 @@ def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone
     if host != ANY_HOST:
         backends = [each for each in backends if (port := network.port(each.lport)) and network.host_of(port) == host]
     for backend, further in zip(backends, alternatives(packets, len(backends))):
-        _translate(further, zone, "dst", (backend.address, backend.port), balance.NATTED | balance.CT_FLAGS.get(action.flag, 0))
+        _translate(
+            further, zone, "dst", (backend.address, backend.port), balance.NATTED | balance.CT_FLAGS.get(action.flag, 0)
+        )
         walk.go_on(further)
     if not backends:
         walk.lost.append(packets)
@@ -267,11 +321,19 @@ def _balance(walk: SetWalk, packets: PacketSet, action: balance.CtLb, zone: Zone
 
 @effect(learned.CommitLbAffinity)
 def commit_lb_affinity(walk: SetWalk, packets: PacketSet, action: learned.CommitLbAffinity) -> None:
-    """`commit_lb_aff(…);` consumes a client's first packet. The model follows the retransmission, which goes to the same backend."""
+    """`commit_lb_aff(…);` consumes a client's first packet.
+
+    The model follows the retransmission, which goes to the same backend.
+    """
     walk.go_on(packets.onward())
 
 
-_FIRST = {"ct_nw_dst": slot.CT_NW_DST, "ct_ip6_dst": slot.CT_IPV6_DST, "ct_tp_dst": slot.CT_TP_DST, "ct_proto": slot.CT_NW_PROTO}
+_FIRST = {
+    "ct_nw_dst": slot.CT_NW_DST,
+    "ct_ip6_dst": slot.CT_IPV6_DST,
+    "ct_tp_dst": slot.CT_TP_DST,
+    "ct_proto": slot.CT_NW_PROTO,
+}
 
 
 @effect(checks.CtOriginal)
@@ -283,8 +345,8 @@ def ct_original(walk: SetWalk, packets: PacketSet, action: checks.CtOriginal) ->
 
 @effect(flow.Resubmission)
 def resubmission(walk: SetWalk, packets: PacketSet, action: flow.Resubmission) -> Sequence[PacketSet] | None:
-    """`ct_snat_to_vip;`: replace the source of a hairpin packet by the load balancer's `hairpin_snat_ip`, or else by its VIP. The
-    packets go on untracked.
+    """`ct_snat_to_vip;`: replace the source of a hairpin packet by the load balancer's `hairpin_snat_ip`, or else by
+    its VIP. The packets go on untracked.
     """
     if action.keyword != "ct_snat_to_vip":
         return None

@@ -21,11 +21,15 @@ CLIENT_PORT = 50000
 ANYBODY = -1
 NO_PORT = 1
 OTHERS = numbers([(0, 255)]) & ~sum(1 << number for number in (0, ICMP, 2, TCP, UDP, 43, 44, 51, ICMPV6, 59, 60, SCTP))
-"""The IP protocols that flows can match only by number. Excludes protocols with ports or types, and IPv6 extension headers."""
+"""The IP protocols that flows can match only by number. Excludes protocols with ports or types, and IPv6 extension
+headers.
+"""
 
 
 def with_ports(protocol: int, ports: int = ANY_PORT, sources: int = CLIENT_PORTS) -> Box:
-    """The packet set (`Box`) of the first packets of `protocol` connections from the ports `sources` to the ports `ports`."""
+    """The packet set (`Box`) of the first packets of `protocol` connections from the ports `sources` to the ports
+    `ports`.
+    """
     return ANYBODY, ANYBODY, 1 << protocol, sources, ports
 
 
@@ -56,7 +60,8 @@ class BadTraffic(ValueError):
 
 
 def parse_traffic(words: Iterable[str]) -> tuple[Box, ...]:
-    """Parse words such as `tcp/443`, `udp/53,123`, `tcp/8000-8080`, `tcp`, `ip/47`, `icmp` and `all`. Traffic after `except` is excluded.
+    """Parse words such as `tcp/443`, `udp/53,123`, `tcp/8000-8080`, `tcp`, `ip/47`, `icmp` and `all`. Traffic after
+    `except` is excluded.
 
     An empty list means all traffic. Raises `BadTraffic`.
     """
@@ -97,7 +102,10 @@ def _range(text: str) -> Range:
 
 
 def describe(boxes: Iterable[Box]) -> str:
-    """Format traffic in the syntax of `parse_traffic`, with source ports where they matter. Equal sets give equal text."""
+    """Format traffic in the syntax of `parse_traffic`, with source ports where they matter.
+
+    Equal sets give equal text.
+    """
     traffic = [(ANYBODY, ANYBODY, *box[PROTOCOL:]) for box in boxes]
     named = " ".join(_words(traffic))
     missing = " ".join(_words(subtract(list(ALL), traffic)))

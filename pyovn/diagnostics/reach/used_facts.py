@@ -1,4 +1,7 @@
-"""Lists the facts about the outside that delivered packets have used. `depends` prints them, and `--check` compares them."""
+"""Lists the facts about the outside that delivered packets have used.
+
+`depends` prints them, and `--check` compares them.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +30,9 @@ def used_facts(sending: Sending, arrival: PacketSet) -> Iterator[UsedFact]:
     context = sending.walk.context
     yield from _of_sender(context, sending, arrival.boxes)
     for hop, name in arrival.assumed:
-        for port, (address, boxes) in product(present(context.network.port(name)), _addresses(arrival, hop, arrival.boxes)):
+        for port, (address, boxes) in product(
+            present(context.network.port(name)), _addresses(arrival, hop, arrival.boxes)
+        ):
             yield machine_behind(context.network, address, port), boxes
     yield from ((fact, arrival.boxes) for fact in arrival.facts)
     if not context.answering and not arrival.is_echo_reply:
@@ -46,9 +51,14 @@ def _of_sender(context: WalkContext, sending: Sending, boxes: list[Box]) -> Iter
     router = text_of(hop, ipv6=sent.ipv6) if isinstance(hop, int) and hop != sent.destination else ""
     if port is None or port.kind not in OUTWARD:
         if router:
-            sentence = f"a route of the VMs of {place(sent.datapath)} via {router}, although their subnet has another router"
+            sentence = (
+                f"a route of the VMs of {place(sent.datapath)} via {router}, although their subnet has another router"
+            )
             is_known = not sending.is_guessed
-            yield Fact(FactKind.GUEST_ROUTE, (sent.datapath.name, router), sentence, is_known, is_implied=is_known), boxes
+            yield (
+                Fact(FactKind.GUEST_ROUTE, (sent.datapath.name, router), sentence, is_known, is_implied=is_known),
+                boxes,
+            )
         return
     if not context.answering:
         for address, some in _addresses(sent, sent.source, boxes):
@@ -63,7 +73,9 @@ def _of_receiver(context: WalkContext, sent: PacketSet, arrival: PacketSet) -> I
     port = context.network.port_at(arrival.fields[OUTPORT])
     if port is None:
         return
-    for address, boxes in _addresses(arrival, arrival.destination, divide(arrival.boxes, TARGET, context.receiver.portless)[0]):
+    for address, boxes in _addresses(
+        arrival, arrival.destination, divide(arrival.boxes, TARGET, context.receiver.portless)[0]
+    ):
         if address not in ips_of(port) and (port.kind in OUTWARD or ips_of(port)):
             fact = machine_behind(network, address, port, is_implied=arrival.destination == sent.destination)
             # The databases of another zone have its backends.

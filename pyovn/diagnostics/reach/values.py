@@ -1,7 +1,7 @@
 """Symbolic field values: each is a number, or refers to bits of the original packet.
 
-A packet's fields are a list, indexed by the constants in `pyovn.packet.slot`. Actions move bits between fields, so a condition on a
-register is always a condition on the original packet.
+A packet's fields are a list, indexed by the constants in `pyovn.packet.slot`. Actions move bits between fields, so a
+condition on a register is always a condition on the original packet.
 """
 
 from __future__ import annotations
@@ -103,7 +103,13 @@ def _put(value: Bits, width: int, offset: int, bits: int, new: Bits) -> Bits:
         return new
     if isinstance(value, int) and isinstance(new, int):
         return value & ~((1 << bits) - 1 << offset) | new << offset
-    return join(((cut(value, 0, offset), offset), (new, bits), (cut(value, offset + bits, width - offset - bits), width - offset - bits)))
+    return join(
+        (
+            (cut(value, 0, offset), offset),
+            (new, bits),
+            (cut(value, offset + bits, width - offset - bits), width - offset - bits),
+        )
+    )
 
 
 def read(fields: list[Bits], source: Subfield) -> Bits:
@@ -170,7 +176,9 @@ def number_in(value: Bits, packet: Sequence[int]) -> int:
         return value
     number = 0
     for bits, origin, at in reversed(value):
-        number = number << bits | (at if origin is None else origin.at(packet[origin.dimension]) >> at & (1 << bits) - 1)
+        number = number << bits | (
+            at if origin is None else origin.at(packet[origin.dimension]) >> at & (1 << bits) - 1
+        )
     return number
 
 
@@ -209,13 +217,18 @@ def having(value: Bits, wanted: int, mask: int, boxes: list[Box]) -> Divided:
 
 
 def cases(value: Bits, boxes: list[Box]) -> Iterator[tuple[int, list[Box]]]:
-    """Split packets by the number that a value evaluates to. The value may depend only on the sender or only on the target."""
+    """Split packets by the number that a value evaluates to.
+
+    The value may depend only on the sender or only on the target.
+    """
     if isinstance(value, int):
         if boxes:
             yield (value, boxes)
         return
     dimension = dimension_of(value)
-    assert dimension is not None and dimension <= TARGET, "the value must depend only on the sender or only on the target"
+    assert dimension is not None and dimension <= TARGET, (
+        "the value must depend only on the sender or only on the target"
+    )
     alike: dict[int, int] = {}
     for element in members(spread(boxes, dimension)):
         number = number_at(value, element)
@@ -236,8 +249,8 @@ def few_numbers(value: Bits, boxes: list[Box], limit: int) -> list[int] | None:
 
 
 def is_chosen(value: Bits) -> bool:
-    """Whether a value depends on something other than the sender and the target, such as a header that a spoofing sender chooses. Its
-    possible numbers are then too many to enumerate.
+    """Whether a value depends on something other than the sender and the target, such as a header that a spoofing
+    sender chooses. Its possible numbers are then too many to enumerate.
     """
     return not isinstance(value, int) and any(piece.origin and piece.origin.dimension > TARGET for piece in value)
 
@@ -253,8 +266,9 @@ def looked_up(value: Bits, keys: Collection[int], boxes: list[Box]) -> tuple[lis
 
 
 def equal(one: Bits, other: Bits, boxes: list[Box]) -> Divided:
-    """Split packets by whether two addresses or ports are equal. Two different symbolic values, such as the sender's and the target's
-    address, are assumed to differ.
+    """Split packets by whether two addresses or ports are equal.
+
+    Two different symbolic values, such as the sender's and the target's address, are assumed to differ.
     """
     if one == other:
         return boxes, []

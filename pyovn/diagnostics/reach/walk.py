@@ -1,7 +1,7 @@
 """Follows a set of packets through the tables of logical flows, until each of its packets is delivered or lost.
 
-Packets that are in the same table with the same fields are one set, however they got there. So the work depends on how many kinds of
-packets the network tells apart, not on how many packets there are.
+Packets that are in the same table with the same fields are one set, however they got there. So the work depends on how
+many kinds of packets the network tells apart, not on how many packets there are.
 """
 
 from __future__ import annotations
@@ -49,7 +49,9 @@ SYMMETRIC_REPLY = "ecmp_reply_eth = eth.src"
 DNAT_RANGE = re.compile(r"ct_dnat\w*\([^)]*,")
 """Matches DNAT to a range of ports."""
 _ZONE_POLICY = re.compile(r"_acl|_qos")
-"""Matches the names of the stages for ACLs and QoS. A remote port's pipelines run in its own availability zone, with that zone's rules."""
+"""Matches the names of the stages for ACLs and QoS. A remote port's pipelines run in its own availability zone, with
+that zone's rules.
+"""
 _OWN_PORT = {Pipeline.INGRESS: INPORT, Pipeline.EGRESS: OUTPORT}
 _NEITHER: Divided = [], []
 _WORDS = {pipeline: pipeline.word for pipeline in Pipeline}
@@ -59,7 +61,10 @@ Visits: TypeAlias = dict[tuple[str, TableId], list[PacketSet]]
 
 
 class Step(NamedTuple):
-    """Packets with their fields before a flow's actions. `uuid` and `actions` are those of the flow, and empty if there is none."""
+    """Packets with their fields before a flow's actions.
+
+    `uuid` and `actions` are those of the flow, and empty if there is none.
+    """
 
     datapath: Datapath
     fields: list[Bits]
@@ -85,10 +90,16 @@ class Unparsed(NamedTuple):
 
 
 def new_visits(network: ReadNetwork) -> Visits | None:
-    """The record of a new `WalkContext`. It is needed to follow changes, and to compare the databases along a path, and to find
-    the features of a newer release or a fork.
+    """The record of a new `WalkContext`.
+
+    It is needed to follow changes, and to compare the databases along a path, and to find the features of a newer
+    release or a fork.
     """
-    return {} if network.memory.watching or network.is_compared or network.newer_release or unpatched_origin(network) else None
+    return (
+        {}
+        if network.memory.watching or network.is_compared or network.newer_release or unpatched_origin(network)
+        else None
+    )
 
 
 @remembered
@@ -115,18 +126,24 @@ class WalkContext(Value, frozen=True):
     sender: Party
     receiver: Party
     on_hosts: bool = False
-    """Whether to model the hosts: packets are then lost at unbound ports, and where tunnels or bridge mappings are missing."""
+    """Whether to model the hosts: packets are then lost at unbound ports, and where tunnels or bridge mappings are
+    missing.
+    """
     tracing: bool = False
     """Whether each set records the tables that it visits."""
     visits: Visits | None = None
     answering: bool = False
     """Whether the packets are replies."""
     watched: Mapping[str, Sequence[Range]] | None = None
-    """For spoofing senders: the ports that their packets must not reach, each with the addresses for which its VM answers ARP."""
+    """For spoofing senders: the ports that their packets must not reach, each with the addresses for which its VM
+    answers ARP.
+    """
     absent: frozenset[int] = frozenset()
     """Hosts that are assumed to be down."""
     varies_ports: bool = False
-    """Whether even a single L4 port is sent as a set, so that a port that has become a number is known to be translated."""
+    """Whether even a single L4 port is sent as a set, so that a port that has become a number is known to be
+    translated.
+    """
     unparsed: list[Unparsed] = []  # noqa: RUF012
     """The flows that all walks with this context have had to leave out."""
 
@@ -136,8 +153,8 @@ class WalkContext(Value, frozen=True):
 
 
 Effect: TypeAlias = Callable[["SetWalk", PacketSet, Any], Sequence[PacketSet] | None]
-"""A function that implements a logical action. It either changes the packets in place and returns None, or returns the packet sets on
-which the next action runs.
+"""A function that implements a logical action. It either changes the packets in place and returns None, or returns the
+packet sets on which the next action runs.
 """
 EFFECTS: dict[type, Effect] = {}
 """The implementation of each action class. Actions without an entry do not affect forwarding."""
@@ -154,17 +171,19 @@ def effect(*kinds: type) -> Callable[[Effect], Effect]:
 
 
 class SetWalk:
-    """Follows packet sets until all are delivered or lost. Packets that `exits` accepts are delivered even if a router is
-    behind their output port.
+    """Follows packet sets until all are delivered or lost. Packets that `exits` accepts are delivered even if a router
+    is behind their output port.
 
-    Sets wait in a priority queue, ordered by hop count and table. A set's position only increases, so all sets that can be merged in a
-    table have arrived before the table is visited. The hop limit ends forwarding loops.
+    Sets wait in a priority queue, ordered by hop count and table. A set's position only increases, so all sets that can
+    be merged in a table have arrived before the table is visited. The hop limit ends forwarding loops.
     """
 
     follows_physical_networks = True
     """Whether packets that leave by a localnet port are followed when they enter again."""
 
-    def __init__(self, context: WalkContext, sets: Iterable[PacketSet], exits: Callable[[PacketSet], bool] = lambda _: False) -> None:
+    def __init__(
+        self, context: WalkContext, sets: Iterable[PacketSet], exits: Callable[[PacketSet], bool] = lambda _: False
+    ) -> None:
         self.context = context
         self.network = context.network
         self.exits = exits
@@ -207,7 +226,9 @@ class SetWalk:
         self.send(packets)
 
     def _skip_register_tables(self, packets: PacketSet) -> PacketSet:
-        """Advance packets past the tables that only test and set registers, and past this zone's ACLs and QoS rules for remote ports."""
+        """Advance packets past the tables that only test and set registers, and past this zone's ACLs and QoS rules for
+        remote ports.
+        """
         table_at = self._tables.table
         visits = self.context.visits
         uuid = packets.datapath.uuid
@@ -263,7 +284,9 @@ class SetWalk:
                 break
         return left
 
-    def _note_ties(self, flow: sb.LogicalFlow, rivals: list[sb.LogicalFlow], packets: PacketSet, boxes: list[Box]) -> None:
+    def _note_ties(
+        self, flow: sb.LogicalFlow, rivals: list[sb.LogicalFlow], packets: PacketSet, boxes: list[Box]
+    ) -> None:
         taken = self._split(flow, packets, boxes)[0] if rivals else []
         if taken:
             for rival in rivals:
@@ -274,7 +297,9 @@ class SetWalk:
         """Divide packets by whether they match a flow."""
         count = self.network.unreadable_tests
         divided = self._test(flow, packets, boxes)
-        if self.network.unreadable_tests != count and (possible := readable_predicate(flow.match)(self.network, packets, boxes)[0]):
+        if self.network.unreadable_tests != count and (
+            possible := readable_predicate(flow.match)(self.network, packets, boxes)[0]
+        ):
             self.context.unparsed.append(Unparsed(packets.datapath, flow, possible))
         return divided
 
@@ -298,7 +323,8 @@ class SetWalk:
             return self._try_template(flow, packets, boxes)
         self.network.steps += 1 + len(boxes) // 8
         inside, outside = self._split(flow, packets, boxes)
-        # Ignore a flow that matches only the packets from a VM to itself. Splitting those off would leave one box for each VM.
+        # Ignore a flow that matches only the packets from a VM to itself. Splitting those off would leave one box for
+        # each VM.
         if not inside or (outside and all(map(is_to_itself, inside))):
             return boxes
         if flow.actions == "next;" and packets.fields[HOST] != ANY_HOST:
@@ -337,7 +363,11 @@ class SetWalk:
         left: list[Box] = []
         for host, some in cases(packets.fields[HOST], boxes):
             for variables in self.network.template_variables(host, packets.datapath.uuid):
-                filled = row_with(flow, match=expand_templates(flow.match, variables), actions=expand_templates(flow.actions, variables))
+                filled = row_with(
+                    flow,
+                    match=expand_templates(flow.match, variables),
+                    actions=expand_templates(flow.actions, variables),
+                )
                 some = self._try(filled, packets, some, is_filled=True) if some else some
             left += some
         return tidy(left)
@@ -365,10 +395,15 @@ def _remote_port_numbers(network: ReadNetwork, datapath: str) -> tuple[Range, ..
 
 
 def merged(sets: list[PacketSet]) -> list[PacketSet]:
-    """Merge the packet sets that have equal fields and state, and differ only in which original packets they contain."""
+    """Merge the packet sets that have equal fields and state, and differ only in which original packets
+    they contain.
+    """
     if len(sets) < 2:
         return sets
     alike: dict[tuple[Any, ...], list[PacketSet]] = {}
     for packets in sets:
         alike.setdefault((packets.datapath, packets.state()), []).append(packets)
-    return [some[0].copy(tidy([box for each in some for box in each.boxes])) if len(some) > 1 else some[0] for some in alike.values()]
+    return [
+        some[0].copy(tidy([box for each in some for box in each.boxes])) if len(some) > 1 else some[0]
+        for some in alike.values()
+    ]

@@ -56,13 +56,19 @@ class Trace:
     assumptions: Assumptions
     warn: Callable[[str], None]
     rules: Callable[[str], list[str]] | None = None
-    """For --ovs: maps a logical flow's UUID to its OpenFlow flows. It raises `LookupError` if they are not available."""
+    """For --ovs: maps a logical flow's UUID to its OpenFlow flows. It raises `LookupError` if they are not
+    available.
+    """
     rows: Callable[[str, str], Iterable[str]] | None = None
-    """For --rows: maps the UUIDs of a logical flow and its datapath to lines that describe the northbound rows behind the flow."""
+    """For --rows: maps the UUIDs of a logical flow and its datapath to lines that describe the northbound rows behind
+    the flow.
+    """
     ct_used: int = 0
     """How many of the assumed connection states have been used."""
     lb_used: bool = False
-    """Whether a load balancer has already chosen the backend in `Assumptions.lb_destination`. Later load balancers choose freely."""
+    """Whether a load balancer has already chosen the backend in `Assumptions.lb_destination`. Later load balancers
+    choose freely.
+    """
     matches: dict[tuple[str, str], Expression | None] = field(default_factory=dict)
     departures: list[tuple[LogicalPort, PacketFields]] = field(default_factory=list)
     """The ports by which packets left the network, each with its packet."""
@@ -95,7 +101,9 @@ class Step:
     depth: int = 0
 
     def branch(self, node: Node) -> Step:
-        """A `Step` at the same position in the pipeline, with a copy of the packet, whose lines are added below `node`."""
+        """A `Step` at the same position in the pipeline, with a copy of the packet, whose lines are added
+        below `node`.
+        """
         return Step(self.trace, self.datapath, self.pipeline, self.table, list(self.flow), node, self.stack, self.depth)
 
     def add_node(self, kind: Kind, text: str, brief: str = "") -> Node:
@@ -112,7 +120,9 @@ class Step:
         return self.trace.network.ports(self.datapath).get(self.flow[at])
 
     def port_name(self, at: int) -> str:
-        """The name of the port or multicast group whose key is in the packet field with index `at`; empty if the key is 0."""
+        """The name of the port or multicast group whose key is in the packet field with index `at`; empty if the key is
+        0.
+        """
         key = self.flow[at]
         port = self.port(at)
         if port is not None:
@@ -175,13 +185,26 @@ def _expression(step: Step, flow: LogicalFlow) -> Expression | None:
 
 def _parse(step: Step, flow: LogicalFlow) -> Parsed:
     options = _dhcp_options(step.trace.network) if "put_dhcp" in flow.actions else (DHCPV4_OPTIONS, DHCPV6_OPTIONS)
-    return parse_actions(flow.actions, ActionContext(step.pipeline, flow.table, step.scope(), *options).of_any_release())
+    return parse_actions(
+        flow.actions, ActionContext(step.pipeline, flow.table, step.scope(), *options).of_any_release()
+    )
 
 
 def _dhcp_options(network: Network) -> tuple[dict[str, Option], dict[str, Option]]:
-    """The DHCPv4 and DHCPv6 options by name. As in `ovn-controller`, the database's rows add to the built-in list, or change it."""
-    dhcpv4 = {row.name: Option(row.name, row.code, row.type) for row in network.rows.where(sb.DHCPOptions) if row.type in DHCPV4_ENCODERS}
-    dhcpv6 = {row.name: Option(row.name, row.code, row.type) for row in network.rows.where(sb.DHCPv6Options) if row.type in DHCPV6_ENCODERS}
+    """The DHCPv4 and DHCPv6 options by name.
+
+    As in `ovn-controller`, the database's rows add to the built-in list, or change it.
+    """
+    dhcpv4 = {
+        row.name: Option(row.name, row.code, row.type)
+        for row in network.rows.where(sb.DHCPOptions)
+        if row.type in DHCPV4_ENCODERS
+    }
+    dhcpv6 = {
+        row.name: Option(row.name, row.code, row.type)
+        for row in network.rows.where(sb.DHCPv6Options)
+        if row.type in DHCPV6_ENCODERS
+    }
     return DHCPV4_OPTIONS | dhcpv4, DHCPV6_OPTIONS | dhcpv6
 
 
@@ -203,7 +226,10 @@ def _title(flow: LogicalFlow) -> str:
 
 
 def walk(step: Step, table: int) -> None:
-    """Look the packet up in a table and run the flow's actions. Tables that only continue with `next;` are not shown."""
+    """Look the packet up in a table and run the flow's actions.
+
+    Tables that only continue with `next;` are not shown.
+    """
     while True:
         if step.depth > MAX_DEPTH:
             step.add_node(Kind.REMARK, "*** trace is too deep: the tables call each other without end")

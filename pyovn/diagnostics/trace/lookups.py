@@ -19,8 +19,9 @@ from pyovn.schemas import sb
 
 _ASSUMED_REQUEST = "/* We assume that this packet is DHCPDISCOVER or DHCPREQUEST. */"
 _ASSUMED_REPLY = (
-    "/* We assume that this packet is DHCPOFFER or DHCPACK and DHCP broadcast flag is set. Dest IP is set to broadcast. "
-    "Dest MAC is set to broadcast but in real network this is unicast which is extracted from DHCP header. */"
+    "/* We assume that this packet is DHCPOFFER or DHCPACK and DHCP broadcast flag is set. Dest IP is set to "
+    "broadcast. Dest MAC is set to broadcast but in real network this is unicast which is extracted from DHCP header. "
+    "*/"
 )
 
 
@@ -36,13 +37,18 @@ def _neighbor(step: Step, port: FieldRef, address: FieldRef) -> str | None:
         return None
     rows = step.trace.network.rows
     ip = _address(step, address)
-    bindings = rows.where(sb.StaticMACBinding, "logical_port", found.name) + rows.where(sb.MACBinding, "logical_port", found.name)
+    bindings = rows.where(sb.StaticMACBinding, "logical_port", found.name) + rows.where(
+        sb.MACBinding, "logical_port", found.name
+    )
     return next((row.mac for row in bindings if row.ip == ip), None)
 
 
 def _learned_port(step: Step, mac: str) -> int | None:
     """The key of the port where a MAC address was learned."""
-    return next((row.port_key for row in step.trace.network.rows.where(sb.FDB, "mac", mac) if row.dp_key == step.datapath.key), None)
+    return next(
+        (row.port_key for row in step.trace.network.rows.where(sb.FDB, "mac", mac) if row.dp_key == step.datapath.key),
+        None,
+    )
 
 
 @simulates(neighbors.GetMac)
@@ -59,7 +65,9 @@ def lookup_mac(step: Step, action: neighbors.LookupMac) -> None:
     """`R = lookup_arp(PORT, IP, MAC);`: test whether this MAC binding exists."""
     mac = _neighbor(step, action.port, action.address)
     known = mac is not None and parse_mac(mac) == read_bits(step.flow, subfield_of(action.mac))
-    step.add_node(Kind.ACTION, f"/* MAC binding to {mac} found. */" if known else "/* lookup failed - No MAC binding. */")
+    step.add_node(
+        Kind.ACTION, f"/* MAC binding to {mac} found. */" if known else "/* lookup failed - No MAC binding. */"
+    )
     write_bits(step.flow, subfield_of(action.target), known)
 
 
@@ -108,8 +116,12 @@ def check(step: Step, action: checks.Check) -> None:
 
 
 _ORIGINAL_SOURCES = {
-    "ct_nw_dst": "ip_dst", "ct_ip6_dst": "ipv6_dst", "ct_tp_dst": "tcp_dst", "ct_proto": "nw_proto", "ct_state_save": "ct_state",
-}  # fmt: skip
+    "ct_nw_dst": "ip_dst",
+    "ct_ip6_dst": "ipv6_dst",
+    "ct_tp_dst": "tcp_dst",
+    "ct_proto": "nw_proto",
+    "ct_state_save": "ct_state",
+}
 
 
 @simulates(checks.CtOriginal)
@@ -126,7 +138,9 @@ def check_pkt_larger(step: Step, action: checks.CheckPktLarger) -> None:
 
 @simulates(dhcp.PutDhcpOptions, dhcp.PutDhcpv6Options, PutRaOptions)
 def put_options(step: Step, action: dhcp.PutDhcpOptions | dhcp.PutDhcpv6Options | PutRaOptions) -> None:
-    """`R = put_dhcp_opts(…);` and `R = put_nd_ra_opts(…);`; the packet is assumed to be a request that gets an answer."""
+    """`R = put_dhcp_opts(…);` and `R = put_nd_ra_opts(…);`; the packet is assumed to be a request that gets
+    an answer.
+    """
     if not isinstance(action, PutRaOptions):
         step.add_node(Kind.REMARK, _ASSUMED_REQUEST)
     write_bits(step.flow, subfield_of(action.target), 1)
@@ -141,7 +155,9 @@ def dns_lookup(step: Step, action: checks.DnsLookup) -> None:
 
 @simulates(dhcp.DhcpRelayCheck)
 def check_relayed(step: Step, action: dhcp.DhcpRelayCheck) -> None:
-    """`R = dhcp_relay_req_chk(…);` and `dhcp_relay_resp_chk`; the packet is assumed to be a valid message, and a reply to be broadcast."""
+    """`R = dhcp_relay_req_chk(…);` and `dhcp_relay_resp_chk`; the packet is assumed to be a valid message, and a reply
+    to be broadcast.
+    """
     if action.keyword == "dhcp_relay_req_chk":
         step.add_node(Kind.REMARK, _ASSUMED_REQUEST)
     else:

@@ -59,11 +59,16 @@ class Network:
     @cached_property
     def datapaths(self) -> dict[str, Datapath]:
         """Every datapath by uuid."""
-        return {row.uuid: named_datapath(row.uuid, row.tunnel_key, row.external_ids) for row in self.rows.where(sb.DatapathBinding)}
+        return {
+            row.uuid: named_datapath(row.uuid, row.tunnel_key, row.external_ids)
+            for row in self.rows.where(sb.DatapathBinding)
+        }
 
     def find_datapath(self, name: str) -> Datapath:
-        """The datapath with this name, or whose northbound or southbound row has this uuid. Raises UnknownName if there is none or more
-        than one."""
+        """The datapath with this name, or whose northbound or southbound row has this uuid.
+
+        Raises UnknownName if there is none or more than one.
+        """
         found = [d for d in self.datapaths.values() if name in (d.name, d.friendly, d.uuid, d.northbound)]
         if len(found) > 1:
             raise UnknownName(f'name "{name}" matches multiple datapaths')
@@ -86,7 +91,10 @@ class Network:
 
     def multicast_groups(self, datapath: Datapath) -> dict[int, tuple[str, tuple[str, ...]]]:
         """Maps the key of each multicast group of a datapath to the group's name and the UUIDs of its ports."""
-        return {row.tunnel_key: (row.name, row.ports) for row in self.rows.where(sb.MulticastGroup, "datapath", datapath.uuid)}
+        return {
+            row.tunnel_key: (row.name, row.ports)
+            for row in self.rows.where(sb.MulticastGroup, "datapath", datapath.uuid)
+        }
 
     def port_key(self, datapath: Datapath, name: str) -> int | None:
         """The key of this port or multicast group; None if the datapath has neither."""
@@ -113,7 +121,8 @@ class Network:
             flow = LogicalFlow(row.uuid, row.table_id, row.priority, row.match, row.actions, *origin)
             tables.setdefault((Pipeline[row.pipeline.upper()], row.table_id), []).append(flow)
         for flows in tables.values():
-            # OVN does not define which of two matching flows with the same priority applies. Like upstream, choose the lower UUID.
+            # OVN does not define which of two matching flows with the same priority applies. Like upstream, choose the
+            # lower UUID.
             flows.sort(key=lambda flow: (-flow.priority, flow.uuid))
         return tables
 
@@ -123,10 +132,13 @@ class Network:
         return _Members(lambda name: row.addresses if (row := self.rows.named(sb.AddressSet, name)) else None)
 
     def port_groups(self, datapath: Datapath) -> Mapping[str, tuple[str, ...]]:
-        """The port groups, `@name`, with their members on this datapath. A group has a southbound row only for the datapaths on
-        which it has members.
+        """The port groups, `@name`, with their members on this datapath.
+
+        A group has a southbound row only for the datapaths on which it has members.
         """
-        return _Members(lambda name: row.ports if (row := self.rows.named(sb.PortGroup, f"{datapath.key}_{name}")) else ())
+        return _Members(
+            lambda name: row.ports if (row := self.rows.named(sb.PortGroup, f"{datapath.key}_{name}")) else ()
+        )
 
 
 class _Members(Mapping[str, tuple[str, ...]]):

@@ -1,4 +1,6 @@
-"""Simulates where packets go: between pipelines, to all ports of a multicast group, to a peer datapath, out of a port."""
+"""Simulates where packets go: between pipelines, to all ports of a multicast group, to a peer datapath, out
+of a port.
+"""
 
 from __future__ import annotations
 
@@ -82,9 +84,13 @@ def _to_redirected(step: Step, port: LogicalPort) -> None:
     """Run the egress pipeline of a distributed gateway port, as on its gateway chassis."""
     real = step.trace.network.port(port.options.get("distributed-port", ""))
     if real is None or real.datapath != port.datapath:
-        step.add_node(Kind.REMARK, f'*** output to type "{port.kind}" port "{port.name}" with no or invalid distributed port')
+        step.add_node(
+            Kind.REMARK, f'*** output to type "{port.kind}" port "{port.name}" with no or invalid distributed port'
+        )
         return
-    step.add_node(Kind.OUTPUT, f'/* Replacing type "{port.kind}" outport "{port.name}" with distributed port "{real.name}". */')
+    step.add_node(
+        Kind.OUTPUT, f'/* Replacing type "{port.kind}" outport "{port.name}" with distributed port "{real.name}". */'
+    )
     _to_egress(step, real.key)
 
 
@@ -92,7 +98,9 @@ def _from_egress(step: Step) -> None:
     """Output a packet from the egress pipeline: out of the logical network, or into the port's peer datapath."""
     port = step.port(OUTPORT)
     if port is None:
-        step.add_node(Kind.REMARK, f"*** unknown port or multicast group {step.flow[OUTPORT]}" if step.flow[OUTPORT] else NOWHERE)
+        step.add_node(
+            Kind.REMARK, f"*** unknown port or multicast group {step.flow[OUTPORT]}" if step.flow[OUTPORT] else NOWHERE
+        )
         return
     peer = step.trace.network.port(port.options.get("peer", "")) if port.kind in PAIRED else None
     brief = "" if peer else f'output("{port.name}")'
@@ -110,7 +118,13 @@ def to_ingress(step: Step, node: Node, port: LogicalPort, arriving: PacketFields
     packet[INPORT] = port.key
     datapath = step.trace.network.datapaths[port.datapath]
     inner = Step(step.trace, datapath, Pipeline.INGRESS, 0, packet, node, [], step.depth + 1)
-    enter(inner, inner.add_node(Kind.PIPELINE, pipeline_title(inner, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
+    enter(
+        inner,
+        inner.add_node(Kind.PIPELINE, pipeline_title(inner, datapath, Pipeline.INGRESS)),
+        datapath,
+        Pipeline.INGRESS,
+        packet,
+    )
 
 
 @simulates(flow.Output)
@@ -143,7 +157,10 @@ def mirror(step: Step, action: flow.Mirror) -> None:
 
 @simulates(flow.Resubmission)
 def resubmit(step: Step, action: flow.Resubmission) -> None:
-    """`flood_remote;`, whose copies go to other availability zones. The other actions of this class have no visible effect."""
+    """`flood_remote;`, whose copies go to other availability zones.
+
+    The other actions of this class have no visible effect.
+    """
     if action.keyword == "flood_remote":
         step.add_node(Kind.OUTPUT, "/* Flood to all remote chassis */")
 

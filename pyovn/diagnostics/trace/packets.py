@@ -1,5 +1,5 @@
-"""Simulates the actions that create a new packet from the current one, such as `arp` and `icmp4`, by setting the new packet's initial
-fields.
+"""Simulates the actions that create a new packet from the current one, such as `arp` and `icmp4`, by setting the new
+packet's initial fields.
 """
 
 from __future__ import annotations
@@ -86,8 +86,8 @@ def _sctp_abort(packet: PacketFields) -> None:
 
 
 _MAKERS: Mapping[str, Callable[[PacketFields], None]] = {
-    "arp": _arp, "nd_ns": _nd_ns, "nd_na": _nd_na, "nd_na_router": _nd_na, "icmp4": _icmp4, "icmp4_error": _icmp4, "icmp6": _icmp6,
-    "icmp6_error": _icmp6, "tcp_reset": _tcp_reset, "sctp_abort": _sctp_abort,
+    "arp": _arp, "nd_ns": _nd_ns, "nd_na": _nd_na, "nd_na_router": _nd_na, "icmp4": _icmp4, "icmp4_error": _icmp4,
+    "icmp6": _icmp6, "icmp6_error": _icmp6, "tcp_reset": _tcp_reset, "sctp_abort": _sctp_abort,
 }  # fmt: skip
 
 

@@ -88,7 +88,9 @@ def answer(network: Network, request: Request, warn: Callable[[str], None]) -> s
         return "microflow does not specify ingress port"
     header = f"# {format_flow(packet)}\n"
     root = Node(Kind.PIPELINE, "")
-    trace = Trace(network, Names(network, request.friendly_names), request.assumptions, warn, request.rules, request.rows)
+    trace = Trace(
+        network, Names(network, request.friendly_names), request.assumptions, warn, request.rules, request.rows
+    )
     _start(trace, datapath, packet, root)
     return header + format_trace(root.children, list(request.forms))
 
@@ -96,19 +98,29 @@ def answer(network: Network, request: Request, warn: Callable[[str], None]) -> s
 def _start(trace: Trace, datapath: Datapath, packet: PacketFields, root: Node) -> None:
     """Start the packet at its input port."""
     step = Step(trace, datapath, Pipeline.INGRESS, 0, packet, root)
-    enter(step, step.add_node(Kind.PIPELINE, pipeline_title(step, datapath, Pipeline.INGRESS)), datapath, Pipeline.INGRESS, packet)
+    enter(
+        step,
+        step.add_node(Kind.PIPELINE, pipeline_title(step, datapath, Pipeline.INGRESS)),
+        datapath,
+        Pipeline.INGRESS,
+        packet,
+    )
 
 
 class TraceResult(Value, frozen=True):
-    """The outcome of a trace: the ports by which packets leave the network, with those packets, and the packets that `ovn-controller`
-    buffers."""
+    """The outcome of a trace: the ports by which packets leave the network, with those packets, and the packets that
+    `ovn-controller` buffers.
+    """
 
     departures: list[tuple[str, PacketFields]]
     held: list[PacketFields]
 
 
 def fate(network: Network, inport: str, packet: PacketFields, warn: Callable[[str], None]) -> TraceResult:
-    """Trace a packet that is sent from `inport`, and return where it ends up. Raises `UnknownName` if the port does not exist."""
+    """Trace a packet that is sent from `inport`, and return where it ends up.
+
+    Raises `UnknownName` if the port does not exist.
+    """
     port = network.port(inport)
     if port is None:
         raise UnknownName(f'unknown port "{inport}"')

@@ -18,10 +18,17 @@ DEFAULT_NOTE = " /* default (use --ct to customize) */"
 
 
 _ORIGINAL = {
-    slot.CT_NW_PROTO: slot.NW_PROTO, slot.CT_NW_SRC: slot.NW_SRC, slot.CT_NW_DST: slot.NW_DST, slot.CT_IPV6_SRC: slot.IPV6_SRC,
-    slot.CT_IPV6_DST: slot.IPV6_DST, slot.CT_TP_SRC: slot.TP_SRC, slot.CT_TP_DST: slot.TP_DST,
-}  # fmt: skip
-"""Maps the index of each `ct_*` field of the connection's original tuple to the index of the packet field that it is copied from."""
+    slot.CT_NW_PROTO: slot.NW_PROTO,
+    slot.CT_NW_SRC: slot.NW_SRC,
+    slot.CT_NW_DST: slot.NW_DST,
+    slot.CT_IPV6_SRC: slot.IPV6_SRC,
+    slot.CT_IPV6_DST: slot.IPV6_DST,
+    slot.CT_TP_SRC: slot.TP_SRC,
+    slot.CT_TP_DST: slot.TP_DST,
+}
+"""Maps the index of each `ct_*` field of the connection's original tuple to the index of the packet field that it is
+copied from.
+"""
 
 
 def _track(packet: PacketFields, state: int, before: PacketFields) -> None:
@@ -52,8 +59,9 @@ def ct_next(step: Step, action: conntrack.CtNext) -> None:
 
 
 def _through(step: Step, title: str, state: int) -> Step:
-    """Branch the trace with a copy of the packet that has the `ct_state` bits `state`. An untracked packet also gets the next assumed
-    state.
+    """Branch the trace with a copy of the packet that has the `ct_state` bits `state`.
+
+    An untracked packet also gets the next assumed state.
     """
     is_default = False
     if not state & CT_FLAGS["trk"]:
@@ -93,11 +101,15 @@ def ct_nat(step: Step, action: conntrack.CtNat) -> None:
     if not action.address:
         # On a gateway router, the trace does not continue in the next table after `ct_snat` without an address.
         if not is_snat or not _is_gateway(step):
-            _through(step, f"{keyword} /* assuming no un-{'s' if is_snat else 'd'}nat entry, so no change */", state).next()
+            _through(
+                step, f"{keyword} /* assuming no un-{'s' if is_snat else 'd'}nat entry, so no change */", state
+            ).next()
         return
     side = "src" if is_snat else "dst"
     version = 6 if ":" in action.address else 4
-    inner = _through(step, f"{keyword}(ip{version}.{side}={action.address})", state | CT_FLAGS["snat" if is_snat else "dnat"])
+    inner = _through(
+        step, f"{keyword}(ip{version}.{side}={action.address})", state | CT_FLAGS["snat" if is_snat else "dnat"]
+    )
     value = parse_ipv6(action.address) if version == 6 else parse_ipv4(action.address)
     assert value is not None
     write(inner.flow, FIELDS[f"ipv6_{side}" if version == 6 else f"ip_{side}"], value)
@@ -105,7 +117,9 @@ def ct_nat(step: Step, action: conntrack.CtNat) -> None:
 
 
 def backend(step: Step, action: balance.CtLb, ipv6: bool) -> Endpoint | None:
-    """The backend that the load balancer chooses: the one from `--lb-dst` if it is among the action's backends, else any of them."""
+    """The backend that the load balancer chooses: the one from `--lb-dst` if it is among the action's backends, else
+    any of them.
+    """
     trace = step.trace
     wanted = None if trace.lb_used else trace.assumptions.lb_destination
     if wanted is not None and wanted.ipv6 != ipv6:
@@ -113,7 +127,9 @@ def backend(step: Step, action: balance.CtLb, ipv6: bool) -> Endpoint | None:
     if not action.backends:
         return wanted
     backends = [candidate for candidate in map(_endpoint, action.backends) if candidate.ipv6 == ipv6]
-    chosen = next((candidate for candidate in backends if wanted is not None and candidate.address == wanted.address), None)
+    chosen = next(
+        (candidate for candidate in backends if wanted is not None and candidate.address == wanted.address), None
+    )
     trace.lb_used = trace.lb_used or chosen is not None
     if not backends:
         step.add_node(Kind.REMARK, "*** no load balancing destination (use --lb-dst)")

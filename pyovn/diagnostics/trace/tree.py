@@ -43,7 +43,10 @@ class Node:
 
 
 def _detailed(nodes: list[Node], depth: int) -> Iterator[str]:
-    """The lines of `--detailed`, which show every step. The last of several siblings is not indented, like a tail call."""
+    """The lines of `--detailed`, which show every step.
+
+    The last of several siblings is not indented, like a tail call.
+    """
     shown = [node for node in nodes if node.kind is not Kind.CHANGE]
     for node in shown:
         inner = node is not nodes[-1] or node.indented or node.kind in _LEAVES

@@ -38,7 +38,9 @@ class Behavior(Protocol):
         """Whether a machine that receives the request replies to it."""
 
     def forwards(self, machine: Identity, packet: Packet) -> Iterable[tuple[Identity, NextHop]]:
-        """For a packet that gets to a physical router: the machines that stand for its outgoing interfaces, and the next hops."""
+        """For a packet that gets to a physical router: the machines that stand for its outgoing interfaces, and the
+        next hops.
+        """
 
 
 class Connection(NamedTuple):
@@ -88,7 +90,10 @@ def connect(southbound: Fetch, connection: Connection) -> list[Outcome]:
 
 
 def _outcomes(site: Site, connection: Connection) -> Iterator[Outcome]:
-    """The outcome can depend on which host answers first, and on what the switches have learned. So the attempts vary both."""
+    """The outcome can depend on which host answers first, and on what the switches have learned.
+
+    So the attempts vary both.
+    """
     site.run(START_S, lambda: site.is_ready)
     if not site.is_ready:
         raise NoTwin("the hosts do not finish installing their flows")
@@ -139,7 +144,9 @@ class _Attempt:
             return None
         self._site.path.clear()
         if arrival := self._deliver(sender, packet, mac, MAX_ROUTERS):
-            self._traces.append(PacketTrace(packet, (name, *self._site.path, arrival.machine.identity.name), arrival.packet))
+            self._traces.append(
+                PacketTrace(packet, (name, *self._site.path, arrival.machine.identity.name), arrival.packet)
+            )
         else:
             self._traces.append(PacketTrace(packet, (name, *self._site.path)))
         return arrival

@@ -1,6 +1,7 @@
 """The features that the engine does not model. A path that has one goes to the twin.
 
-This module only recognizes features. It says nothing about their effect, so an entry that is too wide costs time, but no answer is wrong.
+This module only recognizes features. It says nothing about their effect, so an entry that is too wide costs time, but
+no answer is wrong.
 """
 
 from __future__ import annotations
@@ -89,7 +90,9 @@ UNMODELLED = (
 """The engine does not model a path that has all features of one entry."""
 _RACE = {VIP_ON_VLAN, CENTRALIZED, ROUTER_MAC}
 _VIP_REGISTER = slot.REG0 + 4
-"""A switch's load balancer keeps the VIP, or the first part of an IPv6 one, in this register until the end of the pipeline."""
+"""A switch's load balancer keeps the VIP, or the first part of an IPv6 one, in this register until the end of the
+pipeline.
+"""
 
 
 class Feature(NamedTuple):
@@ -102,7 +105,10 @@ class Feature(NamedTuple):
 
 
 def unmodelled(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
-    """The evidence for each entry of `UNMODELLED` that a path has. Its row and fix apply if the twin loses the packets."""
+    """The evidence for each entry of `UNMODELLED` that a path has.
+
+    Its row and fix apply if the twin loses the packets.
+    """
     having: dict[str, list[Feature]] = {}
     for feature in _features(network, journey):
         if feature.boxes:
@@ -115,12 +121,16 @@ def unmodelled(network: ReadNetwork, journey: Journey) -> Iterator[Evidence]:
             sentence = f"the path depends on {' and '.join(names)}, which the logical flows do not decide"
             row = next((each.row for each in features if each.row), None)
             remedy = tuple(dict.fromkeys(line for each in features for line in each.remedy))
-            yield Evidence(sentence, row, remedy, Fate.UNKNOWN if names[0] in NOT_IN_TWIN else Fate.UNMODELLED, tuple(boxes))
+            yield Evidence(
+                sentence, row, remedy, Fate.UNKNOWN if names[0] in NOT_IN_TWIN else Fate.UNMODELLED, tuple(boxes)
+            )
 
 
 def has_race(network: ReadNetwork, journey: Journey) -> bool:
-    """Whether several hosts answer ARP or ND with the MAC address of a centralized router port. The switches then send the router's
-    traffic to the host that has answered last, and the twin's few orders of hosts cannot show that the right one always does.
+    """Whether several hosts answer ARP or ND with the MAC address of a centralized router port.
+
+    The switches then send the router's traffic to the host that has answered last, and the twin's few orders of hosts
+    cannot show that the right one always does.
     """
     return {feature.name for feature in _features(network, journey) if feature.boxes} >= _RACE
 
@@ -148,9 +158,16 @@ def _features(network: ReadNetwork, journey: Journey) -> Iterator[Feature]:
 
 
 def _at(step: Step, name: str, column: str, boxes: list[Box] | None = None) -> Feature:
-    """A feature in a column of a step's switch or router. It concerns all packets of the step, unless `boxes` is given."""
+    """A feature in a column of a step's switch or router.
+
+    It concerns all packets of the step, unless `boxes` is given.
+    """
     table = "Logical_Router" if step.datapath.is_router else "Logical_Switch"
-    return Feature(name, step.boxes if boxes is None else boxes, Row(table, called(step.datapath), column, step.datapath.northbound))
+    return Feature(
+        name,
+        step.boxes if boxes is None else boxes,
+        Row(table, called(step.datapath), column, step.datapath.northbound),
+    )
 
 
 def _of_port(network: ReadNetwork, port: LogicalPort) -> str:
@@ -159,7 +176,11 @@ def _of_port(network: ReadNetwork, port: LogicalPort) -> str:
         if port.kind != "patch":
             return TRANSIT if port.kind == "remote" else GATEWAY_ROUTER
         side = None if has_gateway(port) else network.peer(port)
-        return CENTRALIZED if side and network.localnets(side.datapath) and host_of_router_port(network, port) > NO_HOST else ""
+        return (
+            CENTRALIZED
+            if side and network.localnets(side.datapath) and host_of_router_port(network, port) > NO_HOST
+            else ""
+        )
     if port.kind == "chassisredirect" and PortOptions.redirect_type(options) == "bridged":
         return BRIDGED
     if SwitchPortOptions.is_nf(options):
@@ -219,9 +240,16 @@ def _on_physical_network(network: ReadNetwork, journey: Journey, step: Step) -> 
     if outport and (router_port := network.peer(outport)):
         proxied = subnets(map(parse_address, proxied_by(network, outport)), ipv6=sent.ipv6)
         yield Feature(
-            ARP_PROXY, within(step.destination, proxied.ranges(), step.boxes)[0], Row("Logical_Switch_Port", outport.name, "options")
+            ARP_PROXY,
+            within(step.destination, proxied.ranges(), step.boxes)[0],
+            Row("Logical_Switch_Port", outport.name, "options"),
         )
-        if journey.is_request and journey.next_hop == sent.destination and switch == sent.datapath.uuid and not has_gateway(router_port):
+        if (
+            journey.is_request
+            and journey.next_hop == sent.destination
+            and switch == sent.datapath.uuid
+            and not has_gateway(router_port)
+        ):
             vips = subnets(map(parse_address, balanced(network)), ipv6=sent.ipv6)
             yield Feature(
                 VIP_ON_VLAN,
@@ -232,7 +260,9 @@ def _on_physical_network(network: ReadNetwork, journey: Journey, step: Step) -> 
 
 @remembered
 def _of_hosts(network: ReadNetwork, switch: str) -> list[Feature]:
-    """Whether the hosts on a switch's physical network send with their own MAC addresses, or with those of the routers."""
+    """Whether the hosts on a switch's physical network send with their own MAC addresses, or with those of
+    the routers.
+    """
     names = {network.segment(port)[0] for port in network.localnets(switch)}
     has_own = False
     fixes = []
@@ -241,8 +271,15 @@ def _of_hosts(network: ReadNetwork, switch: str) -> list[Feature]:
             if has_own_mac(chassis, name):
                 has_own = True
             else:
-                value = joined(",", filter(None, (ChassisConfig.ovn_chassis_mac_mappings(chassis.other_config), f"{name}:" + Blank("MAC"))))
-                fixes.append(setting_fix(chassis.hostname or chassis.name, ChassisConfig.ovn_chassis_mac_mappings, value))
+                value = joined(
+                    ",",
+                    filter(
+                        None, (ChassisConfig.ovn_chassis_mac_mappings(chassis.other_config), f"{name}:" + Blank("MAC"))
+                    ),
+                )
+                fixes.append(
+                    setting_fix(chassis.hostname or chassis.name, ChassisConfig.ovn_chassis_mac_mappings, value)
+                )
     features = [Feature(OWN_MAC, [])] if has_own else []
     if fixes:
         hosts = some_of(list(dict.fromkeys(fix.details.host for fix in fixes)))

@@ -1,4 +1,6 @@
-"""One host of a twin: the state machines of `ovn-controller` and `ovs-vswitchd`, with the host's database between them."""
+"""One host of a twin: the state machines of `ovn-controller` and `ovs-vswitchd`, with the host's database
+between them.
+"""
 
 from __future__ import annotations
 
@@ -29,13 +31,19 @@ class TwinHost:
     """The host of a Chassis row. `interfaces` has the external ids of each device of the integration bridge."""
 
     def __init__(
-        self, southbound: Database, chassis: sb.Chassis, interfaces: Mapping[str, dict[str, str]], clock: Callable[[], float]
+        self,
+        southbound: Database,
+        chassis: sb.Chassis,
+        interfaces: Mapping[str, dict[str, str]],
+        clock: Callable[[], float],
     ) -> None:
         self.name = chassis.hostname or chassis.name
         store = Local(southbound)
         self.encaps = [store.rows(sb.Encap)[uuid] for uuid in chassis.encaps]
         self.uplinks: dict[str, str] = {}
-        """The physical network of each device of the provider bridges. A bridge is cabled to the first of its networks that is in use."""
+        """The physical network of each device of the provider bridges. A bridge is cabled to the first of its networks
+        that is in use.
+        """
         used = {PortOptions.network_name(port.options) for port in store.rows(sb.PortBinding).values()}
         bridges = {_BRIDGE: interfaces}
         mappings = bridge_mappings(chassis)
@@ -76,7 +84,9 @@ class TwinHost:
                 packets.append(effect)
             elif isinstance(effect, OpenDevice):
                 number = crc32(f"{self.name} {effect.interface}".encode())
-                self.switch.receive(effect.interface, DeviceOpened(effect.mac or 0x0200_0000_0000 | number, _MTU, number >> 1), now)
+                self.switch.receive(
+                    effect.interface, DeviceOpened(effect.mac or 0x0200_0000_0000 | number, _MTU, number >> 1), now
+                )
             elif isinstance(effect, SetDevice) and not effect.may_fail:
                 self.switch.receive(effect.interface, DeviceSet(), now)
         is_connecting = self._connect()
@@ -119,7 +129,11 @@ def _configuration(settings: dict[str, str], bridges: Mapping[str, Mapping[str, 
     rows = []
     for bridge, devices in bridges.items():
         interfaces = {bridge: insert(vswitch.Interface, name=bridge, type="internal")}
-        interfaces |= {device: insert(vswitch.Interface, name=device, external_ids=ids) for device, ids in devices.items()}
-        ports = tuple(insert(vswitch.Port, name=name, interfaces=(interface,)) for name, interface in interfaces.items())
+        interfaces |= {
+            device: insert(vswitch.Interface, name=device, external_ids=ids) for device, ids in devices.items()
+        }
+        ports = tuple(
+            insert(vswitch.Port, name=name, interfaces=(interface,)) for name, interface in interfaces.items()
+        )
         rows.append(insert(vswitch.Bridge, name=bridge, ports=ports, fail_mode="secure" if bridge == _BRIDGE else None))
     return [*operations, Insert(vswitch.OpenvSwitch, {"bridges": tuple(rows), "external_ids": settings})]

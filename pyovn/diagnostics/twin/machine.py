@@ -47,7 +47,9 @@ class Machine:
     def receive(self, frame: bytes) -> None:
         header = ethernet.parse(frame)
         own = self.identity
-        if (header.vlan or 0) & 0xFFF != own.attachment.vlan or not (header.dst >> MULTICAST_BIT & 1 or own.has_mac(header.dst)):
+        if (header.vlan or 0) & 0xFFF != own.attachment.vlan or not (
+            header.dst >> MULTICAST_BIT & 1 or own.has_mac(header.dst)
+        ):
             return
         message = neighbor_in(frame)
         if message is None:

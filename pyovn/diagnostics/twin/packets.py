@@ -1,4 +1,6 @@
-"""The packets that a twin's machines exchange: the first ones of a connection, and those of ARP and neighbor discovery."""
+"""The packets that a twin's machines exchange: the first ones of a connection, and those of ARP and
+neighbor discovery.
+"""
 
 from __future__ import annotations
 
@@ -10,7 +12,9 @@ from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, T
 from pyovn.packet.malformed import Malformed
 
 MARK = b"\xfe\x0cpyovn twin"
-"""Each packet of the connection has these bytes, also inside a tunnel. They have the form of an experimental TCP option."""
+"""Each packet of the connection has these bytes, also inside a tunnel. They have the form of an experimental TCP
+option.
+"""
 _SOLICITATION, _ADVERTISEMENT = NEIGHBOR6
 _SOLICITED_NODE = 0xFF02 << 112 | 0x1FF << 24
 _IPV6_MULTICAST_MAC = 0x3333_FF00_0000
@@ -32,7 +36,15 @@ class Packet(NamedTuple):
     """0 for the request, 1 for the reply, and 2 and 3 for the next TCP segment in each direction."""
 
     def reply(self) -> Packet:
-        return Packet(self.is_ipv6, self.destination, self.source, self.protocol, self.destination_port, self.source_port, self.step + 1)
+        return Packet(
+            self.is_ipv6,
+            self.destination,
+            self.source,
+            self.protocol,
+            self.destination_port,
+            self.source_port,
+            self.step + 1,
+        )
 
     def frame(self, source_mac: int, destination_mac: int) -> bytes:
         if self.is_ipv6:
@@ -56,7 +68,9 @@ class Packet(NamedTuple):
         if self.protocol != ICMP:
             return MARK
         if self.is_ipv6:
-            return icmp6.build(icmp6.Icmp6(icmp6.ECHO_REPLY if self.step else icmp6.ECHO_REQUEST, 0, ports[0] << 16, MARK), *addresses)
+            return icmp6.build(
+                icmp6.Icmp6(icmp6.ECHO_REPLY if self.step else icmp6.ECHO_REQUEST, 0, ports[0] << 16, MARK), *addresses
+            )
         return icmp4.build(icmp4.Icmp4(icmp4.ECHO_REPLY if self.step else icmp4.ECHO_REQUEST, 0, ports[0] << 16, MARK))
 
 
@@ -67,7 +81,9 @@ def packet_in(frame: bytes, like: Packet) -> Packet | None:
         packet = ipv6.parse(header.payload) if like.is_ipv6 else ipv4.parse(header.payload)
     except Malformed:
         return None
-    if MARK not in packet.payload or packet.proto != (ICMPV6 if like.is_ipv6 and like.protocol == ICMP else like.protocol):
+    if MARK not in packet.payload or packet.proto != (
+        ICMPV6 if like.is_ipv6 and like.protocol == ICMP else like.protocol
+    ):
         return None
     found = like._replace(source=packet.src, destination=packet.dst)
     if like.protocol == ICMP:
@@ -75,7 +91,9 @@ def packet_in(frame: bytes, like: Packet) -> Packet | None:
         is_same_type = packet.payload[0] == like._payload()[0]
         return found._replace(source_port=identifier, destination_port=identifier) if is_same_type else None
     if like.protocol in (TCP, UDP, SCTP):
-        return found._replace(source_port=int.from_bytes(packet.payload[:2]), destination_port=int.from_bytes(packet.payload[2:4]))
+        return found._replace(
+            source_port=int.from_bytes(packet.payload[:2]), destination_port=int.from_bytes(packet.payload[2:4])
+        )
     return found
 
 
@@ -99,7 +117,12 @@ class Neighbor(NamedTuple):
             flow[slot.ARP_SHA], flow[slot.NW_SRC], flow[slot.NW_DST] = self.mac, self.ip, self.other_ip
             flow[slot.ARP_THA] = 0 if self.is_request else destination_mac
             return compose(flow)
-        flow[slot.ETH_TYPE], flow[slot.NW_PROTO], flow[slot.NW_TTL], flow[slot.IPV6_SRC] = ETH_IPV6, ICMPV6, 255, self.ip
+        flow[slot.ETH_TYPE], flow[slot.NW_PROTO], flow[slot.NW_TTL], flow[slot.IPV6_SRC] = (
+            ETH_IPV6,
+            ICMPV6,
+            255,
+            self.ip,
+        )
         if self.is_request:
             group = self.other_ip & _LOW_BITS
             flow[slot.ETH_DST] = _IPV6_MULTICAST_MAC | group
@@ -114,7 +137,9 @@ class Neighbor(NamedTuple):
 def neighbor_in(frame: bytes) -> Neighbor | None:
     flow = parse_flow(frame)
     if flow[slot.ETH_TYPE] == ETH_ARP:
-        return Neighbor(False, flow[slot.NW_PROTO] == arp.REQUEST, flow[slot.ARP_SHA], flow[slot.NW_SRC], flow[slot.NW_DST])
+        return Neighbor(
+            False, flow[slot.NW_PROTO] == arp.REQUEST, flow[slot.ARP_SHA], flow[slot.NW_SRC], flow[slot.NW_DST]
+        )
     if flow[slot.ETH_TYPE] != ETH_IPV6 or flow[slot.NW_PROTO] != ICMPV6 or flow[slot.TP_SRC] not in NEIGHBOR6:
         return None
     if flow[slot.TP_SRC] == _SOLICITATION:

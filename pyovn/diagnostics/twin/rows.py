@@ -24,14 +24,18 @@ T = TypeVar("T", bound=Table)
 
 _OUTPUT = re.compile(r'outport = "([^"]*)"; output;')
 _UNICAST_MAC = re.compile(r"eth\.(?:src|dst) == \{?(\w[02468ace](?::\w\w){5})")
-"""These two only save time on a switch with thousands of ports: a flow that they miss is copied although no packet needs it."""
+"""These two only save time on a switch with thousands of ports: a flow that they miss is copied although no packet
+needs it.
+"""
 _WHOLE = (sb.SBGlobal, sb.Meter, sb.MeterBand, sb.DHCPOptions, sb.DHCPv6Options, sb.ACLID)
 _APPLIES = "applies_empty_port_groups"
 _OF_DATAPATH = (sb.PortBinding, sb.MulticastGroup, sb.MACBinding, sb.StaticMACBinding)
 
 
 def empty_database(schema: ModuleType) -> Database:
-    return Database(schema_of(schema), tables_of(schema), map("{:08x}-0000-4000-8000-000000007717".format, count(1)).__next__)
+    return Database(
+        schema_of(schema), tables_of(schema), map("{:08x}-0000-4000-8000-000000007717".format, count(1)).__next__
+    )
 
 
 class _Copy:
@@ -59,7 +63,9 @@ def _references(uuids: Iterable[str]) -> list[list[str]]:
     return [["uuid", uuid] for uuid in sorted(set(uuids))]
 
 
-def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[str], bystanders: Mapping[str, str]) -> Database:
+def copy_southbound(
+    fetch: Fetch, datapaths: Collection[str], hosts: Collection[str], bystanders: Mapping[str, str]
+) -> Database:
     """A database with only these datapaths and hosts, which are given by the UUIDs of their rows."""
     copy = _Copy(fetch)
     for table in _WHOLE:
@@ -84,18 +90,27 @@ def copy_southbound(fetch: Fetch, datapaths: Collection[str], hosts: Collection[
     for host, datapath in bystanders.items():
         # A port without addresses makes the host install the datapath's flows.
         key = max(row.tunnel_key for row in copy.rows.values() if isinstance(row, sb.PortBinding)) + 1
-        copy.keep([sb.PortBinding(str(UUID(int=key)), logical_port=idle_port(host), datapath=datapath, tunnel_key=key, chassis=host)])
+        copy.keep(
+            [
+                sb.PortBinding(
+                    str(UUID(int=key)), logical_port=idle_port(host), datapath=datapath, tunnel_key=key, chassis=host
+                )
+            ]
+        )
     if any(map(runs_upstream, chassis)):
         _ignore_like_upstream(copy, flows, chassis, variables)
     return _database_of(copy.rows)
 
 
 def _remove_other_routers(copy: _Copy) -> dict[str, set[str]]:
-    """Remove the ports that lead to datapaths outside the copy, of which a provider switch has one for each tenant. Returns their names
-    by switch.
+    """Remove the ports that lead to datapaths outside the copy, of which a provider switch has one for each tenant.
+
+    Returns their names by switch.
     """
     ports = {row.logical_port: row for row in copy.rows.values() if isinstance(row, sb.PortBinding)}
-    switches = {row.uuid for row in copy.rows.values() if isinstance(row, sb.DatapathBinding) and not datapath_of(row).is_router}
+    switches = {
+        row.uuid for row in copy.rows.values() if isinstance(row, sb.DatapathBinding) and not datapath_of(row).is_router
+    }
     gone: dict[str, set[str]] = {}
     for row in ports.values():
         if row.type in PAIRED and row.datapath in switches and PortOptions.peer(row.options) not in ports:
@@ -108,8 +123,11 @@ def _copy_flows(copy: _Copy, datapath: str, gone: set[str]) -> list[sb.LogicalFl
     """Copy a datapath's own flows, except for those that exist only for the ports that are `gone`."""
     if not gone:
         return copy.take(sb.LogicalFlow, "logical_datapath", _references([datapath]))
-    (flows,) = copy.fetch(sb.LogicalFlow, [["logical_datapath", "==", ["uuid", datapath]]], ("_uuid", "match", "actions", "external_ids"))
-    # A port's flows have the stage hint of the one that sends its frames to it. Those without a hint match its MAC address.
+    (flows,) = copy.fetch(
+        sb.LogicalFlow, [["logical_datapath", "==", ["uuid", datapath]]], ("_uuid", "match", "actions", "external_ids")
+    )
+    # A port's flows have the stage hint of the one that sends its frames to it. Those without a hint match its MAC
+    # address.
     hints = set[str]()
     macs = set[str]()
     for flow in flows:
@@ -129,7 +147,9 @@ def idle_port(host: str) -> str:
     return f"idle-{host}"
 
 
-def _copy_sets(copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.ChassisTemplateVar], keys: list[int]) -> None:
+def _copy_sets(
+    copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.ChassisTemplateVar], keys: list[int]
+) -> None:
     """Copy the address sets and port groups that the flows name."""
     text = " ".join(flow.match for flow in flows)
     text += " ".join(expand_templates(text, row.variables) for row in variables)
@@ -141,13 +161,20 @@ def _copy_sets(copy: _Copy, flows: list[sb.LogicalFlow], variables: list[sb.Chas
 def _ignore_like_upstream(
     copy: _Copy, flows: list[sb.LogicalFlow], hosts: list[sb.Chassis], variables: list[sb.ChassisTemplateVar]
 ) -> None:
-    """Give upstream's hosts `Difference.EMPTY_PORT_GROUP`: such a flow also requires a template variable, which is 0 on those hosts."""
+    """Give upstream's hosts `Difference.EMPTY_PORT_GROUP`: such a flow also requires a template variable, which is 0 on
+    those hosts.
+    """
     for host in hosts:
-        own = next((row for row in variables if row.chassis == host.name), sb.ChassisTemplateVar(f"{host.uuid}-vars", chassis=host.name))
+        own = next(
+            (row for row in variables if row.chassis == host.name),
+            sb.ChassisTemplateVar(f"{host.uuid}-vars", chassis=host.name),
+        )
         copy.keep([replace(own, variables=own.variables | {_APPLIES: "0" if runs_upstream(host) else "1"})])
     populated = {row.name for row in copy.rows.values() if isinstance(row, sb.PortGroup)}
     keys = {row.uuid: row.tunnel_key for row in copy.rows.values() if isinstance(row, sb.DatapathBinding)}
-    members: dict[str, Collection[str]] = {row.uuid: row.datapaths for row in copy.rows.values() if isinstance(row, sb.LogicalDPGroup)}
+    members: dict[str, Collection[str]] = {
+        row.uuid: row.datapaths for row in copy.rows.values() if isinstance(row, sb.LogicalDPGroup)
+    }
     for flow in flows:
         if not (groups := optional_groups(flow.match)):
             continue
@@ -161,7 +188,9 @@ def _ignore_like_upstream(
 
 
 def _pin_gateways(copy: _Copy) -> None:
-    """Give each port with an HA chassis group a group of only the host that has it now, so that no failover moves it."""
+    """Give each port with an HA chassis group a group of only the host that has it now, so that no failover
+    moves it.
+    """
     for port in [row for row in copy.rows.values() if isinstance(row, sb.PortBinding) and row.ha_chassis_group]:
         member = sb.HAChassis(f"{port.uuid}-member", chassis=port.chassis)
         group = sb.HAChassisGroup(f"{port.uuid}-group", name=port.logical_port, ha_chassis=(member.uuid,))

@@ -65,7 +65,9 @@ class Site:
         """The machine behind each VTEP gateway, by the gateway's address and the VXLAN header of its logical switch."""
         for chassis in list(self._store.rows(sb.Chassis).values()):
             if not ChassisConfig.is_vtep(chassis.other_config):
-                self._add_host(chassis, [each.attachment.port for each in identities if each.attachment.host == chassis.uuid])
+                self._add_host(
+                    chassis, [each.attachment.port for each in identities if each.attachment.host == chassis.uuid]
+                )
         self.machines = list(map(self._add_machine, identities))
 
     def _add_host(self, chassis: sb.Chassis, ports: list[str]) -> None:
@@ -77,8 +79,10 @@ class Site:
             self._cables[host, device] = [self._plug(network, partial(self._enter, host, device), host.name)]
 
     def vary(self, *, floods: bool) -> None:
-        """Let the hosts answer in the opposite order, and let the machines ask for their neighbors again. With `floods`, the physical
-        switches send each frame to all ports, as they do for an address that they have not learned.
+        """Let the hosts answer in the opposite order, and let the machines ask for their neighbors again.
+
+        With `floods`, the physical switches send each frame to all ports, as they do for an address that they have not
+        learned.
         """
         self._hosts = dict(reversed(self._hosts.items()))
         for segment in self._segments.values():
@@ -114,7 +118,9 @@ class Site:
         return send
 
     def _plug_into_vtep(self, port: sb.PortBinding, receive: Receive) -> Receive:
-        """Attach a receiver to a VTEP gateway, which sends each frame to the host of its MAC address, or else to all hosts."""
+        """Attach a receiver to a VTEP gateway, which sends each frame to the host of its MAC address, or else to all
+        hosts.
+        """
         assert port.chassis is not None
         encaps = self._store.rows(sb.Chassis)[port.chassis].encaps
         own = ip_address(self._store.rows(sb.Encap)[encaps[0]].ip)
@@ -127,7 +133,12 @@ class Site:
                 self._note(frame, port.logical_port)
                 for address in _endpoints(host, own.version)[:1]:
                     self._in_flight.append(
-                        partial(self._enter, host, None, Datagram(int(own), address, own.version, _VXLAN_PORT, header + frame))
+                        partial(
+                            self._enter,
+                            host,
+                            None,
+                            Datagram(int(own), address, own.version, _VXLAN_PORT, header + frame),
+                        )
                     )
 
         return send
@@ -159,7 +170,12 @@ class Site:
                 self._note(packet.payload, host.name, far.name)
                 source = packet.local or _endpoints(host, packet.family)[0]
                 self._in_flight.append(
-                    partial(self._enter, far, None, Datagram(source, packet.remote, packet.family, packet.port, packet.payload))
+                    partial(
+                        self._enter,
+                        far,
+                        None,
+                        Datagram(source, packet.remote, packet.family, packet.port, packet.payload),
+                    )
                 )
 
     def run(self, seconds: float, is_done: Callable[[], bool]) -> None:

@@ -44,7 +44,9 @@ class Home(NamedTuple):
     def chassis(self) -> sb.Chassis | None:
         """The host to which other zones must send the port's packets, if only one will do."""
         router_port = self.zone.ports.get(PortOptions.peer(self.port.options), self.port)
-        return self.zone.chassis_of(self.zone.ports.get(PortOptions.chassis_redirect_port(router_port.options), router_port))
+        return self.zone.chassis_of(
+            self.zone.ports.get(PortOptions.chassis_redirect_port(router_port.options), router_port)
+        )
 
 
 class Disagreement(NamedTuple):
@@ -65,17 +67,24 @@ class Homes:
         for zone in zones:
             for port in zone.ports.values():
                 if port.type != "remote" and port.datapath in zone.switches:
-                    self.by_switch.setdefault(zone.switches[port.datapath], {}).setdefault(port.logical_port, []).append(Home(zone, port))
+                    self.by_switch.setdefault(zone.switches[port.datapath], {}).setdefault(
+                        port.logical_port, []
+                    ).append(Home(zone, port))
 
     def of(self, zone: ZoneRows, remote: sb.PortBinding) -> Home | None:
         """The port that a remote port stands for. While a VM migrates, two zones have it."""
         homes = self.by_switch.get(zone.switches.get(remote.datapath, ""), {}).get(remote.logical_port, [])
         chassis = zone.chassis_of(remote)
-        return max(homes, key=lambda home: bool(chassis and home.chassis and home.chassis.name == chassis.name), default=None)
+        return max(
+            homes, key=lambda home: bool(chassis and home.chassis and home.chassis.name == chassis.name), default=None
+        )
 
 
 class ComparedRows:
-    """Reduces zones to the rows and columns that this module reads. The nodes of a cluster repeat most values, which are stored once."""
+    """Reduces zones to the rows and columns that this module reads.
+
+    The nodes of a cluster repeat most values, which are stored once.
+    """
 
     def __init__(self) -> None:
         self._values: dict[object, Any] = {}
@@ -83,7 +92,11 @@ class ComparedRows:
     def of(self, zone: ZoneRows) -> ZoneRows:
         sets = [row for row in zone.table(nb.AddressSet).values() if row.external_ids.get(_OWNER_TYPE) in _OF_ALL_NODES]
         northbound = [*zone.table(nb.LogicalSwitch).values(), *sets]
-        southbound = [row for table in (sb.Chassis, sb.DatapathBinding, sb.Encap, sb.PortBinding) for row in zone.table(table).values()]
+        southbound = [
+            row
+            for table in (sb.Chassis, sb.DatapathBinding, sb.Encap, sb.PortBinding)
+            for row in zone.table(table).values()
+        ]
         reduced = (insertions(map(self._reduced, rows)) for rows in (northbound, southbound))
         return ZoneRows(zone.name, *reduced, has_hosts=zone.has_hosts)
 
@@ -99,7 +112,9 @@ class ComparedRows:
 
 
 def tunnel_fault(zone: ZoneRows, remote: sb.PortBinding, home: Home) -> str:
-    """The reason why the packets that a zone sends to a remote port may not get to the real one; empty if there is none."""
+    """The reason why the packets that a zone sends to a remote port may not get to the real one; empty if there is
+    none.
+    """
     there = f"in zone {home.zone.name}"
     keys = [each.table(sb.DatapathBinding)[port.datapath].tunnel_key for each, port in ((zone, remote), home)]
     if keys[0] != keys[1]:
@@ -128,7 +143,12 @@ def _endpoints(zone: ZoneRows, chassis: sb.Chassis) -> set[str]:
 
 def disagreements(zones: Sequence[ZoneRows]) -> Iterator[Disagreement]:
     homes = Homes(zones)
-    hosts = {row.name: zone for zone in zones for row in zone.table(sb.Chassis).values() if not ChassisConfig.is_remote(row.other_config)}
+    hosts = {
+        row.name: zone
+        for zone in zones
+        for row in zone.table(sb.Chassis).values()
+        if not ChassisConfig.is_remote(row.other_config)
+    }
     for zone in zones:
         for remote in zone.ports.values():
             if remote.type == "remote" and remote.datapath in zone.switches:
@@ -137,7 +157,9 @@ def disagreements(zones: Sequence[ZoneRows]) -> Iterator[Disagreement]:
     yield from _stale_sets(zones)
 
 
-def _of_remote_port(zone: ZoneRows, remote: sb.PortBinding, home: Home | None, hosts: dict[str, ZoneRows]) -> Iterator[Disagreement]:
+def _of_remote_port(
+    zone: ZoneRows, remote: sb.PortBinding, home: Home | None, hosts: dict[str, ZoneRows]
+) -> Iterator[Disagreement]:
     row = zone.name, "Logical_Switch_Port", remote.logical_port
     if home is None:
         chassis = zone.chassis_of(remote)
@@ -148,14 +170,22 @@ def _of_remote_port(zone: ZoneRows, remote: sb.PortBinding, home: Home | None, h
         yield Disagreement(*row, fault)
     ours, theirs = ({*macs_in(texts), *map(str, addresses_in(texts))} for texts in (remote.mac, home.entries))
     if ours != theirs and "dynamic" not in "".join(home.entries):
-        fact = f"it has the addresses {', '.join(remote.mac) or 'none'}, but {', '.join(home.entries) or 'none'} in zone {home.zone.name}"
+        fact = (
+            f"it has the addresses {', '.join(remote.mac) or 'none'}, but {', '.join(home.entries) or 'none'} in zone "
+            f"{home.zone.name}"
+        )
         yield Disagreement(*row, fact, "addresses", home)
 
 
 def missing_zones(zones: Sequence[ZoneRows]) -> list[str]:
     """A sentence for each remote port whose zone is not among these."""
     own = {port.logical_port for zone in zones for port in zone.ports.values() if port.type != "remote"}
-    hosts = {row.name for zone in zones for row in zone.table(sb.Chassis).values() if not ChassisConfig.is_remote(row.other_config)}
+    hosts = {
+        row.name
+        for zone in zones
+        for row in zone.table(sb.Chassis).values()
+        if not ChassisConfig.is_remote(row.other_config)
+    }
     gaps: dict[str, str] = {}
     for zone in zones:
         for name, port in sorted(zone.ports.items()):
@@ -173,8 +203,10 @@ def shared_switches(zone: ZoneRows) -> set[str]:
 
 
 def _missing_ports(zones: Sequence[ZoneRows], homes: Homes) -> Iterator[Disagreement]:
-    """The ports that a zone does not know. A transit switch announces all its router ports; any other port counts if it is a pod's, or
-    if some zone has it as a remote port.
+    """The ports that a zone does not know.
+
+    A transit switch announces all its router ports; any other port counts if it is a pod's, or if some zone has it as a
+    remote port.
     """
     announced = {port.logical_port for zone in zones for port in zone.ports.values() if port.type == "remote"}
     shared = {zone: shared_switches(zone) for zone in zones}
@@ -205,7 +237,16 @@ def _stale_sets(zones: Sequence[ZoneRows]) -> Iterator[Disagreement]:
         usual = Counter(contents).most_common(1)[0][0]
         other = some[contents.index(usual)][0].name
         for (zone, row), own in zip(some, contents):
-            parts = [f"{verb} {some_of(sorted(members))}" for verb, members in (("lacks", usual - own), ("has", own - usual)) if members]
+            parts = [
+                f"{verb} {some_of(sorted(members))}"
+                for verb, members in (("lacks", usual - own), ("has", own - usual))
+                if members
+            ]
             if parts:
                 owner = row.external_ids.get("k8s.ovn.org/name", name)
-                yield Disagreement(zone.name, "Address_Set", name, f"unlike in zone {other}, this set for {owner} {' and '.join(parts)}")
+                yield Disagreement(
+                    zone.name,
+                    "Address_Set",
+                    name,
+                    f"unlike in zone {other}, this set for {owner} {' and '.join(parts)}",
+                )

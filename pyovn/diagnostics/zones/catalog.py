@@ -44,19 +44,32 @@ class Catalog:
         self._southbounds = [each for each in sources if each.database == sb.SCHEMA]
         copies = list(self._outlined([each for each in sources if each.database == nb.SCHEMA], progress))
         if not copies:
-            others = f", only the southbound {some_of([each.name for each in self._southbounds])}" if self._southbounds else ""
-            raise Unclear(f"there is no usable northbound database{others}; `ovsdb-client backup` on its server makes a copy")
+            others = (
+                f", only the southbound {some_of([each.name for each in self._southbounds])}"
+                if self._southbounds
+                else ""
+            )
+            raise Unclear(
+                f"there is no usable northbound database{others}; `ovsdb-client backup` on its server makes a copy"
+            )
         zones = list(map(_newest, _by_zone(copies)))
         self.zones = self._without_replaced(zones)
         names = Counter(zone.name for zone in self.zones)
-        self.zones = [zone if names[zone.name] == 1 else zone._replace(name=zone.northbound.name) for zone in self.zones]
+        self.zones = [
+            zone if names[zone.name] == 1 else zone._replace(name=zone.northbound.name) for zone in self.zones
+        ]
         self.zones.sort(key=lambda zone: zone.name)
         if used := [zone.northbound.name for zone in self.zones if zone.older]:
-            note(f"of several copies of a zone, the latest is used: {some_of(used, 2)}; --nb=PATH#TEXT reads only the files with TEXT")
+            note(
+                f"of several copies of a zone, the latest is used: {some_of(used, 2)}; "
+                "--nb=PATH#TEXT reads only the files with TEXT"
+            )
         self._note_ages()
         self._uses = Counter(uuid for zone in self.zones for uuid in zone.outline.datapaths)
         self._partners = {_southbound_name(zone.northbound.name): zone.outline.root for zone in copies}
-        """The usual name of the southbound file beside each northbound one, with the UUID of that one's NB_Global row."""
+        """The usual name of the southbound file beside each northbound one, with the UUID of that one's
+        NB_Global row.
+        """
 
     def _outlined(self, sources: Sequence[Source], progress: Callable[[str], None]) -> Iterator[Zone]:
         for number, source in enumerate(sources, 1):
@@ -69,14 +82,19 @@ class Catalog:
         progress("")
 
     def _without_replaced(self, zones: list[Zone]) -> list[Zone]:
-        """Leave out a database if much newer ones serve all its nodes, as after a change from central databases to one for each node."""
+        """Leave out a database if much newer ones serve all its nodes, as after a change from central databases to one
+        for each node.
+        """
         kept = []
         for zone in zones:
             newer = [other for other in zones if other.time_ms - zone.time_ms >= DAY_MS]
             served = frozenset().union(*(other.outline.nodes for other in newer))
             if zone.time_ms and zone.outline.nodes and zone.outline.nodes <= served:
                 changed = time_text(zone.time_ms)
-                self._note(f"{zone.northbound.name} is left out: it was last changed {changed}, and newer databases serve all its nodes")
+                self._note(
+                    f"{zone.northbound.name} is left out: it was last changed {changed}, and newer databases "
+                    "serve all its nodes"
+                )
             else:
                 kept.append(zone)
         return kept
@@ -86,7 +104,9 @@ class Catalog:
         old = [zone for zone in self.zones if zone.time_ms and newest_ms - zone.time_ms >= DAY_MS]
         ages = [f"{zone.northbound.name} ({counted((newest_ms - zone.time_ms) // DAY_MS, 'day')})" for zone in old]
         if ages:
-            self._note(f"these databases were last changed long before the newest, and may be out of use: {some_of(ages, 3)}")
+            self._note(
+                f"these databases were last changed long before the newest, and may be out of use: {some_of(ages, 3)}"
+            )
 
     def is_unknown(self, word: str) -> bool:
         """Whether no zone can have a port, a VM, a group or a service with this name."""
@@ -106,7 +126,12 @@ class Catalog:
 
     def names(self) -> set[str]:
         """The names from which one is suggested instead of an unknown one."""
-        return {word for zone in self.zones for word in zone.outline.words if ":" not in word and not word.replace(".", "").isdigit()}
+        return {
+            word
+            for zone in self.zones
+            for word in zone.outline.words
+            if ":" not in word and not word.replace(".", "").isdigit()
+        }
 
     def naming(self, word: str) -> list[Zone]:
         """The zones that have a port with this name or address, or a NAT rule for it."""
@@ -114,7 +139,9 @@ class Catalog:
         return [zone for zone in self.zones if wanted in zone.outline.words]
 
     def serving(self, addresses: Iterable[str], loaded: Collection[Zone]) -> list[Zone]:
-        """The zones that may answer for some of these addresses on a physical network, unless a loaded zone has the address too."""
+        """The zones that may answer for some of these addresses on a physical network, unless a loaded zone has the
+        address too.
+        """
         foreign = {address for address in addresses if not any(address in zone.outline.served for zone in loaded)}
         return [zone for zone in self.zones if not foreign.isdisjoint(zone.outline.served)]
 
@@ -127,9 +154,13 @@ class Catalog:
         """The newest usable southbound database of a zone; None if it has none."""
         sample = sorted(zone.outline.datapaths, key=lambda uuid: (self._uses[uuid], uuid))[:SAMPLE]
         sample = [uuid for uuid in sample if self._uses[uuid] == self._uses[sample[0]]]
-        similar_first = sorted(self._southbounds, key=lambda each: _likeness(each.name, zone.northbound.name), reverse=True)
+        similar_first = sorted(
+            self._southbounds, key=lambda each: _likeness(each.name, zone.northbound.name), reverse=True
+        )
         # The files beside the northbound databases of other zones are searched only if no other one fits.
-        likely = [each for each in similar_first if self._partners.get(each.name, zone.outline.root) == zone.outline.root]
+        likely = [
+            each for each in similar_first if self._partners.get(each.name, zone.outline.root) == zone.outline.root
+        ]
         unlikely = [each for each in similar_first if each not in likely]
         for candidates in (likely, unlikely):
             fitting = [source for source in candidates if self._fits(source, zone, sample)]
@@ -139,7 +170,10 @@ class Catalog:
                 except Unclear as error:
                     self._discard(source, error)
         if self._southbounds and sample:
-            self._note(f"no whole southbound file belongs to {zone.northbound.name}, so it is compiled here, and hosts are not examined")
+            self._note(
+                f"no whole southbound file belongs to {zone.northbound.name}, so it is compiled here, and hosts "
+                "are not examined"
+            )
         return None
 
     def _fits(self, southbound: Source, zone: Zone, sample: Sequence[str]) -> bool:
@@ -178,13 +212,18 @@ def _newest(copies: list[Zone]) -> Zone:
         return root, position.committed, 0 if position.cluster else position.time_ms
 
     others = (copy for copy in copies if copy.northbound.name != source.name)
-    older = tuple(copy.northbound.name for copy in others if state(copy.northbound, copy.outline.root) != state(source, outline.root))
+    older = tuple(
+        copy.northbound.name
+        for copy in others
+        if state(copy.northbound, copy.outline.root) != state(source, outline.root)
+    )
     return Zone(outline.name or source.name, source, outline, older)
 
 
 def _by_zone(copies: Iterable[Zone]) -> list[list[Zone]]:
-    """The copies of each zone. They are members of one cluster, or have one name. Their UUIDs differ if the zone's database was
-    created again.
+    """The copies of each zone.
+
+    They are members of one cluster, or have one name. Their UUIDs differ if the zone's database was created again.
     """
     clusters: dict[object, list[Zone]] = {}
     for number, copy in enumerate(copies):
@@ -203,7 +242,9 @@ def _by_zone(copies: Iterable[Zone]) -> list[list[Zone]]:
 
 def _are_neighbors(one: Outline, other: Outline) -> bool:
     """Whether two databases have different origins, and a port of one is remote in the other."""
-    return one.root != other.root and not (one.ports.isdisjoint(other.remote_ports) and other.ports.isdisjoint(one.remote_ports))
+    return one.root != other.root and not (
+        one.ports.isdisjoint(other.remote_ports) and other.ports.isdisjoint(one.remote_ports)
+    )
 
 
 def _likeness(one: str, other: str) -> tuple[int, int]:

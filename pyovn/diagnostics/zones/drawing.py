@@ -32,8 +32,12 @@ class Drawing:
     def _rows(self) -> Iterator[Table]:
         joined = self._joined
         shared = {zone: shared_switches(zone) for zone in self._joined.zones}
-        remote = (each.new for each in joined.southbound if isinstance(each.new, sb.PortBinding) and each.new.type == "remote")
-        repeated = {row.logical_port for row in remote if HOME in row.options or row.logical_port != unmarked(row.logical_port)}
+        remote = (
+            each.new for each in joined.southbound if isinstance(each.new, sb.PortBinding) and each.new.type == "remote"
+        )
+        repeated = {
+            row.logical_port for row in remote if HOME in row.options or row.logical_port != unmarked(row.logical_port)
+        }
         rows = [each.new for each in joined.northbound if each.new]
         hidden = {row.uuid for row in rows if isinstance(row, nb.LogicalSwitchPort) and row.name in repeated}
         uses = Counter(row.name for row in rows if isinstance(row, nb.LogicalSwitch | nb.LogicalRouter))

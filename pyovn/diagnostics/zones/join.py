@@ -1,7 +1,7 @@
 """Puts the rows of several zones into one northbound and one southbound database.
 
-Names, UUIDs and tunnel keys that several zones use are made unique. A host that is remote in one zone and real in another gets one row.
-Each remote port gets an option that names the real port, or else says why the path ends there.
+Names, UUIDs and tunnel keys that several zones use are made unique. A host that is remote in one zone and real in
+another gets one row. Each remote port gets an option that names the real port, or else says why the path ends there.
 """
 
 from __future__ import annotations
@@ -70,7 +70,9 @@ class Joined:
 
         northbound = northbound._replace(tail=tuple(tuple(map(renamed, changes)) for changes in northbound.tail))
         if southbound:
-            southbound = southbound._replace(moving_ports=frozenset(renaming.uuids.get(uuid, uuid) for uuid in southbound.moving_ports))
+            southbound = southbound._replace(
+                moving_ports=frozenset(renaming.uuids.get(uuid, uuid) for uuid in southbound.moving_ports)
+            )
         northbound_root = next(iter(zone.table(nb.NBGlobal).values()), nb.NBGlobal())
         southbound_root = next(iter(zone.table(sb.SBGlobal).values()), sb.SBGlobal())
         return Provenance(northbound, southbound, (northbound_root, southbound_root))
@@ -94,13 +96,18 @@ class Joined:
             for number, zone in enumerate(self.zones):
                 for name, kind in names[zone].items():
                     if kind in MACHINES and machines[name] > 1:
-                        self.renamings[zone].ports[name] = f"{name}.{re.sub(r'[^A-Za-z0-9_.-]+', '-', zone.name).strip('-.')}"
+                        self.renamings[zone].ports[name] = (
+                            f"{name}.{re.sub(r'[^A-Za-z0-9_.-]+', '-', zone.name).strip('-.')}"
+                        )
                     elif kind not in MACHINES and (kind == "remote") == is_remote:
                         self.renamings[zone].ports |= {name: f"{name}{_MARK}{number}"} if name in taken else {}
                         taken.add(name)
 
     def _name_sets(self) -> None:
-        """Keep one row for an address set that is equal in all zones. Otherwise each zone gets its own name, even one that lacks it."""
+        """Keep one row for an address set that is equal in all zones.
+
+        Otherwise each zone gets its own name, even one that lacks it.
+        """
         contents: dict[str, list[frozenset[str]]] = {}
         for zone in self.zones:
             for row in zone.table(sb.AddressSet).values():
@@ -115,7 +122,10 @@ class Joined:
             kept |= own
 
     def _separate_uuids(self) -> None:
-        """Zones share UUIDs if they were cloned or compiled here. The first digits stay, because stage hints refer to them."""
+        """Zones share UUIDs if they were cloned or compiled here.
+
+        The first digits stay, because stage hints refer to them.
+        """
         taken: set[str] = set()
         for number, zone in enumerate(self.zones):
             own = {row.uuid for row in (*zone.northbound, *zone.southbound)} - {NO_UUID}
@@ -134,7 +144,10 @@ class Joined:
             kept.setdefault(row.name, uuids.get(row.uuid, row.uuid))
 
     def _number_datapaths(self) -> None:
-        """Port groups and learned MAC addresses refer to datapaths by key. Choose the next free one, so that small keys stay small."""
+        """Port groups and learned MAC addresses refer to datapaths by key.
+
+        Choose the next free one, so that small keys stay small.
+        """
         taken = {row.tunnel_key for zone in self.zones for row in zone.table(sb.DatapathBinding).values()}
         used = set[int]()
         searches = dict[int, Iterator[int]]()
@@ -158,7 +171,10 @@ class Joined:
             yield row
 
     def _adapted(self, zone: ZoneRows, row: Table, compiled: int) -> Table:
-        """A row with the keys of the joined network. Sequence numbers are counted from the one that the zone has compiled."""
+        """A row with the keys of the joined network.
+
+        Sequence numbers are counted from the one that the zone has compiled.
+        """
         keys = self._keys[zone]
         match row:
             case sb.PortBinding(type="remote"):

@@ -1,4 +1,7 @@
-"""The little that must be known of every zone to choose among them. It is read from a few tables of the northbound database."""
+"""The little that must be known of every zone to choose among them.
+
+It is read from a few tables of the northbound database.
+"""
 
 from __future__ import annotations
 
@@ -53,9 +56,13 @@ class Outline(NamedTuple):
     remote_ports: tuple[str, ...]
     """The names of its switch ports that belong to other zones."""
     nodes: frozenset[str]
-    """The nodes that it serves, as far as its rows tell: those of ovn-kubernetes's management ports, or else of its gateway routers."""
+    """The nodes that it serves, as far as its rows tell: those of ovn-kubernetes's management ports, or else of its
+    gateway routers.
+    """
     labels: tuple[str, ...]
-    """The other names that a question may use, such as those of switches, groups, load balancers and DNS records, in lower case."""
+    """The other names that a question may use, such as those of switches, groups, load balancers and DNS records, in
+    lower case.
+    """
 
 
 def outline_of_store(store: Store) -> Outline:
@@ -67,7 +74,10 @@ def outline_of_store(store: Store) -> Outline:
 
 
 def outline_of_records(records: Iterable[Mapping[str, Any]]) -> Outline:
-    """The outline of a file's transactions, whose members are still encoded. Raises `ValueError` if they are malformed."""
+    """The outline of a file's transactions, whose members are still encoded.
+
+    Raises `ValueError` if they are malformed.
+    """
     tables: Tables = {name: {} for name in _COLUMNS}
     try:
         for record in records:
@@ -79,7 +89,10 @@ def outline_of_records(records: Iterable[Mapping[str, Any]]) -> Outline:
 
 
 def _apply(rows: dict[str, dict[str, Any]], columns: tuple[str, ...], changes: dict[str, Any]) -> None:
-    """Apply a record to a table. It has either the new values of sets and maps or their differences, so their old members stay."""
+    """Apply a record to a table.
+
+    It has either the new values of sets and maps or their differences, so their old members stay.
+    """
     for uuid, change in changes.items():
         if change is None:
             rows.pop(uuid, None)
@@ -101,8 +114,12 @@ def _texts(value: Any) -> Iterable[str]:
 def _outline(tables: Tables) -> Outline:
     root, settings = next(iter(tables["NB_Global"].items()), ("", {}))
     own = [row for row in tables["Logical_Switch_Port"].values() if row.get("type") != "remote"]
-    remote = tuple(intern(row.get("name", "")) for row in tables["Logical_Switch_Port"].values() if row.get("type") == "remote")
-    words = {word for row in (*own, *tables["Logical_Router_Port"].values(), *tables["NAT"].values()) for word in _words(row)}
+    remote = tuple(
+        intern(row.get("name", "")) for row in tables["Logical_Switch_Port"].values() if row.get("type") == "remote"
+    )
+    words = {
+        word for row in (*own, *tables["Logical_Router_Port"].values(), *tables["NAT"].values()) for word in _words(row)
+    }
     vips = {vip for row in tables["Load_Balancer"].values() for vip in row.get("vips", ())}
     of_routers = {word for row in tables["Logical_Router_Port"].values() for word in _words(row)}
     ports = frozenset(row.get("name", "") for row in own)

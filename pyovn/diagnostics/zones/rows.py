@@ -48,7 +48,13 @@ class ZoneRows:
     """The rows of both databases of a zone."""
 
     def __init__(
-        self, name: str, northbound: list[Change], southbound: list[Change], *, has_hosts: bool, provenance: Provenance | None = None
+        self,
+        name: str,
+        northbound: list[Change],
+        southbound: list[Change],
+        *,
+        has_hosts: bool,
+        provenance: Provenance | None = None,
     ) -> None:
         """Without `has_hosts`, the southbound rows were compiled in this process. A test copy has no `provenance`."""
         self.provenance = provenance
@@ -70,7 +76,10 @@ class ZoneRows:
     @cached_property
     def switches(self) -> dict[str, str]:
         """The name of each switch, by the UUID of its datapath."""
-        datapaths = (named_datapath(row.uuid, row.tunnel_key, row.external_ids) for row in self.table(sb.DatapathBinding).values())
+        datapaths = (
+            named_datapath(row.uuid, row.tunnel_key, row.external_ids)
+            for row in self.table(sb.DatapathBinding).values()
+        )
         return {each.uuid: each.name for each in datapaths if not each.is_router}
 
     def chassis_of(self, port: sb.PortBinding | None) -> sb.Chassis | None:
@@ -87,7 +96,9 @@ class Renaming:
 
     @cached_property
     def _words(self) -> dict[str, str]:
-        return {quote(old): quote(new) for old, new in self.ports.items()} | {f"${old}": f"${new}" for old, new in self.sets.items()}
+        return {quote(old): quote(new) for old, new in self.ports.items()} | {
+            f"${old}": f"${new}" for old, new in self.sets.items()
+        }
 
     def _expression(self, text: str) -> str:
         words = self._words
@@ -102,12 +113,18 @@ class Renaming:
             new[column] = self._expression(value) if isinstance(value, str) else tuple(map(self._expression, value))
         if isinstance(row, sb.PortBinding | nb.LogicalSwitchPort):
             keys = row.options.keys() & _PORT_OPTIONS
-            new["options"] = row.options | {key: ",".join(_mapped(tuple(row.options[key].split(",")), self.ports)) for key in keys}
+            new["options"] = row.options | {
+                key: ",".join(_mapped(tuple(row.options[key].split(",")), self.ports)) for key in keys
+            }
         elif isinstance(row, sb.AddressSet | nb.AddressSet):
             new["name"] = self.sets.get(row.name, row.name)
         if self.uuids:
             new |= {column: _mapped(getattr(row, column), self.uuids) for column in _references(table)}
-        return replaced(row, new, row.version) if any(value != getattr(row, column) for column, value in new.items()) else row
+        return (
+            replaced(row, new, row.version)
+            if any(value != getattr(row, column) for column, value in new.items())
+            else row
+        )
 
 
 @cache

@@ -70,8 +70,8 @@ class LoadedSource:
 
 
 def newest_first(copies: Sequence[Source]) -> list[Source]:
-    """Sort the copies of one database: the members of a cluster by their logs, and anything else by the time of its last change. Equal
-    copies keep their order.
+    """Sort the copies of one database: the members of a cluster by their logs, and anything else by the time of its
+    last change. Equal copies keep their order.
     """
     clusters: dict[object, list[Source]] = {}
     for number, copy in enumerate(copies):

@@ -1,6 +1,7 @@
 """Keeps the ports of tenants that have not started from a host's ovn-controller.
 
-The controller then neither computes their flows nor releases their bindings, so the southbound database keeps the cloud's placement.
+The controller then neither computes their flows nor releases their bindings, so the southbound database keeps the
+cloud's placement.
 """
 
 from __future__ import annotations
@@ -17,12 +18,17 @@ from pyovn.schemas import sb
 class HidingReplica(Replica):
     """A replica that reports a Port_Binding only once its datapath has left `dormant`, a set that only shrinks.
 
-    An HA_Chassis_Group appears once it is not among the `dormant_groups`. A gateway would otherwise wait for the group's ports before
-    it starts BFD.
+    An HA_Chassis_Group appears once it is not among the `dormant_groups`. A gateway would otherwise wait for the
+    group's ports before it starts BFD.
     """
 
     def __init__(
-        self, dormant: Set[str], dormant_groups: Callable[[], Set[str]], schema: ModuleType, remotes: Sequence[str], **how: Any
+        self,
+        dormant: Set[str],
+        dormant_groups: Callable[[], Set[str]],
+        schema: ModuleType,
+        remotes: Sequence[str],
+        **how: Any,
     ) -> None:
         super().__init__(schema, remotes, **how)
         self._dormant = dormant

@@ -27,8 +27,11 @@ INVENTED_HOSTS = ("node1", "node2")
 """The hosts for the ports whose host no row names, if there is no southbound database."""
 
 
-def copy_cloud(northbound: Iterable[Change], southbound: Sequence[Change] | None, stated: Outside, progress: Progress) -> CloudCopy:
-    """Start the central node of a copy. The rows are insertions; without southbound rows, the hosts are derived from the northbound ones.
+def copy_cloud(
+    northbound: Iterable[Change], southbound: Sequence[Change] | None, stated: Outside, progress: Progress
+) -> CloudCopy:
+    """Start the central node of a copy. The rows are insertions; without southbound rows, the hosts are derived from
+    the northbound ones.
 
     The copy's ovn-northd compiles the logical flows again. Raises `Mistake`.
     """
@@ -74,7 +77,10 @@ def _file_of(module: ModuleType, rows: Iterable[Change]) -> str:
 
 
 def _invent_hosts(copy: CloudCopy) -> None:
-    """Register the chassis that the northbound rows name, and bind every port. Each host reaches all physical networks."""
+    """Register the chassis that the northbound rows name, and bind every port.
+
+    Each host reaches all physical networks.
+    """
     northbound = copy.northbound()
     southbound = copy.southbound()
     ports = list(rows_of(southbound, sb.PortBinding).values())
@@ -101,9 +107,18 @@ def _invent_hosts(copy: CloudCopy) -> None:
     for number, name in enumerate(sorted(names - {""}), 1):
         references[name] = Named(f"chassis{number}")
         encap = Named(f"encap{number}")
-        columns = {"name": name, "hostname": name, "encaps": (encap,), "other_config": {"ovn-bridge-mappings": mappings}}
+        columns = {
+            "name": name,
+            "hostname": name,
+            "encaps": (encap,),
+            "other_config": {"ovn-bridge-mappings": mappings},
+        }
         operations += [
-            Insert(sb.Encap, {"type": "geneve", "ip": str(CENTRAL_ADDRESS + 256 + number), "chassis_name": name}, uuid_name=encap),
+            Insert(
+                sb.Encap,
+                {"type": "geneve", "ip": str(CENTRAL_ADDRESS + 256 + number), "chassis_name": name},
+                uuid_name=encap,
+            ),
             Insert(sb.Chassis, columns, uuid_name=references[name]),
             Insert(sb.ChassisPrivate, {"name": name, "chassis": references[name]}),
         ]

@@ -31,8 +31,10 @@ def offline_backends(southbound: Database) -> set[tuple[str, str, int]]:
 
 
 class Layout:
-    """The links and addresses of a cloud at one moment. A *tenant* is a set of datapaths that are linked to each other, up to and
-    including the switches that lead to physical networks.
+    """The links and addresses of a cloud at one moment.
+
+    A *tenant* is a set of datapaths that are linked to each other, up to and including the switches that lead to
+    physical networks.
     """
 
     def __init__(self, northbound: Database, southbound: Database) -> None:
@@ -77,7 +79,9 @@ class Layout:
         return routers
 
     def entrances_of(self, datapaths: Iterable[str]) -> list[Address]:
-        """The addresses that the routers of some datapaths' tenants have on the switches that lead to physical networks."""
+        """The addresses that the routers of some datapaths' tenants have on the switches that lead to physical
+        networks.
+        """
         addresses: list[Address] = []
         for port in self.ports_on(self.tenant_of(datapaths) - self._provider_switches):
             peer = self.ports.get(port.options.get("peer", ""))
@@ -86,7 +90,9 @@ class Layout:
         return addresses
 
     def sources_for(self, address: Address, tenant: set[str]) -> list[Address]:
-        """The source addresses with which packets from an address may leave a tenant: those of its NAT rules, or else its own."""
+        """The source addresses with which packets from an address may leave a tenant: those of its NAT rules, or else
+        its own.
+        """
         rules = rows_of(self._northbound, nb.NAT)
         routers = rows_of(self._northbound, nb.LogicalRouter).values()
         own_rules = [rules[uuid] for router in routers if self._datapath_of(router) in tenant for uuid in router.nat]
@@ -100,7 +106,8 @@ class Layout:
     def gateways_of(self, datapaths: Iterable[str]) -> list[str]:
         """The UUIDs of the chassis that serve, or stand by for, the gateway ports of some datapaths.
 
-        One of the hosts that send to each group is included, because a gateway without a live BFD session takes itself for isolated.
+        One of the hosts that send to each group is included, because a gateway without a live BFD session takes itself
+        for isolated.
         """
         groups = rows_of(self._southbound, sb.HAChassisGroup)
         members = rows_of(self._southbound, sb.HAChassis)
@@ -134,7 +141,10 @@ class Layout:
         return routers - {""}, [port for port in ports if port.type in MACHINE_TYPES]
 
     def _reachable_holders(self, address: Address, tenant: set[str]) -> list[sb.PortBinding]:
-        """The ports with an address. Tenants use the same private addresses, so those in the sender's tenant come first."""
+        """The ports with an address.
+
+        Tenants use the same private addresses, so those in the sender's tenant come first.
+        """
         holders = self._holders[address]
         if own := [port for port in holders if port.datapath in tenant]:
             return own
@@ -142,12 +152,16 @@ class Layout:
         return list(holders) if len(tenants) == 1 else []
 
     def _translations(self, address: Address) -> Iterator[tuple[str, list[Address]]]:
-        """The NAT rules and load balancers for an address: each with its router's datapath, or "" on a switch, and its inner addresses."""
+        """The NAT rules and load balancers for an address: each with its router's datapath, or "" on a switch, and its
+        inner addresses.
+        """
         backends: dict[str, list[Address]] = defaultdict(list)
         for balancer in rows_of(self._northbound, nb.LoadBalancer).values():
             for vip, members in balancer.vips.items():
                 if (endpoint := endpoint_of(vip)) and endpoint[0] == address:
-                    backends[balancer.uuid] += (found[0] for member in members.split(",") if (found := endpoint_of(member)))
+                    backends[balancer.uuid] += (
+                        found[0] for member in members.split(",") if (found := endpoint_of(member))
+                    )
         if backends:
             yield "", [inner for addresses in backends.values() for inner in addresses]
 
@@ -156,7 +170,10 @@ class Layout:
         for router in rows_of(self._northbound, nb.LogicalRouter).values():
             matching = [rules[uuid] for uuid in router.nat if endpoint_of(rules[uuid].external_ip) == (address, 0)]
             inner = [found[0] for rule in matching if rule.type != "snat" and (found := endpoint_of(rule.logical_ip))]
-            balancers = {*router.load_balancer, *(uuid for group in router.load_balancer_group for uuid in groups[group].load_balancer)}
+            balancers = {
+                *router.load_balancer,
+                *(uuid for group in router.load_balancer_group for uuid in groups[group].load_balancer),
+            }
             for uuid in sorted(balancers & backends.keys()):
                 inner += backends[uuid]
             if (matching or inner) and (datapath := self._datapath_of(router)):

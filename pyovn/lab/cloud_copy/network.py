@@ -40,7 +40,11 @@ CENTRAL_ADDRESS = IPv4Address("198.18.0.1")
 """The central node's address on the underlay. Hosts without an IPv4 tunnel address get the following ones."""
 SOUTHBOUND_PORT = 16642
 """The port to which the hosts connect. The cloud's own Connection rows may demand certificates or roles."""
-ECHOED_SETTINGS = (ChassisConfig.ovn_bridge_mappings, ChassisConfig.ovn_chassis_mac_mappings, ChassisConfig.ovn_cms_options)
+ECHOED_SETTINGS = (
+    ChassisConfig.ovn_bridge_mappings,
+    ChassisConfig.ovn_chassis_mac_mappings,
+    ChassisConfig.ovn_cms_options,
+)
 
 _MAYBE_ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+|[0-9a-fA-F]*:[0-9a-fA-F:]*:[0-9a-fA-F]*")
 
@@ -49,7 +53,10 @@ HEALTH_CHECK_S = 60
 
 
 class CloudCopy(Network):
-    """A `Network` whose southbound database has more hosts and bound ports than have started. Call `begin` once the central node runs."""
+    """A `Network` whose southbound database has more hosts and bound ports than have started.
+
+    Call `begin` once the central node runs.
+    """
 
     def __init__(self, outside: Outside, *, seed: int = 0) -> None:
         super().__init__(seed=seed)
@@ -70,7 +77,9 @@ class CloudCopy(Network):
         self._read: ReadNetwork | None = None
         self._is_starting = False
 
-    def node(self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK) -> Node:
+    def node(
+        self, name: str, address: str, *, central: bool = False, shared: bool = False, uplink: str = UPLINK
+    ) -> Node:
         node = super().node(name, address, central=central, shared=shared, uplink=uplink)
         if node.central is not None:
             node.central.databases.words.append(f"--remote=ptcp:{SOUTHBOUND_PORT}")
@@ -92,7 +101,9 @@ class CloudCopy(Network):
         super().settle()
 
     def begin(self) -> None:
-        """Learn the cloud's hosts and names from the databases, and build its physical networks unless they were saved."""
+        """Learn the cloud's hosts and names from the databases, and build its physical networks unless they
+        were saved.
+        """
         self._find_dormant_hosts()
         self._read = self.read_databases()
         self._dead_backends = offline_backends(self.southbound())
@@ -120,7 +131,9 @@ class CloudCopy(Network):
     def _find_dormant_hosts(self) -> None:
         started = {node.ovn_controller.settings.get("system-id") for node in self.nodes.values()}
         self.dormant_hosts.clear()
-        for chassis in sorted(rows_of(self.southbound(), sb.Chassis).values(), key=lambda row: (row.hostname, row.name)):
+        for chassis in sorted(
+            rows_of(self.southbound(), sb.Chassis).values(), key=lambda row: (row.hostname, row.name)
+        ):
             is_foreign = ChassisConfig.is_remote(chassis.other_config) or ChassisConfig.is_vtep(chassis.other_config)
             if not is_foreign and chassis.name not in started:
                 is_usable = is_name(chassis.hostname) and chassis.hostname not in (*self.nodes, *self.dormant_hosts)
@@ -154,7 +167,11 @@ class CloudCopy(Network):
             return
         dormant = set(self.dormant_hosts.values())
         nb_cfg = max((row.nb_cfg for row in rows_of(central.sb, sb.SBGlobal).values()), default=0)
-        behind = [row for row in rows_of(central.sb, sb.ChassisPrivate).values() if row.chassis in dormant and row.nb_cfg != nb_cfg]
+        behind = [
+            row
+            for row in rows_of(central.sb, sb.ChassisPrivate).values()
+            if row.chassis in dormant and row.nb_cfg != nb_cfg
+        ]
         if behind:
             central.sb.transact([Update(sb.ChassisPrivate, by_uuid(row.uuid), {"nb_cfg": nb_cfg}) for row in behind])
             central.databases.ring()
@@ -217,9 +234,16 @@ class CloudCopy(Network):
     @locked
     def dormant_vms(self) -> list[tuple[str, str, LabSwitch]]:
         started = {vm.port for vm in self.vms.values()}
-        ports = [port for port in self._layout().ports.values() if port.type == "" and port.chassis and port.logical_port not in started]
+        ports = [
+            port
+            for port in self._layout().ports.values()
+            if port.type == "" and port.chassis and port.logical_port not in started
+        ]
         names = [port.logical_port for port in ports]
-        return [(self._port_names.get(name, name), self.host_of_port(port), self.switch_with(name)) for name, port in zip(names, ports)]
+        return [
+            (self._port_names.get(name, name), self.host_of_port(port), self.switch_with(name))
+            for name, port in zip(names, ports)
+        ]
 
     def take_notes(self) -> list[str]:
         notes = self._notes
@@ -227,7 +251,10 @@ class CloudCopy(Network):
         return notes
 
     def word_for_why(self, name: str) -> str:
-        """Start a named VM, because the gateways that have started report the other hosts as dead. `pyovn why` knows the cloud's names."""
+        """Start a named VM, because the gateways that have started report the other hosts as dead.
+
+        `pyovn why` knows the cloud's names.
+        """
         with suppress(Mistake):
             word = super().word_for_why(name)
             if name == INTERNET_NAME or self._port_named(name):
@@ -264,7 +291,9 @@ class CloudCopy(Network):
             if address.is_global:
                 self._physical_networks.add_to_internet(address)
             if vm is not None:
-                self._assume_routes_back(layout, tenant, [own for own in vm.addresses if own.version == address.version])
+                self._assume_routes_back(
+                    layout, tenant, [own for own in vm.addresses if own.version == address.version]
+                )
 
     def _assume_routes_back(self, layout: Layout, tenant: set[str], senders: Iterable[Address]) -> None:
         for sender in senders:
@@ -273,7 +302,9 @@ class CloudCopy(Network):
 
     def _assume_route(self, address: Address, next_hops: Sequence[Address]) -> None:
         if via := self._physical_networks.assume_route(address, next_hops):
-            self._notes.append(f"the copy assumes that the physical router routes {address} via {via}; --outside can state its routes")
+            self._notes.append(
+                f"the copy assumes that the physical router routes {address} via {via}; --outside can state its routes"
+            )
 
     def _datapaths_of(self, layout: Layout, port: str, switch: LabSwitch) -> set[str]:
         """The datapaths of a port's switch, and of the routers that are its gateways."""
@@ -305,7 +336,9 @@ class CloudCopy(Network):
             return self._external_machine(layout, port, shown)
         host = self.host_of_port(port)
         if not self.is_host(host):
-            raise Mistake(f"{shown} is not bound to a host of this cloud; `vm NAME port={name}` starts a VM on its port")
+            raise Mistake(
+                f"{shown} is not bound to a host of this cloud; `vm NAME port={name}` starts a VM on its port"
+            )
         if host in self.stopped:
             raise Mistake(f"{shown} cannot start, because its host {host} is off")
         if port.parent_port:
@@ -313,7 +346,11 @@ class CloudCopy(Network):
         return self._start_vm(layout, port, shown if is_name(shown) else device_name(name), host)
 
     def _start_vm(self, layout: Layout, port: sb.PortBinding, name: str, host: str) -> Vm:
-        virtual = [each for each in layout.ports.values() if each.type == "virtual" and each.virtual_parent == port.logical_port]
+        virtual = [
+            each
+            for each in layout.ports.values()
+            if each.type == "virtual" and each.virtual_parent == port.logical_port
+        ]
         further = [address for each in virtual for entry in each.mac for address in parse_entry(entry)[1]]
         stated = next((guest for guest in self.outside.guest if guest.port == port.logical_port), None)
         further += map(ip_address, stated.addresses if stated else ())
@@ -373,7 +410,9 @@ class CloudCopy(Network):
 
     def _use_static_addresses(self, vm: Vm, interfaces: Sequence[str]) -> None:
         """Configure a VM whose DHCP gets no answer. In the cloud, it may still have an earlier lease."""
-        self._notes.append(f"{vm.name} gets no answer from DHCP, so it has its port's addresses; see `why {vm.name} dhcp`")
+        self._notes.append(
+            f"{vm.name} gets no answer from DHCP, so it has its port's addresses; see `why {vm.name} dhcp`"
+        )
         vm.uses_dhcp = False
         self.must(vm.host, f"ip netns exec {vm.namespace} dhclient -r {vm.device}")
         for interface in interfaces:
@@ -405,12 +444,19 @@ class CloudCopy(Network):
                 self.progress(f"host {name}")
                 self._add_host(name)
             started = {port.datapath for port in layout.ports.values()} - self.dormant_datapaths
-            ports = [port for port in layout.ports_on(started | new_datapaths) if port.type == "" and not port.parent_port]
-            new_ports = [port for port in ports if port.datapath in new_datapaths or self.host_of_port(port) in new_hosts]
+            ports = [
+                port for port in layout.ports_on(started | new_datapaths) if port.type == "" and not port.parent_port
+            ]
+            new_ports = [
+                port for port in ports if port.datapath in new_datapaths or self.host_of_port(port) in new_hosts
+            ]
             self._plug_placeholders(new_ports)
             self.dormant_datapaths -= new_datapaths
             for name in new_hosts:
-                self.must(name, f"ovs-vsctl set open_vswitch . external_ids:ovn-remote=tcp:{CENTRAL_ADDRESS}:{SOUTHBOUND_PORT}")
+                self.must(
+                    name,
+                    f"ovs-vsctl set open_vswitch . external_ids:ovn-remote=tcp:{CENTRAL_ADDRESS}:{SOUTHBOUND_PORT}",
+                )
             for node in self.nodes.values():
                 node.agent_bell()
             self.progress("flows")

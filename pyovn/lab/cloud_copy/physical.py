@@ -27,7 +27,9 @@ class PhysicalNetworks:
 
     def lan(self, physical_network: str) -> Lan:
         """The segment of a physical network. Networks that are bridged to each other share one."""
-        name = next((each.networks[0] for each in self._outside.segment if physical_network in each.networks), physical_network)
+        name = next(
+            (each.networks[0] for each in self._outside.segment if physical_network in each.networks), physical_network
+        )
         return self._network.lans.get(name) or self._network.lan(name)
 
     def gateway_for(self, address: Address) -> Address | None:
@@ -53,13 +55,17 @@ class PhysicalNetworks:
                 address = ip_interface(machine.address).ip
                 gateway = ip_address(machine.gateway) if machine.gateway else self.gateway_for(address)
                 gateways = [gateway] if gateway else []
-                self.add_machine(f"machine-{address}", (machine.network, machine.vlan), [self._with_length(address)], gateways)
+                self.add_machine(
+                    f"machine-{address}", (machine.network, machine.vlan), [self._with_length(address)], gateways
+                )
 
     def _with_length(self, address: Address) -> str:
         interface = self._interface_towards(address)
         if interface is not None:
             return f"{address}/{ip_interface(interface.address).network.prefixlen}"
-        subnets = (subnet for switch in self._network.switches.values() for subnet in switch.subnets if address in subnet)
+        subnets = (
+            subnet for switch in self._network.switches.values() for subnet in switch.subnets if address in subnet
+        )
         return f"{address}/{next((subnet.prefixlen for subnet in subnets), USUAL_LENGTH[address.version])}"
 
     def _add_internet(self) -> None:
@@ -73,7 +79,8 @@ class PhysicalNetworks:
             self._network.machines[INTERNET_NAME].guests["eth0"].stack.routing.local.add(address)
 
     def assume_route(self, address: Address, next_hops: Sequence[Address]) -> Address | None:
-        """Route an address to one of the cloud's routers, unless the model knows better. Returns the next hop of a new route.
+        """Route an address to one of the cloud's routers, unless the model knows better. Returns the next hop of a new
+        route.
 
         The databases do not show the routes of physical routers, so `pyovn why` makes the same assumption.
         """
@@ -81,8 +88,13 @@ class PhysicalNetworks:
             return None
         for number, router in enumerate(self._outside.router, 1):
             subnets = [ip_interface(interface.address).network for interface in router.interfaces]
-            via = next((hop for hop in next_hops if hop.version == address.version and any(hop in each for each in subnets)), None)
-            is_routed = any(route.prefix != "default" and address in ip_interface(route.prefix).network for route in router.routes)
+            via = next(
+                (hop for hop in next_hops if hop.version == address.version and any(hop in each for each in subnets)),
+                None,
+            )
+            is_routed = any(
+                route.prefix != "default" and address in ip_interface(route.prefix).network for route in router.routes
+            )
             if via is None or router.complete or is_routed or self._assumed_routes.get(address) == via:
                 continue
             self._assumed_routes[address] = via
@@ -104,12 +116,16 @@ class PhysicalNetworks:
         self._run(name, f"sysctl -w {FORWARDING}")
         segments = dict.fromkeys((interface.network, interface.vlan) for interface in router.interfaces)
         for segment in segments:
-            interfaces = [interface for interface in router.interfaces if (interface.network, interface.vlan) == segment]
+            interfaces = [
+                interface for interface in router.interfaces if (interface.network, interface.vlan) == segment
+            ]
             mac = next((interface.mac for interface in interfaces if interface.mac), "")
             self._add_device(name, segment, [interface.address for interface in interfaces], mac)
 
         own = _on_internet(number)
-        self._add_device(name, (INTERNET_NAME, 0), [f"{address}/{USUAL_LENGTH[version]}" for version, address in own.items()])
+        self._add_device(
+            name, (INTERNET_NAME, 0), [f"{address}/{USUAL_LENGTH[version]}" for version, address in own.items()]
+        )
         for address in INTERNET.addresses:
             self._run(name, f"ip route replace default via {address}")
         for route in router.routes:
@@ -148,7 +164,10 @@ class PhysicalNetworks:
         return max(bindings, key=lambda row: row.timestamp).mac if bindings else ""
 
     def _run(self, name: str, line: str) -> None:
-        """Run a command of the model's translation. One that fails, such as a route without a reachable next hop, has no effect."""
+        """Run a command of the model's translation.
+
+        One that fails, such as a route without a reachable next hop, has no effect.
+        """
         self._network.machines[name].shell.run(line)
 
 

@@ -1,4 +1,7 @@
-"""The OpenFlow session between a simulated ovn-controller and ovs-vswitchd. Messages are passed as objects, without encoding."""
+"""The OpenFlow session between a simulated ovn-controller and ovs-vswitchd.
+
+Messages are passed as objects, without encoding.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +19,10 @@ from pyovn.openflow.versions import OF15
 
 
 class BridgeSession:
-    """Implements `SwitchSession`. It is also an event loop task, which opens the session as soon as the bridge exists."""
+    """Implements `SwitchSession`.
+
+    It is also an event loop task, which opens the session as soon as the bridge exists.
+    """
 
     def __init__(self, loop: LabLoop, vswitchd: Vswitchd) -> None:
         self._loop = loop

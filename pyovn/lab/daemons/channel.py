@@ -1,4 +1,6 @@
-"""The OpenFlow channel between a simulated host's ovn-controller and ovs-vswitchd: a message queue that wakes the receiver."""
+"""The OpenFlow channel between a simulated host's ovn-controller and ovs-vswitchd: a message queue that wakes the
+receiver.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +13,9 @@ from pyovn.openflow.message import Message
 class WakingChannel:
     """One end of a session; sending wakes the other end."""
 
-    def __init__(self, inner: Channel, bell: Callable[[], None], tap: Callable[[Message, int], None] = lambda message, xid: None) -> None:
+    def __init__(
+        self, inner: Channel, bell: Callable[[], None], tap: Callable[[Message, int], None] = lambda message, xid: None
+    ) -> None:
         self._inner = inner
         self._bell = bell
         self._tap = tap

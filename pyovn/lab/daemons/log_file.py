@@ -1,8 +1,8 @@
 """The log files of simulated daemons.
 
-The daemons log through the standard library, with one logger for each module, and all of them share this process. So the running
-daemon is kept in a context variable, and each of these loggers copies its records to that daemon's file. The levels and handlers that the
-lab's user has configured stay in effect for everything else.
+The daemons log through the standard library, with one logger for each module, and all of them share this process. So
+the running daemon is kept in a context variable, and each of these loggers copies its records to that daemon's file.
+The levels and handlers that the lab's user has configured stay in effect for everything else.
 """
 
 from __future__ import annotations

@@ -11,8 +11,10 @@ from pyovn.schemas.vswitch_settings import HostIds
 
 
 class OvnController(LabDaemon[Controller]):
-    """A simulated ovn-controller. It starts with its host, but stays frozen until `ovn-remote` is set, because tutorials expect to
-    create `br-int` themselves before ovn-controller runs.
+    """A simulated ovn-controller.
+
+    It starts with its host, but stays frozen until `ovn-remote` is set, because tutorials expect to create `br-int`
+    themselves before ovn-controller runs.
     """
 
     def __init__(self, host: Host, databases: Databases) -> None:

@@ -1,4 +1,7 @@
-"""ovs-vswitchd on a simulated host. The network devices belong to the host, and keep their settings when the daemon exits."""
+"""ovs-vswitchd on a simulated host.
+
+The network devices belong to the host, and keep their settings when the daemon exits.
+"""
 
 from __future__ import annotations
 
@@ -39,11 +42,14 @@ SYSTEM = "system"
 
 
 class Vswitchd(LabDaemon[Switch]):
-    """A simulated ovs-vswitchd, and the event loop task that connects it to the host's devices. `wake_agent` wakes ovn-controller when
-    a bridge is added or removed.
+    """A simulated ovs-vswitchd, and the event loop task that connects it to the host's devices.
+
+    `wake_agent` wakes ovn-controller when a bridge is added or removed.
     """
 
-    def __init__(self, host: Host, devices: Devices, underlay: Underlay, address: int, wake_agent: Callable[[], None]) -> None:
+    def __init__(
+        self, host: Host, devices: Devices, underlay: Underlay, address: int, wake_agent: Callable[[], None]
+    ) -> None:
         super().__init__(host, "ovs-vswitchd", self._set_up)
         self.devices = devices
         self.underlay = underlay
@@ -52,15 +58,17 @@ class Vswitchd(LabDaemon[Switch]):
         self.taps: list[Callable[[str, bytes], None]] = []
         """Callbacks for every frame that ovs-vswitchd sends to a device."""
         self.snoopers: dict[object, tuple[str, Callable[[bytes], None]]] = {}
-        """For each running `ovs-ofctl snoop`, its bridge and a callback. The callback gets a copy of each OpenFlow message between
-        ovn-controller and that bridge.
+        """For each running `ovs-ofctl snoop`, its bridge and a callback. The callback gets a copy of each OpenFlow
+        message between ovn-controller and that bridge.
         """
         self._wake_agent = wake_agent
         self._agents: dict[LocalChannel, tuple[str, object, Session]] = {}
         """The sessions of ovn-controller, each with its bridge and process."""
         self._opened: dict[str, Guest] = {}
         self.internal_devices: dict[str, Guest] = {}
-        """The devices of internal ports, by interface name. A device stays here after it is renamed or moved to another namespace."""
+        """The devices of internal ports, by interface name. A device stays here after it is renamed or moved to another
+        namespace.
+        """
 
     def _set_up(self, process: LabProcess) -> Switch:
         process.at_exit.append(self._close_sessions)
@@ -92,8 +100,9 @@ class Vswitchd(LabDaemon[Switch]):
         return [name for name in self.switch.applied.bridges if self.has_bridge(name)]
 
     def attach_agent(self, bridge: str, end: LocalChannel, channel: Channel, process: object) -> None:
-        """Serve a new OpenFlow session of ovn-controller, and close those of its earlier processes. `end` is ovs-vswitchd's end of the
-        session, and `channel` wraps it.
+        """Serve a new OpenFlow session of ovn-controller, and close those of its earlier processes.
+
+        `end` is ovs-vswitchd's end of the session, and `channel` wraps it.
         """
         self._end_sessions(bridge, spared=process)
         self._agents[end] = bridge, process, self.switch.attach(bridge, channel)
@@ -108,7 +117,10 @@ class Vswitchd(LabDaemon[Switch]):
         self._wake_agent()
 
     def receive(self, port: str | None, data: Any) -> None:
-        """Pass a frame, a device event or a datagram to ovs-vswitchd. Frames and datagrams are dropped while the process is frozen."""
+        """Pass a frame, a device event or a datagram to ovs-vswitchd.
+
+        Frames and datagrams are dropped while the process is frozen.
+        """
         if self.running and not (self.process.loop.is_frozen and isinstance(data, bytes | Datagram)):
             token = ACTIVE_LOG.set(self.process.loop.log)
             try:
@@ -135,10 +147,16 @@ class Vswitchd(LabDaemon[Switch]):
                 for each in effect.segments():
                     self.devices.see_tunneled(each.port, each.payload, outwards=True)
                     source = each.local or self.address
-                    self.underlay.send(Parcel(source, each.remote, each.port, each.payload, each.source, each.may_fragment))
+                    self.underlay.send(
+                        Parcel(source, each.remote, each.port, each.payload, each.source, each.may_fragment)
+                    )
             elif isinstance(effect, Export):
                 start = b"" if effect.agent is None else datagram_start(str(ip_address(self.address)))
-                self.underlay.send(Parcel(self.address, int(ip_address(effect.address)), effect.port, start + effect.payload, effect.port))
+                self.underlay.send(
+                    Parcel(
+                        self.address, int(ip_address(effect.address)), effect.port, start + effect.payload, effect.port
+                    )
+                )
             elif isinstance(effect, OpenDevice):
                 self._open(effect)
             elif isinstance(effect, SetDevice):
@@ -164,8 +182,10 @@ class Vswitchd(LabDaemon[Switch]):
             device.hear(frame)
 
     def _open(self, wanted: OpenDevice) -> None:
-        """Open a device. A device of type `system` must exist already. A device of any other type is created with its own network
-        stack, and starts down.
+        """Open a device.
+
+        A device of type `system` must exist already. A device of any other type is created with its own network stack,
+        and starts down.
         """
         name = wanted.interface
         device = self.internal_devices.get(name) or self.devices.find(name)
@@ -184,7 +204,9 @@ class Vswitchd(LabDaemon[Switch]):
 
     def _notify(self, name: str, device: Guest) -> None:
         if self._opened.get(name) is device:
-            self.receive(name, DeviceChanged(device.stack.mac, device.mtu, device.index, device.up, device.up and device.link.up))
+            self.receive(
+                name, DeviceChanged(device.stack.mac, device.mtu, device.index, device.up, device.up and device.link.up)
+            )
 
     def _set(self, wanted: SetDevice) -> None:
         """Change a device's settings, unless it is in another namespace."""

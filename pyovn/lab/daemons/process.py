@@ -61,7 +61,10 @@ def stored_world(host: Host) -> database_file.World:
 
 
 class LabLoop:
-    """The `TaskLoop` and `Transport` of a simulated process, driven by the `World`. An iteration takes no simulated time."""
+    """The `TaskLoop` and `Transport` of a simulated process, driven by the `World`.
+
+    An iteration takes no simulated time.
+    """
 
     rundir = ovs_paths({}).rundir
     default_port = OVSDB_PORT
@@ -170,8 +173,9 @@ class LabProcess(DaemonProcess):
         return self.replicas[-1]
 
     def retry(self) -> None:
-        """Make the database clients reconnect at once. On a real host, their back-off would expire while the user types the next
-        command.
+        """Make the database clients reconnect at once.
+
+        On a real host, their back-off would expire while the user types the next command.
         """
         for life in (replica.reconnect for replica in self.replicas):
             if life.state is State.BACKOFF and life.backoff_s:
@@ -219,13 +223,16 @@ class LabProcess(DaemonProcess):
 
 
 class LabDaemon(Generic[M]):
-    """A daemon of a simulated host, running or not. `machine` is the state machine that `setup` returned for the most recently started
-    process.
+    """A daemon of a simulated host, running or not.
+
+    `machine` is the state machine that `setup` returned for the most recently started process.
     """
 
     process: LabProcess
 
-    def __init__(self, host: Host, name: str, setup: Callable[[LabProcess], M], known: Sequence[Option] = (), *words: str) -> None:
+    def __init__(
+        self, host: Host, name: str, setup: Callable[[LabProcess], M], known: Sequence[Option] = (), *words: str
+    ) -> None:
         """`words` are the daemon's arguments; `known` declares the options that it accepts."""
         self.host = host
         self.name = name

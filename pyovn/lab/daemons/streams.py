@@ -1,4 +1,7 @@
-"""Byte streams between simulated processes. Like TCP, a stream keeps its order, and buffers data while the path is down."""
+"""Byte streams between simulated processes.
+
+Like TCP, a stream keeps its order, and buffers data while the path is down.
+"""
 
 from __future__ import annotations
 
@@ -17,8 +20,9 @@ RESET = "Connection reset by peer"
 
 @dataclass(frozen=True, slots=True)
 class Way:
-    """The network path of a connection. `is_open` returns whether the path works now, and `latency` the delay of the next segment in
-    seconds.
+    """The network path of a connection.
+
+    `is_open` returns whether the path works now, and `latency` the delay of the next segment in seconds.
     """
 
     world: World
@@ -111,7 +115,10 @@ class LabStream:
         self._end(RESET)
 
     def reset(self) -> None:
-        """Reset the connection, like a firewall that has lost its state. Both ends are notified, and data in flight is lost."""
+        """Reset the connection, like a firewall that has lost its state.
+
+        Both ends are notified, and data in flight is lost.
+        """
         for end in filter(None, (self, self.peer)):
             end._in_flight.clear()
             end.hear(RESET)

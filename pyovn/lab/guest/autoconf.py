@@ -1,4 +1,6 @@
-"""SLAAC (RFC 4862): sends router solicitations, and takes prefixes, routes, MTU and name servers from the advertisements."""
+"""SLAAC (RFC 4862): sends router solicitations, and takes prefixes, routes, MTU and name servers from the
+advertisements.
+"""
 
 from __future__ import annotations
 

@@ -32,8 +32,9 @@ class BoundServer:
 
 
 def answering(answer: Callable[[bytes], bytes | None]) -> Server:
-    """A TCP server that sends one reply and closes the connection. `answer` gets the bytes received so far, and returns the reply, or
-    None while the request is incomplete.
+    """A TCP server that sends one reply and closes the connection.
+
+    `answer` gets the bytes received so far, and returns the reply, or None while the request is incomplete.
     """
 
     def serve(connection: TcpSocket, now: float) -> None:
@@ -54,7 +55,10 @@ class Connections:
     opened: int = 0
 
     def open(self, ends: tuple[Address, Address, int], mtu: int, now: float, *, port: int = 0) -> TcpSocket:
-        """Open a connection. `ends` is (local address, remote address, remote port), and `port` the local port (0: ephemeral)."""
+        """Open a connection.
+
+        `ends` is (local address, remote address, remote port), and `port` the local port (0: ephemeral).
+        """
         local, remote, remote_port = ends
         own = Ends(local, port or EPHEMERAL[self.opened % len(EPHEMERAL)], remote, remote_port)
         self.opened += 1
@@ -69,7 +73,11 @@ class Connections:
         if connection is None or (connection.over and begins):
             if segment.flags & RST:
                 return None
-            if not begins or ends.local_port not in self.servers or not is_bound(self.address_of(ends.local_port), ends.local):
+            if (
+                not begins
+                or ends.local_port not in self.servers
+                or not is_bound(self.address_of(ends.local_port), ends.local)
+            ):
                 return refusal(segment)
             connection = self.by_ends[ends] = TcpSocket(ends, State.SYN_RECEIVED, segment_size(ends.remote, mtu))
             connection.open(segment)

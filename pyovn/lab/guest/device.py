@@ -32,8 +32,10 @@ class Counter:
 
 
 class Device:
-    """A simulated network device. Sent frames cross the cable and are passed to `far`. Received frames go to the stack, or to `master`
-    if the device is a port of a bridge.
+    """A simulated network device.
+
+    Sent frames cross the cable and are passed to `far`. Received frames go to the stack, or to `master` if the device
+    is a port of a bridge.
     """
 
     def __init__(self, name: str, mac: int, world: World, far: Hear, *, host: str = "") -> None:
@@ -125,12 +127,19 @@ class Device:
         self.link.carry(len(frame), lambda: self._arrive(frame), outwards=False)
 
     def capture(self, wanted: Callable[[bytes], bool] | None = None, *, most: int = 0) -> Capture:
-        """Start capturing the frames on the device for which `wanted` is true. The capture ends after `most` frames, if that is not 0."""
+        """Start capturing the frames on the device for which `wanted` is true.
+
+        The capture ends after `most` frames, if that is not 0.
+        """
         return Capture([self.taps], wanted, most)
 
     def _arrive(self, frame: bytes) -> None:
         self.see(frame, outwards=False)
-        if self.vlans and frame[12:14] == TAG and (tagged := self.vlans.get(int.from_bytes(frame[14:16], "big") & 0xFFF)):
+        if (
+            self.vlans
+            and frame[12:14] == TAG
+            and (tagged := self.vlans.get(int.from_bytes(frame[14:16], "big") & 0xFFF))
+        ):
             tagged.hear(frame[:12] + frame[16:])
         elif self.master is not None:
             self.master(frame)
@@ -158,7 +167,9 @@ class Device:
     @property
     def address(self) -> Address | None:
         """The first address that is not link-local, or None."""
-        return next((interface.ip for interface in self.stack.routing.addresses if not interface.ip.is_link_local), None)
+        return next(
+            (interface.ip for interface in self.stack.routing.addresses if not interface.ip.is_link_local), None
+        )
 
     def add_address(self, text: str) -> None:
         """Add an address such as `10.0.0.1/24`; ValueError if it is invalid."""

@@ -44,7 +44,10 @@ class Lease:
 
     @property
     def routes(self) -> list[tuple[IPv4Network, IPv4Address | None]]:
-        """The routes to install, each with its next hop or None for the link. Classless routes replace the router (RFC 3442)."""
+        """The routes to install, each with its next hop or None for the link.
+
+        Classless routes replace the router (RFC 3442).
+        """
         if classless := _classless_routes(self.options.get(CLASSLESS_ROUTES, b"")):
             return classless
         return [(IPv4Network("0.0.0.0/0"), self.router)] if self.router else []
@@ -107,7 +110,9 @@ class Dhcp4Client:
             return []
         self._due = now + INTERVAL_S
         if self._offer is None:
-            self.log.append(f"DHCPDISCOVER on {{device}} to 255.255.255.255 port 67 interval {INTERVAL_S:.0f} (xid=0x{self.xid:x})")
+            self.log.append(
+                f"DHCPDISCOVER on {{device}} to 255.255.255.255 port 67 interval {INTERVAL_S:.0f} (xid=0x{self.xid:x})"
+            )
             return [self._message(dhcp4.DISCOVER, {})]
         return [self._request(self._offer)]
 
@@ -160,12 +165,16 @@ class Dhcp4Client:
             self._due = now
             return self.tick(now)
         self._due = now + min(max(left / 2, INTERVAL_S), left)
-        self.log.append(f"DHCPREQUEST for {lease.interface.ip} on {{device}} to 255.255.255.255 port 67 (xid=0x{self.xid:x})")
+        self.log.append(
+            f"DHCPREQUEST for {lease.interface.ip} on {{device}} to 255.255.255.255 port 67 (xid=0x{self.xid:x})"
+        )
         return [self._message(dhcp4.REQUEST, {}, ciaddr=int(lease.interface.ip))]
 
     def _request(self, offer: Dhcp4) -> Dhcp4:
         address = offer.yiaddr
-        self.log.append(f"DHCPREQUEST for {IPv4Address(address)} on {{device}} to 255.255.255.255 port 67 (xid=0x{self.xid:x})")
+        self.log.append(
+            f"DHCPREQUEST for {IPv4Address(address)} on {{device}} to 255.255.255.255 port 67 (xid=0x{self.xid:x})"
+        )
         server = offer.options.get(dhcp4.SERVER_ID, b"")
         options = {dhcp4.SERVER_ID: server, dhcp4.REQUESTED_ADDRESS: address.to_bytes(4, "big")}
         return self._message(dhcp4.REQUEST, options)

@@ -111,7 +111,12 @@ class Dhcp6Client:
     def _message(self, kind: int, now: float) -> bytes:
         association = self._offered or (self.mac & 0xFFFFFFFF).to_bytes(4, "big") + bytes(8)
         elapsed = min(int((now - self.started) * 100), 0xFFFF).to_bytes(2, "big")
-        options = [(CLIENT_ID, self._duid), (IA_NA, association), (ELAPSED, elapsed), (OPTION_REQUEST, NAME_SERVERS.to_bytes(2, "big"))]
+        options = [
+            (CLIENT_ID, self._duid),
+            (IA_NA, association),
+            (ELAPSED, elapsed),
+            (OPTION_REQUEST, NAME_SERVERS.to_bytes(2, "big")),
+        ]
         if kind == REQUEST:
             options.append((SERVER_ID, self._server))
         return bytes((kind,)) + self.xid.to_bytes(3, "big") + b"".join(format_option(*option) for option in options)

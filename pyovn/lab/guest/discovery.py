@@ -10,7 +10,9 @@ from pyovn.packet import arp, icmp6
 from pyovn.packet.icmp6 import Icmp6, Neighbor
 
 HOPS = 255
-"""The hop limit of ND messages. A message with a lower hop limit has passed a router and is ignored (RFC 4861, 11.2)."""
+"""The hop limit of ND messages. A message with a lower hop limit has passed a router and is ignored (RFC
+4861, 11.2).
+"""
 NOBODY = IPv4Address(0)
 UNSPECIFIED = IPv6Address("::")
 ALL_NODES = IPv6Address("ff02::1")
@@ -34,7 +36,9 @@ class NeighborMessage(NamedTuple):
 
 def group_mac(address: Address) -> int:
     """The MAC address of a multicast group (RFC 1112, 6.4; RFC 2464, 7)."""
-    return 0x01005E000000 | int(address) & 0x7FFFFF if address.version == 4 else 0x333300000000 | int(address) & 0xFFFFFFFF
+    return (
+        0x01005E000000 | int(address) & 0x7FFFFF if address.version == 4 else 0x333300000000 | int(address) & 0xFFFFFFFF
+    )
 
 
 def solicited_group(address: IPv6Address) -> IPv6Address:
@@ -60,21 +64,27 @@ def parse_arp(payload: bytes) -> NeighborMessage:
 
 
 def solicitation(mac: int, own: IPv6Address, asked: IPv6Address, *, at_once: bool = False) -> Packet:
-    """A neighbor solicitation for `asked`. It goes to the solicited-node multicast address, or, with `at_once`, to `asked` itself."""
+    """A neighbor solicitation for `asked`.
+
+    It goes to the solicited-node multicast address, or, with `at_once`, to `asked` itself.
+    """
     body = icmp6.build_neighbor(Neighbor(int(asked), () if own == UNSPECIFIED else ((icmp6.SOURCE_LINK, _bytes(mac)),)))
     return message(own, asked if at_once else solicited_group(asked), Icmp6(icmp6.NEIGHBOR_SOLICIT, 0, 0, body))
 
 
 def advertisement(mac: int, own: IPv6Address, asker: Address) -> Packet:
-    """The neighbor advertisement for a solicitation; it goes to all nodes if the solicitation's source is unspecified."""
+    """The neighbor advertisement for a solicitation; it goes to all nodes if the solicitation's source is
+    unspecified.
+    """
     body = icmp6.build_neighbor(Neighbor(int(own), ((icmp6.TARGET_LINK, _bytes(mac)),)))
     to, flags = (ALL_NODES, icmp6.OVERRIDE) if asker == UNSPECIFIED else (asker, icmp6.OVERRIDE | icmp6.SOLICITED)
     return message(own, to, Icmp6(icmp6.NEIGHBOR_ADVERT, 0, flags, body))
 
 
 def parse_neighbor(packet: Packet, icmp: Icmp6) -> NeighborMessage | None:
-    """Parse a neighbor solicitation or advertisement. Returns None for an advertisement without a MAC address. Raises `Malformed` if
-    the message is invalid.
+    """Parse a neighbor solicitation or advertisement.
+
+    Returns None for an advertisement without a MAC address. Raises `Malformed` if the message is invalid.
     """
     neighbor = icmp6.parse_neighbor(icmp.payload)
     target = IPv6Address(neighbor.target)

@@ -79,7 +79,10 @@ class Ping:
         return max(self.sent.values()) + self.linger
 
     def tick(self, ident: int, source: Address, now: float) -> Packet | None:
-        """The next echo request, if it is due. Marks the ping as finished when the wait for the last reply has ended."""
+        """The next echo request, if it is due.
+
+        Marks the ping as finished when the wait for the last reply has ended.
+        """
         if now < self.due():
             return None
         if len(self.sent) == self.count:
@@ -90,7 +93,14 @@ class Ping:
         rest = ident << 16 | sequence & 0xFFFF
         data = bytes(n & 0xFF for n in range(self.size))
         if source.version == 4:
-            return Packet(source, self.destination, ICMP, icmp4.build(icmp4.Icmp4(REQUEST[4], 0, rest, data)), self.ttl, whole=self.whole)
+            return Packet(
+                source,
+                self.destination,
+                ICMP,
+                icmp4.build(icmp4.Icmp4(REQUEST[4], 0, rest, data)),
+                self.ttl,
+                whole=self.whole,
+            )
         body = icmp6.build(Icmp6(REQUEST[6], 0, rest, data), int(source), int(self.destination))
         return Packet(source, self.destination, ICMP6, body, self.ttl)
 

@@ -27,21 +27,28 @@ class Words(NamedTuple):
 
 WORDS = {
     4: {
-        (3, 0): Words("Destination Net Unreachable", "!N"), (3, 1): Words("Destination Host Unreachable", "!H"),
-        (3, 2): Words("Destination Protocol Unreachable", "!P"), (3, 3): Words("Destination Port Unreachable"),
-        (3, 4): Words("Frag needed and DF set (mtu = {mtu})", "!F-{mtu}"), (3, 9): Words("Destination Net Prohibited", "!X"),
-        (3, 10): Words("Destination Host Prohibited", "!X"), (3, 13): Words("Packet filtered", "!X"),
-        (11, 0): Words("Time to live exceeded"), (11, 1): Words("Frag reassembly time exceeded"),
+        (3, 0): Words("Destination Net Unreachable", "!N"),
+        (3, 1): Words("Destination Host Unreachable", "!H"),
+        (3, 2): Words("Destination Protocol Unreachable", "!P"),
+        (3, 3): Words("Destination Port Unreachable"),
+        (3, 4): Words("Frag needed and DF set (mtu = {mtu})", "!F-{mtu}"),
+        (3, 9): Words("Destination Net Prohibited", "!X"),
+        (3, 10): Words("Destination Host Prohibited", "!X"),
+        (3, 13): Words("Packet filtered", "!X"),
+        (11, 0): Words("Time to live exceeded"),
+        (11, 1): Words("Frag reassembly time exceeded"),
     },
     6: {
         (1, 0): Words("Destination unreachable: No route", "!N"),
         (1, 1): Words("Destination unreachable: Administratively prohibited", "!X"),
         (1, 2): Words("Destination unreachable: Beyond scope of source address", "!S"),
-        (1, 3): Words("Destination unreachable: Address unreachable", "!H"), (1, 4): Words("Destination unreachable: Port unreachable"),
-        (2, 0): Words("Packet too big: mtu={mtu}", "!F-{mtu}"), (3, 0): Words("Time exceeded: Hop limit"),
+        (1, 3): Words("Destination unreachable: Address unreachable", "!H"),
+        (1, 4): Words("Destination unreachable: Port unreachable"),
+        (2, 0): Words("Packet too big: mtu={mtu}", "!F-{mtu}"),
+        (3, 0): Words("Time exceeded: Hop limit"),
         (3, 1): Words("Time exceeded: Defragmentation failure"),
     },
-}  # fmt: skip
+}
 """The texts for each error, keyed by IP version, ICMP type and code."""
 
 
@@ -68,7 +75,10 @@ class Failure(NamedTuple):
 
     @property
     def mark(self) -> str:
-        """The annotation of traceroute(8), such as `!H`. Empty for "time exceeded" and "port unreachable", which traceroute expects."""
+        """The annotation of traceroute(8), such as `!H`.
+
+        Empty for "time exceeded" and "port unreachable", which traceroute expects.
+        """
         return WORDS[self.version][self.kind].mark.format(mtu=self.mtu)
 
     @property
@@ -88,7 +98,10 @@ class Failure(NamedTuple):
 
 
 def read(packet: Packet, message: Icmp4 | Icmp6) -> Failure | None:
-    """Parse an ICMP error. Returns None if the message is not a known error, or quotes too little of the original packet."""
+    """Parse an ICMP error.
+
+    Returns None if the message is not a known error, or quotes too little of the original packet.
+    """
     version = packet.src.version
     kind = message.type, message.code
     if kind not in WORDS[version]:

@@ -39,7 +39,9 @@ class Fragments:
     def add(self, packet: Packet, now: float) -> Packet | None:
         """Add a fragment. Returns the reassembled packet once all fragments have arrived, and None until then."""
         assert packet.part is not None, "only fragments can be reassembled"
-        self.incomplete = {key: datagram for key, datagram in self.incomplete.items() if now < datagram.since + PATIENCE_S}
+        self.incomplete = {
+            key: datagram for key, datagram in self.incomplete.items() if now < datagram.since + PATIENCE_S
+        }
         key = packet.src, packet.dst, packet.proto, packet.ident
         datagram = self.incomplete.setdefault(key, Incomplete(now))
         offset, more = packet.part

@@ -54,11 +54,20 @@ class Guest(ReleasedGuest):
     """Static DNS servers, used before those from DHCP and router advertisements."""
 
     def ping(
-        self, destination: str, *, count: int = 1, interval: float = 1.0, timeout: float = LINGER_S, size: int = 56, ttl: int = 64,
+        self,
+        destination: str,
+        *,
+        count: int = 1,
+        interval: float = 1.0,
+        timeout: float = LINGER_S,
+        size: int = 56,
+        ttl: int = 64,
         fragments: bool = True,
-    ) -> Ping:  # fmt: skip
-        """Send echo requests and wait for the replies. In the result, `received` is the number of replies, and `why` gives the reason
-        if there were none. Raises `NoRoute` if there is no route to the destination.
+    ) -> Ping:
+        """Send echo requests and wait for the replies.
+
+        In the result, `received` is the number of replies, and `why` gives the reason if there were none. Raises
+        `NoRoute` if there is no route to the destination.
         """
         ping = Ping(address(destination), count, interval, timeout, ttl, size, fragments)
         self.begin_ping(ping)
@@ -74,14 +83,18 @@ class Guest(ReleasedGuest):
 
     def start_ping(self, options: Options, now: float | None = None) -> RunningPing:
         """Start a ping in the background, at the time `now` or at once."""
-        ping = Ping(address(options.destination), options.count, options.interval, options.linger, options.ttl, options.size)
+        ping = Ping(
+            address(options.destination), options.count, options.interval, options.linger, options.ttl, options.size
+        )
         self.begin_ping(ping)
         ping.started = ping.started if now is None else now
         return RunningPing(options, ping)
 
     def tcp_connect(self, destination: str, port: int, data: bytes = b"", *, timeout: float = CONNECT_S) -> TcpSocket:
-        """Connect, send `data` if there is any, and wait for the peer to close. In the result, `connected` says whether the handshake
-        succeeded, `state` is the final state, and `received` has the peer's data. Raises `NoRoute` if there is no route.
+        """Connect, send `data` if there is any, and wait for the peer to close.
+
+        In the result, `connected` says whether the handshake succeeded, `state` is the final state, and `received` has
+        the peer's data. Raises `NoRoute` if there is no route.
         """
         connection = self.open_tcp(address(destination), port)
         connection.send(data, self.world.now)
@@ -93,7 +106,9 @@ class Guest(ReleasedGuest):
         self.close_tcp(connection)
         return connection
 
-    def open_tcp(self, destination: Address, port: int, *, source: Address | None = None, source_port: int = 0) -> TcpSocket:
+    def open_tcp(
+        self, destination: Address, port: int, *, source: Address | None = None, source_port: int = 0
+    ) -> TcpSocket:
         """Open a connection in the background."""
         now = self.world.now
         ends = (source or self._source(destination), destination, port)
@@ -108,11 +123,17 @@ class Guest(ReleasedGuest):
             self.wake()
 
     def serve_tcp(self, port: int, answer: Callable[[bytes], bytes | None]) -> None:
-        """Serve TCP connections. `answer` gets the data that the client has sent so far, and returns None until the request is complete."""
+        """Serve TCP connections.
+
+        `answer` gets the data that the client has sent so far, and returns None until the request is complete.
+        """
         self.stack.tcp.servers[port] = answering(answer)
 
     def ask_udp(self, destination: str, port: int, data: bytes, *, timeout: float = UDP_S) -> Datagram | None:
-        """Send a UDP datagram and return the reply, or None if no reply arrives. Raises `NoRoute` if there is no route."""
+        """Send a UDP datagram and return the reply, or None if no reply arrives.
+
+        Raises `NoRoute` if there is no route.
+        """
         to = address(destination)
         self._source(to)
         socket = self.stack.udp.open()
@@ -132,7 +153,10 @@ class Guest(ReleasedGuest):
 
     @property
     def dhcp(self) -> Dhcp:
-        """A callable that obtains an IPv4 address by DHCP. It returns the address, or None after a minute without an answer."""
+        """A callable that obtains an IPv4 address by DHCP.
+
+        It returns the address, or None after a minute without an answer.
+        """
         return Dhcp(lambda: self.run_dhcp(self.start_dhcp()).address, self.stack.leases.v4)
 
     def dhcp6(self) -> Interface | None:

@@ -42,8 +42,9 @@ class Leases:
         return min(client.due() if client else NEVER for client in (self.v4, self.v6))
 
     def receive(self, port: int, datagram: Datagram, now: float) -> Iterator[Packet]:
-        """Pass a datagram to the DHCP client that uses `port`, and yield the client's responses. Raises `Malformed` for an invalid
-        message.
+        """Pass a datagram to the DHCP client that uses `port`, and yield the client's responses.
+
+        Raises `Malformed` for an invalid message.
         """
         if self.v4 is not None and port == dhcp4.CLIENT_PORT:
             yield from map(_broadcast, self.v4.receive(dhcp4.parse(datagram.payload), now))
@@ -73,7 +74,11 @@ class Leases:
     def _follow(self, lease: Lease | None) -> None:
         """Apply a new or lost DHCPv4 lease: add or remove the device's address and routes."""
         before, self._lease = self._lease, lease
-        if before is not None and (lease is None or lease.interface != before.interface) and before.interface in self.routing.addresses:
+        if (
+            before is not None
+            and (lease is None or lease.interface != before.interface)
+            and before.interface in self.routing.addresses
+        ):
             self.routing.withdraw(before.interface)
         if lease is before:
             return
@@ -87,7 +92,10 @@ class Leases:
             self.routing.add(Route(network, next_hop, "dhcp"))
 
     def _to_servers(self, messages: list[bytes]) -> Iterator[Packet]:
-        own = next((each.ip for each in self.routing.addresses if isinstance(each, IPv6Interface) and each.ip.is_link_local), None)
+        own = next(
+            (each.ip for each in self.routing.addresses if isinstance(each, IPv6Interface) and each.ip.is_link_local),
+            None,
+        )
         if own is None:
             return
         for message in messages:

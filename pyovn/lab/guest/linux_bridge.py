@@ -1,4 +1,6 @@
-"""A Linux bridge: a MAC-learning switch that connects devices of a namespace with each other and with the bridge device."""
+"""A Linux bridge: a MAC-learning switch that connects devices of a namespace with each other and with the bridge
+device.
+"""
 
 from __future__ import annotations
 

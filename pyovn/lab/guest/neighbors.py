@@ -1,4 +1,7 @@
-"""A guest's neighbor table: MAC addresses by IP address of either family. Packets wait here until the next hop has answered."""
+"""A guest's neighbor table: MAC addresses by IP address of either family.
+
+Packets wait here until the next hop has answered.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +22,9 @@ DELAY_S = 5.0
 
 
 class Question(NamedTuple):
-    """An ARP or ND request to send: the target address, and the destination MAC address (None for broadcast or multicast)."""
+    """An ARP or ND request to send: the target address, and the destination MAC address (None for broadcast or
+    multicast).
+    """
 
     address: Address
     mac: int | None
@@ -57,7 +62,10 @@ class Neighbors:
     questions: list[Question] = field(default_factory=list)
 
     def resolve(self, address: Address, packet: Packet, now: float) -> int | None:
-        """The MAC address of the next hop `address`. If it is unknown, queue `packet`, start ARP or ND, and return None."""
+        """The MAC address of the next hop `address`.
+
+        If it is unknown, queue `packet`, start ARP or ND, and return None.
+        """
         entry = self.known.setdefault(address, Neighbor())
         if entry.mac is None:
             entry.waiting = [*entry.waiting, packet][-MAX_WAITING:]
@@ -78,8 +86,9 @@ class Neighbors:
             self._ask(address, entry, now)
 
     def learn(self, address: Address, mac: int, now: float, *, answered: bool, router: bool = False) -> list[Packet]:
-        """Store the MAC address from a neighbor's ARP or ND message. `answered` means that the message was a reply. Returns the packets
-        that were queued for this neighbor.
+        """Store the MAC address from a neighbor's ARP or ND message.
+
+        `answered` means that the message was a reply. Returns the packets that were queued for this neighbor.
         """
         entry = self.known.setdefault(address, Neighbor())
         if entry.permanent:

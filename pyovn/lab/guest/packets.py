@@ -45,7 +45,9 @@ class Packet(NamedTuple):
     whole: bool = True
     """IPv4's "don't fragment" bit."""
     fragment_size: int = 0
-    """The longest payload among the fragments of a reassembled packet. A router keeps to it, because the sender knows the path's MTU."""
+    """The longest payload among the fragments of a reassembled packet. A router keeps to it, because the sender knows
+    the path's MTU.
+    """
 
 
 class TooLong(Exception):
@@ -57,13 +59,18 @@ class TooLong(Exception):
 
 
 def is_bound(bound: Address | None, destination: Address) -> bool:
-    """Whether a socket receives packets for `destination`: it is unbound, or bound to that address or to its family's wildcard address."""
-    return bound in (None, destination) or (bound is not None and bound.is_unspecified and bound.version == destination.version)
+    """Whether a socket receives packets for `destination`: it is unbound, or bound to that address or to its family's
+    wildcard address.
+    """
+    return bound in (None, destination) or (
+        bound is not None and bound.is_unspecified and bound.version == destination.version
+    )
 
 
 def parse(kind: int, data: bytes, *, checked: bool = True) -> Packet:
-    """Parse the IP packet in an Ethernet frame of type `kind`. Raises `Malformed` for invalid headers and, if `checked`, for a wrong L4
-    checksum.
+    """Parse the IP packet in an Ethernet frame of type `kind`.
+
+    Raises `Malformed` for invalid headers and, if `checked`, for a wrong L4 checksum.
     """
     packet = _parse4(data) if kind == ethernet.TYPE_IPV4 else _parse6(data)
     if checked and packet.part is None:
@@ -72,7 +79,10 @@ def parse(kind: int, data: bytes, *, checked: bool = True) -> Packet:
 
 
 def verify(packet: Packet) -> None:
-    """Raise `Malformed` if the TCP, UDP or ICMPv6 checksum of an unfragmented packet is wrong. A UDP checksum of 0 is accepted."""
+    """Raise `Malformed` if the TCP, UDP or ICMPv6 checksum of an unfragmented packet is wrong.
+
+    A UDP checksum of 0 is accepted.
+    """
     src, dst, proto, payload = packet[:4]
     if proto not in _SUMMED or (proto == udp.PROTOCOL and payload[6:8] == b"\0\0"):
         return
@@ -104,7 +114,10 @@ def _parse6(data: bytes) -> Packet:
 
 
 def build(packet: Packet, mtu: int, *, must_fit: bool = False) -> list[bytes]:
-    """Encode a packet, and fragment it if it exceeds the MTU. With `must_fit`, raises `TooLong` instead of fragmenting."""
+    """Encode a packet, and fragment it if it exceeds the MTU.
+
+    With `must_fit`, raises `TooLong` instead of fragmenting.
+    """
     version = packet.dst.version
     room = mtu - HEADER[version]
     if len(packet.payload) <= room and not packet.fragment_size:
@@ -115,7 +128,9 @@ def build(packet: Packet, mtu: int, *, must_fit: bool = False) -> list[bytes]:
     if packet.fragment_size >= 8:
         step = min(step, packet.fragment_size & ~7)
     ends = [min(at + step, len(packet.payload)) for at in range(0, len(packet.payload), step)]
-    pieces = [(at, packet.payload[at:end], end < len(packet.payload)) for at, end in zip([0, *ends], ends, strict=False)]
+    pieces = [
+        (at, packet.payload[at:end], end < len(packet.payload)) for at, end in zip([0, *ends], ends, strict=False)
+    ]
     make = _build4 if version == 4 else _build6
     return [make(packet._replace(payload=payload, part=Part(at, more), whole=False)) for at, payload, more in pieces]
 
@@ -125,7 +140,9 @@ def _build4(packet: Packet) -> bytes:
     if packet.part is not None:
         fragment = packet.part.offset // 8 | (_MORE if packet.part.more else 0)
     ends = int(packet.src), int(packet.dst)
-    return ipv4.build(ipv4.Ipv4(*ends, packet.proto, packet.payload, packet.ttl, ident=packet.ident & 0xFFFF, fragment=fragment))
+    return ipv4.build(
+        ipv4.Ipv4(*ends, packet.proto, packet.payload, packet.ttl, ident=packet.ident & 0xFFFF, fragment=fragment)
+    )
 
 
 def _build6(packet: Packet) -> bytes:

@@ -1,4 +1,7 @@
-"""The `Guest` interface of the first release, kept for compatibility. It is IPv4 only and takes addresses as integers."""
+"""The `Guest` interface of the first release, kept for compatibility.
+
+It is IPv4 only and takes addresses as integers.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +24,10 @@ from pyovn.packet.address import format_mac
 
 
 class Dhcp:
-    """The value of `guest.dhcp`. Calling it requests an address. Attributes such as `lease` come from the guest's latest DHCP client.
-    The object is false if the guest has never run a DHCP client.
+    """The value of `guest.dhcp`.
+
+    Calling it requests an address. Attributes such as `lease` come from the guest's latest DHCP client. The object is
+    false if the guest has never run a DHCP client.
     """
 
     def __init__(self, ask: Callable[[], Interface | None], client: Dhcp4Client | None) -> None:
@@ -43,12 +48,21 @@ class ReleasedGuest(Device):
     """The first release's members of `Guest`, each implemented with `stack`."""
 
     def __init__(
-        self, name: str, mac: int, world: World | str = "", far: Hear | None = None, *, host: str = "", namespace: str = ""
+        self,
+        name: str,
+        mac: int,
+        world: World | str = "",
+        far: Hear | None = None,
+        *,
+        host: str = "",
+        namespace: str = "",
     ) -> None:
-        """If `world` is a string instead of a `World`, it is the namespace, and the caller must drive the guest with `receive`, `tick`
-        and `take`.
+        """If `world` is a string instead of a `World`, it is the namespace, and the caller must drive the guest with
+        `receive`, `tick` and `take`.
         """
-        super().__init__(name, mac, world if isinstance(world, World) else World(), far or (lambda frame: None), host=host)
+        super().__init__(
+            name, mac, world if isinstance(world, World) else World(), far or (lambda frame: None), host=host
+        )
         self.namespace = world if isinstance(world, str) and world else namespace
 
     @property
@@ -92,11 +106,15 @@ class ReleasedGuest(Device):
         self.wake()
         return None if source is None else self.stack.tcp.open((source, to, port), self.stack.path_mtu(to, now), now)
 
-    def send(self, frame: bytes | ipv4.Ipv4 = b"", now: float | None = None, *, packet: ipv4.Ipv4 | None = None) -> None:
+    def send(
+        self, frame: bytes | ipv4.Ipv4 = b"", now: float | None = None, *, packet: ipv4.Ipv4 | None = None
+    ) -> None:
         """Send a frame as it is, or an IPv4 packet to its next hop."""
         sent = packet or frame
         if isinstance(sent, ipv4.Ipv4):
-            self.stack.send(parse(ethernet.TYPE_IPV4, ipv4.build(sent), checked=False), self.world.now if now is None else now)
+            self.stack.send(
+                parse(ethernet.TYPE_IPV4, ipv4.build(sent), checked=False), self.world.now if now is None else now
+            )
             self.wake()
         else:
             super().send(sent)

@@ -36,7 +36,10 @@ class Lookup:
     finished: bool = field(default=False)
 
     def tick(self, now: float) -> tuple[Address, bytes] | None:
-        """The next query and its server, if one is due. Ends the lookup when the retries for all servers are used up."""
+        """The next query and its server, if one is due.
+
+        Ends the lookup when the retries for all servers are used up.
+        """
         if self.finished or now < self.due:
             return None
         if self.asked == ATTEMPTS * len(self.servers):

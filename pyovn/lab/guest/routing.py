@@ -33,7 +33,9 @@ class Route(NamedTuple):
     network: Network
     via: Address | None = None
     origin: str = "boot"
-    """The route's origin: `kernel` for an address's own network, `dhcp`, `ra`, `static`, or `boot` for an administrator."""
+    """The route's origin: `kernel` for an address's own network, `dhcp`, `ra`, `static`, or `boot` for an
+    administrator.
+    """
     metric: int = 0
     until: float = NEVER
 
@@ -84,7 +86,10 @@ class Routing:
 
     def due(self) -> float:
         """When the next lifetime ends."""
-        return min([*(lifetime.valid for lifetime in self.lifetimes.values()), *(route.until for route in self.added)], default=NEVER)
+        return min(
+            [*(lifetime.valid for lifetime in self.lifetimes.values()), *(route.until for route in self.added)],
+            default=NEVER,
+        )
 
     def add(self, route: Route) -> None:
         """Add a route, or replace the one to the same network with the same metric."""
@@ -94,7 +99,10 @@ class Routing:
     def routes(self, version: int) -> list[Route]:
         """All routes of a family, as `ip route` lists them."""
         found = {(route.network, route.metric): route for route in self._all() if route.network.version == version}
-        return sorted(found.values(), key=lambda route: (int(route.network.network_address), route.network.prefixlen, route.metric))
+        return sorted(
+            found.values(),
+            key=lambda route: (int(route.network.network_address), route.network.prefixlen, route.metric),
+        )
 
     def way(self, destination: Address, *, source: Address | None = None) -> Way | None:
         """The route to a destination, by the longest prefix, then the lowest metric; None if no route leads there."""
@@ -117,7 +125,9 @@ class Routing:
         if address.version != 4:
             return False
         return int(address) == 0xFFFFFFFF or any(
-            own.network.prefixlen < 31 and own.network.broadcast_address == address for own in self.addresses if own.version == 4
+            own.network.prefixlen < 31 and own.network.broadcast_address == address
+            for own in self.addresses
+            if own.version == 4
         )
 
     def _all(self) -> Iterator[Route]:
@@ -129,8 +139,9 @@ class Routing:
         return any(address in own.network for own in self.addresses)
 
     def _source(self, hop: Address, destination: Address) -> Address | None:
-        """Select the source address. Prefer an address of the destination's scope, and then an address in the next hop's subnet (RFC
-        6724, 5).
+        """Select the source address.
+
+        Prefer an address of the destination's scope, and then an address in the next hop's subnet (RFC 6724, 5).
         """
         own = [interface for interface in self.addresses if interface.version == destination.version]
         if not own:

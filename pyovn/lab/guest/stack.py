@@ -50,8 +50,8 @@ class Stack:
         self.paths: dict[Address, tuple[int, float]] = {}
         """The path MTUs that are below the device's, each with its expiry time."""
         self.send_elsewhere: Callable[[Packet], bool] = lambda packet: False
-        """A hook that sends a packet through another device of the namespace if that device has a better route. It returns whether it
-        did.
+        """A hook that sends a packet through another device of the namespace if that device has a better route. It
+        returns whether it did.
         """
         self.pass_on: Callable[[Packet], None] = lambda packet: None
         """Called with packets for addresses that this device does not have."""
@@ -170,11 +170,21 @@ class Stack:
     def forward(self, packet: Packet, mtu: int, now: float) -> None:
         """Forward a received packet, or send an ICMP error; `mtu` is that of the next link, 0 without a route."""
         too_big = packet.whole and len(packet.payload) + HEADER[packet.dst.version] > mtu
-        kind = errors.EXPIRED if packet.ttl <= 1 else errors.NET_UNREACHABLE if not mtu else errors.TOO_BIG if too_big else None
+        kind = (
+            errors.EXPIRED
+            if packet.ttl <= 1
+            else errors.NET_UNREACHABLE
+            if not mtu
+            else errors.TOO_BIG
+            if too_big
+            else None
+        )
         if kind is None:
             self.send(packet._replace(ttl=packet.ttl - 1), now)
         elif (own := self.source(packet.src)) is not None and not errors.is_error(packet):
-            self.send(errors.answer(packet._replace(dst=own), _bytes(packet), kind, mtu if kind is errors.TOO_BIG else 0), now)
+            self.send(
+                errors.answer(packet._replace(dst=own), _bytes(packet), kind, mtu if kind is errors.TOO_BIG else 0), now
+            )
 
     def send_udp(self, socket: Socket, to: tuple[Address, int], payload: bytes, now: float, *, ttl: int = 64) -> None:
         """Send a datagram from a socket; without a route it is dropped."""
@@ -199,7 +209,9 @@ class Stack:
         way = self.way(address)
         if isinstance(address, IPv4Address):
             payload = discovery.arp_request(self.mac, way.source if way else discovery.NOBODY, address)
-            self._frames.append(ethernet.build(Ethernet(mac or ethernet.BROADCAST, self.mac, ethernet.TYPE_ARP, payload)))
+            self._frames.append(
+                ethernet.build(Ethernet(mac or ethernet.BROADCAST, self.mac, ethernet.TYPE_ARP, payload))
+            )
         elif way is not None and isinstance(way.source, IPv6Address):
             packet = discovery.solicitation(self.mac, way.source, address, at_once=mac is not None)
             self._transmit(mac or discovery.group_mac(packet.dst), packet, now)
@@ -221,7 +233,9 @@ class Stack:
         known = self.neighbors.known.get(received.address)
         is_news = is_for_us if known is None else received.overrides or known.mac in (None, received.mac)
         if received.mac and int(received.address) and is_news:
-            for packet in self.neighbors.learn(received.address, received.mac, now, answered=received.answered, router=received.router):
+            for packet in self.neighbors.learn(
+                received.address, received.mac, now, answered=received.answered, router=received.router
+            ):
                 self.send(packet, now)
         if not is_for_us or received.asked is None:
             return
@@ -257,7 +271,9 @@ class Stack:
             received = discovery.parse_neighbor(packet, message)
             if received is not None:
                 self._receive_neighbor(received, now)
-        elif message.type == icmp6.ROUTER_ADVERT and packet.ttl == discovery.HOPS and isinstance(packet.src, IPv6Address):
+        elif (
+            message.type == icmp6.ROUTER_ADVERT and packet.ttl == discovery.HOPS and isinstance(packet.src, IPv6Address)
+        ):
             self.autoconf.receive(packet.src, message, self.mac, self.routing, now)
         else:
             self._receive_icmp(packet, message, own, now)
@@ -267,7 +283,11 @@ class Stack:
         if message.type == REQUEST[version] and (own or version == 6):
             source = packet.dst if own else self.source(packet.src) or packet.dst
             reply = message._replace(type=REPLY[version])
-            data = icmp4.build(reply) if isinstance(reply, icmp4.Icmp4) else icmp6.build(reply, int(source), int(packet.src))
+            data = (
+                icmp4.build(reply)
+                if isinstance(reply, icmp4.Icmp4)
+                else icmp6.build(reply, int(source), int(packet.src))
+            )
             self.send(Packet(source, packet.src, packet.proto, data), now)
         elif message.type == REPLY[version]:
             self._answered(message.rest, packet, None, now)
@@ -277,7 +297,8 @@ class Stack:
     def _receive_udp(self, packet: Packet, own: bool, now: float) -> None:
         message = udp.parse(packet.payload)
         datagram = Datagram(packet.src, message.src, message.payload, now)
-        # Give the datagram to the DHCP clients before the destination address is checked, because they have no address yet.
+        # Give the datagram to the DHCP clients before the destination address is checked, because they have no address
+        # yet.
         for answer in self.leases.receive(message.dst, datagram, now):
             self.send(answer, now)
         socket = self.udp.bound.get(message.dst)
@@ -317,7 +338,10 @@ class Stack:
         ping = self.pings.get(rest >> 16)
         sequence = rest & 0xFFFF
         if ping is not None and sequence in ping.sent:
-            ping.answered(Answer(sequence, str(packet.src), packet.ttl, now - ping.sent[sequence], error, len(packet.payload)), now)
+            ping.answered(
+                Answer(sequence, str(packet.src), packet.ttl, now - ping.sent[sequence], error, len(packet.payload)),
+                now,
+            )
 
     def _failed(self, failure: Failure, now: float) -> None:
         """Handle an ICMP error about a packet that this guest sent."""

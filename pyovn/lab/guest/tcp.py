@@ -1,5 +1,7 @@
-"""A TCP connection (RFC 9293) with retransmission and congestion control (RFC 5681, 6298, 6582). The sequence numbers in this module do
-not wrap, and the local SYN is number 0. They are reduced to 32 bits only on the wire.
+"""A TCP connection (RFC 9293) with retransmission and congestion control (RFC 5681, 6298, 6582).
+
+The sequence numbers in this module do not wrap, and the local SYN is number 0. They are reduced to 32 bits only on the
+wire.
 """
 
 from __future__ import annotations
@@ -194,7 +196,9 @@ class TcpSocket:
             self._window = segment.window
             self._acknowledged(segment, now)
         if self.expected and (segment.payload or segment.flags & (SYN | FIN)):
-            self._accept(near(self.expected, segment.seq + bool(segment.flags & SYN)), segment.payload, bool(segment.flags & FIN))
+            self._accept(
+                near(self.expected, segment.seq + bool(segment.flags & SYN)), segment.payload, bool(segment.flags & FIN)
+            )
             if self.state is not State.SYN_RECEIVED:
                 self._send(ACK, self._next, b"")
         self.push(now)
@@ -217,7 +221,10 @@ class TcpSocket:
             self.push(now)
 
     def fail(self, why: str) -> None:
-        """Handle an ICMP unreachable error. It ends a connection attempt, but an established connection keeps retransmitting."""
+        """Handle an ICMP unreachable error.
+
+        It ends a connection attempt, but an established connection keeps retransmitting.
+        """
         if self.state is State.SYN_SENT:
             self.state = State.UNREACHABLE
             self.due = NEVER

@@ -26,7 +26,13 @@ def arping(call: Call) -> Outcome:
         raise ToolError("usage error: Destination address required", 2)
     asked = call.names.address(options.operands[0], call.namespace, 4)
     guest = _device(call, options.given.get("I", options.given.get("i", "")), asked)
-    source = NOBODY if "D" in options else asked if {"U", "A"} & options.given.keys() else guest.stack.source(asked) or NOBODY
+    source = (
+        NOBODY
+        if "D" in options
+        else asked
+        if {"U", "A"} & options.given.keys()
+        else guest.stack.source(asked) or NOBODY
+    )
     source = call.own(options.given["s"], 4) if "s" in options else source
     lines = [f"ARPING {asked} from {source} {guest.name}"]
     count = min(options.whole("c", options.whole("w", USUAL_COUNT)), options.whole("w", 0) or MAX_COUNT)
@@ -60,7 +66,10 @@ def _device(call: Call, name: str, asked: object) -> Guest:
 
 
 def _ask(guest: Guest, source: Address, asked: Address, mac: int, operation: int) -> int:
-    """Send an ARP request or a gratuitous ARP reply, and wait for a reply. Returns the reply's MAC address, or 0 if none arrives."""
+    """Send an ARP request or a gratuitous ARP reply, and wait for a reply.
+
+    Returns the reply's MAC address, or 0 if none arrives.
+    """
 
     def answers(frame: bytes) -> bool:
         seen = ethernet.parse(frame)
@@ -70,7 +79,9 @@ def _ask(guest: Guest, source: Address, asked: Address, mac: int, operation: int
         return message.op == arp.REPLY and message.spa == int(asked)
 
     received = guest.capture(answers, most=1)
-    payload = arp.build(arp.Arp(operation, guest.stack.mac, int(source), guest.stack.mac if operation == arp.REPLY else 0, int(asked)))
+    payload = arp.build(
+        arp.Arp(operation, guest.stack.mac, int(source), guest.stack.mac if operation == arp.REPLY else 0, int(asked))
+    )
     guest.send(ethernet.build(Ethernet(mac or ethernet.BROADCAST, guest.stack.mac, ethernet.TYPE_ARP, payload)))
     guest.world.run_until(lambda: bool(len(received)), guest.world.now + INTERVAL_S)
     received.stop()

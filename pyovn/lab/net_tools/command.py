@@ -25,7 +25,10 @@ class Target(NamedTuple):
 
 
 class Names(NamedTuple):
-    """The state that the network tools of a host share: its devices and its shell. It also resolves host names for each namespace."""
+    """The state that the network tools of a host share: its devices and its shell.
+
+    It also resolves host names for each namespace.
+    """
 
     devices: Devices
     shell: Shell
@@ -81,12 +84,16 @@ class Names(NamedTuple):
                 known += lookup.addresses()
         fitting = [found for found in known if version in (0, found.version)]
         if not fitting:
-            raise ToolError(f"{name}: {'Name or service not known' if asked else 'Temporary failure in name resolution'}", 2)
+            raise ToolError(
+                f"{name}: {'Name or service not known' if asked else 'Temporary failure in name resolution'}", 2
+            )
         return fitting[0]
 
 
 class Call(NamedTuple):
-    """One invocation of a network tool: its arguments, its network namespace ("" for the root namespace), and its standard input."""
+    """One invocation of a network tool: its arguments, its network namespace ("" for the root namespace), and its
+    standard input.
+    """
 
     names: Names
     words: list[str]
@@ -114,7 +121,11 @@ class Call(NamedTuple):
     def own(self, name: str, version: int = 0) -> Address:
         """Resolve a name to a local address that a socket can bind to."""
         found = self.names.address(name, self.namespace, version)
-        if not (found.is_unspecified or found.is_loopback or any(guest.stack.routing.is_own(found) for guest in self.devices)):
+        if not (
+            found.is_unspecified
+            or found.is_loopback
+            or any(guest.stack.routing.is_own(found) for guest in self.devices)
+        ):
             raise ToolError(f"bind {name}: Cannot assign requested address", 2)
         return found
 

@@ -14,9 +14,25 @@ from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse, unsupport
 PATIENCE_S = 10.0
 _STATUS = re.compile(rb"HTTP/\S+ \d+\b")
 NO_WEB = "the lab is not connected to the internet"
-LONG = {"max-time": "m", "connect-timeout": "connect-timeout=", "silent": "s", "show-error": "S", "fail": "f", "head": "I", "include": "i",
-        "output": "o", "write-out": "w", "ipv4": "4", "ipv6": "6", "location": "L", "verbose": "v", "noproxy": "noproxy=",
-        "header": "H", "request": "X", "data": "d"}  # fmt: skip
+LONG = {
+    "max-time": "m",
+    "connect-timeout": "connect-timeout=",
+    "silent": "s",
+    "show-error": "S",
+    "fail": "f",
+    "head": "I",
+    "include": "i",
+    "output": "o",
+    "write-out": "w",
+    "ipv4": "4",
+    "ipv6": "6",
+    "location": "L",
+    "verbose": "v",
+    "noproxy": "noproxy=",
+    "header": "H",
+    "request": "X",
+    "data": "d",
+}
 
 
 def curl(call: Call) -> Outcome:
@@ -63,8 +79,13 @@ def _request(url: http.Url, options: ToolArguments) -> bytes:
     data = "&".join(options.every.get("d", ()))
     if data.startswith("@"):
         raise unsupported("data from a file")
-    headers = {"User-Agent": options.given.get("A", "curl")} | ({"Content-Length": str(len(data.encode()))} if "d" in options else {})
-    headers |= {name.title(): value.strip() for name, _, value in (header.partition(":") for header in options.every.get("H", ()))}
+    headers = {"User-Agent": options.given.get("A", "curl")} | (
+        {"Content-Length": str(len(data.encode()))} if "d" in options else {}
+    )
+    headers |= {
+        name.title(): value.strip()
+        for name, _, value in (header.partition(":") for header in options.every.get("H", ()))
+    }
     method = options.given.get("X") or ("HEAD" if "I" in options else "POST" if "d" in options else "GET")
     return http.request(url, method, headers) + data.encode()
 
@@ -76,7 +97,11 @@ def wget(call: Call) -> Outcome:
         raise unsupported("more than one try")
     if not options.at_most(1):
         raise ToolError("missing URL")
-    file = options.given.get("O") or options.operands[0].rpartition("//")[2].partition("/")[2].rpartition("/")[2] or "index.html"
+    file = (
+        options.given.get("O")
+        or options.operands[0].rpartition("//")[2].partition("/")[2].rpartition("/")[2]
+        or "index.html"
+    )
     flags = [flag for letter, flag in (("q", "-s"), ("4", "-4"), ("6", "-6")) if letter in options]
     return curl(call._replace(words=["-f", *flags, "-m", options.given.get("T", "0"), "-o", file, options.operands[0]]))
 
@@ -98,7 +123,10 @@ def outcome(connection: TcpSocket, url: http.Url, seconds: float, given: dict[st
     if connection.state is State.RESET:
         return Outcome(err="curl: (56) Recv failure: Connection reset by peer\n", status=56)
     if connection.connected:
-        return Outcome(err=f"curl: (28) Operation timed out after {seconds * 1000:.0f} milliseconds with 0 bytes received\n", status=28)
+        return Outcome(
+            err=f"curl: (28) Operation timed out after {seconds * 1000:.0f} milliseconds with 0 bytes received\n",
+            status=28,
+        )
     return Outcome(err=f"curl: (28) {_failed(url, seconds, 'Timeout was reached')[4:]}\n", status=28)
 
 

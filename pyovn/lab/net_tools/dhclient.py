@@ -12,7 +12,9 @@ from pyovn.lab.shell.arguments import parse
 
 def dhclient(call: Call) -> Outcome:
     # Ignore -pf, -lf and -nw: the simulated client keeps no files, and always runs to completion.
-    words = [word for before, word in pairwise(["", *call.words]) if not {before, word} & {"-pf", "-lf"} and word != "-nw"]
+    words = [
+        word for before, word in pairwise(["", *call.words]) if not {before, word} & {"-pf", "-lf"} and word != "-nw"
+    ]
     options = parse(words, "146diINqrvx", "", {"no-pid": "no-pid"})
     options.at_most(1)
     guest = next((guest for guest in call.devices if guest.name in options.operands or not options.operands), None)

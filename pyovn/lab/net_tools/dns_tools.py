@@ -48,7 +48,9 @@ def dig(call: Call) -> Outcome:
         return Outcome("".join(f"{text(record)}\n" for record in answers), status=0 if lookup.reply else 9)
     title = f"\n; <<>> DiG 9.18 <<>> {' '.join(call.words)}\n;; global options: +cmd\n"
     if lookup.reply is None:
-        tries = [f";; communications error to {asked}#53: timed out\n" for asked in lookup.servers for _ in range(ATTEMPTS)]
+        tries = [
+            f";; communications error to {asked}#53: timed out\n" for asked in lookup.servers for _ in range(ATTEMPTS)
+        ]
         return Outcome(f"{title}{''.join(tries)};; no servers could be reached\n", status=9)
     return Outcome(title + "\n".join(_sections(lookup, lookup.reply)) + "\n")
 
@@ -102,7 +104,12 @@ def host(call: Call) -> Outcome:
 
 
 def _sentence(record: dns.Record) -> str:
-    words = {dns.A: "has address", dns.AAAA: "has IPv6 address", dns.PTR: "domain name pointer", dns.CNAME: "is an alias for"}
+    words = {
+        dns.A: "has address",
+        dns.AAAA: "has IPv6 address",
+        dns.PTR: "domain name pointer",
+        dns.CNAME: "is an alias for",
+    }
     return f"{record.name} {words.get(record.type, 'has a record')} {_data(record)}"
 
 
@@ -159,4 +166,10 @@ def _address(text: str) -> Address:
 def _data(record: dns.Record) -> str:
     if record.type == dns.A:
         return str(IPv4Address(record.data))
-    return str(IPv6Address(record.data)) if record.type == dns.AAAA else f"{record.target}." if record.target else record.data.hex()
+    return (
+        str(IPv6Address(record.data))
+        if record.type == dns.AAAA
+        else f"{record.target}."
+        if record.target
+        else record.data.hex()
+    )

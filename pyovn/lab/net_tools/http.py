@@ -46,7 +46,10 @@ def parse_url(text: str) -> Url:
 
 def request(url: Url, method: str, headers: dict[str, str]) -> bytes:
     """The request line and headers of an HTTP/1.0 request."""
-    lines = (f"{name}: {value}\r\n" for name, value in {"Host": url.authority, "User-Agent": "", "Accept": "*/*", **headers}.items())
+    lines = (
+        f"{name}: {value}\r\n"
+        for name, value in {"Host": url.authority, "User-Agent": "", "Accept": "*/*", **headers}.items()
+    )
     return f"{method} {url.path} HTTP/1.0\r\n{''.join(lines)}\r\n".encode()
 
 
@@ -59,7 +62,9 @@ def answer(files: Files, folder: str, request: bytes) -> bytes | None:
     wanted = files.path(folder + normpath(f"/{path}"))
     text = files.texts.get(files.path(f"{wanted}/index.html") if wanted in files.folders else wanted)
     if text is None and wanted in files.folders:
-        text = "".join([f"<h1>Directory listing for {path}</h1>\n", *(f"<li>{name}</li>\n" for name in files.inside(wanted))])
+        text = "".join(
+            [f"<h1>Directory listing for {path}</h1>\n", *(f"<li>{name}</li>\n" for name in files.inside(wanted))]
+        )
     status, body = ("200 OK", text) if text is not None else ("404 File not found", "Error response\n")
     if words[0] not in ("GET", "HEAD"):
         status = "501 Unsupported method"

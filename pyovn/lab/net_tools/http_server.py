@@ -31,7 +31,9 @@ def python3(call: Call) -> Outcome:
     devices = call.devices
     folder = files.path(directory)
     # Treat `::` like no bind address, because Python's server then accepts both IPv4 and IPv6.
-    server = BoundServer(None if bind in ("", "::") else call.own(bind), answering(lambda request: http.answer(files, folder, request)))
+    server = BoundServer(
+        None if bind in ("", "::") else call.own(bind), answering(lambda request: http.answer(files, folder, request))
+    )
     for guest in devices:
         guest.stack.tcp.servers[port] = server
 

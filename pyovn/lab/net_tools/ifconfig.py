@@ -20,7 +20,11 @@ def ifconfig(call: Call) -> Outcome:
     if words[0] == "lo":
         if set(words[1:]) - {"up", "down", "127.0.0.1"}:
             raise unsupported("settings of lo other than up and down; use ip")
-        return call.run(["ip", "link", "set", "lo", "down" if "down" in words else "up"] if words[1:] else ["ip", "address", "show", "lo"])
+        return call.run(
+            ["ip", "link", "set", "lo", "down" if "down" in words else "up"]
+            if words[1:]
+            else ["ip", "address", "show", "lo"]
+        )
     guest = call.names.devices.find(words[0], call.namespace)
     if guest is None:
         raise ToolError(f"{words[0]}: error while getting interface information: No such device")
@@ -80,4 +84,8 @@ def _lines(guest: Guest) -> Iterator[str]:
     for side, counted in (("RX", guest.received), ("TX", guest.sent)):
         yield f"        {side} packets {counted.packets}  bytes {counted.bytes} ({counted.bytes:.1f} B)"
         errors = "overruns 0  frame 0" if side == "RX" else "overruns 0  carrier 0  collisions 0"
-        yield f"        {side} errors 0  dropped 0  {errors}" if side == "RX" else f"        {side} errors 0  dropped 0 {errors}"
+        yield (
+            f"        {side} errors 0  dropped 0  {errors}"
+            if side == "RX"
+            else f"        {side} errors 0  dropped 0 {errors}"
+        )

@@ -22,13 +22,17 @@ OBJECTS = ("address", "route", "neighbor", "neighbour", "link", "netns", "tuntap
 MISSING = ("rule", "tunnel", "xfrm", "vrf", "maddr", "mroute", "monitor", "nexthop")
 CHANGES = ("add", "append", "change", "del", "delete", "flush", "replace")
 COMMANDS = {
-    "address": (*CHANGES, *SHOW), "route": (*CHANGES, "get", "list", "show"), "neighbor": (*CHANGES, *SHOW),
+    "address": (*CHANGES, *SHOW),
+    "route": (*CHANGES, "get", "list", "show"),
+    "neighbor": (*CHANGES, *SHOW),
     "link": ("add", "set", "delete", *SHOW),
-    "netns": ("list", "show", "exec", "add", "delete"), "tuntap": ("add", "delete"),
-}  # fmt: skip
+    "netns": ("list", "show", "exec", "add", "delete"),
+    "tuntap": ("add", "delete"),
+}
 FLAGS = {
-    "-4": "4", "-6": "6", "-j": "json", "-json": "json", "-br": "brief", "-brief": "brief", "-o": "one", "-oneline": "one", "-s": "stats",
-    "-stats": "stats", "-p": "pretty", "-pretty": "pretty", "-c": "color", "-color": "color",
+    "-4": "4", "-6": "6", "-j": "json", "-json": "json", "-br": "brief", "-brief": "brief", "-o": "one",
+    "-oneline": "one", "-s": "stats", "-stats": "stats", "-p": "pretty", "-pretty": "pretty", "-c": "color",
+    "-color": "color",
     "-statistics": "stats", "-all": "all", "-a": "all",
 }  # fmt: skip
 
@@ -67,7 +71,9 @@ class Namespaces:
     def _dispatch(self, view: View, words: list[str], stdin: str) -> Outcome:
         named = next((name for name in OBJECTS if name.startswith(words[0])), "")
         if words[0] in MISSING:
-            raise IpError("RTNETLINK answers: Operation not supported", 2, absent=f"the lab's kernel has no `ip {words[0]}`")
+            raise IpError(
+                "RTNETLINK answers: Operation not supported", 2, absent=f"the lab's kernel has no `ip {words[0]}`"
+            )
         if not named:
             raise IpError(f'Object "{words[0]}" is unknown, try "ip help".')
         kind = "neighbor" if named == "neighbour" else named

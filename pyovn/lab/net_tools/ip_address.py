@@ -17,8 +17,9 @@ FOR_EVER = 0xFFFFFFFF
 
 
 def address(view: View, command: str, words: list[str], loopbacks: dict[str, list[str]]) -> str:
-    """Run `ip address COMMAND WORDS…`. For each namespace whose `lo` is up, `loopbacks` has the addresses of `lo` other than 127.0.0.1
-    and ::1.
+    """Run `ip address COMMAND WORDS…`.
+
+    For each namespace whose `lo` is up, `loopbacks` has the addresses of `lo` other than 127.0.0.1 and ::1.
     """
     if command in (*SHOW, "flush"):
         alone, values = settings(words, ("dev", "scope"), flags=("up",) if command in SHOW else ())
@@ -27,21 +28,29 @@ def address(view: View, command: str, words: list[str], loopbacks: dict[str, lis
         if command in SHOW:
             return _show(view, name, loopbacks, scope, only_up="up" in values)
         for guest in view.guests(name):
-            for interface in [each for each in guest.addresses if view.family in (0, each.version) and scope in ("", _scope(each))]:
+            for interface in [
+                each for each in guest.addresses if view.family in (0, each.version) and scope in ("", _scope(each))
+            ]:
                 guest.stack.routing.withdraw(interface)
         return ""
-    # The lab accepts only the subnet's last address for `brd`. It ignores `nodad`, because it has no duplicate address detection.
+    # The lab accepts only the subnet's last address for `brd`. It ignores `nodad`, because it has no duplicate address
+    # detection.
     alone, values = settings(words, ("dev", "brd", "broadcast", "scope"), flags=("nodad",))
     name = values.get("dev", "")
     if not alone or not name:
         raise IpError('Not enough information: "dev" argument is required.' if alone else INCOMPLETE, 255)
     interface = _interface(alone[0])
-    usual = {"scope": [_scope(interface)], **{key: ["+", str(interface.network.broadcast_address)] for key in ("brd", "broadcast")}}
+    usual = {
+        "scope": [_scope(interface)],
+        **{key: ["+", str(interface.network.broadcast_address)] for key in ("brd", "broadcast")},
+    }
     for key in (key for key, fitting in usual.items() if values.get(key, fitting[0]) not in fitting):
         raise unsupported(f"{key} {values[key]} for {interface}")
     if name == "lo":
         others = [text for text in loopbacks.get(view.namespace, ()) if text != str(interface)]
-        loopbacks[view.namespace] = others if command == "del" or interface.ip.is_loopback else [*others, str(interface)]
+        loopbacks[view.namespace] = (
+            others if command == "del" or interface.ip.is_loopback else [*others, str(interface)]
+        )
         for guest in view.guests():
             guest.stack.routing.local = {ip_interface(text).ip for text in loopbacks[view.namespace]}
         return ""
@@ -81,7 +90,9 @@ def _show(view: View, name: str, loopbacks: dict[str, list[str]], scope: str, *,
             addresses = sorted(guest.addresses, key=lambda interface: interface.version)
             own = [_own(guest, each, view.now) for each in addresses if view.family in (0, each.version)]
             records.append({**ip_link.device(guest), "addr_info": own})
-    records = [{**each, "addr_info": [own for own in each["addr_info"] if scope in ("", own["scope"])]} for each in records]
+    records = [
+        {**each, "addr_info": [own for own in each["addr_info"] if scope in ("", own["scope"])]} for each in records
+    ]
     return _shown(view, [each for each in records if each["addr_info"] or not (view.family or scope)])
 
 
@@ -112,16 +123,26 @@ def _own(guest: Guest, interface: Interface, now: float) -> Record:
 def _record(interface: Interface, label: str, scope: str) -> dict[str, Any]:
     named = {"label": label} if interface.version == 4 else {}
     return {
-        "family": FAMILIES[interface.version], "local": str(interface.ip), "prefixlen": interface.network.prefixlen, "scope": scope,
+        "family": FAMILIES[interface.version],
+        "local": str(interface.ip),
+        "prefixlen": interface.network.prefixlen,
+        "scope": scope,
         **named,
-        "valid_life_time": FOR_EVER, "preferred_life_time": FOR_EVER,
-    }  # fmt: skip
+        "valid_life_time": FOR_EVER,
+        "preferred_life_time": FOR_EVER,
+    }
 
 
 def _shown(view: View, records: list[Record]) -> str:
     if "brief" in view.flags:
-        short = [{name: each[name] for name in ("link", "ifname", "operstate", "addr_info") if name in each} for each in records]
-        lines = (ip_link.brief_line(each, "".join(f"{own['local']}/{own['prefixlen']} " for own in each["addr_info"])) for each in records)
+        short = [
+            {name: each[name] for name in ("link", "ifname", "operstate", "addr_info") if name in each}
+            for each in records
+        ]
+        lines = (
+            ip_link.brief_line(each, "".join(f"{own['local']}/{own['prefixlen']} " for own in each["addr_info"]))
+            for each in records
+        )
         return view.printed(short, lines)
     whole = [{name: value for name, value in each.items() if name != "stats64"} for each in records]
     if "one" in view.flags:

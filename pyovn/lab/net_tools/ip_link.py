@@ -11,8 +11,9 @@ from pyovn.lab.shell.arguments import unsupported
 
 
 def link(view: View, command: str, words: list[str], loopbacks: dict[str, list[str]], known: set[str]) -> str:
-    """Run `ip link COMMAND WORDS…`. The keys of `loopbacks` are the namespaces whose `lo` is up, and `known` has the names of all
-    namespaces.
+    """Run `ip link COMMAND WORDS…`.
+
+    The keys of `loopbacks` are the namespaces whose `lo` is up, and `known` has the names of all namespaces.
     """
     if command == "add":
         add_link(view, words, known)
@@ -22,7 +23,9 @@ def link(view: View, command: str, words: list[str], loopbacks: dict[str, list[s
         raise unsupported(f"{min(others)} {'as a filter' if command in SHOW else 'for lo'}")
     if command in SHOW:
         records = [loopback(up=view.namespace in loopbacks)] if name in ("", "lo") else []
-        records += [device(guest) for guest in (view.guests(name) if name != "lo" else ()) if "up" not in values or guest.up]
+        records += [
+            device(guest) for guest in (view.guests(name) if name != "lo" else ()) if "up" not in values or guest.up
+        ]
         return shown(view, records)
     if command == "del":
         view.devices.remove(view.device(name))
@@ -39,10 +42,18 @@ def loopback(*, up: bool) -> Record:
     """The `ip -j link` record of `lo`, which every namespace has."""
     flags = ["LOOPBACK", "UP", "LOWER_UP"] if up else ["LOOPBACK"]
     return {
-        "ifindex": 1, "ifname": "lo", "flags": flags, "mtu": 65536, "qdisc": "noqueue" if up else "noop",
-        "operstate": "UNKNOWN" if up else "DOWN", "group": "default", "txqlen": 1000,
-        "link_type": "loopback", "address": "00:00:00:00:00:00", "broadcast": "00:00:00:00:00:00",
-    }  # fmt: skip
+        "ifindex": 1,
+        "ifname": "lo",
+        "flags": flags,
+        "mtu": 65536,
+        "qdisc": "noqueue" if up else "noop",
+        "operstate": "UNKNOWN" if up else "DOWN",
+        "group": "default",
+        "txqlen": 1000,
+        "link_type": "loopback",
+        "address": "00:00:00:00:00:00",
+        "broadcast": "00:00:00:00:00:00",
+    }
 
 
 def device(guest: Guest) -> Record:
@@ -54,11 +65,20 @@ def device(guest: Guest) -> Record:
     state = "DOWN" if not connected else "UNKNOWN" if guest.is_virtual else "UP"
     queue = "noop" if not guest.up else "noqueue" if guest.is_virtual or guest.peer else "fq_codel"
     return {
-        "ifindex": guest.index, **({"link": guest.peer.name} if guest.peer else {}), "ifname": guest.name, "flags": flags,
-        "mtu": guest.mtu, "qdisc": queue, "operstate": state, "group": "default", "txqlen": 1000,
-        "link_type": "ether", "address": guest.mac, "broadcast": "ff:ff:ff:ff:ff:ff",
+        "ifindex": guest.index,
+        **({"link": guest.peer.name} if guest.peer else {}),
+        "ifname": guest.name,
+        "flags": flags,
+        "mtu": guest.mtu,
+        "qdisc": queue,
+        "operstate": state,
+        "group": "default",
+        "txqlen": 1000,
+        "link_type": "ether",
+        "address": guest.mac,
+        "broadcast": "ff:ff:ff:ff:ff:ff",
         "stats64": {"rx": guest.received.record(), "tx": guest.sent.record()},
-    }  # fmt: skip
+    }
 
 
 def shown(view: View, records: list[Record]) -> str:
@@ -70,7 +90,9 @@ def shown(view: View, records: list[Record]) -> str:
     whole = [{name: value for name, value in each.items() if stats or name != "stats64"} for each in records]
     lines = [brief_line(each, f"{each['address']} <{','.join(each['flags'])}> ") for each in records] if brief else []
     between = "\\" if "one" in view.flags else "\n"
-    return view.printed(short if brief else whole, lines if brief else (between.join(_text(each, stats=stats)) for each in records))
+    return view.printed(
+        short if brief else whole, lines if brief else (between.join(_text(each, stats=stats)) for each in records)
+    )
 
 
 def _text(record: Record, *, stats: bool) -> Iterator[str]:
@@ -86,8 +108,8 @@ def _text(record: Record, *, stats: bool) -> Iterator[str]:
 def title(record: Record, mode: str = "") -> str:
     """The first line of a device in the output of `ip link` and `ip address`."""
     return (
-        f"{record['ifindex']}: {_name(record)}: <{','.join(record['flags'])}> mtu {record['mtu']} qdisc {record['qdisc']} "
-        f"state {record['operstate']}{mode} group default qlen {record['txqlen']}"
+        f"{record['ifindex']}: {_name(record)}: <{','.join(record['flags'])}> mtu {record['mtu']} qdisc "
+        f"{record['qdisc']} state {record['operstate']}{mode} group default qlen {record['txqlen']}"
     )
 
 

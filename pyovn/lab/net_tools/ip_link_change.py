@@ -13,11 +13,26 @@ from pyovn.lab.shell.arguments import unsupported
 MIN_MTU = 68
 MAX_MTU = 65535
 MAX_VLAN = 4094
-VALUES = ("address", "addr", "mtu", "netns", "name", "master", "type", "dev", "link", "id", "arp", "multicast", "allmulticast", "promisc")
+VALUES = (
+    "address",
+    "addr",
+    "mtu",
+    "netns",
+    "name",
+    "master",
+    "type",
+    "dev",
+    "link",
+    "id",
+    "arp",
+    "multicast",
+    "allmulticast",
+    "promisc",
+)
 FLAGS = ("up", "down", "nomaster")
 ALWAYS_ON = ("arp", "multicast")
-"""Device flags that the lab cannot turn off. `promisc` and `allmulticast` are accepted but have no effect, because captures and bridges
-always get every frame.
+"""Device flags that the lab cannot turn off. `promisc` and `allmulticast` are accepted but have no effect, because
+captures and bridges always get every frame.
 """
 KINDS = ("veth", "vlan", "bridge", "dummy")
 EXISTS = "RTNETLINK answers: File exists"
@@ -39,11 +54,15 @@ def add_link(view: View, words: list[str], known: set[str]) -> None:
     if not kind:
         raise IpError('Not enough information: "type" argument is required', 2)
     if kind not in KINDS:
-        raise IpError("Error: Unknown device type.", 2, absent=f"the lab's kernel has no {kind} devices, only {', '.join(KINDS)}")
+        raise IpError(
+            "Error: Unknown device type.", 2, absent=f"the lab's kernel has no {kind} devices, only {', '.join(KINDS)}"
+        )
     created: list[Guest] = []
     try:
         for name, own in map(link_settings, (words[:at], words[at + 1 :]) if kind == "veth" else (words,)):
-            created.append(_new(view, name, kind, _namespace(own.pop("netns"), known) if "netns" in own else view.namespace))
+            created.append(
+                _new(view, name, kind, _namespace(own.pop("netns"), known) if "netns" in own else view.namespace)
+            )
             set_link(view, created[-1], own, known)
         _connect(view, created, values)
     except IpError:
@@ -105,7 +124,10 @@ def set_link(view: View, guest: Guest, values: dict[str, str], known: set[str]) 
 
 
 def _namespace(name: str, known: set[str]) -> str:
-    """Validate the value of `netns`. The value 1 (the process id of init) selects the root namespace, which is returned as ""."""
+    """Validate the value of `netns`.
+
+    The value 1 (the process id of init) selects the root namespace, which is returned as "".
+    """
     if name not in (*known, "1"):
         raise IpError(f'Error: argument "{name}" is wrong: Invalid "netns" value', 255)
     return name if name in known else ""

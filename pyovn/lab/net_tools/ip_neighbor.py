@@ -14,11 +14,15 @@ from pyovn.packet.ethernet import mac_from_text
 
 def neighbor(view: View, command: str, words: list[str]) -> str:
     """Run `ip neighbor COMMAND WORDS…`."""
-    alone, values = settings(words, ("dev",) if command in (*SHOW, "flush") else ("dev", "lladdr", "nud"), flags=("all",))
+    alone, values = settings(
+        words, ("dev",) if command in (*SHOW, "flush") else ("dev", "lladdr", "nud"), flags=("all",)
+    )
     alone = [word for word in alone if word != "to"]
     guests = view.guests(values.get("dev", ""))
     if command in SHOW:
-        records = [record for guest in guests for record in _records(guest, view) if not alone or record["dst"] == alone[0]]
+        records = [
+            record for guest in guests for record in _records(guest, view) if not alone or record["dst"] == alone[0]
+        ]
         return view.printed(records, map(_text, records))
     if command == "flush":
         for guest in guests:

@@ -15,9 +15,11 @@ from pyovn.lab.shell.arguments import unsupported
 ROUTER_METRIC = 1024
 """The metric that is shown for an IPv6 route that was added without a metric."""
 VALUES = {
-    **dict.fromkeys((*SHOW, "flush"), ("dev", "table")), "get": ("from",), "del": ("via", "dev", "metric", "table"),
+    **dict.fromkeys((*SHOW, "flush"), ("dev", "table")),
+    "get": ("from",),
+    "del": ("via", "dev", "metric", "table"),
     **dict.fromkeys(("add", "append", "change", "replace"), ("via", "dev", "metric", "proto", "src", "scope", "table")),
-}  # fmt: skip
+}
 """The keywords that each subcommand accepts with a value."""
 UNNAMED = ("boot", "dhcp")
 """Routes with these origins are printed without `proto`."""
@@ -27,7 +29,9 @@ def route(view: View, command: str, words: list[str]) -> str:
     """Run `ip route COMMAND WORDS…`."""
     alone, values = settings(words, VALUES[command], flags=("onlink",))
     if values.get("table", "main") not in ("main", "all"):
-        raise IpError("RTNETLINK answers: Operation not supported", 2, absent="the lab's kernel has only the routing table main")
+        raise IpError(
+            "RTNETLINK answers: Operation not supported", 2, absent="the lab's kernel has only the routing table main"
+        )
     if command in SHOW:
         return _show(view, alone[0] if alone else "", values.get("dev", ""))
     if command == "get":
@@ -67,16 +71,27 @@ def _add(view: View, new: Route, values: dict[str, str], command: str) -> None:
     guests = view.guests(name)
     if new.via is None:
         if not name:
-            raise IpError("Error: Device for nexthop is not specified." if guests else "RTNETLINK answers: No such device", 2)
+            raise IpError(
+                "Error: Device for nexthop is not specified." if guests else "RTNETLINK answers: No such device", 2
+            )
         guest = guests[0]
     else:
-        candidates = [each for each in guests if "onlink" in values or ((way := each.stack.way(new.via)) and way.route.via is None)]
+        candidates = [
+            each
+            for each in guests
+            if "onlink" in values or ((way := each.stack.way(new.via)) and way.route.via is None)
+        ]
         if not candidates:
             raise IpError("Error: Nexthop has invalid gateway.", 2)
         guest = candidates[0]
     if not guest.up:
-        raise IpError("Error: Device for nexthop is not up." if name else "RTNETLINK answers: Network is unreachable", 2)
-    if "src" in values and [values["src"]] != [str(own.ip) for own in guest.addresses if own.version == new.network.version][:1]:
+        raise IpError(
+            "Error: Device for nexthop is not up." if name else "RTNETLINK answers: Network is unreachable", 2
+        )
+    if (
+        "src" in values
+        and [values["src"]] != [str(own.ip) for own in guest.addresses if own.version == new.network.version][:1]
+    ):
         raise unsupported("a source other than the device's first address")
     if values.get("scope") not in (None, "link" if new.via is None else "global"):
         raise unsupported(f"scope {values['scope']} for this route")
@@ -92,7 +107,11 @@ def _flush(view: View, wanted: str, name: str) -> None:
             stack.paths.clear()
             continue
         network = _network(wanted, view.family or 4) if wanted not in ("", "all") else None
-        chosen = [each for each in stack.routing.added if view.family in (0, each.network.version) and network in (None, each.network)]
+        chosen = [
+            each
+            for each in stack.routing.added
+            if view.family in (0, each.network.version) and network in (None, each.network)
+        ]
         stack.routing.added = [each for each in stack.routing.added if each not in chosen]
 
 
@@ -109,7 +128,13 @@ def _show(view: View, wanted: str, name: str) -> str:
     version = view.family or 4
     routes = [(guest, each) for guest in view.guests(name) for each in guest.stack.routing.routes(version) if guest.up]
     # Sort the default route last for IPv6, as `ip -6 route` does.
-    routes.sort(key=lambda pair: (version == 6 and pair[1].network == EVERYWHERE[6], int(pair[1].network.network_address), pair[1].metric))
+    routes.sort(
+        key=lambda pair: (
+            version == 6 and pair[1].network == EVERYWHERE[6],
+            int(pair[1].network.network_address),
+            pair[1].metric,
+        )
+    )
     if wanted:
         network = _network(wanted, version)
         routes = [(guest, each) for guest, each in routes if each.network == network]
@@ -140,7 +165,14 @@ def _record(guest: Guest, route: Route, now: float) -> Record:
 
 
 def _text(record: Record) -> str:
-    words = {"gateway": "via", "dev": "dev", "protocol": "proto", "scope": "scope", "prefsrc": "src", "metric": "metric"}
+    words = {
+        "gateway": "via",
+        "dev": "dev",
+        "protocol": "proto",
+        "scope": "scope",
+        "prefsrc": "src",
+        "metric": "metric",
+    }
     text = " ".join([record["dst"], *(f"{word} {record[name]}" for name, word in words.items() if name in record)])
     expires = f" expires {record['expires']}sec" if "expires" in record else ""
     return f"{text}{expires} pref {record['pref']}" if "pref" in record else f"{text} "
@@ -155,10 +187,14 @@ def _get(view: View, alone: list[str], source: Address | None) -> str:
         raise IpError("RTNETLINK answers: Network is unreachable", 2)
     record = _way(guest, destination, view.now)
     if source is not None:
-        if source.version != destination.version or not any(each.stack.routing.is_own(source) for each in view.guests()):
+        if source.version != destination.version or not any(
+            each.stack.routing.is_own(source) for each in view.guests()
+        ):
             raise unsupported("a source that is no address of this machine")
         # Linux reports the address that it would have chosen only for IPv6.
-        record = {key: value for key, value in record.items() if key != "prefsrc" or source.version == 6} | {"from": str(source)}
+        record = {key: value for key, value in record.items() if key != "prefsrc" or source.version == 6} | {
+            "from": str(source)
+        }
     return view.printed([record], [_way_text(record)])
 
 
@@ -168,7 +204,15 @@ def _way(guest: Guest, destination: Address, now: float) -> Record:
         own = {"type": "local", "dst": str(destination), "dev": "lo", "prefsrc": str(destination)}
         return {**own, "flags": [], "uid": 0, "cache": ["local"]}
     hop = {"gateway": str(way.hop)} if way.hop != destination else {}
-    record = {"dst": str(destination), **hop, "dev": guest.name, "prefsrc": str(way.source), "flags": [], "uid": 0, "cache": []}
+    record = {
+        "dst": str(destination),
+        **hop,
+        "dev": guest.name,
+        "prefsrc": str(way.source),
+        "flags": [],
+        "uid": 0,
+        "cache": [],
+    }
     mtu, until = guest.stack.paths.get(destination, (0, 0.0))
     return {**record, "expires": int(until - now), "metrics": [{"mtu": mtu}]} if now < until else record
 

@@ -17,8 +17,8 @@ UDP_RATE = 1e6
 DATAGRAM = 1448
 PATIENCE_S = 10.0
 LONG = {
-    "server": "s", "client": "c", "port": "p", "time": "t", "bytes": "n", "interval": "i", "udp": "u", "bitrate": "b", "bandwidth": "b",
-    "reverse": "R", "daemon": "D", "version4": "4", "version6": "6", "length": "l",
+    "server": "s", "client": "c", "port": "p", "time": "t", "bytes": "n", "interval": "i", "udp": "u", "bitrate": "b",
+    "bandwidth": "b", "reverse": "R", "daemon": "D", "version4": "4", "version6": "6", "length": "l",
 }  # fmt: skip
 RULE = "- - - - - - - - - - - - - - - - - - - - - - - - -"
 TCP_TITLE = "[ ID] Interval           Transfer     Bitrate         Retr"
@@ -30,7 +30,15 @@ def iperf3(call: Call) -> Outcome:
     """Run iperf3 as a server or client."""
     options = parse(call.words, "suRD46", "cptnibl", LONG)
     options.at_most(0)
-    options.refuse(*(("uRtnibl46", "for a server") if "s" in options else ("Ri", "with -u") if "u" in options else ("bl", "without -u")))
+    options.refuse(
+        *(
+            ("uRtnibl46", "for a server")
+            if "s" in options
+            else ("Ri", "with -u")
+            if "u" in options
+            else ("bl", "without -u")
+        )
+    )
     if "s" in options:
         return serve(call, options.whole("p", PORT, 65535))
     if "c" not in options:
@@ -48,7 +56,9 @@ def _connect(call: Call, options: ToolArguments, target: Target) -> TcpSocket:
     connection = guest.open_tcp(address, options.whole("p", PORT, 65535))
     call.world.run_until(lambda: connection.connected or connection.over, call.world.now + PATIENCE_S)
     if not connection.connected:
-        why = "Connection refused" if connection.state is State.REFUSED else connection.failure or "Connection timed out"
+        why = (
+            "Connection refused" if connection.state is State.REFUSED else connection.failure or "Connection timed out"
+        )
         raise ToolError(f"error - unable to connect to server: {why}")
     return connection
 
@@ -75,7 +85,10 @@ def _greeting(connection: TcpSocket, port: int) -> list[str]:
 
 
 def _tcp(call: Call, options: ToolArguments, target: Target) -> list[str]:
-    """Run a TCP test and return the report lines. Data flows from the client to the server, or with `-R` from the server to the client."""
+    """Run a TCP test and return the report lines.
+
+    Data flows from the client to the server, or with `-R` from the server to the client.
+    """
     connection = _connect(call, options, target)
     reverse = "R" in options
     amount = _amount(options)
@@ -90,7 +103,8 @@ def _tcp(call: Call, options: ToolArguments, target: Target) -> list[str]:
         return [*lines, f"{line(0.0, seconds, size)}                  receiver"]
     connection.withdraw()
     target.guest.close_tcp(connection)
-    # The bytes that are still on their way reach the receiver, so the sender's total has them too, and the time that they take.
+    # The bytes that are still on their way reach the receiver, so the sender's total has them too, and the time that
+    # they take.
     stopped = call.world.now
     size = size + connection.unsent
     call.world.run_until(lambda: connection.over or not connection.unsent, stopped + PATIENCE_S)
@@ -152,8 +166,14 @@ def _udp(call: Call, options: ToolArguments, target: Target) -> list[str]:
     arrived = Received(*json.loads(bytes(control.received) or b"[]"))
     lost = sent - arrived.packets
     return [
-        *_greeting(control, socket.port), f"{UDP_TITLE}Total Datagrams", f"{line(0.0, seconds, sent * size)}  {sent}", RULE,
+        *_greeting(control, socket.port),
+        f"{UDP_TITLE}Total Datagrams",
+        f"{line(0.0, seconds, sent * size)}  {sent}",
+        RULE,
         UDP_TITLE + UDP_TOTALS,
         f"{line(0.0, seconds, sent * size)}  0.000 ms  0/{sent} (0%)  sender",
-        f"{line(0.0, seconds, arrived.size)}  {arrived.jitter * 1000:.3f} ms  {lost}/{sent} ({100 * lost / max(sent, 1):.2g}%)  receiver",
-    ]  # fmt: skip
+        (
+            f"{line(0.0, seconds, arrived.size)}  {arrived.jitter * 1000:.3f} ms  {lost}/{sent} "
+            f"({100 * lost / max(sent, 1):.2g}%)  receiver"
+        ),
+    ]

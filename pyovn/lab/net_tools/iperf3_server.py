@@ -1,7 +1,7 @@
 """The iperf3 server, which counts received bytes and reports them to the client.
 
-The lab uses its own protocol on the TCP connection: `send N` requests N bytes, and `count PORT` requests the counters of the UDP
-datagrams that came from PORT. Any other data is test traffic, and is counted.
+The lab uses its own protocol on the TCP connection: `send N` requests N bytes, and `count PORT` requests the counters
+of the UDP datagrams that came from PORT. Any other data is test traffic, and is counted.
 """
 
 from __future__ import annotations
@@ -74,7 +74,9 @@ class Server:
         words = bytes(connection.received[:40]).split()
         if not connection.done and request.endswith(b"\n") and words[0] in (b"count", b"send"):
             number = int(words[1])
-            connection.send(self.datagrams.pop(number, Received()).text() if words[0] == b"count" else bytes(number), now)
+            connection.send(
+                self.datagrams.pop(number, Received()).text() if words[0] == b"count" else bytes(number), now
+            )
             connection.close(now)
             return
         if request and not connection.done:
@@ -96,7 +98,10 @@ def serve(call: Call, port: int) -> Outcome:
             guest.stack.tcp.servers.pop(port, None)
             guest.stack.udp.bound.pop(port, None)
         lines = [line(0.0, test.seconds, test.size) for server in servers for test in server.tests]
-        return Outcome("".join(f"{each}                  receiver\n" for each in lines), "iperf3: interrupt - the server has terminated\n")
+        return Outcome(
+            "".join(f"{each}                  receiver\n" for each in lines),
+            "iperf3: interrupt - the server has terminated\n",
+        )
 
     call.names.jobs.add(Job(f"iperf3 {' '.join(call.words)}", end))
     bar = "-" * 59

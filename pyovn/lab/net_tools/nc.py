@@ -26,9 +26,15 @@ def nc(call: Call) -> Outcome:
     if "l" in options:
         return _listen(call, options)
     if len(options.operands) != 2:
-        raise ToolError("missing port number" if options.operands else "usage: nc [-46lnuvz] [-p port] [-w seconds] [destination] [port]")
+        raise ToolError(
+            "missing port number"
+            if options.operands
+            else "usage: nc [-46lnuvz] [-p port] [-w seconds] [destination] [port]"
+        )
     target = call.target(options.operands[0], options)
-    outcomes = [(_datagram if "u" in options else _connect)(call, options, target, port) for port in _ports(options.operands[1])]
+    outcomes = [
+        (_datagram if "u" in options else _connect)(call, options, target, port) for port in _ports(options.operands[1])
+    ]
     return sum(outcomes, Outcome()) + Outcome(status=min(outcome.status for outcome in outcomes))
 
 
@@ -75,7 +81,8 @@ def _datagram(call: Call, options: ToolArguments, target: Target, port: int) -> 
     socket = _bind_udp(guest, *_source(call, options, target))
     guest.send_udp(socket, (address, port), call.stdin.encode() or b"X")
     call.world.run_until(
-        lambda: bool(socket.failures or (socket.received and "w" not in options)), call.world.now + min(_limit(options), 1.0)
+        lambda: bool(socket.failures or (socket.received and "w" not in options)),
+        call.world.now + min(_limit(options), 1.0),
     )
     guest.stack.udp.close(socket)
     if socket.failures:
@@ -85,8 +92,8 @@ def _datagram(call: Call, options: ToolArguments, target: Target, port: int) -> 
 
 
 def _listen(call: Call, options: ToolArguments) -> Outcome:
-    """Listen on a port as a background job. nc's standard input is sent to the client, and the received data is printed when the job
-    ends.
+    """Listen on a port as a background job. nc's standard input is sent to the client, and the received data is printed
+    when the job ends.
     """
     *names, number = [*options.operands, options.given["p"]] if "p" in options else options.operands or [""]
     if names[1:] or "-" in number:

@@ -15,7 +15,9 @@ NEIGHBOR = "{:24} {:7} {:19} {:21} {}\n"
 
 
 def route(call: Call) -> Outcome:
-    """`route [add|del] [-net|-host] DESTINATION [netmask MASK] [gw ADDRESS] [[dev] DEVICE]`: show or change the routing table."""
+    """`route [add|del] [-net|-host] DESTINATION [netmask MASK] [gw ADDRESS] [[dev] DEVICE]`: show or change the routing
+    table.
+    """
     operands = parse([word for word in call.words if word not in ("-net", "-host")], "n4", "").operands
     alone, values = settings(operands, ("netmask", "gw", "dev", "metric"), operands=3)
     if len(alone) > 1:
@@ -23,7 +25,10 @@ def route(call: Call) -> Outcome:
         values |= {"dev": alone[2]} if alone[2:] else {}
         words = (word for name, value in values.items() for word in (name.replace("gw", "via"), value))
         return call.run(["ip", "route", alone[0], destination, *words])
-    lines = ["Kernel IP routing table\n", ROUTE.format("Destination", "Gateway", "Genmask", "Flags", "Metric", "Ref", "Use", "Iface")]
+    lines = [
+        "Kernel IP routing table\n",
+        ROUTE.format("Destination", "Gateway", "Genmask", "Flags", "Metric", "Ref", "Use", "Iface"),
+    ]
     for each in json.loads(call.run(["ip", "-j", "route"]).out):
         network = IPv4Network(each["dst"].replace("default", "0.0.0.0/0"))
         flags = "U" + "G" * ("gateway" in each) + "H" * (network.prefixlen == 32)
@@ -37,14 +42,18 @@ def arp(call: Call) -> Outcome:
     options = parse(call.words, "ane", "dsi")
     if address := options.given.get("d") or options.given.get("s"):
         change = ["del", address] if "d" in options else ["replace", address, "lladdr", *options.operands[:1]]
-        return call.run(["ip", "neighbor", *change, "dev", options.given.get("i") or call.target(address, options).guest.name])
+        return call.run(
+            ["ip", "neighbor", *change, "dev", options.given.get("i") or call.target(address, options).guest.name]
+        )
     records = json.loads(call.run(["ip", "-j", "-4", "neighbor", "show", *options.at_most(1)]).out)
     records = [each for each in records if options.given.get("i", each["dev"]) == each["dev"]]
     known = [(each["dst"], each.get("lladdr", "(incomplete)"), each["dev"]) for each in records]
     if "a" in options:
         return Outcome("".join(f"? ({address}) at {mac} [ether] on {device}\n" for address, mac, device in known))
     lines = [NEIGHBOR.format(address, "ether", mac, "C", device) for address, mac, device in known]
-    return Outcome("".join([NEIGHBOR.format("Address", "HWtype", "HWaddress", "Flags Mask", "Iface"), *lines]) if lines else "")
+    return Outcome(
+        "".join([NEIGHBOR.format("Address", "HWtype", "HWaddress", "Flags Mask", "Iface"), *lines]) if lines else ""
+    )
 
 
 def brctl(call: Call) -> Outcome:

@@ -35,9 +35,16 @@ def ping(call: Call) -> Outcome:
     limit_s = options.number("w", 0) or jobs.limit_s
     usual = min(ceil(limit_s / interval), MAX_COUNT) or (MAX_COUNT if jobs.in_background else USUAL_COUNT)
     run = Ping(
-        destination, options.whole("c", usual, MAX_COUNT), interval, options.number("W", LINGER_S), options.whole("t", 64, 255),
-        options.whole("s", 56, MAX_SIZE), fragments=discovery != "do", source=source, whole=discovery != "dont",
-    )  # fmt: skip
+        destination,
+        options.whole("c", usual, MAX_COUNT),
+        interval,
+        options.number("W", LINGER_S),
+        options.whole("t", 64, 255),
+        options.whole("s", 56, MAX_SIZE),
+        fragments=discovery != "do",
+        source=source,
+        whole=discovery != "dont",
+    )
     if run.count < 1:
         raise ToolError("invalid argument: '0': out of range: 1 <= value <= 65535", 1)
     guest.begin_ping(run)
@@ -49,7 +56,9 @@ def ping(call: Call) -> Outcome:
 
     def end() -> Outcome:
         run.finished = run.finished if run.finished is not None else call.world.now
-        return Outcome(report(run, name, quiet="q" in options), status=0 if run.received else 1, answered=bool(run.received))
+        return Outcome(
+            report(run, name, quiet="q" in options), status=0 if run.received else 1, answered=bool(run.received)
+        )
 
     if jobs.in_background:
         jobs.add(Job(f"ping {' '.join(call.words)}", end, finish, lambda: run.finished is not None))
@@ -73,7 +82,11 @@ def _ends(call: Call, options: ToolArguments) -> tuple[Guest, Address, Address |
         return device, destination, None
     # Ping from the device that owns the source address, because the replies arrive there.
     source = call.own(name, destination.version)
-    return next((each for each in (guest, *call.devices) if each.stack.routing.is_own(source)), guest), destination, source
+    return (
+        next((each for each in (guest, *call.devices) if each.stack.routing.is_own(source)), guest),
+        destination,
+        source,
+    )
 
 
 def report(run: Ping, name: str, *, quiet: bool = False) -> str:
@@ -89,7 +102,10 @@ def report(run: Ping, name: str, *, quiet: bool = False) -> str:
 
 def _answer(answer: Answer) -> str:
     if answer.error is None:
-        return f"{answer.size} bytes from {answer.source}: icmp_seq={answer.sequence} ttl={answer.ttl} time={milliseconds(answer.rtt)} ms"
+        return (
+            f"{answer.size} bytes from {answer.source}: icmp_seq={answer.sequence} ttl={answer.ttl} "
+            f"time={milliseconds(answer.rtt)} ms"
+        )
     if answer.error.startswith("message too long"):
         return f"ping: local error: {answer.error}"
     return f"From {answer.source} icmp_seq={answer.sequence} {answer.error}"
@@ -98,7 +114,15 @@ def _answer(answer: Answer) -> str:
 def milliseconds(seconds: float) -> str:
     """Format a time in ms with about three significant digits, as ping does."""
     value = seconds * 1000
-    return f"{value:.3f}" if value < 1 else f"{value:.2f}" if value < 10 else f"{value:.1f}" if value < 100 else f"{value:.0f}"
+    return (
+        f"{value:.3f}"
+        if value < 1
+        else f"{value:.2f}"
+        if value < 10
+        else f"{value:.1f}"
+        if value < 100
+        else f"{value:.0f}"
+    )
 
 
 def _statistics(run: Ping, name: str) -> list[str]:

@@ -26,10 +26,11 @@ def _over_ipv6(tool: Tool) -> Tool:
 
 
 TOOLS: dict[str, Tool] = {
-    "arp": arp, "arping": arping, "brctl": brctl, "curl": curl, "dhclient": dhclient, "dig": dig, "host": host, "ifconfig": ifconfig,
-    "iperf": iperf3, "iperf3": iperf3, "nc": nc, "ncat": nc, "netcat": nc, "netstat": netstat, "nslookup": nslookup, "ping": ping,
-    "ping6": _over_ipv6(ping), "python": python3, "python2": python3, "python3": python3, "route": route, "ss": ss, "sysctl": sysctl,
-    "tc": tc, "tcpdump": tcpdump, "tracepath": tracepath, "traceroute": traceroute, "traceroute6": _over_ipv6(traceroute), "wget": wget,
+    "arp": arp, "arping": arping, "brctl": brctl, "curl": curl, "dhclient": dhclient, "dig": dig, "host": host,
+    "ifconfig": ifconfig, "iperf": iperf3, "iperf3": iperf3, "nc": nc, "ncat": nc, "netcat": nc, "netstat": netstat,
+    "nslookup": nslookup, "ping": ping, "ping6": _over_ipv6(ping), "python": python3, "python2": python3,
+    "python3": python3, "route": route, "ss": ss, "sysctl": sysctl, "tc": tc, "tcpdump": tcpdump,
+    "tracepath": tracepath, "traceroute": traceroute, "traceroute6": _over_ipv6(traceroute), "wget": wget,
 }  # fmt: skip
 
 

@@ -27,7 +27,11 @@ class ListedSocket(NamedTuple):
 
 def ss(call: Call) -> Outcome:
     options = parse(call.words, "tulanpH46", "", LONG)
-    lines = [] if "H" in options else [("Netid", "State", "Recv-Q", "Send-Q", "Local Address:Port", "Peer Address:Port", "Process")]
+    lines = (
+        []
+        if "H" in options
+        else [("Netid", "State", "Recv-Q", "Send-Q", "Local Address:Port", "Peer Address:Port", "Process")]
+    )
     for protocol, local, peer, program in _chosen(call, options):
         state = "UNCONN" if protocol == "udp" else "LISTEN" if peer == ANYBODY else "ESTAB"
         user = f'users:(("{program}",pid={SERVER_PID},fd=3))' if program and "p" in options else ""
@@ -47,14 +51,20 @@ def netstat(call: Call) -> Outcome:
         state = "" if protocol == "udp" else "LISTEN" if peer == ANYBODY else "ESTABLISHED"
         lines.append((protocol, "0", "0", local, peer, state, f"{SERVER_PID}/{program}" if program else "-"))
     form = "{0:5} {1:>6} {2:>6} {3:23} {4:23} {5:11}" + " {6}" * ("p" in options)
-    return Outcome(f"Active Internet connections ({which})\n" + "".join(f"{form.format(*line).rstrip()}\n" for line in lines))
+    return Outcome(
+        f"Active Internet connections ({which})\n" + "".join(f"{form.format(*line).rstrip()}\n" for line in lines)
+    )
 
 
 def _chosen(call: Call, options: ToolArguments) -> list[ListedSocket]:
     protocols = [name for name in ("tcp", "udp") if name[0] in options] or ["tcp", "udp"]
     options.at_most(0)
     families = [letter for letter in "46" if letter in options] or ["4", "6"]
-    found = [each for each in dict.fromkeys(_sockets(call)) if each.protocol in protocols and "46"["[" in each.local] in families]
+    found = [
+        each
+        for each in dict.fromkeys(_sockets(call))
+        if each.protocol in protocols and "46"["[" in each.local] in families
+    ]
     return [each for each in found if "a" in options or ("l" in options) == (each.peer == ANYBODY)]
 
 

@@ -1,4 +1,6 @@
-"""sysctl(8). Of the IPv4 and IPv6 settings, only forwarding can be changed. Settings outside `net.ipv4` and `net.ipv6` are stored but
+"""sysctl(8).
+
+Of the IPv4 and IPv6 settings, only forwarding can be changed. Settings outside `net.ipv4` and `net.ipv6` are stored but
 have no effect.
 """
 
@@ -12,7 +14,9 @@ from pyovn.lab.shell import Outcome
 from pyovn.lab.shell.arguments import ToolError, parse, unsupported
 
 DEFAULTS = dict.fromkeys((*FORWARDING.values(), "net.ipv4.conf.all.rp_filter", "net.ipv6.conf.all.disable_ipv6"), "0")
-_AS_IT_IS = re.compile(r"net\.ipv[46]\.conf\.[^.]+\.(?:rp_filter|disable_ipv6|proxy_arp|send_redirects|accept_redirects|accept_dad)=0")
+_AS_IT_IS = re.compile(
+    r"net\.ipv[46]\.conf\.[^.]+\.(?:rp_filter|disable_ipv6|proxy_arp|send_redirects|accept_redirects|accept_dad)=0"
+)
 """Settings that are accepted, because the lab's hosts already behave that way."""
 
 
@@ -24,13 +28,23 @@ def sysctl(call: Call) -> Outcome:
     words = options.operands
     if "p" in options or "system" in options:
         paths = words or [path for path in sorted(files.texts) if path.startswith("/etc/sysctl.")]
-        words = [line for path in paths for line in files.read(path).splitlines() if "=" in line and not line.startswith(("#", ";"))]
+        words = [
+            line
+            for path in paths
+            for line in files.read(path).splitlines()
+            if "=" in line and not line.startswith(("#", ";"))
+        ]
     names = []
     for word in words:
         name, equals, value = (part.strip() for part in word.partition("="))
         names.append(name.replace("/", "."))
         setting = f"{names[-1]}={value}"
-        if equals and setting.startswith("net.ipv") and names[-1] not in FORWARDING.values() and not _AS_IT_IS.fullmatch(setting):
+        if (
+            equals
+            and setting.startswith("net.ipv")
+            and names[-1] not in FORWARDING.values()
+            and not _AS_IT_IS.fullmatch(setting)
+        ):
             raise unsupported(setting)
         if equals:
             stored[call.namespace, names[-1]] = value

@@ -13,7 +13,10 @@ from pyovn.lab.shell.arguments import ToolError, leading, unsupported
 TIMES = {"": 1e-6, "us": 1e-6, "ms": 1e-3, "s": 1.0}
 RATES = {"": 1.0, "bit": 1.0, "kbit": 1e3, "mbit": 1e6, "gbit": 1e9, "bps": 8.0, "kbps": 8e3, "mbps": 8e6}
 SCALES = ((9, "G"), (6, "M"), (3, "K"), (0, ""))
-USAGE = "Usage: tc qdisc { add | change | replace | del | show } dev DEVICE root netem [delay TIME [JITTER]] [loss PERCENT] [rate RATE]"
+USAGE = (
+    "Usage: tc qdisc { add | change | replace | del | show } dev DEVICE root netem [delay TIME [JITTER]] [loss "
+    "PERCENT] [rate RATE]"
+)
 
 
 def tc(call: Call) -> Outcome:
@@ -78,7 +81,10 @@ def _text(guest: Guest) -> str:
     queue = guest.queue
     if queue is None:
         return f"qdisc noqueue 0: dev {guest.name} root refcnt 2 \n"
-    parts = [f"delay {queue.delay * 1000:g}ms" if queue.delay else "", f" {queue.jitter * 1000:g}ms" if queue.jitter else ""]
+    parts = [
+        f"delay {queue.delay * 1000:g}ms" if queue.delay else "",
+        f" {queue.jitter * 1000:g}ms" if queue.jitter else "",
+    ]
     rate = next((f" rate {queue.rate / 10**power:g}{unit}bit" for power, unit in SCALES if queue.rate >= 10**power), "")
     parts += [f" loss {queue.loss * 100:g}%" if queue.loss else "", rate]
     return f"qdisc netem 8001: dev {guest.name} root refcnt 2 limit 1000 {''.join(parts).strip()}\n"

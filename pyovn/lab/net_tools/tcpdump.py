@@ -30,7 +30,9 @@ Wanted = Callable[[bytes], bool]
 
 def tcpdump(call: Call) -> Outcome:
     """Run tcpdump. Without `-c`, it runs in the background until it is stopped."""
-    options = parse(call.words, "nevtlUpxXAKNOD", "icwrsBZ", {"interface": "i", "immediate-mode": "U", "list-interfaces": "D"})
+    options = parse(
+        call.words, "nevtlUpxXAKNOD", "icwrsBZ", {"interface": "i", "immediate-mode": "U", "list-interfaces": "D"}
+    )
     if 0 < options.whole("s", 0) < MIN_SNAPSHOT or options.count("t") > 2:
         raise unsupported("-ttt" if options.count("t") > 2 else "cutting frames with -s")
     try:
@@ -49,12 +51,16 @@ def tcpdump(call: Call) -> Outcome:
         _write_along(call, call.names.files.path(options.given["w"]), capture)
 
     def wait() -> bool:
-        return bool(capture.max_frames) and call.world.run_until(lambda: not capture.running, call.world.now + PATIENCE_S)
+        return bool(capture.max_frames) and call.world.run_until(
+            lambda: not capture.running, call.world.now + PATIENCE_S
+        )
 
     jobs = call.names.jobs
     if not (jobs.in_background or jobs.limit_s) and wait():
         return begun + _finish(options, capture)
-    jobs.add(Job(f"tcpdump {' '.join(call.words)}", lambda: _finish(options, capture), wait, lambda: not capture.running))
+    jobs.add(
+        Job(f"tcpdump {' '.join(call.words)}", lambda: _finish(options, capture), wait, lambda: not capture.running)
+    )
     return begun + jobs.hint(HINT)
 
 
@@ -109,7 +115,9 @@ def _read(call: Call, options: ToolArguments, wanted: Wanted) -> Outcome:
     except Malformed:
         raise ToolError("unknown file format") from None
     kept = [(seen.time_s, seen.frame) for seen in frames if wanted(seen.frame)]
-    return Outcome("".join(_lines(kept[: options.whole("c", 0) or None], options)), f"reading from file {name}, {LINK}\n")
+    return Outcome(
+        "".join(_lines(kept[: options.whole("c", 0) or None], options)), f"reading from file {name}, {LINK}\n"
+    )
 
 
 def _lines(frames: Iterable[tuple[float, bytes]], options: ToolArguments) -> Iterator[str]:
@@ -121,7 +129,12 @@ def _lines(frames: Iterable[tuple[float, bytes]], options: ToolArguments) -> Ite
         if "x" in options or "X" in options:
             yield "".join(f"{line}\n" for line in hex_lines(data, characters="X" in options))
         elif "A" in options:
-            yield "".join(chr(byte) if 32 <= byte < 127 or byte in b"\t\n" else "." for byte in data.replace(b"\r\n", b"\n")) + "\n"
+            yield (
+                "".join(
+                    chr(byte) if 32 <= byte < 127 or byte in b"\t\n" else "." for byte in data.replace(b"\r\n", b"\n")
+                )
+                + "\n"
+            )
 
 
 def _time(at: float, marks: int) -> str:

@@ -46,7 +46,11 @@ class Seen:
     def ports(self) -> tuple[int, int] | None:
         """Source and destination port."""
         packet = self.packet
-        if packet is None or packet.proto not in WITH_PORTS or (packet.part and (packet.part.offset or packet.src.version == 6)):
+        if (
+            packet is None
+            or packet.proto not in WITH_PORTS
+            or (packet.part and (packet.part.offset or packet.src.version == 6))
+        ):
             return None
         return int.from_bytes(packet.payload[:2], "big"), int.from_bytes(packet.payload[2:4], "big")
 
@@ -55,15 +59,16 @@ Test = Callable[[Seen], bool]
 
 WITH_PORTS = (tcp.PROTOCOL, udp.PROTOCOL, 132)
 PROTOCOLS = {
-    "icmp": ICMP, "igmp": 2, "tcp": tcp.PROTOCOL, "udp": udp.PROTOCOL, "esp": 50, "ah": 51, "icmp6": ICMP6, "vrrp": 112, "sctp": 132,
+    "icmp": ICMP, "igmp": 2, "tcp": tcp.PROTOCOL, "udp": udp.PROTOCOL, "esp": 50, "ah": 51, "icmp6": ICMP6, "vrrp": 112,
+    "sctp": 132,
 }  # fmt: skip
 ETHER = {"ip": ethernet.TYPE_IPV4, "ip6": ethernet.TYPE_IPV6, "arp": ethernet.TYPE_ARP}
 DIRECTIONS = ("src", "dst")
 KINDS = ("host", "net", "port", "portrange", "proto")
 WORD = re.compile(r"\s*(\(|\)|!=|<=|>=|==|&&|\|\||[!<>=&|\[\]:]|[^\s()!<>=&|\[\]]+)")
 VALUES = {
-    "tcpflags": 13, "icmptype": 0, "icmpcode": 1, "icmp-echo": 8, "icmp-echoreply": 0, "icmp-unreach": 3, "icmp-timxceed": 11,
-    "http": 80, "https": 443, "domain": 53, "ssh": 22, "bootps": 67, "bootpc": 68, "ntp": 123,
+    "tcpflags": 13, "icmptype": 0, "icmpcode": 1, "icmp-echo": 8, "icmp-echoreply": 0, "icmp-unreach": 3,
+    "icmp-timxceed": 11, "http": 80, "https": 443, "domain": 53, "ssh": 22, "bootps": 67, "bootpc": 68, "ntp": 123,
     "tcp-fin": 1, "tcp-syn": 2, "tcp-rst": 4, "tcp-push": 8, "tcp-ack": 16, "tcp-urg": 32,
 }  # fmt: skip
 RELATIONS = {"=": eq, "==": eq, "!=": ne, "<": lt, ">": gt, "<=": le, ">=": ge}
@@ -91,14 +96,15 @@ class Parser:
 
     words: list[str]
     before: tuple[str, str, str] = ("", "", "host")
-    """The protocol, direction and type qualifiers of the previous address. An address without qualifiers inherits them, as in `host a
-    or b`.
+    """The protocol, direction and type qualifiers of the previous address. An address without qualifiers inherits them,
+    as in `host a or b`.
     """
     depth: int = field(default=0)
 
     def expression(self) -> Test:
-        """Parse conditions joined by `and` and `or`. In pcap filters these operators have equal precedence and apply from left to
-        right.
+        """Parse conditions joined by `and` and `or`.
+
+        In pcap filters these operators have equal precedence and apply from left to right.
         """
         first = self._one()
         rest = []
@@ -180,7 +186,9 @@ class Parser:
             network = ip_network(word, strict=kind == "net")
         except ValueError:
             raise FilterError(f"can't parse filter expression: unknown {kind} '{word}'") from None
-        return lambda seen: fits(isinstance(host := seen.hosts[end], IPv4Address | IPv6Address) and host in network for end in ends)
+        return lambda seen: fits(
+            isinstance(host := seen.hosts[end], IPv4Address | IPv6Address) and host in network for end in ends
+        )
 
     def _relation(self) -> Test:
         """A comparison such as `tcp[tcpflags] & tcp-syn != 0`."""
@@ -248,4 +256,8 @@ def _is(protocol: str) -> Test:
     if protocol in ETHER:
         return lambda seen: seen.frame.type == ETHER[protocol]
     version = {"icmp": 4, "icmp6": 6}.get(protocol)
-    return lambda seen: seen.packet is not None and seen.packet.proto == PROTOCOLS[protocol] and version in (None, seen.packet.src.version)
+    return lambda seen: (
+        seen.packet is not None
+        and seen.packet.proto == PROTOCOLS[protocol]
+        and version in (None, seen.packet.src.version)
+    )

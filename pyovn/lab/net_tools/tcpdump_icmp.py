@@ -8,17 +8,23 @@ from pyovn.packet import icmp4, icmp6, tcp, udp
 
 TRANSPORTS = {tcp.PROTOCOL: "tcp", udp.PROTOCOL: "udp"}
 UNREACHABLE4 = {
-    0: "net {to} unreachable", 1: "host {to} unreachable", 2: "{to} protocol {proto} unreachable",
+    0: "net {to} unreachable",
+    1: "host {to} unreachable",
+    2: "{to} protocol {proto} unreachable",
     3: "{to} {transport} port {port} unreachable",
-    4: "{to} unreachable - need to frag (mtu {mtu})", 5: "{to} unreachable - source route failed",
+    4: "{to} unreachable - need to frag (mtu {mtu})",
+    5: "{to} unreachable - source route failed",
     9: "net {to} unreachable - admin prohibited",
-    10: "host {to} unreachable - admin prohibited", 13: "host {to} unreachable - admin prohibited filter",
-}  # fmt: skip
+    10: "host {to} unreachable - admin prohibited",
+    13: "host {to} unreachable - admin prohibited filter",
+}
 UNREACHABLE6 = {
-    0: "unreachable route {to}", 1: " unreachable prohibited {to}", 2: "beyond scope {to}, source address {own}",
+    0: "unreachable route {to}",
+    1: " unreachable prohibited {to}",
+    2: "beyond scope {to}, source address {own}",
     3: "unreachable address {to}",
     4: "unreachable port, {to} {transport} port {port}",
-}  # fmt: skip
+}
 REDIRECT = 5
 REDIRECTED = {0: "net", 1: "host", 2: "tos", 3: "tos"}
 EXPIRED = {0: "time exceeded in-transit", 1: "ip reassembly time exceeded"}
@@ -37,7 +43,12 @@ def icmp4_text(data: bytes) -> str:
         inner = data[8:]
         size = (inner[0] & 15) * 4
         port = int.from_bytes(inner[size + 2 : size + 4], "big")
-        words = {"to": IPv4Address(inner[16:20]), "proto": inner[9], "transport": TRANSPORTS.get(inner[9], inner[9]), "port": port}
+        words = {
+            "to": IPv4Address(inner[16:20]),
+            "proto": inner[9],
+            "transport": TRANSPORTS.get(inner[9], inner[9]),
+            "port": port,
+        }
         return f"ICMP {UNREACHABLE4[code].format(mtu=rest & 0xFFFF, **words)}{end}"
     if kind == REDIRECT and code in REDIRECTED:
         return f"ICMP redirect {IPv4Address(data[24:28])} to {REDIRECTED[code]} {IPv4Address(rest)}{end}"
@@ -66,7 +77,11 @@ def _message(kind: int, code: int, rest: int, body: bytes) -> str:
         words = {**ends, "transport": TRANSPORTS.get(body[6], body[6]), "port": int.from_bytes(body[42:44], "big")}
         return f"destination unreachable, {UNREACHABLE6[code].format(**words)}"
     if kind == icmp6.TIME_EXCEEDED:
-        return "time exceeded in-transit (reassembly)" if code else f"time exceeded in-transit for {IPv6Address(body[24:40])}"
+        return (
+            "time exceeded in-transit (reassembly)"
+            if code
+            else f"time exceeded in-transit for {IPv6Address(body[24:40])}"
+        )
     if kind == 143:
         return f"multicast listener report v2, {rest & 0xFFFF} group record(s)"
     if kind == 130 and len(body) >= 20:

@@ -18,14 +18,32 @@ from pyovn.packet.tcp import ACK, FIN, RST, SYN, URG, Tcp
 
 LLDP = 0x88CC
 ETHER_TYPES = {
-    ethernet.TYPE_IPV4: ("IPv4", "IP"), ethernet.TYPE_IPV6: ("IPv6", "IP6"), ethernet.TYPE_ARP: ("ARP", "ARP"), LLDP: ("LLDP", ""),
-    ethernet.TYPE_VLAN: ("802.1Q", ""), 0x88A8: ("802.1Q-QinQ", ""), 0x8847: ("MPLS unicast", ""),
-}  # fmt: skip
+    ethernet.TYPE_IPV4: ("IPv4", "IP"),
+    ethernet.TYPE_IPV6: ("IPv6", "IP6"),
+    ethernet.TYPE_ARP: ("ARP", "ARP"),
+    LLDP: ("LLDP", ""),
+    ethernet.TYPE_VLAN: ("802.1Q", ""),
+    0x88A8: ("802.1Q-QinQ", ""),
+    0x8847: ("MPLS unicast", ""),
+}
 """For each EtherType, its name in the link-level header, and the prefix printed when that header is omitted."""
 NAMED = (ethernet.TYPE_IPV4, ethernet.TYPE_IPV6, ethernet.TYPE_ARP, LLDP)
 """The EtherTypes that are printed without MAC addresses unless `-e` is given."""
-PROTOCOLS = {ICMP: "ICMP", 2: "IGMP", tcp.PROTOCOL: "TCP", udp.PROTOCOL: "UDP", 47: "GRE", 50: "ESP", 51: "AH", ICMP6: "ICMPv6", 89: "OSPF",
-             112: "VRRP", 132: "SCTP", 44: "Fragment", 0: "Options"}  # fmt: skip
+PROTOCOLS = {
+    ICMP: "ICMP",
+    2: "IGMP",
+    tcp.PROTOCOL: "TCP",
+    udp.PROTOCOL: "UDP",
+    47: "GRE",
+    50: "ESP",
+    51: "AH",
+    ICMP6: "ICMPv6",
+    89: "OSPF",
+    112: "VRRP",
+    132: "SCTP",
+    44: "Fragment",
+    0: "Options",
+}
 FLAGS = "FSRP.UEW"
 HTTP_PORTS = {80, 8080, 3128}
 PORTS = (tcp.PROTOCOL, udp.PROTOCOL)
@@ -46,7 +64,9 @@ class Printer:
         self.link = link
         self.verbose = verbose
         self._begun: dict[tuple[object, ...], Numbers] = {}
-        """The two initial sequence numbers of each connection. The first belongs to the endpoint with the lower (address, port)."""
+        """The two initial sequence numbers of each connection. The first belongs to the endpoint with the lower
+        (address, port).
+        """
 
     def frame(self, data: bytes) -> str:
         """tcpdump's text for a frame, without the time stamp."""
@@ -66,7 +86,8 @@ class Printer:
         kind = f"ethertype {ETHER_TYPES.get(outer, names)[0]} (0x{outer:04x})"
         inner = f"{tag}ethertype {names[0]} (0x{frame.type:04x}), " if tag else ""
         return (
-            f"{format_mac(frame.src)} > {format_mac(frame.dst)}, {kind}, length {size}: {inner}{body.removeprefix(', ').removeprefix(' ')}"
+            f"{format_mac(frame.src)} > {format_mac(frame.dst)}, {kind}, length {size}: "
+            f"{inner}{body.removeprefix(', ').removeprefix(' ')}"
         )
 
     def _payload(self, frame: Ethernet) -> str:
@@ -111,7 +132,9 @@ class Printer:
             proto = "proto TEB (0x6558), " if self.link else ""
             return f": GREv0, {proto}length {len(packet.payload)}: {self.frame(packet.payload[4:])}"
         if packet.proto == ESP:
-            return ": ESP(spi=0x{:08x},seq=0x{:x}), length {}".format(*unpack_from("!II", packet.payload), len(packet.payload))
+            return ": ESP(spi=0x{:08x},seq=0x{:x}), length {}".format(
+                *unpack_from("!II", packet.payload), len(packet.payload)
+            )
         return f":  ip-proto-{packet.proto} {len(packet.payload)}"
 
     def _tcp(self, packet: Packet, segment: Tcp) -> str:

@@ -27,14 +27,16 @@ MULTICAST_DNS = 5353
 VXLAN = 4789
 BFD = 3784
 TYPES = {
-    dns.A: "A", dns.PTR: "PTR", dns.AAAA: "AAAA", dns.CNAME: "CNAME", dns.ANY: "ANY", 2: "NS", 6: "SOA", 15: "MX", 16: "TXT", 33: "SRV",
+    dns.A: "A", dns.PTR: "PTR", dns.AAAA: "AAAA", dns.CNAME: "CNAME", dns.ANY: "ANY", 2: "NS", 6: "SOA", 15: "MX",
+    16: "TXT", 33: "SRV",
 }  # fmt: skip
 ERRORS = {0: "", 1: " FormErr", 2: " ServFail", 3: " NXDomain", 4: " NotImp", 5: " Refused"}
 BFD_STATES = ("AdminDown", "Down", "Init", "Up")
 BFD_FLAGS = {bfd.POLL: "Poll", bfd.FINAL: "Final", bfd.INDEPENDENT: "Control Plane Independent", bfd.DEMAND: "Demand"}
 DHCP6 = {
-    SOLICIT: "solicit", ADVERTISE: "advertise", REQUEST: "request", CONFIRM: "confirm", RENEW: "renew", REBIND: "rebind", REPLY: "reply",
-    RELEASE: "release", DECLINE: "decline", RECONFIGURE: "reconfigure", INFORMATION: "inf-req",
+    SOLICIT: "solicit", ADVERTISE: "advertise", REQUEST: "request", CONFIRM: "confirm", RENEW: "renew",
+    REBIND: "rebind", REPLY: "reply", RELEASE: "release", DECLINE: "decline", RECONFIGURE: "reconfigure",
+    INFORMATION: "inf-req",
 }  # fmt: skip
 
 Inner = Callable[[bytes], str]
@@ -58,7 +60,10 @@ def udp_text(packet: Packet, inner: Inner, *, link: bool) -> str:
     if datagram.dst == geneve.PORT:
         return _geneve(geneve.parse(data), inner, link=link)
     if datagram.dst == VXLAN and len(data) > 8:
-        return f"VXLAN, flags [{'I' if data[0] & 8 else '.'}] (0x{data[0]:02x}), vni {int.from_bytes(data[4:7], 'big')}\n{inner(data[8:])}"
+        return (
+            f"VXLAN, flags [{'I' if data[0] & 8 else '.'}] (0x{data[0]:02x}), vni {int.from_bytes(data[4:7], 'big')}\n"
+            f"{inner(data[8:])}"
+        )
     if datagram.dst == BFD:
         control = bfd.parse(data)
         flags = ", ".join(name for bit, name in BFD_FLAGS.items() if control.flags & bit)

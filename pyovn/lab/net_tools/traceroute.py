@@ -48,7 +48,9 @@ def _echo(guest: Guest, destination: Address, ttl: int, port: int, *, size: int,
     """Send an echo request with this TTL, and return the hop that answers."""
     for answer in guest.ping(str(destination), timeout=timeout, size=size, ttl=ttl).answers:
         expired = "exceeded" in (answer.error or "")
-        return Hop(address(answer.source), answer.rtt, "!H" if answer.error and not expired else "", reached=not expired)
+        return Hop(
+            address(answer.source), answer.rtt, "!H" if answer.error and not expired else "", reached=not expired
+        )
     return Hop(None, timeout)
 
 
@@ -87,7 +89,9 @@ def tracepath(call: Call) -> Outcome:
             continue
         else:
             last = hop
-            lines.append(f"{ttl:2}:  {hop.router!s:<{HOST_WIDTH}}{hop.seconds * 1000:7.3f}ms {'reached' if hop.reached else ''}")
+            lines.append(
+                f"{ttl:2}:  {hop.router!s:<{HOST_WIDTH}}{hop.seconds * 1000:7.3f}ms {'reached' if hop.reached else ''}"
+            )
         ttl += 1
     return Outcome("\n".join([*lines, _resume(size, ttl - 1, last)]) + "\n")
 

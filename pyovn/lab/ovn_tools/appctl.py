@@ -15,7 +15,11 @@ from pyovn.lab.node import Node
 from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell.arguments import ToolError
 
-OPTIONS = (*COMMON, Option("pretty"), *(Option(name, "required", short) for name, short in zip(("target", "timeout", "format"), "tTf")))
+OPTIONS = (
+    *COMMON,
+    Option("pretty"),
+    *(Option(name, "required", short) for name, short in zip(("target", "timeout", "format"), "tTf")),
+)
 USAGE = "usage: {} [-t DAEMON] COMMAND [ARG...]\n`list-commands` lists the commands of a daemon.\n"
 OF_PROCESSES = ("vlog/", "coverage/", "memory/", "stopwatch/", "cluster/")
 NO_PROCESS = "simulated daemons have no log levels, counters or clusters of their own"
@@ -29,7 +33,9 @@ def appctl(run: NodeRun) -> int:
         return 0
     if not options.operands:
         raise ToolError("at least one non-option argument is required (use --help for help)")
-    target = basename(options.last("target", "ovn-controller" if run.name == "ovn-appctl" else "ovs-vswitchd")).partition(".")[0]
+    target = basename(
+        options.last("target", "ovn-controller" if run.name == "ovn-appctl" else "ovs-vswitchd")
+    ).partition(".")[0]
     daemon = _daemon(run.node, target)
     name, *arguments = options.operands
     if name not in daemon.process.commands.by_name and name.startswith(OF_PROCESSES):
@@ -63,7 +69,10 @@ def _daemon(node: Node, target: str) -> LabDaemon[Any]:
 
 
 def _call(daemon: LabDaemon[Any], name: str, arguments: list[str]) -> str:
-    """Run a management command and return its output. The daemons finish their pending work before and after the command."""
+    """Run a management command and return its output.
+
+    The daemons finish their pending work before and after the command.
+    """
     world = daemon.host.world
     world.run(0)
     reply = daemon.process.commands.call(name, arguments)

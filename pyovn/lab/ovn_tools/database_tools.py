@@ -32,8 +32,9 @@ SOCKETS = {socket: name for name, (_, socket, _) in PLACES.items() if socket != 
 
 
 class _OneDatabase(LabClient):
-    """A client whose `list_dbs` shows only the database `only`. A simulated central node has one server for all databases, but a real
-    one has a server for each socket or port.
+    """A client whose `list_dbs` shows only the database `only`.
+
+    A simulated central node has one server for all databases, but a real one has a server for each socket or port.
     """
 
     only: str | None = None
@@ -54,7 +55,9 @@ def ovsdb_client(run: NodeRun) -> int:
         raise ToolError(FIXED, absent=FIXED)
     server = run.node.reach(remote)
     client = _OneDatabase(server, remote)
-    client.only = SOCKETS.get(basename(remote.removeprefix("unix:"))) or server.database_at(whole_number(remote.rpartition(":")[2]))
+    client.only = SOCKETS.get(basename(remote.removeprefix("unix:"))) or server.database_at(
+        whole_number(remote.rpartition(":")[2])
+    )
 
     def follow(received: OnNotification, asked: Asked) -> None:
         def end(run: NodeRun) -> int:
@@ -71,7 +74,12 @@ def ovsdb_client(run: NodeRun) -> int:
     with ExitStack() as session:
         session.callback(client.close)
         try:
-            carry_out(options, remote, client, ClientConsole(run.out.write, run.read, lambda: run.node.world.now, lambda: None, follow))
+            carry_out(
+                options,
+                remote,
+                client,
+                ClientConsole(run.out.write, run.read, lambda: run.node.world.now, lambda: None, follow),
+            )
         except ServerError as error:
             raise refusal(name, error.error) from None
     return 0
@@ -82,9 +90,16 @@ def ovsdb_tool(run: NodeRun) -> int:
     given = parse_options(run.words, tool.OPTIONS)
     world = stored(run.node)
     invocation = tool.Invocation(
-        world, run.out, "/etc/openvswitch/conf.db", "/usr/share/openvswitch/vswitch.ovsschema", schemas.schema_of_file,
-        len(given.all("more")), given.last("cid", ""), given.last("rbac-role", ""), given.last("election-timer", ""),
-    )  # fmt: skip
+        world,
+        run.out,
+        "/etc/openvswitch/conf.db",
+        "/usr/share/openvswitch/vswitch.ovsschema",
+        schemas.schema_of_file,
+        len(given.all("more")),
+        given.last("cid", ""),
+        given.last("rbac-role", ""),
+        given.last("election-timer", ""),
+    )
     return tool.run(["help"] if "help" in given else given.operands, invocation, run.err)
 
 
@@ -95,7 +110,9 @@ def graph(run: NodeRun) -> int:
 
     options = parse_options(run.words, (*COMMON, *command.OPTIONS))
     if "help" in options:
-        run.out.write(f"usage: {command.NAME} [--nb=REMOTE|FILE] [--sb=REMOTE|FILE] [-o FILE.svg] [{'|'.join(command.PARTS)}]\n")
+        run.out.write(
+            f"usage: {command.NAME} [--nb=REMOTE|FILE] [--sb=REMOTE|FILE] [-o FILE.svg] [{'|'.join(command.PARTS)}]\n"
+        )
         return 0
     northbound = options.last("nb", nbctl.default_remote(run.env))
     southbound = options.last("sb", "" if is_file(northbound) else sbctl.default_remote(run.env))
@@ -112,7 +129,11 @@ def graph(run: NodeRun) -> int:
 
 
 def _store(node: Node, module: ModuleType, where: str) -> Local:
-    return read_database(node, module, where) if is_file(where) else Local(node.reach(where, module.SCHEMA).named(module.SCHEMA))
+    return (
+        read_database(node, module, where)
+        if is_file(where)
+        else Local(node.reach(where, module.SCHEMA).named(module.SCHEMA))
+    )
 
 
 def undo(run: NodeRun) -> int:
@@ -125,7 +146,11 @@ def undo(run: NodeRun) -> int:
         return 0
     try:
         copy, contents = load(stored(run.node), options.last("file", "/var/lib/ovn/ovnnb_db.db"))
-        print(*command.carry_out(options, copy, contents, run.node.connect, nbctl.default_remote(run.env)), sep="\n", file=run.out)
+        print(
+            *command.carry_out(options, copy, contents, run.node.connect, nbctl.default_remote(run.env)),
+            sep="\n",
+            file=run.out,
+        )
     except (OvsdbError, ServerError) as error:
         raise ToolError(str(error)) from None
     return 0

@@ -51,7 +51,10 @@ class NodeSystem:
         return outcome.out
 
     def run_together(self, commands: Sequence[Sequence[str]]) -> list[Exit]:
-        """See `System`. The programs run one after another, because the lab has one thread and waiting takes no real time."""
+        """See `System`.
+
+        The programs run one after another, because the lab has one thread and waiting takes no real time.
+        """
         outcomes = (self._node.shell.call(list(words)) for words in commands)
         return [Exit(outcome.status, outcome.err.strip().partition("\n")[0]) for outcome in outcomes]
 

@@ -1,4 +1,7 @@
-"""Database storage on a simulated node's file system. The files of running database servers can be read at their default paths."""
+"""Database storage on a simulated node's file system.
+
+The files of running database servers can be read at their default paths.
+"""
 
 from __future__ import annotations
 

@@ -20,7 +20,9 @@ HINT = "pyovn observe: runs in the background; `fg` stops it and shows its outpu
 def observe(run: NodeRun) -> int:
     world = run.node.world
     jobs = run.node.shell.jobs
-    around = ObserveHost(partial(_ask, run.node), f"{world.now}:{len(jobs.running)}", lambda: world.now, _clock, run.out, run.err)
+    around = ObserveHost(
+        partial(_ask, run.node), f"{world.now}:{len(jobs.running)}", lambda: world.now, _clock, run.out, run.err
+    )
     observation = Observation(run.words, around)
     if "help" in observation.options:
         run.out.write(USAGE)

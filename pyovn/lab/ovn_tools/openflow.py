@@ -26,7 +26,9 @@ HINT = "ovs-ofctl: runs in the background; `fg` stops it and shows the messages\
 
 
 class BridgeSocket:
-    """A socket-like connection to a bridge's `.mgmt` socket, or to its `.snoop` socket, which copies ovn-controller's session."""
+    """A socket-like connection to a bridge's `.mgmt` socket, or to its `.snoop` socket, which copies ovn-controller's
+    session.
+    """
 
     def __init__(self, node: Node, name: str, suffix: str = "mgmt") -> None:
         bridge = basename(name.removeprefix("unix:")).removesuffix(f".{suffix}")
@@ -38,14 +40,18 @@ class BridgeSocket:
         self._opened = ExitStack()
         self._received = bytearray()
         self._receive: Callable[[], None] = lambda: None
-        self._connection = SnoopConnection() if suffix == "snoop" else Connection.accepted(daemon.switch.versions(bridge))
+        self._connection = (
+            SnoopConnection() if suffix == "snoop" else Connection.accepted(daemon.switch.versions(bridge))
+        )
         self._ring = self._world.join(self._connection, self._keep)
         self._opened.callback(self._world.leave, self._connection)
         if isinstance(self._connection, SnoopConnection):
             daemon.snoopers[self] = bridge, partial(self._copy, self._connection)
             self._opened.callback(daemon.snoopers.pop, self)
         else:
-            self._opened.callback(daemon.switch.detach, daemon.switch.attach(bridge, WakingChannel(self._connection.channel, self._ring)))
+            self._opened.callback(
+                daemon.switch.detach, daemon.switch.attach(bridge, WakingChannel(self._connection.channel, self._ring))
+            )
         self._connection.receive(None, Opened(name), self._world.now)
 
     def sendall(self, data: bytes) -> None:
@@ -61,7 +67,10 @@ class BridgeSocket:
         return data
 
     def keep_open(self, hear: Callable[[], None]) -> ExitStack:
-        """Keep the session open after its command, and call `hear` when bytes arrive. The returned `ExitStack` closes it."""
+        """Keep the session open after its command, and call `hear` when bytes arrive.
+
+        The returned `ExitStack` closes it.
+        """
         self._receive = hear
         return self._opened.pop_all()
 
@@ -110,4 +119,6 @@ def ofctl(run: NodeRun) -> int:
 
     dial = partial(BridgeSocket, run.node)
     world = run.node.world
-    return program.run(run.words, OfctlWorld(dial, run.read, is_file, run.out.write, run.err.write, lambda: world.now, serve=serve))
+    return program.run(
+        run.words, OfctlWorld(dial, run.read, is_file, run.out.write, run.err.write, lambda: world.now, serve=serve)
+    )

@@ -28,7 +28,10 @@ class NodeCapture:
         self._patterns = [(pattern.offset, pattern.value.to_bytes(2)) for pattern in patterns]
         self._frames: list[Frame] = []
         found = {each.name: device_of(node, each) for each in devices}
-        self._captures = [capture.Capture([device.taps], self._matches, also=partial(self._keep, name)) for name, device in found.items()]
+        self._captures = [
+            capture.Capture([device.taps], self._matches, also=partial(self._keep, name))
+            for name, device in found.items()
+        ]
 
     def _matches(self, frame: bytes) -> bool:
         return any(frame.startswith(value, offset) for offset, value in self._patterns)

@@ -37,17 +37,22 @@ def _inspect(command: Callable[..., int], run: NodeRun) -> int:
 
 PYOVN: dict[str, Main] = {
     "outside": outside,
-    "check": check, "doctor": doctor, "graph": graph, "observe": _observe, "preview": partial(_inspect, inspection.preview),
-    "problems": partial(_inspect, inspection.problems), "undo": undo, "why": why,
+    "check": check, "doctor": doctor, "graph": graph, "observe": _observe,
+    "preview": partial(_inspect, inspection.preview), "problems": partial(_inspect, inspection.problems), "undo": undo,
+    "why": why,
 }  # fmt: skip
 """The commands of `pyovn`."""
 
 
 def ovn_tools(node: Node) -> dict[str, Program]:
-    """The OVN and Open vSwitch programs by name. `ovs-tcpdump` is plain tcpdump, because every port of a simulated bridge has a device
-    and needs no mirror.
+    """The OVN and Open vSwitch programs by name.
+
+    `ovs-tcpdump` is plain tcpdump, because every port of a simulated bridge has a device and needs no mirror.
     """
-    return {"ovs-tcpdump": node.shell.programs["tcpdump"], **{name: as_program(node, name, main) for name, main in MAINS.items()}}
+    return {
+        "ovs-tcpdump": node.shell.programs["tcpdump"],
+        **{name: as_program(node, name, main) for name, main in MAINS.items()},
+    }
 
 
 def _connected(program: Callable[..., int], run: NodeRun) -> int:
@@ -82,14 +87,16 @@ def _vtep_ctl(run: NodeRun) -> int:
 
 
 def _detrace(run: NodeRun) -> int:
-    return detrace.run(run.words, run.env, run.stdin.splitlines(keepends=True), out=run.out, err=run.err, connect=run.connect)
+    return detrace.run(
+        run.words, run.env, run.stdin.splitlines(keepends=True), out=run.out, err=run.err, connect=run.connect
+    )
 
 
 _CTL = (nbctl, sbctl, icnbctl, icsbctl, vsctl)
 _OTHERS: dict[str, Main] = {
-    "ovn-appctl": appctl, "ovn-ctl": ovn_ctl, "ovn-detrace": _detrace, "ovn-trace": partial(_with_switch, trace.run), "ovs-appctl": appctl,
-    "ovs-ctl": ovs_ctl, "ovs-dpctl": dpctl, "ovsdb-client": ovsdb_client, "ovsdb-tool": ovsdb_tool, "pyovn": _pyovn,
-    **dict.fromkeys(DAEMONS, daemon),
+    "ovn-appctl": appctl, "ovn-ctl": ovn_ctl, "ovn-detrace": _detrace, "ovn-trace": partial(_with_switch, trace.run),
+    "ovs-appctl": appctl, "ovs-ctl": ovs_ctl, "ovs-dpctl": dpctl, "ovsdb-client": ovsdb_client,
+    "ovsdb-tool": ovsdb_tool, "pyovn": _pyovn, **dict.fromkeys(DAEMONS, daemon),
 }  # fmt: skip
 MAINS: dict[str, Main] = {
     **{module.PROGRAM.name: partial(_ctl, module.PROGRAM) for module in _CTL},

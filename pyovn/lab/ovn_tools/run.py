@@ -37,7 +37,9 @@ class NodeRun:
     def read(self, name: str) -> bytes:
         """A file of the node; `-` is the standard input."""
         try:
-            return self.stdin.encode(errors="surrogateescape") if name == "-" else self.node.shell.files.read_bytes(name)
+            return (
+                self.stdin.encode(errors="surrogateescape") if name == "-" else self.node.shell.files.read_bytes(name)
+            )
         except FileError as error:
             raise CommandError(f"{name}: open: {error}") from None
 
@@ -71,7 +73,10 @@ def as_program(node: Node, name: str, main: Main) -> Program:
 
 
 def outcome_of(main: Main, run: NodeRun) -> Outcome:
-    """Run a program and return its `Outcome`. An error becomes one line on stderr that begins with the program's name."""
+    """Run a program and return its `Outcome`.
+
+    An error becomes one line on stderr that begins with the program's name.
+    """
     try:
         return run.take(main(run))
     except Unreachable as error:

@@ -17,31 +17,57 @@ from pyovn.lab.ovn_tools.run import NodeRun
 from pyovn.lab.shell.arguments import ToolError, unsupported
 from pyovn.schemas import vtep
 
-DAEMONS = ("ovn-central", "ovn-controller", "ovn-controller-vtep", "ovn-ic", "ovn-northd", "ovs-vswitchd", "ovsdb-server")
-SERVICES = {"northd": "ovn-northd", "controller": "ovn-controller", "ic": "ovn-ic", "controller_vtep": "ovn-controller-vtep"}
+DAEMONS = (
+    "ovn-central",
+    "ovn-controller",
+    "ovn-controller-vtep",
+    "ovn-ic",
+    "ovn-northd",
+    "ovs-vswitchd",
+    "ovsdb-server",
+)
+SERVICES = {
+    "northd": "ovn-northd",
+    "controller": "ovn-controller",
+    "ic": "ovn-ic",
+    "controller_vtep": "ovn-controller-vtep",
+}
 """The daemon for each service name of `ovn-ctl`."""
 DATABASES = ("ovsdb", "nb_ovsdb", "sb_ovsdb", "ovnnb", "ovnsb", "ic_ovsdb", "ic_nb_ovsdb", "ic_sb_ovsdb")
 ACTIONS = ("start", "stop", "restart", "status")
 PORTS = {"nb": 6641, "sb": 6642, "ic-nb": 6645, "ic-sb": 6646}
-REMOTES = {"ovn-northd-nb-db": "ovnnb-db", "ovn-northd-sb-db": "ovnsb-db", "ovn-ic-nb-db": "ic-nb-db", "ovn-ic-sb-db": "ic-sb-db"}
-"""The options of `ovn-ctl` that name a database remote, each mapped to the corresponding option of ovn-northd or ovn-ic."""
+REMOTES = {
+    "ovn-northd-nb-db": "ovnnb-db",
+    "ovn-northd-sb-db": "ovnsb-db",
+    "ovn-ic-nb-db": "ic-nb-db",
+    "ovn-ic-sb-db": "ic-sb-db",
+}
+"""The options of `ovn-ctl` that name a database remote, each mapped to the corresponding option of ovn-northd or
+ovn-ic.
+"""
 SOUTHBOUND = "unix:/var/run/ovn/ovnsb_db.sock"
 JOINING_S = 2.0
 LEAVING_S = 10.0
 """How long ovn-controller may take to remove its host from the network."""
-OBEYED = re.compile(r"db-(?:ic-)?[ns]b-(?:create-insecure-remote|port)|system-id|restart|encap-(?:ip|type)|(?:ovn|ic-)[ns]b-db|vtep-db")
+OBEYED = re.compile(
+    r"db-(?:ic-)?[ns]b-(?:create-insecure-remote|port)|system-id|restart|encap-(?:ip|type)|(?:ovn|ic-)[ns]b-db|vtep-db"
+)
 """The options that have an effect."""
 NEEDLESS = re.compile(
-    r"(?:no-)?(?:detach|chdir|monitor|mlockall|self-confinement)|overwrite-pidfile|verbose|enable|timeout|(?:ov[ns]-)?user|"
-    r"[\w-]*(?:pidfile|log|log-?file|logdir|priority|ssl-[\w-]+)|private-key|certificate|(?:bootstrap-)?ca-cert|db-(?:ic-)?[ns]b-addr"
+    r"(?:no-)?(?:detach|chdir|monitor|mlockall|self-confinement)|overwrite-pidfile|verbose|enable|timeout|"
+    r"(?:ov[ns]-)?user|[\w-]*(?:pidfile|log|log-?file|logdir|priority|ssl-[\w-]+)|private-key|certificate|"
+    r"(?:bootstrap-)?ca-cert|db-(?:ic-)?[ns]b-addr"
 )
-"""Options that are accepted without effect, because simulated daemons have no processes, logs, users or certificates, and their servers
-listen on every address.
+"""Options that are accepted without effect, because simulated daemons have no processes, logs, users or certificates,
+and their servers listen on every address.
 """
 
 
 def daemon(run: NodeRun) -> int:
-    """Start a daemon in the background from its own command line. `ovsdb-server` starts the server of the host's Open_vSwitch database."""
+    """Start a daemon in the background from its own command line.
+
+    `ovsdb-server` starts the server of the host's Open_vSwitch database.
+    """
     _check_options(run)
     if run.name == "ovsdb-server":
         run.node.databases.start()
@@ -60,14 +86,18 @@ def ovn_ctl(run: NodeRun) -> int:
         return _join(run, "".join(rest[:1]))
     action, _, what = command.partition("_")
     if action not in ACTIONS or what not in (*SERVICES, *DATABASES):
-        known = f"the lab's ovn-ctl has join, and {', '.join(ACTIONS)} with _{', _'.join(SERVICES)}, _ovsdb or _ic_ovsdb"
+        known = (
+            f"the lab's ovn-ctl has join, and {', '.join(ACTIONS)} with _{', _'.join(SERVICES)}, _ovsdb or _ic_ovsdb"
+        )
         raise ToolError(f'unknown command "{command}"; {known}', absent=f"the lab's ovn-ctl has no {command}")
     if action == "stop" and what in DATABASES:
         raise unsupported("stopping databases, except with their host")
     if what in SERVICES:
         status = _act(run, action, SERVICES[what])
     elif action == "status":
-        status = _print_status(run, what, running=bool(run.node.server("unix:ovn_ic_sb_db.sock" if what.startswith("ic") else SOUTHBOUND)))
+        status = _print_status(
+            run, what, running=bool(run.node.server("unix:ovn_ic_sb_db.sock" if what.startswith("ic") else SOUTHBOUND))
+        )
     else:
         status = 0
         central = _central(run.node)
@@ -86,7 +116,20 @@ def _add_listener(run: NodeRun, database: str, target: str) -> None:
     table = f"{database.upper().replace('-', '_')}_Global"
     targets = run.call(program, "--bare", "--columns=target", "list", "Connection").split()
     if not any(f"{each}:".startswith(f"{target}:") for each in targets):
-        run.call(program, "--", "--id=@c", "create", "Connection", f'target="{target}"', "--", "add", table, ".", "connections", "@c")
+        run.call(
+            program,
+            "--",
+            "--id=@c",
+            "create",
+            "Connection",
+            f'target="{target}"',
+            "--",
+            "add",
+            table,
+            ".",
+            "connections",
+            "@c",
+        )
 
 
 def ovs_ctl(run: NodeRun) -> int:
@@ -117,7 +160,11 @@ def _options(run: NodeRun) -> dict[str, str]:
 def _check_options(run: NodeRun) -> None:
     """Refuse every option that the lab does not implement, so that none is silently ignored."""
     for name, value in _options(run).items():
-        if not (OBEYED.fullmatch(name) or NEEDLESS.fullmatch(name) or (name == "remote" and value.startswith(("punix:", "db:")))):
+        if not (
+            OBEYED.fullmatch(name)
+            or NEEDLESS.fullmatch(name)
+            or (name == "remote" and value.startswith(("punix:", "db:")))
+        ):
             raise unsupported(f"--{name}={value}")
     for word in (word for word in run.words if re.match("-[^-v]", word)):
         raise unsupported(word)
@@ -143,7 +190,10 @@ def _print_status(run: NodeRun, name: str, *, running: bool) -> int:
 
 
 def _start(run: NodeRun, name: str) -> None:
-    """Start a daemon. Starting ovn-northd makes the host a central node, unless both of its databases are on other hosts."""
+    """Start a daemon.
+
+    Starting ovn-northd makes the host a central node, unless both of its databases are on other hosts.
+    """
     node = run.node
     options = _options(run)
     is_remote = all(not options.get(option, "unix:").startswith("unix:") for option in ("ovnnb-db", "ovnsb-db"))
@@ -165,7 +215,10 @@ def _central(node: Node) -> Central:
 
 
 def _replace(node: Node, name: str, options: dict[str, str]) -> None:
-    """Create ovn-northd, ovn-ic or ovn-controller-vtep with new options. An earlier instance on the node is stopped and replaced."""
+    """Create ovn-northd, ovn-ic or ovn-controller-vtep with new options.
+
+    An earlier instance on the node is stopped and replaced.
+    """
     if name == "ovn-controller-vtep":
         node.databases.add(vtep)
     if name in node.other_daemons:
@@ -183,7 +236,9 @@ def _join(run: NodeRun, remote: str) -> int:
     run.node.start("ovs-vswitchd")
 
     def stored(key: str) -> str:
-        return run.call("ovs-vsctl", "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
+        return (
+            run.call("ovs-vsctl", "--if-exists", "get", "Open_vSwitch", ".", f"external_ids:{key}").strip().strip('"')
+        )
 
     remote = remote or stored("ovn-remote") or SOUTHBOUND
     address = options.get("encap-ip") or stored("ovn-encap-ip") or str(IPv4Address(run.node.address))
@@ -192,5 +247,8 @@ def _join(run: NodeRun, remote: str) -> int:
     run.node.start("ovn-controller")
     run.call("ovs-vsctl", "set", "Open_vSwitch", ".", *(f'external_ids:{key}="{value}"' for key, value in ids.items()))
     run.node.world.run(JOINING_S)
-    run.out.write(f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.\nVMs can be added to br-int.\n")
+    run.out.write(
+        f"This host uses the southbound database {remote}. Its tunnel endpoint is {address}.\n"
+        "VMs can be added to br-int.\n"
+    )
     return 0

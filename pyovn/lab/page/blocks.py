@@ -11,26 +11,29 @@ from pyovn.lab.page.html import Lines, is_html, to_lines
 from pyovn.lab.page.prompts import bare_prompt, is_command, is_sure, named_prompt
 
 _FENCE = re.compile(
-    r"(?P<indent>[ \t>]*)(?:(?P<fence>`{3,})\s*(?:\{?\.?(?P<language>[\w+-]*)[^`]*)?|(?P<tildes>~{3,})\s*(?P<other>[\w+-]*)\s*)"
+    r"(?P<indent>[ \t>]*)(?:(?P<fence>`{3,})\s*(?:\{?\.?(?P<language>[\w+-]*)[^`]*)?|(?P<tildes>~{3,"
+    r"})\s*(?P<other>[\w+-]*)\s*)"
 )
 _OUTPUT = re.compile(r"\s|\w[\w -]*\s*: |_uuid")
 OTHER_LANGUAGES = frozenset(
-    """xml html json yaml yml toml ini python py python3 go c cpp c++ h rust java javascript js diff patch sql css mermaid dot graphviz
-    topology""".split()  # noqa: SIM905
+    """xml html json yaml yml toml ini python py python3 go c cpp c++ h rust java javascript js diff patch sql css
+    mermaid dot graphviz topology""".split()  # noqa: SIM905
 )
 """Blocks in these languages have no commands."""
 
 
 @dataclass(frozen=True, slots=True)
 class Block:
-    """A code block: its numbered lines without their common indentation, and in `above` the text since the previous block, nearest line
-    first.
+    """A code block: its numbered lines without their common indentation, and in `above` the text since the previous
+    block, nearest line first.
     """
 
     lines: tuple[tuple[int, str], ...]
     above: tuple[str, ...]
     section: int
-    """The number of headings before the block. A host that the text names in one section does not carry over to the next section."""
+    """The number of headings before the block. A host that the text names in one section does not carry over to the
+    next section.
+    """
     language: str = ""
 
 
@@ -59,7 +62,9 @@ class _Reader:
         self.blocks: list[Block] = []
 
     def step(self) -> None:
-        """Read the next element of the page: a fenced block, an indented block, unmarked commands amid the text, or one line of text."""
+        """Read the next element of the page: a fenced block, an indented block, unmarked commands amid the text, or one
+        line of text.
+        """
         line = self.lines[self.at][1]
         fence = _FENCE.fullmatch(line)
         if fence and not self._is_underline(line):
@@ -95,27 +100,39 @@ class _Reader:
                 break
             self.at += 1
         quoted = ">" in fence["indent"]
-        lines = [(number, re.sub(r"^\s*>\s?", "", text) if quoted else text) for number, text in self.lines[begin : self.at]]
+        lines = [
+            (number, re.sub(r"^\s*>\s?", "", text) if quoted else text) for number, text in self.lines[begin : self.at]
+        ]
         self.at += 1
         self._add(lines, (fence["language"] or fence["other"] or "").lower())
 
     def _begins_indented(self, line: str) -> bool:
-        """Whether an indented line after an empty line begins a code block. It does if the block's first line that is not a comment is
-        certainly a command.
+        """Whether an indented line after an empty line begins a code block.
+
+        It does if the block's first line that is not a comment is certainly a command.
         """
         if self.at and self.lines[self.at - 1][1].strip() and not self.lines[self.at - 1][1].rstrip().endswith("::"):
             return False
-        for _, following in takewhile(lambda each: not each[1] or _indentation(each[1]) >= _indentation(line), self.lines[self.at :]):
+        for _, following in takewhile(
+            lambda each: not each[1] or _indentation(each[1]) >= _indentation(line), self.lines[self.at :]
+        ):
             text = following.strip()
             bare = bare_prompt(following.strip())
-            if named_prompt(text, self.known) or (bare and is_command(bare[1], self.known)) or is_sure(text, self.known):
+            if (
+                named_prompt(text, self.known)
+                or (bare and is_command(bare[1], self.known))
+                or is_sure(text, self.known)
+            ):
                 return True
             if text and not text.startswith("#"):
                 break
         return False
 
     def _begins_plain(self, line: str) -> bool:
-        """Whether a line outside any code block is a command. It needs a prompt, unless the page has no fenced blocks."""
+        """Whether a line outside any code block is a command.
+
+        It needs a prompt, unless the page has no fenced blocks.
+        """
         if named_prompt(line, self.known):
             return True
         bare = bare_prompt(line)
@@ -144,7 +161,11 @@ class _Reader:
             return  # Skip a block of only numbers: it is the line number column of a code listing.
         tabs = [(number, text.expandtabs(8).rstrip()) for number, text in lines]
         indent = min((len(text) - len(text.lstrip()) for _, text in tabs if text), default=0)
-        self.blocks.append(Block(tuple((number, text[indent:]) for number, text in tabs), tuple(self.above[::-1]), self.section, language))
+        self.blocks.append(
+            Block(
+                tuple((number, text[indent:]) for number, text in tabs), tuple(self.above[::-1]), self.section, language
+            )
+        )
         self.above = []
 
 

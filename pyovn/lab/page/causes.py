@@ -1,4 +1,7 @@
-"""Guesses why a command's output differs from the page, or why the command is refused. The guesses do not affect the verdict."""
+"""Guesses why a command's output differs from the page, or why the command is refused.
+
+The guesses do not affect the verdict.
+"""
 
 from __future__ import annotations
 
@@ -12,7 +15,9 @@ from pyovn.lab.page.steps import Step
 _EXISTS = re.compile(r"already exists|File exists|already (?:assigned|used|exist)|duplicate", re.IGNORECASE)
 _MAKES = re.compile(r"\badd\b|-add\b|\bcreate\b|add-br|add-port|\bmkdir\b")
 _WORD = re.compile(r"[\w.:/@-]*\w")
-_THING = re.compile(r"^\s*(?:Chassis|Port|Bridge|Manager|Port_Binding|port|name :)\s+\"?(?!ovn-|patch-|cr-)([^\s\"]+)|UUID \((\S+)\)")
+_THING = re.compile(
+    r"^\s*(?:Chassis|Port|Bridge|Manager|Port_Binding|port|name :)\s+\"?(?!ovn-|patch-|cr-)([^\s\"]+)|UUID \((\S+)\)"
+)
 _UNKNOWN = re.compile(r"not found|no row|does not exist|Cannot find|No such|unknown|is not", re.IGNORECASE)
 _PACKAGES = re.compile(r"\b(?:yum|dnf|apt|apt-cache|dpkg|rpm)\b")
 _FLOWS = re.compile(r"lflow-list|dump-flows")
@@ -28,8 +33,8 @@ class Causes:
         self.uuids: dict[str, str] = {}
         """Maps the uuids on the page to the uuids of the same rows in the lab."""
         self.joined: dict[str, int] = {}
-        """The hosts that have joined the overlay, each with the line number of the command that joined it, or 0 if the lab joined it on
-        the page's behalf.
+        """The hosts that have joined the overlay, each with the line number of the command that joined it, or 0 if the
+        lab joined it on the page's behalf.
         """
 
     def of_difference(self, step: Step, difference: Difference, printed: str) -> str:
@@ -37,7 +42,9 @@ class Causes:
         return next(self._differences(step, difference, printed), "")
 
     def _differences(self, step: Step, difference: Difference, printed: str) -> Iterator[str]:
-        others = (each for each in self.steps if each.command == step.command and each.line != step.line and each.expected)
+        others = (
+            each for each in self.steps if each.command == step.command and each.line != step.line and each.expected
+        )
         if any(matches(other.expected, printed) for other in others):
             yield "the page shows this answer at another time"
         if _FLOWS.search(step.command) and printed and any("ovn" in each.command for each in self.steps):
@@ -73,7 +80,10 @@ class Causes:
         lines = {self.joined[name] for name in names if name in self.joined}
         if lines:
             cause = f"line {min(lines)} of the page lets" if min(lines) else "the page needs"
-            yield f"{cause} {', '.join(sorted(names & self.joined.keys()))} {'join' if min(lines) else 'in the overlay'}, too"
+            yield (
+                f"{cause} {', '.join(sorted(names & self.joined.keys()))} "
+                f"{'join' if min(lines) else 'in the overlay'}, too"
+            )
 
     def of_refusal(self, step: Step, message: str) -> str:
         """A guess why a command failed, from the earlier commands of the page; empty if there is none."""
@@ -94,11 +104,19 @@ class Causes:
         return ""
 
     def of_silence(self, step: Step) -> str:
-        """A guess why packets got no reply: that no earlier command assigned an address in the command. Empty if all its addresses were
-        assigned.
+        """A guess why packets got no reply: that no earlier command assigned an address in the command.
+
+        Empty if all its addresses were assigned.
         """
-        given = {address for each in self.done if each.command != step.command for address in ADDRESS.findall(each.command)}
-        given |= {address for each in self.done if "dhclient" in each.command for address in ADDRESS.findall(" ".join(each.expected))}
+        given = {
+            address for each in self.done if each.command != step.command for address in ADDRESS.findall(each.command)
+        }
+        given |= {
+            address
+            for each in self.done
+            if "dhclient" in each.command
+            for address in ADDRESS.findall(" ".join(each.expected))
+        }
         for address in ADDRESS.findall(step.command):
             if address not in (*given, *self.cast.hosts.values()):
                 return f"no command before this line assigns the address {address}"
@@ -116,5 +134,9 @@ def _without_addresses(lines: tuple[str, ...]) -> list[str]:
 
 def _makes(command: str, names: set[str], message: str) -> bool:
     """Whether a command created the object that an "already exists" message names."""
-    made = {name for name in names & set(_WORD.findall(command)) if re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", message)}
+    made = {
+        name
+        for name in names & set(_WORD.findall(command))
+        if re.search(rf"(?<![\w-]){re.escape(name)}(?![\w-])", message)
+    }
     return bool(made) and _MAKES.search(command) is not None

@@ -32,7 +32,8 @@ _COUNTED = re.compile(r"icmp_(?:seq|req)=\d+|^\d+ packets transmitted, \d+ recei
 """The parts of ping's output that depend on when it is interrupted."""
 _MORE = re.compile(
     r', local_ip="[^"]*"|local_ip="[^"]*", |nw_frag=no,|^\s*(?:fail_mode: secure|datapath_type: system)$'
-    r"|^\s*reg\d+\[\d+\] = check_(?:in|out)_port_sec\(\);$|^\s*(?:ipv6-lla|router-port): .*|^\s*type: router$|^Route Table <main>:$"
+    r"|^\s*reg\d+\[\d+\] = check_(?:in|out)_port_sec\(\);$|^\s*(?:ipv6-lla|router-port): .*|^\s*type: router$|^Route "
+    r"Table <main>:$"
 )
 """Parts of output lines that only newer releases print."""
 _BANNER = re.compile(r"^(?:Internet Systems|Copyright|All rights|For info, please|Created duid).*")
@@ -59,8 +60,9 @@ SAME = Difference()
 
 
 def matches(expected: tuple[str, ...], printed: str) -> bool:
-    """Whether the output matches the expected lines of a page written for the lab. `…` matches any text, and a UUID matches any other
-    UUID. If there is no `…`, the order of lines is ignored.
+    """Whether the output matches the expected lines of a page written for the lab.
+
+    `…` matches any text, and a UUID matches any other UUID. If there is no `…`, the order of lines is ignored.
     """
     lines = [f"{line.rstrip()}\n" for line in printed.rstrip("\n").splitlines()]
     pattern = "".join(_line_pattern(line) for line in expected)
@@ -106,10 +108,14 @@ def compare(expected: tuple[str, ...], printed: str) -> Difference:
 
 
 def compare_interrupted(expected: tuple[str, ...], printed: str) -> Difference:
-    """Compare the output of a ping that has no count, which the page's author interrupted. Only the kinds of replies and the loss rate
-    are compared, and the page's output may end anywhere.
+    """Compare the output of a ping that has no count, which the page's author interrupted.
+
+    Only the kinds of replies and the loss rate are compared, and the page's output may end anywhere.
     """
-    old, new = (tuple(dict.fromkeys(steady(_COUNTED.sub("", line)) for line in lines)) for lines in (expected, printed.splitlines()))
+    old, new = (
+        tuple(dict.fromkeys(steady(_COUNTED.sub("", line)) for line in lines))
+        for lines in (expected, printed.splitlines())
+    )
     return compare(old if any("packet loss" in line for line in old) else (*old, "…"), "\n".join(new))
 
 
@@ -149,7 +155,9 @@ def _explained(missing: tuple[str, ...], added: tuple[str, ...], *, shares_lines
         for lines, known in ((old, _BANNER), (new, _MORE))
     )
     rest = tuple((left - right).elements()), tuple((right - left).elements())
-    return Difference(missing, added, "", "" if any(rest) else "; ".join(text for text, fits in guesses.items() if fits), rest)
+    return Difference(
+        missing, added, "", "" if any(rest) else "; ".join(text for text, fits in guesses.items() if fits), rest
+    )
 
 
 def _columns(lines: tuple[str, ...]) -> set[str]:

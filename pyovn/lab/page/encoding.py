@@ -10,17 +10,26 @@ from email.policy import default
 
 MAX_BYTES = 20_000_000
 BOMS = (
-    (codecs.BOM_UTF8, "utf-8"), (codecs.BOM_UTF32_LE, "utf-32-le"), (codecs.BOM_UTF32_BE, "utf-32-be"), (codecs.BOM_UTF16_LE, "utf-16-le"),
+    (codecs.BOM_UTF8, "utf-8"),
+    (codecs.BOM_UTF32_LE, "utf-32-le"),
+    (codecs.BOM_UTF32_BE, "utf-32-be"),
+    (codecs.BOM_UTF16_LE, "utf-16-le"),
     (codecs.BOM_UTF16_BE, "utf-16-be"),
-)  # fmt: skip
+)
 FORMATS = {
-    b"%PDF": "a PDF", b"PK\x03\x04": "a Word document or an archive", b"\x89PNG": "a picture", b"\xff\xd8\xff": "a picture",
-    b"GIF8": "a picture", b"\x1f\x8b": "compressed", b"{\\rtf": "an RTF document", b"\xd0\xcf\x11\xe0": "an old Word document",
-}  # fmt: skip
+    b"%PDF": "a PDF",
+    b"PK\x03\x04": "a Word document or an archive",
+    b"\x89PNG": "a picture",
+    b"\xff\xd8\xff": "a picture",
+    b"GIF8": "a picture",
+    b"\x1f\x8b": "compressed",
+    b"{\\rtf": "an RTF document",
+    b"\xd0\xcf\x11\xe0": "an old Word document",
+}
 LEGACY = ("cp1252", "utf-8", "gb18030", "cp932", "euc_jp", "big5", "cp949", "cp1251", "koi8_r")
 FREQUENT = (*"的在是上机機网網节節点個个のをにはでしますー이는을에다", "на", "ст", "но", "ен", "ов", "ра")
-"""Characters that are frequent in Chinese, Japanese, Korean and Russian. The legacy encoding that decodes to the most of them is
-chosen.
+"""Characters that are frequent in Chinese, Japanese, Korean and Russian. The legacy encoding that decodes to the most
+of them is chosen.
 """
 GUESSED_FROM = 100_000
 _INVISIBLE = re.compile(r"\x00|\x1b\[[0-9;?]*[A-Za-z]|\x1b\][^\x07\x1b\n]*\x07")
@@ -39,7 +48,10 @@ def decode(data: bytes) -> str:
     for begin, what in FORMATS.items():
         if data.startswith(begin):
             raise PageError(f"this is {what}; save the page as text, Markdown or HTML")
-    if re.match(rb"(?:From|MIME-Version|Subject|Snapshot-Content-Location):", data) and b"multipart/related" in data[:2000]:
+    if (
+        re.match(rb"(?:From|MIME-Version|Subject|Snapshot-Content-Location):", data)
+        and b"multipart/related" in data[:2000]
+    ):
         data = _archived(data)
     text = _decoded(data)
     if text.count("\0") > len(text) // 100:
@@ -59,7 +71,9 @@ def _decoded(data: bytes) -> str:
     for encoding in ("utf-8", *(name.decode() for name in _CHARSET.findall(sample))):
         with suppress(UnicodeError, LookupError):
             return data.decode(encoding)
-    return data.decode(max(LEGACY, key=lambda encoding: _likelihood(data[:GUESSED_FROM].decode(encoding, "replace"))), "replace")
+    return data.decode(
+        max(LEGACY, key=lambda encoding: _likelihood(data[:GUESSED_FROM].decode(encoding, "replace"))), "replace"
+    )
 
 
 def _likelihood(text: str) -> int:

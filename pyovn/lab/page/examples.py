@@ -10,23 +10,27 @@ from pyovn.lab.page.steps import Step
 _BEGINS = re.compile(r"\bovn-nbctl\s+(?:--\S+\s+)*(?:ls-add|lr-add)\s+(\S+)")
 _ENDS = re.compile(r"\b(?:ls-del|lr-del|destroy\s+\S+)\s+(\S+)")
 _MAKES = re.compile(
-    r"\b(?:ls-add|lr-add|lsp-add\s+\S+|lrp-add\s+\S+|netns\s+add|add-br|add-port\s+\S+|chassis-add|lb-add|pg-add|ha-chassis-group-add)\s+(\S+)"
-    r"|\bname=(\S+)|^\s*([A-Za-z_]\w*)="
+    r"\b(?:ls-add|lr-add|lsp-add\s+\S+|lrp-add\s+\S+|netns\s+add|add-br|add-port\s+\S+|chassis-add|lb-add|pg-add|"
+    r"ha-chassis-group-add)\s+(\S+)|\bname=(\S+)|^\s*([A-Za-z_]\w*)="
 )
 _ALWAYS = frozenset({"br-int"})
 """Names that exist in every network."""
 
 
 def split_examples(steps: list[Step]) -> list[list[Step]]:
-    """Split the steps into independent examples. A section starts a new example if it creates a logical switch or router again, and if
-    it and the later sections use nothing that only earlier sections create.
+    """Split the steps into independent examples.
+
+    A section starts a new example if it creates a logical switch or router again, and if it and the later sections use
+    nothing that only earlier sections create.
     """
     begin = next((place for place in _repetitions(steps) if not _needs(steps[place:], steps[:place])), 0)
     return [steps[:begin], *split_examples(steps[begin:])] if begin else [steps]
 
 
 def _repetitions(steps: list[Step]) -> Iterator[int]:
-    """For each section that creates a logical switch or router of an earlier section again, the index of its first step."""
+    """For each section that creates a logical switch or router of an earlier section again, the index of its first
+    step.
+    """
     section_of: dict[str, int] = {}
     for step in steps:
         for name in _ENDS.findall(step.command):

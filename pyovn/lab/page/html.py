@@ -8,10 +8,13 @@ from html.parser import HTMLParser
 Lines = list[tuple[int, str]]
 
 _HTML = re.compile(
-    r"\s*(?:<\?xml[^>]*>\s*)?(?:<!--.*?-->\s*)*<(?:!doctype\s+html|html|head|body|div|p|pre|article|main|section|h\d)\b", re.I | re.S
+    r"\s*(?:<\?xml[^>]*>\s*)?(?:<!--.*?-->\s*)*<(?:!doctype\s+html|html|head|body|div|p|pre|article|main|"
+    r"section|h\d)\b",
+    re.I | re.S,
 )
 _BREAKS = {
-    "p", "div", "li", "tr", "br", "h1", "h2", "h3", "h4", "h5", "h6", "table", "ul", "ol", "section", "article", "blockquote", "dt", "dd",
+    "p", "div", "li", "tr", "br", "h1", "h2", "h3", "h4", "h5", "h6", "table", "ul", "ol", "section", "article",
+    "blockquote", "dt", "dd",
 }  # fmt: skip
 _HIDDEN = {"script", "style", "template", "noscript", "button", "svg"}
 _LANGUAGE = re.compile(r"(?:language|lang|highlight|brush|source)[-: ]+([\w-]+)")

@@ -20,7 +20,9 @@ ADDRESS = re.compile(_IP, re.ASCII)
 _PREFIX = re.compile(_IP + r"/(\d{1,2})", re.ASCII)
 _HOST = r"[A-Za-z][\w-]*(?:\.[A-Za-z][\w-]*)*"
 _MAC = r"(?:\w\w:){5}\w\w"
-_LISTED = re.compile(rf"(?:[-*+|>\s]|\d+[.)])*\**`?({_HOST})`?\**\s*(?:[:：|,(]|-+>?|–|—)?\s*(?:{_MAC}[\s|]+)?`?{_IP}", re.ASCII)
+_LISTED = re.compile(
+    rf"(?:[-*+|>\s]|\d+[.)])*\**`?({_HOST})`?\**\s*(?:[:：|,(]|-+>?|–|—)?\s*(?:{_MAC}[\s|]+)?`?{_IP}", re.ASCII
+)
 _HOSTS_FILE = re.compile(rf"\s*{_IP}\s+({_HOST})(?:\s+{_HOST})*\s*(?:#.*)?")
 _BESIDE = re.compile(rf"(?<![\w.-])({_HOST})`? ?[(（]{_IP}[)）/]", re.ASCII)
 _SHOWN = re.compile(rf"hostname: \"?({_HOST})\"?\s+Encap \w+\s+ip: \"?{_IP}")
@@ -31,23 +33,28 @@ CHASSIS = re.compile(
     rf"|lrp-set-gateway-chassis\s+\S+\s+({_HOST})|ha-chassis-group-add-chassis\s+\S+\s+({_HOST})"
 )
 _ROLE = re.compile(
-    r"(?<![\w.-])((?:[a-z][a-z_-]{0,40})?(?:node|host|server|compute|controller|central|master|worker|hv|hypervisor|chassis)[-_]?\w*\d[\w-]*)(?![\w.-]|:\d)",
+    r"(?<![\w.-])((?:[a-z][a-z_-]{0,40})?(?:node|host|server|compute|controller|central|master|worker|hv|hypervisor|"
+    r"chassis)[-_]?\w*\d[\w-]*)(?![\w.-]|:\d)",
     re.IGNORECASE | re.ASCII,
 )
 _MADE = re.compile(
-    r"(?:ls-add|lr-add|lsp-add\s+\S+|lrp-add\s+\S+|netns add|add-br|add-port\s+\S+|chassis-add|lb-add|ha-chassis-group-add)\s+(\S+)"
-    r"|\bname=(\S+)"
+    r"(?:ls-add|lr-add|lsp-add\s+\S+|lrp-add\s+\S+|netns add|add-br|add-port\s+\S+|chassis-add|lb-add|"
+    r"ha-chassis-group-add)\s+(\S+)|\bname=(\S+)"
 )
 _NIC = r"((?:en[a-z]{1,2}|eth|em|if|bond|team|p\d+p)\d\w*)"
 _CARD = re.compile(rf"add-port\s+\S+\s+{_NIC}(?=\s|$)(?!.*\btype=)")
 _TAP = re.compile(r"add-port\s+\S+\s+((?:tap|vnet|vif)\d+(?:\.\d+)?)(?=\s|$)(?!.*\btype=)")
-_OWN_CARD = re.compile(rf"(?:(?<!\w )ip\s+(?:-\S+\s+)*(?:a|addr|address)\s+(?:show|list|sh?|ls)\s+(?:dev\s+)?|(?<!\w )ifconfig\s+){_NIC}")
+_OWN_CARD = re.compile(
+    rf"(?:(?<!\w )ip\s+(?:-\S+\s+)*(?:a|addr|address)\s+(?:show|list|sh?|ls)\s+(?:dev\s+)?|(?<!\w )ifconfig\s+){_NIC}"
+)
 _CAPTURED = re.compile(rf"^(?:sudo )?tcpdump .*-\w*i ?{_NIC}", re.MULTILINE)
 _CARD_ROW = re.compile(rf"\b{_NIC}\s+{_IP}", re.ASCII)
 _REMOTE = re.compile(rf"ovn-remote=\"?(?:tcp|ssl):{_IP}")
 _ENCAP = re.compile(rf"ovn-encap-ip=\"?{_IP}")
 _OUTSIDE = re.compile(r"client|external|outside|internet|laptop", re.IGNORECASE)
-_NO_HOST = re.compile(r"ip|inet|address|gateway|network|subnet|ping|port|via|from|to|vm\d*|mac|dns|eth\d+|en\w+\d+|br-.*", re.IGNORECASE)
+_NO_HOST = re.compile(
+    r"ip|inet|address|gateway|network|subnet|ping|port|via|from|to|vm\d*|mac|dns|eth\d+|en\w+\d+|br-.*", re.IGNORECASE
+)
 ALL = re.compile(
     r"\b(?:all|each|every|both|any)(?:[- _]of[- _]the|[- _]the)?[- _]?(?:\w+[- _])?"
     r"(?:nodes?|hosts?|servers?|machines?|chassis|hypervisors?)\b"
@@ -61,7 +68,10 @@ ALL = re.compile(
 
 @dataclass(slots=True)
 class Inventory:
-    """The hosts and devices that a page mentions. `hosts` maps each name to its address, or to "" if the page gives none."""
+    """The hosts and devices that a page mentions.
+
+    `hosts` maps each name to its address, or to "" if the page gives none.
+    """
 
     hosts: dict[str, str] = field(default_factory=dict)
     central: str = ""
@@ -121,13 +131,17 @@ def find_cast(text: str, steps: list[Step]) -> Inventory:
     written = next((rows[address] for address in cast.hosts.values() if address in rows), "")
     cast.uplink = next((card for card in [*own, written] if card and card not in cards), UPLINK)
     cast.cards = tuple(dict.fromkeys(card for card in cards if card != cast.uplink))
-    cast.taps = tuple(dict.fromkeys(name for name in _TAP.findall(commands) if not re.search(rf"tuntap add.*\b{name}\b", commands)))
+    cast.taps = tuple(
+        dict.fromkeys(name for name in _TAP.findall(commands) if not re.search(rf"tuntap add.*\b{name}\b", commands))
+    )
     cast.machines = frozenset(_machines(cast, steps))
     if cast.machines == cast.hosts.keys():
         cast.hosts[ALONE] = ""
     cast.has_zones = "ovn-ic" in commands
     cast.central = _central(cast, steps)
-    cast.chassis = {host: name for name, host in _NAMED.findall(text)[::-1] if name != host and not re.fullmatch(UUID, name)}
+    cast.chassis = {
+        host: name for name, host in _NAMED.findall(text)[::-1] if name != host and not re.fullmatch(UUID, name)
+    }
     return cast
 
 
@@ -166,7 +180,10 @@ def _hosts(text: str, steps: list[Step], commands: str) -> Iterator[tuple[str, s
 
 def _is_host_name(name: str) -> bool:
     """Whether the word before an address is a host name: it contains a digit, or is a role such as `master`."""
-    return re.search(r"\d", name) is not None or re.fullmatch(r"(?i)master|controller|central|client|outside", name) is not None
+    return (
+        re.search(r"\d", name) is not None
+        or re.fullmatch(r"(?i)master|controller|central|client|outside", name) is not None
+    )
 
 
 def _encap_of(name: str, steps: Iterable[Step]) -> str:
@@ -176,19 +193,24 @@ def _encap_of(name: str, steps: Iterable[Step]) -> str:
 
 def _encap_after(name: str, steps: Iterable[Step]) -> str:
     """The `ovn-encap-ip` of the first command for which the line of text directly above names this host."""
-    found = (match[1] for step in steps if any(name in line for line in step.above[:1]) and (match := _ENCAP.search(step.command)))
+    found = (
+        match[1]
+        for step in steps
+        if any(name in line for line in step.above[:1]) and (match := _ENCAP.search(step.command))
+    )
     return next(found, "")
 
 
 _ADDRESSED = re.compile(
-    rf"(?:\b(?:on|host|machine|server|node|client)|主机|节点|机器|ホスト|マシン|在|以)\s*{_IP}|{_IP}\s*(?:\b(?:host|machine|server|node)|主机|节点|机器|ホスト|マシン)",
+    rf"(?:\b(?:on|host|machine|server|node|client)|主机|节点|机器|ホスト|マシン|在|以)\s*{_IP}|{_IP}\s*(?:\b(?:host|machine|server|"
+    r"node)|主机|节点|机器|ホスト|マシン)",
     re.ASCII,
 )
 
 
 def _unnamed(step: Step) -> Iterator[str]:
-    """For a client command such as `ping` without a prompt, the addresses with which the text above it identifies the host, as in `on
-    10.0.0.1`.
+    """For a client command such as `ping` without a prompt, the addresses with which the text above it identifies the
+    host, as in `on 10.0.0.1`.
     """
     if not step.host and re.match(r"(?:sudo )?(?:ping|curl|ip route|traceroute|wget|nc)\b", step.command):
         for line in step.above[:2]:
@@ -196,8 +218,10 @@ def _unnamed(step: Step) -> Iterator[str]:
 
 
 def _machines(cast: Inventory, steps: list[Step]) -> Iterator[str]:
-    """The hosts outside the overlay. These are hosts that are known only by their address, and hosts that have a name like `client` and
-    run no OVN or OVS command.
+    """The hosts outside the overlay.
+
+    These are hosts that are known only by their address, and hosts that have a name like `client` and run no OVN or OVS
+    command.
     """
     busy = {step.host for step in steps if re.search(r"\bov[ns]-", step.command)}
     for name in cast.hosts:
@@ -208,7 +232,11 @@ def _machines(cast: Inventory, steps: list[Step]) -> Iterator[str]:
 def _central(cast: Inventory, steps: list[Step]) -> str:
     """Guess which host runs the databases."""
     nodes = [name for name in cast.hosts if name not in cast.machines]
-    typed = [step.host for step in steps if re.search(r"set-connection|start_northd|ovn-central", step.command) and step.host in nodes]
+    typed = [
+        step.host
+        for step in steps
+        if re.search(r"set-connection|start_northd|ovn-central", step.command) and step.host in nodes
+    ]
     reached = [name for name in nodes if cast.hosts[name] in cast.remotes]
     called = [name for name in nodes if re.search(r"central|master|control", name)]
     asked = [step.host for step in steps if re.search(r"\bovn-[ns]bctl\b", step.command) and step.host in nodes]

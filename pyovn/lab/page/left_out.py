@@ -28,16 +28,23 @@ def left_out(lines: Lines, blocks: list[Block], steps: list[Step], known: Set[st
     for block in blocks:
         numbers = [number for number, _ in block.lines]
         first = min(played.intersection(numbers), default=None)
-        read.update(number for number, text in block.lines if first is not None and (number >= first or text.startswith("#")))
+        read.update(
+            number for number, text in block.lines if first is not None and (number >= first or text.startswith("#"))
+        )
         idle += numbers[:1] if first is None and block.language != "topology" else []
     in_blocks = {number for block in blocks for number, _ in block.lines}
     code = in_blocks | {number for number, text in lines if text.startswith(("    ", "\t"))}
-    found = (Step(_command(text, known, is_code=number in code), line=number) for number, text in lines if number not in read)
+    found = (
+        Step(_command(text, known, is_code=number in code), line=number) for number, text in lines if number not in read
+    )
     return LeftOut(tuple(idle), tuple(step for step in found if step.command))
 
 
 def _command(line: str, known: Set[str], *, is_code: bool) -> str:
-    """The command on a line, or "" unless the line certainly has one. Outside code, `#` begins a heading, not a prompt."""
+    """The command on a line, or "" unless the line certainly has one.
+
+    Outside code, `#` begins a heading, not a prompt.
+    """
     text = line.lstrip(" \t>*-").rstrip()
     prompted = named_prompt(text, known) or bare_prompt(text)
     if prompted is None:

@@ -29,7 +29,10 @@ OWN = "console"
 
 @dataclass(frozen=True, slots=True)
 class Page:
-    """A parsed page. A page written for the lab has its commands in `console` blocks, and each prompt names a host of its topology."""
+    """A parsed page.
+
+    A page written for the lab has its commands in `console` blocks, and each prompt names a host of its topology.
+    """
 
     text: str
     steps: list[Step]
@@ -50,8 +53,9 @@ def known_programs() -> Set[str]:
 
 
 def read_page(data: bytes) -> Page:
-    """Parse the bytes of a page. Raises `PageError` if the file is not text, or if a prompt names a host that the page's topology
-    lacks.
+    """Parse the bytes of a page.
+
+    Raises `PageError` if the file is not text, or if a prompt names a host that the page's topology lacks.
     """
     lines = page_lines(decode(data))
     text = "\n".join(line for _, line in lines)
@@ -68,14 +72,16 @@ def read_page(data: bytes) -> Page:
     populate(DryRun(), own)
     for step in console:
         if step.host and step.host not in hosts:
-            raise PageError(f"line {step.line}: the topology has no {step.host}; add it there, or use {', '.join(sorted(hosts))}")
+            raise PageError(
+                f"line {step.line}: the topology has no {step.host}; add it there, or use {', '.join(sorted(hosts))}"
+            )
     steps = [step for step in console if step.host]
     return Page(text, steps, own, left_out(lines, blocks, steps, known))
 
 
 def _is_for_the_lab(text: str, console: list[Step], steps: list[Step]) -> bool:
-    """Whether a page without a topology was written for the lab: its `console` blocks use only the prompts and addresses of the default
-    topology, and no other block has an OVN or OVS command.
+    """Whether a page without a topology was written for the lab: its `console` blocks use only the prompts and
+    addresses of the default topology, and no other block has an OVN or OVS command.
     """
     lines = {step.line for step in console}
     if not console or any(re.match("(?:sudo )?ov[ns]-", step.command) for step in steps if step.line not in lines):
@@ -89,8 +95,9 @@ Play = Callable[[Step], Iterator[Played]]
 
 
 class PageSites:
-    """Builds the network for each example. All lab pages without their own topology share one network, so that a page can build on the
-    pages before it.
+    """Builds the network for each example.
+
+    All lab pages without their own topology share one network, so that a page can build on the pages before it.
     """
 
     def __init__(self, new_site: Callable[[], LabSite]) -> None:
@@ -117,4 +124,6 @@ def _play_as_written(site: LabSite, step: Step) -> Iterator[Played]:
     if matches(step.expected, outcome.out + outcome.err) if step.expected else outcome.status == 0:
         yield Played(step, step.host, outcome, Verdict.AS_WRITTEN)
     else:
-        yield Played(step, step.host, outcome, Verdict.ABSENT if outcome.absent else Verdict.DIFFERS, why=outcome.absent)
+        yield Played(
+            step, step.host, outcome, Verdict.ABSENT if outcome.absent else Verdict.DIFFERS, why=outcome.absent
+        )

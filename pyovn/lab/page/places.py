@@ -20,14 +20,19 @@ LABEL = 80
 
 
 class Places:
-    """Assigns each command to hosts. It uses the prompt, the text above the command, and the namespace or databases that the command
-    needs.
+    """Assigns each command to hosts.
+
+    It uses the prompt, the text above the command, and the namespace or databases that the command needs.
     """
 
     def __init__(self, cast: Inventory, site: LabSite, steps: list[Step]) -> None:
         self.cast = cast
         self.site = site
-        self._shown = {found[1] or found[2]: step.host for step in steps if step.host and (found := _NAMESPACE.search(step.command))}
+        self._shown = {
+            found[1] or found[2]: step.host
+            for step in steps
+            if step.host and (found := _NAMESPACE.search(step.command))
+        }
         """For each network namespace, the host whose prompt the page shows for commands in that namespace."""
         self._last: tuple[int, list[str]] = (-1, [])
 
@@ -36,7 +41,9 @@ class Places:
         if named := next(filter(self._exists, (step.host, step.host.partition(".")[0])), ""):
             hosts = [named]
         else:
-            hosts = self._hosts_above(step) or (list(self.site.addresses) if ALL.search(step.host.replace("-", " ")) else [])
+            hosts = self._hosts_above(step) or (
+                list(self.site.addresses) if ALL.search(step.host.replace("-", " ")) else []
+            )
             if hosts:
                 self._last = step.section, hosts
             elif self._last[0] == step.section:
@@ -48,7 +55,9 @@ class Places:
         return name in self.site.shells()
 
     def _using(self, command: str) -> list[str]:
-        """For a command that creates a namespace or moves a device into one, the host on which the page later uses that namespace."""
+        """For a command that creates a namespace or moves a device into one, the host on which the page later uses that
+        namespace.
+        """
         found = re.search(r"\bnetns (?:add )?(\S+)", command)
         return list(filter(self._exists, [self._shown.get(found[1], "")])) if found else []
 
@@ -60,15 +69,18 @@ class Places:
             named = [name for name in self.cast.named(text) if self._exists(name)]
             if named:
                 return named
-            if (lettered := _LETTERED.fullmatch(text)) and (place := ord(lettered[1]) - ord("A")) < len(self.site.addresses):
+            if (lettered := _LETTERED.fullmatch(text)) and (place := ord(lettered[1]) - ord("A")) < len(
+                self.site.addresses
+            ):
                 return [sorted(self.site.addresses)[place]]
             if len(text) <= LABEL and ALL.search(text):
                 return list(self.site.addresses)
         return []
 
     def _hosts_in_text(self, text: str) -> list[str]:
-        """The hosts that follow `on` or `from` in the last sentence that names hosts this way. For `… connects to node1. On node2,
-        run:`, this is node2.
+        """The hosts that follow `on` or `from` in the last sentence that names hosts this way.
+
+        For `… connects to node1. On node2, run:`, this is node2.
         """
         for sentence in reversed(text.split(". ")):
             for rest in (sentence[found.end() :] for found in _ON.finditer(sentence)):
@@ -80,8 +92,9 @@ class Places:
         return []
 
     def _able(self, command: str, hosts: list[str]) -> list[str]:
-        """Narrow `hosts` to those that have the namespace, the databases or the Open vSwitch that the command needs. If none of them
-        does, choose another host that does.
+        """Narrow `hosts` to those that have the namespace, the databases or the Open vSwitch that the command needs.
+
+        If none of them does, choose another host that does.
         """
         nodes = self.site.addresses
         if match := _NAMESPACE.search(command):

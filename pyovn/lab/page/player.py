@@ -46,7 +46,9 @@ class Played:
     verdict: Verdict
     difference: Difference = SAME
     why: str = ""
-    """The certain explanation of the verdict: the error message, the feature that the lab lacks, or a verified reason for a difference."""
+    """The certain explanation of the verdict: the error message, the feature that the lab lacks, or a verified reason
+    for a difference.
+    """
     joined: tuple[str, ...] = ()
     """Hosts that the lab joined to the overlay before this command, because the page assumes that they have joined."""
     guess: str = ""
@@ -59,8 +61,9 @@ class Played:
 
 
 class Player:
-    """Runs the commands of a page that was not written for the lab. Setup that the page assumes, such as joining hosts to the overlay,
-    is done when it is first needed.
+    """Runs the commands of a page that was not written for the lab.
+
+    Setup that the page assumes, such as joining hosts to the overlay, is done when it is first needed.
     """
 
     def __init__(self, cast: Inventory, site: LabSite, steps: list[Step]) -> None:
@@ -72,7 +75,9 @@ class Player:
         places = Places(cast, site, steps)
         typed = [(step, places.of(step)) for step in steps]
         is_about_ovn = any(re.search("ovn|iface-id", step.command) for step in steps)
-        joining = {host for step, hosts in typed if re.search("ovn-remote|ovn-ctl join", step.command) for host in hosts}
+        joining = {
+            host for step, hosts in typed if re.search("ovn-remote|ovn-ctl join", step.command) for host in hosts
+        }
         self._waiting = [name for name in site.addresses if name not in joining and is_about_ovn]
         """Hosts that no command of the page joins to the overlay."""
         self._joined_now: list[str] = []
@@ -96,7 +101,9 @@ class Player:
             self._prepare(step, host)
             command = self._fill(command)
             if unknown := placeholder(command):
-                return Played(step, host, Outcome(), Verdict.ABSENT, why=f"the page does not say what {unknown} stands for")
+                return Played(
+                    step, host, Outcome(), Verdict.ABSENT, why=f"the page does not say what {unknown} stands for"
+                )
             outcome = self.site.play(host, command)
             self.site.wait(PAUSE_S)
         except MemoryError:
@@ -113,8 +120,9 @@ class Player:
     # Setup that the page assumes
 
     def _prepare(self, step: Step, host: str) -> None:
-        """Do the setup that the step assumes. A host is joined to the overlay if the command or its expected output treats it as a
-        chassis.
+        """Do the setup that the step assumes.
+
+        A host is joined to the overlay if the command or its expected output treats it as a chassis.
         """
         if host in self.site.addresses:
             self._provide_databases(step.command, host)
@@ -122,14 +130,22 @@ class Player:
             return
         chassis = {name for match in CHASSIS.findall(step.command) for name in match if name}
         chassis |= {name for match in PLACEHOLDER.findall(step.command) for name in self.cast.named(match[0])}
-        shown = {name for line in step.expected if re.match(r"\s*(?:Chassis|hostname)\b", line) for name in self.cast.named(line)}
+        shown = {
+            name
+            for line in step.expected
+            if re.match(r"\s*(?:Chassis|hostname)\b", line)
+            for name in self.cast.named(line)
+        }
         uses = {host} if _MEMBER.search(step.command) and not _MAKES_BRIDGE.search(step.command) else set()
         if any(re.match(r"\s*Chassis\b", line) for line in step.expected) and not (self.causes.joined or shown):
             uses.add(self.cast.central)
         self._join([name for name in self._waiting if name in chassis | shown | uses])
 
     def _provide_databases(self, command: str, host: str) -> None:
-        """Give a host access to the databases that a command needs. If the page has availability zones, start the host's own databases."""
+        """Give a host access to the databases that a command needs.
+
+        If the page has availability zones, start the host's own databases.
+        """
         if not self.cast.has_zones:
             if DATABASES.search(command) or re.search("northd|ovn-central", command):
                 self.site.share_databases(host)
@@ -188,11 +204,17 @@ class Player:
         if not difference and (_has_succeeded(step, outcome) or _shows_failure(step, outcome)):
             return Played(step, host, outcome, Verdict.AS_WRITTEN)
         if _UNANSWERED.search(printed) and outcome.status:
-            return Played(step, host, outcome, Verdict.DIFFERS, difference, "nothing answers", guess=self.causes.of_silence(step))
+            return Played(
+                step, host, outcome, Verdict.DIFFERS, difference, "nothing answers", guess=self.causes.of_silence(step)
+            )
         if outcome.status and outcome.err and not (outcome.out and difference):
             guess = self.causes.of_refusal(step, outcome.err)
             return Played(step, host, outcome, Verdict.REFUSED, why=first_line(outcome.err), guess=guess)
-        guess = (difference.guess or self.causes.of_difference(step, difference, printed)) if difference and not difference.why else ""
+        guess = (
+            (difference.guess or self.causes.of_difference(step, difference, printed))
+            if difference and not difference.why
+            else ""
+        )
         return Played(step, host, outcome, Verdict.DIFFERS, difference, difference.why, guess=guess)
 
 
@@ -205,11 +227,16 @@ def _difference(step: Step, printed: str) -> Difference:
 
 def _has_succeeded(step: Step, outcome: Outcome) -> bool:
     """Whether the exit status means success. A command that `timeout` ends has not failed."""
-    return outcome.status == 0 or (outcome.status == TIMED_OUT and "timeout " in step.command and outcome.answered is not False)
+    return outcome.status == 0 or (
+        outcome.status == TIMED_OUT and "timeout " in step.command and outcome.answered is not False
+    )
 
 
 def _shows_failure(step: Step, outcome: Outcome) -> bool:
-    """Whether the page explicitly shows the command failing. The caller has checked that all expected lines were printed."""
+    """Whether the page explicitly shows the command failing.
+
+    The caller has checked that all expected lines were printed.
+    """
     shown = "\n".join(step.expected)
     if outcome.answered is False:
         return _UNANSWERED.search(shown) is not None or "icmp_seq" in shown or "local error" in shown

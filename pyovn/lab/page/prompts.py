@@ -10,19 +10,28 @@ from pyovn.lab.system_tools.absent import REASONS
 
 OWN = re.compile(r"(?:ovn|ovs)(?:db)?-[a-z-]+")
 """The names of OVN's and Open vSwitch's programs."""
-_SURE = re.compile(r"\s*(?:ip\s|ping\s+[-\d]|\w+=\"?(?:\$\(|`)|export \w+=|(?:cat|echo)\s.*(?:<<|>\s*/)|(?:for|while)\s.*;\s*do\b)")
+_SURE = re.compile(
+    r"\s*(?:ip\s|ping\s+[-\d]|\w+=\"?(?:\$\(|`)|export \w+=|(?:cat|echo)\s.*(?:<<|>\s*/)|(?:for|while)\s.*;\s*do\b)"
+)
 """Matches lines that are certainly commands, although their first word alone would be ambiguous."""
 _FUNCTION = re.compile(r"(?:function\s+[\w-]+\s*(?:\(\))?|[\w-]+\s*\(\))\s*\{?\s*$|[\w-]+\s*\(\)\s*\{")
 ELSEWHERE = frozenset(name for names in REASONS.values() for name in names.split())
 
-_BRACKETS = re.compile(r"(?:\([\w.-]+\)\s*)?\[(?:[\w.-]+@)?(?P<host>[A-Za-z][\w.-]*)(?:[ :][^\]]*)?\]\s*[#$%>]+(?P<command>.*)")
-_LOGIN = re.compile(r"(?:\([\w.-]+\)\s*)?[\w.-]*@(?P<host>[A-Za-z][\w.-]*)(?:\s*:?\s*[~/][^\s#$%>]*|:)?\s*[#$%>](?P<command>(?:\s.*|#.*)?)")
+_BRACKETS = re.compile(
+    r"(?:\([\w.-]+\)\s*)?\[(?:[\w.-]+@)?(?P<host>[A-Za-z][\w.-]*)(?:[ :][^\]]*)?\]\s*[#$%>]+(?P<command>.*)"
+)
+_LOGIN = re.compile(
+    r"(?:\([\w.-]+\)\s*)?[\w.-]*@(?P<host>[A-Za-z][\w.-]*)(?:\s*:?\s*[~/][^\s#$%>]*|"
+    r":)?\s*[#$%>](?P<command>(?:\s.*|#.*)?)"
+)
 _PATH = re.compile(r"(?P<host>[A-Za-z][\w.-]*)(?:\s*:\s*|\s+)[~/][^\s#$%>]*\s*[#$%>](?P<command>(?:\s.*|#.*)?)")
 _PLAIN = re.compile(r"(?P<host>[A-Za-z][\w.-]*):?\s?[#$](?P<command>(?:\s.*|#.*)?)")
 _BARE = re.compile(r"(?:~\s?)?(?P<mark>[#$%>])\s+(?P<command>\S.*)")
 _WORD = re.compile(r"\s*(?:[A-Za-z_]\w*=\S*\s+)*(?P<word>[^\s;|&<>()]+)")
 _ASSIGNMENT = re.compile(r"\s*[A-Za-z_]\w*=(?:[$`\"'\w/.{(\[-]|$)")
-_IP = re.compile(r"\s*(?:\S*/)?ip(?:\s+-\S+(?:\s+\S+)?)*\s+(?:a|addr|address|l|link|r|ro|route|n|neigh|netns|rule|tun\w+|maddr)\b")
+_IP = re.compile(
+    r"\s*(?:\S*/)?ip(?:\s+-\S+(?:\s+\S+)?)*\s+(?:a|addr|address|l|link|r|ro|route|n|neigh|netns|rule|tun\w+|maddr)\b"
+)
 _COMPOUND = re.compile(
     r"for \w+ in |for ?\(\(|(?:while|until) (?:\[|:|true|read|!|.*;\s*do\b)"
     r"|if (?:\[|!|.*;\s*then\b)|case \S+ in\b|[({](?:\s|$)"
@@ -31,9 +40,9 @@ _COMPOUND = re.compile(
 _KEYWORDS = {"for", "while", "until", "if", "case", "{", "("}
 _PROSE = re.compile(r"(?<![\s.:$/])[.。:：,，!?]\s*$|\s(?:is|are|the|was|will|can|you|we|this|that)\s|[^\x00-\x7f]{4}")
 WEAK = frozenset(
-    """[ cat cd column command cut date echo env exit export file head help host id ip kill less ls make more nc nice node ping printf ps
-    arp clear let local su
-    read route service set source sort ss sync tail test time timeout top touch type unset wait watch which""".split()  # noqa: SIM905
+    """[ cat cd column command cut date echo env exit export file head help host id ip kill less ls make more nc nice
+    node ping printf ps arp clear let local su read route service set source sort ss sync tail test time timeout top
+    touch type unset wait watch which""".split()  # noqa: SIM905
 )
 """Programs whose names are also English words, so that the name alone does not prove that a line is a command."""
 
@@ -93,7 +102,9 @@ def is_command(line: str, known: Set[str]) -> bool:
 
 def _is_prose(line: str, word: str) -> bool:
     """Whether a line is a sentence that merely begins with a command name, such as `ping is a program …`."""
-    return "'" not in line and '"' not in line and "#" not in line and _PROSE.search(line.partition(word)[2]) is not None
+    return (
+        "'" not in line and '"' not in line and "#" not in line and _PROSE.search(line.partition(word)[2]) is not None
+    )
 
 
 def is_sure(line: str, known: Set[str]) -> bool:

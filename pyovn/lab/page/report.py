@@ -35,14 +35,17 @@ class Report:
 
     @property
     def fine(self) -> bool:
-        """Whether every command ran with the expected result. Skipped commands are failures, except in a page written for the lab."""
+        """Whether every command ran with the expected result.
+
+        Skipped commands are failures, except in a page written for the lab.
+        """
         is_whole = not self.stopped and not (self.page.left_out.commands and self.page.topology is None)
         return bool(self.played) and is_whole and all(each.fine for each in self.played)
 
     @property
     def pings(self) -> dict[str, int]:
-        """The number of the page's ping commands (`shown`), of those that sent packets (`run`), and of those that got replies on every
-        host (`answered`).
+        """The number of the page's ping commands (`shown`), of those that sent packets (`run`), and of those that got
+        replies on every host (`answered`).
         """
         run = {each.step.line for each in self.played if each.outcome.answered is not None}
         shown = {step.line for step in (*self.page.steps, *self.page.left_out.commands) if step.pings}
@@ -51,15 +54,24 @@ class Report:
 
     def summary(self) -> Iterator[str]:
         if not self.played and not self.stopped:
-            yield f"{self.name}: no command was found. Commands have a prompt, such as `node1# ovn-nbctl show`, or are in blocks of code."
+            yield (
+                f"{self.name}: no command was found. Commands have a prompt, such as `node1# ovn-nbctl show`, or are "
+                "in blocks of code."
+            )
             yield from self._left_out()
             return
         counts = Counter(each.verdict for each in self.played)
-        count = f"{len(self.played)} command{'s' * (len(self.played) != 1)} on {len(self.hosts)} host{'s' * (len(self.hosts) != 1)}"
+        count = (
+            f"{len(self.played)} command{'s' * (len(self.played) != 1)} on {len(self.hosts)} "
+            f"host{'s' * (len(self.hosts) != 1)}"
+        )
         if counts[Verdict.AS_WRITTEN] == len(self.played):
             yield f"{self.name}: {count}, {'as written' if not self.fine else 'all as written'}."
         else:
-            yield f"{self.name}: {count}: {', '.join(f'{counts[each]} {_PHRASES[each]}' for each in Verdict if counts[each])}."
+            yield (
+                f"{self.name}: {count}: "
+                f"{', '.join(f'{counts[each]} {_PHRASES[each]}' for each in Verdict if counts[each])}."
+            )
         yield f"  Pings: {', '.join(f'{count} {what}' for what, count in self.pings.items())}."
         if joined := dict.fromkeys(host for each in self.played for host in each.joined):
             named = ", ".join(joined) if len(joined) <= 3 else f"{len(joined)} of them"
@@ -87,7 +99,8 @@ class Report:
         blocks, commands = self.page.left_out
         if commands:
             yield (
-                f"  left out: {_lines([step.line for step in commands])}: this looks like a command, but is not in a code block that is run"
+                f"  left out: {_lines([step.line for step in commands])}: this looks like a command, but is not in a "
+                "code block that is run"
             )
         if blocks:
             yield f"  Nothing was run or compared from the block{'s' * (len(blocks) > 1)} at {_lines(blocks)}."
@@ -95,11 +108,20 @@ class Report:
     def as_json(self) -> dict[str, Any]:
         counts = Counter(each.verdict.value for each in self.played)
         commands = [_json(each) for each in self.played]
-        left_out = {"blocks": self.page.left_out.blocks, "commands": [step.line for step in self.page.left_out.commands]}
+        left_out = {
+            "blocks": self.page.left_out.blocks,
+            "commands": [step.line for step in self.page.left_out.commands],
+        }
         return {
-            "page": self.name, "hosts": self.hosts, "fine": self.fine, "stopped": self.stopped, "counts": counts, "pings": self.pings,
-            "left_out": left_out, "commands": commands,
-        }  # fmt: skip
+            "page": self.name,
+            "hosts": self.hosts,
+            "fine": self.fine,
+            "stopped": self.stopped,
+            "counts": counts,
+            "pings": self.pings,
+            "left_out": left_out,
+            "commands": commands,
+        }
 
 
 _LABELS = {verdict: verdict.value for verdict in Verdict} | {Verdict.ABSENT: "unsupported"}
@@ -119,9 +141,10 @@ def _reason(played: Played) -> str:
 
 def _json(played: Played) -> dict[str, Any]:
     return {
-        "line": played.step.line, "host": played.host, "command": played.step.command, "verdict": played.verdict.value, "why": played.why,
-        "status": played.outcome.status, "out": played.outcome.out, "err": played.outcome.err, "expected": played.step.expected,
-        "missing": played.difference.missing, "added": played.difference.added, "guess": played.guess, "fine": played.fine,
+        "line": played.step.line, "host": played.host, "command": played.step.command, "verdict": played.verdict.value,
+        "why": played.why, "status": played.outcome.status, "out": played.outcome.out, "err": played.outcome.err,
+        "expected": played.step.expected, "missing": played.difference.missing, "added": played.difference.added,
+        "guess": played.guess, "fine": played.fine,
     }  # fmt: skip
 
 
@@ -136,13 +159,22 @@ def transcript(played: Played, *, colored: bool) -> str:
     lines += (("", line) for line in (played.outcome.out + played.outcome.err).splitlines())
     if played.verdict is not Verdict.AS_WRITTEN:
         why = _reason(played) or (f"the exit status is {played.outcome.status}" if played.outcome.status else "")
-        lines.append((YELLOW if played.fine else RED, f"*** line {played.step.line}: {_LABELS[played.verdict]}{why and f': {why}'}"))
+        lines.append(
+            (
+                YELLOW if played.fine else RED,
+                f"*** line {played.step.line}: {_LABELS[played.verdict]}{why and f': {why}'}",
+            )
+        )
     if played.verdict is Verdict.DIFFERS:
         missing = played.difference.missing if played.difference else played.step.expected
         lines += (("", line) for line in _some([f"  on the page: {line}" for line in missing]))
         lines += (("", line) for line in _some([f"  only here:   {line}" for line in played.difference.added]))
-    return "".join(f"{color}{harmless(line)}{PLAIN}\n" if colored and color else f"{harmless(line)}\n" for color, line in lines)
+    return "".join(
+        f"{color}{harmless(line)}{PLAIN}\n" if colored and color else f"{harmless(line)}\n" for color, line in lines
+    )
 
 
 def _some(lines: list[str]) -> list[str]:
-    return lines if len(lines) <= MAX_SHOWN else [*lines[: MAX_SHOWN - 1], f"  … {len(lines) - MAX_SHOWN + 1} more lines"]
+    return (
+        lines if len(lines) <= MAX_SHOWN else [*lines[: MAX_SHOWN - 1], f"  … {len(lines) - MAX_SHOWN + 1} more lines"]
+    )

@@ -15,12 +15,18 @@ LAN = "outside"
 
 
 def build_setting(cast: Inventory, site: LabSite) -> None:
-    """Build a page's hosts. The databases run on the host whose address the page uses in `ovn-remote`, even if the page runs
-    `ovn-nbctl` on another host.
+    """Build a page's hosts.
+
+    The databases run on the host whose address the page uses in `ovn-remote`, even if the page runs `ovn-nbctl` on
+    another host.
     """
     free = _free_addresses(cast)
     nodes = {cast.central: cast.hosts[cast.central] or _remote(cast) or next(free)}
-    nodes |= {name: address or next(free) for name, address in cast.hosts.items() if name not in (*cast.machines, cast.central)}
+    nodes |= {
+        name: address or next(free)
+        for name, address in cast.hosts.items()
+        if name not in (*cast.machines, cast.central)
+    }
     server = next((name for name, address in nodes.items() if address in cast.remotes), cast.central)
     for name in dict.fromkeys([server, *nodes]):
         site.node(name, nodes[name], central=name == server, uplink=cast.uplink)
@@ -52,7 +58,9 @@ def _free_addresses(cast: Inventory) -> Iterator[str]:
     """Unused addresses for the hosts that have no address on the page, from the /24 of the first known address."""
     known = [IPv4Address(address) for address in (*cast.remotes, *cast.hosts.values()) if address]
     network = IPv4Network((known[0], 24), strict=False) if known else USUAL
-    return (str(address) for address in list(network.hosts())[100:] + list(network.hosts())[:100] if address not in known)
+    return (
+        str(address) for address in list(network.hosts())[100:] + list(network.hosts())[:100] if address not in known
+    )
 
 
 def _add_outside(site: LabSite, cast: Inventory) -> None:

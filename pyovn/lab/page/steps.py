@@ -7,7 +7,15 @@ from collections.abc import Set
 from dataclasses import dataclass, replace
 
 from pyovn.lab.page.blocks import OTHER_LANGUAGES, Block
-from pyovn.lab.page.prompts import bare_prompt, defined_functions, first_word, is_command, is_sure, named_prompt, prompting_hosts
+from pyovn.lab.page.prompts import (
+    bare_prompt,
+    defined_functions,
+    first_word,
+    is_command,
+    is_sure,
+    named_prompt,
+    prompting_hosts,
+)
 from pyovn.lab.shell.parser import parse
 from pyovn.lab.shell.tokens import Incomplete
 
@@ -62,8 +70,9 @@ def plain(command: str) -> str:
 
 
 class _Reader:
-    """Parses one code block into steps. The kind of prompt in the block decides whether a line that begins with `#` is a command or a
-    comment.
+    """Parses one code block into steps.
+
+    The kind of prompt in the block decides whether a line that begins with `#` is a command or a comment.
     """
 
     def __init__(self, block: Block, known: Set[str], hosts: Set[str]) -> None:
@@ -74,7 +83,9 @@ class _Reader:
         self.named = any(named_prompt(text, known, hosts) for text in texts)
         bare = [found for text in texts if (found := bare_prompt(text))]
         self.marks = {"$"} if any(mark == "$" for mark, _ in bare) else set()
-        scripted = any((is_command if block.language in SHELLS and not bare else is_sure)(text, known) for text in texts)
+        scripted = any(
+            (is_command if block.language in SHELLS and not bare else is_sure)(text, known) for text in texts
+        )
         if not self.marks and not self.named and not scripted:
             self.marks = {mark for mark, command in bare if is_command(command, known)}
         self.scripted = not self.marks and not self.named and scripted

@@ -21,7 +21,8 @@ LONGEST_PARENT = 30
 class LabDirectory:
     """A directory that one lab holds until `close`. Without `path`, it is a new temporary one.
 
-    The directory must be missing, empty, or left over from a lab that has died. Otherwise the constructor raises `Mistake`.
+    The directory must be missing, empty, or left over from a lab that has died. Otherwise the constructor raises
+    `Mistake`.
     """
 
     def __init__(self, path: str | os.PathLike[str] | None = None) -> None:
@@ -47,7 +48,9 @@ class LabDirectory:
         try:
             fcntl.flock(directory, fcntl.LOCK_EX | fcntl.LOCK_NB)
         except BlockingIOError:
-            raise Mistake(f"a lab is running in {self.path} already; `pyovn lab --at={self.path} --stop` ends it") from None
+            raise Mistake(
+                f"a lab is running in {self.path} already; `pyovn lab --at={self.path} --stop` ends it"
+            ) from None
         names = set(os.listdir(directory)) - {LOG}
         if names and PID_FILE not in names:
             raise Mistake(f"{self.path} is not empty; choose a new or empty directory")

@@ -1,7 +1,8 @@
-"""The simulated end of a lab's real sockets: sessions with a database server, a bridge, or the management commands of a daemon.
+"""The simulated end of a lab's real sockets: sessions with a database server, a bridge, or the management commands of a
+daemon.
 
-Each function returns the listener for one new connection, or None if the daemon cannot answer. The sessions are tasks of the daemon's own
-loop, so they end with its process.
+Each function returns the listener for one new connection, or None if the daemon cannot answer. The sessions are tasks
+of the daemon's own loop, so they end with its process.
 """
 
 from __future__ import annotations
@@ -40,8 +41,9 @@ def database_listener(daemon: Databases, socket: str) -> LabListener | None:
 
 
 def _server_of(databases: list[Served], seed: str) -> Server:
-    """A second server for some databases of a central node, whose first server has all of them. It has its own `_Server` database and
-    locks, like the separate server of a real cloud.
+    """A second server for some databases of a central node, whose first server has all of them.
+
+    It has its own `_Server` database and locks, like the separate server of a real cloud.
     """
     new_uuid = uuid_source(seed)
     server = Server(Database(schema_of(server_schema), tables_of(server_schema), new_uuid), new_uuid)

@@ -1,4 +1,6 @@
-"""Carries bytes between real sockets and a simulated network, and advances simulated time with the real clock meanwhile."""
+"""Carries bytes between real sockets and a simulated network, and advances simulated time with the real clock
+meanwhile.
+"""
 
 from __future__ import annotations
 
@@ -60,7 +62,8 @@ class DaemonClient(Client):
         if listener is None:
             self._stream.close()
         else:
-            # The server sends no inactivity probes to a Unix socket. Over TCP, they would end the session whenever the lab skips time.
+            # The server sends no inactivity probes to a Unix socket. Over TCP, they would end the session whenever the
+            # lab skips time.
             listener.connect(self._stream, "unix")
 
     @property
@@ -95,7 +98,10 @@ class _Connection:
 
 
 class Relay:
-    """An event loop for real sockets. It holds `lock` while it works, and another thread must hold it to call any method but `stop`."""
+    """An event loop for real sockets.
+
+    It holds `lock` while it works, and another thread must hold it to call any method but `stop`.
+    """
 
     def __init__(self, world: World, lock: AbstractContextManager[object]) -> None:
         self._world = world

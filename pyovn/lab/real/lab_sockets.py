@@ -64,8 +64,9 @@ class Zone:
 
 @dataclass(frozen=True, slots=True)
 class Sockets:
-    """The remotes of a simulated network's databases, in the syntax of options such as `--db`. `northbound` and `southbound` are those
-    of the first zone. The dictionaries grow with the network.
+    """The remotes of a simulated network's databases, in the syntax of options such as `--db`.
+
+    `northbound` and `southbound` are those of the first zone. The dictionaries grow with the network.
     """
 
     northbound: str
@@ -78,8 +79,9 @@ class Sockets:
     _variables: dict[str, dict[str, str]] = field(default_factory=dict, repr=False, kw_only=True)
 
     def environment(self, host: str = "") -> dict[str, str]:
-        """This process's environment, with the variables that direct the usual commands to a host and its zone. The default is the first
-        central node.
+        """This process's environment, with the variables that direct the usual commands to a host and its zone.
+
+        The default is the first central node.
         """
         host = host or next(iter(self.zones))
         if host not in self._variables:
@@ -89,7 +91,9 @@ class Sockets:
 
 
 @contextmanager
-def open_sockets(network: SimulatedNetwork, directory: str | Path | None = None, *, tcp: bool = False) -> Iterator[Sockets]:
+def open_sockets(
+    network: SimulatedNetwork, directory: str | Path | None = None, *, tcp: bool = False
+) -> Iterator[Sockets]:
     """Serve the network's sockets during the block, in a separate thread. See `Network.sockets`."""
     with closing(LabDirectory(directory)) as claimed, closing(LabSockets(network, claimed, tcp=tcp)) as served:
         thread = threading.Thread(target=served.relay.run, name="lab sockets", daemon=True)
@@ -107,7 +111,10 @@ def serving(network: SimulatedNetwork, folder: Path) -> AbstractContextManager[S
 
 
 class LabSockets:
-    """Keeps a directory's sockets and files in step with the network's hosts, daemons and bridges. `relay.run` serves them."""
+    """Keeps a directory's sockets and files in step with the network's hosts, daemons and bridges.
+
+    `relay.run` serves them.
+    """
 
     def __init__(self, network: SimulatedNetwork, directory: LabDirectory, *, tcp: bool = False) -> None:
         self._network = network
@@ -132,7 +139,9 @@ class LabSockets:
             network.world.lock = network.lock
             network.world.socket_watchers.append(self._follow)
         first = next(iter(self._zones.values()))
-        self.sockets = Sockets(first.northbound, first.southbound, self._hosts, self._zones, directory.path, _variables=self._variables)
+        self.sockets = Sockets(
+            first.northbound, first.southbound, self._hosts, self._zones, directory.path, _variables=self._variables
+        )
 
     @property
     def longest_path(self) -> int:
@@ -221,7 +230,10 @@ class LabSockets:
             self._zones[central.name] = Zone(self._remote(central, NORTHBOUND), self._remote(central, SOUTHBOUND))
         shared = {}
         for node in self._servers_of(IC_SOUTHBOUND)[:1]:
-            shared = {"OVN_IC_NB_DB": self._remote(node, IC_NORTHBOUND), "OVN_IC_SB_DB": self._remote(node, IC_SOUTHBOUND)}
+            shared = {
+                "OVN_IC_NB_DB": self._remote(node, IC_NORTHBOUND),
+                "OVN_IC_SB_DB": self._remote(node, IC_SOUTHBOUND),
+            }
         for node in self._nodes():
             home = self._directory.of_host(node.name)
             zone = self._zones[_central_of(node, centrals).name]
@@ -260,7 +272,10 @@ def _controlled(node: Node) -> Iterator[tuple[str, LabDaemon[Any]]]:
 
 
 def _sockets_of(node: Node) -> Iterator[tuple[str, FindListener]]:
-    """The names of a node's sockets. Those of databases stay while their server is stopped, so that TCP ports do not change."""
+    """The names of a node's sockets.
+
+    Those of databases stay while their server is stopped, so that TCP ports do not change.
+    """
     for server in _database_servers(node):
         for name in server.sockets:
             yield name, partial(database_listener, server, name)

@@ -11,15 +11,17 @@ from pathlib import Path
 
 
 class Exhausted(BaseException):
-    """A CPU time or memory limit was exceeded. This is not an `Exception`, so that `except Exception` in the limited code does not
-    catch it.
+    """A CPU time or memory limit was exceeded.
+
+    This is not an `Exception`, so that `except Exception` in the limited code does not catch it.
     """
 
 
 @contextmanager
 def limited(seconds: float, megabytes: int) -> Iterator[None]:
-    """Raise `Exhausted` if the block uses more than `seconds` of CPU time or `megabytes` of additional memory. Outside the main thread
-    there are no limits, because only the main thread can be interrupted.
+    """Raise `Exhausted` if the block uses more than `seconds` of CPU time or `megabytes` of additional memory.
+
+    Outside the main thread there are no limits, because only the main thread can be interrupted.
     """
     if threading.current_thread() is not threading.main_thread():
         yield

@@ -1,7 +1,8 @@
 """Namespaces and containers that last as long as this process.
 
-The first process in each namespace or container reads from a pipe that only this process can write to. However this process ends,
-the pipe closes and that first process exits. The kernel then removes the other processes, the devices and the mounts.
+The first process in each namespace or container reads from a pipe that only this process can write to. However this
+process ends, the pipe closes and that first process exits. The kernel then removes the other processes, the devices and
+the mounts.
 """
 
 from __future__ import annotations
@@ -21,7 +22,9 @@ from pyovn.lab.shell import Outcome
 NEEDED = ("unshare", "nsenter", "ip", "mount")
 ENGINES = ("podman", "docker")
 STAY = "echo ready; cat > /dev/null; exit"
-"""The script that keeps a namespace alive until its stdin closes. While the shell waits for `cat`, it also reaps orphans."""
+"""The script that keeps a namespace alive until its stdin closes. While the shell waits for `cat`, it also reaps
+orphans.
+"""
 
 
 def check_machine() -> None:
@@ -40,11 +43,14 @@ def container_engine() -> str:
 
 
 class Launched:
-    """A child process whose output goes to temporary files. A pipe would not reach EOF while a daemon that the child started is still
-    running.
+    """A child process whose output goes to temporary files.
+
+    A pipe would not reach EOF while a daemon that the child started is still running.
     """
 
-    def __init__(self, command: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "", fds: Sequence[int] = ()) -> None:
+    def __init__(
+        self, command: Sequence[str], env: Mapping[str, str] | None = None, stdin: str = "", fds: Sequence[int] = ()
+    ) -> None:
         self._out, self._err = TemporaryFile(), TemporaryFile()  # noqa: SIM115
         with TemporaryFile() as given:
             given.write(stdin.encode(errors="surrogateescape"))
@@ -85,8 +91,9 @@ def _is_foreground() -> bool:
 
 
 def _take_terminal() -> None:
-    """Make this process group the terminal's foreground group again. A shell in a host's PID namespace cannot do that when it exits,
-    because it cannot see this process.
+    """Make this process group the terminal's foreground group again.
+
+    A shell in a host's PID namespace cannot do that when it exits, because it cannot see this process.
     """
     before = signal.signal(signal.SIGTTOU, signal.SIG_IGN)
     os.tcsetpgrp(0, os.getpgrp())
@@ -94,13 +101,16 @@ def _take_terminal() -> None:
 
 
 class Kept:
-    """A process that keeps namespaces or a container alive by running the `STAY` script until `close`. It has its own session, so that
-    Ctrl-C at the prompt does not reach it.
+    """A process that keeps namespaces or a container alive by running the `STAY` script until `close`.
+
+    It has its own session, so that Ctrl-C at the prompt does not reach it.
     """
 
     def __init__(self, command: Sequence[str], failure: str) -> None:
         with TemporaryFile() as errors:
-            self.process = subprocess.Popen(command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, start_new_session=True)
+            self.process = subprocess.Popen(
+                command, stdin=subprocess.PIPE, stdout=subprocess.PIPE, stderr=errors, start_new_session=True
+            )
             if self.process.stdout is None or self.process.stdout.readline() != b"ready\n":
                 self.close()
                 raise Failed(f"{failure}: {' '.join(_text(errors).splitlines()[-1:])}")
@@ -115,12 +125,26 @@ class KernelHost(Kept):
 
     def __init__(self, name: str, script: str = ":") -> None:
         unshare = ["unshare", "--mount", "--net", "--uts", "--ipc", "--pid", "--fork", "--kill-child", "--mount-proc"]
-        super().__init__([*unshare, "sh", "-ec", f"{script}\n{STAY}", "sh", name], f"the namespaces of {name} could not be created")
+        super().__init__(
+            [*unshare, "sh", "-ec", f"{script}\n{STAY}", "sh", name], f"the namespaces of {name} could not be created"
+        )
         self.pid = self.process.pid
 
     def inside(self, *command: str) -> list[str]:
         """The command line that runs a program in the host's namespaces."""
-        return ["nsenter", "-t", str(self.pid), "-m", "-n", "-u", "-i", "-w", f"--pid=/proc/{self.pid}/ns/pid_for_children", "--", *command]
+        return [
+            "nsenter",
+            "-t",
+            str(self.pid),
+            "-m",
+            "-n",
+            "-u",
+            "-i",
+            "-w",
+            f"--pid=/proc/{self.pid}/ns/pid_for_children",
+            "--",
+            *command,
+        ]
 
 
 class GuestContainer(Kept):
@@ -129,7 +153,15 @@ class GuestContainer(Kept):
     def __init__(self, name: str, image: str) -> None:
         self._engine = container_engine()
         self._name = f"pyovn-{os.getpid()}-{name}"
-        options = ["--rm", "-i", "--network=none", "--cap-add=NET_ADMIN", "--cap-add=NET_RAW", f"--name={self._name}", "--entrypoint=sh"]
+        options = [
+            "--rm",
+            "-i",
+            "--network=none",
+            "--cap-add=NET_ADMIN",
+            "--cap-add=NET_RAW",
+            f"--name={self._name}",
+            "--entrypoint=sh",
+        ]
         super().__init__([self._engine, "run", *options, image, "-c", STAY], f"{self._engine} could not start {image}")
         self.pid = int(Launched([self._engine, "inspect", "--format={{.State.Pid}}", self._name]).outcome().out)
 

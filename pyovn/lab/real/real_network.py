@@ -47,15 +47,18 @@ for file in resolv.conf hosts; do [ ! -f /etc/$file ] || mount --bind /run/etc/$
 hostname "$1"
 ip link set lo up
 """
-"""The setup script of a real host. It puts the daemons' files on a tmpfs that is private to the host, so that they vanish with the
-host.
+"""The setup script of a real host. It puts the daemons' files on a tmpfs that is private to the host, so that they
+vanish with the host.
 """
 READ_ONLY = """
 mount -o remount,bind,ro /
 for folder in $(cut -d ' ' -f 2 /proc/mounts | grep -v '^/proc$'); do mount -o remount,bind,ro "$(printf %b "$folder")" || true; done
-"""
-FOLDERS = {f"{program}_{kind}DIR": f"/run/{folder}" for program, folder in (("OVS", "openvswitch"), ("OVN", "ovn"))
-           for kind in ("RUN", "DB", "LOG", "SYSCONF")}  # fmt: skip
+"""  # noqa: E501
+FOLDERS = {
+    f"{program}_{kind}DIR": f"/run/{folder}"
+    for program, folder in (("OVS", "openvswitch"), ("OVN", "ovn"))
+    for kind in ("RUN", "DB", "LOG", "SYSCONF")
+}
 OUTWARD = re.compile(r"OV[NS]_|(?i:.*_proxy$)")
 """Environment variables that would point programs outside the lab, such as OVN_NB_DB."""
 UNDERLAY = "underlay"
@@ -64,22 +67,29 @@ SETTLING_S = 1.0
 
 
 def search_path(*, uses_own: bool) -> str:
-    """The PATH of the real hosts. With `uses_own`, pyovn's programs come first. The directories of `ovs-ctl` and `ovn-ctl` that belong
-    to each PATH entry are included.
+    """The PATH of the real hosts.
+
+    With `uses_own`, pyovn's programs come first. The directories of `ovs-ctl` and `ovn-ctl` that belong to each PATH
+    entry are included.
     """
     own = Path(sysconfig.get_path("scripts"))
     own = own if (own / "ovn-ctl").exists() else Path(sys.executable).parent
     if uses_own and not (own / "ovn-ctl").exists():
-        raise Failed(f"{own}: pyovn's programs are not installed there; install pyovn, or use --real=path for those on PATH")
+        raise Failed(
+            f"{own}: pyovn's programs are not installed there; install pyovn, or use --real=path for those on PATH"
+        )
     folders = [*([str(own)] if uses_own else []), *os.get_exec_path(), "/usr/sbin", "/sbin"]
     return ":".join(
-        f"{directory}{beside}" for directory in folders for beside in ("", "/../share/openvswitch/scripts", "/../share/ovn/scripts")
+        f"{directory}{beside}"
+        for directory in folders
+        for beside in ("", "/../share/openvswitch/scripts", "/../share/ovn/scripts")
     )
 
 
 class RealNetwork(Cloud):
-    """A lab network of real daemons; `LabSite` documents the methods. With `read_only`, the hosts cannot change the files of this
-    machine.
+    """A lab network of real daemons; `LabSite` documents the methods.
+
+    With `read_only`, the hosts cannot change the files of this machine.
     """
 
     def __init__(self, *, uses_own: bool, read_only: bool = False) -> None:
@@ -96,8 +106,8 @@ class RealNetwork(Cloud):
         """The (host, daemon) pairs that were stopped."""
         self._cables: dict[str, Link] = {}
         self._wires: dict[str, list[str]] = {}
-        """For each host, the veth peers of its devices, which are in the namespace with the Linux bridges. The underlay device's peer
-        comes first.
+        """For each host, the veth peers of its devices, which are in the namespace with the Linux bridges. The underlay
+        device's peer comes first.
         """
         self._numbers = count(1)
         self._northbound: Database | None = None
@@ -140,8 +150,8 @@ class RealNetwork(Cloud):
         self._wires.setdefault(host, []).append(far)
         self.must(host, f"ip link set dev {quote(device)} up")
         if self.bridge_settings:
-            # Turn off checksum offload, because Open vSwitch's `netdev` datapath does not complete the checksums that the kernel
-            # leaves to the device.
+            # Turn off checksum offload, because Open vSwitch's `netdev` datapath does not complete the checksums that
+            # the kernel leaves to the device.
             self.sh(host, f"ethtool -K {quote(device)} tx off")
 
     def _beside_wires(self, line: str) -> Outcome:
@@ -154,16 +164,24 @@ class RealNetwork(Cloud):
             raise Failed(f"{line}: {outcome.err.strip()}")
 
     def join(self, host: str, chassis: str = "") -> None:
-        """Make a node a chassis. If the switch cannot create br-int on its default datapath, fall back to the `netdev` datapath, and
-        add the underlay bridge that its tunnels need.
+        """Make a node a chassis.
+
+        If the switch cannot create br-int on its default datapath, fall back to the `netdev` datapath, and add the
+        underlay bridge that its tunnels need.
         """
         self.must(host, "ovs-vsctl --no-wait --may-exist add-br br-int -- set bridge br-int fail-mode=secure")
         self.sh(host, f"ovs-vsctl --timeout={SYNC_S} set bridge br-int external_ids:lab=true")
         if self.sh(host, "ip link show br-int").status:
             self.bridge_settings, address = "datapath_type=netdev", f"{self.addresses[host]}/24"
             uplink = quote(self.must(host, f"ip -o addr show to {self.addresses[host]}").split()[1])
-            self.must(host, "ovs-vsctl set bridge br-int datapath_type=netdev -- set open . external_ids:ovn-bridge-datapath-type=netdev")
-            self.must(host, f"ovs-vsctl add-br br-phy -- set bridge br-phy datapath_type=netdev -- add-port br-phy {uplink}")
+            self.must(
+                host,
+                "ovs-vsctl set bridge br-int datapath_type=netdev -- set open . "
+                "external_ids:ovn-bridge-datapath-type=netdev",
+            )
+            self.must(
+                host, f"ovs-vsctl add-br br-phy -- set bridge br-phy datapath_type=netdev -- add-port br-phy {uplink}"
+            )
             self.must(host, f"ip addr flush {uplink} && ip link set {uplink} arp off")
             self.must(host, f"ip addr add {address} dev br-phy && ip link set br-phy up")
         super().join(host, chassis)
@@ -197,8 +215,8 @@ class RealNetwork(Cloud):
             raise Failed(f"the container {name} could not be connected: {outcome.err}")
 
     def new_device(self, name: str, port: str) -> Sequence[str]:
-        """With the `netdev` datapath, use a veth pair, because after a restart that datapath cannot find internal ports that were moved
-        to other namespaces.
+        """With the `netdev` datapath, use a veth pair, because after a restart that datapath cannot find internal ports
+        that were moved to other namespaces.
         """
         if not self.bridge_settings:
             return super().new_device(name, port)
@@ -239,7 +257,10 @@ class RealNetwork(Cloud):
         time.sleep(seconds)
 
     def sync(self) -> bool:
-        """Wait for the hosts to catch up. If a daemon is stopped or a node is cut off, wait only briefly and return False."""
+        """Wait for the hosts to catch up.
+
+        If a daemon is stopped or a node is cut off, wait only briefly and return False.
+        """
         if self._halted or any(not cable.up for name, cable in self._cables.items() if name in self.addresses):
             self.wait(SETTLING_S)
             return False
@@ -283,17 +304,23 @@ class RealNetwork(Cloud):
 
 
 def _shaping(device: str, cable: Link, mtu: int) -> str:
-    """The command line that applies a cable's faults to a device. Ingress traffic is redirected through an ifb device, because qdiscs
-    shape only egress.
+    """The command line that applies a cable's faults to a device.
+
+    Ingress traffic is redirected through an ifb device, because qdiscs shape only egress.
     """
     second = f"i-{device}"
     redirect = f"tc filter add dev {device} ingress u32 match u32 0 0 action mirred egress redirect dev {second}"
-    return " && ".join([
-        f"tc qdisc replace dev {device} root {_queue(cable)}",
-        f"(ip link show {second} > /dev/null 2>&1 || (ip link add {second} up type ifb && tc qdisc add dev {device} clsact && {redirect}))",
-        f"tc qdisc replace dev {second} root {_queue(cable)}",
-        f"ip link set dev {device} mtu {cable.mtu or mtu}",
-    ])  # fmt: skip
+    return " && ".join(
+        [
+            f"tc qdisc replace dev {device} root {_queue(cable)}",
+            (
+                f"(ip link show {second} > /dev/null 2>&1 || (ip link add {second} up type ifb "
+                f"&& tc qdisc add dev {device} clsact && {redirect}))"
+            ),
+            f"tc qdisc replace dev {second} root {_queue(cable)}",
+            f"ip link set dev {device} mtu {cable.mtu or mtu}",
+        ]
+    )
 
 
 def _queue(cable: Link) -> str:
@@ -301,10 +328,20 @@ def _queue(cable: Link) -> str:
     if not cable.up:
         return "pfifo limit 0"
     if cable.loss or cable.delay or cable.jitter:
-        return f"netem delay {cable.delay + cable.jitter / 2:f}s {cable.jitter / 2:f}s loss {cable.loss:%} rate {cable.rate:.0f}bit"
-    return f"tbf rate {cable.rate:.0f}bit burst {max(2 * JUMBO, cable.rate / 800):.0f} latency 100ms" if cable.rate else "pfifo limit 1000"
+        return (
+            f"netem delay {cable.delay + cable.jitter / 2:f}s {cable.jitter / 2:f}s loss {cable.loss:%} rate "
+            f"{cable.rate:.0f}bit"
+        )
+    return (
+        f"tbf rate {cable.rate:.0f}bit burst {max(2 * JUMBO, cable.rate / 800):.0f} latency 100ms"
+        if cable.rate
+        else "pfifo limit 1000"
+    )
 
 
 def _check_shaped(outcome: Outcome) -> None:
     if outcome.status:
-        raise Failed(f"tc: {outcome.err.strip()} Link settings need the kernel modules ifb, sch_tbf (rate) and sch_netem (loss, delay).")
+        raise Failed(
+            f"tc: {outcome.err.strip()} Link settings need the kernel modules ifb, sch_tbf (rate) and sch_netem "
+            "(loss, delay)."
+        )

@@ -1,7 +1,7 @@
 """The shell that runs a tutorial page on a real host.
 
-It is the lab's simulated shell, so packages, files, services and reboots are simulated. Only the programs of OVN and Open vSwitch
-and the network tools are real. They see a copy of the simulated files.
+It is the lab's simulated shell, so packages, files, services and reboots are simulated. Only the programs of OVN and
+Open vSwitch and the network tools are real. They see a copy of the simulated files.
 """
 
 from __future__ import annotations
@@ -32,12 +32,17 @@ from pyovn.lab.system_tools.programs import host_shell
 REAL = (*MAINS, *TOOLS, "ip", "ovs-pki", "ovs-tcpdump")
 COPY = "/run/page"
 STARTING_S, PATIENCE_S = 1.0, 20.0
-"""After `STARTING_S`, a server is left running in the background; after `PATIENCE_S`, any other program is interrupted."""
+"""After `STARTING_S`, a server is left running in the background; after `PATIENCE_S`, any other program is
+interrupted.
+"""
 _SERVER = re.compile(r"python|tcpdump|(?:nc|ncat|netcat) .*-\w*l|iperf3? .*-s|ovsdb-client monitor")
 
 
 class RealShell:
-    """The shell of one real host. Commands such as `ovn-nbctl`, which need the OVN databases, run on the host `central`."""
+    """The shell of one real host.
+
+    Commands such as `ovn-nbctl`, which need the OVN databases, run on the host `central`.
+    """
 
     def __init__(self, name: str, host: KernelHost, environment: Mapping[str, str]) -> None:
         self.host = self.central = host
@@ -58,22 +63,28 @@ class RealShell:
         remotes = {key: value for key, value in self.shell.environment.items() if key.endswith("_DB")}
         self._copy_files()
         directory = COPY + self.shell.files.here if host is self.host else "/run"
-        launched = Launched(host.inside("env", "-C", directory, *within, *command), {**self._environment, **remotes}, stdin)
+        launched = Launched(
+            host.inside("env", "-C", directory, *within, *command), {**self._environment, **remotes}, stdin
+        )
         line = " ".join([name, *words])
         jobs = self.shell.jobs
         is_server = jobs.in_background or bool(jobs.limit_s or _SERVER.match(line))
         if _ends(launched, STARTING_S if is_server else PATIENCE_S):
             outcome = launched.outcome()
-            return replace(outcome, answered=outcome.status == 0) if name.startswith("ping") and outcome.out else outcome
+            return (
+                replace(outcome, answered=outcome.status == 0) if name.startswith("ping") and outcome.out else outcome
+            )
         if not is_server:
-            return _interrupted(launched) + Outcome(err=f"{name}: stopped: it did not end within {PATIENCE_S:.0f} s\n", status=1)
+            return _interrupted(launched) + Outcome(
+                err=f"{name}: stopped: it did not end within {PATIENCE_S:.0f} s\n", status=1
+            )
         finish = partial(_ends, launched, PATIENCE_S if " -c" in line else 0)
         jobs.add(Job(line, partial(_interrupted, launched), finish, partial(_ends, launched, 0)))
         return Outcome()
 
     def _command(self, name: str, words: list[str]) -> list[str]:
-        """Translate a command of the page into the real command line: add a count to an endless ping, and map paths to the copied
-        files.
+        """Translate a command of the page into the real command line: add a count to an endless ping, and map paths to
+        the copied files.
         """
         files = self.shell.files
         if name.startswith("python"):
@@ -85,17 +96,29 @@ class RealShell:
         if name == "sysctl" and not all(word.startswith("net.") or word in ("-w", "-q", "-n", "-a") for word in words):
             raise ToolError("permission denied", absent="only settings that begin with net. belong to a namespace")
         is_endless = name.startswith("ping") and not any(re.match(r"-\w*[cw]", word) for word in words)
-        count = [f"-c{USUAL_COUNT}"] if is_endless and not (self.shell.jobs.in_background or self.shell.jobs.limit_s) else []
-        return [name, *count, *(COPY + word if word in files.texts or word.startswith(("/tmp/", "/root/")) else word for word in words)]
+        count = (
+            [f"-c{USUAL_COUNT}"]
+            if is_endless and not (self.shell.jobs.in_background or self.shell.jobs.limit_s)
+            else []
+        )
+        return [
+            name,
+            *count,
+            *(COPY + word if word in files.texts or word.startswith(("/tmp/", "/root/")) else word for word in words),
+        ]
 
     def _copy_files(self) -> None:
-        """Copy the simulated shell's files to the real host. They are written from inside the host's namespaces, so that a symbolic
-        link that the page created cannot redirect a write to this machine.
+        """Copy the simulated shell's files to the real host.
+
+        They are written from inside the host's namespaces, so that a symbolic link that the page created cannot
+        redirect a write to this machine.
         """
         files = self.shell.files
         wanted = {**dict.fromkeys((f"{files.here}/.here", "/tmp/.here"), ""), **files.texts}
         for path, text in wanted.items() - self._copied.items():
-            Launched(self.host.inside("sh", "-c", 'mkdir -p "${1%/*}" && cat > "$1"', "sh", COPY + path), stdin=text).outcome()
+            Launched(
+                self.host.inside("sh", "-c", 'mkdir -p "${1%/*}" && cat > "$1"', "sh", COPY + path), stdin=text
+            ).outcome()
         self._copied = wanted
 
 

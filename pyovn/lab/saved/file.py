@@ -14,7 +14,9 @@ FORMAT = "pyovn lab"
 VERSION = 1
 
 DeviceKind = Literal["uplink", "card", "internal", "veth", "vlan", "bridge", "dummy"]
-"""`uplink` is a node's device on the underlay, `card` a device on another physical network, and `internal` one of ovs-vswitchd."""
+"""`uplink` is a node's device on the underlay, `card` a device on another physical network, and `internal` one of
+ovs-vswitchd.
+"""
 
 
 class SavedRoute(Struct, omit_defaults=True):
@@ -113,7 +115,9 @@ def decode(data: bytes) -> SavedLab:
     if header.format != FORMAT:
         raise Mistake("this is not a saved lab")
     if header.version > VERSION:
-        raise Mistake(f"this lab was saved in format {header.version} by a later release of pyovn; this one reads up to {VERSION}")
+        raise Mistake(
+            f"this lab was saved in format {header.version} by a later release of pyovn; this one reads up to {VERSION}"
+        )
     try:
         return msgspec.json.decode(data, type=SavedLab)
     except msgspec.DecodeError as error:

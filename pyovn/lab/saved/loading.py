@@ -41,7 +41,10 @@ def seed_for(lab: SavedLab) -> int:
 
 
 def start_saved(lab: SavedLab, network: N, progress: Callable[[str], None] = lambda text: None) -> N:
-    """Fill an empty network, which must have the seed from `seed_for`. Raises `Mistake` if the description contradicts itself."""
+    """Fill an empty network, which must have the seed from `seed_for`.
+
+    Raises `Mistake` if the description contradicts itself.
+    """
     if not any(machine.is_central for machine in lab.machines):
         raise Mistake("the saved lab is damaged: it has no central node")
     try:
@@ -93,7 +96,8 @@ def _add_machine(network: Network, saved: SavedMachine) -> Devices:
     if isinstance(machine, Node):
         _replace_databases(machine, saved.databases)
         if NORTHD in saved.stopped_daemons:
-            # It must not compile the changes that were waiting for it. The other daemons have to run once, to rebuild the hosts.
+            # It must not compile the changes that were waiting for it. The other daemons have to run once, to rebuild
+            # the hosts.
             machine.stop(NORTHD)
     return devices
 
@@ -172,7 +176,16 @@ def _vm_of(network: Network, saved: SavedVm) -> Vm:
     switch = network.switch_with(saved.port)
     addresses = tuple(ip_address(address) for address in saved.addresses)
     return Vm(
-        network, saved.name, saved.host, switch, saved.mac, addresses, saved.port, saved.device, saved.uses_dhcp, saved.is_routed_by_lab
+        network,
+        saved.name,
+        saved.host,
+        switch,
+        saved.mac,
+        addresses,
+        saved.port,
+        saved.device,
+        saved.uses_dhcp,
+        saved.is_routed_by_lab,
     )
 
 

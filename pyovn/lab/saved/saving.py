@@ -134,12 +134,17 @@ def _wiring_of(network: Network, machine: Machine, device: Guest, key: str) -> t
 
 
 def not_kept(network: Network) -> list[str]:
-    """A phrase for each part of the network that a saved lab lacks. Caches and open connections are never kept, and are not listed."""
+    """A phrase for each part of the network that a saved lab lacks.
+
+    Caches and open connections are never kept, and are not listed.
+    """
     lost: list[str] = []
     for name in network.shells():
         machine = network.host(name)
         lost += (f"the job `{job.line}` on {name}" for job in machine.shell.jobs.running)
-        lost += (f"the binary file {name}:{path}" for path, text in machine.shell.files.texts.items() if not _is_text(text))
+        lost += (
+            f"the binary file {name}:{path}" for path, text in machine.shell.files.texts.items() if not _is_text(text)
+        )
         lost += _lost_in_devices(network, machine)
         if isinstance(machine, Node):
             lost += _lost_in_daemons(machine)

@@ -1,6 +1,8 @@
-"""Turns the lines that were typed at the prompt into the `commands` of a topology file, and checks that the file rebuilds the network.
+"""Turns the lines that were typed at the prompt into the `commands` of a topology file, and checks that the file
+rebuilds the network.
 
-A rebuilt network has other UUIDs. So a UUID in a line is replaced by a command that finds its row, and rows are compared without them.
+A rebuilt network has other UUIDs. So a UUID in a line is replaced by a command that finds its row, and rows are
+compared without them.
 """
 
 from __future__ import annotations
@@ -48,7 +50,14 @@ def _configured_value(row: Table, column: str) -> Any:
     return {key: item for key, item in value.items() if key not in _KEYS_OF_NORTHD}
 
 
-_KEYS_OF_NORTHD = ("ovn-last-tunnel-key", "mac_prefix", "svc_monitor_mac", "svc_monitor_mac_dst", "max_tunid", "northd_internal_version")
+_KEYS_OF_NORTHD = (
+    "ovn-last-tunnel-key",
+    "mac_prefix",
+    "svc_monitor_mac",
+    "svc_monitor_mac_dst",
+    "max_tunid",
+    "northd_internal_version",
+)
 
 
 def configuration_of(northbound: Database) -> Configuration:
@@ -56,12 +65,17 @@ def configuration_of(northbound: Database) -> Configuration:
     configuration: Configuration = {}
     for name, data in northbound.tables.items():
         columns = _configured_columns(data)
-        configuration[name] = {uuid: {column: _configured_value(row, column) for column in columns} for uuid, row in data.rows.items()}
+        configuration[name] = {
+            uuid: {column: _configured_value(row, column) for column in columns} for uuid, row in data.rows.items()
+        }
     return configuration
 
 
 def without_uuids(northbound: Database, line: str) -> str:
-    """A command line in which each UUID of a northbound row is replaced by a command that prints it. Call this before the line runs."""
+    """A command line in which each UUID of a northbound row is replaced by a command that prints it.
+
+    Call this before the line runs.
+    """
 
     def look_up(uuid: re.Match[str]) -> str:
         for data in northbound.tables.values():
@@ -131,4 +145,7 @@ def _comparable(configuration: Configuration) -> dict[str, Counter[str]]:
             return expanded(rows[value], depth + 1) if depth < MAX_DEPTH else "a row"
         return value
 
-    return {name: Counter(json.dumps(expanded(columns, 0)) for columns in table.values()) for name, table in configuration.items()}
+    return {
+        name: Counter(json.dumps(expanded(columns, 0)) for columns in table.values())
+        for name, table in configuration.items()
+    }

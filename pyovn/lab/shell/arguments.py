@@ -11,8 +11,9 @@ from pyovn.cli.options import Option, parse_options
 
 
 class ToolError(ValueError):
-    """A tool's error: the message that follows the tool's name, and the exit status. If the cause is a feature that the lab lacks,
-    `absent` names the feature.
+    """A tool's error: the message that follows the tool's name, and the exit status.
+
+    If the cause is a feature that the lab lacks, `absent` names the feature.
     """
 
     def __init__(self, text: str, status: int = 1, *, absent: str = "") -> None:
@@ -81,15 +82,21 @@ class ToolArguments:
         return int(value)
 
 
-def parse(words: Sequence[str], flags: str, valued: str, long: Mapping[str, str] = {}, *, first: bool = False) -> ToolArguments:
+def parse(
+    words: Sequence[str], flags: str, valued: str, long: Mapping[str, str] = {}, *, first: bool = False
+) -> ToolArguments:
     """Parse a tool's options. An option that is not declared raises `ToolError`, so none is silently ignored.
 
-    `flags` has the letters of options without a value, and `valued` those with one. `long` maps each long name to its letter or, if it
-    has none, to itself, with `=` appended if it takes a value. With `first`, parsing stops at the first operand.
+    `flags` has the letters of options without a value, and `valued` those with one. `long` maps each long name to its
+    letter or, if it has none, to itself, with `=` appended if it takes a value. With `first`, parsing stops at the
+    first operand.
     """
     keys = {**{f"-{letter}": letter for letter in flags + valued}, **long}
     known = [Option(f"-{letter}", "required" if letter in valued else "no", letter) for letter in flags + valued]
-    known += (Option(name, "required" if key.endswith("=") or key in set(valued) else "optional") for name, key in long.items())
+    known += (
+        Option(name, "required" if key.endswith("=") or key in set(valued) else "optional")
+        for name, key in long.items()
+    )
     try:
         parsed = parse_options(words, known, stop_at_operand=first)
     except OptionError as error:

@@ -6,7 +6,18 @@ import re
 from collections.abc import Callable, Mapping
 
 _TOKEN = re.compile(r"\s*(0[xX][0-9a-fA-F]+|\d+|[A-Za-z_]\w*|\*\*|<<|>>|<=|>=|==|!=|&&|\|\||[-+*/%()<>&|^~!?:])")
-_LEVELS = (("||",), ("&&",), ("|",), ("^",), ("&",), ("==", "!="), ("<", "<=", ">", ">="), ("<<", ">>"), ("+", "-"), ("*", "/", "%"))
+_LEVELS = (
+    ("||",),
+    ("&&",),
+    ("|",),
+    ("^",),
+    ("&",),
+    ("==", "!="),
+    ("<", "<=", ">", ">="),
+    ("<<", ">>"),
+    ("+", "-"),
+    ("*", "/", "%"),
+)
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*)\s*([-+*/%&|^]?)=(?!=)(.*)", re.DOTALL)
 _COUNTING = re.compile(r"[A-Za-z_]\w*(?:\+\+|--)|(?:\+\+|--)[A-Za-z_]\w*")
 MAX_POWER = 64
@@ -42,7 +53,10 @@ OPERATORS: dict[str, Callable[[int, int], int]] = {
 
 
 def calculate(text: str, variables: dict[str, str]) -> int:
-    """Evaluate comma-separated expressions or assignments, and return the last value. Raises ValueError if one is invalid."""
+    """Evaluate comma-separated expressions or assignments, and return the last value.
+
+    Raises ValueError if one is invalid.
+    """
     value = 0
     for part in map(str.strip, text.split(",")):
         if found := _ASSIGNMENT.fullmatch(part):

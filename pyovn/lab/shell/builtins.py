@@ -1,5 +1,5 @@
-"""The shell's builtins, which use or change the shell's state: `cd`, `exit`, `test`, and commands such as `sudo` that run other
-commands.
+"""The shell's builtins, which use or change the shell's state: `cd`, `exit`, `test`, and commands such as `sudo` that
+run other commands.
 """
 
 from __future__ import annotations
@@ -104,8 +104,9 @@ def test(end: str) -> Builtin:
 
 
 def open_shell(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """Run `sh -c SCRIPT`, `sh FILE`, or a script from standard input. Without a script, open an interactive shell, which runs the
-    following lines until `exit`. No profile files are read.
+    """Run `sh -c SCRIPT`, `sh FILE`, or a script from standard input.
+
+    Without a script, open an interactive shell, which runs the following lines until `exit`. No profile files are read.
     """
     options: set[str] = set()
     rest = take_options([word.replace("--login", "-l") for word in words[:1]] + words[1:], options, "cils")
@@ -136,7 +137,10 @@ def _only_root(*users: str) -> None:
 
 
 def prefix(flags: str = "", valued: str = "") -> Builtin:
-    """A builtin such as `nice` or `nohup` that just runs its command. The lab has no priorities, buffers or terminals to change."""
+    """A builtin such as `nice` or `nohup` that just runs its command.
+
+    The lab has no priorities, buffers or terminals to change.
+    """
     return lambda shell, words, streams: shell.invoke(leading(words, flags, valued).operands, streams)
 
 
@@ -261,14 +265,15 @@ def lacking(what: str) -> Builtin:
 
 
 BUILTINS: dict[str, Builtin] = {
-    ".": source, ":": nothing(0), "[": test("]"), "[[": test("]]"), "alias": lacking("aliases; write a function"), "bash": open_shell,
-    "break": leave("break"), "cd": cd, "clear": nothing(0), "command": command, "continue": leave("continue"), "env": env,
-    "eval": evaluate, "exec": execute, "exit": leave("exit"), "false": nothing(1), "hash": finder(""), "help": print_help, "let": let,
-    "logout": leave("exit"), "nice": prefix("", "n"), "nohup": prefix(), "return": leave("return"), "setsid": prefix("w"),
-    "sh": open_shell, "shift": shift, "shopt": lacking("these options"), "source": source, "stdbuf": prefix("", "ioe"), "su": su,
+    ".": source, ":": nothing(0), "[": test("]"), "[[": test("]]"), "alias": lacking("aliases; write a function"),
+    "bash": open_shell, "break": leave("break"), "cd": cd, "clear": nothing(0), "command": command,
+    "continue": leave("continue"), "env": env, "eval": evaluate, "exec": execute, "exit": leave("exit"),
+    "false": nothing(1), "hash": finder(""), "help": print_help, "let": let, "logout": leave("exit"),
+    "nice": prefix("", "n"), "nohup": prefix(), "return": leave("return"), "setsid": prefix("w"), "sh": open_shell,
+    "shift": shift, "shopt": lacking("these options"), "source": source, "stdbuf": prefix("", "ioe"), "su": su,
     "sudo": sudo, "test": test(""), "time": time, "true": nothing(0), "type": finder("{0} is /usr/bin/{0}\n"),
-    "ulimit": lacking("limits of processes"), "umask": lacking("modes of files"), "watch": watch, "which": finder("/usr/bin/{}\n"),
-    "xargs": xargs, **JOB_CONTROL, **SETTINGS,
+    "ulimit": lacking("limits of processes"), "umask": lacking("modes of files"), "watch": watch,
+    "which": finder("/usr/bin/{}\n"), "xargs": xargs, **JOB_CONTROL, **SETTINGS,
 }  # fmt: skip
 
 

@@ -22,12 +22,17 @@ _NUMBERS: dict[str, Callable[[int, int], bool]] = {
 
 
 def holds(words: list[str], shell: Interpreter, *, patterns: bool) -> bool:
-    """Whether a condition holds; ValueError if it is malformed. With `patterns`, the right side of `=` is a glob pattern."""
+    """Whether a condition holds; ValueError if it is malformed.
+
+    With `patterns`, the right side of `=` is a glob pattern.
+    """
     depths = list(accumulate((word == "(") - (word == ")") for word in words))
     for joining, answer in ((("||", "-o"), any), (("&&", "-a"), all)):
         for position, word in enumerate(words):
             if word in joining and 0 < position < len(words) - 1 and not depths[position]:
-                return answer(holds(part, shell, patterns=patterns) for part in (words[:position], words[position + 1 :]))
+                return answer(
+                    holds(part, shell, patterns=patterns) for part in (words[:position], words[position + 1 :])
+                )
     match words:
         case []:
             return False

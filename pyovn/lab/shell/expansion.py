@@ -15,8 +15,8 @@ from pyovn.lab.shell.tokens import skip, tokens
 from pyovn.lab.shell.variables import Variables
 
 QUOTED, TYPED, FOUND = "quoted", "typed", "found"
-"""The kinds of pieces in a word. QUOTED is literal. TYPED is unquoted text, subject to globbing. FOUND is an unquoted expansion, also
-subject to field splitting.
+"""The kinds of pieces in a word. QUOTED is literal. TYPED is unquoted text, subject to globbing. FOUND is an unquoted
+expansion, also subject to field splitting.
 """
 
 HOME = "/root"
@@ -37,8 +37,8 @@ _REPLACE = re.compile(r"(//?)((?:\\.|[^/\\])+)(?:/(.*))?", re.DOTALL)
 _BRACES = re.compile(r"(?<!\$)\{(?:([^{},\s'\"=]*(?:,[^{},\s'\"=]*)+)|(-?\d{1,9})\.\.(-?\d{1,9}))\}")
 _OTHER_RANGE = re.compile(r"(?<!\$)\{(?:[a-zA-Z]\.\.[a-zA-Z]|-?\d+\.\.-?\d+\.\.-?\d+)\}")
 _OF_BASH = ("BASH_REMATCH", "BASH_SOURCE", "EPOCHSECONDS", "FUNCNAME", "LINENO", "PIPESTATUS", "RANDOM", "SECONDS", "-")
-"""Variables that bash sets automatically and the lab does not. Reading one is an error, so that a script does not silently get an empty
-value.
+"""Variables that bash sets automatically and the lab does not. Reading one is an error, so that a script does not
+silently get an empty value.
 """
 _SPECIAL = re.compile(r"([*?[])")
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "0": "\0", "a": "\a", "b": "\b", "e": "\x1b", "f": "\f", "v": "\v"}
@@ -104,7 +104,10 @@ class Expansion:
     # Arrays: each element is a variable `NAME[KEY]`.
 
     def _variable(self, typed: str) -> str:
-        """A variable name with its subscript expanded. The subscript of an indexed array is evaluated arithmetically."""
+        """A variable name with its subscript expanded.
+
+        The subscript of an indexed array is evaluated arithmetically.
+        """
         name, bracket, rest = typed.partition("[")
         if not bracket:
             return name
@@ -178,7 +181,11 @@ class Expansion:
                 end = plain.end()
             elif text[at] == "\\":
                 end = at + 2
-                value = text[at:end].removeprefix("\\").removeprefix("\n") if text[at + 1 : end] in '$`"\\\n' else text[at:end]
+                value = (
+                    text[at:end].removeprefix("\\").removeprefix("\n")
+                    if text[at + 1 : end] in '$`"\\\n'
+                    else text[at:end]
+                )
             else:
                 value, end = self._value(text, at)
             yield value, QUOTED
@@ -318,4 +325,7 @@ def _choices(match: re.Match[str]) -> list[str]:
     if abs(last - first) > MAX_WORDS:
         raise TooMuch(f"{match[0]} stands for more than {MAX_WORDS} words")
     width = max((len(end) for end in (match[2], match[3]) if re.match(r"-?0\d", end)), default=0)
-    return [str(number).zfill(width) for number in range(first, last + (1 if last >= first else -1), 1 if last >= first else -1)]
+    return [
+        str(number).zfill(width)
+        for number in range(first, last + (1 if last >= first else -1), 1 if last >= first else -1)
+    ]

@@ -1,5 +1,7 @@
-"""A host's shell, which runs command lines in simulated time, without processes. It implements sh(1) and the common extensions of
-bash(1)."""
+"""A host's shell, which runs command lines in simulated time, without processes.
+
+It implements sh(1) and the common extensions of bash(1).
+"""
 
 from __future__ import annotations
 
@@ -19,20 +21,42 @@ from pyovn.lab.shell.jobs import Jobs
 from pyovn.lab.shell.outcome import Outcome, Program, TooMuch, both
 from pyovn.lab.shell.parser import parse
 from pyovn.lab.shell.streams import Left, Redirected, Streams
-from pyovn.lab.shell.tree import Background, Case, CommandGroup, For, Function, If, Node, Pipeline, Redirect, Sequence, Simple, While
+from pyovn.lab.shell.tree import (
+    Background,
+    Case,
+    CommandGroup,
+    For,
+    Function,
+    If,
+    Node,
+    Pipeline,
+    Redirect,
+    Sequence,
+    Simple,
+    While,
+)
 from pyovn.lab.shell.variables import Variables
 
 NO_SUCH_PROGRAM = 127
 MAX_COMMANDS = 10_000
 MAX_OUTPUT = 16_000_000
-VARIABLES = {"?": "0", "#": "0", "$": "1000", "0": "sh", "HOME": "/root", "USER": "root", "PATH": "/usr/sbin:/usr/bin", "PWD": "/root"}
+VARIABLES = {
+    "?": "0",
+    "#": "0",
+    "$": "1000",
+    "0": "sh",
+    "HOME": "/root",
+    "USER": "root",
+    "PATH": "/usr/sbin:/usr/bin",
+    "PWD": "/root",
+}
 DECLARERS = ("declare", "export", "local", "readonly")
 _DECLARED = re.compile(r"([A-Za-z_]\w*)=(.*)", re.DOTALL)
 
 
 Builtin = Callable[["Interpreter", list[str], Streams], int]
-"""A command that uses or changes the shell's state. It is called with the shell, the arguments and the streams, and returns the exit
-status.
+"""A command that uses or changes the shell's state. It is called with the shell, the arguments and the streams, and
+returns the exit status.
 """
 
 
@@ -85,8 +109,10 @@ class Interpreter:
         return self._collect(partial(self._typed, line), namespace, stdin)
 
     def _typed(self, line: str, streams: Streams) -> int:
-        """Run a typed line. Shell options persist across lines until the shell exits. After an exit, the next line runs with default
-        options but with the same variables and functions.
+        """Run a typed line.
+
+        Shell options persist across lines until the shell exits. After an exit, the next line runs with default options
+        but with the same variables and functions.
         """
         try:
             return self.execute(parse(line), streams)
@@ -113,7 +139,9 @@ class Interpreter:
         except (TooMuch, RecursionError) as error:
             if self._running > 1:
                 raise
-            streams.err.append(f"sh: stopped: {error if isinstance(error, TooMuch) else 'commands call each other without end'}\n")
+            streams.err.append(
+                f"sh: stopped: {error if isinstance(error, TooMuch) else 'commands call each other without end'}\n"
+            )
             status = 1
         except ValueError as error:
             streams.err.append(f"sh: {error}\n")
@@ -186,7 +214,10 @@ class Interpreter:
         return status
 
     def _background(self, node: Node, streams: Streams) -> int:
-        """Run `COMMAND &`. Servers, captures and pings become jobs; any other command finishes before the next one begins."""
+        """Run `COMMAND &`.
+
+        Servers, captures and pings become jobs; any other command finishes before the next one begins.
+        """
         outer, self.jobs.in_background = self.jobs.in_background, True
         try:
             status = self._run_in_subshell(node, streams)
@@ -197,7 +228,9 @@ class Interpreter:
 
     @contextmanager
     def subshell(self) -> Iterator[None]:
-        """Run a block as a subshell: its changes to variables, functions, options, traps and the current directory are discarded."""
+        """Run a block as a subshell: its changes to variables, functions, options, traps and the current directory are
+        discarded.
+        """
         expansion = self.expansion
         variables = dict(self.variables)
         sets = set(self.exported), set(self.variables.readonly), set(expansion.options)
@@ -301,14 +334,19 @@ class Interpreter:
                     self.variables[name] = value
 
     def _expanded(self, typed: tuple[str, ...]) -> tuple[list[str], dict[str, str]]:
-        """Expand the words of a command. Returns the arguments, and the arrays that the command declares. Assignments and the operands
-        of `[[` get no field splitting.
+        """Expand the words of a command.
+
+        Returns the arguments, and the arrays that the command declares. Assignments and the operands of `[[` get no
+        field splitting.
         """
         expansion = self.expansion
         words = list[str]()
         arrays = {}
         if typed[:1] == ("[[",):
-            return [(expansion.glob if last in ("=", "==", "!=") else expansion.text)(word) for last, word in zip(("", *typed), typed)], {}
+            return [
+                (expansion.glob if last in ("=", "==", "!=") else expansion.text)(word)
+                for last, word in zip(("", *typed), typed)
+            ], {}
         if not typed or typed[0] not in DECLARERS:
             return expansion.words(typed), {}
         for word in typed:
@@ -321,7 +359,9 @@ class Interpreter:
         return words, arrays
 
     def _assign_arrays(self, arrays: dict[str, str]) -> None:
-        """Assign the arrays of a command such as `declare` or `readonly`, even if the command has just made them read-only."""
+        """Assign the arrays of a command such as `declare` or `readonly`, even if the command has just made them
+        read-only.
+        """
         readonly = self.variables.readonly & arrays.keys()
         self.variables.readonly -= readonly
         for name, typed in arrays.items():
@@ -392,12 +432,22 @@ class Interpreter:
         self.variables.update({"#": str(len(arguments)), "@": " ".join(arguments), "*": " ".join(arguments)})
 
     def _unknown(self, words: list[str], streams: Streams) -> int:
-        """Handle a command that is not a known program: run it as a script from the host's files, or print "command not found"."""
-        for path in [words[0]] if "/" in words[0] else [f"{directory}/{words[0]}" for directory in ("/usr/local/bin", "/usr/bin")]:
+        """Handle a command that is not a known program: run it as a script from the host's files, or print "command not
+        found".
+        """
+        for path in (
+            [words[0]]
+            if "/" in words[0]
+            else [f"{directory}/{words[0]}" for directory in ("/usr/local/bin", "/usr/bin")]
+        ):
             if self.files.path(path) in self.files.texts:
                 text = self.files.read(path)
                 shebang = re.match(r"#!\S*/(?:env )?(.+)", text)
-                return self.invoke([*shebang[1].split(), path, *words[1:]], streams) if shebang else self.script(text, words[1:], streams)
+                return (
+                    self.invoke([*shebang[1].split(), path, *words[1:]], streams)
+                    if shebang
+                    else self.script(text, words[1:], streams)
+                )
         near = get_close_matches(words[0], [*self.programs, *self.builtins], 1, 0.75)
         advice = f"did you mean {near[0]}? " if near else ""
         streams.err.append(f"sh: {words[0]}: command not found; {advice}`help` lists the programs of the lab\n")
@@ -405,10 +455,16 @@ class Interpreter:
         return NO_SUCH_PROGRAM
 
     def script(self, text: str, arguments: list[str], streams: Streams, options: Set[str] = frozenset()) -> int:
-        """Run a script as if in a new process, which inherits the exported variables but no functions, options or other variables."""
+        """Run a script as if in a new process, which inherits the exported variables but no functions, options or other
+        variables.
+        """
         outer = self.entered, self._is_tested, self.loops
         with self.subshell():
-            inherited = {name: value for name, value in self.variables.items() if name in (*VARIABLES, "HOSTNAME", *self.exported)}
+            inherited = {
+                name: value
+                for name, value in self.variables.items()
+                if name in (*VARIABLES, "HOSTNAME", *self.exported)
+            }
             self.variables.clear()
             self.variables.update(inherited)
             self.set_arguments(arguments)
@@ -455,7 +511,11 @@ class Interpreter:
 def _can_fail(node: Node) -> bool:
     """Whether the failure of a syntax tree node exits the shell under `set -e`.
 
-    This holds for simple commands, pipelines without `!`, and subshells. Other compound commands are exempt: if such a command fails
-    without having exited the shell already, the failure came from a condition.
+    This holds for simple commands, pipelines without `!`, and subshells. Other compound commands are exempt: if such a
+    command fails without having exited the shell already, the failure came from a condition.
     """
-    return isinstance(node, Simple) or (isinstance(node, Pipeline) and not node.negated) or (isinstance(node, CommandGroup) and node.apart)
+    return (
+        isinstance(node, Simple)
+        or (isinstance(node, Pipeline) and not node.negated)
+        or (isinstance(node, CommandGroup) and node.apart)
+    )

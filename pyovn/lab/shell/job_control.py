@@ -28,12 +28,17 @@ def interval_s(text: str) -> float:
 def jobs(shell: Interpreter, words: list[str], streams: Streams) -> int:
     options = leading(words, "p")
     options.at_most(0)
-    streams.out += [f"{line}\n" for line in ([job.pid for job in shell.jobs.running] if "p" in options else shell.jobs.lines())]
+    streams.out += [
+        f"{line}\n" for line in ([job.pid for job in shell.jobs.running] if "p" in options else shell.jobs.lines())
+    ]
     return 0
 
 
 def foreground(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`fg [%N]`: wait for a job, by default the latest, and print its output. A job that would never end is interrupted."""
+    """`fg [%N]`: wait for a job, by default the latest, and print its output.
+
+    A job that would never end is interrupted.
+    """
     return wait(shell, words or ["%+"], streams)
 
 
@@ -94,7 +99,11 @@ def timeout(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def _named(shell: Interpreter, words: list[str]) -> list[Job]:
-    known = {name: job for job in shell.jobs.running for name in (f"%{job.number}", str(job.number), str(job.pid), "%+", "%%")}
+    known = {
+        name: job
+        for job in shell.jobs.running
+        for name in (f"%{job.number}", str(job.number), str(job.pid), "%+", "%%")
+    }
     try:
         return [known[word] for word in words]
     except KeyError as error:
@@ -108,5 +117,11 @@ def _end(shell: Interpreter, chosen: list[Job], streams: Streams) -> int:
 
 
 JOB_CONTROL: dict[str, Builtin] = {
-    "fg": foreground, "jobs": jobs, "kill": kill, "killall": pkill, "pkill": pkill, "timeout": timeout, "wait": wait,
-}  # fmt: skip
+    "fg": foreground,
+    "jobs": jobs,
+    "kill": kill,
+    "killall": pkill,
+    "pkill": pkill,
+    "timeout": timeout,
+    "wait": wait,
+}

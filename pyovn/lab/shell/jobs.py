@@ -41,8 +41,9 @@ class Jobs:
         """The time limit that timeout(1) sets for the command being started; 0 for none."""
 
     def hint(self, text: str) -> Outcome:
-        """An outcome that prints `text`, a notice that the program went to the background. It prints nothing if the command was run
-        with `&` or `timeout`.
+        """An outcome that prints `text`, a notice that the program went to the background.
+
+        It prints nothing if the command was run with `&` or `timeout`.
         """
         return Outcome(err="" if self.in_background or self.limit_s else text)
 

@@ -5,7 +5,20 @@ from __future__ import annotations
 import re
 
 from pyovn.lab.shell.tokens import Incomplete, Token, tokens
-from pyovn.lab.shell.tree import Background, Case, CommandGroup, For, Function, If, Node, Pipeline, Redirect, Sequence, Simple, While
+from pyovn.lab.shell.tree import (
+    Background,
+    Case,
+    CommandGroup,
+    For,
+    Function,
+    If,
+    Node,
+    Pipeline,
+    Redirect,
+    Sequence,
+    Simple,
+    While,
+)
 
 _ASSIGNMENT = re.compile(r"([A-Za-z_]\w*(?:\[[^\]]*\])?\+?)=(.*)", re.DOTALL)
 _REDIRECT = re.compile(r"(\d*)([<>][<>&|-]*|&>>?)")
@@ -214,7 +227,9 @@ class _Parser:
             raise ValueError("syntax error: for ((…)) needs three expressions, separated by ;")
         first, condition, step = (_calculation(part.strip() or "1") for part in parts)
         self._accept(";")
-        return Sequence(((";", first), ("||", Sequence(())), (";", While(condition, self._block("do", "done"), False, step))))
+        return Sequence(
+            ((";", first), ("||", Sequence(())), (";", While(condition, self._block("do", "done"), False, step)))
+        )
 
     def _while(self) -> While:
         until = self.rest.pop().text == "until"

@@ -15,8 +15,10 @@ SIGNALS = ("HUP", "INT", "QUIT", "TERM", "1", "2", "3", "15")
 
 
 def declarer(flags: str, implied: str = "") -> Builtin:
-    """Create `declare`, `export`, `local` or `readonly`. `flags` has the option letters that it accepts, and `implied` the options that
-    are always on. As for `declare`, `x` exports, `r` makes read-only, and `g` is global.
+    """Create `declare`, `export`, `local` or `readonly`.
+
+    `flags` has the option letters that it accepts, and `implied` the options that are always on. As for `declare`, `x`
+    exports, `r` makes read-only, and `g` is global.
     """
 
     def program(shell: Interpreter, words: list[str], streams: Streams) -> int:
@@ -60,8 +62,9 @@ def unset(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def read(shell: Interpreter, words: list[str], streams: Streams) -> int:
-    """`read`: read a line into variables; the last variable gets the rest of the line. The input is never a terminal, so `-p`, `-s` and
-    `-t` have no effect.
+    """`read`: read a line into variables; the last variable gets the rest of the line.
+
+    The input is never a terminal, so `-p`, `-s` and `-t` have no effect.
     """
     options = leading(words, "rs", "apt")
     variables = shell.variables
@@ -86,8 +89,9 @@ def read(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 def take_options(words: list[str], chosen: set[str], others: str = "") -> list[str]:
-    """Apply leading options such as `-eu`, `+x` and `-o pipefail` to `chosen`, the set of active option names. Returns the remaining
-    words. The option letters in `others` are accepted too, and are stored as letters.
+    """Apply leading options such as `-eu`, `+x` and `-o pipefail` to `chosen`, the set of active option names.
+
+    Returns the remaining words. The option letters in `others` are accepted too, and are stored as letters.
     """
     rest = list(words)
     while rest and re.fullmatch(r"[-+][a-zA-Z]+", rest[0]):
@@ -126,6 +130,12 @@ def trap(shell: Interpreter, words: list[str], streams: Streams) -> int:
 
 
 SETTINGS: dict[str, Builtin] = {
-    "declare": declarer("aAgrx"), "export": declarer("", "g x"), "local": declarer("aArx", "local"), "read": read,
-    "readonly": declarer("aA", "g r"), "set": set_options, "trap": trap, "unset": unset,
-}  # fmt: skip
+    "declare": declarer("aAgrx"),
+    "export": declarer("", "g x"),
+    "local": declarer("aArx", "local"),
+    "read": read,
+    "readonly": declarer("aA", "g r"),
+    "set": set_options,
+    "trap": trap,
+    "unset": unset,
+}

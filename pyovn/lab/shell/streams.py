@@ -52,11 +52,15 @@ class Redirected:
         """Apply a redirection. Raises FileError if the file cannot be read or written."""
         kind = redirect.kind
         streams = self.streams
-        if redirect.number not in ((0,) if kind[0] == "<" else (1, 2)) or (kind == ">&" and re.fullmatch(r"-|[03-9]", redirect.target)):
+        if redirect.number not in ((0,) if kind[0] == "<" else (1, 2)) or (
+            kind == ">&" and re.fullmatch(r"-|[03-9]", redirect.target)
+        ):
             raise unsupported("file descriptors other than the standard input, output and error")
         if kind in ("<<", "<<'", "<<<"):
             text = redirect.target if kind == "<<'" else self._expansion.document(redirect.target)
-            streams.stdin = (self._expansion.text(redirect.target) + "\n" if kind == "<<<" else text).splitlines(keepends=True)
+            streams.stdin = (self._expansion.text(redirect.target) + "\n" if kind == "<<<" else text).splitlines(
+                keepends=True
+            )
             return
         target = self._expansion.text(redirect.target)
         if kind == "<":
@@ -85,11 +89,16 @@ class Redirected:
 
     def kernel_settings(self) -> list[tuple[str, str]]:
         """The values that the command wrote to files below /proc/sys. The caller applies them with sysctl(8)."""
-        return [(path.removeprefix(PROC_SYS), "".join(texts).strip()) for path, _, texts in self._written if path.startswith(PROC_SYS)]
+        return [
+            (path.removeprefix(PROC_SYS), "".join(texts).strip())
+            for path, _, texts in self._written
+            if path.startswith(PROC_SYS)
+        ]
 
     def write_later(self, end: Callable[[], Outcome]) -> Outcome:
-        """End a job that was started with these streams, and append its redirected output to the files. Returns the output that was not
-        redirected.
+        """End a job that was started with these streams, and append its redirected output to the files.
+
+        Returns the output that was not redirected.
         """
         outcome = end()
         printed = ((self.streams.out, outcome.out), (self.streams.err, outcome.err))

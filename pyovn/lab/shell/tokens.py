@@ -67,7 +67,10 @@ def _end_of_line(text: str, at: int) -> int:
 
 
 def _read_here(text: str, at: int, waiting: list[Token]) -> int:
-    """Read the bodies of the here-documents that the previous line opened. Returns the offset of the next command line."""
+    """Read the bodies of the here-documents that the previous line opened.
+
+    Returns the offset of the next command line.
+    """
     for token in waiting:
         last = token.here.replace("'", "").replace('"', "").replace("\\", "")
         lines: list[str] = []

@@ -1,4 +1,7 @@
-"""The syntax tree of a shell script. Words are kept as typed, with their quotes, and are expanded when their command runs."""
+"""The syntax tree of a shell script.
+
+Words are kept as typed, with their quotes, and are expanded when their command runs.
+"""
 
 from __future__ import annotations
 

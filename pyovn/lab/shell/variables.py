@@ -34,7 +34,9 @@ class Variables(dict[str, str]):
         return "".join(each for each in self.get("IFS", BLANKS) if each in BLANKS)
 
     def split(self, text: str, splits: int = 0) -> list[str]:
-        """Split by IFS (POSIX, 2.6.5) into alternating fields and delimiters, at most `splits` times unless that is 0."""
+        """Split by IFS (POSIX, 2.6.5) into alternating fields and delimiters, at most `splits` times unless
+        that is 0.
+        """
         others = "".join(each for each in self.get("IFS", BLANKS) if each not in BLANKS)
         blank, other = (f"[{re.escape(some)}]" if some else "(?:(?!))" for some in (self.blanks, others))
         return re.split(f"({blank}*+{other}{blank}*+|{blank}++)", text, maxsplit=splits)

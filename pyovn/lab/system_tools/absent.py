@@ -11,19 +11,26 @@ REASONS = {
     "the lab has no containers; its guests are network namespaces": (
         "docker podman kubectl kind minikube helm crictl lxc incus ctr nerdctl ovn-cni ovs-docker"
     ),
-    "the lab has no hypervisor; its guests are network namespaces": "virsh virt-install qemu-img qemu-system-x86_64 kvm vagrant multipass",
+    ("the lab has no hypervisor; its guests are network namespaces"): (
+        "virsh virt-install qemu-img qemu-system-x86_64 kvm vagrant multipass"
+    ),
     "the lab has no OpenStack": "openstack neutron nova glance keystone cinder devstack",
     "the lab downloads and builds nothing; the programs of OVN and Open vSwitch are there": (
         "git make cmake gcc configure boot.sh pip pip3 rpmbuild dpkg-buildpackage autoreconf tar unzip npm go cargo"
     ),
-    "each host of the lab has its own shell; remote logins are not supported": "ssh scp rsync ssh-copy-id ssh-keygen telnet",
+    (
+        "each host of the lab has its own shell; remote logins are not supported"
+    ): "ssh scp rsync ssh-copy-id ssh-keygen telnet",
     "network devices are set up with `ip` here": "nmcli nmtui netplan ifup ifdown networkctl vconfig tunctl",
     "packets are shown by `tcpdump` here": "tshark wireshark scapy",
     "connections are shown by `ovs-dpctl dump-conntrack` here": "conntrack",
     "it needs openssl; in the lab, `ssl:` connects without certificates": "ovs-pki openssl",
     "it needs strongSwan; the lab's tunnels are not encrypted": "ovs-monitor-ipsec",
     "the lab's files have no links; use `cp`": "ln",
-    NO_PROCESSES: ("mount umount fdisk lsblk df du useradd usermod groupadd passwd chpasswd ps top htop free lscpu lspci dmesg journalctl"),
+    NO_PROCESSES: (
+        "mount umount fdisk lsblk df du useradd usermod groupadd passwd chpasswd ps top htop free lscpu lspci "
+        "dmesg journalctl"
+    ),
 }
 
 

@@ -10,7 +10,9 @@ from pyovn.lab.shell import Outcome, Program
 from pyovn.lab.shell.arguments import ToolArguments, ToolError, parse
 
 Work = Callable[[Files, ToolArguments, str], Outcome]
-"""Implements a file program, given the files, the arguments and stdin. Raises FileError for a missing or unsuitable file."""
+"""Implements a file program, given the files, the arguments and stdin. Raises FileError for a missing or unsuitable
+file.
+"""
 
 
 def file_programs(files: Files) -> dict[str, Program]:
@@ -70,7 +72,11 @@ def remove(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     for name in options.operands:
         path = files.path(name)
         if path in files.folders and ("r" in options or "R" in options):
-            files.folders = {directory for directory in files.folders if not f"{directory}/".startswith(f"{path}/") or directory == "/"}
+            files.folders = {
+                directory
+                for directory in files.folders
+                if not f"{directory}/".startswith(f"{path}/") or directory == "/"
+            }
             files.texts = {file: text for file, text in files.texts.items() if not file.startswith(f"{path}/")}
         elif path in files.folders:
             raise FileError(f"cannot remove '{name}': Is a directory")
@@ -83,7 +89,9 @@ def rmdir(files: Files, options: ToolArguments, stdin: str) -> Outcome:
     for name in options.operands:
         path = files.path(name)
         if path not in files.folders or files.inside(path):
-            raise FileError(f"failed to remove '{name}': {'Directory not empty' if path in files.folders else 'No such directory'}")
+            raise FileError(
+                f"failed to remove '{name}': {'Directory not empty' if path in files.folders else 'No such directory'}"
+            )
         files.folders.remove(path)
     return Outcome()
 
@@ -124,8 +132,19 @@ def accepted(files: Files, options: ToolArguments, stdin: str) -> Outcome:
 
 
 WORKS: dict[str, tuple[Work, str]] = {
-    "cat": (cat, ""), "less": (cat, ""), "more": (cat, ""), "tee": (tee, "a"), "mkdir": (mkdir, "p"), "touch": (touch, ""),
-    "rm": (remove, "frR"), "rmdir": (rmdir, ""), "cp": (copy, "afp"), "mv": (move, "f"), "ls": (listing, "1Ad"),
-    "chmod": (accepted, "R"), "chown": (accepted, "R"), "pwd": (lambda files, options, stdin: Outcome(f"{files.here}\n"), "LP"),
-}  # fmt: skip
+    "cat": (cat, ""),
+    "less": (cat, ""),
+    "more": (cat, ""),
+    "tee": (tee, "a"),
+    "mkdir": (mkdir, "p"),
+    "touch": (touch, ""),
+    "rm": (remove, "frR"),
+    "rmdir": (rmdir, ""),
+    "cp": (copy, "afp"),
+    "mv": (move, "f"),
+    "ls": (listing, "1Ad"),
+    "chmod": (accepted, "R"),
+    "chown": (accepted, "R"),
+    "pwd": (lambda files, options, stdin: Outcome(f"{files.here}\n"), "LP"),
+}
 """For each program, its function and the letters of its options."""

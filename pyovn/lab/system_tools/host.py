@@ -13,16 +13,34 @@ from pyovn.lab.system_tools.absent import NO_PROCESSES
 from pyovn.lab.world import uuid_source
 
 PACKAGES = re.compile(
-    r"(?:openvswitch|ovn|python3?-(?:openvswitch|ovs)|iproute|iputils|isc-dhcp|dhcp-client|curl|tcpdump|net-tools|traceroute|netcat|nmap-ncat"
-    r"|iperf|bridge-utils|ethtool|sudo|python3?$|grep|sed|g?awk|coreutils|jq$|epel-release|centos-release|software-properties|apt-transport)"
+    r"(?:openvswitch|ovn|python3?-(?:openvswitch|ovs)|iproute|iputils|isc-dhcp|dhcp-client|curl|tcpdump|net-tools|"
+    r"traceroute|netcat|nmap-ncat|iperf|bridge-utils|ethtool|sudo|python3?$|grep|sed|g?awk|coreutils|jq$|epel-release|"
+    r"centos-release|software-properties|apt-transport)"
 )
 """Matches the packages that can be "installed": the lab either has their programs or does not need them."""
 INSTALLED = ("openvswitch-common", "openvswitch-switch", "ovn-central", "ovn-common", "ovn-host")
-UP_TO_DATE = ("update", "upgrade", "dist-upgrade", "full-upgrade", "refresh", "makecache", "clean", "autoremove", "config-manager")
+UP_TO_DATE = (
+    "update",
+    "upgrade",
+    "dist-upgrade",
+    "full-upgrade",
+    "refresh",
+    "makecache",
+    "clean",
+    "autoremove",
+    "config-manager",
+)
 """Package manager commands that succeed without doing anything."""
 NEEDLESS = (
-    "modprobe", "setenforce", "add-apt-repository", "subscription-manager", "update-alternatives", "depmod", "ldconfig", "sync",
-)  # fmt: skip
+    "modprobe",
+    "setenforce",
+    "add-apt-repository",
+    "subscription-manager",
+    "update-alternatives",
+    "depmod",
+    "ldconfig",
+    "sync",
+)
 """Programs that succeed without doing anything, because the lab's hosts do not need these setup steps."""
 KERNEL = "6.12.0-lab"
 MODULES = ("openvswitch", "geneve", "vxlan", "nf_conntrack", "nf_nat", "veth")
@@ -70,20 +88,35 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
         "hostnamectl": (lambda options: hostname(options) and f" Static hostname: {name}", ""),
         "uuidgen": (lambda options: new_uuid(), "r"),
         "whoami": (lambda options: "root", ""),
-        "id": (lambda options: "root" if "n" in options else "0" if options.every else "uid=0(root) gid=0(root) groups=0(root)", "gnu"),
+        "id": (
+            lambda options: (
+                "root" if "n" in options else "0" if options.every else "uid=0(root) gid=0(root) groups=0(root)"
+            ),
+            "gnu",
+        ),
         "uname": (uname, "amnors"),
         "nproc": (lambda options: "2", ""),
         "uptime": (lambda options: f"up {now() / 60:.0f} min", ""),
-        "lsmod": (lambda options: "\n".join(["Module                  Size  Used by", *(f"{each:23} 16384  0" for each in MODULES)]), ""),
+        "lsmod": (
+            lambda options: "\n".join(
+                ["Module                  Size  Used by", *(f"{each:23} 16384  0" for each in MODULES)]
+            ),
+            "",
+        ),
     }
     return {
         **{tool: _prints(tool, *declared) for tool, declared in facts.items()},
         "date": _prints("date", date, "", valued="s"),
         "nsenter": nsenter,
         "ethtool": ethtool,
-        **{tool: _installer(OVS_VERSION) for tool in ("apt", "apt-get", "aptitude", "dnf", "yum", "zypper", "apk", "pacman")},
+        **{
+            tool: _installer(OVS_VERSION)
+            for tool in ("apt", "apt-get", "aptitude", "dnf", "yum", "zypper", "apk", "pacman")
+        },
         **{tool: _query(OVS_VERSION) for tool in ("dpkg", "rpm", "dpkg-query", "apt-cache")},
-        **dict.fromkeys(("iptables", "ip6tables", "nft", "ufw", "firewall-cmd", "iptables-save", "netfilter-persistent"), firewall),
+        **dict.fromkeys(
+            ("iptables", "ip6tables", "nft", "ufw", "firewall-cmd", "iptables-save", "netfilter-persistent"), firewall
+        ),
         **dict.fromkeys(NEEDLESS, _accepted),
     }
 
@@ -140,22 +173,29 @@ def _query(release: str) -> Program:
     def program(words: list[str], namespace: str, stdin: str) -> Outcome:
         if not words or words[0] not in ("-l", "--list", "-q", "-qa", "-W", "policy"):
             return _refused(" ".join(words[:1]) or "packages", unsupported("anything but listing packages"))
-        listed = [package for package in INSTALLED if any(fnmatchcase(package, pattern) for pattern in words[1:] or ["*"])]
+        listed = [
+            package for package in INSTALLED if any(fnmatchcase(package, pattern) for pattern in words[1:] or ["*"])
+        ]
         return Outcome("".join(f"ii  {package:24} {release}\n" for package in listed), status=int(not listed))
 
     return program
 
 
 def firewall(words: list[str], namespace: str, stdin: str) -> Outcome:
-    """iptables(8) and similar programs. The lab has no packet filter, so commands that list, flush or allow succeed without effect, and
-    all others fail.
+    """iptables(8) and similar programs.
+
+    The lab has no packet filter, so commands that list, flush or allow succeed without effect, and all others fail.
     """
     line = " ".join(words)
     if "-L" in words or "--list" in words:
         table = words[words.index("-t") + 1] if "-t" in words[:-1] else "filter"
         header = "target     prot opt source               destination"
         return Outcome("\n".join(f"Chain {chain} (policy ACCEPT)\n{header}\n" for chain in CHAINS.get(table, ())))
-    if not words or HARMLESS.search(line) or re.search(r"\b(?:allow|disable|status|reload|list|save)\b|--add-(?:port|service)", line):
+    if (
+        not words
+        or HARMLESS.search(line)
+        or re.search(r"\b(?:allow|disable|status|reload|list|save)\b|--add-(?:port|service)", line)
+    ):
         return Outcome()
     why = "the lab's hosts have no packet filter"
     return Outcome(err=f"{why}: {line}\n", status=1, absent=why)

@@ -29,11 +29,18 @@ def host_shell(name: str, wait: Callable[[float], None], now: Callable[[], float
     shell = Shell(now)
     shell.variables["HOSTNAME"] = name
     shell.files.texts |= {
-        "/etc/hostname": f"{name}\n", "/etc/hosts": "127.0.0.1 localhost\n", "/etc/resolv.conf": "", "/etc/sysctl.conf": "",
+        "/etc/hostname": f"{name}\n",
+        "/etc/hosts": "127.0.0.1 localhost\n",
+        "/etc/resolv.conf": "",
+        "/etc/sysctl.conf": "",
         "/etc/os-release": 'NAME="pyovn lab"\nID=pyovn\n',
-    }  # fmt: skip
+    }
     shell.programs |= {
-        **absent_programs(), **host_information(name, shell, now), **file_programs(shell.files), **text_tools(shell.files),
-        **Systemd(shell).programs(), "sleep": sleep,
-    }  # fmt: skip
+        **absent_programs(),
+        **host_information(name, shell, now),
+        **file_programs(shell.files),
+        **text_tools(shell.files),
+        **Systemd(shell).programs(),
+        "sleep": sleep,
+    }
     return shell

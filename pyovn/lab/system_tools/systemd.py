@@ -21,7 +21,12 @@ _SERVICES = {
 UNITS = {unit: line for line, units in _SERVICES.items() for unit in units.split()}
 """For each service, the command line that implements it. `{}` is replaced by `start`, `stop`, `restart` or `status`."""
 UNIT_FOLDERS = ("/etc/systemd/system", "/usr/lib/systemd/system")
-CHANGES = {"start": "start", "stop": "stop", "reload": "start", **dict.fromkeys(("restart", "try-restart", "force-reload"), "restart")}
+CHANGES = {
+    "start": "start",
+    "stop": "stop",
+    "reload": "start",
+    **dict.fromkeys(("restart", "try-restart", "force-reload"), "restart"),
+}
 STATES = {"enable": "enabled", "disable": "disabled", "mask": "masked", "unmask": "disabled"}
 NOW = {"enable": "start", "disable": "stop", "mask": "stop"}
 
@@ -56,7 +61,13 @@ class Systemd:
             return Outcome(err=f"systemctl: {error}\n", status=error.status)
         action, *units = options.operands or ["list-units"]
         if action in ("list-units", "list-unit-files"):
-            return Outcome("".join(f"  {unit}.service loaded active running\n" for unit in UNITS if not self._run("status", unit).status))
+            return Outcome(
+                "".join(
+                    f"  {unit}.service loaded active running\n"
+                    for unit in UNITS
+                    if not self._run("status", unit).status
+                )
+            )
         if not units and action not in ("daemon-reload", "reset-failed"):
             return Outcome(err=f"systemctl: the lab does not support {action} without a unit\n", status=1)
         actions = [action, *([NOW[action]] if "now" in options and action in NOW else [])]
@@ -67,7 +78,9 @@ class Systemd:
         if unit not in UNITS and not self._unit_file(unit):
             if action in ("stop", "disable", "mask") or unit.endswith((".target", ".timer")):
                 return Outcome()
-            return Outcome(err=f"Unit {unit}.service could not be found.\n", status=5, absent=f"the lab has no service {unit}")
+            return Outcome(
+                err=f"Unit {unit}.service could not be found.\n", status=5, absent=f"the lab has no service {unit}"
+            )
         if action in CHANGES and action != "stop" and self._states.get(unit) == "masked":
             return Outcome(err=f"Failed to {action} {unit}.service: Unit {unit}.service is masked.\n", status=1)
         if action in CHANGES:
@@ -87,7 +100,9 @@ class Systemd:
         return Outcome(f"{long if action == 'status' else state.split()[0]}\n", status=status)
 
     def _unit_file(self, unit: str) -> str:
-        return next(filter(None, (self._shell.files.texts.get(f"{directory}/{unit}.service") for directory in UNIT_FOLDERS)), "")
+        return next(
+            filter(None, (self._shell.files.texts.get(f"{directory}/{unit}.service") for directory in UNIT_FOLDERS)), ""
+        )
 
     def _run(self, action: str, unit: str) -> Outcome:
         text = self._unit_file(unit).replace("\\\n", " ")
@@ -97,11 +112,15 @@ class Systemd:
         elif action == "status":
             return Outcome(status=int(unit not in self._started))
         else:
-            keys = ["ExecStop"] * (action != "start") + ["ExecStartPre", "ExecStart", "ExecStartPost"] * (action != "stop")
+            keys = ["ExecStop"] * (action != "start") + ["ExecStartPre", "ExecStart", "ExecStartPost"] * (
+                action != "stop"
+            )
             files = _values(text, "EnvironmentFile")
             lines = [line for key in keys for line in _values(text, key)]
             (self._started.discard if action == "stop" else self._started.add)(unit)
-        return self._shell.call(["sh", "-c", "\n".join([*(self._shell.files.texts.get(file, "") for file in files), *lines])])
+        return self._shell.call(
+            ["sh", "-c", "\n".join([*(self._shell.files.texts.get(file, "") for file in files), *lines])]
+        )
 
 
 def _values(text: str, key: str) -> list[str]:

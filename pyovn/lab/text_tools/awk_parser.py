@@ -14,7 +14,8 @@ Value = Callable[[Program], Any]
 Work = Callable[[Program], None]
 
 _TOKEN = re.compile(
-    r'(?P<blank>(?:[ \t\r]|\\\n|#[^\n]*)+)|(?P<string>"(?:\\.|[^"\\])*")|(?P<number>\d+(?:\.\d*)?|\.\d+)|(?P<name>[A-Za-z_]\w*)'
+    r"(?P<blank>(?:[ \t\r]|\\\n|#[^\n"
+    r']*)+)|(?P<string>"(?:\\.|[^"\\])*")|(?P<number>\d+(?:\.\d*)?|\.\d+)|(?P<name>[A-Za-z_]\w*)'
     r"|(?P<sign>\+\+|--|\|\||&&|[-+*/%^=!<>]=|!~|[-+*/%^=!<>~?:,;(){}\[\]$\n|])"
 )
 _REGEX = re.compile(r"/((?:\\.|\[(?:\\.|[^\]\\])*\]|[^/\\\[])*)/")
@@ -94,7 +95,9 @@ class Parser:
                 patterns = [self._expression().value]
                 if self._accept(","):
                     patterns.append(self._expression().value)
-            parsed.append(Rule(patterns, self._block() if self._next() == "{" else lambda run: run.print([run.field(0)])))
+            parsed.append(
+                Rule(patterns, self._block() if self._next() == "{" else lambda run: run.print([run.field(0)]))
+            )
             self._skip("\n", ";")
         return parsed
 
@@ -225,7 +228,9 @@ class Parser:
         if operator:
             right = self._expression(redirect=redirect).value
             change = OPERATORS.get(operator[0]) if operator != "=" else None
-            left = Expression(lambda run, left=left: _assign(run, left, change(left.value(run), right(run)) if change else right(run)))  # type: ignore[misc]
+            left = Expression(
+                lambda run, left=left: _assign(run, left, change(left.value(run), right(run)) if change else right(run))  # type: ignore[misc]
+            )
         self.depth -= 1
         return left
 
@@ -283,7 +288,9 @@ class Parser:
     def _joined(self, redirect: bool) -> Expression:
         """String concatenation."""
         left = self._sum()
-        while self.rest and (self.rest[-1][0] in ("string", "number") or self._next() in ("$", "(", "!", "-") or self._names_value()):
+        while self.rest and (
+            self.rest[-1][0] in ("string", "number") or self._next() in ("$", "(", "!", "-") or self._names_value()
+        ):
             a = left.value
             b = self._sum().value
             left = Expression(lambda run, a=a, b=b: text(a(run)) + text(b(run)))  # type: ignore[misc]
@@ -307,7 +314,11 @@ class Parser:
     def _power(self) -> Expression:
         if sign := self._accept("!", "-", "+"):
             value = self._power().value
-            return Expression(lambda run: int(not truth(value(run))) if sign == "!" else number(value(run)) * (-1 if sign == "-" else 1))
+            return Expression(
+                lambda run: (
+                    int(not truth(value(run))) if sign == "!" else number(value(run)) * (-1 if sign == "-" else 1)
+                )
+            )
         left = self._step()
         if not self._accept("^"):
             return left
@@ -322,7 +333,9 @@ class Parser:
         if not sign:
             return place
         by = 1 if sign == "++" else -1
-        return Expression(lambda run: number(_assign(run, place, number(place.value(run)) + by)) - (0 if before else by))
+        return Expression(
+            lambda run: number(_assign(run, place, number(place.value(run)) + by)) - (0 if before else by)
+        )
 
     def _primary(self) -> Expression:
         if not self.rest:
@@ -331,7 +344,9 @@ class Parser:
         if kind == "number":
             return Expression(lambda run: float(word))
         if kind == "string":
-            content = re.sub(r"\\(.)", lambda match: _ESCAPES.get(match[1], match[1] if match[1] in '"\\/' else match[0]), word[1:-1])
+            content = re.sub(
+                r"\\(.)", lambda match: _ESCAPES.get(match[1], match[1] if match[1] in '"\\/' else match[0]), word[1:-1]
+            )
             return Expression(lambda run: content)
         if kind == "regex":
             compile_regex(word)
@@ -388,8 +403,12 @@ class Parser:
             raise ValueError(f"{name}: ( is missing")
         function = FUNCTIONS[name]
         if name in ("sub", "gsub"):
-            place = arguments[2] if len(arguments) > 2 else Expression(lambda run: run.field(0), "field", "", lambda run: 0)
-            return Expression(lambda run: _substitute(run, place, function(run, [a.value(run) for a in [*arguments[:2], place]])))
+            place = (
+                arguments[2] if len(arguments) > 2 else Expression(lambda run: run.field(0), "field", "", lambda run: 0)
+            )
+            return Expression(
+                lambda run: _substitute(run, place, function(run, [a.value(run) for a in [*arguments[:2], place]]))
+            )
         if name == "split":
             arguments[1] = Expression(_constant(arguments[1].name))
         return Expression(lambda run: function(run, [argument.value(run) for argument in arguments]))

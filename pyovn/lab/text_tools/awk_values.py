@@ -67,9 +67,13 @@ def _power(a: Any, b: Any) -> float:
 
 
 COMPARISONS = {
-    "==": _compare(lambda a, b: a == b), "!=": _compare(lambda a, b: a != b), "<": _compare(lambda a, b: a < b),
-    "<=": _compare(lambda a, b: a <= b), ">": _compare(lambda a, b: a > b), ">=": _compare(lambda a, b: a >= b),
-}  # fmt: skip
+    "==": _compare(lambda a, b: a == b),
+    "!=": _compare(lambda a, b: a != b),
+    "<": _compare(lambda a, b: a < b),
+    "<=": _compare(lambda a, b: a <= b),
+    ">": _compare(lambda a, b: a > b),
+    ">=": _compare(lambda a, b: a >= b),
+}
 OPERATORS: dict[str, Callable[[Any, Any], float]] = {
     "+": lambda a, b: number(a) + number(b),
     "-": lambda a, b: number(a) - number(b),
@@ -110,7 +114,9 @@ class Program:
     def leave(self, command: str, status: int) -> NoReturn:
         raise Left(command, status)
 
-    def loop(self, condition: Callable[[], bool], body: Callable[[], None], then: Callable[[], object] = lambda: None) -> None:
+    def loop(
+        self, condition: Callable[[], bool], body: Callable[[], None], then: Callable[[], object] = lambda: None
+    ) -> None:
         """Run a `while` or `for` loop. `then` is the step of `for`."""
         while condition():
             self.count()
@@ -215,7 +221,10 @@ class Program:
     def find(self, values: list[Any]) -> int:
         """`match`: the 1-based position of the first match."""
         found = self._regex(text(values[1])).search(text(values[0]))
-        self.variables |= {"RSTART": found.start() + 1 if found else 0, "RLENGTH": found.end() - found.start() if found else -1}
+        self.variables |= {
+            "RSTART": found.start() + 1 if found else 0,
+            "RLENGTH": found.end() - found.start() if found else -1,
+        }
         return found.start() + 1 if found else 0
 
 

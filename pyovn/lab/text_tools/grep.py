@@ -13,9 +13,10 @@ Search = Callable[[str, int], Match | None]
 """A function that finds the first match in a line, starting at an offset."""
 
 _LONG = {
-    "count": "c", "invert-match": "v", "ignore-case": "i", "only-matching": "o", "quiet": "q", "line-number": "n", "extended-regexp": "E",
-    "fixed-strings": "F", "word-regexp": "w", "after-context": "A", "before-context": "B", "context": "C", "max-count": "m", "color": "!",
-    "colour": "!", "regexp": "e", "perl-regexp": "P", "line-buffered": "!",
+    "count": "c", "invert-match": "v", "ignore-case": "i", "only-matching": "o", "quiet": "q", "line-number": "n",
+    "extended-regexp": "E", "fixed-strings": "F", "word-regexp": "w", "after-context": "A", "before-context": "B",
+    "context": "C", "max-count": "m", "color": "!", "colour": "!", "regexp": "e", "perl-regexp": "P",
+    "line-buffered": "!",
 }  # fmt: skip
 
 
@@ -42,7 +43,9 @@ def grep(words: list[str], given: Input) -> tuple[str, int]:
     lines: list[str] = []
     for name, text in texts:
         lines += [f"{name}:{line}" if named else line for line in _selected(text.splitlines(), match, chosen)]
-    matching = [name for name, text in texts if any((match(line, 0) is None) == ("v" in chosen) for line in text.splitlines())]
+    matching = [
+        name for name, text in texts if any((match(line, 0) is None) == ("v" in chosen) for line in text.splitlines())
+    ]
     lines = matching if "l" in chosen else lines
     matches = bool(matching)
     return "" if "q" in chosen else "".join(f"{line}\n" for line in lines), int(not matches)
@@ -65,7 +68,9 @@ def _selected(lines: list[str], match: Search, chosen: dict[str, str]) -> list[s
     if "o" in chosen:
         return [f"{number + 1}:" * ("n" in chosen) + text for number in hits for text in _parts(lines[number], match)]
     before, after = (whole(chosen.get(letter, chosen.get("C", "0")), "context length argument") for letter in "BA")
-    shown = sorted({near for number in hits for near in range(max(number - before, 0), min(number + after + 1, len(lines)))})
+    shown = sorted(
+        {near for number in hits for near in range(max(number - before, 0), min(number + after + 1, len(lines)))}
+    )
     result: list[str] = []
     for position, number in enumerate(shown):
         if position and number > shown[position - 1] + 1 and (before or after):

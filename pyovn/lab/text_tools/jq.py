@@ -1,4 +1,6 @@
-"""The subset of jq(1) that tutorials use: paths, pipes, commas, lists, comparisons, `select`, `map`, and some functions."""
+"""The subset of jq(1) that tutorials use: paths, pipes, commas, lists, comparisons, `select`, `map`, and some
+functions.
+"""
 
 from __future__ import annotations
 
@@ -39,16 +41,32 @@ def _member(value: Any, key: Any) -> Any:
 
 
 BINARY: dict[str, Callable[[Any, Any], Any]] = {
-    "==": operator.eq, "!=": operator.ne, "<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge, "+": operator.add,
-    "and": lambda a, b: _true(a) and _true(b), "or": lambda a, b: _true(a) or _true(b), "[": _member, "has": operator.contains,
-    "startswith": str.startswith, "endswith": str.endswith, "split": str.split, "join": lambda parts, glue: glue.join(map(_text, parts)),
-}  # fmt: skip
+    "==": operator.eq,
+    "!=": operator.ne,
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+    "+": operator.add,
+    "and": lambda a, b: _true(a) and _true(b),
+    "or": lambda a, b: _true(a) or _true(b),
+    "[": _member,
+    "has": operator.contains,
+    "startswith": str.startswith,
+    "endswith": str.endswith,
+    "split": str.split,
+    "join": lambda parts, glue: glue.join(map(_text, parts)),
+}
 """The binary operators, and the functions that take one argument besides their input."""
 UNARY: dict[str, Callable[[Any], Any]] = {
-    "length": lambda value: len(value or ()), "keys": lambda value: sorted(value) if isinstance(value, dict) else list(range(len(value))),
-    "sort": sorted, "not": lambda value: not _true(value), "tostring": _text, "first": lambda value: _member(value, 0),
+    "length": lambda value: len(value or ()),
+    "keys": lambda value: sorted(value) if isinstance(value, dict) else list(range(len(value))),
+    "sort": sorted,
+    "not": lambda value: not _true(value),
+    "tostring": _text,
+    "first": lambda value: _member(value, 0),
     "last": lambda value: _member(value, -1),
-}  # fmt: skip
+}
 
 
 def jq(words: list[str], given: Input) -> tuple[str, int]:
@@ -61,7 +79,9 @@ def jq(words: list[str], given: Input) -> tuple[str, int]:
         results = [result for value in _values(given.text(operands[1:])) for result in run(value)]
     except (TypeError, AttributeError) as error:
         raise ToolError(f"error: {error}", 5) from None
-    return "".join(f"{result if 'r' in chosen and isinstance(result, str) else encode(result)}\n" for result in results), 0
+    return "".join(
+        f"{result if 'r' in chosen and isinstance(result, str) else encode(result)}\n" for result in results
+    ), 0
 
 
 def _values(text: str) -> Iterator[Any]:
@@ -93,7 +113,10 @@ def _unknown(token: str) -> ToolError:
 
 
 class _FilterParser:
-    """A recursive-descent parser. `rest` holds the remaining tokens in reverse order, with "" for the end of the text."""
+    """A recursive-descent parser.
+
+    `rest` holds the remaining tokens in reverse order, with "" for the end of the text.
+    """
 
     def __init__(self, text: str) -> None:
         self.rest: list[str] = ["", *reversed(_TOKEN.findall(text))]

@@ -21,8 +21,13 @@ def _joined(lines: list[str]) -> tuple[str, int]:
 
 def _ends(words: list[str], given: Input, flags: str, part: Callable[[str, int], slice]) -> tuple[str, int]:
     """head(1) and tail(1). `part` selects the lines for a count such as `+3`."""
-    words = [re.sub(r"^-(\d+)$", r"-n\1", word) if before not in ("-n", "-c") else word for before, word in pairwise(["", *words])]
-    chosen, names = options(words, "nc", flags, {"lines": "n", "bytes": "c", **({"follow": "f"} if "f" in flags else {})})
+    words = [
+        re.sub(r"^-(\d+)$", r"-n\1", word) if before not in ("-n", "-c") else word
+        for before, word in pairwise(["", *words])
+    ]
+    chosen, names = options(
+        words, "nc", flags, {"lines": "n", "bytes": "c", **({"follow": "f"} if "f" in flags else {})}
+    )
     typed = chosen.get("c") or chosen.get("n", "10")
     parts = list[str]()
     wanted = part(typed, whole(typed, f"number of {'bytes' if 'c' in chosen else 'lines'}"))
@@ -42,7 +47,13 @@ def tail(words: list[str], given: Input) -> tuple[str, int]:
     """tail(1). `-f` returns at once, because nothing else can write while it runs."""
 
     def part(typed: str, number: int) -> slice:
-        return slice(max(number - 1, 0), None) if typed.startswith("+") else slice(-abs(number), None) if number else slice(0)
+        return (
+            slice(max(number - 1, 0), None)
+            if typed.startswith("+")
+            else slice(-abs(number), None)
+            if number
+            else slice(0)
+        )
 
     return _ends(words, given, "qfF", part)
 
@@ -76,7 +87,9 @@ def _sort_key(text: str, chosen: dict[str, str]) -> tuple[Callable[[str], Any], 
         if "V" in flags:
             return [int(part) if at % 2 else part for at, part in enumerate(re.split(r"(\d{1,20})", line))]
         if "n" in flags:
-            return float(number[0]) if (number := re.match(r"\s*-?(?:\d{1,50}(?:\.\d{0,50})?|\.\d{1,50})", line)) else 0.0
+            return (
+                float(number[0]) if (number := re.match(r"\s*-?(?:\d{1,50}(?:\.\d{0,50})?|\.\d{1,50})", line)) else 0.0
+            )
         return line.upper() if "f" in flags else line
 
     return key, "r" in flags
@@ -84,7 +97,10 @@ def _sort_key(text: str, chosen: dict[str, str]) -> tuple[Callable[[str], Any], 
 
 def uniq(words: list[str], given: Input) -> tuple[str, int]:
     chosen = parse(words, "cdui", "", {"count": "c", "repeated": "d", "unique": "u"})
-    groups = [list(same) for _, same in groupby(given.text(chosen.at_most(1)).splitlines(), str.lower if "i" in chosen else str)]
+    groups = [
+        list(same)
+        for _, same in groupby(given.text(chosen.at_most(1)).splitlines(), str.lower if "i" in chosen else str)
+    ]
     groups = [same for same in groups if ("u" if same[1:] else "d") not in chosen]
     return _joined([f"{len(same):7} {same[0]}" if "c" in chosen else same[0] for same in groups])
 
@@ -101,7 +117,9 @@ def wc(words: list[str], given: Input) -> tuple[str, int]:
 
 
 def cut(words: list[str], given: Input) -> tuple[str, int]:
-    chosen, names = options(words, "dfcb", "s", {"delimiter": "d", "fields": "f", "characters": "c", "bytes": "b", "only-delimited": "s"})
+    chosen, names = options(
+        words, "dfcb", "s", {"delimiter": "d", "fields": "f", "characters": "c", "bytes": "b", "only-delimited": "s"}
+    )
     listed = next((chosen[letter] for letter in "fcb" if letter in chosen), None)
     if listed is None:
         raise ValueError("you must specify a list of bytes, characters, or fields")
@@ -111,7 +129,11 @@ def cut(words: list[str], given: Input) -> tuple[str, int]:
     for line in given.text(names).splitlines():
         parts = line.split(mark) if mark else list(line)
         if len(parts) > 1 or not mark:
-            result.append(mark.join(part for number, part in enumerate(parts, 1) if any(low <= number <= high for low, high in ranges)))
+            result.append(
+                mark.join(
+                    part for number, part in enumerate(parts, 1) if any(low <= number <= high for low, high in ranges)
+                )
+            )
         elif "s" not in chosen:
             result.append(line)
     return _joined(result)
@@ -131,7 +153,9 @@ def tr(words: list[str], given: Input) -> tuple[str, int]:
         raise ValueError("missing operand")
     first, *more = map(_characters, sets)
     second = more[0] if more else ""
-    inside = {character: second[min(place, len(second) - 1)] if second else character for place, character in enumerate(first)}
+    inside = {
+        character: second[min(place, len(second) - 1)] if second else character for place, character in enumerate(first)
+    }
     complement = bool(chosen.keys() & {"c", "C"})
     squeezed = set(second or first)
     result: list[str] = []
@@ -141,7 +165,12 @@ def tr(words: list[str], given: Input) -> tuple[str, int]:
             continue
         if listed and second:
             character = second[-1] if complement else inside[character]
-        if "s" in chosen and result and result[-1] == character and (character in squeezed) != (complement and not second):
+        if (
+            "s" in chosen
+            and result
+            and result[-1] == character
+            and (character in squeezed) != (complement and not second)
+        ):
             continue
         result.append(character)
     return "".join(result), 0
@@ -151,7 +180,11 @@ def _characters(text: str) -> str:
     """The characters of a set such as `a-z\\n[:digit:]`."""
     text = re.sub(r"\[:(\w+):\]", lambda match: CLASSES.get(match[1], ""), text)
     text = re.sub(r"\\(.)", lambda match: {"n": "\n", "t": "\t", "r": "\r"}.get(match[1], match[1]), text)
-    return re.sub(r"(.)-(.)", lambda match: "".join(map(chr, range(ord(match[1]), min(ord(match[2]), ord(match[1]) + 300) + 1))), text)
+    return re.sub(
+        r"(.)-(.)",
+        lambda match: "".join(map(chr, range(ord(match[1]), min(ord(match[2]), ord(match[1]) + 300) + 1))),
+        text,
+    )
 
 
 def column(words: list[str], given: Input) -> tuple[str, int]:
@@ -160,8 +193,12 @@ def column(words: list[str], given: Input) -> tuple[str, int]:
     if "t" not in chosen:
         raise unsupported("columns without -t")
     rows = [line.split(chosen.get("s")) for line in given.text(names).splitlines() if line.strip()]
-    widths = [max(len(row[place]) for row in rows if place < len(row)) for place in range(max(map(len, rows), default=0))]
-    return _joined([chosen.get("o", "  ").join(f"{cell:{width}}" for cell, width in zip(row, widths)).rstrip() for row in rows])
+    widths = [
+        max(len(row[place]) for row in rows if place < len(row)) for place in range(max(map(len, rows), default=0))
+    ]
+    return _joined(
+        [chosen.get("o", "  ").join(f"{cell:{width}}" for cell, width in zip(row, widths)).rstrip() for row in rows]
+    )
 
 
 def seq(words: list[str], given: Input) -> tuple[str, int]:
@@ -179,7 +216,9 @@ def seq(words: list[str], given: Input) -> tuple[str, int]:
     if abs(last - first) // abs(step) > 100_000:
         raise ValueError("more than 100000 numbers")
     width = max(len(str(first)), len(str(last))) if "w" in chosen else 0
-    text = chosen.get("s", "\n").join(str(number).zfill(width) for number in range(first, last + (1 if step > 0 else -1), step))
+    text = chosen.get("s", "\n").join(
+        str(number).zfill(width) for number in range(first, last + (1 if step > 0 else -1), step)
+    )
     return text and f"{text}\n", 0
 
 
@@ -239,7 +278,9 @@ def fill(form: str, values: list[str]) -> str:
 def nl(words: list[str], given: Input) -> tuple[str, int]:
     """nl(1): empty lines get no number."""
     numbers = count(1)
-    return _joined([f"{next(numbers):6}\t{line}" if line else " " * 7 for line in given.text(options(words)[1]).splitlines()])
+    return _joined(
+        [f"{next(numbers):6}\t{line}" if line else " " * 7 for line in given.text(options(words)[1]).splitlines()]
+    )
 
 
 def basename(words: list[str], given: Input) -> tuple[str, int]:
@@ -249,10 +290,22 @@ def basename(words: list[str], given: Input) -> tuple[str, int]:
 
 
 LINES: dict[str, Tool] = {
-    "head": head, "tail": tail, "sort": sort, "uniq": uniq, "wc": wc, "cut": cut, "tr": tr, "column": column, "seq": seq, "echo": echo,
+    "head": head,
+    "tail": tail,
+    "sort": sort,
+    "uniq": uniq,
+    "wc": wc,
+    "cut": cut,
+    "tr": tr,
+    "column": column,
+    "seq": seq,
+    "echo": echo,
     "printf": printf,
     "tac": lambda words, given: _joined(given.text(options(words)[1]).splitlines()[::-1]),
     "rev": lambda words, given: _joined([line[::-1] for line in given.text(options(words)[1]).splitlines()]),
-    "nl": nl, "basename": basename,
-    "dirname": lambda words, given: _joined([posixpath.dirname(name.rstrip("/") or "/") or "." for name in options(words)[1]]),
-}  # fmt: skip
+    "nl": nl,
+    "basename": basename,
+    "dirname": lambda words, given: _joined(
+        [posixpath.dirname(name.rstrip("/") or "/") or "." for name in options(words)[1]]
+    ),
+}

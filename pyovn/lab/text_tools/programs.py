@@ -13,9 +13,16 @@ from pyovn.lab.text_tools.sed import sed
 from pyovn.lab.text_tools.tool import Input, Tool
 
 TOOLS: dict[str, Tool] = {
-    **LINES, "awk": awk, "gawk": awk, "mawk": awk, "sed": sed, "grep": grep, "jq": jq,
-    "egrep": lambda words, given: grep(["-E", *words], given), "fgrep": lambda words, given: grep(["-F", *words], given),
-}  # fmt: skip
+    **LINES,
+    "awk": awk,
+    "gawk": awk,
+    "mawk": awk,
+    "sed": sed,
+    "grep": grep,
+    "jq": jq,
+    "egrep": lambda words, given: grep(["-E", *words], given),
+    "fgrep": lambda words, given: grep(["-F", *words], given),
+}
 
 
 def text_tools(files: Files) -> dict[str, Program]:

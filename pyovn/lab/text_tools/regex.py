@@ -1,5 +1,7 @@
-"""POSIX regular expressions without backtracking. All paths through the NFA are followed in parallel, so the time of a match is at most
-proportional to the text's length times the pattern's.
+"""POSIX regular expressions without backtracking.
+
+All paths through the NFA are followed in parallel, so the time of a match is at most proportional to the text's length
+times the pattern's.
 """
 
 from __future__ import annotations
@@ -9,7 +11,19 @@ from dataclasses import dataclass, field
 from functools import lru_cache
 
 from pyovn.lab.shell.outcome import TooMuch
-from pyovn.lab.text_tools.regex_syntax import ANY, BEGIN, END, WORD_BEGIN, WORD_EDGE, WORD_END, Node, Repeat, Some, Subexpression, parse
+from pyovn.lab.text_tools.regex_syntax import (
+    ANY,
+    BEGIN,
+    END,
+    WORD_BEGIN,
+    WORD_EDGE,
+    WORD_END,
+    Node,
+    Repeat,
+    Some,
+    Subexpression,
+    parse,
+)
 
 MAX_SIZE = 5_000
 MAX_STEPS = 20_000_000
@@ -197,12 +211,23 @@ def _compiled(pattern: str, extended: bool, fold: bool) -> tuple[list[Instructio
     compiler = _Compiler()
     compiler.choices(choices)
     compiler.put(MATCH)
-    only = [node for node in choices[0] if isinstance(node, Some) and not node.negated and len(node.characters) == 1 and node != Some(ANY)]
-    plain = "".join("".join(node.characters) for node in only) if len(choices) == 1 and len(only) == len(choices[0]) else None
+    only = [
+        node
+        for node in choices[0]
+        if isinstance(node, Some) and not node.negated and len(node.characters) == 1 and node != Some(ANY)
+    ]
+    plain = (
+        "".join("".join(node.characters) for node in only)
+        if len(choices) == 1 and len(only) == len(choices[0])
+        else None
+    )
     return compiler.code, groups, plain
 
 
 def compile_regex(pattern: str, *, extended: bool = True, fold: bool = False) -> Regex:
-    """Compile an extended or basic regular expression. `fold` ignores case. Raises ValueError if the pattern is invalid."""
+    """Compile an extended or basic regular expression.
+
+    `fold` ignores case. Raises ValueError if the pattern is invalid.
+    """
     code, groups, plain = _compiled(pattern, extended, fold)
     return Regex(code, groups, fold, plain)

@@ -1,4 +1,6 @@
-"""The parser for both syntaxes of regular expressions: extended (`egrep`, `awk`, `sed -E`) and basic (`grep`, `sed`)."""
+"""The parser for both syntaxes of regular expressions: extended (`egrep`, `awk`, `sed -E`) and basic
+(`grep`, `sed`).
+"""
 
 from __future__ import annotations
 
@@ -43,13 +45,20 @@ class Repeat:
 Node = Some | Subexpression | Repeat | str
 
 CLASSES = {
-    "alpha": string.ascii_letters, "digit": string.digits, "alnum": string.ascii_letters + string.digits, "upper": string.ascii_uppercase,
-    "lower": string.ascii_lowercase, "space": string.whitespace, "blank": " \t", "punct": string.punctuation, "xdigit": string.hexdigits,
-    "print": string.printable[:95], "graph": string.printable[:94], "cntrl": "".join(map(chr, range(32))),
+    "alpha": string.ascii_letters, "digit": string.digits, "alnum": string.ascii_letters + string.digits,
+    "upper": string.ascii_uppercase, "lower": string.ascii_lowercase, "space": string.whitespace, "blank": " \t",
+    "punct": string.punctuation, "xdigit": string.hexdigits, "print": string.printable[:95],
+    "graph": string.printable[:94], "cntrl": "".join(map(chr, range(32))),
 }  # fmt: skip
 _WORD = frozenset(CLASSES["alnum"] + "_")
-_SHORT = {"w": Some(_WORD), "W": Some(_WORD, True), "s": Some(frozenset(string.whitespace)), "S": Some(frozenset(string.whitespace), True),
-          "d": Some(frozenset(string.digits)), "D": Some(frozenset(string.digits), True)}  # fmt: skip
+_SHORT = {
+    "w": Some(_WORD),
+    "W": Some(_WORD, True),
+    "s": Some(frozenset(string.whitespace)),
+    "S": Some(frozenset(string.whitespace), True),
+    "d": Some(frozenset(string.digits)),
+    "D": Some(frozenset(string.digits), True),
+}
 _CONTROL = {"n": "\n", "t": "\t", "r": "\r"}
 _EDGES = {"<": WORD_BEGIN, ">": WORD_END, "b": WORD_EDGE}
 _SPECIAL = frozenset("(){}|+?")
@@ -182,8 +191,10 @@ class _Parser:
         return Some(frozenset(characters), negated)
 
     def _member(self) -> str:
-        r"""Parse one character of a bracket expression. Escapes such as `\t` are accepted as in awk and Perl. POSIX treats the backslash
-        as a literal there, but patterns very rarely rely on that.
+        r"""Parse one character of a bracket expression.
+
+        Escapes such as `\t` are accepted as in awk and Perl. POSIX treats the backslash as a literal there, but
+        patterns very rarely rely on that.
         """
         character = self.text[self.at : self.at + 1]
         following = self.text[self.at + 1 : self.at + 2]

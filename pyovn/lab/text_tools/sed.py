@@ -1,4 +1,7 @@
-"""sed(1): the commands `s`, `d`, `p`, `q`, `a`, `i`, `c`, `y`, `=`, and groups of them. A script cannot run programs or write files."""
+"""sed(1): the commands `s`, `d`, `p`, `q`, `a`, `i`, `c`, `y`, `=`, and groups of them.
+
+A script cannot run programs or write files.
+"""
 
 from __future__ import annotations
 
@@ -38,7 +41,9 @@ def sed(words: list[str], given: Input) -> tuple[str, int]:
     arguments = parse(words, "nEriu", "ef", {"quiet": "n", "regexp-extended": "E", "expression": "e", "in-place": "i"})
     chosen = arguments.given
     names = arguments.operands
-    scripts = [*arguments.every.get("e", ()), *map(given.read, arguments.every.get("f", ()))] or [names.pop(0) if names else ""]
+    scripts = [*arguments.every.get("e", ()), *map(given.read, arguments.every.get("f", ()))] or [
+        names.pop(0) if names else ""
+    ]
     reader = _Reader("\n".join(scripts), bool(chosen.keys() & {"E", "r"}))
     commands = reader.commands()
     if "i" in chosen:
@@ -71,7 +76,13 @@ class _Reader:
         while len(addresses) < 2 and (match := _ADDRESS.match(self.text, self.at)):
             self.at = match.end()
             regex = match["regex"]
-            addresses.append(int(match["line"]) if match["line"] else "$" if match["last"] else self._regex(regex.replace("\\/", "/")))
+            addresses.append(
+                int(match["line"])
+                if match["line"]
+                else "$"
+                if match["last"]
+                else self._regex(regex.replace("\\/", "/"))
+            )
             if not self.text.startswith(",", self.at):
                 break
             self.at += 1
@@ -174,7 +185,9 @@ def _do(command: Command, line: _Line) -> None:
         case "s":
             assert command.regex is not None
             which = int("".join(filter(str.isdecimal, command.flags))[:6] or 1)
-            line.text, count = replaced(command.regex, command.text, line.text, first=which, everywhere="g" in command.flags)
+            line.text, count = replaced(
+                command.regex, command.text, line.text, first=which, everywhere="g" in command.flags
+            )
             if count and "p" in command.flags:
                 line.before.append(line.text)
         case "y":
@@ -199,7 +212,10 @@ def _do(command: Command, line: _Line) -> None:
 
 
 def replaced(regex: Regex, by: str, text: str, *, first: int = 1, everywhere: bool = False) -> tuple[str, int]:
-    r"""Replace the matches from number `first` on. Returns the text and the number of replacements. `&` and `\\1` insert matched text."""
+    r"""Replace the matches from number `first` on.
+
+    Returns the text and the number of replacements. `&` and `\\1` insert matched text.
+    """
     result: list[str] = []
     at = seen = count = 0
     while at <= len(text) and (hit := regex.search(text, at)):
@@ -221,6 +237,8 @@ def replaced(regex: Regex, by: str, text: str, *, first: int = 1, everywhere: bo
 def _filled(by: str, found: Match) -> str:
     def part(mark: re.Match[str]) -> str:
         character = mark[1] or "0"
-        return found.group(int(character)) if character.isdecimal() else {"n": "\n", "t": "\t"}.get(character, character)
+        return (
+            found.group(int(character)) if character.isdecimal() else {"n": "\n", "t": "\t"}.get(character, character)
+        )
 
     return re.sub(r"\\(.)|&", part, by)

@@ -35,14 +35,19 @@ Tool = Callable[[list[str], Input], tuple[str, int]]
 """Called with the arguments; returns the output and the exit status. Raises ValueError for invalid arguments."""
 
 
-def options(words: list[str], valued: str = "", flags: str = "", long: Mapping[str, str] = {}) -> tuple[dict[str, str], list[str]]:
+def options(
+    words: list[str], valued: str = "", flags: str = "", long: Mapping[str, str] = {}
+) -> tuple[dict[str, str], list[str]]:
     """Parse arguments into the last value of each option, keyed by letter, and the operands."""
     found = parse(words, flags, valued, long)
     return found.given, found.operands
 
 
 def whole(text: str, what: str) -> int:
-    """Parse an integer argument. If it is invalid, raise ValueError with `what` as the argument's name in the message."""
+    """Parse an integer argument.
+
+    If it is invalid, raise ValueError with `what` as the argument's name in the message.
+    """
     digits = text.lstrip("+-")
     if not digits.isdecimal() or len(digits) > 9:
         raise ValueError(f"invalid {what}: ‘{text}’")

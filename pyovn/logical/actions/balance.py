@@ -47,7 +47,9 @@ class Backend(Value, frozen=True):
 
 
 class CtLb(Value, frozen=True):
-    """`ct_lb_mark;` or `ct_lb_mark(backends=IP:PORT,…; hash_fields="…"; FLAG);`: choose a backend, then continue in the next table."""
+    """`ct_lb_mark;` or `ct_lb_mark(backends=IP:PORT,…; hash_fields="…"; FLAG);`: choose a backend, then continue in the
+    next table.
+    """
 
     keyword: str
     backends: tuple[Backend, ...] = ()
@@ -62,8 +64,9 @@ class CtLb(Value, frozen=True):
         return text + (f"; {self.flag});" if self.flag else ");")
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """Without backends, apply the connection's existing NAT. With backends, output to a group that chooses one; no actions if none is
-        usable on this chassis.
+        """Without backends, apply the connection's existing NAT.
+
+        With backends, output to a group that chooses one; no actions if none is usable on this chassis.
         """
         zone = environment.zone(DNAT_ZONE)
         if not self.backends:
@@ -71,7 +74,9 @@ class CtLb(Value, frozen=True):
         local = [backend for backend in self.backends if not backend.lport or environment.is_local(backend.lport)]
         if not local:
             return []
-        buckets = tuple(self._bucket(number, backend, zone, environment.next_table) for number, backend in enumerate(local))
+        buckets = tuple(
+            self._bucket(number, backend, zone, environment.next_table) for number, backend in enumerate(local)
+        )
         return [openflow.Group(environment.group_id(GroupSpec(buckets, self.hash_fields)))]
 
     def _bucket(self, number: int, backend: Backend, zone: Subfield, table: int) -> Bucket:
@@ -84,8 +89,9 @@ class CtLb(Value, frozen=True):
 
 
 class Select(Value, frozen=True):
-    """`R = select(VALUE=WEIGHT, …);` or `R = select(values=(…); hash_fields="…");`: choose one value per connection, then continue in the
-    next table."""
+    """`R = select(VALUE=WEIGHT, …);` or `R = select(values=(…); hash_fields="…");`: choose one value per connection,
+    then continue in the next table.
+    """
 
     target: FieldRef
     choices: tuple[tuple[int, int], ...]
@@ -103,13 +109,16 @@ class Select(Value, frozen=True):
         target = subfield_of(self.target)
         resubmit = openflow.Resubmit(table=environment.next_table)
         buckets = tuple(
-            Bucket((openflow.load(target, value), resubmit), weight, number) for number, (value, weight) in enumerate(self.choices)
+            Bucket((openflow.load(target, value), resubmit), weight, number)
+            for number, (value, weight) in enumerate(self.choices)
         )
         return [openflow.Group(environment.group_id(GroupSpec(buckets, self.hash_fields)))]
 
 
 class FwdGroup(Value, frozen=True):
-    """`fwd_group(liveness="true", childports="PORT", …);`: output to one of these ports, the same one for each connection."""
+    """`fwd_group(liveness="true", childports="PORT", …);`: output to one of these ports, the same one for each
+    connection.
+    """
 
     ports: tuple[str, ...]
     liveness: bool = False
@@ -120,7 +129,10 @@ class FwdGroup(Value, frozen=True):
         return f"fwd_group({liveness}childports={ports});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """An OpenFlow group that outputs to one of the ports. With `liveness`, only ports whose tunnel is up are chosen."""
+        """An OpenFlow group that outputs to one of the ports.
+
+        With `liveness`, only ports whose tunnel is up are chosen.
+        """
         low = Subfield(OUTPORT.field, 0, 16)
         out = openflow.Resubmit(table=environment.output_table)
         buckets = []

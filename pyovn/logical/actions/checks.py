@@ -75,8 +75,9 @@ class CtOriginal(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}();"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """Resubmit to the lookup table and copy the result. The scratch register is saved and restored, unless it is the target or the
-        action is `ct_state_save`.
+        """Resubmit to the lookup table and copy the result.
+
+        The scratch register is saved and restored, unless it is the target or the action is `ct_state_save`.
         """
         table, bits, register = ORIGINALS[self.keyword]
         answer = Subfield(whole(register).field, 0, bits)
@@ -117,8 +118,8 @@ class DnsLookup(Value, frozen=True):
 
 
 class CheckEvpnArp(Value, frozen=True):
-    """`R = chk_evpn_arp(IP);` of a newer ovn-northd: may the switch answer ARP or ND for an address behind another VTEP? The result is
-    always 0, so the request is flooded as in OVN 26.03.
+    """`R = chk_evpn_arp(IP);` of a newer ovn-northd: may the switch answer ARP or ND for an address behind another
+    VTEP? The result is always 0, so the request is flooded as in OVN 26.03.
     """
 
     target: FieldRef

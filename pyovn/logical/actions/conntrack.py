@@ -6,7 +6,15 @@ A logical switch port has one conntrack zone. A router has one for DNAT and one 
 from __future__ import annotations
 
 from pyovn.core.value import Value
-from pyovn.logical.actions.environment import DNAT_ZONE, SNAT_ZONE, Action, EncodeEnvironment, OpenFlowActions, encode_all, format_actions
+from pyovn.logical.actions.environment import (
+    DNAT_ZONE,
+    SNAT_ZONE,
+    Action,
+    EncodeEnvironment,
+    OpenFlowActions,
+    encode_all,
+    format_actions,
+)
 from pyovn.logical.actions.reader import Reader
 from pyovn.logical.constants import Format
 from pyovn.logical.lexer import LogicalError
@@ -35,7 +43,9 @@ class CtNext(Value, frozen=True):
 
 
 class CtCommit(Value, frozen=True):
-    """`ct_commit;` or `ct_commit { ct_mark = …; ct_label = …; };`: commit the connection, optionally with mark and label."""
+    """`ct_commit;` or `ct_commit { ct_mark = …; ct_label = …; };`: commit the connection, optionally with mark and
+    label.
+    """
 
     actions: tuple[Action, ...] = ()
 

@@ -1,4 +1,7 @@
-"""Actions that answer DHCP requests. The OpenFlow flow sends the client's packet to ovn-controller, with the options in `userdata`."""
+"""Actions that answer DHCP requests.
+
+The OpenFlow flow sends the client's packet to ovn-controller, with the options in `userdata`.
+"""
 
 from __future__ import annotations
 
@@ -56,13 +59,17 @@ def _first_integer(size: int) -> Callable[[Setting], bytes]:
 
 
 def _routes(setting: Setting) -> bytes:
-    """Encode (network, router) pairs as classless static routes, with only the significant octets of each network (RFC 3442)."""
+    """Encode (network, router) pairs as classless static routes, with only the significant octets of each network (RFC
+    3442).
+    """
     encoded = b""
     values = list(setting.values)
     for network, router in zip(values[::2], values[1::2], strict=False):
         assert isinstance(network, Constant) and isinstance(router, Constant)
         length = 32 if network.mask is None else network.mask.bit_count()
-        encoded += bytes([length]) + network.value.to_bytes(4, "big")[: (length + 7) // 8] + router.value.to_bytes(4, "big")
+        encoded += (
+            bytes([length]) + network.value.to_bytes(4, "big")[: (length + 7) // 8] + router.value.to_bytes(4, "big")
+        )
     return encoded
 
 
@@ -119,8 +126,11 @@ DHCPV4_ENCODERS: Mapping[str, Callable[[Setting], bytes]] = {
     "ipv4": _integers(4), "static_routes": _routes, "str": _text, "host_id": _host, "domains": _domains,
 }  # fmt: skip
 DHCPV6_ENCODERS: Mapping[str, Callable[[Setting], bytes]] = {
-    "ipv6": _integers(16), "mac": _integers(6), "str": _text, "domain": lambda setting: encode_domain(_text(setting).decode()),
-}  # fmt: skip
+    "ipv6": _integers(16),
+    "mac": _integers(6),
+    "str": _text,
+    "domain": lambda setting: encode_domain(_text(setting).decode()),
+}
 _FIRST = ("bootfile_name", "bootfile_name_alt", "next_server")
 """Options that ovn-controller interprets instead of copying them to the reply. They come first in `userdata`."""
 
@@ -137,8 +147,9 @@ class PutDhcpOptions(Value, frozen=True):
         return f"{format_ref(self.target)} = put_dhcp_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in that pauses the pipeline. Its payload is the result field, the offered address, and each option's code, length and
-        value.
+        """A packet-in that pauses the pipeline.
+
+        Its payload is the result field, the offered address, and each option's code, length and value.
         """
         payload = result_bit(subfield_of(self.target))
         offer = next(s for s in self.settings if s.option.code == 0)
@@ -161,7 +172,10 @@ class PutDhcpv6Options(Value, frozen=True):
         return f"{format_ref(self.target)} = put_dhcpv6_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in that pauses the pipeline. Its payload is the result field and each option's 16-bit code, 16-bit length and value."""
+        """A packet-in that pauses the pipeline.
+
+        Its payload is the result field and each option's 16-bit code, 16-bit length and value.
+        """
         payload = result_bit(subfield_of(self.target))
         for setting in self.settings:
             value = DHCPV6_ENCODERS[setting.option.kind](setting)
@@ -173,7 +187,9 @@ RELAY_OPCODES = {"dhcp_relay_req_chk": Opcode.DHCP_RELAY_REQ_CHK, "dhcp_relay_re
 
 
 class DhcpRelayCheck(Value, frozen=True):
-    """`R = dhcp_relay_req_chk(RELAY, SERVER);` or `dhcp_relay_resp_chk`: check whether the message can be relayed, and prepare it."""
+    """`R = dhcp_relay_req_chk(RELAY, SERVER);` or `dhcp_relay_resp_chk`: check whether the message can be relayed, and
+    prepare it.
+    """
 
     keyword: str
     target: FieldRef
@@ -184,7 +200,10 @@ class DhcpRelayCheck(Value, frozen=True):
         return f"{format_ref(self.target)} = {self.keyword}({format_ipv4(self.relay)}, {format_ipv4(self.server)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in that pauses the pipeline. Its payload is the result field, the relay's address and the server's address."""
+        """A packet-in that pauses the pipeline.
+
+        Its payload is the result field, the relay's address and the server's address.
+        """
         payload = result_bit(subfield_of(self.target)) + self.relay.to_bytes(4, "big") + self.server.to_bytes(4, "big")
         return [controller(RELAY_OPCODES[self.keyword], environment, payload, pause=True)]
 

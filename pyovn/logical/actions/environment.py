@@ -1,4 +1,6 @@
-"""The context that an action's `encode` method needs: information about the logical flow, its datapath and the chassis."""
+"""The context that an action's `encode` method needs: information about the logical flow, its datapath and
+the chassis.
+"""
 
 from __future__ import annotations
 
@@ -38,18 +40,25 @@ def _low_half(name: str) -> Subfield:
 SWITCH_ZONE = _low_half("reg13")
 """The register with the conntrack zone of the logical port."""
 DNAT_ZONE = _low_half("reg11")
-"""The register with the router's DNAT conntrack zone. By default, the `…_in_czone` (common zone) actions also use it."""
+"""The register with the router's DNAT conntrack zone. By default, the `…_in_czone` (common zone) actions
+also use it.
+"""
 SNAT_ZONE = _low_half("reg12")
 
 
 class EncodeEnvironment(Value, frozen=True):
-    """The environment of one logical flow. The callables allocate ids on demand and return the same id for the same argument."""
+    """The environment of one logical flow.
+
+    The callables allocate ids on demand and return the same id for the same argument.
+    """
 
     port_key: Callable[[str], int | None]
     """Returns the tunnel key of the datapath's port or multicast group with the given name."""
     group_id: Callable[[GroupSpec], int] = lambda spec: 0
     meter_id: Callable[[str], int] = lambda text: 0
-    """Returns the id of the meter with the given name. A meter that an action defines inline has the name `__string: TEXT`."""
+    """Returns the id of the meter with the given name. A meter that an action defines inline has the name
+    `__string: TEXT`.
+    """
     tunnel_port: Callable[[str], int | None] = lambda lport: None
     """Returns the OpenFlow port of the tunnel to the given logical port's chassis."""
     has_collector_set: Callable[[int], bool] = lambda number: True
@@ -66,8 +75,8 @@ class EncodeEnvironment(Value, frozen=True):
     """The first 32 bits of the flow's uuid."""
     controller_meter: int | None = None
     zero_snat: bool = False
-    """Whether the OVS datapath supports `nat(src)` without an address. With it, a commit chooses a free source port if the connection
-    collides with another.
+    """Whether the OVS datapath supports `nat(src)` without an address. With it, a commit chooses a free source port if
+    the connection collides with another.
     """
     common_zone: Subfield = DNAT_ZONE
     """The register with the conntrack zone of `ct_dnat_in_czone` and `ct_snat_in_czone`."""
@@ -78,7 +87,9 @@ class EncodeEnvironment(Value, frozen=True):
         return self.pipeline.openflow_table(self.table + 1)
 
     def zone(self, router_zone: Subfield) -> Subfield:
-        """The register with the conntrack zone to use: the logical port's zone in a logical switch, `router_zone` in a logical router."""
+        """The register with the conntrack zone to use: the logical port's zone in a logical switch, `router_zone` in a
+        logical router.
+        """
         return SWITCH_ZONE if self.is_switch else router_zone
 
 

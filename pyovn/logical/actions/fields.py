@@ -1,4 +1,6 @@
-"""Actions on fields: assign, copy, exchange, push, pop, decrement the TTL, and fields that only ovn-controller can set."""
+"""Actions on fields: assign, copy, exchange, push, pop, decrement the TTL, and fields that only
+ovn-controller can set.
+"""
 
 from __future__ import annotations
 
@@ -112,20 +114,25 @@ class OvnFieldLoad(Value, frozen=True):
         return f"{format_ref(self.target)} = {format_constant(self.value)};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """An MTU becomes a `note` with "ovn", the field's number and the value. The inner source address becomes a pausing packet-in."""
+        """An MTU becomes a `note` with "ovn", the field's number and the value.
+
+        The inner source address becomes a pausing packet-in.
+        """
         if self.target.symbol.name == INNER_SOURCE:
-            return [controller(Opcode.PUT_ICMP4_INNER_IP4_SRC, environment, self.value.value.to_bytes(4, "big"), pause=True)]
+            return [
+                controller(Opcode.PUT_ICMP4_INNER_IP4_SRC, environment, self.value.value.to_bytes(4, "big"), pause=True)
+            ]
         size = self.target.bits // 8
         kind = NOTE_KINDS[self.target.symbol.name]
         return [openflow.Note(b"ovn\0" + kind.to_bytes(2, "big") + bytes(2) + self.value.value.to_bytes(size, "big"))]
 
 
 def encode_arguments(*arguments: tuple[Subfield, str]) -> tuple[OpenFlowActions, OpenFlowActions]:
-    """Pass arguments to another OpenFlow table or to ovn-controller. Each argument is (source field, name of the register that must hold
-    it).
+    """Pass arguments to another OpenFlow table or to ovn-controller. Each argument is (source field, name of the
+    register that must hold it).
 
-    Returns the actions that fill the registers and the actions that restore them. Values are copied through the stack, because sources
-    and registers may overlap.
+    Returns the actions that fill the registers and the actions that restore them. Values are copied through the stack,
+    because sources and registers may overlap.
     """
     moves = [(source, whole(register)) for source, register in arguments if source != whole(register)]
     setup: OpenFlowActions = [openflow.Push(register) for _, register in moves]
@@ -144,7 +151,9 @@ def _same_kind(reader: Reader, target: FieldRef, source: FieldRef, exchange: boo
     if not target.bits:
         if subfield_of(target).bits != subfield_of(source).bits:
             noun = "exchange" if exchange else "assignment"
-            raise LogicalError(f"String fields {target.symbol.name} and {source.symbol.name} are incompatible for {noun}.")
+            raise LogicalError(
+                f"String fields {target.symbol.name} and {source.symbol.name} are incompatible for {noun}."
+            )
     elif target.bits != source.bits:
         if exchange:
             raise LogicalError(f"Can't exchange {target.bits}-bit field with {source.bits}-bit field.")

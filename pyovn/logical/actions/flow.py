@@ -24,7 +24,9 @@ class Output(Value, frozen=True):
 
 
 class Next(Value, frozen=True):
-    """`next;`, `next(TABLE);` or `next(pipeline=PIPELINE, table=TABLE);`: continue in the next table or in the given one."""
+    """`next;`, `next(TABLE);` or `next(pipeline=PIPELINE, table=TABLE);`: continue in the next table or in the given
+    one.
+    """
 
     pipeline: Pipeline
     table: int
@@ -62,7 +64,9 @@ class Mirror(Value, frozen=True):
         return f"mirror({quote(self.port)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A `clone` that sets the output port and resubmits to the remote output table; no actions if the port does not exist."""
+        """A `clone` that sets the output port and resubmits to the remote output table; no actions if the port does not
+        exist.
+        """
         key = environment.port_key(self.port)
         if key is None:
             return []
@@ -113,7 +117,10 @@ def _read_pipeline(reader: Reader) -> Pipeline:
 
 
 def _read_target(reader: Reader, pipeline: Pipeline, table: int) -> tuple[Pipeline, int]:
-    """Parse `pipeline=PIPELINE, table=TABLE` in any order. An omitted one keeps the value of the parameter with its name."""
+    """Parse `pipeline=PIPELINE, table=TABLE` in any order.
+
+    An omitted one keeps the value of the parameter with its name.
+    """
     cursor = reader.cursor
     while True:
         if cursor.match_id("pipeline"):

@@ -8,7 +8,13 @@ from pyovn.openflow.fields import Subfield
 
 
 def _nat(nat: openflow.Nat) -> str:
-    host = f"[{nat.address}]:{nat.port}" if nat.port and ":" in nat.address else f"{nat.address}:{nat.port}" if nat.port else nat.address
+    host = (
+        f"[{nat.address}]:{nat.port}"
+        if nat.port and ":" in nat.address
+        else f"{nat.address}:{nat.port}"
+        if nat.port
+        else nat.address
+    )
     return f"nat(dst={host})"
 
 

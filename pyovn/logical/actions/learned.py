@@ -25,7 +25,9 @@ Spec: TypeAlias = LearnMatch | LearnLoad
 
 
 def _equal(name: str, other: str = "") -> LearnMatch:
-    """A `learn` spec that matches field `name` against the current packet's value of `other`, which defaults to the same field."""
+    """A `learn` spec that matches field `name` against the current packet's value of `other`, which defaults to the
+    same field.
+    """
     return LearnMatch(whole(other or name), whole(name))
 
 
@@ -44,7 +46,9 @@ def _ip(ipv6: bool) -> tuple[LearnMatch, str, str]:
 
 
 class CommitEcmpNextHop(Value, frozen=True):
-    """`commit_ecmp_nh(ipv6 = BOOL, proto = PROTO);`: send the connection's replies back to the next hop it came from."""
+    """`commit_ecmp_nh(ipv6 = BOOL, proto = PROTO);`: send the connection's replies back to the next hop it
+    came from.
+    """
 
     ipv6: bool
     protocol: str
@@ -53,21 +57,34 @@ class CommitEcmpNextHop(Value, frozen=True):
         return f"commit_ecmp_nh(ipv6 = {str(self.ipv6).lower()}, proto = {self.protocol});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """Two `learn` actions: the first flow matches this connection's packets from the same MAC address, the second matches
-        its replies.
+        """Two `learn` actions: the first flow matches this connection's packets from the same MAC address, the second
+        matches its replies.
         """
         eth_type, src, dst = _ip(self.ipv6)
         protocol = _constant("nw_proto", PROTOCOLS[self.protocol])
         tp_src = f"{self.protocol}_src"
         tp_dst = f"{self.protocol}_dst"
         forward: tuple[Spec, ...] = (
-            _equal("metadata"), _equal("eth_src"), eth_type, _equal(src), _equal(dst), protocol, _equal(tp_src), _equal(tp_dst),
+            _equal("metadata"),
+            _equal("eth_src"),
+            eth_type,
+            _equal(src),
+            _equal(dst),
+            protocol,
+            _equal(tp_src),
+            _equal(tp_dst),
             _flag(ECMP_BIT),
-        )  # fmt: skip
+        )
         back: tuple[Spec, ...] = (
-            _equal("metadata"), eth_type, _equal(src, dst), _equal(dst, src), protocol, _equal(tp_src, tp_dst), _equal(tp_dst, tp_src),
+            _equal("metadata"),
+            eth_type,
+            _equal(src, dst),
+            _equal(dst, src),
+            protocol,
+            _equal(tp_src, tp_dst),
+            _equal(tp_dst, tp_src),
             _flag(ECMP_BIT),
-        )  # fmt: skip
+        )
         return [
             Learn(table, specs, idle_timeout=ECMP_IDLE_S, hard_timeout=ECMP_HARD_S, flags=DELETE_LEARNED)
             for table, specs in ((Table.ECMP_NEXT_HOP_MAC, forward), (Table.ECMP_NEXT_HOP, back))
@@ -90,7 +107,9 @@ class Endpoint(Value, frozen=True):
 
 
 class CommitLbAffinity(Value, frozen=True):
-    """`commit_lb_aff(vip = "…", backend = "…", proto = PROTO, timeout = SECONDS);`: keep sending this client to this backend."""
+    """`commit_lb_aff(vip = "…", backend = "…", proto = PROTO, timeout = SECONDS);`: keep sending this client to this
+    backend.
+    """
 
     vip: Endpoint
     backend: Endpoint
@@ -99,7 +118,10 @@ class CommitLbAffinity(Value, frozen=True):
 
     def format(self) -> str:
         protocol = f"proto = {self.protocol}, " if self.protocol else ""
-        return f'commit_lb_aff(vip = "{self.vip.format()}", backend = "{self.backend.format()}", {protocol}timeout = {self.timeout_s});'
+        return (
+            f'commit_lb_aff(vip = "{self.vip.format()}", backend = "{self.backend.format()}", {protocol}timeout = '
+            f"{self.timeout_s});"
+        )
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
         """`learn` a flow that loads the backend into registers for the client's next connections."""
@@ -113,7 +135,11 @@ class CommitLbAffinity(Value, frozen=True):
         if self.backend.port:
             specs.append(LearnLoad(self.backend.port, Subfield(whole("reg2").field, 0, 16)))
         learn = openflow.Learn(
-            Table.CHECK_LB_AFFINITY, tuple(specs), idle_timeout=self.timeout_s, cookie=environment.cookie, flags=DELETE_LEARNED
+            Table.CHECK_LB_AFFINITY,
+            tuple(specs),
+            idle_timeout=self.timeout_s,
+            cookie=environment.cookie,
+            flags=DELETE_LEARNED,
         )
         return [learn]
 

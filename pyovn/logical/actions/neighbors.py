@@ -29,7 +29,9 @@ class Binding(NamedTuple):
 
 
 BINDINGS = {"arp": Binding(32, "reg0", "reg0", Opcode.PUT_ARP), "nd": Binding(128, "xxreg1", "xxreg0", Opcode.PUT_ND)}
-"""Keyed by the protocol in the action's name. `get_…` passes the IP address in `get_register`; learning uses `learn_register`."""
+"""Keyed by the protocol in the action's name. `get_…` passes the IP address in `get_register`; learning uses
+`learn_register`.
+"""
 
 
 def _binding(keyword: str) -> Binding:
@@ -76,10 +78,14 @@ class PutMac(Value, frozen=True):
         return f"{self.keyword}({format_ref(self.port)}, {format_ref(self.address)}, {format_ref(self.mac)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in with the port, the IP address and the MAC address in the fields where ovn-controller reads them."""
+        """A packet-in with the port, the IP address and the MAC address in the fields where ovn-controller
+        reads them.
+        """
         binding = _binding(self.keyword)
         setup, restore = encode_arguments(
-            (subfield_of(self.port), "reg14"), (subfield_of(self.address), binding.learn_register), (subfield_of(self.mac), "eth_src")
+            (subfield_of(self.port), "reg14"),
+            (subfield_of(self.address), binding.learn_register),
+            (subfield_of(self.mac), "eth_src"),
         )
         return [*setup, controller(binding.opcode, environment), *restore]
 

@@ -1,4 +1,6 @@
-"""Actions that create a new packet from the current one and run other actions on it: `arp { … };`, `icmp4 { … };` and so on."""
+"""Actions that create a new packet from the current one and run other actions on it: `arp { … };`, `icmp4 { … };` and
+so on.
+"""
 
 from __future__ import annotations
 
@@ -38,8 +40,9 @@ NESTED_VERSION = 6
 
 
 class Nested(Value, frozen=True):
-    """`reject { ACTION… };`, `icmp4 { … };`, `tcp_reset { … };`, `arp { … };`, `nd_na { … };` and the like (see `REPLACEMENTS`): run
-    actions on a packet created from the current one."""
+    """`reject { ACTION… };`, `icmp4 { … };`, `tcp_reset { … };`, `arp { … };`, `nd_na { … };` and the like (see
+    `REPLACEMENTS`): run actions on a packet created from the current one.
+    """
 
     keyword: str
     actions: tuple[Action, ...]
@@ -48,7 +51,9 @@ class Nested(Value, frozen=True):
         return f"{self.keyword} {{ {format_actions(self.actions)} }};"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in that carries the nested actions. ovn-controller creates the new packet and applies these actions to it."""
+        """A packet-in that carries the nested actions. ovn-controller creates the new packet and applies these actions
+        to it.
+        """
         from pyovn.openflow.actions.codec import encode_actions
 
         opcode, _, pause = REPLACEMENTS[self.keyword]

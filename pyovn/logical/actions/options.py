@@ -1,6 +1,7 @@
 """The DHCP options by name (ovn-nb(5), DHCP_Options), with their codes (RFC 2132, RFC 8415 and others) and types.
 
-`ovn-northd` publishes this list in the southbound database. The codes 0, 253 and 254 stand for fields of the DHCP header.
+`ovn-northd` publishes this list in the southbound database. The codes 0, 253 and 254 stand for fields of the DHCP
+header.
 """
 
 from __future__ import annotations
@@ -14,12 +15,15 @@ class Option(NamedTuple):
     name: str
     code: int
     kind: str
-    """DHCPv4: bool, uint8, uint16, uint32, ipv4, static_routes, str, host_id or domains; DHCPv6: ipv6, str, mac or domain."""
+    """DHCPv4: bool, uint8, uint16, uint32, ipv4, static_routes, str, host_id or domains; DHCPv6: ipv6, str, mac or
+    domain.
+    """
 
 
 class PublishedOptions(NamedTuple):
-    """DHCP options in the southbound database that are missing from this module's lists or differ from them. A newer `ovn-northd` may
-    publish such options.
+    """DHCP options in the southbound database that are missing from this module's lists or differ from them.
+
+    A newer `ovn-northd` may publish such options.
     """
 
     dhcpv4: tuple[Option, ...] = ()
@@ -34,10 +38,10 @@ arp_cache_timeout 35 uint32; ethernet_encap 36 bool; tcp_ttl 37 uint8; tcp_keepa
 ntp_server 42 ipv4; netbios_name_server 44 ipv4; netbios_node_type 46 uint8; lease_time 51 uint32; server_id 54 ipv4; T1 58 uint32;
 T2 59 uint32; tftp_server 66 host_id; bootfile_name 67 str; domain_search_list 119 domains; ms_classless_static_route 249 static_routes;
 tftp_server_address 150 ipv4; path_prefix 210 str; wpad 252 str; next_server 253 ipv4; bootfile_name_alt 254 str
-"""
+"""  # noqa: E501
 _DHCPV6 = """
 server_id 2 mac; ia_addr 5 ipv6; dns_server 23 ipv6; domain_search 24 str; fqdn 39 domain; bootfile_name 59 str; bootfile_name_alt 254 str
-"""
+"""  # noqa: E501
 
 
 def _options(table: str) -> dict[str, Option]:

@@ -5,7 +5,18 @@ from __future__ import annotations
 from collections.abc import Callable, Mapping
 from typing import NamedTuple
 
-from pyovn.logical.actions import balance, checks, conntrack, dhcp, fields, flow, learned, neighbors, services, telemetry
+from pyovn.logical.actions import (
+    balance,
+    checks,
+    conntrack,
+    dhcp,
+    fields,
+    flow,
+    learned,
+    neighbors,
+    services,
+    telemetry,
+)
 from pyovn.logical.actions.environment import Action
 from pyovn.logical.actions.nested import REPLACEMENTS, Nested
 from pyovn.logical.actions.reader import ActionContext, Reader
@@ -43,8 +54,9 @@ def _read_clone(reader: Reader) -> flow.Clone:
 
 
 def _read_nested(reader: Reader) -> Nested:
-    """Parse an action with a block that runs on a new packet, such as `arp { … }`. The prerequisites of the nested actions apply to the new
-    packet, so they are not added to the flow's match.
+    """Parse an action with a block that runs on a new packet, such as `arp { … }`.
+
+    The prerequisites of the nested actions apply to the new packet, so they are not added to the flow's match.
     """
     keyword = reader.cursor.take().name
     outer, reader.needs = reader.needs, []
@@ -184,7 +196,10 @@ HERE = ActionContext()
 
 
 def parse_actions(text: str, place: ActionContext = HERE) -> Parsed:
-    """Parse the actions of a logical flow; `place` gives its pipeline and table. Raises LogicalError with the message for the user."""
+    """Parse the actions of a logical flow; `place` gives its pipeline and table.
+
+    Raises LogicalError with the message for the user.
+    """
     reader = Reader(text, place)
     actions = _read_sequence(reader)
     if reader.cursor.kind:

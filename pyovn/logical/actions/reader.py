@@ -54,7 +54,9 @@ class Reader:
         self.needs: list[Expression] = []
         self.depth = 0
         self.committing = False
-        """Whether the parser is inside `ct_commit { … }`. Only `ct_mark` and `ct_label` can be written there, and only there."""
+        """Whether the parser is inside `ct_commit { … }`. Only `ct_mark` and `ct_label` can be written there, and only
+        there.
+        """
 
     def need(self, text: str) -> None:
         """Add a prerequisite."""
@@ -85,7 +87,8 @@ class Reader:
             raise LogicalError(f"Cannot use numeric field {name} where string field is required.")
         if ref.bits != bits:
             raise LogicalError(
-                f"Cannot use {ref.bits}-bit field {name}{bit_range(ref.offset, ref.bits)} where {bits}-bit field is required."
+                f"Cannot use {ref.bits}-bit field {name}{bit_range(ref.offset, ref.bits)} where {bits}-bit "
+                "field is required."
             )
         if written:
             self.check_modifiable(ref)
@@ -104,7 +107,9 @@ class Reader:
         return ref
 
     def continues(self, keyword: str) -> None:
-        """Raise LogicalError in the last table of the pipeline, because the action `keyword` continues in the next table."""
+        """Raise LogicalError in the last table of the pipeline, because the action `keyword` continues in the next
+        table.
+        """
         if self.place.table + 1 >= self.place.length(self.place.pipeline):
             raise LogicalError(f'"{keyword}" action not allowed in last table.')
 

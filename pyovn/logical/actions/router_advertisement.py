@@ -20,10 +20,16 @@ from pyovn.packet.address import parse_ipv6
 RA_OPTIONS = {
     name: Option(name, 0, kind)
     for name, kind in {
-        "addr_mode": "str", "slla": "mac", "prefix": "ipv6", "mtu": "uint32", "router_preference": "str", "rdnss": "ipv6",
-        "dnssl": "str", "route_info": "str",
+        "addr_mode": "str",
+        "slla": "mac",
+        "prefix": "ipv6",
+        "mtu": "uint32",
+        "router_preference": "str",
+        "rdnss": "ipv6",
+        "dnssl": "str",
+        "route_info": "str",
     }.items()
-}  # fmt: skip
+}
 
 MODES = {"slaac": 0, "dhcpv6_stateful": 0x80, "dhcpv6_stateless": 0x40}
 """The Managed and Other Configuration flags for each `addr_mode` (RFC 4861 4.2)."""
@@ -33,7 +39,9 @@ ROUTER_ADVERTISEMENT = 134
 HOP_LIMIT = 255
 FOREVER = 0xFFFFFFFF
 MAX_NAMES = 254 * 8
-"""The maximum length in bytes of the domain names in one DNSSL option, whose 8-bit length field counts units of eight bytes."""
+"""The maximum length in bytes of the domain names in one DNSSL option, whose 8-bit length field counts units of eight
+bytes.
+"""
 ON_LINK = 0x80
 AUTONOMOUS = 0x40
 
@@ -69,7 +77,9 @@ def _prefix(setting: Setting, mode: int) -> bytes:
     if constant.mask is None or not is_prefix(constant.mask, 128):
         raise BadOption
     flags = ON_LINK if mode == MODES["dhcpv6_stateful"] else ON_LINK | AUTONOMOUS
-    return struct.pack("!BBBBIII", 3, 4, constant.mask.bit_count(), flags, FOREVER, FOREVER, 0) + constant.value.to_bytes(16, "big")
+    return struct.pack(
+        "!BBBBIII", 3, 4, constant.mask.bit_count(), flags, FOREVER, FOREVER, 0
+    ) + constant.value.to_bytes(16, "big")
 
 
 def _rdnss(setting: Setting, mode: int) -> bytes:
@@ -101,13 +111,21 @@ def _route_info(setting: Setting, mode: int) -> bytes:
         bits = int(length)
         size = 0 if not bits else 8 if bits <= 64 else 16
         prefix = value & ~((1 << 128 - bits) - 1)
-        encoded += struct.pack("!BBBBI", 24, 1 + size // 8, bits, PREFERENCES[preference], FOREVER) + prefix.to_bytes(16, "big")[:size]
+        encoded += (
+            struct.pack("!BBBBI", 24, 1 + size // 8, bits, PREFERENCES[preference], FOREVER)
+            + prefix.to_bytes(16, "big")[:size]
+        )
     return encoded
 
 
 _ENCODERS: Mapping[str, Callable[[Setting, int], bytes]] = {
-    "slla": _slla, "mtu": _mtu, "prefix": _prefix, "rdnss": _rdnss, "dnssl": _dnssl, "route_info": _route_info,
-}  # fmt: skip
+    "slla": _slla,
+    "mtu": _mtu,
+    "prefix": _prefix,
+    "rdnss": _rdnss,
+    "dnssl": _dnssl,
+    "route_info": _route_info,
+}
 
 
 def _choice(settings: tuple[Setting, ...], name: str, choices: Mapping[str, int]) -> int:
@@ -137,7 +155,10 @@ def _advertisement(settings: tuple[Setting, ...]) -> bytes:
 
 
 def advertisement(options: str) -> bytes:
-    """The ICMPv6 message, without a checksum, for the action's arguments. Raises LogicalError with the message for the user."""
+    """The ICMPv6 message, without a checksum, for the action's arguments.
+
+    Raises LogicalError with the message for the user.
+    """
     return _advertisement(read_settings(Reader(f"{options})", ActionContext()), RA_OPTIONS, "IPv6 ND RA"))
 
 
@@ -151,7 +172,10 @@ class PutRaOptions(Value, frozen=True):
         return f"{format_ref(self.target)} = put_nd_ra_opts({', '.join(s.format() for s in self.settings)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in that pauses the pipeline. Its payload is the result field and the complete router advertisement."""
+        """A packet-in that pauses the pipeline.
+
+        Its payload is the result field and the complete router advertisement.
+        """
         payload = result_bit(subfield_of(self.target)) + _advertisement(self.settings)
         return [controller(Opcode.PUT_ND_RA_OPTS, environment, payload, pause=True)]
 

@@ -39,7 +39,11 @@ class Log(Value, frozen=True):
         return [openflow.Controller(userdata=userdata, meter_id=meter)]
 
 
-SERVICES = {"igmp": (Opcode.IGMP, False), "handle_dhcpv6_reply": (Opcode.DHCP6_SERVER, False), "handle_bfd_msg": (Opcode.BFD_MSG, True)}
+SERVICES = {
+    "igmp": (Opcode.IGMP, False),
+    "handle_dhcpv6_reply": (Opcode.DHCP6_SERVER, False),
+    "handle_bfd_msg": (Opcode.BFD_MSG, True),
+}
 """The actions without arguments, each with its opcode and whether the keyword is followed by `()`."""
 
 
@@ -65,8 +69,8 @@ class BindVport(Value, frozen=True):
         return f"bind_vport({quote(self.vport)}, {format_ref(self.parent)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """A packet-in with the virtual port's tunnel key as payload and the parent as inport; no actions if the virtual port does not
-        exist.
+        """A packet-in with the virtual port's tunnel key as payload and the parent as inport; no actions if the virtual
+        port does not exist.
         """
         key = environment.port_key(self.vport)
         if key is None:
@@ -191,7 +195,9 @@ def _check_event(settings: dict[str, str]) -> None:
 def is_uuid(text: str) -> bool:
     """Whether `text` has the form of a UUID: 8-4-4-4-12 hexadecimal digits."""
     parts = text.split("-")
-    return [len(part) for part in parts] == [8, 4, 4, 4, 12] and all(c in "0123456789abcdefABCDEF" for part in parts for c in part)
+    return [len(part) for part in parts] == [8, 4, 4, 4, 12] and all(
+        c in "0123456789abcdefABCDEF" for part in parts for c in part
+    )
 
 
 def _read_event(reader: Reader) -> str:

@@ -1,8 +1,8 @@
 """Parses and encodes a flow's actions one statement at a time, with caches.
 
-Most statements in a large network are either a few common keywords, or `FIELD = CONSTANT;` with a different constant for each VM. A
-keyword is parsed and encoded once. An assignment is recognized by a regular expression, and only its field is looked up. Actions that
-contain a block in braces are parsed as a whole.
+Most statements in a large network are either a few common keywords, or `FIELD = CONSTANT;` with a different constant
+for each VM. A keyword is parsed and encoded once. An assignment is recognized by a regular expression, and only its
+field is looked up. Actions that contain a block in braces are parsed as a whole.
 """
 
 from __future__ import annotations
@@ -39,14 +39,17 @@ class Statement(Value, frozen=True):
     text: str
     actions: tuple[Action, ...] = ()
     load: openflow.SetField | None = None
-    """The encoded form of `FIELD = CONSTANT`, used instead of `actions`. If the constant names a `port`, its key is filled in later."""
+    """The encoded form of `FIELD = CONSTANT`, used instead of `actions`. If the constant names a `port`, its key is
+    filled in later.
+    """
     port: str = ""
 
 
 @dataclass(slots=True)
 class Statements:
-    """A flow's statements, and the prerequisites (not yet annotated) that they add to its match. Flows with the same actions share one
-    instance.
+    """A flow's statements, and the prerequisites (not yet annotated) that they add to its match.
+
+    Flows with the same actions share one instance.
     """
 
     parts: tuple[Statement, ...]
@@ -117,7 +120,10 @@ _needs: dict[tuple[int, ...], tuple[Expression, tuple[Expression, ...]]] = clear
 
 
 def _joined(needs: tuple[Expression, ...]) -> Expression | None:
-    """The conjunction of the prerequisites of several statements. The result is cached, so that the same inputs give the same object."""
+    """The conjunction of the prerequisites of several statements.
+
+    The result is cached, so that the same inputs give the same object.
+    """
     if not needs:
         return None
     key = tuple(map(id, needs))
@@ -146,7 +152,9 @@ def read_statements(text: str, pipeline: Pipeline, table: int) -> Statements:
 def read_with_options(text: str, pipeline: Pipeline, table: int, published: PublishedOptions) -> Statements:
     """Like `read_statements`, but also accepts the DHCP options that a newer ovn-northd has published."""
     dhcpv4, dhcpv6 = ({option.name: option for option in options} for options in published)
-    context = ActionContext(pipeline, table, dhcpv4_options=DHCPV4_OPTIONS | dhcpv4, dhcpv6_options=DHCPV6_OPTIONS | dhcpv6)
+    context = ActionContext(
+        pipeline, table, dhcpv4_options=DHCPV4_OPTIONS | dhcpv4, dhcpv6_options=DHCPV6_OPTIONS | dhcpv6
+    )
     parsed = parse_actions(text, context.of_any_release())
     return Statements((Statement(_one(parsed.needs), text, parsed.actions),), _one(parsed.needs))
 
@@ -162,9 +170,16 @@ _encoded: dict[tuple[str, Pipeline, int], openflow.Actions] = clearable_dict()
 
 
 def encode_statements(
-    statements: Statements, pipeline: Pipeline, table: int, port_key: Callable[[str], int | None], make: Callable[[], EncodeEnvironment]
+    statements: Statements,
+    pipeline: Pipeline,
+    table: int,
+    port_key: Callable[[str], int | None],
+    make: Callable[[], EncodeEnvironment],
 ) -> openflow.Actions:
-    """The OpenFlow actions of a flow's statements. `make` is called to create the `EncodeEnvironment` only if a statement needs one."""
+    """The OpenFlow actions of a flow's statements.
+
+    `make` is called to create the `EncodeEnvironment` only if a statement needs one.
+    """
     if statements.encoded is not None:
         return statements.encoded
     encoded: list[openflow.Action] = []

@@ -43,7 +43,9 @@ class SetMeter(Value, frozen=True):
 
 
 class Sample(Value, frozen=True):
-    """`sample(probability=N, collector_set=N, obs_domain=N, obs_point=N | $cookie | FIELD);`: send an IPFIX record of the packet."""
+    """`sample(probability=N, collector_set=N, obs_domain=N, obs_point=N | $cookie | FIELD);`: send an IPFIX record of
+    the packet.
+    """
 
     probability: int
     collector_set: int = 0
@@ -51,12 +53,22 @@ class Sample(Value, frozen=True):
     point: int | str | FieldRef = 0
 
     def format(self) -> str:
-        point = format_ref(self.point) if isinstance(self.point, FieldRef) else f"${self.point}" if self.point == COOKIE else self.point
-        return f"sample(probability={self.probability},collector_set={self.collector_set},obs_domain={self.domain},obs_point={point});"
+        point = (
+            format_ref(self.point)
+            if isinstance(self.point, FieldRef)
+            else f"${self.point}"
+            if self.point == COOKIE
+            else self.point
+        )
+        return (
+            f"sample(probability={self.probability},collector_set={self.collector_set},obs_domain={self.domain},"
+            f"obs_point={point});"
+        )
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:
-        """`sample`, with the datapath's tunnel key in the observation domain id. No actions if the collector set does not exist on this
-        chassis.
+        """`sample`, with the datapath's tunnel key in the observation domain id.
+
+        No actions if the collector set does not exist on this chassis.
         """
         if self.collector_set and not environment.has_collector_set(self.collector_set):
             return []

@@ -1,4 +1,6 @@
-"""The `userdata` of packet-ins: an opcode that selects a handler in ovn-controller, followed by the handler's arguments."""
+"""The `userdata` of packet-ins: an opcode that selects a handler in ovn-controller, followed by the handler's
+arguments.
+"""
 
 from __future__ import annotations
 
@@ -45,14 +47,18 @@ class Opcode(IntEnum):
     PUT_ICMP4_INNER_IP4_SRC = 30
 
 
-def controller(opcode: Opcode, environment: EncodeEnvironment, payload: bytes = b"", *, pause: bool = False) -> openflow.Controller:
+def controller(
+    opcode: Opcode, environment: EncodeEnvironment, payload: bytes = b"", *, pause: bool = False
+) -> openflow.Controller:
     """An OpenFlow action that sends the packet to ovn-controller: 32 bits of opcode, 32 of padding, the payload."""
     userdata = opcode.to_bytes(4, "big") + bytes(4) + payload
     return openflow.Controller(userdata=userdata, pause=pause, meter_id=environment.controller_meter)
 
 
 def result_bit(target: Subfield) -> bytes:
-    """Encode the location of the bit in which ovn-controller returns its result: the field's header and the bit offset."""
+    """Encode the location of the bit in which ovn-controller returns its result: the field's header and the
+    bit offset.
+    """
     header = target.field.nxm or target.field.oxm
     assert header is not None
     return header.exact + target.offset.to_bytes(4, "big")

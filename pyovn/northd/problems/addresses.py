@@ -50,12 +50,16 @@ def _of_port(db: Engine, ref: str) -> Iterator[_Claim]:
         problem = Problem(PORT, port.name, "", nbctl("set", ROUTER_PORT, peer.name, "mac=" + Blank("MAC")), ref)
         yield from _claims(db, port.switch, [peer.mac], owner._replace(place=place), problem)
         problem = problem._replace(remedy=nbctl("set", ROUTER_PORT, peer.name, "networks=" + Blank("IP/LENGTH")))
-        yield from _claims(db, port.switch, [network.address for network in (*peer.ipv4, *peer.given_ipv6)], owner, problem)
+        yield from _claims(
+            db, port.switch, [network.address for network in (*peer.ipv4, *peer.given_ipv6)], owner, problem
+        )
     elif port.is_vif and is_bound(db, port.name):
         problem = Problem(PORT, port.name, "", nbctl("lsp-set-addresses", port.name, Blank("MAC IP")), ref)
         for entry in port.addresses:
             addresses = [entry.mac, *(network.address for network in (*entry.ipv4, *entry.ipv6))]
-            yield from _claims(db, port.switch, addresses, Owner(port.name, port.parent or port.name, port.switch), problem)
+            yield from _claims(
+                db, port.switch, addresses, Owner(port.name, port.parent or port.name, port.switch), problem
+            )
 
 
 def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:
@@ -67,13 +71,24 @@ def _of_nat(db: Engine, ref: str) -> Iterator[_Claim]:
     address = rule.external.address
     owner = _router(db, rule.port)
     problem = Problem(
-        "NAT", f"{rule.kind} {address} {rule.internal.address}", "", nbctl("set", "NAT", ref, "external_ip=" + Blank("IP")), ref
+        "NAT",
+        f"{rule.kind} {address} {rule.internal.address}",
+        "",
+        nbctl("set", "NAT", ref, "external_ip=" + Blank("IP")),
+        ref,
     )
     if rule.mac and rule.logical_port:
         vm = db.get(LogicalSwitchPort, topology.switch_port_named(db, rule.logical_port) or "")
-        owner = Owner(f"the floating IP {address} of {rule.logical_port}", vm.parent_name if vm and vm.parent_name else rule.logical_port)
+        owner = Owner(
+            f"the floating IP {address} of {rule.logical_port}",
+            vm.parent_name if vm and vm.parent_name else rule.logical_port,
+        )
         yield from _claims(
-            db, side.switch, [rule.mac], owner, problem._replace(remedy=nbctl("set", "NAT", ref, "external_mac=" + Blank("MAC")))
+            db,
+            side.switch,
+            [rule.mac],
+            owner,
+            problem._replace(remedy=nbctl("set", "NAT", ref, "external_mac=" + Blank("MAC"))),
         )
     yield from _claims(db, side.switch, [address], owner, problem)
 

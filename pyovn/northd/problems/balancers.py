@@ -36,16 +36,28 @@ def unmatched_checks(db: Engine, ref: str) -> Iterator[Problem]:
         # Octavia leaves `vip` empty until the pool has a listener.
         if check.vip and check.vip not in row.vips:
             named = parse_endpoint(check.vip)
-            meant = [vip.key for vip in found.vips if named and vip.seen.address == named.address and not check_of(db, found, vip)]
-            fact = f'the vip "{check.vip}" of a health check is none of its vips ({some_of(list(row.vips))}), so nothing is checked'
+            meant = [
+                vip.key
+                for vip in found.vips
+                if named and vip.seen.address == named.address and not check_of(db, found, vip)
+            ]
+            fact = (
+                f'the vip "{check.vip}" of a health check is none of its vips ({some_of(list(row.vips))}), so '
+                "nothing is checked"
+            )
             remedy = nbctl(
-                "set", "Load_Balancer_Health_Check", check.uuid, "vip=" + atom(meant[0] if len(meant) == 1 else Blank("IP:PORT"))
+                "set",
+                "Load_Balancer_Health_Check",
+                check.uuid,
+                "vip=" + atom(meant[0] if len(meant) == 1 else Blank("IP:PORT")),
             )
             yield Problem(TABLE, row.name, fact, remedy, is_idle=not meant)
 
 
 def mappings(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a checked backend without an entry in `ip_port_mappings`, and an entry whose source address is not free."""
+    """Reports a checked backend without an entry in `ip_port_mappings`, and an entry whose source address
+    is not free.
+    """
     row = db.get(LoadBalancer, ref)
     found = balancer(db, ref)
     if row is None or found is None:
@@ -62,7 +74,9 @@ def mappings(db: Engine, ref: str) -> Iterator[Problem]:
         owner = None if port.name in BY_ADDRESS(db, (port.switch, address)) else _port_with(db, ref, address)
         if owner is not None:
             yield problem_of(db, mapped_to_other_port(_backend(db, found, address, owner), port.name))
-        elif fault := unusable_source(_backend(db, found, address, port), probe.source, _rival(db, found, probe, port.switch)):
+        elif fault := unusable_source(
+            _backend(db, found, address, port), probe.source, _rival(db, found, probe, port.switch)
+        ):
             yield problem_of(db, fault)
 
 
@@ -75,11 +89,19 @@ def _port_with(db: Engine, ref: str, address: str) -> topology.SwitchPort | None
 
 def _backend(db: Engine, found: Balancer, address: str, port: topology.SwitchPort | None) -> Backend:
     is_unique = found.name and len(db.find(LoadBalancer, "name", found.name)) == 1
-    backend = Backend(Row(TABLE, found.name, "ip_port_mappings", found.uuid), found.name if is_unique else found.uuid, address)
+    backend = Backend(
+        Row(TABLE, found.name, "ip_port_mappings", found.uuid), found.name if is_unique else found.uuid, address
+    )
     if port is None:
         return backend
-    routers = [ip_interface(f"{own.address}/{own.prefix}") for peer in _routers(db, port.switch) for own in (*peer.ipv4, *peer.given_ipv6)]
-    return backend._replace(port=port.name, routers=routers, owner_of=lambda ip: min(BY_ADDRESS(db, (port.switch, ip)), default=""))
+    routers = [
+        ip_interface(f"{own.address}/{own.prefix}")
+        for peer in _routers(db, port.switch)
+        for own in (*peer.ipv4, *peer.given_ipv6)
+    ]
+    return backend._replace(
+        port=port.name, routers=routers, owner_of=lambda ip: min(BY_ADDRESS(db, (port.switch, ip)), default="")
+    )
 
 
 def _routers(db: Engine, switch: str) -> Iterator[topology.RouterPort]:
@@ -90,10 +112,17 @@ def _routers(db: Engine, switch: str) -> Iterator[topology.RouterPort]:
 
 
 def _rival(db: Engine, found: Balancer, probe: Probe, switch: str) -> str:
-    """The port that needs the probes' source address. A localport only reserves it, and a router with the load balancer shares it."""
+    """The port that needs the probes' source address.
+
+    A localport only reserves it, and a router with the load balancer shares it.
+    """
     if prober(db, found, probe):
         return ""
-    rivals = [peer.name for peer in _routers(db, switch) if any(own.address == probe.source for own in (*peer.ipv4, *peer.ipv6))]
+    rivals = [
+        peer.name
+        for peer in _routers(db, switch)
+        if any(own.address == probe.source for own in (*peer.ipv4, *peer.ipv6))
+    ]
     for name in BY_ADDRESS(db, (switch, probe.source)):
         row = db.get(LogicalSwitchPort, topology.switch_port_named(db, name) or "")
         if row and row.type not in ("localport", "router"):
@@ -120,8 +149,9 @@ def _tenant_switches(db: Engine, router: str) -> Iterator[str]:
 
 
 def lacking_switches(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a router's load balancer that most of its switches have, but not all. A router balances only the traffic of its gateway,
-    so the replies to the VMs of the other switches bypass it.
+    """Reports a router's load balancer that most of its switches have, but not all.
+
+    A router balances only the traffic of its gateway, so the replies to the VMs of the other switches bypass it.
     """
     found = balancer(db, ref)
     routers = holders(db, ref, LogicalRouter)
@@ -145,13 +175,17 @@ def lacking_switches(db: Engine, ref: str) -> Iterator[Problem]:
 
 def _is_served(db: Engine, found: Balancer, vip: Vip, switch: str) -> bool:
     """Whether a switch has another load balancer for the same VIP."""
-    others = filter(None, (balancer(db, ref) for ref in load_balancers.BY_ADDRESS(db, vip.seen.address) if is_on(db, ref, switch)))
+    others = filter(
+        None, (balancer(db, ref) for ref in load_balancers.BY_ADDRESS(db, vip.seen.address) if is_on(db, ref, switch))
+    )
     return any(other.protocol == found.protocol and vip.seen in (each.seen for each in other.vips) for other in others)
 
 
 _CHECKED = some(LoadBalancer, lambda row: bool(row.health_check) and row.protocol != "sctp" and not is_template(row))
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (_CHECKED, unmatched_checks), (_CHECKED, mappings), (LoadBalancer, lacking_switches),
-)  # fmt: skip
+    (_CHECKED, unmatched_checks),
+    (_CHECKED, mappings),
+    (LoadBalancer, lacking_switches),
+)
 """The checks of this module, each with the table or collection whose items it checks."""

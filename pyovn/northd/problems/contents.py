@@ -33,20 +33,31 @@ Check = Callable[[Engine, Any], Iterator[Problem]]
 
 
 def _with_rows(source: Any, check: Check, *, is_idle: bool = False) -> tuple[Any, Check]:
-    """Wrap a check so that each problem in the checked table gets the UUID of its row. `is_idle` marks all of the check's problems as
-    harmless.
+    """Wrap a check so that each problem in the checked table gets the UUID of its row.
+
+    `is_idle` marks all of the check's problems as harmless.
     """
     table = getattr(getattr(source, "table", source), "__table__", "")
 
     @wraps(check)
     def problems(db: Engine, item: Any) -> Iterator[Problem]:
         for problem in check(db, item):
-            yield problem._replace(uuid=item if problem.table == table else problem.uuid, is_idle=is_idle or problem.is_idle)
+            yield problem._replace(
+                uuid=item if problem.table == table else problem.uuid, is_idle=is_idle or problem.is_idle
+            )
 
     return source, problems
 
 
-_MISTAKES = (*switch_ports.PARTS, *switches.PARTS, *routers.PARTS, *dhcp.PARTS, *dynamic_routing.PARTS, *matches.PARTS, *settings.PARTS)
+_MISTAKES = (
+    *switch_ports.PARTS,
+    *switches.PARTS,
+    *routers.PARTS,
+    *dhcp.PARTS,
+    *dynamic_routing.PARTS,
+    *matches.PARTS,
+    *settings.PARTS,
+)
 _UNLOGGED = (
     *shadowed.PARTS,
     *matches.SHOWN_PARTS,
@@ -74,8 +85,9 @@ They concern hosts, shadowed ACLs, ports named in policies, and rows that have n
 
 
 def problems_at(db: Engine, table: type[Table], ref: str) -> Iterator[Problem]:
-    """The problems that the checks find for one row. `pyovn why` asks for those near a path. It examines the hosts by itself, because
-    they decide its verdict.
+    """The problems that the checks find for one row.
+
+    `pyovn why` asks for those near a path. It examines the hosts by itself, because they decide its verdict.
     """
     for source, check in (*_LOGGED, *_OF_ROWS, *_WARNINGS):
         for item in _items(db, source, table, ref):

@@ -41,7 +41,9 @@ def is_served(row: DHCPOptions) -> bool:
     """Whether a row has all required options, and only valid ones, so that clients get them."""
     ipv6 = ":" in row.cidr
     sent = (item for item in row.options.items() if item[0] not in OWN)
-    return all(name in row.options for name in NEEDED[ipv6]) and not any(_fault(name, value, ipv6=ipv6) for name, value in sent)
+    return all(name in row.options for name in NEEDED[ipv6]) and not any(
+        _fault(name, value, ipv6=ipv6) for name, value in sent
+    )
 
 
 def options(db: Engine, ref: str) -> Iterator[Problem]:
@@ -56,11 +58,22 @@ def options(db: Engine, ref: str) -> Iterator[Problem]:
         wrong = _fault(name, value, ipv6=ipv6) if name not in OWN else ""
         if name not in known:
             meant = get_close_matches(name, known, 1)
-            fact = f"options:{name} is not a DHCP option{f'; did you mean {meant[0]}?' if meant else ''}; no option is sent"
-            yield Problem("DHCP_Options", row.cidr, fact, nbctl("remove", "DHCP_Options", ref, "options", name), unknown=f"options:{name}")
+            fact = (
+                f"options:{name} is not a DHCP option{f'; did you mean {meant[0]}?' if meant else ''}; "
+                "no option is sent"
+            )
+            yield Problem(
+                "DHCP_Options",
+                row.cidr,
+                fact,
+                nbctl("remove", "DHCP_Options", ref, "options", name),
+                unknown=f"options:{name}",
+            )
         elif wrong:
             fact = f'options:{name} "{value}" cannot be sent: {wrong}; no option is sent'
-            yield Problem("DHCP_Options", row.cidr, fact, nbctl("set", "DHCP_Options", ref, f"options:{name}=" + Blank("VALUE")))
+            yield Problem(
+                "DHCP_Options", row.cidr, fact, nbctl("set", "DHCP_Options", ref, f"options:{name}=" + Blank("VALUE"))
+            )
 
 
 def client(db: Engine, ref: str) -> Iterator[Problem]:
@@ -76,10 +89,19 @@ def client(db: Engine, ref: str) -> Iterator[Problem]:
             continue
         missing = [name for name in NEEDED[column == "dhcpv6_options"] if name not in options_row.options]
         if missing:
-            remedy = nbctl("set", "DHCP_Options", options_row.uuid, *(f"options:{name}=" + Blank(name.upper()) for name in missing))
-            yield Problem("DHCP_Options", options_row.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy)
-        own = [network for addresses in port.addresses for network in (addresses.ipv6 if subnet.is_ipv6 else addresses.ipv4)]
-        # Skip a port with no addresses or dynamic ones, because an operator or ovn-northd may still assign a matching address.
+            remedy = nbctl(
+                "set", "DHCP_Options", options_row.uuid, *(f"options:{name}=" + Blank(name.upper()) for name in missing)
+            )
+            yield Problem(
+                "DHCP_Options", options_row.cidr, f"lacks {', '.join(missing)}; its ports get no DHCP reply", remedy
+            )
+        own = [
+            network
+            for addresses in port.addresses
+            for network in (addresses.ipv6 if subnet.is_ipv6 else addresses.ipv4)
+        ]
+        # Skip a port with no addresses or dynamic ones, because an operator or ovn-northd may still assign a matching
+        # address.
         is_settled = bool(row.addresses) and not any("dynamic" in text for text in row.addresses)
         if is_settled and not any(is_within(network, subnet) for network in own):
             fact = f"{column} are for {options_row.cidr}, in which the port has no address; it gets no DHCP reply"

@@ -46,14 +46,20 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
     name = row.name if row else ""
     if not 0 <= number64(config, VNI, -1) <= MAX_VNI:
         fact = f'{VNI} "{config.get(VNI)}" is not a VNI; it must be from 0 to {MAX_VNI}'
-        yield Problem("Logical_Switch", name, fact, nbctl("set", "Logical_Switch", ref, f"other_config:{VNI}=" + Blank("VNI")))
+        yield Problem(
+            "Logical_Switch", name, fact, nbctl("set", "Logical_Switch", ref, f"other_config:{VNI}=" + Blank("VNI"))
+        )
         return
     for option in INTERFACES:
         remedy = nbctl("set", "Logical_Switch", ref, f"other_config:{option}=" + Blank("DEVICE"))
         if option not in config:
-            yield Problem("Logical_Switch", name, f"Missing {option}; without it, chassis exchange no MAC addresses", remedy)
+            yield Problem(
+                "Logical_Switch", name, f"Missing {option}; without it, chassis exchange no MAC addresses", remedy
+            )
         elif not fits(option, config[option]):
-            yield Problem("Logical_Switch", name, f"{option} {config[option]} is too long for an interface name", remedy)
+            yield Problem(
+                "Logical_Switch", name, f"{option} {config[option]} is too long for an interface name", remedy
+            )
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

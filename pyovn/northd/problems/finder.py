@@ -21,7 +21,9 @@ def ordered(problems: Iterable[Problem]) -> list[Problem]:
 
 
 def in_release(problems: Iterable[Problem], newer_release: str) -> list[Problem]:
-    """In the database of a newer release, a key or value that pyovn does not know may be valid, and so is only a warning."""
+    """In the database of a newer release, a key or value that pyovn does not know may be valid, and so is only a
+    warning.
+    """
     found = []
     for problem in problems:
         if newer_release and problem.unknown:

@@ -54,7 +54,9 @@ def _named(db: Engine, name: str | None) -> LogicalSwitchPort | None:
 
 
 def at_other_port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a `gateway_port` that lacks the subnet of the external address, if another gateway port of the router has it."""
+    """Reports a `gateway_port` that lacks the subnet of the external address, if another gateway port of the router has
+    it.
+    """
     rule = db.get(NAT, ref)
     named = topology.router_port(db, rule.gateway_port) if rule and rule.gateway_port else None
     external = parse_network(rule.external_ip) if rule else None
@@ -63,7 +65,12 @@ def at_other_port(db: Engine, ref: str) -> Iterator[Problem]:
     for port in _router_ports(db, rule):
         if port.redirect and _covers(port, external):
             fact = f"applies only at {named.name}, but {rule.external_ip} is at {port.name}"
-            yield _problem(rule, "gateway_port", fact, Guess(port.uuid, "PORT", f"{port.name} has the subnet of the external address"))
+            yield _problem(
+                rule,
+                "gateway_port",
+                fact,
+                Guess(port.uuid, "PORT", f"{port.name} has the subnet of the external address"),
+            )
             return
 
 
@@ -80,7 +87,9 @@ def distributed(db: Engine, ref: str) -> Iterator[Problem]:
     named = _named(db, rule.logical_port)
     if named and _may_have(db, named, internal):
         return
-    holders = [name for switch in _switches_of(db, rule, internal) for name in BY_ADDRESS(db, (switch, internal.address))]
+    holders = [
+        name for switch in _switches_of(db, rule, internal) for name in BY_ADDRESS(db, (switch, internal.address))
+    ]
     if len(holders) == 1:
         yield _for_other_port(db, rule, named, holders[0])
     elif named is None:
@@ -100,7 +109,10 @@ def _may_have(db: Engine, row: LogicalSwitchPort, address: Network) -> bool:
     if address.address in own or not own:
         return True
     version = 6 if address.is_ipv6 else 4
-    return any(allows_source(entry, entry.mac, version, number_of(address.address)) for entry in entries_in_effect(row.port_security))
+    return any(
+        allows_source(entry, entry.mac, version, number_of(address.address))
+        for entry in entries_in_effect(row.port_security)
+    )
 
 
 def _for_other_port(db: Engine, rule: NAT, named: LogicalSwitchPort | None, holder: str) -> Problem:
@@ -112,8 +124,9 @@ def _for_other_port(db: Engine, rule: NAT, named: LogicalSwitchPort | None, hold
 
 
 def reserved_port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a floating IP for a port without a VM, whose address the port security of other VMs lists. OVN sends the packets to that
-    port, unless it is virtual.
+    """Reports a floating IP for a port without a VM, whose address the port security of other VMs lists.
+
+    OVN sends the packets to that port, unless it is virtual.
     """
     rule = db.get(NAT, ref)
     internal = parse_network(rule.logical_ip) if rule else None
@@ -122,7 +135,12 @@ def reserved_port(db: Engine, ref: str) -> Iterator[Problem]:
     for switch in _switches_of(db, rule, internal):
         for name in BY_ADDRESS(db, (switch, internal.address)):
             row = _named(db, name)
-            if row and not row.type and not is_bound(db, name) and (users := _listing(db, switch, internal.address, name)):
+            if (
+                row
+                and not row.type
+                and not is_bound(db, name)
+                and (users := _listing(db, switch, internal.address, name))
+            ):
                 yield _not_virtual(rule, row, users)
 
 
@@ -136,11 +154,28 @@ def _listing(db: Engine, switch: str, address: str, owner: str) -> list[str]:
 
 def _not_virtual(rule: NAT, row: LogicalSwitchPort, users: list[str]) -> Problem:
     fact = (
-        f"leads to {row.name}, which has no VM; {some_of(users)} may use {rule.logical_ip}, but get its packets only through a virtual port"
+        f"leads to {row.name}, which has no VM; {some_of(users)} may use {rule.logical_ip}, but get its packets only "
+        "through a virtual port"
     )
-    settings = "type=virtual", "options:virtual-ip=" + atom(rule.logical_ip), "options:virtual-parents=" + atom(",".join(users))
-    fix = nbctl("set", PORT, row.name, *settings, guess=f"it is a guess that {row.name} only reserves the address; its VM may be stopped")
-    return Problem("NAT", f"{rule.type} {rule.external_ip} {rule.logical_ip}", fact, fix, blamed=Row(PORT, row.name, "type", row.uuid))
+    settings = (
+        "type=virtual",
+        "options:virtual-ip=" + atom(rule.logical_ip),
+        "options:virtual-parents=" + atom(",".join(users)),
+    )
+    fix = nbctl(
+        "set",
+        PORT,
+        row.name,
+        *settings,
+        guess=f"it is a guess that {row.name} only reserves the address; its VM may be stopped",
+    )
+    return Problem(
+        "NAT",
+        f"{rule.type} {rule.external_ip} {rule.logical_ip}",
+        fact,
+        fix,
+        blamed=Row(PORT, row.name, "type", row.uuid),
+    )
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

@@ -1,7 +1,8 @@
-"""Checks for northbound rows that name a missing chassis or physical network, and collects the problems that hosts report.
+"""Checks for northbound rows that name a missing chassis or physical network, and collects the problems that hosts
+report.
 
-Hosts may join after the rows are written, and may leave for a while. So ovn-northd does not log these problems; only `ovn-nbctl
-problems` and the network map show them.
+Hosts may join after the rows are written, and may leave for a while. So ovn-northd does not log these problems; only
+`ovn-nbctl problems` and the network map show them.
 """
 
 from __future__ import annotations
@@ -13,7 +14,16 @@ from typing import Any
 
 from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.fix import Blank, as_seen_on, nbctl, northbound_changes, setting_fix
-from pyovn.catalogue.hosts import Host, as_similar_name, hosts_of, mapping_fix, network_fix, runs_controller, similar_network, unmapped
+from pyovn.catalogue.hosts import (
+    Host,
+    as_similar_name,
+    hosts_of,
+    mapping_fix,
+    network_fix,
+    runs_controller,
+    similar_network,
+    unmapped,
+)
 from pyovn.catalogue.placement import GATEWAYS, changed_hostname, half_claimed, not_claimed
 from pyovn.catalogue.ports import (
     Lagging,
@@ -26,7 +36,14 @@ from pyovn.catalogue.ports import (
     without_remote_host,
 )
 from pyovn.catalogue.reports import decode
-from pyovn.catalogue.tunnels import families, large_datapath_key, large_port_key, loopback_endpoint, obstacles, tunnel_fault
+from pyovn.catalogue.tunnels import (
+    families,
+    large_datapath_key,
+    large_port_key,
+    loopback_endpoint,
+    obstacles,
+    tunnel_fault,
+)
 from pyovn.core.listing import some_of
 from pyovn.logical.hosts import listed, parse_bridge_mappings
 from pyovn.logical.vxlan import MAX_VXLAN_DATAPATH_KEY, VXLAN_FLOOD_KEY
@@ -36,7 +53,15 @@ from pyovn.ovsdb.row import Table
 from pyovn.packet.address_list import canonical_ip, is_loopback, is_unicast
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas import sb
-from pyovn.schemas.nb import GatewayChassis, HAChassis, HAChassisGroup, LogicalRouter, LogicalRouterPort, LogicalSwitchPort, NBGlobal
+from pyovn.schemas.nb import (
+    GatewayChassis,
+    HAChassis,
+    HAChassisGroup,
+    LogicalRouter,
+    LogicalRouterPort,
+    LogicalSwitchPort,
+    NBGlobal,
+)
 from pyovn.schemas.nb_settings import RouterOptions, SwitchPortOptions
 from pyovn.schemas.sb_settings import ChassisConfig, ChassisReports, DatapathIds, PortOptions
 
@@ -52,7 +77,9 @@ def problem_of(db: Engine, fault: Evidence) -> Problem:
     row = fault.row
     assert row is not None
     host = all_hosts(db).get(row.uuid) if row.table == "Chassis" else None
-    return Problem(row.table, host.name if host else row.name, fault.sentence, fault.remedy[0], row.uuid, column=row.column)
+    return Problem(
+        row.table, host.name if host else row.name, fault.sentence, fault.remedy[0], row.uuid, column=row.column
+    )
 
 
 @query
@@ -93,7 +120,9 @@ def _near(name: str, known: tuple[str, ...]) -> str:
 
 
 def _chassis(db: Engine, name: str, *, by_host: bool = False) -> tuple[str, str] | None:
-    """If chassis exist but none is called `name`, returns a message and the name that was probably meant; otherwise None."""
+    """If chassis exist but none is called `name`, returns a message and the name that was probably meant; otherwise
+    None.
+    """
     known = _CHASSIS(db, "")
     found = _CHASSIS(db, name)
     if not known or not name or (found and (by_host or name in found)):
@@ -115,7 +144,15 @@ def gateway(db: Engine, ref: str) -> Iterator[Problem]:
         member = db.get(GatewayChassis, each)
         wrong = _chassis(db, member.chassis_name) if member else None
         if row and member and wrong:
-            remedy = nbctl("lrp-del-gateway-chassis", row.name, member.chassis_name, "--", "lrp-set-gateway-chassis", row.name, wrong[1])
+            remedy = nbctl(
+                "lrp-del-gateway-chassis",
+                row.name,
+                member.chassis_name,
+                "--",
+                "lrp-set-gateway-chassis",
+                row.name,
+                wrong[1],
+            )
             yield Problem(ROUTER_PORT, row.name, f"gateway_chassis: {wrong[0]}", remedy)
 
 
@@ -176,14 +213,20 @@ def requested(db: Engine, ref: str) -> Iterator[Problem]:
     own = _binding(db, row.name) if row.parent_name else None
     parent = _binding(db, own.parent_port) if own and own.parent_port and not own.chassis else None
     # A parent with an additional chassis is in a live migration.
-    if parent and not parent.additional_chassis and (fault := _excluded(db, row.name, parent.chassis, parent.logical_port)):
+    if (
+        parent
+        and not parent.additional_chassis
+        and (fault := _excluded(db, row.name, parent.chassis, parent.logical_port))
+    ):
         yield problem_of(db, fault)
         return
     for name in SwitchPortOptions.requested_chassis(row.options).split(","):
         wrong = _chassis(db, name, by_host=True)
         if wrong and row.type == "remote":
             # A chassis with a similar name is another node.
-            yield problem_of(db, without_remote_host(Port(row.name, {SwitchPortOptions.requested_chassis: name}, title="the port")))
+            yield problem_of(
+                db, without_remote_host(Port(row.name, {SwitchPortOptions.requested_chassis: name}, title="the port"))
+            )
         elif wrong:
             yield Problem(PORT, row.name, f"options:requested-chassis: {wrong[0]}", request_fix(row.name, wrong[1]))
 
@@ -194,7 +237,9 @@ def _excluded(db: Engine, port: str, chassis: str | None, parent: str = "") -> E
     hosts = all_hosts(db)
     if row is None or chassis is None or chassis not in hosts:
         return None
-    return requested_elsewhere(Port(port, row.options, holder=row.chassis or ""), hosts[chassis], list(hosts.values()), parent)
+    return requested_elsewhere(
+        Port(port, row.options, holder=row.chassis or ""), hosts[chassis], list(hosts.values()), parent
+    )
 
 
 def _binding(db: Engine, port: str) -> sb.PortBinding | None:
@@ -212,7 +257,9 @@ def physical(db: Engine, ref: str) -> Iterator[Problem]:
         remedy = mapping_fix("", {network: Blank("BRIDGE")})
         switch = topology.switch_of(db, ref)
         segments = (db.get(LogicalSwitchPort, each) for each in topology.wires(db, switch)) if switch else ()
-        mapped = {name for each in segments if each and _NETWORKS(db, name := SwitchPortOptions.network_name(each.options))}
+        mapped = {
+            name for each in segments if each and _NETWORKS(db, name := SwitchPortOptions.network_name(each.options))
+        }
         if meant and meant not in mapped:
             fact = f"{fact}; did you mean {meant}?"
             remedy = network_fix(row.name, as_similar_name(meant, "NETWORK"))
@@ -242,7 +289,10 @@ def _unmapped(db: Engine, host: Host, localnets: dict[str, str]) -> Evidence | N
 
 
 def _mapping_remedy(db: Engine, port: str, chassis: str | None) -> str:
-    """The fix for a report of a port whose physical network the host does not map. A host alone cannot tell which name is misspelled."""
+    """The fix for a report of a port whose physical network the host does not map.
+
+    A host alone cannot tell which name is misspelled.
+    """
     row = _binding(db, port)
     host = all_hosts(db).get(chassis or "")
     if row is None or host is None:
@@ -266,8 +316,10 @@ def is_bound(db: Engine, port: str) -> bool:
 
 
 class SilentHost(Table, table="_Silent_Host", root=True):
-    """A chassis whose ovn-controller has no session with the southbound server. No database has this table: a caller that has asked
-    the server feeds a row to the engine, with the chassis's name in place of a UUID.
+    """A chassis whose ovn-controller has no session with the southbound server.
+
+    No database has this table: a caller that has asked the server feeds a row to the engine, with the chassis's name in
+    place of a UUID.
     """
 
     name: str
@@ -379,7 +431,9 @@ def missing_tunnels(db: Engine, datapath: str) -> Iterator[Problem]:
     if not _hosts_differ(db) or _LOCALNETS(db, datapath):
         return
     hosts = all_hosts(db)
-    used = [hosts[row.chassis] for row in bindings_with(db, "datapath", datapath) if row.chassis in hosts and not row.type]
+    used = [
+        hosts[row.chassis] for row in bindings_with(db, "datapath", datapath) if row.chassis in hosts and not row.type
+    ]
     for near, far in combinations(_distinct(used), 2):
         for kind in obstacles(near, far):
             yield problem_of(db, tunnel_fault(kind, near, far, list(hosts.values())))
@@ -403,11 +457,15 @@ def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
     for ip in sorted(row.ips):
         sharing = set(_BY_ADDRESS(db, canonical_ip(ip))) - {row.name}
         if sharing:
-            yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is also that of chassis {min(sharing)}", remedy, ref)
+            yield Problem(
+                "Chassis", row.name, f"tunnel endpoint {ip} is also that of chassis {min(sharing)}", remedy, ref
+            )
         elif not is_unicast(ip):
             yield Problem("Chassis", row.name, f"tunnel endpoint {ip} is not a unicast IP address", remedy, ref)
         elif is_loopback(ip):
-            others = sorted((other for other in all_hosts(db).values() if other is not row), key=lambda other: other.name)
+            others = sorted(
+                (other for other in all_hosts(db).values() if other is not row), key=lambda other: other.name
+            )
             faults = (loopback_endpoint(row._replace(ips=frozenset([ip])), other) for other in others)
             if fault := next(filter(None, faults), None):
                 yield problem_of(db, fault)
@@ -415,15 +473,28 @@ def endpoints(db: Engine, ref: str) -> Iterator[Problem]:
 
 @query
 def _uses_vxlan(db: Engine) -> bool:
-    """Whether two hosts have a VXLAN tunnel between them: both support VXLAN, and one of them does not support Geneve."""
-    hosts = [host for host in all_hosts(db).values() if "vxlan" in host.types and not ChassisConfig.is_vtep(host.other_config)]
+    """Whether two hosts have a VXLAN tunnel between them: both support VXLAN, and one of them does not
+    support Geneve.
+    """
+    hosts = [
+        host
+        for host in all_hosts(db).values()
+        if "vxlan" in host.types and not ChassisConfig.is_vtep(host.other_config)
+    ]
     return len(hosts) > 1 and any("geneve" not in host.types for host in hosts)
 
 
 def datapath_key(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a switch or router whose tunnel key is too large for VXLAN. ovn-northd keeps the keys that it has assigned for Geneve."""
+    """Reports a switch or router whose tunnel key is too large for VXLAN. ovn-northd keeps the keys that it has
+    assigned for Geneve.
+    """
     row = db.get(sb.DatapathBinding, ref)
-    if row is not None and DatapathIds.interconn_ts not in row.external_ids and _uses_vxlan(db) and (fault := large_datapath_key(row)):
+    if (
+        row is not None
+        and DatapathIds.interconn_ts not in row.external_ids
+        and _uses_vxlan(db)
+        and (fault := large_datapath_key(row))
+    ):
         yield problem_of(db, fault)
 
 

@@ -1,7 +1,8 @@
 """Checks for rows that have no effect yet, because a VM, a connection or a referring row is missing.
 
-That is normal while a network is being built, so ovn-northd does not log these problems; only `ovn-nbctl problems` and the network map
-show them. Rows with `external_ids` are skipped: they belong to a cloud management system (CMS), which tracks its own unfinished work.
+That is normal while a network is being built, so ovn-northd does not log these problems; only `ovn-nbctl problems` and
+the network map show them. Rows with `external_ids` are skipped: they belong to a cloud management system (CMS), which
+tracks its own unfinished work.
 """
 
 from __future__ import annotations
@@ -14,7 +15,15 @@ from pyovn.catalogue.placement import lacks_host
 from pyovn.catalogue.ports import Port, stranded
 from pyovn.northd import topology
 from pyovn.northd.flow import Problem
-from pyovn.northd.problems.hosts import all_hosts, awaits_renamed_host, bindings_with, has_hosts, is_bound, problem_of, unclaimed_port
+from pyovn.northd.problems.hosts import (
+    all_hosts,
+    awaits_renamed_host,
+    bindings_with,
+    has_hosts,
+    is_bound,
+    problem_of,
+    unclaimed_port,
+)
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, some
 from pyovn.schemas.nb import (
@@ -47,7 +56,12 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None or not has_hosts(db):
         return
     if row.enabled is False and is_bound(db, row.name):
-        yield Problem(PORT, row.name, "is disabled, although its VM is attached to a host", nbctl("lsp-set-enabled", row.name, "enabled"))
+        yield Problem(
+            PORT,
+            row.name,
+            "is disabled, although its VM is attached to a host",
+            nbctl("lsp-set-enabled", row.name, "enabled"),
+        )
     elif row.enabled is not False and not is_bound(db, row.name) and not awaits_renamed_host(db, row.name):
         port = Port(row.name, row.options, title="the port")
         yield problem_of(db, stranded(port) if _has_lost_host(db, row.name) else unclaimed_port(db, port))
@@ -55,7 +69,10 @@ def machine(db: Engine, ref: str) -> Iterator[Problem]:
 
 def _has_lost_host(db: Engine, name: str) -> bool:
     """A port that is released is marked as down. One whose chassis is removed stays up."""
-    return any(row.up and lacks_host(row.options, list(all_hosts(db).values())) for row in bindings_with(db, "logical_port", name))
+    return any(
+        row.up and lacks_host(row.options, list(all_hosts(db).values()))
+        for row in bindings_with(db, "logical_port", name)
+    )
 
 
 def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
@@ -64,7 +81,9 @@ def unassigned(db: Engine, ref: str) -> Iterator[Problem]:
     port = topology.switch_port(db, ref)
     if row and port and not row.dynamic_addresses and any("dynamic" in text for text in row.addresses):
         fact = "addresses: no dynamic address was assigned; its switch needs a subnet with a free address"
-        yield Problem(PORT, row.name, fact, nbctl("set", "Logical_Switch", port.switch, "other_config:subnet=" + Blank("SUBNET")))
+        yield Problem(
+            PORT, row.name, fact, nbctl("set", "Logical_Switch", port.switch, "other_config:subnet=" + Blank("SUBNET"))
+        )
 
 
 def outlet(db: Engine, ref: str) -> Iterator[Problem]:
@@ -78,7 +97,11 @@ def outlet(db: Engine, ref: str) -> Iterator[Problem]:
 def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports DHCP options that no port uses."""
     row = db.get(DHCPOptions, ref)
-    if row and not db.referrers(LogicalSwitchPort, "dhcpv4_options", ref) and not db.referrers(LogicalSwitchPort, "dhcpv6_options", ref):
+    if (
+        row
+        and not db.referrers(LogicalSwitchPort, "dhcpv4_options", ref)
+        and not db.referrers(LogicalSwitchPort, "dhcpv6_options", ref)
+    ):
         command = "lsp-set-dhcpv6-options" if ":" in row.cidr else "lsp-set-dhcpv4-options"
         yield Problem("DHCP_Options", row.cidr, "no port uses these options", nbctl(command, Blank("PORT"), ref))
 
@@ -86,26 +109,40 @@ def dhcp(db: Engine, ref: str) -> Iterator[Problem]:
 def balancer(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a load balancer that is not attached to any switch or router."""
     row = db.get(LoadBalancer, ref)
-    if row and not any(db.referrers(table, "load_balancer", ref) for table in (LogicalSwitch, LogicalRouter, LoadBalancerGroup)):
-        yield Problem("Load_Balancer", row.name, "is not attached to a switch or router", nbctl("ls-lb-add", Blank("SWITCH"), ref))
+    if row and not any(
+        db.referrers(table, "load_balancer", ref) for table in (LogicalSwitch, LogicalRouter, LoadBalancerGroup)
+    ):
+        yield Problem(
+            "Load_Balancer", row.name, "is not attached to a switch or router", nbctl("ls-lb-add", Blank("SWITCH"), ref)
+        )
 
 
 def members(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a port group that has ACLs but no ports."""
     row = db.get(PortGroup, ref)
-    # Skip Neutron's default drop group, which is empty at startup. It has no `external_ids`, so the filter for CMS rows misses it.
+    # Skip Neutron's default drop group, which is empty at startup. It has no `external_ids`, so the filter for CMS rows
+    # misses it.
     if row and row.acls and not row.ports and row.name != "neutron_pg_drop":
         yield Problem(
-            "Port_Group", row.name, "has ACLs but no ports, so the ACLs have no effect", nbctl("pg-set-ports", row.name, Blank("PORT"))
+            "Port_Group",
+            row.name,
+            "has ACLs but no ports, so the ACLs have no effect",
+            nbctl("pg-set-ports", row.name, Blank("PORT")),
         )
 
 
 def attached(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a router port that is connected to neither a switch nor a peer. The port of a transit router may be connected in
-    another availability zone, where its `requested-chassis` is.
+    """Reports a router port that is connected to neither a switch nor a peer.
+
+    The port of a transit router may be connected in another availability zone, where its `requested-chassis` is.
     """
     row = db.get(LogicalRouterPort, ref)
-    if row and not row.peer and not RouterPortOptions.requested_chassis(row.options) and not topology.PORTS_TOWARDS(db, row.name):
+    if (
+        row
+        and not row.peer
+        and not RouterPortOptions.requested_chassis(row.options)
+        and not topology.PORTS_TOWARDS(db, row.name)
+    ):
         yield Problem(
             ROUTER_PORT,
             row.name,
@@ -115,8 +152,9 @@ def attached(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def routed(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a VM whose IPv4 address is outside the networks of all routers on its switch. If the switch leads to a physical network,
-    a router there may serve further subnets.
+    """Reports a VM whose IPv4 address is outside the networks of all routers on its switch.
+
+    If the switch leads to a physical network, a router there may serve further subnets.
     """
     port = topology.switch_port(db, ref)
     if port is None or any(topology.ports_of_type(db, port.switch, kind) for kind in ("localnet", "l2gateway", "vtep")):
@@ -137,10 +175,13 @@ def routed(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (some(LogicalSwitchPort, _is_vm_port), machine), (some(LogicalSwitchPort, _is_vm_port), routed),
-    (some(DHCPOptions, _is_not_from_cms), dhcp), (some(LoadBalancer, _is_not_from_cms), balancer),
-    (some(PortGroup, _is_not_from_cms), members), (some(LogicalRouterPort, _is_not_from_cms), attached),
+    (some(LogicalSwitchPort, _is_vm_port), machine),
+    (some(LogicalSwitchPort, _is_vm_port), routed),
+    (some(DHCPOptions, _is_not_from_cms), dhcp),
+    (some(LoadBalancer, _is_not_from_cms), balancer),
+    (some(PortGroup, _is_not_from_cms), members),
+    (some(LogicalRouterPort, _is_not_from_cms), attached),
     (some(LogicalSwitchPort, _is_vm_port), unassigned),
     (some(LogicalSwitchPort, lambda row: row.type == "localnet" and _is_not_from_cms(row)), outlet),
-)  # fmt: skip
+)
 """The checks of this module, each with the table or collection whose items it checks."""

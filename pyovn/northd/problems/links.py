@@ -1,4 +1,6 @@
-"""Mistakes in the links between switches and routers. ovn-northd logs only those that `switch_ports.py` takes from here."""
+"""Mistakes in the links between switches and routers. ovn-northd logs only those that `switch_ports.py` takes from
+here.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,13 @@ from pyovn.northd.flow import Problem
 from pyovn.northd.problems.hosts import PORT, ROUTER_PORT, is_bound, problem_of
 from pyovn.northd.switch.dhcp import is_within
 from pyovn.query import Engine, index, some
-from pyovn.schemas.nb import LogicalRouter, LogicalRouterPort, LogicalRouterStaticRoute, LogicalSwitch, LogicalSwitchPort
+from pyovn.schemas.nb import (
+    LogicalRouter,
+    LogicalRouterPort,
+    LogicalRouterStaticRoute,
+    LogicalSwitch,
+    LogicalSwitchPort,
+)
 from pyovn.schemas.nb_settings import RouterPortOptions, SwitchPortOptions
 
 SWITCH = "Logical_Switch"
@@ -62,10 +70,16 @@ def _record(db: Engine, switch: LogicalSwitch) -> str:
 
 
 def in_several_switches(db: Engine, row: LogicalSwitchPort, holders: tuple[str, ...]) -> Problem:
-    """The problem of a port that several switches have. The fix removes it from a switch to which it does not seem to belong."""
+    """The problem of a port that several switches have.
+
+    The fix removes it from a switch to which it does not seem to belong.
+    """
     switches = [switch for ref in holders if (switch := db.get(LogicalSwitch, ref))]
     names = sorted(switch.name or switch.uuid for switch in switches)
-    fact = f"duplicate logical port {row.name}: is in the switches {some_of(names)}, and works only in {switches[0].name or holders[0]}"
+    fact = (
+        f"duplicate logical port {row.name}: is in the switches {some_of(names)}, and works only in "
+        f"{switches[0].name or holders[0]}"
+    )
     addresses = _addresses(db, row.uuid)
     signs = (
         ("has its subnet", [switch for switch in switches if _fits(db, addresses, switch, row.uuid)]),
@@ -75,7 +89,9 @@ def in_several_switches(db: Engine, row: LogicalSwitchPort, holders: tuple[str, 
     for reason, homes in signs:
         if len(homes) == 1:
             foreign = next(switch for switch in switches if switch is not homes[0])
-            record = Guess(_record(db, foreign), "SWITCH", f"{row.name} seems to belong to {homes[0].name}, which {reason}")
+            record = Guess(
+                _record(db, foreign), "SWITCH", f"{row.name} seems to belong to {homes[0].name}, which {reason}"
+            )
             blamed = Row(SWITCH, foreign.name, "ports", foreign.uuid)
             return Problem(PORT, row.name, fact, nbctl("remove", SWITCH, record, "ports", row.uuid), blamed=blamed)
     blank = Blank("SWITCH", [_record(db, switch) for switch in switches])
@@ -116,7 +132,9 @@ def without_router_port(db: Engine, side: LogicalSwitchPort) -> Problem:
     if meant or not name:
         setting = "options:router-port=" + atom(meant or Blank("ROUTERPORT"))
         return Problem(PORT, side.name, fact, nbctl("set", PORT, side.name, setting, joins=True), column="options")
-    fix = nbctl("lrp-add", Blank("ROUTER"), name, Blank("MAC"), Blank("IP/LENGTH"), joins=True, advice="if it has been deleted")
+    fix = nbctl(
+        "lrp-add", Blank("ROUTER"), name, Blank("MAC"), Blank("IP/LENGTH"), joins=True, advice="if it has been deleted"
+    )
     return Problem(PORT, side.name, fact, fix, blamed=Row(ROUTER_PORT, name, "name"))
 
 
@@ -164,7 +182,10 @@ def repeated_network(db: Engine, ref: str) -> Iterator[Problem]:
         _, _, address, subnet = key
         others = [other for other in _BY_NETWORK(db, key) if other < name]
         if others and not subnet.endswith(("/32", "/128")):
-            fact = f"has {address} in {subnet}, like {others[0]}; the router sends the packets for that subnet through only one of them"
+            fact = (
+                f"has {address} in {subnet}, like {others[0]}; the router sends the packets for that subnet through "
+                "only one of them"
+            )
             fix = nbctl("set", ROUTER_PORT, Blank("PORT", [others[0], name]), "networks=" + Blank("IP/LENGTH"))
             yield Problem(ROUTER_PORT, name, fact, fix, column="networks")
 
@@ -174,7 +195,10 @@ def _has_link_option(row: LogicalSwitchPort) -> bool:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (some(LogicalSwitchPort, lambda row: row.type == "router" and not SwitchPortOptions.router_port(row.options)), unnamed_router_port),
+    (
+        some(LogicalSwitchPort, lambda row: row.type == "router" and not SwitchPortOptions.router_port(row.options)),
+        unnamed_router_port,
+    ),
     (some(LogicalSwitchPort, _has_link_option), untyped),
     (some(LogicalRouterStaticRoute, lambda row: bool(row.output_port)), output_port),
     (LogicalRouterPort, repeated_network),

@@ -1,4 +1,6 @@
-"""Checks the `match` column of northbound rows for syntax errors, and for names of missing address sets, port groups or ports."""
+"""Checks the `match` column of northbound rows for syntax errors, and for names of missing address sets, port groups or
+ports.
+"""
 
 from __future__ import annotations
 
@@ -35,8 +37,8 @@ FAMILY = re.compile(r"_ip[46]$")
 
 
 class _Anything(Mapping[str, tuple[str, ...]]):
-    """A mapping of address sets or port groups in which every name exists and is empty, so that parsing never fails on a name. Missing
-    names are checked separately.
+    """A mapping of address sets or port groups in which every name exists and is empty, so that parsing never fails on
+    a name. Missing names are checked separately.
     """
 
     def __getitem__(self, name: str) -> tuple[str, ...]:
@@ -101,7 +103,9 @@ def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = ""
             effect = "it has no effect"
             if sign == "@" and optional_groups(match):
                 effect = "the group counts as empty, and upstream's ovn-controller ignores the whole match"
-            yield Problem(kind, name or ref, f'match "{match}" names {sign}{group}, which does not exist; {effect}', remedy)
+            yield Problem(
+                kind, name or ref, f'match "{match}" names {sign}{group}, which does not exist; {effect}', remedy
+            )
 
 
 def _respelled(match: str) -> str:
@@ -112,7 +116,11 @@ def _respelled(match: str) -> str:
         name, start, end = unknown[0]
         for field in get_close_matches(name, SYMBOLS, 3, 0.6):
             if not read(match[:start] + field + match[end:]).fault:
-                return match[:start] + Guess(field, "FIELD", f"it is the field whose name is closest to {name}") + match[end:]
+                return (
+                    match[:start]
+                    + Guess(field, "FIELD", f"it is the field whose name is closest to {name}")
+                    + match[end:]
+                )
     return Blank("MATCH")
 
 
@@ -133,9 +141,14 @@ def _exists(db: Engine, kind: str, name: str) -> bool:
 
 
 def _is_port(db: Engine, name: str) -> bool:
-    """Whether a port has this name. `cr-NAME` is the chassis-redirect port of NAME, and `^NAME` is a template variable."""
+    """Whether a port has this name.
+
+    `cr-NAME` is the chassis-redirect port of NAME, and `^NAME` is a template variable.
+    """
     names = {name, name.removeprefix("cr-")}
-    return "^" in name or any(db.find(table, "name", each) for table in (LogicalSwitchPort, LogicalRouterPort) for each in names)
+    return "^" in name or any(
+        db.find(table, "name", each) for table in (LogicalSwitchPort, LogicalRouterPort) for each in names
+    )
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
@@ -162,8 +175,9 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def policy_ports(db: Engine, ref: str) -> Iterator[Problem]:
-    """Check that the ports in a routing policy's match exist. LXD and Incus create the ports after the policy, so ovn-northd does not log
-    this problem.
+    """Check that the ports in a routing policy's match exist.
+
+    LXD and Incus create the ports after the policy, so ovn-northd does not log this problem.
     """
     row = db.get(LogicalRouterPolicy, ref)
     yield from _missing_ports(db, LogicalRouterPolicy, ref, row.match) if row else ()
@@ -182,7 +196,11 @@ def mirror_rule(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (ACL, acl), (QoS, qos), (NAT, translation), (LogicalRouterPolicy, policy), (MirrorRule, mirror_rule),
-)  # fmt: skip
+    (ACL, acl),
+    (QoS, qos),
+    (NAT, translation),
+    (LogicalRouterPolicy, policy),
+    (MirrorRule, mirror_rule),
+)
 """The checks of this module, each with the table or collection whose items it checks."""
 SHOWN_PARTS = ((LogicalRouterPolicy, policy_ports),)

@@ -55,7 +55,9 @@ def _is_disabled(db: Engine, router: str | None) -> bool:
 
 
 def policy(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a policy that uses the deprecated `nexthop` column, has an unusable or ambiguous next hop, or jumps to a missing chain."""
+    """Reports a policy that uses the deprecated `nexthop` column, has an unusable or ambiguous next hop, or jumps to a
+    missing chain.
+    """
     row = db.get(LogicalRouterPolicy, ref)
     router = router_of_policy(db, ref)
     if row is None or router is None:
@@ -71,22 +73,37 @@ def policy(db: Engine, ref: str) -> Iterator[Problem]:
         fact = f"{whose}: output_port only supported on non-ECMP reroute policies; clear it or name one next hop"
         yield Problem(POLICY, name, fact, nbctl("clear", POLICY, ref, "output_port"))
     elif row.action == "reroute" and not hops(db, row, router) and not _is_disabled(db, router):
-        yield Problem(POLICY, name, "no port of the router leads to a next hop", nbctl("set", POLICY, ref, "output_port=" + Blank("PORT")))
+        yield Problem(
+            POLICY,
+            name,
+            "no port of the router leads to a next hop",
+            nbctl("set", POLICY, ref, "output_port=" + Blank("PORT")),
+        )
     elif row.action == "reroute" and not row.output_port:
         for hop in hops(db, row, router):
             if fact := _ambiguity(db, router, hop.address, hop.port):
                 yield Problem(POLICY, name, fact, nbctl("set", POLICY, ref, "output_port=" + Blank("PORT")))
     if row.action == "jump" and not row.jump_chain:
-        yield Problem(POLICY, name, f"{whose} action 'jump' has empty target", nbctl("set", POLICY, ref, "jump_chain=" + Blank("CHAIN")))
+        yield Problem(
+            POLICY,
+            name,
+            f"{whose} action 'jump' has empty target",
+            nbctl("set", POLICY, ref, "jump_chain=" + Blank("CHAIN")),
+        )
     elif row.action == "jump" and chain_number(db, router, row.jump_chain) is None:
         fact = f"{whose} action 'jump' follows to non-existent chain {row.jump_chain}; add a policy to that chain"
         yield Problem(
-            POLICY, name, fact, nbctl(f"--chain={row.jump_chain}", "lr-policy-add", router, Blank("PRIORITY"), Blank("MATCH"), "allow")
+            POLICY,
+            name,
+            fact,
+            nbctl(f"--chain={row.jump_chain}", "lr-policy-add", router, Blank("PRIORITY"), Blank("MATCH"), "allow"),
         )
 
 
 def route(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a static route with an invalid prefix or next hop, or whose next hop is on no port's network, or on all."""
+    """Reports a static route with an invalid prefix or next hop, or whose next hop is on no port's network,
+    or on all.
+    """
     row = db.get(LogicalRouterStaticRoute, ref)
     holders = db.referrers(LogicalRouter, "static_routes", ref)
     if row is None or not holders:
@@ -101,7 +118,9 @@ def route(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem(ROUTE, row.ip_prefix, fact, nbctl("set", ROUTE, ref, "nexthop=" + Blank("IP")))
     elif found is None and not _is_disabled(db, holders[0]):
         facts = topology.router(db, holders[0])
-        where = f"No path for static route {row.ip_prefix} on router {facts.name if facts else ''}; next hop {row.nexthop}"
+        where = (
+            f"No path for static route {row.ip_prefix} on router {facts.name if facts else ''}; next hop {row.nexthop}"
+        )
         if row.output_port or not row.nexthop:
             remedy = nbctl("set", ROUTE, ref, "output_port=" + Blank("PORT"))
         else:
@@ -119,7 +138,10 @@ def _ambiguity(db: Engine, router: str, next_hop: str, chosen: topology.RouterPo
     """The description of a link-local next hop that can be behind several ports; "" for any other next hop."""
     if not is_link_local(next_hop) or len(ports_towards(db, router, next_hop)) < 2:
         return ""
-    return f"the link-local next hop {next_hop} can be behind any port of the router, and output_port is not set; {chosen.name} is used"
+    return (
+        f"the link-local next hop {next_hop} can be behind any port of the router, and output_port is not set; "
+        f"{chosen.name} is used"
+    )
 
 
 def discarding(db: Engine, destination: Destination) -> Iterator[Problem]:
@@ -128,17 +150,26 @@ def discarding(db: Engine, destination: Destination) -> Iterator[Problem]:
     if is_group(destination, routes) and any(one.port is None for one in routes):
         network = parse_network(destination.network)
         shown = network.address if network and network.is_host else destination.network
-        fact = f'The ECMP route "{shown}" contains "discard" route, the whole group will drop traffic; delete that route or the others'
-        yield Problem(ROUTE, destination.network, fact, nbctl("lr-route-del", destination.router, destination.network, "discard"))
+        fact = (
+            f'The ECMP route "{shown}" contains "discard" route, the whole group will drop traffic; '
+            "delete that route or the others"
+        )
+        yield Problem(
+            ROUTE, destination.network, fact, nbctl("lr-route-del", destination.router, destination.network, "discard")
+        )
 
 
 def session(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a BFD session on a router port that does not exist."""
     row = db.get(BFD, ref)
     named = topology.router_port_named(db, row.logical_port) if row else None
-    if row is not None and (named is None or not (topology.router_port(db, named) or _is_disabled(db, topology.router_of(db, named)))):
+    if row is not None and (
+        named is None or not (topology.router_port(db, named) or _is_disabled(db, topology.router_of(db, named)))
+    ):
         fact = f'no router port is called "{row.logical_port}"; the BFD session does not run'
-        yield Problem("BFD", f"{row.logical_port} {row.dst_ip}", fact, nbctl("set", "BFD", ref, "logical_port=" + Blank("PORT")))
+        yield Problem(
+            "BFD", f"{row.logical_port} {row.dst_ip}", fact, nbctl("set", "BFD", ref, "logical_port=" + Blank("PORT"))
+        )
 
 
 def static_mac(db: Engine, ref: str) -> Iterator[Problem]:
@@ -164,7 +195,9 @@ def relaying_port(db: Engine, ref: str) -> Iterator[Problem]:
     primary = RouterPortOptions.dhcpv4_primary_ip(facts.options) if facts else ""
     if facts is not None and primary and agent_network(facts) is None:
         fact = f'options:dhcpv4_primary_ip "{primary}" is not an IPv4 address of the port; nothing is relayed'
-        yield Problem(PORT, facts.name, fact, nbctl("set", PORT, facts.name, "options:dhcpv4_primary_ip=" + Blank("IP")))
+        yield Problem(
+            PORT, facts.name, fact, nbctl("set", PORT, facts.name, "options:dhcpv4_primary_ip=" + Blank("IP"))
+        )
 
 
 def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
@@ -174,7 +207,10 @@ def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
     if facts is not None and name is not None and not db.find(LogicalSwitchPort, "name", name):
         fact = f'other_config:dhcp_relay_port "{name}" is not a port; its clients get no DHCP reply'
         yield Problem(
-            "Logical_Switch", facts.name, fact, nbctl("set", "Logical_Switch", ref, "other_config:dhcp_relay_port=" + Blank("PORT"))
+            "Logical_Switch",
+            facts.name,
+            fact,
+            nbctl("set", "Logical_Switch", ref, "other_config:dhcp_relay_port=" + Blank("PORT")),
         )
 
 
@@ -185,7 +221,13 @@ def control_plane(db: Engine, ref: str) -> Iterator[Problem]:
         name = row.name if row else ""
         if protocol not in PROTOCOLS:
             fact = f'meters "{protocol}" is not a known protocol; the choices are {", ".join(PROTOCOLS)}'
-            yield Problem("Copp", name, fact, nbctl("remove", "Copp", ref, "meters", quoted(protocol)), unknown=f"meters:{protocol}")
+            yield Problem(
+                "Copp",
+                name,
+                fact,
+                nbctl("remove", "Copp", ref, "meters", quoted(protocol)),
+                unknown=f"meters:{protocol}",
+            )
         elif not db.find(Meter, "name", meter):
             fact = f'meter "{meter}" of {protocol} does not exist; no limit applies until you create it with meter-add'
             yield Problem("Copp", name, fact, nbctl("meter-add", meter, "drop", Blank("RATE"), "pktps"))
@@ -196,12 +238,19 @@ def router(db: Engine, ref: str) -> Iterator[Problem]:
     facts = topology.router(db, ref)
     text = RouterOptions.mac_binding_age_threshold(facts.options) if facts else ""
     if facts is not None and text and parse_thresholds(text) == NEVER and text.strip("0;"):
-        fact = f'options:mac_binding_age_threshold "{text}" is not SECONDS or CIDR:SECONDS, separated by ";"; MAC bindings do not expire'
-        yield Problem(ROUTER, facts.name, fact, nbctl("set", ROUTER, ref, "options:mac_binding_age_threshold=" + Blank("SECONDS")))
+        fact = (
+            f'options:mac_binding_age_threshold "{text}" is not SECONDS or CIDR:SECONDS, separated by ";"; '
+            "MAC bindings do not expire"
+        )
+        yield Problem(
+            ROUTER, facts.name, fact, nbctl("set", ROUTER, ref, "options:mac_binding_age_threshold=" + Blank("SECONDS"))
+        )
 
 
 def port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports an invalid `address_mode` or routing protocol redirect, a one-sided `peer`, and a port with both a peer and a switch port."""
+    """Reports an invalid `address_mode` or routing protocol redirect, a one-sided `peer`, and a port with both a peer
+    and a switch port.
+    """
     row = db.get(LogicalRouterPort, ref)
     facts = topology.router_port(db, ref) if row else None
     if row is None or facts is None:
@@ -229,7 +278,11 @@ def _without_peer(db: Engine, row: LogicalRouterPort, peer: str) -> Problem:
         fact = f'peer "{peer}" is not a router port; they are not connected'
         if topology.PORTS_TOWARDS(db, row.name):
             return Problem(PORT, row.name, fact, nbctl("clear", PORT, row.name, "peer"), column="peer")
-        naming = [other.name for each in db.find(LogicalRouterPort, "peer", row.name) if (other := db.get(LogicalRouterPort, each))]
+        naming = [
+            other.name
+            for each in db.find(LogicalRouterPort, "peer", row.name)
+            if (other := db.get(LogicalRouterPort, each))
+        ]
         if not naming:
             fix = nbctl(
                 "lrp-add",
@@ -243,14 +296,22 @@ def _without_peer(db: Engine, row: LogicalRouterPort, peer: str) -> Problem:
             )
             return Problem(PORT, row.name, fact, fix, blamed=Row(PORT, peer, "name"))
         meant = naming[0] if len(naming) == 1 else Blank("PORT", naming)
-        return Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=" + atom(meant), joins=True), column="peer")
+        return Problem(
+            PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=" + atom(meant), joins=True), column="peer"
+        )
     fact = f'peer "{peer}" is not a router port that names this port as its peer; they are not connected'
     other = db.get(LogicalRouterPort, ref)
     if other and (topology.PORTS_TOWARDS(db, peer) or topology.router_port_named(db, other.peer or "")):
         # That port has a link of its own, which a new peer would cut.
-        return Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=" + Blank("PORT"), joins=True), column="peer")
+        return Problem(
+            PORT, row.name, fact, nbctl("set", PORT, row.name, "peer=" + Blank("PORT"), joins=True), column="peer"
+        )
     return Problem(
-        PORT, row.name, fact, nbctl("set", PORT, peer, "peer=" + atom(row.name), joins=True), blamed=Row(PORT, peer, "peer", ref)
+        PORT,
+        row.name,
+        fact,
+        nbctl("set", PORT, peer, "peer=" + atom(row.name), joins=True),
+        blamed=Row(PORT, peer, "peer", ref),
     )
 
 
@@ -259,15 +320,22 @@ def _daemon(db: Engine, name: str, port: topology.RouterPort) -> Iterator[Proble
         who = port.options[RouterPortOptions.routing_protocol_redirect]
         fact = f"Option 'routing-protocol-redirect' \"{who}\" is not a port of the same switch"
         yield Problem(
-            PORT, name, f"{fact}; nothing is redirected", nbctl("set", PORT, name, "options:routing-protocol-redirect=" + Blank("PORT"))
+            PORT,
+            name,
+            f"{fact}; nothing is redirected",
+            nbctl("set", PORT, name, "options:routing-protocol-redirect=" + Blank("PORT")),
         )
     elif not protocols(port):
         fact = "Option 'routing-protocol-redirect' is set but no known protocols were set via 'routing-protocols'"
-        yield Problem(PORT, name, f"{fact}; set BGP, BFD or both", nbctl("set", PORT, name, "options:routing-protocols=BGP"))
+        yield Problem(
+            PORT, name, f"{fact}; set BGP, BFD or both", nbctl("set", PORT, name, "options:routing-protocols=BGP")
+        )
 
 
 def interface(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a router port's invalid MAC address or networks, a duplicate name or attachment, and a gateway port on a gateway router."""
+    """Reports a router port's invalid MAC address or networks, a duplicate name or attachment, and a gateway port on a
+    gateway router.
+    """
     row = db.get(LogicalRouterPort, ref)
     if row is None:
         return
@@ -285,9 +353,16 @@ def interface(db: Engine, ref: str) -> Iterator[Problem]:
     holders = db.referrers(LogicalRouter, "ports", ref)
     if len(holders) > 1:
         fact = f"duplicate logical router port {row.name}: is in {len(holders)} routers; all but the first ignore it"
-        yield Problem(PORT, row.name, fact, nbctl("remove", ROUTER, Blank("ROUTER", list(_router_records(db, holders))), "ports", ref))
+        yield Problem(
+            PORT,
+            row.name,
+            fact,
+            nbctl("remove", ROUTER, Blank("ROUTER", list(_router_records(db, holders))), "ports", ref),
+        )
     if any(topology.switch_of(db, other) for other in db.find(LogicalSwitchPort, "name", row.name)):
-        fact = f"duplicate logical router port {row.name}: a switch's port has this name too, and is ignored; rename one"
+        fact = (
+            f"duplicate logical router port {row.name}: a switch's port has this name too, and is ignored; rename one"
+        )
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, "name=" + Blank("NAME")))
     attached = topology.PORTS_TOWARDS(db, row.name)
     if len(attached) > 1:
@@ -335,7 +410,9 @@ def too_many_networks(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def translation(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a NAT rule that has invalid addresses, has no gateway chassis, or has `external_mac` without `logical_port`."""
+    """Reports a NAT rule that has invalid addresses, has no gateway chassis, or has `external_mac` without
+    `logical_port`.
+    """
     row = db.get(NAT, ref)
     if row is None:
         return
@@ -346,19 +423,26 @@ def translation(db: Engine, ref: str) -> Iterator[Problem]:
         if holders:
             fact = contradiction(db, ref) or "external_ip and logical_ip are not two addresses of one family"
             yield Problem(
-                "NAT", name, f"{fact}; it is ignored", nbctl("set", "NAT", ref, "external_ip=" + Blank("IP"), "logical_ip=" + Blank("IP"))
+                "NAT",
+                name,
+                f"{fact}; it is ignored",
+                nbctl("set", "NAT", ref, "external_ip=" + Blank("IP"), "logical_ip=" + Blank("IP")),
             )
         return
     if not facts.is_placed and not _is_disabled(db, holders[0]):
         fact = "no chassis applies it: no port of the router has a gateway chassis"
         yield Problem("NAT", name, fact, nbctl("lrp-set-gateway-chassis", Blank("PORT"), Blank("CHASSIS")))
     if facts.port and facts.external_mac and not row.logical_port:
-        fact = "external_mac makes it distributed only together with logical_port; the gateway chassis applies it instead"
+        fact = (
+            "external_mac makes it distributed only together with logical_port; the gateway chassis applies it instead"
+        )
         yield Problem("NAT", name, fact, nbctl("set", "NAT", ref, "logical_port=" + Blank("PORT")))
 
 
 def centralized_floating_ip(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a distributed floating IP whose VM sends to its router on the gateway chassis, which does not translate for it."""
+    """Reports a distributed floating IP whose VM sends to its router on the gateway chassis, which does not translate
+    for it.
+    """
     row = db.get(NAT, ref)
     facts = nat(db, ref)
     vm = topology.switch_port_named(db, facts.logical_port) if facts and facts.mac and facts.logical_port else None
@@ -368,7 +452,10 @@ def centralized_floating_ip(db: Engine, ref: str) -> Iterator[Problem]:
     sides = (topology.switch_port(db, each) for each in topology.sides_towards_routers(db, switch))
     for port in (topology.router_port(db, side.peer) for side in sides if side and side.peer):
         if port and port.router == facts.port.router and not port.redirect and arp_responder_chassis(db, port):
-            fact = f"{port.name} has reside-on-redirect-chassis, so this distributed floating IP works only for a VM on the gateway chassis"
+            fact = (
+                f"{port.name} has reside-on-redirect-chassis, so this distributed floating IP works only for a VM on "
+                "the gateway chassis"
+            )
             yield Problem(
                 "NAT",
                 f"{row.type} {row.external_ip} {row.logical_ip}",

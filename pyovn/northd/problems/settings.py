@@ -64,7 +64,9 @@ def _has_any(columns: Sequence[str], row: Table) -> bool:
 
 def _parts() -> Iterator[tuple[Some, Callable[[Engine, str], Iterator[Problem]]]]:
     for name, table in tables_of(nb).items():
-        columns = [column for column in table.__columns__ if f"{name}.{column}" in _DECLARED and column != "external_ids"]
+        columns = [
+            column for column in table.__columns__ if f"{name}.{column}" in _DECLARED and column != "external_ids"
+        ]
         if columns:
             yield some(table, partial(_has_any, columns)), _looking_at(table, columns)
 

@@ -1,8 +1,8 @@
-"""Checks of ACLs that depend on the current members of address sets and port groups. ovn-northd does not log their results; only
-`ovn-nbctl problems` and the network map show them.
+"""Checks of ACLs that depend on the current members of address sets and port groups. ovn-northd does not log their
+results; only `ovn-nbctl problems` and the network map show them.
 
-An ACL is shadowed if, on every switch where it applies, earlier ACLs match all of its packets. That check skips the rows of a cloud
-management system (CMS), because a CMS overrides one policy by another on purpose.
+An ACL is shadowed if, on every switch where it applies, earlier ACLs match all of its packets. That check skips the
+rows of a cloud management system (CMS), because a CMS overrides one policy by another on purpose.
 """
 
 from __future__ import annotations
@@ -75,19 +75,26 @@ def _acls_on(db: Engine, switch: str) -> list[ACL]:
 
 
 def _precedes(rival: ACL, row: ACL) -> bool:
-    """Whether the ACL `rival` is evaluated before the ACL `row` and stops the packets that it matches. A `pass` ACL does not stop them for
-    later tiers.
+    """Whether the ACL `rival` is evaluated before the ACL `row` and stops the packets that it matches.
+
+    A `pass` ACL does not stop them for later tiers.
     """
-    is_earlier = rival.priority > row.priority if rival.tier == row.tier else rival.tier < row.tier and rival.action != "pass"
+    is_earlier = (
+        rival.priority > row.priority if rival.tier == row.tier else rival.tier < row.tier and rival.action != "pass"
+    )
     return is_earlier and place_of(rival) == place_of(row)
 
 
 def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
-    """The earlier ACLs that together match all packets of the ACL `row` on a switch; None if some packets still reach `row`."""
+    """The earlier ACLs that together match all packets of the ACL `row` on a switch; None if some packets still reach
+    `row`.
+    """
     left = _packets(db, row.match, switch)
     shadowing = []
     earlier = [each for each in _acls_on(db, switch) if _precedes(each, row)] if left else []
-    rivals = [(each, _packets(db, each.match, switch if match_uses(each.match).port_groups else "")) for each in earlier]
+    rivals = [
+        (each, _packets(db, each.match, switch if match_uses(each.match).port_groups else "")) for each in earlier
+    ]
     if has_gap(left, (box for _, boxes in rivals for box in boxes)):
         return None
     for rival, boxes in rivals:
@@ -113,7 +120,11 @@ def empty_groups(db: Engine, ref: str) -> Iterator[Problem]:
     if row is None:
         return
     for name in optional_groups(row.match):
-        lacking = (switch for switch in _switches_of(db, ref) if _ports(db, name, switch) == () and _packets(db, row.match, switch))
+        lacking = (
+            switch
+            for switch in _switches_of(db, ref)
+            if _ports(db, name, switch) == () and _packets(db, row.match, switch)
+        )
         switch = db.get(LogicalSwitch, next(lacking, ""))
         if switch is not None:
             fact = (
@@ -125,8 +136,9 @@ def empty_groups(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def remote_senders(db: Engine, ref: str) -> Iterator[Problem]:
-    """Warn of a `to-lport` ACL with a port group of senders, if a sender and a receiver are on different hosts. The receivers of an ACL
-    that refuses packets are all VMs of the switch, unless it names them.
+    """Warn of a `to-lport` ACL with a port group of senders, if a sender and a receiver are on different hosts.
+
+    The receivers of an ACL that refuses packets are all VMs of the switch, unless it names them.
     """
     row = db.get(ACL, ref)
     if row is None:
@@ -135,7 +147,9 @@ def remote_senders(db: Engine, ref: str) -> Iterator[Problem]:
     for group, switch in product(senders, _switches_of(db, ref)):
         near = _places(db, group, switch)
         if receivers:
-            is_affected = any(one != other for name in receivers for one, other in product(near, _places(db, name, switch)))
+            is_affected = any(
+                one != other for name in receivers for one, other in product(near, _places(db, name, switch))
+            )
         else:
             is_affected = row.action in REFUSING and any(_is_on_several_hosts(db, datapath) for datapath, _ in near)
         if is_affected:
@@ -156,13 +170,20 @@ def _is_on_several_hosts(db: Engine, datapath: str) -> bool:
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
-    """Report a shadowed ACL. If the earlier ACLs all have its verdict, or it is a default rule, the ACL is reported as redundant
-    (`is_idle`) rather than as a mistake.
+    """Report a shadowed ACL.
+
+    If the earlier ACLs all have its verdict, or it is a default rule, the ACL is reported as redundant (`is_idle`)
+    rather than as a mistake.
     """
     row = db.get(ACL, ref)
     groups = db.referrers(PortGroup, "acls", ref)
-    # Skip Neutron's default drop group, and the copies of its ACLs for logging. They have no `external_ids` for the filter of CMS rows.
-    if row is None or (row.name or "").startswith("neutron-") or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop")):
+    # Skip Neutron's default drop group, and the copies of its ACLs for logging. They have no `external_ids` for the
+    # filter of CMS rows.
+    if (
+        row is None
+        or (row.name or "").startswith("neutron-")
+        or set(groups).intersection(db.find(PortGroup, "name", "neutron_pg_drop"))
+    ):
         return
     rivals: dict[str, ACL] = {}
     for switch in _switches_of(db, ref):
@@ -178,7 +199,10 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def _is_default_deny(row: ACL) -> bool:
-    """Whether an ACL drops all IP traffic of its ports. It is meant to come last, whatever the other ACLs allow at present."""
+    """Whether an ACL drops all IP traffic of its ports.
+
+    It is meant to come last, whatever the other ACLs allow at present.
+    """
     uses = match_uses(row.match)
     selects_ports = uses.ports("inport") or uses.ports("outport") or uses.residents
     return _verdict(row) == "drop" and uses.fields <= {"inport", "outport", "ip", "ip4", "ip6"} and not selects_ports
@@ -191,7 +215,11 @@ def _problem(row: ACL, rivals: list[ACL]) -> Problem:
     opposed = [] if _is_default_deny(row) else [each for each in rivals if _verdict(each) != _verdict(row)]
     first = min(opposed or rivals, key=lambda each: (each.tier, -each.priority))
     tier = [f"tier={first.tier}"] if first.tier != row.tier else []
-    remedy = nbctl("set", "ACL", row.uuid, *tier, f"priority={first.priority + 1}") if opposed and first.priority < MAX_PRIORITY else ""
+    remedy = (
+        nbctl("set", "ACL", row.uuid, *tier, f"priority={first.priority + 1}")
+        if opposed and first.priority < MAX_PRIORITY
+        else ""
+    )
     return Problem("ACL", row.name or row.uuid, fact, remedy, is_idle=not opposed)
 
 

@@ -1,4 +1,6 @@
-"""Mistakes in logical switch ports and forwarding groups: bad addresses, missing peers, duplicate addresses, loops of switches."""
+"""Mistakes in logical switch ports and forwarding groups: bad addresses, missing peers, duplicate addresses, loops of
+switches.
+"""
 
 from __future__ import annotations
 
@@ -32,21 +34,32 @@ PORT = "Logical_Switch_Port"
 
 
 def switch_port(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports invalid addresses, a port in two switches, and a missing peer. One query does all these checks, to save overhead on the many
-    ports.
+    """Reports invalid addresses, a port in two switches, and a missing peer.
+
+    One query does all these checks, to save overhead on the many ports.
     """
     row = db.get(LogicalSwitchPort, ref)
     if row is None:
         return
     for text in row.addresses:
         if text not in WORDS and "dynamic" not in text.split() and not _is_whole(text):
-            yield Problem(PORT, row.name, f'addresses "{text}" is not "MAC [IP...]"; text after the last valid address is ignored',
-                          nbctl("lsp-set-addresses", row.name, Blank("MAC IP")))  # fmt: skip
+            yield Problem(
+                PORT,
+                row.name,
+                f'addresses "{text}" is not "MAC [IP...]"; text after the last valid address is ignored',
+                nbctl("lsp-set-addresses", row.name, Blank("MAC IP")),
+            )
     for text in row.port_security:
         if parse_entry(text) is None:
-            effect = "the entry is ignored" + ("" if entries_in_effect(row.port_security) else ", so port security is off")
-            yield Problem(PORT, row.name, f'port_security "{text}" is not "MAC [IP...]"; {effect}',
-                          nbctl("lsp-set-port-security", row.name, Blank("MAC IP")))  # fmt: skip
+            effect = "the entry is ignored" + (
+                "" if entries_in_effect(row.port_security) else ", so port security is off"
+            )
+            yield Problem(
+                PORT,
+                row.name,
+                f'port_security "{text}" is not "MAC [IP...]"; {effect}',
+                nbctl("lsp-set-port-security", row.name, Blank("MAC IP")),
+            )
     holders = db.referrers(LogicalSwitch, "ports", ref)
     if len(holders) > 1:
         yield in_several_switches(db, row, holders)
@@ -86,10 +99,15 @@ def _kind(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
             PORT,
             row.name,
             fact,
-            nbctl("set", PORT, row.name, "options:virtual-ip=" + Blank("IP"), "options:virtual-parents=" + Blank("PORT")),
+            nbctl(
+                "set", PORT, row.name, "options:virtual-ip=" + Blank("IP"), "options:virtual-parents=" + Blank("PORT")
+            ),
         )
     if port is not None and port.type == "switch" and topology.joined(db, row.uuid) is None:
-        fact = f'peer "{row.peer or ""}" is not a port of type switch that names this port as its peer; set the peer on both'
+        fact = (
+            f'peer "{row.peer or ""}" is not a port of type switch that names this port as its peer; '
+            "set the peer on both"
+        )
         yield Problem(
             PORT,
             row.name,
@@ -112,9 +130,14 @@ def _forbidden_address(db: Engine, row: LogicalSwitchPort) -> Iterator[Problem]:
     for addresses in port.addresses:
         mac = int(addresses.mac.replace(":", ""), 16)
         for network in (*addresses.ipv4, *addresses.ipv6):
-            if not any(allows_source(entry, mac, 6 if network.is_ipv6 else 4, number_of(network.address)) for entry in entries):
+            if not any(
+                allows_source(entry, mac, 6 if network.is_ipv6 else 4, number_of(network.address)) for entry in entries
+            ):
                 own = f"{addresses.mac} {network.address}"
-                fact = f"port_security does not allow {own}, which is the port's own address; packets from that address are dropped"
+                fact = (
+                    f"port_security does not allow {own}, which is the port's own address; "
+                    "packets from that address are dropped"
+                )
                 yield Problem(PORT, port.name, fact, nbctl("lsp-set-port-security", port.name, *row.port_security, own))
 
 
@@ -167,13 +190,16 @@ def shared_mac(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def _duplicate(db: Engine, address: str, name: str, holders: Iterable[str]) -> Iterator[Problem]:
-    """The problem of a port if another one has its address and should keep it: a router's, or else one with an earlier name."""
+    """The problem of a port if another one has its address and should keep it: a router's, or else one with an earlier
+    name.
+    """
     for other in holders:
         kept, own = (_holder(db, other), _holder(db, name)) if other != name else (None, None)
         if not kept or not own or (kept.kind != "router", other) > (own.kind != "router", name):
             continue
         if kept.kind == "router" and address in own.ips:
-            # The router may be the one that is wrong, so the user must choose a new address for a VM that still uses this one.
+            # The router may be the one that is wrong, so the user must choose a new address for a VM that still uses
+            # this one.
             own = own._replace(ips=(*own.ips, Blank("IP")))
         if fault := duplicate_fault(address, kept, own):
             problem = problem_of(db, fault)
@@ -216,13 +242,24 @@ def loop(db: Engine, ref: str) -> Iterator[Problem]:
         if there in seen:
             fact = "peer: there is a second path to the other switch, so packets loop; remove one of the paths"
             yield Problem(
-                PORT, name, fact, nbctl("lsp-del", Guess(name, "PORT", "any link of the loop may be the wrong one")), column="peer"
+                PORT,
+                name,
+                fact,
+                nbctl("lsp-del", Guess(name, "PORT", "any link of the loop may be the wrong one")),
+                column="peer",
             )
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (LogicalSwitchPort, switch_port), (_JOINING, loop), (ForwardingGroup, forwarding_group),
-)  # fmt: skip
+    (LogicalSwitchPort, switch_port),
+    (_JOINING, loop),
+    (ForwardingGroup, forwarding_group),
+)
 """The checks of this module, each with the table or collection whose items it checks."""
-SHOWN_PARTS = ((LogicalSwitchPort, shared_mac), (some(LogicalSwitchPort, lambda row: row.type == "virtual"), virtual_port))
-"""ovn-northd does not log these. That saves it an index of all MAC addresses, and a CMS may change the parents later."""
+SHOWN_PARTS = (
+    (LogicalSwitchPort, shared_mac),
+    (some(LogicalSwitchPort, lambda row: row.type == "virtual"), virtual_port),
+)
+"""ovn-northd does not log these. That saves it an index of all MAC addresses, and a CMS may change the
+parents later.
+"""

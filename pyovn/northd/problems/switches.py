@@ -39,19 +39,28 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports an invalid `subnet` or `ipv6_prefix`, and network functions that the switch cannot reach."""
     facts = topology.switch(db, ref)
     yield from reachable_functions(db, ref)
-    for key, understood in ((SwitchConfig.subnet, good_subnet), (SwitchConfig.ipv6_prefix, good_prefix)) if facts else ():
+    for key, understood in (
+        ((SwitchConfig.subnet, good_subnet), (SwitchConfig.ipv6_prefix, good_prefix)) if facts else ()
+    ):
         text = facts.other_config.get(key, "") if facts else ""
         if text and not understood(text):
             fact = f'other_config:{key} "{text}" is not a valid network; it is ignored'
-            yield Problem(SWITCH, facts.name if facts else "", fact, nbctl("set", SWITCH, ref, f"other_config:{key}=" + Blank("NETWORK")))
+            yield Problem(
+                SWITCH,
+                facts.name if facts else "",
+                fact,
+                nbctl("set", SWITCH, ref, f"other_config:{key}=" + Blank("NETWORK")),
+            )
 
 
 def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a switch whose localnet port sees only one direction of routed connections, and drops their replies as invalid.
+    """Reports a switch whose localnet port sees only one direction of routed connections, and drops their replies as
+    invalid.
 
-    Each host routes its own VMs' packets, so they do not leave by this localnet port, but the replies arrive by it. With
-    `reside-on-redirect-chassis`, the replies arrive on the gateway chassis, which has not seen the requests that other hosts have routed.
-    A load balancer makes the localnet port use conntrack, and any ACL makes the switch drop invalid packets.
+    Each host routes its own VMs' packets, so they do not leave by this localnet port, but the replies arrive by it.
+    With `reside-on-redirect-chassis`, the replies arrive on the gateway chassis, which has not seen the requests that
+    other hosts have routed. A load balancer makes the localnet port use conntrack, and any ACL makes the switch drop
+    invalid packets.
     """
     side = topology.switch_port(db, ref)
     if side is None or side.peer is None or not topology.wires(db, side.switch):
@@ -91,13 +100,16 @@ def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
                 f'vips "{key}" = "{value}" is not IP[:PORT] with backends IP[:PORT] of the same family; '
                 "a VIP with a port needs backends with ports"
             )
-            remedy = nbctl("lb-del", ref, key, "--", "lb-add", row.name if row else "", Blank("IP:PORT"), Blank("IP:PORT,IP:PORT"))
+            remedy = nbctl(
+                "lb-del", ref, key, "--", "lb-add", row.name if row else "", Blank("IP:PORT"), Blank("IP:PORT,IP:PORT")
+            )
             yield Problem("Load_Balancer", row.name if row else "", f"{fact}; it is ignored", remedy)
 
 
 def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports an entry of `ip_port_mappings` that is invalid or names no port. The message for an invalid one quotes all entries, so it is
-    logged again when any entry changes.
+    """Reports an entry of `ip_port_mappings` that is invalid or names no port.
+
+    The message for an invalid one quotes all entries, so it is logged again when any entry changes.
     """
     row = db.get(LoadBalancer, ref)
     lb = balancer(db, ref)
@@ -133,7 +145,9 @@ def qos(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a log meter that does not exist, or a network function group on an ACL whose action does not support one."""
+    """Reports a log meter that does not exist, or a network function group on an ACL whose action does not
+    support one.
+    """
     row = db.get(ACL, ref)
     if row is not None and row.log and row.meter and not db.find(Meter, "name", row.meter):
         fact = f'meter "{row.meter}" does not exist; the log rate is not limited until you create it with meter-add'
@@ -148,31 +162,48 @@ def group(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports a network function group without a healthy member."""
     row = db.get(NetworkFunctionGroup, ref)
     if row is not None and not row.network_function:
-        yield Problem("Network_Function_Group", row.name, "has no network_function", nbctl("nfg-add-nf", row.name, Blank("FUNCTION")))
+        yield Problem(
+            "Network_Function_Group",
+            row.name,
+            "has no network_function",
+            nbctl("nfg-add-nf", row.name, Blank("FUNCTION")),
+        )
     elif row is not None and active(db, ref) is None:
         fact = f"no healthy network_function is in it; fallback to {fallback(row)}"
         yield Problem("Network_Function_Group", row.name, fact, nbctl("nfg-add-nf", row.name, Blank("FUNCTION")))
 
 
 def function(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a health check that cannot run, because the probe addresses are not configured or a port is on no switch."""
+    """Reports a health check that cannot run, because the probe addresses are not configured or a port is
+    on no switch.
+    """
     row = db.get(NetworkFunction, ref)
     if row is None or row.health_check is None:
         return
     if probe_addresses(db) is None:
-        fact = "its health is not checked: NB_Global's options svc_monitor_ip and svc_monitor_ip_dst are not two addresses"
-        remedy = nbctl("set", "NB_Global", ".", "options:svc_monitor_ip=" + Blank("IP"), "options:svc_monitor_ip_dst=" + Blank("IP"))
+        fact = (
+            "its health is not checked: NB_Global's options svc_monitor_ip and svc_monitor_ip_dst are not two addresses"
+        )
+        remedy = nbctl(
+            "set",
+            "NB_Global",
+            ".",
+            "options:svc_monitor_ip=" + Blank("IP"),
+            "options:svc_monitor_ip_dst=" + Blank("IP"),
+        )
         yield Problem("Network_Function", row.name, fact, remedy)
     for port in (row.outport, row.inport):
         if topology.switch_port(db, port) is None:
             name = port_name(db, port)
             remedy = nbctl("add", SWITCH, Blank("SWITCH"), "ports", port)
-            yield Problem("Network_Function", row.name, f"its health is not checked: port {name} is on no switch", remedy)
+            yield Problem(
+                "Network_Function", row.name, f"its health is not checked: port {name} is on no switch", remedy
+            )
 
 
 def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
-    """Reports a switch that lacks the ports of its active network function, or that has no connection tracking, which redirecting replies
-    needs.
+    """Reports a switch that lacks the ports of its active network function, or that has no connection tracking, which
+    redirecting replies needs.
     """
     switch = topology.switch(db, ref)
     for members, _ in redirections(db, ref) if switch else ():
@@ -180,16 +211,28 @@ def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
         used_by = db.get(NetworkFunctionGroup, members)
         name = switch.name if switch else ""
         if row is not None and pair_on(db, ref, row) is None:
-            fact = f"ports not found on switch {name}; give it children of {port_name(db, row.inport)} and {port_name(db, row.outport)}"
+            fact = (
+                f"ports not found on switch {name}; give it children of {port_name(db, row.inport)} and "
+                f"{port_name(db, row.outport)}"
+            )
             remedy = nbctl("lsp-add", name, Blank("PORT"), port_name(db, row.inport), Blank("TAG"))
             yield Problem("Network_Function", row.name, fact, remedy)
         if used_by is not None and not policy(db, ref).is_stateful:
-            fact = f"switch {name} tracks no connections; ACLs with network functions are ignored there until one is allow-related"
-            yield Problem("Network_Function_Group", used_by.name, fact, nbctl("acl-add", name, "from-lport", "1", "ip", "allow-related"))
+            fact = (
+                f"switch {name} tracks no connections; ACLs with network functions are ignored there until one "
+                "is allow-related"
+            )
+            yield Problem(
+                "Network_Function_Group",
+                used_by.name,
+                fact,
+                nbctl("acl-add", name, "from-lport", "1", "ip", "allow-related"),
+            )
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (LogicalSwitch, switch), (LoadBalancer, load_balancer), (LoadBalancer, port_mappings), (LoadBalancer, sctp_health_checks),
-    (QoS, qos), (ACL, acl), (NetworkFunctionGroup, group), (NetworkFunction, function), (topology.SIDES, routed_vlan),
+    (LogicalSwitch, switch), (LoadBalancer, load_balancer), (LoadBalancer, port_mappings),
+    (LoadBalancer, sctp_health_checks), (QoS, qos), (ACL, acl), (NetworkFunctionGroup, group),
+    (NetworkFunction, function), (topology.SIDES, routed_vlan),
 )  # fmt: skip
 """The checks of this module, each with the table or collection whose items it checks."""

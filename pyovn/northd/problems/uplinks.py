@@ -42,12 +42,18 @@ def empty_group(db: Engine, ref: str) -> Iterator[Problem]:
             Guess(hosts[0], "HOST", "no other host has a bridge mapping") if len(hosts) == 1 else Blank("HOST"),
             "1",
         )
-        yield Problem(ROUTER_PORT, row.name, f"no host is its gateway, because its HA chassis group {group.name} has no members", remedy)
+        yield Problem(
+            ROUTER_PORT,
+            row.name,
+            f"no host is its gateway, because its HA chassis group {group.name} has no members",
+            remedy,
+        )
 
 
 def _uplink(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    """The switch by which a gateway's default route leaves, if no port there has the next hop. A link-local next hop counts only with
-    `output_port`.
+    """The switch by which a gateway's default route leaves, if no port there has the next hop.
+
+    A link-local next hop counts only with `output_port`.
     """
     row = db.get(LogicalRouterStaticRoute, ref)
     route = configured_route(db, ref)
@@ -56,7 +62,9 @@ def _uplink(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     side = topology.switch_port(db, route.port.peer) if route.port.peer else None
     if side is None or topology.wires(db, side.switch) or BY_ADDRESS(db, (side.switch, route.next_hop)):
         return
-    if not is_link_local(route.next_hop) or (row.output_port and len(topology.sides_towards_routers(db, side.switch)) == 1):
+    if not is_link_local(route.next_hop) or (
+        row.output_port and len(topology.sides_towards_routers(db, side.switch)) == 1
+    ):
         yield side.switch, ref
 
 
@@ -81,6 +89,8 @@ def session(db: Engine, ref: str) -> Iterator[Problem]:
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (
-    (some(LogicalRouterPort, lambda row: row.ha_chassis_group is not None), empty_group), (_UPLINKS, dead_end), (BFD, session),
-)  # fmt: skip
+    (some(LogicalRouterPort, lambda row: row.ha_chassis_group is not None), empty_group),
+    (_UPLINKS, dead_end),
+    (BFD, session),
+)
 """The checks of this module, each with the table or collection whose items it checks."""

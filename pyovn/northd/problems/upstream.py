@@ -25,10 +25,15 @@ def _affected_hosts(db: Engine) -> int:
 
 
 def only_tag(db: Engine, ref: str) -> Iterator[Problem]:
-    """Warns of a VLAN that is only in `tag`, even in a CMS's row, because a change to upstream's ovn-northd would lose it."""
+    """Warns of a VLAN that is only in `tag`, even in a CMS's row, because a change to upstream's ovn-northd would lose
+    it.
+    """
     row = db.get(LogicalSwitchPort, ref)
     if row is not None:
-        fact = f"VLAN {row.tag} is in tag but not in tag_request, which is a risk in an upgrade; {Difference.ONLY_TAG.sentence}"
+        fact = (
+            f"VLAN {row.tag} is in tag but not in tag_request, which is a risk in an upgrade; "
+            f"{Difference.ONLY_TAG.sentence}"
+        )
         yield Problem(PORT, row.name, fact, nbctl("set", PORT, row.name, f"tag_request={row.tag}"))
 
 
@@ -47,7 +52,9 @@ def own_address(db: Engine, ref: str) -> Iterator[Problem]:
     row = db.get(NAT, ref)
     if row and ":" not in row.external_ip and _affected_hosts(db):
         advice = "if the VM gives up its lease, turn off its detection of duplicate addresses"
-        yield Problem("NAT", f"{row.type} {row.external_ip} {row.logical_ip}", f"{Difference.OWN_ADDRESS.sentence}; {advice}")
+        yield Problem(
+            "NAT", f"{row.type} {row.external_ip} {row.logical_ip}", f"{Difference.OWN_ADDRESS.sentence}; {advice}"
+        )
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

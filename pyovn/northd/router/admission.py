@@ -19,19 +19,26 @@ ADMISSION = Stage.LR_IN_ADMISSION
 
 def admission(db: Engine, traits: Routing) -> Iterator[Flow]:
     """Flows that drop frames which no router port accepts."""
-    # Drop path MTU errors that arrive through a tunnel, because they concern the tunnel and not a path through this router.
+    # Drop path MTU errors that arrive through a tunnel, because they concern the tunnel and not a path through this
+    # router.
     yield Flow(ADMISSION, 110, f"{PATH_MTU_ERROR} && flags.tunnel_rx == 1", DROP)
     # Drop VLAN-tagged frames and frames with a multicast source address; neither is valid in a logical network.
     yield Flow(ADMISSION, 100, "vlan.present || eth.src[40]", DROP)
 
 
 def port_admission(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that accept multicast frames and frames for the router port's own MAC address. A disabled port gets no such flows."""
+    """Flows that accept multicast frames and frames for the router port's own MAC address.
+
+    A disabled port gets no such flows.
+    """
     if not port.enabled:
         return
     keep = f"{PORT_MAC} = {port.mac}; {NEXT}"
     yield Flow(ADMISSION, 50, f"eth.mcast && inport == {port.json}", keep, hint=port.uuid)
-    addressed = f"eth.dst == {router_macs(db, port)} && inport == {port.json}{'' if serves_vtep(db, port) else where_central(db, port)}"
+    addressed = (
+        f"eth.dst == {router_macs(db, port)} "
+        f"&& inport == {port.json}{'' if serves_vtep(db, port) else where_central(db, port)}"
+    )
     yield Flow(ADMISSION, 50, addressed, measuring(db, port) + keep, hint=port.uuid)
     if measuring(db, port):
         yield Flow(ADMISSION, 55, f"{addressed} && {unmeasured(port)}", keep, hint=port.uuid)

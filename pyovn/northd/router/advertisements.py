@@ -31,7 +31,11 @@ MIN_INTERVAL_S = 3
 def settings(db: Engine, ref: str) -> dict[str, str]:
     """A port's `ipv6_ra_configs`; empty without a valid `address_mode`."""
     row = db.get(nb.LogicalRouterPort, ref)
-    return row.ipv6_ra_configs if row and not row.peer and RouterAdvertisements.address_mode(row.ipv6_ra_configs) in MODES else {}
+    return (
+        row.ipv6_ra_configs
+        if row and not row.peer and RouterAdvertisements.address_mode(row.ipv6_ra_configs) in MODES
+        else {}
+    )
 
 
 def _prefixes(port: RouterPort) -> tuple[Network, ...]:
@@ -70,7 +74,9 @@ def _parts(port: RouterPort, ra_configs: dict[str, str], prefixes: tuple[Network
 
 
 def binding_options(db: Engine, row: nb.LogicalRouterPort, port: RouterPort) -> dict[str, str]:
-    """The Port_Binding options for ovn-controller: whether to request prefixes, and the contents of periodic advertisements."""
+    """The Port_Binding options for ovn-controller: whether to request prefixes, and the contents of periodic
+    advertisements.
+    """
     options: dict[str, str] = {}
     delegated = leased_prefixes(db, port)
     if delegated:
@@ -96,11 +102,15 @@ def _periodic(ra_configs: dict[str, str], row: nb.LogicalRouterPort, port: Route
     preference = ra_configs.get(RouterAdvertisements.router_preference)
     own = next(network.address for network in port.ipv6 if network.address.startswith("fe80:"))
     values = {
-        RouterAdvertisements.send_periodic: "true", RouterAdvertisements.address_mode: RouterAdvertisements.address_mode(ra_configs),
-        RouterAdvertisements.max_interval: str(longest), RouterAdvertisements.min_interval: str(shortest),
-        "src_addr": own, "src_eth": port.mac, "prf": preference if preference in ("HIGH", "LOW") else "MEDIUM",
+        RouterAdvertisements.send_periodic: "true",
+        RouterAdvertisements.address_mode: RouterAdvertisements.address_mode(ra_configs),
+        RouterAdvertisements.max_interval: str(longest),
+        RouterAdvertisements.min_interval: str(shortest),
+        "src_addr": own,
+        "src_eth": port.mac,
+        "prf": preference if preference in ("HIGH", "LOW") else "MEDIUM",
         "prefixes": " ".join([*(network.cidr for network in _prefixes(port)), *row.ipv6_prefix]),
-    }  # fmt: skip
+    }
     if mtu >= MIN_MTU:
         values["mtu"] = str(mtu)
     values |= {
@@ -129,8 +139,8 @@ _ASKING = index((some(nb.LogicalRouterPort, lambda row: RouterPortOptions.prefix
 
 
 def leased_prefixes(db: Engine, port: RouterPort) -> str:
-    """Like `delegated_prefixes`, but without the prefixes if the `prefix` or `prefix_delegation` option was removed, since no chassis then
-    renews the lease.
+    """Like `delegated_prefixes`, but without the prefixes if the `prefix` or `prefix_delegation` option was removed,
+    since no chassis then renews the lease.
     """
     reported = delegated_prefixes(db, port.name)
     if not reported or (RouterPortOptions.prefix(port.options) and _ASKING(db, port.router)):

@@ -1,5 +1,6 @@
-"""For dynamic routing: finds the router ports that advertise a router's NAT addresses and VIPs. These are the router's own ports and those
-of neighboring routers.
+"""For dynamic routing: finds the router ports that advertise a router's NAT addresses and VIPs.
+
+These are the router's own ports and those of neighboring routers.
 """
 
 from __future__ import annotations
@@ -21,8 +22,8 @@ class Announcer(NamedTuple):
     port: str
     """The name of the advertising router port."""
     via: str
-    """The name of the port by which the router that owns the addresses is connected to the advertising port; empty if both routers are the
-    same.
+    """The name of the port by which the router that owns the addresses is connected to the advertising port; empty if
+    both routers are the same.
     """
 
 

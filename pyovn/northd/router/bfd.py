@@ -22,4 +22,6 @@ def messages(db: Engine, port: RouterPort) -> Iterator[Flow]:
         if networks:
             own = any_of(networks)
             yield Flow(INPUT, 110, f"{ip}.src == {own} && udp.dst == {PORT}", "next; ", hint=port.uuid)
-            yield Flow(INPUT, 110, f"{ip}.dst == {own} && udp.dst == {PORT}", "handle_bfd_msg(); ", hint=port.uuid, meter=meter)
+            yield Flow(
+                INPUT, 110, f"{ip}.dst == {own} && udp.dst == {PORT}", "handle_bfd_msg(); ", hint=port.uuid, meter=meter
+            )

@@ -1,6 +1,8 @@
-"""`redirect-type=bridged`: packets for a gateway port reach its chassis through the physical network, not through a tunnel.
+"""`redirect-type=bridged`: packets for a gateway port reach its chassis through the physical network, not through a
+tunnel.
 
-They are sent from and to the port's MAC address, and the gateway chassis routes them a second time, as if they came from outside.
+They are sent from and to the port's MAC address, and the gateway chassis routes them a second time, as if they came
+from outside.
 """
 
 from __future__ import annotations
@@ -27,26 +29,33 @@ def to_gateway(db: Engine, port: RouterPort) -> Iterator[Flow]:
     if port.redirect and port.is_bridged:
         elsewhere = f"!{resident(port.redirect)}"
         to_port = f"eth.dst = {port.mac};"
-        yield Flow(Stage.LR_IN_ARP_RESOLVE, 50, f"outport == {port.json} && {elsewhere}", f"{to_port} {NEXT}", hint=port.uuid)
+        yield Flow(
+            Stage.LR_IN_ARP_RESOLVE, 50, f"outport == {port.json} && {elsewhere}", f"{to_port} {NEXT}", hint=port.uuid
+        )
         match = f"outport == {quoted(port.redirect)} && {elsewhere}"
         yield Flow(Stage.LR_IN_ARP_REQUEST, 210, match, f"{to_port} {OUTPUT}", hint=port.uuid)
 
 
 def to_external_address(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Flows that skip ingress NAT for packets that another chassis has redirected here and that are addressed to a NAT address.
+    """Flows that skip ingress NAT for packets that another chassis has redirected here and that are addressed to a NAT
+    address.
 
-    Such packets are outbound, although they enter by the gateway port. Their destination is translated only after they have left by that
-    port, where their source is translated.
+    Such packets are outbound, although they enter by the gateway port. Their destination is translated only after they
+    have left by that port, where their source is translated.
     """
     if nat.port is None or not nat.port.is_bridged:
         return
     # Hairpin packets have the same MAC addresses, so exclude them by the loopback bit.
-    redirected = f"inport == {nat.port.json} && eth.src == {nat.port.mac} && eth.dst == {nat.port.mac} && {EGRESS_LOOPBACK} == 0"
+    redirected = (
+        f"inport == {nat.port.json} && eth.src == {nat.port.mac} && eth.dst == {nat.port.mac} && {EGRESS_LOOPBACK} == 0"
+    )
     match = f"{redirected} && {nat.ip}.dst == {nat.external.address}"
     yield Flow(Stage.LR_IN_UNSNAT, BEFORE_NAT, match, f"{IS_REDIRECTED} = 1; {NEXT}", hint=nat.uuid)
     yield Flow(Stage.LR_IN_DNAT, BEFORE_NAT, match, NEXT, hint=nat.uuid)
     match = f"{IS_REDIRECTED} == 1 && outport == {nat.port.json} && {nat.ip}.dst == {nat.external.address}"
-    yield Flow(Stage.LR_IN_ARP_RESOLVE, BEFORE_NAT, match, f"eth.dst = {nat.mac or nat.port.mac}; {NEXT}", hint=nat.uuid)
+    yield Flow(
+        Stage.LR_IN_ARP_RESOLVE, BEFORE_NAT, match, f"eth.dst = {nat.mac or nat.port.mac}; {NEXT}", hint=nat.uuid
+    )
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:

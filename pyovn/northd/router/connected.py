@@ -8,7 +8,15 @@ from pyovn.northd.addresses import Network
 from pyovn.northd.bfd import PORT, is_run
 from pyovn.northd.flow import ALWAYS, DROP, NEXT, Flow
 from pyovn.northd.pipeline import Stage
-from pyovn.northd.registers import ECMP_GROUP, IS_IPV4_NEXT_HOP, NEXT_HOP_IPV4, NEXT_HOP_IPV6, ROUTE_TABLE, SOURCE_IPV4, SOURCE_IPV6
+from pyovn.northd.registers import (
+    ECMP_GROUP,
+    IS_IPV4_NEXT_HOP,
+    NEXT_HOP_IPV4,
+    NEXT_HOP_IPV6,
+    ROUTE_TABLE,
+    SOURCE_IPV4,
+    SOURCE_IPV6,
+)
 from pyovn.northd.router.traits import Routing
 from pyovn.northd.topology import RouterPort
 from pyovn.query import Engine
@@ -17,7 +25,9 @@ ROUTING = Stage.LR_IN_IP_ROUTING
 NETWORK_ID = Stage.LR_IN_NETWORK_ID
 
 STATIC_SOURCE, LEARNED, STATIC, CONNECTED = 0, 2, 4, 6
-"""Priority offsets for routes of equal prefix length, lowest first: `src-ip` static, learned, `dst-ip` static, connected."""
+"""Priority offsets for routes of equal prefix length, lowest first: `src-ip` static, learned, `dst-ip` static,
+connected.
+"""
 
 MAX_NETWORK_ID = 15
 """The highest value of `flags.network_id`. A port's networks beyond this index get id 0, that of its first network."""
@@ -29,14 +39,20 @@ def priority(prefix_length: int, origin: int) -> int:
 
 
 def to_next_hop(next_hop: str | None, source: Network | None, port: RouterPort, *, ipv6: bool) -> str:
-    """The actions that set a route's next hop (None: the destination), source address (None: the port has none) and egress port."""
-    register, source_register, field = (NEXT_HOP_IPV6, SOURCE_IPV6, "ip6.dst") if ipv6 else (NEXT_HOP_IPV4, SOURCE_IPV4, "ip4.dst")
+    """The actions that set a route's next hop (None: the destination), source address (None: the port has none) and
+    egress port.
+    """
+    register, source_register, field = (
+        (NEXT_HOP_IPV6, SOURCE_IPV6, "ip6.dst") if ipv6 else (NEXT_HOP_IPV4, SOURCE_IPV4, "ip4.dst")
+    )
     own = f"{source_register} = {source.address}; " if source else ""
     return f"{register} = {next_hop or field}; {own}eth.src = {port.mac}; outport = {port.json}; "
 
 
 def scoped(port: RouterPort, network: str, match: str) -> str:
-    """Restrict the match of an IPv6 link-local route to packets from `port`, because every router port has the same link-local network."""
+    """Restrict the match of an IPv6 link-local route to packets from `port`, because every router port has the same
+    link-local network.
+    """
     return f"inport == {port.json} && {match}" if network.startswith("fe80:") else match
 
 
@@ -45,8 +61,8 @@ def routing(db: Engine, traits: Routing) -> Iterator[Flow]:
     yield Flow(Stage.LR_IN_IP_ROUTING_PRE, 0, ALWAYS, f"{ROUTE_TABLE} = 0; {NEXT}")
     # Router solicitations and advertisements are never routed.
     yield Flow(ROUTING, 10550, "nd_rs || nd_ra", DROP)
-    # Skip the ECMP stages for packets without an ECMP group, whose next hop is already known. If no policy matches, keep the route's next
-    # hop.
+    # Skip the ECMP stages for packets without an ECMP group, whose next hop is already known. If no policy matches,
+    # keep the route's next hop.
     yield Flow(Stage.LR_IN_IP_ROUTING_ECMP, 150, f"{ECMP_GROUP} == 0", NEXT)
     yield Flow(Stage.LR_IN_POLICY, 0, ALWAYS, f"{ECMP_GROUP} = 0; {NEXT}")
     yield Flow(Stage.LR_IN_POLICY_ECMP, 150, f"{ECMP_GROUP} == 0", NEXT)
@@ -73,8 +89,13 @@ def forwarding(db: Engine, port: RouterPort, match: str, priority: int, chosen: 
 
 
 def network_numbers(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that record which of the port's networks contains the next hop. SNAT to the port's address uses that number."""
+    """Flows that record which of the port's networks contains the next hop.
+
+    SNAT to the port's address uses that number.
+    """
     for version, register, networks in ((4, NEXT_HOP_IPV4, port.ipv4), (6, NEXT_HOP_IPV6, port.given_ipv6)):
         for number, network in enumerate(networks):
             match = f"outport == {port.json} && ip{version} && {register} == {network.address}/{network.prefix}"
-            yield Flow(NETWORK_ID, 110, match, f"flags.network_id = {number if number <= MAX_NETWORK_ID else 0}; {NEXT}")
+            yield Flow(
+                NETWORK_ID, 110, match, f"flags.network_id = {number if number <= MAX_NETWORK_ID else 0}; {NEXT}"
+            )

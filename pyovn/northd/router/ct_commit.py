@@ -39,7 +39,9 @@ def commits_all(db: Engine, ref: str) -> bool:
 
 
 def ct_commit_all_flows(db: Engine, router: Router) -> Iterator[Flow]:
-    """Every connection through a gateway router, or through a gateway port, is committed in both the SNAT and the DNAT zone."""
+    """Every connection through a gateway router, or through a gateway port, is committed in both the SNAT and the DNAT
+    zone.
+    """
     if not commits_all(db, router.uuid) or not names_zones(db):
         return
     if gateway_chassis(db, router.uuid):
@@ -48,7 +50,9 @@ def ct_commit_all_flows(db: Engine, router: Router) -> Iterator[Flow]:
     for ref in GATEWAY_PORTS(db, router.uuid):
         port = router_port(db, ref)
         if port is not None and port.redirect:
-            yield from _committed(*(f" && {side} == {port.json} && {resident(port.redirect)}" for side in ("inport", "outport")))
+            yield from _committed(
+                *(f" && {side} == {port.json} && {resident(port.redirect)}" for side in ("inport", "outport"))
+            )
 
 
 def _committed(comes_in: str, goes_out: str) -> Iterator[Flow]:

@@ -12,17 +12,23 @@ from pyovn.query import Engine
 
 PASS_BY_DEFAULT = (
     Stage.LR_IN_IP_INPUT, Stage.LR_IN_DHCP_RELAY_REQ, Stage.LR_IN_UNSNAT, Stage.LR_IN_POST_UNSNAT, Stage.LR_IN_DEFRAG,
-    Stage.LR_IN_CT_EXTRACT, Stage.LR_IN_LB_AFF_CHECK, Stage.LR_IN_DNAT, Stage.LR_IN_LB_AFF_LEARN, Stage.LR_IN_ECMP_STATEFUL,
-    Stage.LR_IN_ND_RA_OPTIONS, Stage.LR_IN_ND_RA_RESPONSE, Stage.LR_IN_DHCP_RELAY_RESP_CHK, Stage.LR_IN_DHCP_RELAY_RESP,
-    Stage.LR_IN_CHK_PKT_LEN, Stage.LR_IN_LARGER_PKTS, Stage.LR_IN_GW_REDIRECT, Stage.LR_IN_NETWORK_ID, Stage.LR_IN_ARP_REQUEST,
-    Stage.LR_OUT_UNDNAT, Stage.LR_OUT_POST_UNDNAT, Stage.LR_OUT_SNAT, Stage.LR_OUT_POST_SNAT, Stage.LR_OUT_EGR_LOOP,
+    Stage.LR_IN_CT_EXTRACT, Stage.LR_IN_LB_AFF_CHECK, Stage.LR_IN_DNAT, Stage.LR_IN_LB_AFF_LEARN,
+    Stage.LR_IN_ECMP_STATEFUL, Stage.LR_IN_ND_RA_OPTIONS, Stage.LR_IN_ND_RA_RESPONSE, Stage.LR_IN_DHCP_RELAY_RESP_CHK,
+    Stage.LR_IN_DHCP_RELAY_RESP, Stage.LR_IN_CHK_PKT_LEN, Stage.LR_IN_LARGER_PKTS, Stage.LR_IN_GW_REDIRECT,
+    Stage.LR_IN_NETWORK_ID, Stage.LR_IN_ARP_REQUEST, Stage.LR_OUT_UNDNAT, Stage.LR_OUT_POST_UNDNAT, Stage.LR_OUT_SNAT,
+    Stage.LR_OUT_POST_SNAT, Stage.LR_OUT_EGR_LOOP,
 )  # fmt: skip
 """The stages whose default flow continues in the next stage."""
 
 DROP_BY_DEFAULT = (
-    Stage.LR_IN_ADMISSION, Stage.LR_IN_LEARN_NEIGHBOR, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP, Stage.LR_IN_POLICY_ECMP,
-    Stage.LR_IN_ARP_RESOLVE, Stage.LR_OUT_DELIVERY,
-)  # fmt: skip
+    Stage.LR_IN_ADMISSION,
+    Stage.LR_IN_LEARN_NEIGHBOR,
+    Stage.LR_IN_IP_ROUTING,
+    Stage.LR_IN_IP_ROUTING_ECMP,
+    Stage.LR_IN_POLICY_ECMP,
+    Stage.LR_IN_ARP_RESOLVE,
+    Stage.LR_OUT_DELIVERY,
+)
 """The stages whose default flow drops the packet."""
 
 

@@ -48,7 +48,9 @@ def redistributed(db: Engine, ref: str) -> frozenset[str]:
     holder = router(db, port.router) if port else None
     if port is None or holder is None:
         return frozenset()
-    kinds = frozenset(port.options.get(REDISTRIBUTE, holder.options.get(REDISTRIBUTE, "")).split(",")).intersection(KINDS)
+    kinds = frozenset(port.options.get(REDISTRIBUTE, holder.options.get(REDISTRIBUTE, "")).split(",")).intersection(
+        KINDS
+    )
     return kinds | {CONNECTED} if AS_HOST in kinds else kinds
 
 
@@ -70,18 +72,24 @@ def binding_options(db: Engine, port: RouterPort, *, is_redirect: bool) -> dict[
         if RouterPortOptions.dynamic_routing_maintain_vrf(port.options):
             options[RouterPortOptions.dynamic_routing_maintain_vrf] = "true"
         for name, source in (
-            (RouterOptions.dynamic_routing_vrf_name, holder.options), (RouterPortOptions.dynamic_routing_port_name, port.options),
-        ):  # fmt: skip
+            (RouterOptions.dynamic_routing_vrf_name, holder.options),
+            (RouterPortOptions.dynamic_routing_port_name, port.options),
+        ):
             if name in source:
                 options[name] = source[name]
-    for wish in (RouterPortOptions.dynamic_routing_redistribute_local_only, RouterPortOptions.dynamic_routing_no_learning):
+    for wish in (
+        RouterPortOptions.dynamic_routing_redistribute_local_only,
+        RouterPortOptions.dynamic_routing_no_learning,
+    ):
         if flag(port.options, wish, wish(holder.options)):
             options[wish] = "true"
     return options
 
 
 def datapath_ids(options: dict[str, str]) -> dict[str, str]:
-    """The dynamic routing options that ovn-controller reads from the `external_ids` of the router's Datapath_Binding."""
+    """The dynamic routing options that ovn-controller reads from the `external_ids` of the router's
+    Datapath_Binding.
+    """
     table = number64(options, RouterOptions.dynamic_routing_vrf_id, 0)
     ids: dict[str, str] = {RouterOptions.dynamic_routing_vrf_id: str(table)} if table > 0 else {}
     for name in (RouterOptions.dynamic_routing_v4_prefix_nexthop, RouterOptions.dynamic_routing_v6_prefix_nexthop):

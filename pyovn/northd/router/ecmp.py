@@ -1,4 +1,7 @@
-"""ECMP routes. A hash chooses the next hop; with `ecmp_symmetric_reply`, replies return through the request's previous hop."""
+"""ECMP routes.
+
+A hash chooses the next hop; with `ecmp_symmetric_reply`, replies return through the request's previous hop.
+"""
 
 from __future__ import annotations
 
@@ -45,7 +48,8 @@ def group_flows(db: Engine, destination: Destination) -> Iterator[Flow]:
     allotted = db.get(RoutingNumber, owner(destination))
     if allotted is None or not is_group(destination, routes):
         return
-    # Sort the routes by their assigned numbers, so that the order is stable and existing connections keep their next hop.
+    # Sort the routes by their assigned numbers, so that the order is stable and existing connections keep their next
+    # hop.
     routes = tuple(sorted(routes, key=lambda one: _member_number(db, one)))
     number = allotted.key
     fields = _common_fields(routes)
@@ -56,7 +60,9 @@ def group_flows(db: Engine, destination: Destination) -> Iterator[Flow]:
         match = selects(db, destination)
         if protocol and len(routes) > 1:
             match += f" && {protocol}"
-        yield Flow(ROUTING, rank(destination) + bool(protocol), match, _picks(number, len(routes), _hashed(fields, protocol)))
+        yield Flow(
+            ROUTING, rank(destination) + bool(protocol), match, _picks(number, len(routes), _hashed(fields, protocol))
+        )
         if gateway_chassis(db, destination.router) and all(one.port for one in routes):
             yield from _replies(db, routes, match)
     yield from _members(number, routes)
@@ -69,7 +75,10 @@ def _member_number(db: Engine, one: Route) -> int:
 
 def _common_fields(routes: tuple[Route, ...]) -> frozenset[str]:
     """The `selection_fields` that all routes of the ECMP group have in common. L4 ports imply `ip_proto`."""
-    named = [{*one.selection_fields, *(["ip_proto"] if not set(PORTS).isdisjoint(one.selection_fields) else [])} for one in routes]
+    named = [
+        {*one.selection_fields, *(["ip_proto"] if not set(PORTS).isdisjoint(one.selection_fields) else [])}
+        for one in routes
+    ]
     return frozenset(set.intersection(*named))
 
 
@@ -101,7 +110,9 @@ def _members(number: int, routes: tuple[Route, ...]) -> Iterator[Flow]:
 
 
 def _replies(db: Engine, routes: tuple[Route, ...], match: str) -> Iterator[Flow]:
-    """Flows that make a gateway router send replies out of the port by which their connection came in (`ecmp_symmetric_reply`)."""
+    """Flows that make a gateway router send replies out of the port by which their connection came in
+    (`ecmp_symmetric_reply`).
+    """
     by_port = {one.port.name: one for one in reversed(routes) if one.port and one.symmetric}
     for name, one in sorted(by_port.items()):
         allotted = db.get(PortKey, name)

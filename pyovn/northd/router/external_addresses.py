@@ -1,4 +1,7 @@
-"""Flows for the external addresses of NAT rules. The router answers ARP and ND for these addresses, although no router port has them."""
+"""Flows for the external addresses of NAT rules.
+
+The router answers ARP and ND for these addresses, although no router port has them.
+"""
 
 from __future__ import annotations
 
@@ -36,7 +39,10 @@ def _answer(nat: Nat, mac: str) -> str:
 
 
 def answers(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Flows that answer ARP and ND requests for a NAT rule's external address. On a gateway port's network, only one chassis answers."""
+    """Flows that answer ARP and ND requests for a NAT rule's external address.
+
+    On a gateway port's network, only one chassis answers.
+    """
     meter = controller_meter(db, nat.router, "nd-na") if nat.external.is_ipv6 else None
     yield Flow(INPUT, 90, _asks(nat), _answer(nat, PORT_MAC), hint=nat.uuid, meter=meter)
     if nat.internal.is_host and nat.internal.address == nat.external.address:
@@ -44,22 +50,30 @@ def answers(db: Engine, nat: Nat) -> Iterator[Flow]:
         sender = "ip6.src == {::, " if nat.external.is_ipv6 else "arp.spa == {0.0.0.0, "
         yield Flow(INPUT, 91, f"{sender}{nat.external.address}}} && {_asks(nat)}", DROP, hint=nat.uuid)
     for port in nat.responding_ports:
-        # Skip these flows if all routing happens on the gateway chassis, because no other chassis then sees the request.
+        # Skip these flows if all routing happens on the gateway chassis, because no other chassis then sees the
+        # request.
         if port.peer and redirect_port_of(db, port.peer):
             continue
         here = f"inport == {port.json} && {_asks(nat)}"
         yield Flow(INPUT, 91, here, DROP, hint=nat.uuid)
-        # With `external_mac` and `logical_port`, the VM's chassis answers, even if the gateway chassis does the translation.
+        # With `external_mac` and `logical_port`, the VM's chassis answers, even if the gateway chassis does the
+        # translation.
         own = nat.external_mac if nat.logical_port else None
         speaker = nat.logical_port if own else port.redirect
-        yield Flow(INPUT, 92, f"{here} && {resident(speaker or '')}", _answer(nat, own or PORT_MAC), hint=nat.uuid, meter=meter)
+        yield Flow(
+            INPUT, 92, f"{here} && {resident(speaker or '')}", _answer(nat, own or PORT_MAC), hint=nat.uuid, meter=meter
+        )
     if nat.port is not None and nat.kind == "snat":
         # Hairpin packets come back in with the SNAT address as their source, and must not be dropped as spoofed.
-        yield Flow(INPUT, 120, f"inport == {nat.port.json} && {nat.ip}.src == {nat.external.address}", NEXT, hint=nat.uuid)
+        yield Flow(
+            INPUT, 120, f"inport == {nat.port.json} && {nat.ip}.src == {nat.external.address}", NEXT, hint=nat.uuid
+        )
 
 
 def resolution(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Flows that resolve the rule's external address at the gateway port, for traffic from one NAT address to another."""
+    """Flows that resolve the rule's external address at the gateway port, for traffic from one NAT address
+    to another.
+    """
     if nat.port is None:
         return
     register = NEXT_HOP_IPV6 if nat.external.is_ipv6 else NEXT_HOP_IPV4
@@ -100,11 +114,14 @@ def _beside(db: Engine, ref: str) -> Iterator[Beside]:
     if not is_port_source(db, rule):
         sides = [peer_port_of(db, rule.gateway_port)] if rule.gateway_port else SIDES(db, rule.router)
         yield from (Beside(rule.router, rule.external.address, "", "", side) for side in sides if side)
-    # Add the flows for the rule's `external_mac` separately, because they also apply to a disabled port, unlike those for ARP and ND.
+    # Add the flows for the rule's `external_mac` separately, because they also apply to a disabled port, unlike those
+    # for ARP and ND.
     for port in rule.responding_ports if rule.own_mac else ():
         egress_towards = switch_port(db, port.peer) if port.peer else None
         if egress_towards is not None:
-            yield Beside(rule.router, "", rule.own_mac or "", rule.logical_port or "", facing(db, egress_towards, port.uuid))
+            yield Beside(
+                rule.router, "", rule.own_mac or "", rule.logical_port or "", facing(db, egress_towards, port.uuid)
+            )
 
 
 BESIDE = each((NAT, _beside))
@@ -112,8 +129,8 @@ BESIDE = each((NAT, _beside))
 
 
 def on_switch(db: Engine, beside: Beside) -> Iterator[Flow]:
-    """Flows on a switch for a NAT rule: send ARP and ND requests for the external address to the router, and, on the VM's chassis, also
-    frames for the rule's `external_mac`.
+    """Flows on a switch for a NAT rule: send ARP and ND requests for the external address to the router, and, on the
+    VM's chassis, also frames for the rule's `external_mac`.
     """
     address = beside.address
     side = beside.side

@@ -1,4 +1,6 @@
-"""Forced SNAT (`dnat_force_snat_ip`, `lb_force_snat_ip`): sources are translated so that replies come back to this gateway router."""
+"""Forced SNAT (`dnat_force_snat_ip`, `lb_force_snat_ip`): sources are translated so that replies come back to this
+gateway router.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +37,11 @@ def forced_addresses(db: Engine, ref: str, reason: str) -> tuple[Network, ...]:
 def uses_port_addresses(db: Engine, ref: str) -> bool:
     """Whether `lb_force_snat_ip=router_ip` is set, which selects the address of the egress port."""
     facts = router(db, ref)
-    return facts is not None and facts.options.get(RouterOptions.lb_force_snat_ip) == "router_ip" and gateway_chassis(db, ref) is not None
+    return (
+        facts is not None
+        and facts.options.get(RouterOptions.lb_force_snat_ip) == "router_ip"
+        and gateway_chassis(db, ref) is not None
+    )
 
 
 def forced(db: Engine, router: Router) -> Iterator[Flow]:

@@ -1,4 +1,6 @@
-"""Distributed gateway ports: every chassis routes, but only the gateway chassis answers ARP and ND and does centralized NAT."""
+"""Distributed gateway ports: every chassis routes, but only the gateway chassis answers ARP and ND and does centralized
+NAT.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +28,9 @@ def on_gateway(port: RouterPort) -> str:
 
 
 def where_central(db: Engine, port: RouterPort) -> str:
-    """A match suffix that restricts a flow to the gateway port's chassis. Empty for other ports, and if the router has a distributed load
-    balancer.
+    """A match suffix that restricts a flow to the gateway port's chassis.
+
+    Empty for other ports, and if the router has a distributed load balancer.
     """
     return on_gateway(port) if port.redirect and not is_distributing(db, port.router) else ""
 
@@ -39,10 +42,11 @@ def arp_responder_chassis(db: Engine, port: RouterPort) -> str:
 
 
 def arp_responder_port(db: Engine, port: RouterPort) -> str | None:
-    """The chassis-redirect port whose chassis answers ARP and ND for the port; None if every chassis with the router does.
+    """The chassis-redirect port whose chassis answers ARP and ND for the port; None if every chassis with the router
+    does.
 
-    On a physical network only one chassis may answer, so that physical switches learn the MAC address in one place. It is the gateway
-    port's chassis or, with `reside-on-redirect-chassis`, the chassis of the router's only gateway port.
+    On a physical network only one chassis may answer, so that physical switches learn the MAC address in one place. It
+    is the gateway port's chassis or, with `reside-on-redirect-chassis`, the chassis of the router's only gateway port.
     """
     side = switch_port(db, port.peer) if port.peer else None
     if side is None or not ports_of_type(db, side.switch, "localnet") or is_distributing(db, port.router):
@@ -63,11 +67,19 @@ def serves_vtep(db: Engine, port: RouterPort) -> bool:
 def redirection(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Packets that leave by a gateway port go to its chassis, unless distributed NAT has translated them."""
     if port.redirect and not serves_vtep(db, port):
-        yield Flow(Stage.LR_IN_GW_REDIRECT, 50, f"outport == {port.json}", f"outport = {quoted(port.redirect)}; {NEXT}", hint=port.uuid)
+        yield Flow(
+            Stage.LR_IN_GW_REDIRECT,
+            50,
+            f"outport == {port.json}",
+            f"outport = {quoted(port.redirect)}; {NEXT}",
+            hint=port.uuid,
+        )
 
 
 def one_chassis_listens(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that handle path MTU errors and multicast ND for a gateway port, on every chassis except the gateway chassis."""
+    """Flows that handle path MTU errors and multicast ND for a gateway port, on every chassis except the gateway
+    chassis.
+    """
     if not port.redirect:
         return
     elsewhere = f"!{resident(port.redirect)}"

@@ -14,8 +14,9 @@ from pyovn.schemas.sb import LearnedRoute
 
 @query
 def learner(db: Engine, binding: str, datapath: str) -> RouterPort | None:
-    """The router port on which a Learned_Route was learned. None if the port was deleted, is an unbound gateway port, or its router has no
-    dynamic routing.
+    """The router port on which a Learned_Route was learned.
+
+    None if the port was deleted, is an unbound gateway port, or its router has no dynamic routing.
     """
     name = port_name(db, binding)
     named = router_port_named(db, name) if name else None

@@ -1,4 +1,6 @@
-"""Load balancers on routers: new connections to a VIP get a backend on a gateway router, or at a distributed gateway port."""
+"""Load balancers on routers: new connections to a VIP get a backend on a gateway router, or at a distributed gateway
+port.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,12 @@ def connections(db: Engine, router: Router) -> Iterator[Flow]:
     """Flows that keep the packets of a load-balanced connection on its backend, and translate related ICMP errors."""
     if not has_vips(db, router.uuid):
         return
-    yield Flow(Stage.LR_IN_CT_EXTRACT, 100, "ct.new && ip", f"{TRACKED_PROTOCOL} = ct_proto(); {TRACKED_PORT} = ct_tp_dst(); {NEXT}")
+    yield Flow(
+        Stage.LR_IN_CT_EXTRACT,
+        100,
+        "ct.new && ip",
+        f"{TRACKED_PROTOCOL} = ct_proto(); {TRACKED_PORT} = ct_tp_dst(); {NEXT}",
+    )
     for state, actions in (
         ("ct.rel && !ct.est && !ct.new && !ct.rpl", "ct_commit_nat;"),
         ("ct.est && !ct.rel && !ct.new && !ct.rpl && ct_mark.natted", NEXT),
@@ -52,7 +59,8 @@ def balancer_flows(db: Engine, placed: Placed) -> Iterator[Flow]:
             # Send packets for the VIP through conntrack, which also reassembles fragments.
             yield Flow(Stage.LR_IN_DEFRAG, 100, to_vip, "ct_dnat;", hint=lb.uuid)
         if vip.is_variable:
-            # Let packets for the VIP through IP input, because a template variable may expand to an address of the router itself.
+            # Let packets for the VIP through IP input, because a template variable may expand to an address of the
+            # router itself.
             yield Flow(Stage.LR_IN_IP_INPUT, 100, f"{vip.ip}.dst == {vip.seen.address}", NEXT, hint=lb.uuid)
         yield from _event_flows(lb, vip, traits)
         yield from _balanced(db, lb, vip, traits)
@@ -78,13 +86,17 @@ def _event_flows(found: Balancer, vip: Vip, traits: OnRouters) -> Iterator[Flow]
 def not_replies(db: Engine, rule: Nat) -> Iterator[Flow]:
     """If an SNAT address is also a VIP, flows that let packets for the VIP's L4 port skip unSNAT.
 
-    Unlike upstream, a VIP without an L4 port gets no such flow, because the flow would also match all replies to SNAT connections.
+    Unlike upstream, a VIP without an L4 port gets no such flow, because the flow would also match all replies to SNAT
+    connections.
     """
     for ref in BY_ADDRESS(db, rule.external.address):
         found = balancer(db, ref) if is_on(db, ref, rule.router) else None
         for vip in found.vips if found else ():
             if found and vip.seen.address == rule.external.address and vip.seen.port:
-                match = f"{vip.ip} && {vip.ip}.dst == {vip.seen.address} && {found.protocol} && {found.protocol}.dst == {vip.seen.port}"
+                match = (
+                    f"{vip.ip} && {vip.ip}.dst == {vip.seen.address} && {found.protocol} "
+                    f"&& {found.protocol}.dst == {vip.seen.port}"
+                )
                 yield Flow(Stage.LR_IN_UNSNAT, 120, match, NEXT, hint=found.uuid)
 
 
@@ -105,9 +117,11 @@ def _balanced(db: Engine, lb: Balancer, vip: Vip, traits: OnRouters) -> Iterator
             yield from without_conntrack(lb, vip, port, redirect, meter)
         return
     for port, redirect in traits.gateways:
-        # Restrict the choice of a backend to the gateway chassis, unless the load balancer is distributed. Rejecting may happen on any
-        # chassis.
-        central = not lb.has(LoadBalancerOptions.distributed) and (vip.backends or not lb.has(LoadBalancerOptions.reject))
+        # Restrict the choice of a backend to the gateway chassis, unless the load balancer is distributed. Rejecting
+        # may happen on any chassis.
+        central = not lb.has(LoadBalancerOptions.distributed) and (
+            vip.backends or not lb.has(LoadBalancerOptions.reject)
+        )
         where = f" && {resident(redirect)}" if central else ""
         yield Flow(DNAT, priority, _new(lb, vip) + where, actions, hint=lb.uuid, meter=meter)
         if vip.backends:
@@ -123,18 +137,24 @@ def _reply_flows(lb: Balancer, vip: Vip, gateway: tuple[str, str], actions: str)
     port, redirect = gateway
     distributed = lb.has(LoadBalancerOptions.distributed)
     goes = quoted(port if distributed else redirect)
-    yield Flow(Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {quoted(port)}", f"outport = {goes}; {NEXT}", hint=lb.uuid)
+    yield Flow(
+        Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {quoted(port)}", f"outport = {goes}; {NEXT}", hint=lb.uuid
+    )
     here = "" if distributed else f" && {resident(redirect)}"
     passes = f"(inport == {quoted(port)} || outport == {quoted(port)}){here}"
     yield Flow(Stage.LR_OUT_UNDNAT, 120, f"{match} && {passes}", actions, hint=lb.uuid)
 
 
 def _reply_fragments(lb: Balancer, vip: Vip, gateway: tuple[str, str], actions: str) -> Flow:
-    """Later fragments have no UDP port, so all of a backend's fragments pass conntrack, which translates only the replies."""
+    """Later fragments have no UDP port, so all of a backend's fragments pass conntrack, which translates only the
+    replies.
+    """
     port, redirect = gateway
     backends = ", ".join(dict.fromkeys(backend.address for backend in vip.backends))
     passes = f"(inport == {quoted(port)} || outport == {quoted(port)}) && {resident(redirect)}"
-    return Flow(Stage.LR_OUT_UNDNAT, 119, f"ip.is_frag && {vip.ip}.src == {{{backends}}} && {passes}", actions, hint=lb.uuid)
+    return Flow(
+        Stage.LR_OUT_UNDNAT, 119, f"ip.is_frag && {vip.ip}.src == {{{backends}}} && {passes}", actions, hint=lb.uuid
+    )
 
 
 def _affinity_flows(lb: Balancer, vip: Vip, snat_mode: str) -> Iterator[Flow]:
@@ -142,7 +162,9 @@ def _affinity_flows(lb: Balancer, vip: Vip, snat_mode: str) -> Iterator[Flow]:
     yield Flow(Stage.LR_IN_LB_AFF_CHECK, 100, _new(lb, vip), f"{HAS_BACKEND} = chk_lb_aff(); {NEXT}", hint=lb.uuid)
     if lb.has(LoadBalancerOptions.template):
         # Treat all addresses of a template load balancer as IPv6 here, as upstream does.
-        vip = vip._replace(seen=vip.seen._replace(ipv6=True), backends=tuple(backend._replace(ipv6=True) for backend in vip.backends))
+        vip = vip._replace(
+            seen=vip.seen._replace(ipv6=True), backends=tuple(backend._replace(ipv6=True) for backend in vip.backends)
+        )
     for backend in kept_backends(vip):
         match, actions = learned(lb, vip, backend)
         yield Flow(Stage.LR_IN_LB_AFF_LEARN, 100, match, actions, hint=lb.uuid)

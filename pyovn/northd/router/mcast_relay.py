@@ -22,8 +22,10 @@ def _copy(forwarding: str) -> str:
 
 
 def forwarding(db: Engine, router: Router) -> Iterator[Flow]:
-    """The default multicast flows of a router. With `mcast_relay`, packets for groups without members go to the ports with `mcast_flood`;
-    otherwise they are dropped.
+    """The default multicast flows of a router.
+
+    With `mcast_relay`, packets for groups without members go to the ports with `mcast_flood`; otherwise they are
+    dropped.
     """
     relaying = relays(db, router.uuid)
     floods = router_floods(db, router.uuid)
@@ -43,8 +45,8 @@ def forwarding(db: Engine, router: Router) -> Iterator[Flow]:
 
 
 def port_forwarding(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that set the egress port's MAC address as the source of relayed multicast, and drop IGMP and MLD messages that the router
-    itself has flooded.
+    """Flows that set the egress port's MAC address as the source of relayed multicast, and drop IGMP and MLD messages
+    that the router itself has flooded.
     """
     if not relays(db, port.router):
         return
@@ -62,4 +64,6 @@ def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
         return
     ip = "ip6" if ":" in group.name else "ip4"
     static = _copy("ip.ttl--; ") if router_floods(db, group.datapath) else ""
-    yield Flow(ROUTING, 10500, f"{ip} && {ip}.dst == {group.name} ", f"{static}outport = {quoted(group.name)}; ip.ttl--; next;")
+    yield Flow(
+        ROUTING, 10500, f"{ip} && {ip}.dst == {group.name} ", f"{static}outport = {quoted(group.name)}; ip.ttl--; next;"
+    )

@@ -37,7 +37,9 @@ class Nat:
     port: RouterPort | None
     """The rule's distributed gateway port; None on a gateway router."""
     responding_ports: tuple[RouterPort, ...]
-    """The gateway ports that answer ARP and ND for the external address: the rule's port, or all whose networks contain it."""
+    """The gateway ports that answer ARP and ND for the external address: the rule's port, or all whose networks contain
+    it.
+    """
     gateway_port: str | None
     """The UUID of the router port in the rule's `gateway_port` column."""
     is_placed: bool
@@ -73,14 +75,16 @@ class Nat:
 
     @property
     def own_mac(self) -> str | None:
-        """The `external_mac` of a rule that is configured as distributed, even if `is_central` overrides that; otherwise None."""
+        """The `external_mac` of a rule that is configured as distributed, even if `is_central` overrides that;
+        otherwise None.
+        """
         distributed = self.port is not None and is_distributed_nat(self.kind, self.logical_port, self.external_mac)
         return self.external_mac if distributed else None
 
     @property
     def place(self) -> str:
-        """The name of the port whose chassis answers for the external address: the VM's port for distributed NAT, otherwise the
-        chassis-redirect port.
+        """The name of the port whose chassis answers for the external address: the VM's port for distributed NAT,
+        otherwise the chassis-redirect port.
 
         Valid only for a rule with a gateway port.
         """
@@ -110,7 +114,9 @@ def contradiction(db: Engine, ref: str) -> str:
     if row.gateway_port or len(GATEWAY_PORTS(db, holders[0])) > 1:
         external = parse_network(row.external_ip)
         if external is not None and not _gateway_ports(db, holders[0], row, external.address):
-            return "no gateway port of the router fits; set gateway_port to the port that the external address belongs to"
+            return (
+                "no gateway port of the router fits; set gateway_port to the port that the external address belongs to"
+            )
     return ""
 
 
@@ -135,21 +141,37 @@ def nat(db: Engine, ref: str) -> Nat | None:
     if contradiction(db, ref):
         return None
     return Nat(
-        uuid=ref, router=holders[0], kind=row.type, external=external, internal=internal, port=port, responding_ports=responding_ports,
-        is_placed=central or port is not None, is_central=bool(port and port.peer and redirect_port_of(db, port.peer)),
-        gateway_port=row.gateway_port, logical_port=row.logical_port, external_mac=mac,
+        uuid=ref,
+        router=holders[0],
+        kind=row.type,
+        external=external,
+        internal=internal,
+        port=port,
+        responding_ports=responding_ports,
+        is_placed=central or port is not None,
+        is_central=bool(port and port.peer and redirect_port_of(db, port.peer)),
+        gateway_port=row.gateway_port,
+        logical_port=row.logical_port,
+        external_mac=mac,
         stateless=row.type == "dnat_and_snat" and NATOptions.stateless(row.options),
         icmp_helper=NATOptions.stateless_icmp_helper(row.options),
-        port_range=row.external_port_range, allowed=_set_name(db, row.allowed_ext_ips),
-        exempted=_set_name(db, row.exempted_ext_ips), match=row.match, priority=row.priority,
+        port_range=row.external_port_range,
+        allowed=_set_name(db, row.allowed_ext_ips),
+        exempted=_set_name(db, row.exempted_ext_ips),
+        match=row.match,
+        priority=row.priority,
         routable=NATOptions.add_route(row.options),
-    )  # fmt: skip
+    )
 
 
 def _gateway_ports(db: Engine, router: str, row: NAT, external: str) -> tuple[RouterPort, ...]:
-    """The rule's `gateway_port`, or the router's only gateway port, or the gateway ports whose networks contain the external address."""
+    """The rule's `gateway_port`, or the router's only gateway port, or the gateway ports whose networks contain the
+    external address.
+    """
     refs = (row.gateway_port,) if row.gateway_port else GATEWAY_PORTS(db, router)
-    ports = tuple(port for ref in refs if (port := router_port(db, ref)) is not None and port.redirect and port.router == router)
+    ports = tuple(
+        port for ref in refs if (port := router_port(db, ref)) is not None and port.redirect and port.router == router
+    )
     if row.gateway_port or len(refs) == 1:
         return ports
     return tuple(port for port in ports if any(in_network(external, network) for network in port.ipv4 + port.ipv6))
@@ -177,7 +199,10 @@ def is_source(db: Engine, router: str, address: str) -> bool:
 
 
 def belongs(db: Engine, rule: Nat, port: RouterPort) -> bool:
-    """Whether a port answers for the rule's external address. With several gateway ports, its networks must contain the address."""
+    """Whether a port answers for the rule's external address.
+
+    With several gateway ports, its networks must contain the address.
+    """
     return any_port_responds(db, port.router) or any(speaker.uuid == port.uuid for speaker in rule.responding_ports)
 
 

@@ -29,7 +29,9 @@ AT_GATEWAY_PORT = 128
 
 
 def tracking(db: Engine, router: Router) -> Iterator[Flow]:
-    """A gateway router with NAT or VIPs sends all outgoing IP packets through conntrack, so that replies are recognized."""
+    """A gateway router with NAT or VIPs sends all outgoing IP packets through conntrack, so that replies are
+    recognized.
+    """
     if gateway_chassis(db, router.uuid) and (translates(db, router.uuid) or has_vips(db, router.uuid)):
         # Keep ND out of conntrack, because it is not part of a connection.
         yield Flow(Stage.LR_OUT_UNDNAT, 100, "nd || nd_rs || nd_ra", NEXT)
@@ -39,7 +41,9 @@ def tracking(db: Engine, router: Router) -> Iterator[Flow]:
 
 
 def uses_common_zone(db: Engine, nat: Nat) -> bool:
-    """Whether SNAT and DNAT use one conntrack zone (`use_common_zone`); not on a gateway router, whose packets pass both."""
+    """Whether SNAT and DNAT use one conntrack zone (`use_common_zone`); not on a gateway router, whose packets pass
+    both.
+    """
     return nat.port is not None and is_on(db, GlobalOptions.use_common_zone)
 
 
@@ -75,9 +79,17 @@ def unsnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
         match = f"ip && {nat.ip}.dst == {nat.external.address}{_comes_in(nat)}"
         priority = 100 if nat.port else 90
         if uses_common_zone(db, nat) and not nat.stateless:
-            yield Flow(Stage.LR_IN_UNSNAT, priority, f"{match} && flags.loopback == 0", "ct_snat_in_czone;", hint=nat.uuid)
+            yield Flow(
+                Stage.LR_IN_UNSNAT, priority, f"{match} && flags.loopback == 0", "ct_snat_in_czone;", hint=nat.uuid
+            )
             # Use the separate SNAT zone for hairpin packets, because their source was translated in that zone.
-            yield Flow(Stage.LR_IN_UNSNAT, priority, f"{match} && flags.loopback == 1 && {TURNED_HERE} == 1", "ct_snat;", hint=nat.uuid)
+            yield Flow(
+                Stage.LR_IN_UNSNAT,
+                priority,
+                f"{match} && flags.loopback == 1 && {TURNED_HERE} == 1",
+                "ct_snat;",
+                hint=nat.uuid,
+            )
             return
         yield Flow(Stage.LR_IN_UNSNAT, priority, match, NEXT if nat.stateless else "ct_snat;", hint=nat.uuid)
 
@@ -95,8 +107,8 @@ def dnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
     if nat.stateless:
         actions = f"{nat.ip}.dst={nat.internal.address}; {NEXT}"
         if nat.icmp_helper and not nat.external.is_ipv6 and announced_by_all(db, INNER_SOURCE):
-            # An ICMP error quotes a packet with the external address. Translate that too, or neither the VM nor conntrack would recognize
-            # it.
+            # An ICMP error quotes a packet with the external address. Translate that too, or neither the VM nor
+            # conntrack would recognize it.
             errors = f"{match} && icmp4.type == {{3, 11, 12}}"
             inner = f"icmp4.inner_ip4.src = {nat.internal.address}; "
             meter = controller_meter(db, nat.router, "icmp4-error")
@@ -117,7 +129,9 @@ def _target(address: str, nat: Nat) -> str:
 
 
 def undnat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """UnDNAT: replies to DNAT get the external address as their source; a gateway router does that for all rules at once."""
+    """UnDNAT: replies to DNAT get the external address as their source; a gateway router does that for all rules at
+    once.
+    """
     if nat.port is not None and nat.translates_destinations:
         match = f"ip && {nat.ip}.src == {nat.internal.address}{_goes_out(nat, distributed_too=False)}"
         restored = "ct_dnat_in_czone;" if uses_common_zone(db, nat) else "ct_dnat;"
@@ -137,8 +151,8 @@ def _inside(nat: Nat) -> str:
 def source_priority(nat: Nat) -> int:
     """The priority of a rule's SNAT flow.
 
-    A longer prefix wins, and rules at a gateway port rank above those of a gateway router. A rule with a `match` is ordered by its own
-    `priority`.
+    A longer prefix wins, and rules at a gateway port rank above those of a gateway router. A rule with a `match` is
+    ordered by its own `priority`.
     """
     if nat.match:
         return CONDITIONAL + nat.priority
@@ -168,7 +182,8 @@ def snat_flows(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 def tracked(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Flows that track and commit, at a gateway port, the connections of a NAT rule's internal addresses in both directions.
+    """Flows that track and commit, at a gateway port, the connections of a NAT rule's internal addresses in both
+    directions.
 
     SNAT must not translate replies in connections that began outside, so conntrack has to know these connections too.
     """
@@ -178,7 +193,10 @@ def tracked(db: Engine, nat: Nat) -> Iterator[Flow]:
     if not names_zones(db) or facts is None or RouterOptions.ct_commit_all(facts.options):
         return
     zone, more = ("snat", 0) if nat.kind == "snat" else ("dnat", 5)
-    outwards = f"ip && {nat.ip}.src == {_inside(nat)}{_goes_out(nat, distributed_too=True)}{_only_with(nat, 'dst')}{_condition(nat)}"
+    outwards = (
+        f"ip && {nat.ip}.src == {_inside(nat)}{_goes_out(nat, distributed_too=True)}{_only_with(nat, 'dst')}"
+        f"{_condition(nat)}"
+    )
     yield Flow(Stage.LR_OUT_POST_UNDNAT, 70 + more, outwards + NOT_A_REPLY, f"ct_next({zone});")
     inwards = f"ip && {nat.ip}.dst == {_inside(nat)} && inport == {nat.port.json} && {resident(nat.place)}"
     if nat.exempted:
@@ -191,7 +209,9 @@ def tracked(db: Engine, nat: Nat) -> Iterator[Flow]:
 
 
 def local_destinations(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """With `use_common_zone`: flags packets for a NAT address on this chassis, so that their SNAT uses the separate SNAT zone."""
+    """With `use_common_zone`: flags packets for a NAT address on this chassis, so that their SNAT uses the separate
+    SNAT zone.
+    """
     if nat.port is not None and is_on(db, GlobalOptions.use_common_zone):
         match = f"ip && {nat.ip}.dst == {nat.external.address} && {resident(nat.place)}"
         yield Flow(Stage.LR_OUT_CHK_DNAT_LOCAL, 50, match, f"{DESTINATION_IS_HERE} = 1; {NEXT}", hint=nat.uuid)
@@ -206,8 +226,8 @@ def translated_before(db: Engine, router: Router) -> Iterator[Flow]:
 
 
 def hairpin(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """The hairpin flow: a packet that is about to leave by the gateway port for one of the router's own NAT addresses re-enters the ingress
-    pipeline as if from outside.
+    """The hairpin flow: a packet that is about to leave by the gateway port for one of the router's own NAT addresses
+    re-enters the ingress pipeline as if from outside.
     """
     if nat.port is None:
         return
@@ -228,15 +248,20 @@ def without_detour(db: Engine, nat: Nat) -> Iterator[Flow]:
         found = db.find(LogicalSwitchPort, "name", nat.place)
         machine = db.get(LogicalSwitchPort, found[0]) if found else None
         if machine is not None and machine.type == "virtual":
-            # Drop packets of a virtual port on chassis that have not bound it; otherwise they would leave by the gateway chassis, and the
-            # physical network would learn the address there.
+            # Drop packets of a virtual port on chassis that have not bound it; otherwise they would leave by the
+            # gateway chassis, and the physical network would learn the address there.
             yield Flow(Stage.LR_IN_GW_REDIRECT, 80, leaves, DROP, hint=nat.uuid)
-        yield Flow(Stage.LR_IN_GW_REDIRECT, 100, f"{leaves} && {resident(nat.place)}", leave_from_here(nat), hint=nat.uuid)
+        yield Flow(
+            Stage.LR_IN_GW_REDIRECT, 100, f"{leaves} && {resident(nat.place)}", leave_from_here(nat), hint=nat.uuid
+        )
 
 
 def leave_from_here(nat: Nat) -> str:
     """The actions for a distributed NAT packet that leaves from the VM's chassis.
 
-    They set the source MAC address and the source register, so that an ARP request for the next hop uses the rule's external addresses.
+    They set the source MAC address and the source register, so that an ARP request for the next hop uses the rule's
+    external addresses.
     """
-    return f"eth.src = {nat.mac}; {SOURCE_IPV6 if nat.external.is_ipv6 else SOURCE_IPV4} = {nat.external.address}; {NEXT}"
+    return (
+        f"eth.src = {nat.mac}; {SOURCE_IPV6 if nat.external.is_ipv6 else SOURCE_IPV4} = {nat.external.address}; {NEXT}"
+    )

@@ -33,7 +33,8 @@ def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
     # Look up the sender of an ARP reply or neighbor advertisement, so that the next stage learns it if it is unknown.
     yield Flow(LOOKUP, 100, "arp.op == 2", f"{KNOWS_ARP}{wanted}{to_remote_zones}{NEXT}")
     yield Flow(LOOKUP, 100, "nd_na", f"{KNOWS_NA}{wanted}{to_remote_zones}{NEXT}")
-    # Use `eth.src` if the target's link-layer address is missing, as it may be in the reply to a unicast solicitation (RFC 4861 7.2.4).
+    # Use `eth.src` if the target's link-layer address is missing, as it may be in the reply to a unicast solicitation
+    # (RFC 4861 7.2.4).
     yield Flow(LOOKUP, 105, "nd_na && nd.tll == 0", f"{KNOWS_NA_SENDER}{wanted}{to_remote_zones}{NEXT}")
     asks = "" if always else f"{LEARN_WANTED} = lookup_nd_ip(inport, ip6.src); "
     yield Flow(LOOKUP, 100, "nd_ns", f"{KNOWS_NS}{asks}{NEXT}")
@@ -46,13 +47,17 @@ def lookup(db: Engine, traits: Routing) -> Iterator[Flow]:
 
 
 def port_lookup(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that look up the sender of an ARP request for learning, if the sender is in one of the router port's networks."""
+    """Flows that look up the sender of an ARP request for learning, if the sender is in one of the router port's
+    networks.
+    """
     holder = router(db, port.router)
     always = holder is None or RouterOptions.always_learn_from_arp_request(holder.options)
     for network in port.ipv4:
         sender = f"inport == {port.json} && arp.spa == {network.cidr}"
         asks = "" if always else f"{LEARN_WANTED} = lookup_arp_ip(inport, arp.spa); "
-        yield Flow(LOOKUP, 100, f"{sender} && arp.op == 1{on_gateway(port)}", f"{KNOWS_ARP}{asks}{NEXT}", hint=port.uuid)
+        yield Flow(
+            LOOKUP, 100, f"{sender} && arp.op == 1{on_gateway(port)}", f"{KNOWS_ARP}{asks}{NEXT}", hint=port.uuid
+        )
         if not always:
             match = f"{sender} && arp.tpa == {network.address} && arp.op == 1{on_gateway(port)}"
             yield Flow(LOOKUP, 110, match, f"{KNOWS_ARP}{WANTED}{NEXT}", hint=port.uuid)

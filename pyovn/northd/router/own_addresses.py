@@ -1,4 +1,7 @@
-"""Flows for the router's own addresses: replies to ARP, ND and ping, and rejection of other traffic. Also ICMP errors for expired TTLs."""
+"""Flows for the router's own addresses: replies to ARP, ND and ping, and rejection of other traffic.
+
+Also ICMP errors for expired TTLs.
+"""
 
 from __future__ import annotations
 
@@ -29,7 +32,9 @@ TIME_EXCEEDED = ("/* Time exceeded */", "/* TTL exceeded in transit */")
 
 
 def sanity(db: Engine, traits: Routing) -> Iterator[Flow]:
-    """Flows that drop packets which a router must not forward: invalid addresses, unanswered ARP and ND, broadcasts and expired TTLs."""
+    """Flows that drop packets which a router must not forward: invalid addresses, unanswered ARP and ND, broadcasts and
+    expired TTLs.
+    """
     yield Flow(INPUT, 100, OUTSIDERS, DROP)
     # Drop unanswered ARP and ND. Router solicitations continue to their own stage.
     yield Flow(INPUT, 85, "arp || nd", DROP)
@@ -53,10 +58,15 @@ def spoofed(db: Engine, port: RouterPort) -> Iterator[Flow]:
 def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Answers ARP, ND and ping for the port's addresses."""
     for network in port.ipv4:
-        yield Flow(INPUT, 90, _asks(port, network) + arp_responder_chassis(db, port), arp_reply(PORT_MAC), hint=port.uuid)
+        yield Flow(
+            INPUT, 90, _asks(port, network) + arp_responder_chassis(db, port), arp_reply(PORT_MAC), hint=port.uuid
+        )
     for network in port.ipv6:
         groups = f"{{{network.address}, {network.solicited_node}}}"
-        match = f"inport == {port.json} && ip6.dst == {groups} && nd_ns && nd.target == {network.address}{where_central(db, port)}"
+        match = (
+            f"inport == {port.json} && ip6.dst == {groups} && nd_ns "
+            f"&& nd.target == {network.address}{where_central(db, port)}"
+        )
         advert = f"eth.src = {PORT_MAC}; ip6.src = nd.target; nd.tll = {PORT_MAC}; {SEND_BACK}"
         meter = controller_meter(db, port.router, "nd-na")
         yield Flow(INPUT, 90, match, f"nd_na_router {{ {advert} }};", hint=port.uuid, meter=meter)
@@ -64,7 +74,9 @@ def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
         if networks:
             icmp = f"icmp{version}"
             match = f"ip{version}.dst == {any_of(networks)} && {icmp}.type == {request} && {icmp}.code == 0"
-            swap = f"ip{version}.dst <-> ip{version}.src; ip.ttl = 255; {icmp}.type = {reply}; flags.loopback = 1; next; "
+            swap = (
+                f"ip{version}.dst <-> ip{version}.src; ip.ttl = 255; {icmp}.type = {reply}; flags.loopback = 1; next; "
+            )
             yield Flow(INPUT, 90, match, swap, hint=port.uuid)
 
 
@@ -84,7 +96,8 @@ def arp_reply(mac: str) -> str:
 def unreachable(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Flows that reject or drop other packets to the port's addresses, because a router runs no services.
 
-    A gateway router, or a router with a gateway port, sends no rejections, because NAT and load balancers may use its addresses.
+    A gateway router, or a router with a gateway port, sends no rejections, because NAT and load balancers may use its
+    addresses.
     """
     speaks = gateway_chassis(db, port.router) is None and not has_gateway_port(db, port.router)
     for version, networks, kind, no_port, no_protocol in ((4, port.ipv4, 3, 3, 2), (6, port.ipv6, 1, 4, 3)):
@@ -94,8 +107,9 @@ def unreachable(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def _dropped(db: Engine, port: RouterPort, version: int, networks: tuple[Network, ...]) -> Iterator[Flow]:
-    """Flows that drop packets for the port's addresses. For an SNAT address or VIP, the drop comes after NAT, so that translated packets
-    still pass.
+    """Flows that drop packets for the port's addresses.
+
+    For an SNAT address or VIP, the drop comes after NAT, so that translated packets still pass.
     """
     shared = [network.address for network in networks if _is_listened_on(db, port.router, network.address)]
     every = uses_port_addresses(db, port.router)
@@ -105,7 +119,9 @@ def _dropped(db: Engine, port: RouterPort, version: int, networks: tuple[Network
             yield Flow(stage, priority, f"ip{version}.dst == {{{', '.join(addresses)}}}", DROP, hint=port.uuid)
 
 
-def _refusals(db: Engine, port: RouterPort, network: Network, version: int, codes: tuple[int, int, int]) -> Iterator[Flow]:
+def _refusals(
+    db: Engine, port: RouterPort, network: Network, version: int, codes: tuple[int, int, int]
+) -> Iterator[Flow]:
     kind, no_port, no_protocol = codes
     reset, refused = (controller_meter(db, port.router, protocol) for protocol in ("tcp-reset", f"icmp{version}-error"))
     ip = f"ip{version}"
@@ -123,10 +139,11 @@ def _refusals(db: Engine, port: RouterPort, network: Network, version: int, code
 
 
 def ttl_exceeded(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that answer expired packets with ICMP “time exceeded”, from the port's address in the sender's network or else its first
-    address.
+    """Flows that answer expired packets with ICMP “time exceeded”, from the port's address in the sender's network or
+    else its first address.
 
-    At a gateway port only the gateway chassis answers, so that physical switches learn the port's MAC address in one place.
+    At a gateway port only the gateway chassis answers, so that physical switches learn the port's MAC address in one
+    place.
     """
     for network in port.ipv4:
         yield _expired(db, port, 31, f"ip4 && ip4.src == {network.cidr}", _exceeded_v4(port, network.address))
@@ -140,7 +157,14 @@ def ttl_exceeded(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 def _expired(db: Engine, port: RouterPort, priority: int, who: str, actions: str) -> Flow:
     meter = controller_meter(db, port.router, "icmp4-error" if who.startswith("ip4") else "icmp6-error")
-    return Flow(INPUT, priority, f"inport == {port.json} && {who} && {EXPIRED}{on_gateway(port)}", actions, hint=port.uuid, meter=meter)
+    return Flow(
+        INPUT,
+        priority,
+        f"inport == {port.json} && {who} && {EXPIRED}{on_gateway(port)}",
+        actions,
+        hint=port.uuid,
+        meter=meter,
+    )
 
 
 def _exceeded_v4(port: RouterPort, source: str) -> str:
@@ -155,7 +179,8 @@ def _exceeded_v6(port: RouterPort, source: str) -> str:
     exceeded, in_transit = TIME_EXCEEDED
     return (
         f"icmp6 {{eth.dst = eth.src; eth.src = {port.mac}; ip6.dst = ip6.src; ip6.src = {source}; ip.ttl = 254; "
-        f"icmp6.type = 3; {exceeded} icmp6.code = 0; {in_transit} outport = {port.json}; flags.loopback = 1; output; }};"
+        f"icmp6.type = 3; {exceeded} icmp6.code = 0; {in_transit} outport = {port.json}; "
+        "flags.loopback = 1; output; };"
     )
 
 

@@ -1,4 +1,6 @@
-"""Path MTU discovery: packets longer than `gateway_mtu` are answered with an ICMP error that names the MTU (RFC 1191, RFC 8201)."""
+"""Path MTU discovery: packets longer than `gateway_mtu` are answered with an ICMP error that names the MTU (RFC 1191,
+RFC 8201).
+"""
 
 from __future__ import annotations
 
@@ -36,7 +38,9 @@ def measuring(db: Engine, port: RouterPort) -> str:
 
 
 def _header(db: Engine, port: RouterPort) -> int:
-    """The length in bytes of the frame's Ethernet header, including a VLAN tag if the switch's localnet port has one."""
+    """The length in bytes of the frame's Ethernet header, including a VLAN tag if the switch's localnet
+    port has one.
+    """
     side = switch_port(db, port.peer) if port.peer else None
     for name in ports_of_type(db, side.switch, "localnet") if side else ():
         rows = (db.get(LogicalSwitchPort, ref) for ref in db.find(LogicalSwitchPort, "name", name))
@@ -55,8 +59,16 @@ def leaving(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Flows that check the length of packets leaving by a port with `gateway_mtu`."""
     if mtu_of(port):
         kept = f"{SAVED_STATE} = ct_state_save(); " if everywhere(db, STATE_SAVED) else ""
-        yield Flow(Stage.LR_IN_CHK_PKT_LEN, 50, f"outport == {port.json}", f"{measuring(db, port)}{kept}{NEXT}", hint=port.uuid)
-        yield Flow(Stage.LR_IN_CHK_PKT_LEN, 55, f"outport == {port.json} && {unmeasured(port)}", f"{kept}{NEXT}", hint=port.uuid)
+        yield Flow(
+            Stage.LR_IN_CHK_PKT_LEN, 50, f"outport == {port.json}", f"{measuring(db, port)}{kept}{NEXT}", hint=port.uuid
+        )
+        yield Flow(
+            Stage.LR_IN_CHK_PKT_LEN,
+            55,
+            f"outport == {port.json} && {unmeasured(port)}",
+            f"{kept}{NEXT}",
+            hint=port.uuid,
+        )
 
 
 def refusals(db: Engine, port: RouterPort) -> Iterator[Flow]:
@@ -99,7 +111,9 @@ class ErrorSource(NamedTuple):
 def _error_senders(db: Engine, port: RouterPort) -> Iterator[ErrorSource]:
     for version, networks in ((4, port.ipv4), (6, port.ipv6)):
         if networks:
-            yield ErrorSource(port.uuid, port.json, port.mac, version, networks[0].address, _meter(db, port.router, version))
+            yield ErrorSource(
+                port.uuid, port.json, port.mac, version, networks[0].address, _meter(db, port.router, version)
+            )
 
 
 def _narrow(db: Engine, ref: str) -> Iterator[tuple[str, LimitedPort]]:
@@ -129,13 +143,21 @@ def _refused(limited: LimitedPort, source: ErrorSource) -> Iterator[Placed]:
         return
     match = f"inport == {source.json} && outport == {limited.json} && ip{source.version} && {TOO_LARGE}"
     # For a reply in a DNAT connection, also set `flags.icmp_snat`, so that the ICMP error is translated.
-    for priority, matched, prefix in ((150, match, ""), (160, f"{match} && {limited.translated}", "flags.icmp_snat = 1; ")):
+    for priority, matched, prefix in (
+        (150, match, ""),
+        (160, f"{match} && {limited.translated}", "flags.icmp_snat = 1; "),
+    ):
         refusal = _refusal(source, limited.mtu, prefix)
-        yield Placed(limited.router, Flow(Stage.LR_IN_LARGER_PKTS, priority, matched, refusal, hint=source.port, meter=source.meter))
+        yield Placed(
+            limited.router,
+            Flow(Stage.LR_IN_LARGER_PKTS, priority, matched, refusal, hint=source.port, meter=source.meter),
+        )
 
 
 REFUSALS = cross(_LIMITED, index((LogicalRouterPort, _error_sources)), _refused)
-"""The flows that answer packets too long for their egress port, for each pair of ingress port and port with `gateway_mtu`."""
+"""The flows that answer packets too long for their egress port, for each pair of ingress port and port with
+`gateway_mtu`.
+"""
 
 
 def _meter(db: Engine, router: str, version: int) -> str | None:
@@ -147,7 +169,10 @@ def _refusal(source: ErrorSource, mtu: int, prefix: str = "") -> str:
     ip = f"ip{source.version}"
     headers = f"{ip}.dst = {ip}.src; {ip}.src = {source.address}; ip.ttl = 255; "
     again = f"next(pipeline=ingress, table={Stage.LR_IN_ADMISSION.number}); }};"
-    return f"icmp{source.version}_error {{{prefix}{MARKED}eth.dst = {source.mac}; {headers}{_error(source.version, mtu)}{again}"
+    return (
+        f"icmp{source.version}_error {{{prefix}{MARKED}eth.dst = {source.mac}; "
+        f"{headers}{_error(source.version, mtu)}{again}"
+    )
 
 
 def _error(version: int, mtu: int) -> str:
@@ -159,7 +184,9 @@ def _error(version: int, mtu: int) -> str:
 
 
 def refusal_by_translation(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Flows that send ICMP errors for oversized packets to a VM with distributed NAT, from its external address and on its chassis."""
+    """Flows that send ICMP errors for oversized packets to a VM with distributed NAT, from its external address and on
+    its chassis.
+    """
     mtu = mtu_of(nat.port) if nat.port else 0
     if nat.port is None or not nat.mac or not mtu:
         return
@@ -170,4 +197,11 @@ def refusal_by_translation(db: Engine, nat: Nat) -> Iterator[Flow]:
     headers = f"eth.dst = eth.src; eth.src = {nat.mac}; {ip}.dst = {ip}.src; {ip}.src = {address}; ip.ttl = 254; "
     error = _error(6 if nat.external.is_ipv6 else 4, mtu)
     back = f"outport = {nat.port.json}; flags.loopback = 1; output; }};"
-    yield Flow(Stage.LR_IN_IP_INPUT, 160, match, f"icmp{ip[2]}_error {{{MARKED}{headers}{error}{back}", hint=nat.uuid, meter=meter)
+    yield Flow(
+        Stage.LR_IN_IP_INPUT,
+        160,
+        match,
+        f"icmp{ip[2]}_error {{{MARKED}{headers}{error}{back}",
+        hint=nat.uuid,
+        meter=meter,
+    )

@@ -1,4 +1,7 @@
-"""The logical switch ports that connect to a router port. The code calls such a switch port a `PeerPort` or a `side`."""
+"""The logical switch ports that connect to a router port.
+
+The code calls such a switch port a `PeerPort` or a `side`.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +43,14 @@ def peer_port_of(db: Engine, ref: str) -> PeerPort | None:
 
 def facing(db: Engine, side: SwitchPort, port: str) -> PeerPort:
     """The `PeerPort` for the switch port `side`, which connects to the router port with UUID `port`."""
-    return PeerPort(side.uuid, side.name, side.switch, port, redirect_port_of(db, side.uuid), has_other_than_routers(db, side.switch))
+    return PeerPort(
+        side.uuid,
+        side.name,
+        side.switch,
+        port,
+        redirect_port_of(db, side.uuid),
+        has_other_than_routers(db, side.switch),
+    )
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, PeerPort]]:

@@ -59,7 +59,11 @@ def hops(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
     reachable = []
     for text in row.nexthops:
         address = parse_network(text)
-        towards = egress_towards(db, router, output.name if output else None, address.address, address.is_ipv6) if address else None
+        towards = (
+            egress_towards(db, router, output.name if output else None, address.address, address.is_ipv6)
+            if address
+            else None
+        )
         if address and towards:
             reachable.append(Hop(address.address, *towards))
     return tuple(reachable)

@@ -1,4 +1,6 @@
-"""Flows that find the next hop's MAC address: from the northbound database, from MAC_Binding, or by sending ARP or ND requests."""
+"""Flows that find the next hop's MAC address: from the northbound database, from MAC_Binding, or by sending ARP or ND
+requests.
+"""
 
 from __future__ import annotations
 
@@ -31,7 +33,10 @@ def resolution(db: Engine, traits: Routing) -> Iterator[Flow]:
     yield Flow(RESOLVE, 500, "ip4.mcast || ip6.mcast", NEXT)
     yield Flow(RESOLVE, 1, f"{IS_IPV4_NEXT_HOP} == 1", f"get_arp(outport, {NEXT_HOP_IPV4}); {NEXT}")
     yield Flow(RESOLVE, 1, f"{IS_IPV4_NEXT_HOP} == 0", f"get_nd(outport, {NEXT_HOP_IPV6}); {NEXT}")
-    arp = f"arp {{ eth.dst = ff:ff:ff:ff:ff:ff; arp.spa = {SOURCE_IPV4}; arp.tpa = {NEXT_HOP_IPV4}; arp.op = 1; output; }}; {NEXT}"
+    arp = (
+        f"arp {{ eth.dst = ff:ff:ff:ff:ff:ff; arp.spa = {SOURCE_IPV4}; arp.tpa = {NEXT_HOP_IPV4}; arp.op = 1; "
+        f"output; }}; {NEXT}"
+    )
     yield Flow(REQUEST, 100, f"{UNRESOLVED} && {IS_IPV4_NEXT_HOP} == 1", arp, meter=traits.meter("arp-resolve"))
     solicitation = f"nd_ns {{ nd.target = {NEXT_HOP_IPV6}; output; }}; {NEXT}"
     meter = traits.meter("nd-ns-resolve")
@@ -53,7 +58,9 @@ NEIGHBORS = some(LogicalSwitchPort, lambda row: row.type not in SILENT_TYPES)
 
 
 def vm_resolution(db: Engine, port: SwitchPort) -> Iterator[tuple[str, Flow]]:
-    """Yields (router UUID, flow) to resolve a VM's IP addresses to its MAC address, for each router on the VM's switch."""
+    """Yields (router UUID, flow) to resolve a VM's IP addresses to its MAC address, for each router on the
+    VM's switch.
+    """
     if not port.enabled:
         return
     for ref in ATTACHED(db, port.switch):
@@ -78,7 +85,9 @@ def _neighbors(port: SwitchPort, towards: RouterPort) -> Iterator[tuple[str, Net
 
 
 class Learner(NamedTuple):
-    """A router port that gets static flows to resolve the IP addresses of other routers on its switch to MAC addresses."""
+    """A router port that gets static flows to resolve the IP addresses of other routers on its switch to
+    MAC addresses.
+    """
 
     router: str
     port: str
@@ -113,10 +122,14 @@ def _known(db: Engine, ref: str) -> Iterator[tuple[str, Known]]:
 
 
 def _pair_flows(learner: Learner, known: Known) -> Iterator[Placed]:
-    """The flows by which the router port `learner` resolves the IP addresses of the router port `known` to that port's MAC address."""
+    """The flows by which the router port `learner` resolves the IP addresses of the router port `known` to that port's
+    MAC address.
+    """
     if learner.port != known.port:
         for asked in known.asked:
-            yield Placed(learner.router, Flow(RESOLVE, 100, f"outport == {learner.json} && {asked}", known.actions, learner.hint))
+            yield Placed(
+                learner.router, Flow(RESOLVE, 100, f"outport == {learner.json} && {asked}", known.actions, learner.hint)
+            )
 
 
 ROUTER_PAIRS = cross(index((SIDES, _learner)), index((SIDES, _known)), _pair_flows)
@@ -139,7 +152,10 @@ def learns_neighbors(db: Engine, port: RouterPort) -> bool:
 
 
 def _asked(port: RouterPort, blank: str) -> Iterator[str]:
-    """Matches for a port's addresses as next hops, one for each family. `blank` reproduces upstream's spacing after the IPv4 register."""
+    """Matches for a port's addresses as next hops, one for each family.
+
+    `blank` reproduces upstream's spacing after the IPv4 register.
+    """
     for networks, space in ((port.ipv4, blank), (port.ipv6, " ")):
         if networks:
             yield f"{_register(networks[0])}{space}== {any_of(networks)}"

@@ -1,7 +1,7 @@
 """External addresses with `add_route`: other routers on the same switch get routes to them.
 
-These NAT addresses and VIPs need not be in any port's network. The other routers send packets for them to the port that answers for the
-address, and get flows that resolve its MAC address.
+These NAT addresses and VIPs need not be in any port's network. The other routers send packets for them to the port that
+answers for the address, and get flows that resolve its MAC address.
 """
 
 from __future__ import annotations
@@ -54,11 +54,14 @@ class Reached(NamedTuple):
 
 
 def _reached(db: Engine, port: RouterPort) -> Iterator[Reached]:
-    """The `add_route` addresses behind a router port, grouped by MAC address. Each distributed NAT rule has its own MAC address; other
-    rules and VIPs use the port's.
+    """The `add_route` addresses behind a router port, grouped by MAC address.
+
+    Each distributed NAT rule has its own MAC address; other rules and VIPs use the port's.
     """
     central = []
-    for rule in (nat(db, ref) for ref in _TRANSLATIONS(db, port.router if any_port_responds(db, port.router) else port.uuid)):
+    for rule in (
+        nat(db, ref) for ref in _TRANSLATIONS(db, port.router if any_port_responds(db, port.router) else port.uuid)
+    ):
         if rule is None:
             continue
         if rule.mac:
@@ -71,7 +74,9 @@ def _reached(db: Engine, port: RouterPort) -> Iterator[Reached]:
 
 
 def routes(db: Engine, port: RouterPort) -> Iterator[tuple[str, Flow]]:
-    """Yields (router UUID, flow) to give each other router on the port's switch routes to the port's `add_route` addresses."""
+    """Yields (router UUID, flow) to give each other router on the port's switch routes to the port's `add_route`
+    addresses.
+    """
     side = switch_port(db, port.peer) if port.peer else None
     for reached in _reached(db, port) if side else ():
         for ref in ATTACHED(db, side.switch) if side else ():
@@ -100,4 +105,6 @@ def _route(db: Engine, other: RouterPort, source: Network, address: str) -> Iter
         f"{NEXT_HOP_IPV4} = ip4.dst; {register} = {source.address}; eth.src = {other.mac}; outport = {other.json}; "
         f"flags.loopback = 1; {IS_IPV4_NEXT_HOP} = {int(not source.is_ipv6)}; "
     )
-    yield from forwarding(db, other, f"ip4.dst == {network.cidr}", priority(network.prefix, CONNECTED), chosen, hint=other.uuid)
+    yield from forwarding(
+        db, other, f"ip4.dst == {network.cidr}", priority(network.prefix, CONNECTED), chosen, hint=other.uuid
+    )

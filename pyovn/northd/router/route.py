@@ -36,7 +36,9 @@ class Route:
     port: RouterPort | None
     """The egress port; None for a discard route."""
     source: Network | None
-    """The router's address towards the next hop; None for a discard route, or if the port has no address of that family."""
+    """The router's address towards the next hop; None for a discard route, or if the port has no address of that
+    family.
+    """
     symmetric: bool = False
     """`ecmp_symmetric_reply` is set."""
     selection_fields: tuple[str, ...] = ()
@@ -50,8 +52,12 @@ class Route:
         return ":" in (self.next_hop or self.destination.network)
 
 
-def egress_towards(db: Engine, router: str, output_port: str | None, next_hop: str | None, ipv6: bool) -> tuple[RouterPort, Network] | None:
-    """The router port through which a next hop is reached, and the port's source address for it; None if there is no such port."""
+def egress_towards(
+    db: Engine, router: str, output_port: str | None, next_hop: str | None, ipv6: bool
+) -> tuple[RouterPort, Network] | None:
+    """The router port through which a next hop is reached, and the port's source address for it; None if there is no
+    such port.
+    """
     if output_port:
         ref = router_port_named(db, output_port)
         port = router_port(db, ref) if ref else None
@@ -75,7 +81,10 @@ def is_link_local(address: str) -> bool:
 
 
 def uplinks(db: Engine, ports: list[RouterPort]) -> list[RouterPort]:
-    """The ports that lead to a physical network. If some of them have gateway chassis, only these, because tenants can be on VLANs too."""
+    """The ports that lead to a physical network.
+
+    If some of them have gateway chassis, only these, because tenants can be on VLANs too.
+    """
     physical = []
     for port in ports:
         side = switch_port(db, port.peer) if port.peer else None

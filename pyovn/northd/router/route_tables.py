@@ -1,4 +1,7 @@
-"""Assigns register values to the names of route tables. The numbers stay the same when another ovn-northd takes over."""
+"""Assigns register values to the names of route tables.
+
+The numbers stay the same when another ovn-northd takes over.
+"""
 
 from __future__ import annotations
 
@@ -48,13 +51,19 @@ _ASKED = re.compile(rf"{ROUTE_TABLE} == ([1-9]\d*) && ")
 _SELECTED = re.compile(rf"{re.escape(ECMP_GROUP)} = ([1-9]\d*); ")
 _MEMBER = re.compile(rf"{re.escape(ECMP_GROUP)} == (\d+) && ")
 
-_STAGES = {stage.stage_name for stage in (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)}
+_STAGES = {
+    stage.stage_name for stage in (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)
+}
 
 
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
     """The route table numbers, by table name, that the logical flows of a previous ovn-northd use."""
     numbers: dict[str, int] = {}
-    routes = [(ref, row.route_table) for ref in db.every(LogicalRouterStaticRoute) if (row := db.get(LogicalRouterStaticRoute, ref))]
+    routes = [
+        (ref, row.route_table)
+        for ref in db.every(LogicalRouterStaticRoute)
+        if (row := db.get(LogicalRouterStaticRoute, ref))
+    ]
     tables = {ref[:8]: name for ref, name in routes}
     routing = [flow for flow in flows if FlowIds.stage_name(flow.external_ids) in _STAGES]
     of_groups = _tables_of_groups(routing, tables)
@@ -74,7 +83,9 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
     return numbers
 
 
-def _tables_of_groups(flows: Iterable[LogicalFlow], tables: Mapping[str, str]) -> dict[tuple[str | None, str], set[str]]:
+def _tables_of_groups(
+    flows: Iterable[LogicalFlow], tables: Mapping[str, str]
+) -> dict[tuple[str | None, str], set[str]]:
     """The route table names of each ECMP group, by (datapath, group id) and by (None, group id).
 
     They are read from the members' flows, because the flow that selects the group has no `stage-hint`.

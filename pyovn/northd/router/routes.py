@@ -7,7 +7,16 @@ from collections.abc import Iterator
 from pyovn.northd.flow import DROP, Flow
 from pyovn.northd.places import Placed
 from pyovn.northd.registers import IS_IPV4_NEXT_HOP, ROUTE_TABLE
-from pyovn.northd.router.connected import CONNECTED, LEARNED, ROUTING, STATIC_SOURCE, forwarding, priority, scoped, to_next_hop
+from pyovn.northd.router.connected import (
+    CONNECTED,
+    LEARNED,
+    ROUTING,
+    STATIC_SOURCE,
+    forwarding,
+    priority,
+    scoped,
+    to_next_hop,
+)
 from pyovn.northd.router.learned_routes import learned
 from pyovn.northd.router.route import Destination, Route
 from pyovn.northd.router.route_tables import table_number

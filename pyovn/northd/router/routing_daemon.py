@@ -1,4 +1,6 @@
-"""Redirects BGP and BFD for a router port's addresses to a routing daemon in a VM on the same switch (`routing-protocol-redirect`)."""
+"""Redirects BGP and BFD for a router port's addresses to a routing daemon in a VM on the same switch
+(`routing-protocol-redirect`).
+"""
 
 from __future__ import annotations
 
@@ -28,16 +30,20 @@ def protocols(port: RouterPort) -> tuple[str, ...]:
 def daemon(db: Engine, port: RouterPort) -> SwitchPort | None:
     """The switch port named by `routing-protocol-redirect`; None unless it is on the router port's switch."""
     side = switch_port(db, port.peer) if port.peer else None
-    found = db.find(LogicalSwitchPort, "name", RouterPortOptions.routing_protocol_redirect(port.options)) if side else ()
+    found = (
+        db.find(LogicalSwitchPort, "name", RouterPortOptions.routing_protocol_redirect(port.options)) if side else ()
+    )
     machine = switch_port(db, found[0]) if found else None
     return machine if side and machine and machine.switch == side.switch else None
 
 
 def redirection(db: Engine, port: RouterPort) -> Iterator[tuple[str, Flow]]:
-    """Yields (switch UUID, flow) to send routing protocol packets to the daemon's VM, and to drop that VM's ARP replies and ND
-    advertisements.
+    """Yields (switch UUID, flow) to send routing protocol packets to the daemon's VM, and to drop that VM's ARP replies
+    and ND advertisements.
     """
-    machine = daemon(db, port) if RouterPortOptions.routing_protocol_redirect in port.options and protocols(port) else None
+    machine = (
+        daemon(db, port) if RouterPortOptions.routing_protocol_redirect in port.options and protocols(port) else None
+    )
     side = switch_port(db, port.peer) if port.peer else None
     if machine is None or side is None:
         return

@@ -31,8 +31,9 @@ _IN_CHAIN = re.compile(rf"{re.escape(POLICY_CHAIN)} == ([1-9]\d*) && ")
 
 
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
-    """The numbers that the logical flows of a previous ovn-northd use, by `RoutingNumber` key. A flow's `stage-hint` identifies its route
-    or policy.
+    """The numbers that the logical flows of a previous ovn-northd use, by `RoutingNumber` key.
+
+    A flow's `stage-hint` identifies its route or policy.
     """
     places = {ref[:8]: ref for _, ref in db.items(ROUTES_TO)}
     routes = {ref[:8]: ecmp.owner(destination) for destination, ref in db.items(ROUTES_TO)}

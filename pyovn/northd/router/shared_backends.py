@@ -1,8 +1,9 @@
 """Handles a VM that has a distributed NAT address and is also a backend of the router's load balancer.
 
-Only conntrack can distinguish its two kinds of connections. Connections to the NAT address were translated on the VM's chassis, and
-connections to the VIP on the gateway chassis. So replies first pass UnDNAT on the VM's chassis, and only untranslated replies go on to
-the gateway chassis. Upstream sends all replies to the gateway chassis, which breaks connections to the NAT address.
+Only conntrack can distinguish its two kinds of connections. Connections to the NAT address were translated on the VM's
+chassis, and connections to the VIP on the gateway chassis. So replies first pass UnDNAT on the VM's chassis, and only
+untranslated replies go on to the gateway chassis. Upstream sends all replies to the gateway chassis, which breaks
+connections to the NAT address.
 """
 
 from __future__ import annotations
@@ -38,7 +39,9 @@ def replies(db: Engine, nat: Nat) -> Iterator[Flow]:
     where = f"outport == {nat.port.json} && {resident(nat.place)} && !{resident(nat.port.redirect)}"
     again = f"next(pipeline=ingress, table={Stage.LR_IN_NETWORK_ID.number});"
     to_gateway = f"ct_clear; eth.src = {nat.port.mac}; outport = {quoted(nat.port.redirect)}; {again}"
-    for from_port in sorted({suffix for ref, suffix in _BACKENDS(db, nat.internal.address) if is_on(db, ref, nat.router)}):
+    for from_port in sorted(
+        {suffix for ref, suffix in _BACKENDS(db, nat.internal.address) if is_on(db, ref, nat.router)}
+    ):
         match = f"{nat.ip}.src == {nat.internal.address}{from_port} && {where}"
         yield Flow(Stage.LR_IN_GW_REDIRECT, 210, match, leave_from_here(nat), hint=nat.uuid)
         yield Flow(Stage.LR_OUT_POST_UNDNAT, 210, match, to_gateway, hint=nat.uuid)

@@ -82,7 +82,8 @@ _ROUTES_BY = index((LogicalRouterStaticRoute, _by_next_hop))
 def solicitation(db: Engine, hop: NextHop) -> Iterator[Flow]:
     """The flow that sends neighbor solicitations for an IPv6 next hop to the next hop's solicited-node address.
 
-    Upstream's `ovn-controller` 26.03.2 needs this flow, because it derives that address from the packet's destination instead.
+    Upstream's `ovn-controller` 26.03.2 needs this flow, because it derives that address from the packet's destination
+    instead.
     """
     group = solicited_node(hop.address.partition("/")[0])
     mac = "33:33:" + ":".join(f"{octet:02x}" for octet in ip_address(group).packed[-4:])

@@ -1,5 +1,6 @@
-"""The router properties (*traits*) that the common router flows depend on. Routers with equal traits share these flows, which are generated
-only once.
+"""The router properties (*traits*) that the common router flows depend on.
+
+Routers with equal traits share these flows, which are generated only once.
 """
 
 from __future__ import annotations
@@ -17,7 +18,9 @@ class Routing(NamedTuple):
     """The router settings that affect its default flows, and its flows for learning and resolving neighbors."""
 
     learns_from_requests: bool
-    """The router learns from all ARP requests, not only from requests for its addresses (`always_learn_from_arp_request`)."""
+    """The router learns from all ARP requests, not only from requests for its addresses
+    (`always_learn_from_arp_request`).
+    """
     flood_to_remote_zones: str
     meters: tuple[tuple[str, str], ...]
 
@@ -32,5 +35,7 @@ def routing(db: Engine, ref: str) -> Routing | None:
     if router is None or not router.enabled:
         return None
     return Routing(
-        RouterOptions.always_learn_from_arp_request(router.options), flood_to_remote_zones(db, ref), tuple(meters(db, ref).items())
+        RouterOptions.always_learn_from_arp_request(router.options),
+        flood_to_remote_zones(db, ref),
+        tuple(meters(db, ref).items()),
     )

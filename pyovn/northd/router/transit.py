@@ -29,5 +29,7 @@ REMOTE_PORTS = index((LogicalRouterPort, _by_router))
 
 
 def flood_to_remote_zones(db: Engine, router: str) -> str:
-    """The action that floods ARP and ND replies to other availability zones; empty if the router has no port in another zone."""
+    """The action that floods ARP and ND replies to other availability zones; empty if the router has no port in another
+    zone.
+    """
     return "flood_remote; " if REMOTE_PORTS(db, router) else ""

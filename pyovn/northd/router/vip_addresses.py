@@ -1,4 +1,7 @@
-"""Flows that answer ARP and ND for a router's VIPs. `neighbor_responder` selects all VIPs, only those in the router's networks, or none."""
+"""Flows that answer ARP and ND for a router's VIPs.
+
+`neighbor_responder` selects all VIPs, only those in the router's networks, or none.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +25,9 @@ from pyovn.schemas.nb_settings import LoadBalancerOptions
 
 
 def _mode(found: Balancer) -> str:
-    """The load balancer's `neighbor_responder` mode: routers answer for `all` VIPs, `none`, or those `reachable` in their networks."""
+    """The load balancer's `neighbor_responder` mode: routers answer for `all` VIPs, `none`, or those `reachable` in
+    their networks.
+    """
     mode = found.options.get(LoadBalancerOptions.neighbor_responder)
     if mode in ("all", "none"):
         return mode
@@ -62,16 +67,24 @@ def is_answering(db: Engine, router: str, ipv6: bool) -> bool:
 def is_answered(db: Engine, router: str, address: str) -> bool:
     """Whether `address` is a VIP for which the router answers ARP or ND."""
     modes = {_mode(found) for ref in BY_ADDRESS(db, address) if is_on(db, ref, router) and (found := balancer(db, ref))}
-    return "all" in modes or ("reachable" in modes and any(port.router == router for port in ports_towards(db, EVERY_ROUTER, address)))
+    return "all" in modes or (
+        "reachable" in modes and any(port.router == router for port in ports_towards(db, EVERY_ROUTER, address))
+    )
 
 
 def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Answer ARP and ND requests for VIPs with the port's MAC address. The flows use an address set, so new VIPs add no flows."""
+    """Answer ARP and ND requests for VIPs with the port's MAC address.
+
+    The flows use an address set, so new VIPs add no flows.
+    """
     allotted = db.get(DatapathKey, port.router)
     if allotted is None:
         return
     if is_answering(db, port.router, False):
-        match = f"inport == {port.json} && arp.op == 1 && arp.tpa == ${set_name(allotted.key, ipv6=False)}{on_gateway(port)}"
+        match = (
+            f"inport == {port.json} && arp.op == 1 "
+            f"&& arp.tpa == ${set_name(allotted.key, ipv6=False)}{on_gateway(port)}"
+        )
         yield Flow(INPUT, 90, match, arp_reply(PORT_MAC))
     if is_answering(db, port.router, True):
         match = f"inport == {port.json} && nd_ns && nd.target == ${set_name(allotted.key, ipv6=True)}{on_gateway(port)}"
@@ -80,9 +93,15 @@ def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
 
 def on_switches(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
-    """Yields (switch UUID, flow) to send ARP and ND requests for a load balancer's VIPs from each attached switch to the router."""
+    """Yields (switch UUID, flow) to send ARP and ND requests for a load balancer's VIPs from each attached switch to
+    the router.
+    """
     found = balancer(db, ref)
-    if found is None or found.has(LoadBalancerOptions.template) or found.options.get(LoadBalancerOptions.neighbor_responder) == "none":
+    if (
+        found is None
+        or found.has(LoadBalancerOptions.template)
+        or found.options.get(LoadBalancerOptions.neighbor_responder) == "none"
+    ):
         return
     for address in dict.fromkeys(vip.seen.address for vip in found.vips):
         for port in _ports_towards(db, ref, address):

@@ -30,13 +30,19 @@ def advertised_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     for network in addresses.ipv4 + addresses.ipv6 if addresses else ():
         if port is not None and addresses is not None and not network.address.startswith("fe80:"):
             yield wanted(
-                sb.AdvertisedMACBinding, (port.name, network.address, addresses.mac), datapath=datapath(port.switch),
-                logical_port=Key(sb.PortBinding, port.name), ip=network.address, mac=addresses.mac,
-            )  # fmt: skip
+                sb.AdvertisedMACBinding,
+                (port.name, network.address, addresses.mac),
+                datapath=datapath(port.switch),
+                logical_port=Key(sb.PortBinding, port.name),
+                ip=network.address,
+                mac=addresses.mac,
+            )
 
 
 def _addresses_of(db: Engine, port: SwitchPort) -> Addresses | None:
-    """The addresses to advertise for a switch port: those of its peer router port, or the first entry in a VM port's `addresses`."""
+    """The addresses to advertise for a switch port: those of its peer router port, or the first entry in a VM port's
+    `addresses`.
+    """
     peer = router_port(db, port.peer) if port.peer else None
     if peer is not None:
         return Addresses(peer.mac, peer.ipv4, peer.ipv6)

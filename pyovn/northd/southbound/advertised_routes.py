@@ -14,7 +14,18 @@ from pyovn.northd.bindings import virtual_parent
 from pyovn.northd.load_balancers import balancer, held
 from pyovn.northd.router import connected
 from pyovn.northd.router.announcers import ANNOUNCERS
-from pyovn.northd.router.dynamic_routing import AS_HOST, CONNECTED, LB, NAT, PORTS, ROUTERS, STATIC, announced, is_dynamic, redistributed
+from pyovn.northd.router.dynamic_routing import (
+    AS_HOST,
+    CONNECTED,
+    LB,
+    NAT,
+    PORTS,
+    ROUTERS,
+    STATIC,
+    announced,
+    is_dynamic,
+    redistributed,
+)
 from pyovn.northd.router.nat import Nat, nat
 from pyovn.northd.router.static_routes import route
 from pyovn.northd.southbound.datapaths import datapath, is_numbered
@@ -108,7 +119,9 @@ def _of_host(db: Engine, host: Host) -> Iterator[Claim]:
 
 
 def _addresses_at(db: Engine, side: SwitchPort) -> Iterator[tuple[str, tuple[Network, ...]]]:
-    """Yields (tracked port, addresses) for a switch port: its peer router's addresses, its VM's, or those of a claimed virtual port."""
+    """Yields (tracked port, addresses) for a switch port: its peer router's addresses, its VM's, or those of a claimed
+    virtual port.
+    """
     peer = router_port(db, side.peer) if side.peer else None
     if peer is not None:
         yield peer.name, peer.ipv4 + peer.ipv6
@@ -160,7 +173,9 @@ def _of_translation(db: Engine, ref: str) -> Iterator[Claim]:
 
 
 def _tracked_port(db: Engine, rule: Nat) -> str:
-    """The tracked port of a NAT rule: the VM's port if it is distributed, else the gateway port; empty on a gateway router."""
+    """The tracked port of a NAT rule: the VM's port if it is distributed, else the gateway port; empty on a gateway
+    router.
+    """
     if rule.mac and rule.logical_port:
         return rule.logical_port if switch_port_named(db, rule.logical_port) else ""
     return rule.port.name if rule.port else ""
@@ -188,7 +203,9 @@ def _of_balancer(db: Engine, pair: tuple[str, str]) -> Iterator[Claim]:
     addresses = dict.fromkeys(vip.seen.address for vip in found.vips) if found else {}
     for announcer in ANNOUNCERS(db, (router, LB)):
         for tracked in (announcer.via,) if announcer.via else _tracked_ports(db, router):
-            yield from (Claim(Announcement(announcer.router, announcer.port, address), tracked) for address in addresses)
+            yield from (
+                Claim(Announcement(announcer.router, announcer.port, address), tracked) for address in addresses
+            )
 
 
 def _tracked_ports(db: Engine, router: str) -> tuple[str, ...]:
@@ -213,15 +230,21 @@ _TRACKED = index((CLAIMS, lambda db, claim: (claim,)))
 
 
 def advertised_route(db: Engine, claim: Claim) -> Iterator[Wanted]:
-    """The Advertised_Route row for a candidate. A candidate without a tracked port is skipped if another candidate for the same route has
-    one.
+    """The Advertised_Route row for a candidate.
+
+    A candidate without a tracked port is skipped if another candidate for the same route has one.
     """
     announcement, tracked = claim
     if not tracked and len(_TRACKED(db, announcement)) > 1:
         return
-    if is_numbered(db, announcement.router) and all(db.get(PortKey, name) for name in (announcement.port, tracked) if name):
+    if is_numbered(db, announcement.router) and all(
+        db.get(PortKey, name) for name in (announcement.port, tracked) if name
+    ):
         yield wanted(
-            sb.AdvertisedRoute, (*announcement, tracked), datapath=datapath(announcement.router),
-            logical_port=Key(sb.PortBinding, announcement.port), ip_prefix=announcement.prefix,
+            sb.AdvertisedRoute,
+            (*announcement, tracked),
+            datapath=datapath(announcement.router),
+            logical_port=Key(sb.PortBinding, announcement.port),
+            ip_prefix=announcement.prefix,
             tracked_port=Key(sb.PortBinding, tracked) if tracked else None,
-        )  # fmt: skip
+        )

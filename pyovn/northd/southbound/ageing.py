@@ -24,7 +24,10 @@ from pyovn.schemas.nb_settings import GlobalOptions, RouterOptions, SwitchConfig
 PAUSE_S = 5.0
 """The delay in seconds after a full batch of removals (`mac_binding_removal_limit`) before the next batch."""
 
-LIMITS: dict[type[Table], str] = {sb.MACBinding: GlobalOptions.mac_binding_removal_limit, sb.FDB: GlobalOptions.fdb_removal_limit}
+LIMITS: dict[type[Table], str] = {
+    sb.MACBinding: GlobalOptions.mac_binding_removal_limit,
+    sb.FDB: GlobalOptions.fdb_removal_limit,
+}
 """For each table, the NB_Global option that limits how many rows are deleted in one batch."""
 
 
@@ -98,7 +101,10 @@ class Deadlines:
             heapify(self._heap)
 
     def due_ms(self, wall_ms: int) -> int | None:
-        """The Unix time in milliseconds at which the next row is due for deletion; None if no row ages. `wall_ms` is the time now."""
+        """The Unix time in milliseconds at which the next row is due for deletion; None if no row ages.
+
+        `wall_ms` is the time now.
+        """
         # A clock that was set back must not lengthen the pause between two batches.
         self._not_before_ms = min(self._not_before_ms, wall_ms + int(1000 * PAUSE_S))
         while self._heap and self._heap[0][2] not in self._waiting:
@@ -106,9 +112,15 @@ class Deadlines:
         return max(self._heap[0][0], self._not_before_ms) if self._heap else None
 
     def expired(self, db: Engine, wall_ms: int) -> list[Delete]:
-        """The operations that delete expired rows, adding at most one new batch. A row that a chassis renews meanwhile is kept."""
+        """The operations that delete expired rows, adding at most one new batch.
+
+        A row that a chassis renews meanwhile is kept.
+        """
         self._expired.update(dict.fromkeys(self._batch(db, wall_ms)))
-        return [Delete(each.table, [*by_uuid(each.row), Condition("timestamp", "==", each.timestamp)]) for each in self._expired]
+        return [
+            Delete(each.table, [*by_uuid(each.row), Condition("timestamp", "==", each.timestamp)])
+            for each in self._expired
+        ]
 
     def _batch(self, db: Engine, wall_ms: int) -> Iterator[Deadline]:
         gone: dict[type[Table], int] = {}

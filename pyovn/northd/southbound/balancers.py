@@ -55,7 +55,10 @@ class Datapaths(NamedTuple):
 
 
 def _attachments(db: Engine, ref: str) -> Iterator[Attachment]:
-    """The attachments of a load balancer. Most load balancers are in the same groups, so their datapaths are computed once."""
+    """The attachments of a load balancer.
+
+    Most load balancers are in the same groups, so their datapaths are computed once.
+    """
     # Use the older `datapath_group` column for switches until all chassis can read `ls_datapath_group`.
     for_switches = "ls_datapath_group" if everywhere(db, GROUP_OF_SWITCHES) else "datapath_group"
     is_alone = any(db.referrers(table, "load_balancer", ref) for table in (nb.LogicalSwitch, nb.LogicalRouter))
@@ -70,7 +73,9 @@ ATTACHMENTS = each((nb.LoadBalancer, _attachments))
 @query
 def _datapaths(db: Engine, attachment: Attachment) -> Datapaths:
     holders_ = (attachment.alone, *attachment.groups)
-    members = holders_by(db, holders_, nb.LogicalRouter) if attachment.column == OF_ROUTERS else switches_by(db, holders_)
+    members = (
+        holders_by(db, holders_, nb.LogicalRouter) if attachment.column == OF_ROUTERS else switches_by(db, holders_)
+    )
     return Datapaths(attachment.column, tuple(member for member in members if is_numbered(db, member)))
 
 
@@ -91,22 +96,33 @@ def _group_key(db: Engine, attachment: Attachment) -> Iterator[tuple[Attachment,
 _GROUP = index((ATTACHMENTS, _group_key))
 """The natural key of the datapath group for each `Attachment`.
 
-Where possible, the key names load balancer groups instead of datapaths, so that adding a switch or router updates one existing row.
+Where possible, the key names load balancer groups instead of datapaths, so that adding a switch or router updates one
+existing row.
 """
 
 
 def load_balancer(db: Engine, ref: str) -> Iterator[Wanted]:
     """The southbound Load_Balancer row, which ovn-controller reads to handle hairpin traffic."""
     row = db.get(nb.LoadBalancer, ref)
-    spread = {attachment.column: group for attachment in _attachments(db, ref) for group in _GROUP(db, attachment)} if row else {}
+    spread = (
+        {attachment.column: group for attachment in _attachments(db, ref) for group in _GROUP(db, attachment)}
+        if row
+        else {}
+    )
     if row is None or not spread:
         return
     groups: dict[str, Key | None] = {"datapath_group": None, "ls_datapath_group": None, "lr_datapath_group": None}
     groups |= {column: Key(sb.LogicalDPGroup, tuple(group)) for column, group in spread.items()}
     yield wanted(
-        sb.LoadBalancer, ref, name=row.name, vips=_vips(db, row), protocol=row.protocol, options=row.options,
-        datapaths=(), **groups,
-    )  # fmt: skip
+        sb.LoadBalancer,
+        ref,
+        name=row.name,
+        vips=_vips(db, row),
+        protocol=row.protocol,
+        options=row.options,
+        datapaths=(),
+        **groups,
+    )
 
 
 def group(db: Engine, attachment: Attachment) -> Iterator[Wanted]:

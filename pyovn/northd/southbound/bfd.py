@@ -1,5 +1,6 @@
-"""Generates a southbound BFD row for each session. The session's chassis reports the state there, and ovn-northd copies it to the
-northbound row.
+"""Generates a southbound BFD row for each session.
+
+The session's chassis reports the state there, and ovn-northd copies it to the northbound row.
 """
 
 from __future__ import annotations
@@ -70,7 +71,9 @@ def session_of(word: str) -> Session:
 
 
 def northbound_state(db: Engine, session: Session) -> str | None:
-    """The `status` for the northbound BFD row; None if the session's router port does not exist or has no tunnel key."""
+    """The `status` for the northbound BFD row; None if the session's router port does not exist or has no
+    tunnel key.
+    """
     if not _is_placed(db, session):
         return None
     if not USERS(db, session):
@@ -86,7 +89,8 @@ def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
     allotted = db.get(SessionPort, owner(session)) if session else None
     if row is None or session is None or allotted is None:
         return
-    # Keep the state that the chassis has reported, unless the session is or was administratively down, or that chassis has left it.
+    # Keep the state that the chassis has reported, unless the session is or was administratively down, or that chassis
+    # has left it.
     nb_state = northbound_state(db, session)
     state = {"status": nb_state} if nb_state == "admin_down" or bfd.state(db, session) == "admin_down" else {}
     if not state and is_abandoned(db, session):
@@ -95,10 +99,17 @@ def session_row(db: Engine, ref: str) -> Iterator[Wanted]:
     # With RBAC, only the chassis in `chassis_name` may update the status.
     chassis = _chassis_name(db, session)
     yield wanted(
-        sb.BFD, tuple(session), first, logical_port=session.logical_port, dst_ip=session.dst_ip,
-        min_tx=row.min_tx or DEFAULT_INTERVAL_MS, min_rx=DEFAULT_INTERVAL_MS if row.min_rx is None else row.min_rx,
-        detect_mult=row.detect_mult or DEFAULT_DETECT_MULT, **state, **({"chassis_name": chassis} if chassis else {}),
-    )  # fmt: skip
+        sb.BFD,
+        tuple(session),
+        first,
+        logical_port=session.logical_port,
+        dst_ip=session.dst_ip,
+        min_tx=row.min_tx or DEFAULT_INTERVAL_MS,
+        min_rx=DEFAULT_INTERVAL_MS if row.min_rx is None else row.min_rx,
+        detect_mult=row.detect_mult or DEFAULT_DETECT_MULT,
+        **state,
+        **({"chassis_name": chassis} if chassis else {}),
+    )
 
 
 def discriminator(session: Session) -> int:
@@ -109,7 +120,8 @@ def discriminator(session: Session) -> int:
 def is_abandoned(db: Engine, session: Session) -> bool:
     """Whether a chassis has run the session, none runs it now, and none can take it over.
 
-    During a failover the status stays, so that the routes are not withdrawn before the next chassis has heard from the next hop.
+    During a failover the status stays, so that the routes are not withdrawn before the next chassis has heard from the
+    next hop.
     """
     row = bfd.southbound_row(db, session)
     port = _port(db, session)
@@ -125,7 +137,9 @@ def _candidates(db: Engine, port: RouterPort) -> list[str]:
 
 
 def _chassis_name(db: Engine, session: Session) -> str | None:
-    """The name of the chassis that runs a BFD session: the chassis that has bound the router port, or its chassis-redirect port."""
+    """The name of the chassis that runs a BFD session: the chassis that has bound the router port, or its
+    chassis-redirect port.
+    """
     port = _port(db, session)
     return chassis_of(db, port.redirect or port.name) if port else None
 

@@ -39,7 +39,9 @@ class KeyRequest(NamedTuple):
     table: str = "Logical_Switch_Port"
     """The table of an owner that has `requested-tnl-key`."""
     held: int = 0
-    """The number that the owner's northbound row already has, for kinds that are stored there, such as a container's VLAN tag."""
+    """The number that the owner's northbound row already has, for kinds that are stored there, such as a container's
+    VLAN tag.
+    """
 
 
 def _requested(options: dict[str, str]) -> int:
@@ -50,7 +52,11 @@ def _switch_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
     row = db.get(nb.LogicalSwitch, ref)
     if row is not None:
         requested = _requested(row.other_config)
-        fits = requested <= MAX_VXLAN_DATAPATH_KEY or SwitchConfig.interconn_ts in row.other_config or not shares_tunnel_ids(db)
+        fits = (
+            requested <= MAX_VXLAN_DATAPATH_KEY
+            or SwitchConfig.interconn_ts in row.other_config
+            or not shares_tunnel_ids(db)
+        )
         yield KeyRequest("", ref, requested if fits else 0, table="Logical_Switch")
 
 
@@ -87,13 +93,21 @@ def switch_binding(db: Engine, ref: str) -> Iterator[Wanted]:
             **_of_switch(switch.other_config),
         }
         yield wanted(
-            sb.DatapathBinding, ref, external_ids=ids, tunnel_key=allotted.key, type="logical-switch", nb_uuid=ref, load_balancers=()
+            sb.DatapathBinding,
+            ref,
+            external_ids=ids,
+            tunnel_key=allotted.key,
+            type="logical-switch",
+            nb_uuid=ref,
+            load_balancers=(),
         )
 
 
 def _of_switch(config: dict[str, str]) -> dict[str, str]:
     """The `other_config` settings of a switch that ovn-controller reads from its datapath's `external_ids`."""
-    ids: dict[str, str] = {DatapathIds.interconn_ts: config[SwitchConfig.interconn_ts]} if SwitchConfig.interconn_ts in config else {}
+    ids: dict[str, str] = (
+        {DatapathIds.interconn_ts: config[SwitchConfig.interconn_ts]} if SwitchConfig.interconn_ts in config else {}
+    )
     for name in (DatapathIds.ct_zone_limit, SwitchConfig.fdb_age_threshold):
         if number := whole_number(config.get(name, "")):
             ids[name] = str(number)
@@ -113,18 +127,27 @@ def router_binding(db: Engine, ref: str) -> Iterator[Wanted]:
             **_of_router(router.options),
         }
         yield wanted(
-            sb.DatapathBinding, ref, external_ids=ids, tunnel_key=allotted.key, type="logical-router", nb_uuid=ref, load_balancers=()
+            sb.DatapathBinding,
+            ref,
+            external_ids=ids,
+            tunnel_key=allotted.key,
+            type="logical-router",
+            nb_uuid=ref,
+            load_balancers=(),
         )
 
 
 def _of_router(options: dict[str, str]) -> dict[str, str]:
     """The options of a router that ovn-controller reads from its datapath's `external_ids`."""
-    ids: dict[str, str] = {RouterOptions.disable_garp_rarp: "true" if RouterOptions.disable_garp_rarp(options) else "false"}
+    ids: dict[str, str] = {
+        RouterOptions.disable_garp_rarp: "true" if RouterOptions.disable_garp_rarp(options) else "false"
+    }
     if not RouterOptions.always_learn_from_arp_request(options):
         ids[RouterOptions.always_learn_from_arp_request] = "false"
     age_s = min_threshold(RouterOptions.mac_binding_age_threshold(options))
     if age_s:
-        # Publish the shortest threshold, so that ovn-controller refreshes the time stamps of active neighbors often enough.
+        # Publish the shortest threshold, so that ovn-controller refreshes the time stamps of active neighbors often
+        # enough.
         ids[RouterOptions.mac_binding_age_threshold] = str(age_s)
     for name, lowest in ((DatapathIds.ct_zone_limit, 1), (DatapathIds.snat_ct_zone, 0)):
         number = integer(options, name, -1)

@@ -25,7 +25,9 @@ from pyovn.schemas.sb_settings import FlowIds
 NO_TAGS: dict[str, str] = {}
 
 Identity = tuple[Any, ...]
-"""The fields that identify a flow: all except `hint` and `source`. It is a plain tuple, because there are hundreds of thousands."""
+"""The fields that identify a flow: all except `hint` and `source`. It is a plain tuple, because there are hundreds of
+thousands.
+"""
 
 
 def identity_of(flow: Flow) -> Identity:
@@ -35,7 +37,9 @@ def identity_of(flow: Flow) -> Identity:
 HINT = Flow._fields.index("hint")
 
 _STAGES = {(stage.pipeline, stage.number, stage.stage_name): stage for stage in Stage}
-"""Stages by (pipeline, table number, name). The name is needed because switch and router stages have the same numbers."""
+"""Stages by (pipeline, table number, name). The name is needed because switch and router stages have the
+same numbers.
+"""
 
 
 _STAGE_COLUMNS = {stage: (stage.pipeline, stage.number, stage.stage_name) for stage in Stage}
@@ -46,7 +50,16 @@ def identity_of_row(row: LogicalFlow) -> Identity:
     where = row.pipeline, row.table_id, FlowIds.stage_name(row.external_ids)
     tracked = row.tags.get("acl_ct_translation") == "true"
     port = row.tags.get("in_out_port")
-    return _STAGES.get(where, where), row.priority, row.match, row.actions, row.controller_meter, port, row.flow_desc, tracked
+    return (
+        _STAGES.get(where, where),
+        row.priority,
+        row.match,
+        row.actions,
+        row.controller_meter,
+        port,
+        row.flow_desc,
+        tracked,
+    )
 
 
 class Entry:
@@ -60,16 +73,21 @@ class Entry:
     def __init__(self, identity: Identity) -> None:
         self.identity = identity
         self.where: FlowTarget | None = None
-        """The only datapath or `FlowScope` that needs the flow, if just one generator call yields it; otherwise None."""
+        """The only datapath or `FlowScope` that needs the flow, if just one generator call yields it;
+        otherwise None.
+        """
         self.hint = ""
         """The stage hint that goes with `where`."""
         self.hints: dict[FlowTarget, tuple[str, ...]] | None = None
-        """Used instead of `where` and `hint` if several generator calls yield the flow: all their stage hints, by datapath or `FlowScope`.
+        """Used instead of `where` and `hint` if several generator calls yield the flow: all their stage hints, by
+        datapath or `FlowScope`.
         """
         self.signature = 0
         """An order-independent hash of the datapaths and scopes, to compare large sets."""
         self.source = ""
-        """A source line that generates the flow. It is written only to new rows, so that moved code does not change existing rows."""
+        """A source line that generates the flow. It is written only to new rows, so that moved code does not change
+        existing rows.
+        """
         self.row: LogicalFlow | None = None
 
     def add(self, where: FlowTarget, hint: str) -> None:
@@ -147,8 +165,8 @@ class FlowTable:
         self._sent: dict[str, Entry] = {}
         """The flows whose inserts were sent, keyed by row uuid. These rows need no comparison when they arrive."""
         self._expected: dict[str, tuple[str, ...] | None] = {}
-        """The datapath groups whose flows must be compared again, by UUID. The comparison is skipped if the database reports the group with
-        the members stored here.
+        """The datapath groups whose flows must be compared again, by UUID. The comparison is skipped if the database
+        reports the group with the members stored here.
         """
 
     def move(self, difference: Difference[Member]) -> None:
@@ -224,7 +242,10 @@ class FlowTable:
             self._learn(uuid, row, self._sent.pop(uuid, None))
 
     def _learn(self, uuid: str, row: LogicalFlow, sent: Entry | None) -> None:
-        """Record an existing Logical_Flow row. `sent` is the flow for which this ovn-northd inserted the row, or None."""
+        """Record an existing Logical_Flow row.
+
+        `sent` is the flow for which this ovn-northd inserted the row, or None.
+        """
         if sent is not None and sent.signature and sent.row is None:
             sent.row = row
             return
@@ -235,7 +256,9 @@ class FlowTable:
             self._spare[uuid] = row
 
     def _take_unsettled(self) -> dict[Entry, None]:
-        """Return and reset the flows to compare: changed flows, and flows whose sent operations have not yet shown up in the database."""
+        """Return and reset the flows to compare: changed flows, and flows whose sent operations have not yet shown up
+        in the database.
+        """
         for group in self._expected:
             for row in self._users.get(group, {}).values():
                 self._unsettled_entry(identity_of_row(row))
@@ -279,7 +302,9 @@ class FlowTable:
         grown = self._grown_groups(sets, misplaced)
         for group, target in grown:
             self._expected[group] = target.datapaths
-            yield from corrections(LogicalDPGroup, group, {"datapaths": self._members_of[group]}, {"datapaths": target.datapaths})
+            yield from corrections(
+                LogicalDPGroup, group, {"datapaths": self._members_of[group]}, {"datapaths": target.datapaths}
+            )
         for entry, target in misplaced:
             row = entry.row
             if row is not None and ((row.logical_dp_group, target) not in grown or not entry.is_hinted(row)):
@@ -293,14 +318,16 @@ class FlowTable:
         if group is None:
             is_in_place = target.datapaths == (row.logical_datapath,)
         else:
-            is_in_place = row.logical_datapath is None and (group == target.group or self._members_of.get(group) == target.datapaths)
+            is_in_place = row.logical_datapath is None and (
+                group == target.group or self._members_of.get(group) == target.datapaths
+            )
         return is_in_place and entry.is_hinted(row)
 
     def _grown_groups(self, sets: DatapathSets, misplaced: list[Misplaced]) -> dict[tuple[str, DatapathSet], None]:
         """Choose the datapath groups whose members are to be updated, which saves updating each of their flows.
 
-        A group is chosen if most of its flows move to the same new set of datapaths. Its other flows are added to `misplaced`, so that
-        they leave the group.
+        A group is chosen if most of its flows move to the same new set of datapaths. Its other flows are added to
+        `misplaced`, so that they leave the group.
         """
         moves = Counter((entry.row.logical_dp_group, target) for entry, target in misplaced if entry.row is not None)
         grown: dict[tuple[str, DatapathSet], None] = {}
@@ -329,7 +356,8 @@ class FlowTable:
                 yield self._new_group(target)
             uuid = _uuid_of(entry.identity)
             while uuid in taken:
-                # The UUID derived from this flow is taken, because another client has changed that row. Derive another one.
+                # The UUID derived from this flow is taken, because another client has changed that row. Derive another
+                # one.
                 uuid = uuid_of_text(uuid)
             self._sent[uuid] = entry
             made.append((uuid, sets.columns(target, entry)))
@@ -352,7 +380,10 @@ class FlowTable:
 
 
 class DatapathSet:
-    """The sorted southbound uuids of a flow's datapaths. Equal sets share one object, because large sets are slow to compare."""
+    """The sorted southbound uuids of a flow's datapaths.
+
+    Equal sets share one object, because large sets are slow to compare.
+    """
 
     __slots__ = ("alone", "datapaths", "group")
 
@@ -372,9 +403,12 @@ class DatapathSets:
     """A cache of datapath sets for building one transaction, with the datapath groups that will exist after it."""
 
     def __init__(
-        self, reconciler: Reconciler, groups: Mapping[tuple[str, ...], str], members_of: Mapping[str, tuple[str, ...]],
+        self,
+        reconciler: Reconciler,
+        groups: Mapping[tuple[str, ...], str],
+        members_of: Mapping[str, tuple[str, ...]],
         inhabitants: Mapping[FlowScope, Iterable[str]],
-    ) -> None:  # fmt: skip
+    ) -> None:
         self._reconciler = reconciler
         self._groups = groups
         self._members_of = members_of
@@ -391,7 +425,9 @@ class DatapathSets:
         datapaths = self._by_signature.get(entry.signature)
         if datapaths is None:
             everywhere = self._everywhere(entry.places())
-            datapaths = self._by_signature[entry.signature] = self._at(tuple(sorted(map(self._reconciler.datapath, everywhere))))
+            datapaths = self._by_signature[entry.signature] = self._at(
+                tuple(sorted(map(self._reconciler.datapath, everywhere)))
+            )
         return datapaths
 
     def _everywhere(self, wanted: Collection[FlowTarget]) -> set[str]:
@@ -402,7 +438,9 @@ class DatapathSets:
     def _at(self, datapaths: tuple[str, ...]) -> DatapathSet:
         found = self._homes.get(datapaths)
         if found is None:
-            found = self._homes[datapaths] = DatapathSet(datapaths, self._groups.get(datapaths) if len(datapaths) > 1 else None)
+            found = self._homes[datapaths] = DatapathSet(
+                datapaths, self._groups.get(datapaths) if len(datapaths) > 1 else None
+            )
         return found
 
     def outgrow(self, group: str, target: DatapathSet) -> None:

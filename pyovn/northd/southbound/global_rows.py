@@ -33,7 +33,10 @@ def made_mac(seed: str) -> str:
 
 
 def usable_mac_prefix(ref: str, chosen: str) -> str:
-    """The first three octets of `chosen`. If they are invalid or zero, three that are derived from the UUID of NB_Global."""
+    """The first three octets of `chosen`.
+
+    If they are invalid or zero, three that are derived from the UUID of NB_Global.
+    """
     mac = parse_mac(":".join([*chosen.split(":")[:3], "00:00:00"]))
     if mac is None or mac == "00:00:00:00:00:00":
         mac = made_mac(f"{ref} prefix")
@@ -89,7 +92,10 @@ def max_tunnel_id(db: Engine) -> int:
 
 @query
 def max_port_key(db: Engine) -> int:
-    """The highest tunnel key of a port that all tunnels can carry. The upper half of the key range is reserved for multicast groups."""
+    """The highest tunnel key of a port that all tunnels can carry.
+
+    The upper half of the key range is reserved for multicast groups.
+    """
     return MAX_VXLAN_PORT_KEY if shares_tunnel_ids(db) else MAX_PORT_KEY
 
 

@@ -30,7 +30,10 @@ def service_monitor_set(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def port_group_on_switch(db: Engine, pair: tuple[str, str]) -> Iterator[Wanted]:
-    """The Port_Group row for a group's members on one switch. Splitting by switch lets a chassis read only the rows that it needs."""
+    """The Port_Group row for a group's members on one switch.
+
+    Splitting by switch lets a chassis read only the rows that it needs.
+    """
     group, switch = pair
     named = group_name(db, group)
     allotted = db.get(DatapathKey, switch)

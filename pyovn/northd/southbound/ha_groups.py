@@ -1,4 +1,6 @@
-"""HA_Chassis_Group: the candidate chassis of a gateway or external port; the live one with the highest priority binds it."""
+"""HA_Chassis_Group: the candidate chassis of a gateway or external port; the live one with the highest priority binds
+it.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,10 @@ EXTERNAL_PORTS = some(nb.LogicalSwitchPort, lambda row: row.type == "external")
 
 
 def group_of_external_port(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The HA_Chassis_Group and HA_Chassis rows for an external port. A group that no port uses gets no southbound row."""
+    """The HA_Chassis_Group and HA_Chassis rows for an external port.
+
+    A group that no port uses gets no southbound row.
+    """
     port = topology.switch_port(db, ref)
     group = db.get(nb.HAChassisGroup, port.ha_chassis_group or "") if port and port.type == "external" else None
     if group is not None:
@@ -27,7 +32,9 @@ def group_of_external_port(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def group_of_gateway_port(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The HA chassis group of a distributed gateway port: its `ha_chassis_group`, or a group built from its `gateway_chassis`."""
+    """The HA chassis group of a distributed gateway port: its `ha_chassis_group`, or a group built from its
+    `gateway_chassis`.
+    """
     port = topology.router_port(db, ref)
     row = db.get(nb.LogicalRouterPort, ref)
     if port is None or row is None or not port.redirect:
@@ -59,7 +66,13 @@ def _group(db: Engine, name: str, members: Iterable[Member]) -> Iterator[Wanted]
         key = (name, member.chassis_name, member.priority)
         keys.append(Key(sb.HAChassis, key))
         ids = {HAChassisIds.chassis_name: member.chassis_name}
-        yield wanted(sb.HAChassis, key, chassis=chassis_called(db, member.chassis_name), priority=member.priority, external_ids=ids)
+        yield wanted(
+            sb.HAChassis,
+            key,
+            chassis=chassis_called(db, member.chassis_name),
+            priority=member.priority,
+            external_ids=ids,
+        )
     # Leave `ref_chassis` empty for a group with a single member, because there is no failover to monitor by BFD.
     watching = watchers(db, name) if len(keys) > 1 else ()
     yield wanted(sb.HAChassisGroup, name, name=name, ha_chassis=tuple(keys), ref_chassis=watching, external_ids={})

@@ -52,11 +52,13 @@ _PORTS = index((sb.PortBinding, _at))
 
 
 def fdb(db: Engine, ref: str) -> Iterator[Leftover]:
-    """Yields an FDB row as stale if its switch or port is gone or gets another tunnel key, so that the key's next owner does not inherit
-    it.
+    """Yields an FDB row as stale if its switch or port is gone or gets another tunnel key, so that the key's next owner
+    does not inherit it.
     """
     row = db.get(sb.FDB, ref)
-    if row is not None and not any(_keeps_keys(db, each, row) for each in db.find(sb.DatapathBinding, "tunnel_key", row.dp_key)):
+    if row is not None and not any(
+        _keeps_keys(db, each, row) for each in db.find(sb.DatapathBinding, "tunnel_key", row.dp_key)
+    ):
         yield Leftover(sb.FDB, ref)
 
 
@@ -74,7 +76,9 @@ def igmp_group(db: Engine, ref: str) -> Iterator[Leftover]:
         yield Leftover(sb.IGMPGroup, ref)
 
 
-LEFTOVERS = each((sb.MACBinding, mac_binding), (sb.FDB, fdb), (sb.IGMPGroup, igmp_group), (sb.LearnedRoute, learned_route))
+LEFTOVERS = each(
+    (sb.MACBinding, mac_binding), (sb.FDB, fdb), (sb.IGMPGroup, igmp_group), (sb.LearnedRoute, learned_route)
+)
 """Every stale row."""
 
 

@@ -30,7 +30,11 @@ def acl_meter(db: Engine, ref: str) -> Iterator[Wanted]:
 
 
 def _called(db: Engine, row: nb.Meter, name: str) -> Iterator[Wanted]:
-    found = sorted((band.rate, band.burst_size, band.action) for ref in row.bands if (band := db.get(nb.MeterBand, ref)) is not None)
+    found = sorted(
+        (band.rate, band.burst_size, band.action)
+        for ref in row.bands
+        if (band := db.get(nb.MeterBand, ref)) is not None
+    )
     for rate, burst, action in dict.fromkeys(found):
         yield wanted(sb.MeterBand, (name, rate, burst, action), action=action, rate=rate, burst_size=burst)
     bands = tuple(Key(sb.MeterBand, (name, *band)) for band in dict.fromkeys(found))

@@ -43,6 +43,12 @@ def exits(db: Engine, ref: str) -> Iterator[Wanted]:
     for target in targets(db, port) if port else ():
         if port is not None and (key := port_key(db, port.switch, target.exit)):
             yield wanted(
-                sb.PortBinding, target.exit, {"up": False}, logical_port=target.exit, type="mirror", mirror_port=target.sink,
-                datapath=datapath(port.switch), tunnel_key=key,
-            )  # fmt: skip
+                sb.PortBinding,
+                target.exit,
+                {"up": False},
+                logical_port=target.exit,
+                type="mirror",
+                mirror_port=target.sink,
+                datapath=datapath(port.switch),
+                tunnel_key=key,
+            )

@@ -1,4 +1,7 @@
-"""Generates a Service_Monitor row for each health check. The chassis of the checked port sends the probes and reports the status."""
+"""Generates a Service_Monitor row for each health check.
+
+The chassis of the checked port sends the probes and reports the status.
+"""
 
 from __future__ import annotations
 
@@ -38,11 +41,20 @@ def service_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
         options = {**check.options, MonitorOptions.az_name: probe.az} if probe.az else check.options
         key = probed_backend(lb, probe)
         yield wanted(
-            sb.ServiceMonitor, tuple(key), type="load-balancer", ip=key.address, port=key.port, logical_port=key.logical_port,
-            protocol=key.protocol, remote=bool(probe.az), ic_learned=False, options=options,
-            src_ip=probe.source, src_mac=source.mac if source else monitor_mac(db),
+            sb.ServiceMonitor,
+            tuple(key),
+            type="load-balancer",
+            ip=key.address,
+            port=key.port,
+            logical_port=key.logical_port,
+            protocol=key.protocol,
+            remote=bool(probe.az),
+            ic_learned=False,
+            options=options,
+            src_ip=probe.source,
+            src_mac=source.mac if source else monitor_mac(db),
             **({} if probe.az else _where(db, key, key.logical_port)),
-        )  # fmt: skip
+        )
 
 
 CHECKED_PORTS = some(nb.LogicalSwitchPort, lambda row: bool(row.health_checks))
@@ -55,10 +67,20 @@ def port_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
     for check in checks(db, port) if port and port.enabled else ():
         key = Probed(port.name if port else "", check.address, check.port, check.protocol)
         yield wanted(
-            sb.ServiceMonitor, tuple(key), type="logical-switch-port", ip=key.address, port=key.port, logical_port=key.logical_port,
-            protocol=key.protocol, remote=False, ic_learned=False, options=check.options,
-            src_ip=check.src_ip, src_mac=monitor_mac(db), **_where(db, key, key.logical_port),
-        )  # fmt: skip
+            sb.ServiceMonitor,
+            tuple(key),
+            type="logical-switch-port",
+            ip=key.address,
+            port=key.port,
+            logical_port=key.logical_port,
+            protocol=key.protocol,
+            remote=False,
+            ic_learned=False,
+            options=check.options,
+            src_ip=check.src_ip,
+            src_mac=monitor_mac(db),
+            **_where(db, key, key.logical_port),
+        )
 
 
 def function_monitor(db: Engine, ref: str) -> Iterator[Wanted]:
@@ -67,18 +89,33 @@ def function_monitor(db: Engine, ref: str) -> Iterator[Wanted]:
     addresses = probe_addresses(db)
     check = db.get(nb.NetworkFunctionHealthCheck, row.health_check) if row and row.health_check else None
     key = probed_function(db, row) if row else None
-    outport, inport = (topology.switch_port(db, end) if row else None for end in ((row.outport, row.inport) if row else ("", "")))
+    outport, inport = (
+        topology.switch_port(db, end) if row else None for end in ((row.outport, row.inport) if row else ("", ""))
+    )
     if key and addresses and check and outport and inport:
         yield wanted(
-            sb.ServiceMonitor, tuple(key), type="network-function", ip=key.address, port=key.port, logical_port=key.logical_port,
-            logical_input_port=inport.name, protocol=key.protocol, remote=False, ic_learned=False, options=check.options,
-            src_ip=addresses.source, src_mac=monitor_mac(db), mac=monitored_mac(db), **_where(db, key, outport.name, inport.name),
-        )  # fmt: skip
+            sb.ServiceMonitor,
+            tuple(key),
+            type="network-function",
+            ip=key.address,
+            port=key.port,
+            logical_port=key.logical_port,
+            logical_input_port=inport.name,
+            protocol=key.protocol,
+            remote=False,
+            ic_learned=False,
+            options=check.options,
+            src_ip=addresses.source,
+            src_mac=monitor_mac(db),
+            mac=monitored_mac(db),
+            **_where(db, key, outport.name, inport.name),
+        )
 
 
 def _where(db: Engine, probed: Probed, *ports: str) -> dict[str, Any]:
-    """The Service_Monitor columns that depend on the ports' bindings: `chassis_name`, and `status`, which changes from online to offline if
-    a port is down or the probed port has lost its chassis. A port stays `up` when the Chassis row of its dead host is deleted.
+    """The Service_Monitor columns that depend on the ports' bindings: `chassis_name`, and `status`, which changes from
+    online to offline if a port is down or the probed port has lost its chassis. A port stays `up` when the Chassis row
+    of its dead host is deleted.
     """
     columns: dict[str, Any] = {}
     monitor = monitor_of(db, probed)
@@ -88,7 +125,9 @@ def _where(db: Engine, probed: Probed, *ports: str) -> dict[str, Any]:
         if chassis is not None:
             columns.setdefault("chassis_name", chassis.name)
         if row and monitor and monitor.status == ONLINE:
-            has_lost_chassis = row.logical_port == probed.logical_port and chassis is None and bool(monitor.chassis_name)
+            has_lost_chassis = (
+                row.logical_port == probed.logical_port and chassis is None and bool(monitor.chassis_name)
+            )
             if has_lost_chassis or not row.up:
                 columns["status"] = "offline"
     return columns

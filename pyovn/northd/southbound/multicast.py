@@ -59,13 +59,19 @@ def ip_multicast(db: Engine, ref: str) -> Iterator[Wanted]:
     config = switch.other_config
     idle_s = _within(wrapped(config, SwitchConfig.mcast_idle_timeout, 300), 15, 3600)
     yield wanted(
-        sb.IPMulticast, ref, datapath=datapath(ref), enabled=SwitchConfig.mcast_snoop(config),
-        querier=SwitchConfig.mcast_querier(config), eth_src=SwitchConfig.mcast_eth_src(config),
-        ip4_src=SwitchConfig.mcast_ip4_src(config), ip6_src=SwitchConfig.mcast_ip6_src(config),
-        table_size=wrapped(config, SwitchConfig.mcast_table_size, 2048), idle_timeout=idle_s,
+        sb.IPMulticast,
+        ref,
+        datapath=datapath(ref),
+        enabled=SwitchConfig.mcast_snoop(config),
+        querier=SwitchConfig.mcast_querier(config),
+        eth_src=SwitchConfig.mcast_eth_src(config),
+        ip4_src=SwitchConfig.mcast_ip4_src(config),
+        ip6_src=SwitchConfig.mcast_ip6_src(config),
+        table_size=wrapped(config, SwitchConfig.mcast_table_size, 2048),
+        idle_timeout=idle_s,
         query_interval=_within(wrapped(config, SwitchConfig.mcast_query_interval, idle_s // 2), 1, 3600),
         query_max_resp=wrapped(config, SwitchConfig.mcast_query_max_response, 1),
-    )  # fmt: skip
+    )
 
 
 def _within(value: int, low: int, high: int) -> int:

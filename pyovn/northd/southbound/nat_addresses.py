@@ -1,7 +1,7 @@
 """Computes Port_Binding's `nat_addresses`: the addresses that a router's chassis announces to the physical network.
 
-Each entry is "MAC IP…". At a distributed gateway port, it ends with an `is_chassis_resident` condition that selects the announcing
-chassis.
+Each entry is "MAC IP…". At a distributed gateway port, it ends with an `is_chassis_resident` condition that selects the
+announcing chassis.
 """
 
 from __future__ import annotations
@@ -38,8 +38,8 @@ def announced(db: Engine, side: SwitchPort) -> tuple[str, ...]:
 
 
 def _announces_itself(db: Engine, side: SwitchPort, port: RouterPort) -> bool:
-    """Whether gratuitous ARPs are sent for the router port's own addresses: at a gateway port, with `reside-on-redirect-chassis`, or on a
-    gateway router's physical network.
+    """Whether gratuitous ARPs are sent for the router port's own addresses: at a gateway port, with
+    `reside-on-redirect-chassis`, or on a gateway router's physical network.
     """
     if SwitchPortOptions.exclude_router_ips_from_garp(side.options):
         return False
@@ -47,11 +47,16 @@ def _announces_itself(db: Engine, side: SwitchPort, port: RouterPort) -> bool:
         return bool(topology.ports_of_type(db, side.switch, "localnet"))
     if port.redirect:
         return True
-    return RouterPortOptions.reside_on_redirect_chassis(port.options) and topology.only_gateway_port(db, port.router) is not None
+    return (
+        RouterPortOptions.reside_on_redirect_chassis(port.options)
+        and topology.only_gateway_port(db, port.router) is not None
+    )
 
 
 def _translated(db: Engine, side: SwitchPort, port: RouterPort) -> list[str]:
-    """The entries for VIPs and external NAT addresses: one for all centralized addresses, and one for each distributed rule."""
+    """The entries for VIPs and external NAT addresses: one for all centralized addresses, and one for each distributed
+    rule.
+    """
     central = []
     alone = []
     for rule in (nat(db, ref) for ref in NATS(db, port.router)):

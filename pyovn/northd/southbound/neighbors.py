@@ -22,21 +22,33 @@ def static_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     port = router_port(db, named) if named else None
     if row is not None and port is not None and db.get(DatapathKey, port.router) is not None:
         yield wanted(
-            sb.StaticMACBinding, ref, logical_port=row.logical_port, ip=row.ip, mac=row.mac,
-            override_dynamic_mac=row.override_dynamic_mac, datapath=datapath(port.router),
-        )  # fmt: skip
+            sb.StaticMACBinding,
+            ref,
+            logical_port=row.logical_port,
+            ip=row.ip,
+            mac=row.mac,
+            override_dynamic_mac=row.override_dynamic_mac,
+            datapath=datapath(port.router),
+        )
 
 
 def next_hop(db: Engine, ref: str) -> Iterator[Wanted]:
-    """The ECMP_Nexthop row of a route with `ecmp_symmetric_reply`. Chassis flush its connections when the next hop's MAC changes."""
+    """The ECMP_Nexthop row of a route with `ecmp_symmetric_reply`.
+
+    Chassis flush its connections when the next hop's MAC changes.
+    """
     usable = route(db, ref)
     if usable is None or not usable.symmetric or usable.port is None or usable.next_hop is None:
         return
     if is_on(db, GlobalOptions.ecmp_nexthop_monitor_enable) and db.get(PortKey, usable.port.name) is not None:
         yield wanted(
-            sb.ECMPNexthop, (usable.port.name, usable.next_hop), nexthop=usable.next_hop, port=Key(sb.PortBinding, usable.port.name),
-            datapath=datapath(usable.port.router), mac=learned_mac(db, usable.port.name, usable.next_hop),
-        )  # fmt: skip
+            sb.ECMPNexthop,
+            (usable.port.name, usable.next_hop),
+            nexthop=usable.next_hop,
+            port=Key(sb.PortBinding, usable.port.name),
+            datapath=datapath(usable.port.router),
+            mac=learned_mac(db, usable.port.name, usable.next_hop),
+        )
 
 
 @query

@@ -1,4 +1,7 @@
-"""Classifies switch ports as VM, nested container or virtual ports. A port whose kind changes is released and bound again."""
+"""Classifies switch ports as VM, nested container or virtual ports.
+
+A port whose kind changes is released and bound again.
+"""
 
 from __future__ import annotations
 

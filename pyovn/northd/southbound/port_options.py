@@ -76,7 +76,9 @@ def _bound(db: Engine, ref: str) -> Iterator[tuple[str, BindingState]]:
 
 
 _BOUND = index((some(sb.PortBinding, lambda row: row.chassis is not None), _bound))
-"""The `BindingState` of each bound port, by name. Unbound ports are left out, so that a new Port_Binding row causes no recomputation."""
+"""The `BindingState` of each bound port, by name. Unbound ports are left out, so that a new Port_Binding row causes no
+recomputation.
+"""
 
 
 def binding_state(db: Engine, name: str) -> BindingState:
@@ -121,14 +123,18 @@ def options(db: Engine, port: SwitchPort) -> dict[str, str]:
 
 
 def _queue(db: Engine, port: SwitchPort) -> dict[str, str]:
-    """The queue options of a port with a bandwidth limit: `qdisc_queue_id` and, with a localnet port, `qos_physical_network`."""
+    """The queue options of a port with a bandwidth limit: `qdisc_queue_id` and, with a localnet port,
+    `qos_physical_network`.
+    """
     queue = db.get(Queue, port.name) if is_shaped(port.options) else None
     if queue is None:
         return {}
     wires = topology.wires(db, port.switch)
     wire = topology.switch_port(db, wires[0]) if wires else None
     network = wire.options.get(SwitchPortOptions.network_name) if wire else None
-    return {PortOptions.qdisc_queue_id: str(queue.key)} | ({PortOptions.qos_physical_network: network} if network else {})
+    return {PortOptions.qdisc_queue_id: str(queue.key)} | (
+        {PortOptions.qos_physical_network: network} if network else {}
+    )
 
 
 def _is_put(db: Engine, port: SwitchPort, place: RequestedChassis) -> bool:

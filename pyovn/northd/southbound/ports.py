@@ -47,7 +47,9 @@ def _router_port_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
             yield KeyRequest(port.router, port.redirect, 0)
 
 
-PORT_KEYS = each((nb.LogicalSwitchPort, _switch_port_key), (MIRRORED, exit_key), (nb.LogicalRouterPort, _router_port_key))
+PORT_KEYS = each(
+    (nb.LogicalSwitchPort, _switch_port_key), (MIRRORED, exit_key), (nb.LogicalRouterPort, _router_port_key)
+)
 """The tunnel key requests of ports."""
 
 
@@ -84,7 +86,9 @@ MAX_QUEUE = 0xF000
 """The highest egress queue number that can be used on a Linux device."""
 
 
-TYPES = {name: name for name in ("", "external", "l2gateway", "localnet", "localport", "remote", "virtual", "vtep")} | {"switch": "patch"}
+TYPES = {name: name for name in ("", "external", "l2gateway", "localnet", "localport", "remote", "virtual", "vtep")} | {
+    "switch": "patch"
+}
 """The Port_Binding type for each type of switch port."""
 
 
@@ -98,11 +102,24 @@ def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     gateway = _gateway_chassis_of_peer(db, port)
     type_ = ("l3gateway" if gateway else "patch") if port.is_router else TYPES.get(port.type, "")
     yield wanted(
-        sb.PortBinding, port.name, {"up": False}, logical_port=port.name, type=type_, options=_options(db, port, gateway),
-        datapath=datapath(port.switch), tunnel_key=key, parent_port=port.parent, tag=tag_of(db, row),
-        mac=row.addresses, port_security=row.port_security, nat_addresses=announced(db, port), external_ids=_named(row),
-        ha_chassis_group=_ha_group(db, port), mirror_rules=mirrors_of_port(db, port), **port_options.chassis_columns(db, port),
-    )  # fmt: skip
+        sb.PortBinding,
+        port.name,
+        {"up": False},
+        logical_port=port.name,
+        type=type_,
+        options=_options(db, port, gateway),
+        datapath=datapath(port.switch),
+        tunnel_key=key,
+        parent_port=port.parent,
+        tag=tag_of(db, row),
+        mac=row.addresses,
+        port_security=row.port_security,
+        nat_addresses=announced(db, port),
+        external_ids=_named(row),
+        ha_chassis_group=_ha_group(db, port),
+        mirror_rules=mirrors_of_port(db, port),
+        **port_options.chassis_columns(db, port),
+    )
 
 
 def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
@@ -115,11 +132,22 @@ def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     if port is None or row is None or key is None or peer is None:
         return
     yield wanted(
-        sb.PortBinding, half, {"up": False}, logical_port=half, type="chassisredirect", options={PortOptions.distributed_port: port.name},
-        datapath=datapath(port.switch), tunnel_key=key, parent_port=port.parent, tag=tag_of(db, row), mac=row.addresses,
-        port_security=row.port_security, nat_addresses=(), external_ids=_named(row),
+        sb.PortBinding,
+        half,
+        {"up": False},
+        logical_port=half,
+        type="chassisredirect",
+        options={PortOptions.distributed_port: port.name},
+        datapath=datapath(port.switch),
+        tunnel_key=key,
+        parent_port=port.parent,
+        tag=tag_of(db, row),
+        mac=row.addresses,
+        port_security=row.port_security,
+        nat_addresses=(),
+        external_ids=_named(row),
         ha_chassis_group=Key(sb.HAChassisGroup, group_name(db, peer)),
-    )  # fmt: skip
+    )
 
 
 def _named(row: nb.LogicalSwitchPort) -> dict[str, str]:
@@ -135,11 +163,16 @@ def _ha_group(db: Engine, port: SwitchPort) -> Key | None:
 
 
 def _options(db: Engine, port: SwitchPort, gateway: str | None) -> dict[str, str]:
-    """The Port_Binding options of a switch port. For a port to a router, they name the peer instead of copying the northbound options."""
+    """The Port_Binding options of a switch port.
+
+    For a port to a router, they name the peer instead of copying the northbound options.
+    """
     if not port.is_router:
         return port_options.options(db, port)
     options: dict[str, str] = (
-        {PortOptions.peer: port.options[SwitchPortOptions.router_port]} if SwitchPortOptions.router_port in port.options else {}
+        {PortOptions.peer: port.options[SwitchPortOptions.router_port]}
+        if SwitchPortOptions.router_port in port.options
+        else {}
     )
     if topology.has_router_port_acls(db, port):
         options[SwitchPortOptions.enable_router_port_acl] = "true"
@@ -162,7 +195,9 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         return
     gateway = topology.gateway_chassis(db, port.router)
     away = remote_chassis(db, port)
-    options = advertisements.binding_options(db, row, port) | dynamic_routing.binding_options(db, port, is_redirect=False)
+    options = advertisements.binding_options(db, row, port) | dynamic_routing.binding_options(
+        db, port, is_redirect=False
+    )
     peer = _peer_name(db, port)
     if peer:
         options[PortOptions.peer] = peer
@@ -171,12 +206,23 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     if port.redirect and peer:
         options[PortOptions.chassis_redirect_port] = port.redirect
     yield wanted(
-        sb.PortBinding, port.name, {"up": False}, logical_port=port.name, options=options,
+        sb.PortBinding,
+        port.name,
+        {"up": False},
+        logical_port=port.name,
+        options=options,
         type="l3gateway" if gateway else "remote" if away else "patch",
-        datapath=datapath(port.router), tunnel_key=key, parent_port=None, tag=None,
-        mac=(_address_text(port),), port_security=(), nat_addresses=(), external_ids=row.external_ids,
-        requested_chassis=away, **({"chassis": away} if away else {}),
-    )  # fmt: skip
+        datapath=datapath(port.router),
+        tunnel_key=key,
+        parent_port=None,
+        tag=None,
+        mac=(_address_text(port),),
+        port_security=(),
+        nat_addresses=(),
+        external_ids=row.external_ids,
+        requested_chassis=away,
+        **({"chassis": away} if away else {}),
+    )
 
 
 def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
@@ -187,18 +233,32 @@ def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     if port is None or row is None or key is None:
         return
     bridged = row.options.get(RouterPortOptions.redirect_type)
-    options: dict[str, str] = {PortOptions.distributed_port: port.name} | ({PortOptions.redirect_type: bridged} if bridged else {})
-    # Set `always-redirect` only if all packets go to the gateway chassis, which is not so with distributed NAT or `redirect-type=bridged`.
+    options: dict[str, str] = {PortOptions.distributed_port: port.name} | (
+        {PortOptions.redirect_type: bridged} if bridged else {}
+    )
+    # Set `always-redirect` only if all packets go to the gateway chassis, which is not so with distributed NAT or
+    # `redirect-type=bridged`.
     central = not is_distributing(db, port.router) and not DISTRIBUTED(db, port.router)
     if central and bridged != "bridged" and not serves_vtep(db, port):
         options[PortOptions.always_redirect] = "true"
     options |= dynamic_routing.binding_options(db, port, is_redirect=True)
     yield wanted(
-        sb.PortBinding, port.redirect, {"up": False}, logical_port=port.redirect, type="chassisredirect", options=options,
-        datapath=datapath(port.router), tunnel_key=key, parent_port=None, tag=None, mac=(_address_text(port),),
-        port_security=(), nat_addresses=(), external_ids=row.external_ids,
+        sb.PortBinding,
+        port.redirect,
+        {"up": False},
+        logical_port=port.redirect,
+        type="chassisredirect",
+        options=options,
+        datapath=datapath(port.router),
+        tunnel_key=key,
+        parent_port=None,
+        tag=None,
+        mac=(_address_text(port),),
+        port_security=(),
+        nat_addresses=(),
+        external_ids=row.external_ids,
         ha_chassis_group=Key(sb.HAChassisGroup, group_name(db, row)),
-    )  # fmt: skip
+    )
 
 
 def _address_text(port: RouterPort) -> str:

@@ -1,8 +1,8 @@
 """Compares the wanted southbound rows with the existing rows, and turns the differences into operations.
 
-Rows are matched by *natural key*, such as a port's name, and not by UUID. Matching rows are kept, whichever ovn-northd created them. The
-natural keys of existing rows are computed once, from the whole database, and those of new rows when they are sent. The order of rows in
-an update does not matter.
+Rows are matched by *natural key*, such as a port's name, and not by UUID. Matching rows are kept, whichever ovn-northd
+created them. The natural keys of existing rows are computed once, from the whole database, and those of new rows when
+they are sent. The order of rows in an update does not matter.
 """
 
 from __future__ import annotations
@@ -36,7 +36,11 @@ KEY_OF: dict[type[Table], KeyOf] = {
     sb.DHCPOptions: lambda reconciler, row: row.name,
     sb.DHCPv6Options: lambda reconciler, row: row.name,
     sb.HAChassisGroup: lambda reconciler, row: row.name,
-    sb.HAChassis: lambda reconciler, row: (reconciler.holder_of(row.uuid), HAChassisIds.chassis_name(row.external_ids), row.priority),
+    sb.HAChassis: lambda reconciler, row: (
+        reconciler.holder_of(row.uuid),
+        HAChassisIds.chassis_name(row.external_ids),
+        row.priority,
+    ),
     sb.RBACRole: lambda reconciler, row: row.name,
     sb.RBACPermission: lambda reconciler, row: row.table,
     sb.Meter: lambda reconciler, row: row.name,
@@ -63,8 +67,8 @@ KEY_OF: dict[type[Table], KeyOf] = {
     ),
     sb.SBGlobal: lambda reconciler, row: "",
 }
-"""The tables that ovn-northd owns, each with the function that computes a row's natural key. A function may use the keys of rows in earlier
-tables.
+"""The tables that ovn-northd owns, each with the function that computes a row's natural key. A function may use the
+keys of rows in earlier tables.
 """
 
 SAME_UUID = {sb.LoadBalancer, sb.ACLID, sb.DNS, sb.ChassisTemplateVar, sb.StaticMACBinding, sb.Mirror}
@@ -83,7 +87,10 @@ CHILDREN = {table for table in KEY_OF if not table_schema(table).is_root}
 
 
 class Reconciler:
-    """Tracks the wanted rows, the existing rows, and the keys at which they may differ. `rows` are the database's current rows."""
+    """Tracks the wanted rows, the existing rows, and the keys at which they may differ.
+
+    `rows` are the database's current rows.
+    """
 
     def __init__(self, rows: Iterable[Table] = ()) -> None:
         self._wanted: dict[Key, Wanted] = {}
@@ -93,7 +100,9 @@ class Reconciler:
         self._keys: dict[str, Key] = {}
         """The key of each row, by uuid."""
         self.spare: dict[str, Table] = {}
-        """The rows that have the same natural key as another row, because they are duplicates or are being replaced. Keyed by UUID."""
+        """The rows that have the same natural key as another row, because they are duplicates or are being replaced.
+        Keyed by UUID.
+        """
         self._datapaths: dict[Hashable, str] = {}
         """Maps the uuids of switches and routers to the uuids of their datapaths."""
         self._unsettled: dict[Key, None] = {}
@@ -102,13 +111,17 @@ class Reconciler:
         self._made: dict[Key, str] = {}
         """A cache of the UUIDs chosen for rows that do not exist yet. Every database change clears it."""
         self._missed: set[Key] = set()
-        """Natural keys that appear in a set of references but have no wanted row. If one of them gets a wanted row, all rows are compared
-        again.
+        """Natural keys that appear in a set of references but have no wanted row. If one of them gets a wanted row, all
+        rows are compared again.
         """
         self.is_replacing = False
-        """Whether the latest operations replace bindings. The next transaction may have to restore weak references to them."""
+        """Whether the latest operations replace bindings. The next transaction may have to restore weak references to
+        them.
+        """
         self._holders: dict[str, str] = {}
-        """Used only in `__init__`: the parent's name for each row that has no natural key of its own (see `_members`), by UUID."""
+        """Used only in `__init__`: the parent's name for each row that has no natural key of its own (see `_members`),
+        by UUID.
+        """
         for row in sorted(rows, key=lambda row: (ORDER[type(row)], row.uuid)):
             self._read(row)
         self._holders.clear()
@@ -116,7 +129,8 @@ class Reconciler:
     def _read(self, row: Table) -> None:
         """Record an existing row.
 
-        Of two rows with the same key, keep the one that is referenced, or else the one whose UUID `made_uuid` would generate.
+        Of two rows with the same key, keep the one that is referenced, or else the one whose UUID `made_uuid` would
+        generate.
         """
         if isinstance(row, sb.LogicalDPGroup) and not self.holder_of(row.uuid):
             return
@@ -191,7 +205,9 @@ class Reconciler:
             self._unsettled.update(dict.fromkeys(self._wanted))
 
     def _adopt(self, key: Key, group: Wanted) -> None:
-        """Reuse an existing Logical_DP_Group row that another ovn-northd created, if it has the members of the wanted `group`."""
+        """Reuse an existing Logical_DP_Group row that another ovn-northd created, if it has the members of the wanted
+        `group`.
+        """
         column, *_ = cast("tuple[str, ...]", group.key)
         datapaths = cast("dict[str, tuple[Key, ...]]", group.columns)["datapaths"]
         alike = Key(sb.LogicalDPGroup, (column, tuple(member.key for member in datapaths)))
@@ -219,7 +235,8 @@ class Reconciler:
                 self._forget(uuid)
             elif not (self._inserted(new) if old is None else self._modified(old, new)):
                 return False
-        # Request a rebuild if a table lost a row and also has a duplicate row, which may have to replace the deleted one.
+        # Request a rebuild if a table lost a row and also has a duplicate row, which may have to replace the deleted
+        # one.
         return not any(type(row) in thinned for row in self.spare.values())
 
     def _inserted(self, row: Table) -> bool:
@@ -263,27 +280,39 @@ class Reconciler:
                 del self._datapaths[key.key]
 
     def operations(self) -> list[Operation]:
-        """The operations that make the existing rows match the wanted ones. Each is returned again until the database shows its effect."""
+        """The operations that make the existing rows match the wanted ones.
+
+        Each is returned again until the database shows its effect.
+        """
         unsettled, self._unsettled = self._unsettled, {}
         unsettled.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
         self._sent.clear()
         self._made.clear()
-        # Delete and recreate a binding in one transaction, because a host that saw a state without the binding would flush the port's
-        # connections.
+        # Delete and recreate a binding in one transaction, because a host that saw a state without the binding would
+        # flush the port's connections.
         for key in self._leaving(unsettled):
             unsettled[key] = None
             if (old := self._existing.pop(key, None)) is not None:
                 del self._keys[old.uuid]
                 self.spare[old.uuid] = old
         self.is_replacing = any(type(row) is sb.PortBinding for row in self.spare.values())
-        writes: list[Operation] = [Delete(type(row), by_uuid(row.uuid)) for row in self.spare.values() if self._is_surplus(row)]
+        writes: list[Operation] = [
+            Delete(type(row), by_uuid(row.uuid)) for row in self.spare.values() if self._is_surplus(row)
+        ]
         for key in unsettled:
             self._compare(key, writes)
-        writes += [self._insert(key, self._wanted[key]) for key in tuple(self._made) if key.table in CHILDREN and key in self._wanted]
+        writes += [
+            self._insert(key, self._wanted[key])
+            for key in tuple(self._made)
+            if key.table in CHILDREN and key in self._wanted
+        ]
         return writes
 
     def _compare(self, key: Key, operations: list[Operation]) -> None:
-        """Add the operations for one row. Rows of `CHILDREN` tables are inserted and deleted through the rows that refer to them."""
+        """Add the operations for one row.
+
+        Rows of `CHILDREN` tables are inserted and deleted through the rows that refer to them.
+        """
         want = self._wanted.get(key)
         have = self._existing.get(key)
         before = len(operations)
@@ -295,7 +324,9 @@ class Reconciler:
             columns = self._plain(key.table, want.names, want.values)
             differing = {name: value for name, value in columns.items() if getattr(have, name) != value}
             operations += (
-                corrections(key.table, have.uuid, {name: getattr(have, name) for name in differing}, differing) if differing else ()
+                corrections(key.table, have.uuid, {name: getattr(have, name) for name in differing}, differing)
+                if differing
+                else ()
             )
         elif key.table not in CHILDREN and not is_others(have):
             operations.append(Delete(key.table, by_uuid(have.uuid)))
@@ -310,14 +341,17 @@ class Reconciler:
         return Insert(key.table, {name: value for name, value in columns.items() if value != defaults[name]}, uuid=uuid)
 
     def _is_surplus(self, row: Table) -> bool:
-        """Whether a duplicate row must be deleted explicitly. Operators' RBAC rows are kept, and child rows are garbage-collected."""
+        """Whether a duplicate row must be deleted explicitly.
+
+        Operators' RBAC rows are kept, and child rows are garbage-collected.
+        """
         if type(row) in SHARED:
             return Key(sb.RBACRole, getattr(row, "name", "")) in self._wanted
         return type(row) not in CHILDREN
 
     def _leaving(self, unsettled: Iterable[Key]) -> dict[Key, None]:
-        """The keys of the rows to delete and recreate: each Port_Binding that now belongs to another port with the same name, and the rows
-        that refer to it.
+        """The keys of the rows to delete and recreate: each Port_Binding that now belongs to another port with the same
+        name, and the rows that refer to it.
         """
         bindings = {key: have for key in unsettled if key.table is sb.PortBinding and (have := self._replaced(key))}
         if not bindings:
@@ -345,7 +379,10 @@ class Reconciler:
 
     def _plain(self, table: type[Table], names: Iterable[str], values: Iterable[Hashable]) -> dict[str, Any]:
         maps = _maps_of(table)
-        return {name: value if type(value) in ATOMS else self._thawed(value, name in maps) for name, value in zip(names, values)}
+        return {
+            name: value if type(value) in ATOMS else self._thawed(value, name in maps)
+            for name, value in zip(names, values)
+        }
 
     def _thawed(self, value: Any, is_map: bool) -> Any:
         if isinstance(value, Key):
@@ -385,7 +422,9 @@ IDENTIFYING = ("datapath", "type", "parent_port")
 
 
 def is_others(row: Table) -> bool:
-    """Whether an unwanted row must be kept, because it is an operator's row or another availability zone's health check."""
+    """Whether an unwanted row must be kept, because it is an operator's row or another availability zone's health
+    check.
+    """
     return type(row) in SHARED or (isinstance(row, sb.ServiceMonitor) and row.ic_learned)
 
 
@@ -399,7 +438,9 @@ def is_another(row: sb.PortBinding, columns: Mapping[str, Any]) -> bool:
 
 
 def _members(row: Table) -> dict[str, str]:
-    """A row's children that have no key of their own: uuid → the parent's name, or the column that refers to the child."""
+    """A row's children that have no key of their own: uuid → the parent's name, or the column that refers
+    to the child.
+    """
     if isinstance(row, sb.HAChassisGroup):
         return dict.fromkeys(row.ha_chassis, row.name)
     if isinstance(row, sb.Meter):
@@ -413,7 +454,10 @@ def _members(row: Table) -> dict[str, str]:
 
 
 def made_uuid(table: str, key: Hashable) -> str:
-    """The uuid for a new row (RFC 9562, in the form of version 4). It is derived from the key, so that all ovn-northd instances agree."""
+    """The uuid for a new row (RFC 9562, in the form of version 4).
+
+    It is derived from the key, so that all ovn-northd instances agree.
+    """
     return uuid_of_text(f"{table} {key}")
 
 

@@ -1,8 +1,8 @@
 """Computes `ref_chassis`: the chassis that monitor the members of an HA chassis group by BFD.
 
-These are the chassis that have a port on a switch which the gateway's router can reach. Switches and routers that reach each other form
-a connected component, called an *island* here. All islands are computed together, but each query reads only one island, so a new link
-recomputes only the queries for the islands that it joins.
+These are the chassis that have a port on a switch which the gateway's router can reach. Switches and routers that reach
+each other form a connected component, called an *island* here. All islands are computed together, but each query reads
+only one island, so a new link recomputes only the queries for the islands that it joins.
 """
 
 from __future__ import annotations
@@ -25,7 +25,9 @@ def _users(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
 
 
 def group_name(db: Engine, row: nb.LogicalRouterPort) -> str:
-    """The name of a gateway port's HA chassis group: its `ha_chassis_group`, or the group that is generated for the port."""
+    """The name of a gateway port's HA chassis group: its `ha_chassis_group`, or the group that is generated for the
+    port.
+    """
     group = db.get(nb.HAChassisGroup, row.ha_chassis_group or "")
     return group.name if group else row.name
 
@@ -39,7 +41,9 @@ def _links(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
     side = topology.switch_port(db, port.peer) if port and port.peer else None
     other = topology.router_port(db, port.peer_router_port) if port and port.peer_router_port else None
     if port is not None:
-        yield from ((ALL, (port.router, end)) for end in (side.switch if side else "", other.router if other else "") if end)
+        yield from (
+            (ALL, (port.router, end)) for end in (side.switch if side else "", other.router if other else "") if end
+        )
 
 
 _LINKS = index((nb.LogicalRouterPort, _links))

@@ -79,7 +79,11 @@ def _evaluated(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
     new = _observed(db, row, both=False)
     established = _observed(db, row, both=True)
     tracked = is_on(db, GlobalOptions.acl_ct_translation)
-    if row.network_function_group and row.action not in REFUSING and not (asked.is_stateful and row.action in REDIRECTING):
+    if (
+        row.network_function_group
+        and row.action not in REFUSING
+        and not (asked.is_stateful and row.action in REDIRECTING)
+    ):
         # Skip the ACL, because without conntrack the replies could not be redirected to the network function.
         return
     if not asked.is_stateful or row.action in ("pass", "allow-stateless"):
@@ -87,17 +91,35 @@ def _evaluated(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
     elif row.action in ("allow", "allow-related"):
         # A new connection is committed later, so that its replies are recognized.
         first = f"{verdict}{_persists(db, row)}{established}{_redirects(db, row)}{NEXT}"
-        yield Flow(stage, priority, f"{tier}{MAY_ALLOW_NEW} == 1 && ({row.match})", first, hint=row.uuid, tracked=tracked)
+        yield Flow(
+            stage, priority, f"{tier}{MAY_ALLOW_NEW} == 1 && ({row.match})", first, hint=row.uuid, tracked=tracked
+        )
         # An established connection is committed again if its mark or label may have changed.
         again = f"{COMMIT_WANTED} = 1; " if row.label or row.sample_est or row.network_function_group else ""
         later = f"{verdict}{again}{established}{_redirects(db, row)}{NEXT}"
         yield Flow(stage, priority, f"{tier}{MAY_ALLOW} == 1 && ({row.match})", later, hint=row.uuid, tracked=tracked)
     else:
-        yield Flow(stage, priority, f"{tier}{MAY_DROP} == 1 && ({row.match})", f"{verdict}{new}{NEXT}", hint=row.uuid, tracked=tracked)
+        yield Flow(
+            stage,
+            priority,
+            f"{tier}{MAY_DROP} == 1 && ({row.match})",
+            f"{verdict}{new}{NEXT}",
+            hint=row.uuid,
+            tracked=tracked,
+        )
         # A connection that was allowed earlier is blocked in conntrack, too.
         sample = db.get(Sample, row.sample_est or "")
-        end = f"ct_commit {{ ct_mark.blocked = 1; ct_label.obs_point_id = {sample.metadata if sample else 0}; }}; {NEXT}"
-        yield Flow(stage, priority, f"{tier}{MAY_BLOCK} == 1 && ({row.match})", f"{verdict}{new}{end}", hint=row.uuid, tracked=tracked)
+        end = (
+            f"ct_commit {{ ct_mark.blocked = 1; ct_label.obs_point_id = {sample.metadata if sample else 0}; }}; {NEXT}"
+        )
+        yield Flow(
+            stage,
+            priority,
+            f"{tier}{MAY_BLOCK} == 1 && ({row.match})",
+            f"{verdict}{new}{end}",
+            hint=row.uuid,
+            tracked=tracked,
+        )
 
 
 def _redirects(db: Engine, row: ACL) -> str:
@@ -107,13 +129,18 @@ def _redirects(db: Engine, row: ACL) -> str:
 
 
 def _persists(db: Engine, row: ACL) -> str:
-    """For `persist-established`: the actions that store the ACL's id in the connection, which is flushed when the ACL is deleted."""
+    """For `persist-established`: the actions that store the ACL's id in the connection, which is flushed when the ACL
+    is deleted.
+    """
     allotted = db.get(AclNumber, row.uuid)
     return f"{ACL_ID} = {allotted.key}; {ACL_PERSIST} = 1; " if allotted and everywhere(db, FLUSH_LABELS) else ""
 
 
 def _observed(db: Engine, row: ACL, *, both: bool) -> str:
-    """The actions that load the ACL's observation points and collectors into registers. `sample_est` is used only with `both`."""
+    """The actions that load the ACL's observation points and collectors into registers.
+
+    `sample_est` is used only with `both`.
+    """
     new = db.get(Sample, row.sample_new or "")
     established = db.get(Sample, row.sample_est or "") if both else None
     if not row.label and new is None and established is None:
@@ -123,12 +150,15 @@ def _observed(db: Engine, row: ACL, *, both: bool) -> str:
     collectors = [collector.id if collector else 0 for collector in found]
     return (
         f"{ACL_LABEL} = 1; {POINT_NEW} = {points[0]}; {POINT_ESTABLISHED} = {points[1]}; "
-        f"{COLLECTOR_NEW} = {collectors[0]}; {COLLECTOR_ESTABLISHED} = {collectors[1]}; {OBSERVED_BY} = {place_of(row)}; "
+        f"{COLLECTOR_NEW} = {collectors[0]}; {COLLECTOR_ESTABLISHED} = {collectors[1]}; "
+        f"{OBSERVED_BY} = {place_of(row)}; "
     )
 
 
 def _answers_logged(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
-    """`log-related`: replies are allowed before ACLs are evaluated, so logging them needs flows of a still higher priority."""
+    """`log-related`: replies are allowed before ACLs are evaluated, so logging them needs flows of a still higher
+    priority.
+    """
     allows = row.action in ("allow", "allow-related")
     if not (asked.is_stateful and allows and row.log and row.label and ACLOptions.log_related(row.options)):
         return

@@ -1,7 +1,8 @@
-"""Finds the ACLs that apply to each switch, and the pipeline features (*traits*) that they need, such as conntrack or a tier.
+"""Finds the ACLs that apply to each switch, and the pipeline features (*traits*) that they need, such as conntrack or a
+tier.
 
-The switch's other flows depend on these features and not on the ACLs themselves, so adding an ACL that needs no new feature does not
-recompute those flows.
+The switch's other flows depend on these features and not on the ACLs themselves, so adding an ACL that needs no new
+feature does not recompute those flows.
 """
 
 from __future__ import annotations
@@ -23,7 +24,9 @@ EVAL = (Stage.LS_IN_ACL_EVAL, Stage.LS_IN_ACL_AFTER_LB_EVAL, Stage.LS_OUT_ACL_EV
 
 
 class Applied(NamedTuple):
-    """An ACL's UUID and where the ACL applies: on one switch, or on a `FlowScope` of switches that have the same `Policy`."""
+    """An ACL's UUID and where the ACL applies: on one switch, or on a `FlowScope` of switches that have the same
+    `Policy`.
+    """
 
     acl: str
     where: FlowTarget
@@ -62,7 +65,8 @@ def _traits_of_holders(db: Engine, ref: str) -> Iterator[tuple[str, Trait]]:
 
 
 _TRAITS_OF_HOLDERS = index((ACL, _traits_of_holders))
-"""The pipeline features (`Trait`) that the ACLs attached directly to a switch or port group need, by the UUID of that switch or port group.
+"""The pipeline features (`Trait`) that the ACLs attached directly to a switch or port group need, by the UUID of that
+switch or port group.
 """
 
 
@@ -76,13 +80,17 @@ def _traits_by_group(db: Engine, pair: tuple[str, str]) -> Iterator[tuple[str, T
 
 
 TRAITS = index((LogicalSwitch, _traits_of_switch), (GROUPS_ON_SWITCHES, _traits_by_group))
-"""The pipeline features (`Trait`) that all ACLs on a switch need, including the ACLs of its port groups, by switch UUID."""
+"""The pipeline features (`Trait`) that all ACLs on a switch need, including the ACLs of its port groups, by switch
+UUID.
+"""
 
 
 def redirections(db: Engine, switch: str) -> Iterator[tuple[str, bool]]:
     """Yields (network function group UUID, is ingress) for each group that a switch's ACLs redirect to."""
     traits = TRAITS(db, switch)
-    yield from dict.fromkeys((kind, EVAL[place].pipeline == "ingress") for kind, place, _ in traits if kind not in (STATEFUL, TIER))
+    yield from dict.fromkeys(
+        (kind, EVAL[place].pipeline == "ingress") for kind, place, _ in traits if kind not in (STATEFUL, TIER)
+    )
 
 
 class Policy(NamedTuple):
@@ -112,7 +120,9 @@ def policy(db: Engine, switch: str) -> Policy:
 
 
 def member_by_group(db: Engine, pair: tuple[str, str]) -> Iterator[Member]:
-    """For a (port group, switch) pair, yields the switch's membership in the `FlowScope` that gets the flows of the group's ACLs."""
+    """For a (port group, switch) pair, yields the switch's membership in the `FlowScope` that gets the flows of the
+    group's ACLs.
+    """
     group, switch = pair
     if _TRAITS_OF_HOLDERS(db, group):
         yield Member(FlowScope(group, policy(db, switch)), switch)

@@ -36,7 +36,8 @@ def samples(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
 
 def _begins(db: Engine, row: ACL, sample: Sample, tracked: bool) -> Iterator[Flow]:
     place = place_of(row)
-    # In the egress pipeline, also match untracked packets, because `ct_state` is cleared for ports that do not use conntrack.
+    # In the egress pipeline, also match untracked packets, because `ct_state` is cleared for ports that do not use
+    # conntrack.
     state = ("ip && (ct.new || !ct.trk)" if place == 2 else "ip && ct.new") if tracked else "ip"
     collector = collector_of(db, sample) if everywhere(db, SAMPLE_REGISTERS) else None
     if collector is None:
@@ -72,7 +73,9 @@ def _each_collector(db: Engine, row: ACL, sample: Sample, app: str) -> str:
         return ""
     point = row.label or sample.metadata
     found = (db.get(SampleCollector, ref) for ref in sample.collectors)
-    sent = "".join(_to(collector, 0 if row.label else domain, str(point)) for collector in found if collector is not None)
+    sent = "".join(
+        _to(collector, 0 if row.label else domain, str(point)) for collector in found if collector is not None
+    )
     return ("flags.pkt_sampled = 1; " if sent else "") + f"{sent} next;"
 
 

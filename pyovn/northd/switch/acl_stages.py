@@ -1,5 +1,5 @@
-"""The flows of the stages around ACL evaluation: sending packets to conntrack, setting hint bits from `ct_state`, and executing the
-verdicts.
+"""The flows of the stages around ACL evaluation: sending packets to conntrack, setting hint bits from `ct_state`, and
+executing the verdicts.
 """
 
 from __future__ import annotations
@@ -58,18 +58,21 @@ HINTS = (
 
 
 def tracked(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """On a switch with an `allow-related` ACL, flows that send IP packets through conntrack, except those that never belong to a
-    connection.
+    """On a switch with an `allow-related` ACL, flows that send IP packets through conntrack, except those that never
+    belong to a connection.
     """
     if not traits.policy.stateful_acls:
         return
     for stage in PRE:
         # Keep ND, MLD and DHCPv6 out of conntrack, because they do not belong to connections.
-        yield Flow(stage, 110, "nd || nd_rs || nd_ra || mldv1 || mldv2 || (udp && udp.src == 546 && udp.dst == 547)", NEXT)
+        yield Flow(
+            stage, 110, "nd || nd_rs || nd_ra || mldv1 || mldv2 || (udp && udp.src == 546 && udp.dst == 547)", NEXT
+        )
         if not is_on(db, GlobalOptions.acl_ct_translation):
             yield Flow(stage, 110, "eth.mcast", NEXT)
         yield Flow(stage, 100, "ip", f"{CT_WANTED} = 1; {NEXT}")
-    # Keep path MTU errors about tunnel packets out of conntrack, because they match no connection on this logical switch.
+    # Keep path MTU errors about tunnel packets out of conntrack, because they match no connection on this logical
+    # switch.
     too_big = "((ip4 && icmp4.type == 3 && icmp4.code == 4) || (ip6 && icmp6.type == 2 && icmp6.code == 0))"
     yield Flow(PRE[0], 110, f"{too_big} && flags.tunnel_rx == 1", NEXT)
 
@@ -82,13 +85,16 @@ def untracked_port(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         yield Flow(PRE[0], 110, f"ip && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)
         yield Flow(PRE[1], 110, f"ip && outport == {port.json}", NEXT, hint=port.uuid, port=port.name)
         if port.is_localnet:
-            # The `to-lport` ACLs must not see the state of the sender's zone. This is a flow of its own, because previews derive
-            # the flows of OVN 26.03 by leaving it out.
+            # The `to-lport` ACLs must not see the state of the sender's zone. This is a flow of its own, because
+            # previews derive the flows of OVN 26.03 by leaving it out.
             yield Flow(PRE[1], 111, f"ip && outport == {port.json}", UNTRACK, hint=port.uuid, port=port.name)
 
 
 def hints(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """Flows that set the hint bits for ACLs from `ct_state`. A switch without ACLs or load balancers skips the stage."""
+    """Flows that set the hint bits for ACLs from `ct_state`.
+
+    A switch without ACLs or load balancers skips the stage.
+    """
     asked = traits.policy
     for stage in HINT:
         yield Flow(stage, 0 if asked.has_acls or asked.has_vips else 65535, ALWAYS, NEXT)
@@ -131,9 +137,13 @@ def established(db: Engine, traits: Filtering) -> Iterator[Flow]:
         # Replies are allowed without an ACL.
         settled = f"{MAY_DROP} = 0; {MAY_BLOCK} = 0; " if related else ""
         redirected = f"{NETWORK_FUNCTION} = ct_label.nf; {ACL_ALLOW} = 1; "
-        yield Flow(stage, 65532, "ct.est && !ct.rel && ct.rpl && ct_mark.blocked == 0", f"{settled}{related}{redirected}{NEXT}")
+        yield Flow(
+            stage, 65532, "ct.est && !ct.rel && ct.rpl && ct_mark.blocked == 0", f"{settled}{related}{redirected}{NEXT}"
+        )
         # ICMP errors about a connection are allowed without an ACL.
-        yield Flow(stage, 65532, "!ct.est && ct.rel && !ct.new && ct_mark.blocked == 0", f"{related}{redirected}ct_commit_nat;")
+        yield Flow(
+            stage, 65532, "!ct.est && ct.rel && !ct.new && ct_mark.blocked == 0", f"{related}{redirected}ct_commit_nat;"
+        )
         # Connections that an ACL with `persist-established` has allowed stay allowed.
         yield Flow(stage, 65532, "ct.est && ct_mark.allow_established == 1", f"{kept}{redirected}{NEXT}")
     for known in (ALLOWED_AS_RELATED, ACL_PERSISTED):
@@ -141,7 +151,10 @@ def established(db: Engine, traits: Filtering) -> Iterator[Flow]:
 
 
 def verdicts(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """Flows that execute the ACL verdict stored in registers: allow, drop or reject. Without a verdict, the next tier is evaluated."""
+    """Flows that execute the ACL verdict stored in registers: allow, drop or reject.
+
+    Without a verdict, the next tier is evaluated.
+    """
     asked = traits.policy
     default = drop_actions(db) if is_on(db, GlobalOptions.default_acl_drop) else NEXT
     for stage, eval_stage, last_tier in zip(ACTION, EVAL, asked.tiers):
@@ -160,7 +173,9 @@ def verdicts(db: Engine, traits: Filtering) -> Iterator[Flow]:
 
 
 def _way_back(stage: Stage) -> str:
-    """The action that sends a `reject` response past the ACL stages: from ingress to the egress pipeline, from egress to the L2 lookup."""
+    """The action that sends a `reject` response past the ACL stages: from ingress to the egress pipeline, from egress
+    to the L2 lookup.
+    """
     if stage.pipeline == "ingress":
         return f"next(pipeline=egress,table={Stage.LS_OUT_QOS.number})"
     return f"next(pipeline=ingress,table={Stage.LS_IN_L2_LKUP.number})"

@@ -1,6 +1,7 @@
 """Sends ARP and ND requests for a router's address only to that router and to ports with unknown addresses.
 
-On a host with a few hundred ports, flooding would exceed Open vSwitch's limit on resubmits, and the request would be lost.
+On a host with a few hundred ports, flooding would exceed Open vSwitch's limit on resubmits, and the request would be
+lost.
 """
 
 from __future__ import annotations
@@ -18,7 +19,9 @@ FLOOD_UNKNOWN = f'outport = "_MC_unknown"; {OUTPUT}'
 
 
 def request_flows(side: PeerPort, address: str) -> Iterator[Flow]:
-    """Flows that send broadcast ARP or ND requests for a router's `address` to the switch port that connects to the router."""
+    """Flows that send broadcast ARP or ND requests for a router's `address` to the switch port that connects to the
+    router.
+    """
     if ":" in address:
         match = f"flags[1] == 0 && eth.mcast && nd_ns && nd.target == {address}"
     else:
@@ -35,4 +38,6 @@ def request_flows(side: PeerPort, address: str) -> Iterator[Flow]:
 
 def _bring(side: PeerPort, exit_: str) -> str:
     # Also send a copy to ports with the address `unknown`, unless the switch has only router ports.
-    return f"clone {{outport = {exit_}; output; }}; {FLOOD_UNKNOWN}" if side.is_shared else f"outport = {exit_}; {OUTPUT}"
+    return (
+        f"clone {{outport = {exit_}; output; }}; {FLOOD_UNKNOWN}" if side.is_shared else f"outport = {exit_}; {OUTPUT}"
+    )

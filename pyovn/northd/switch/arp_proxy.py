@@ -1,5 +1,5 @@
-"""ARP and ND proxy (`arp_proxy`): a switch port that connects to a router answers for the listed networks, with the option's MAC address or
-the router's.
+"""ARP and ND proxy (`arp_proxy`): a switch port that connects to a router answers for the listed networks, with the
+option's MAC address or the router's.
 """
 
 from __future__ import annotations
@@ -33,7 +33,11 @@ def parse_proxy(text: str) -> Addresses | None:
 
 def proxied(port: SwitchPort) -> Addresses | None:
     """The parsed `arp_proxy` option of a port that connects to a router; None if it is missing or invalid."""
-    return parse_proxy(port.options[SwitchPortOptions.arp_proxy]) if port.peer and SwitchPortOptions.arp_proxy in port.options else None
+    return (
+        parse_proxy(port.options[SwitchPortOptions.arp_proxy])
+        if port.peer and SwitchPortOptions.arp_proxy in port.options
+        else None
+    )
 
 
 def own_mac(port: SwitchPort) -> str | None:
@@ -43,7 +47,9 @@ def own_mac(port: SwitchPort) -> str | None:
 
 
 def router_macs(db: Engine, peer: RouterPort) -> str:
-    """The destination MAC addresses that a router port accepts, formatted for a match: its own and that of its peer's `arp_proxy`."""
+    """The destination MAC addresses that a router port accepts, formatted for a match: its own and that of its peer's
+    `arp_proxy`.
+    """
     side = switch_port(db, peer.peer) if peer.peer else None
     proxy = own_mac(side) if side else None
     return f"{{ {proxy}, {peer.mac} }}" if proxy else peer.mac
@@ -65,7 +71,9 @@ def has_proxy(db: Engine, switch: str) -> bool:
 
 
 def _gateway(db: Engine, port: SwitchPort, peer: RouterPort) -> str | None:
-    """The port whose chassis alone may answer requests from a physical network; None if there is no such network, or no such chassis."""
+    """The port whose chassis alone may answer requests from a physical network; None if there is no such network, or no
+    such chassis.
+    """
     if gateway_chassis(db, peer.router) and ports_of_type(db, port.switch, "localnet"):
         return port.name
     return arp_responder_port(db, peer)
@@ -83,10 +91,20 @@ def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     flows = []
     if proxy.ipv4:
         networks = ",".join(f"{network.address}/{network.prefix}" for network in proxy.ipv4)
-        flows.append(Flow(Stage.LS_IN_ARP_RSP, 30, f"{asked} arp.op == 1 && arp.tpa == {{{networks}}}", arp_reply(mac), hint=port.uuid))
+        flows.append(
+            Flow(
+                Stage.LS_IN_ARP_RSP,
+                30,
+                f"{asked} arp.op == 1 && arp.tpa == {{{networks}}}",
+                arp_reply(mac),
+                hint=port.uuid,
+            )
+        )
     if proxy.ipv6:
         targets = ", ".join(f"{network.address}/{network.prefix}" for network in proxy.ipv6)
-        groups = ", ".join(f"{network.address}/{network.prefix}, {network.solicited_node}/{network.prefix}" for network in proxy.ipv6)
+        groups = ", ".join(
+            f"{network.address}/{network.prefix}, {network.solicited_node}/{network.prefix}" for network in proxy.ipv6
+        )
         match = f"{asked} nd_ns && ip6.dst == {{ {groups} }} && nd.target == {{ {targets} }}"
         advert = f"eth.src = {mac}; ip6.src = nd.target; nd.target = nd.target; nd.tll = {mac}; {SEND_BACK}"
         meter = controller_meter(db, port.switch, "nd-na")
@@ -94,6 +112,12 @@ def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     for flow in flows:
         yield flow
         if gateway:
-            # Every chassis receives a request from a physical network. If all answered, the physical switches would learn the MAC
-            # address on any of them.
-            yield Flow(Stage.LS_IN_ARP_RSP, 31, f"{flow.match} && flags.localnet == 1 && !{resident(gateway)}", NEXT, hint=port.uuid)
+            # Every chassis receives a request from a physical network. If all answered, the physical switches would
+            # learn the MAC address on any of them.
+            yield Flow(
+                Stage.LS_IN_ARP_RSP,
+                31,
+                f"{flow.match} && flags.localnet == 1 && !{resident(gateway)}",
+                NEXT,
+                hint=port.uuid,
+            )

@@ -1,4 +1,6 @@
-"""ARP and ND responders: requests for known addresses are answered on the sender's chassis, instead of being flooded."""
+"""ARP and ND responders: requests for known addresses are answered on the sender's chassis, instead of
+being flooded.
+"""
 
 from __future__ import annotations
 
@@ -62,13 +64,21 @@ def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 
 def addressed_to_owner(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """On a switch with `arp_proxy`, unicast ARP and ND requests for a port's address go to that port instead of the proxy."""
+    """On a switch with `arp_proxy`, unicast ARP and ND requests for a port's address go to that port instead of the
+    proxy.
+    """
     if not has_proxy(db, port.switch) or not _is_answered_for(db, port):
         return
     meter = controller_meter(db, port.switch, "nd-na")
     for addresses in port.addresses:
         for network in addresses.ipv4:
-            yield Flow(ARP_RSP, 50, f"arp.tpa == {network.address} && arp.op == 1 && eth.dst == {addresses.mac}", NEXT, hint=port.uuid)
+            yield Flow(
+                ARP_RSP,
+                50,
+                f"arp.tpa == {network.address} && arp.op == 1 && eth.dst == {addresses.mac}",
+                NEXT,
+                hint=port.uuid,
+            )
         for network in addresses.ipv6:
             match = f"nd_ns && ip6.dst == {network.address} && nd.target == {network.address}"
             yield Flow(ARP_RSP, 50, match, NEXT, hint=port.uuid, meter=meter)

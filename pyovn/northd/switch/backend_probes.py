@@ -1,4 +1,6 @@
-"""Switch flows for health checks: answer ARP and ND for the probes' source address, and send the backends' replies to `ovn-controller`."""
+"""Switch flows for health checks: answer ARP and ND for the probes' source address, and send the backends' replies to
+`ovn-controller`.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +53,10 @@ def reserved(mac: str, source: str, hint: str) -> Flow:
     """An ARP or ND responder for a probe source address that no port has."""
     if ":" in source:
         match = f"nd_ns && nd.target == {source}"
-        actions = f"nd_na {{ eth.dst = eth.src; eth.src = {mac}; ip6.src = {source}; nd.target = {source}; nd.tll = {mac}; {SEND_BACK} }};"
+        actions = (
+            f"nd_na {{ eth.dst = eth.src; eth.src = {mac}; ip6.src = {source}; nd.target = {source}; nd.tll = {mac}; "
+            f"{SEND_BACK} }};"
+        )
     else:
         match = f"arp.tpa == {source} && arp.op == 1"
         actions = arp_reply(mac, source)
@@ -59,13 +64,14 @@ def reserved(mac: str, source: str, hint: str) -> Flow:
 
 
 def _answered(db: Engine, found: Balancer, probe: Probe, port: SwitchPort, source: RouterPort) -> Flow:
-    """The flow that sends a backend's probe replies to `ovn-controller` instead of the router port that owns the source address. For UDP,
-    the replies are ICMP errors.
+    """The flow that sends a backend's probe replies to `ovn-controller` instead of the router port that owns the source
+    address. For UDP, the replies are ICMP errors.
     """
     ip, refused = ("ip6", "icmp6.type == 1") if ":" in probe.source else ("ip4", "icmp4.type == 3")
     what = f"tcp.src == {probe.backend.port}" if found.protocol == "tcp" else refused
     match = (
-        f"inport == {port.json} && {ip}.dst == {probe.source} && {ip}.src == {probe.backend.address} && eth.dst == {source.mac} && {what}"
+        f"inport == {port.json} && {ip}.dst == {probe.source} && {ip}.src == {probe.backend.address} "
+        f"&& eth.dst == {source.mac} && {what}"
     )
     meter = controller_meter(db, port.switch, "svc-monitor")
     return Flow(Stage.LS_IN_L2_LKUP, 110, match, "handle_svc_check(inport);", meter=meter)

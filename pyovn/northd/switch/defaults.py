@@ -17,21 +17,22 @@ from pyovn.northd.registers import (
     NETWORK_FUNCTION,
     NETWORK_FUNCTION_ID,
     SKIP_ARP_REPLY,
-)  # fmt: skip
+)
 from pyovn.northd.switch.acl_policy import policy
 from pyovn.northd.switch.traits import Switching
 from pyovn.northd.topology import SwitchPort, redirect_port_of
 from pyovn.query import Engine
 
 PASS_BY_DEFAULT = (
-    Stage.LS_IN_APPLY_PORT_SEC, Stage.LS_IN_MIRROR, Stage.LS_IN_LOOKUP_FDB, Stage.LS_IN_PUT_FDB, Stage.LS_IN_PRE_ACL, Stage.LS_IN_PRE_LB,
-    Stage.LS_IN_PRE_STATEFUL, Stage.LS_IN_ACL_SAMPLE, Stage.LS_IN_QOS, Stage.LS_IN_CT_EXTRACT,
-    Stage.LS_IN_LB_AFF_CHECK, Stage.LS_IN_LB, Stage.LS_IN_LB_AFF_LEARN, Stage.LS_IN_PRE_HAIRPIN, Stage.LS_IN_NAT_HAIRPIN,
-    Stage.LS_IN_HAIRPIN, Stage.LS_IN_ACL_AFTER_LB_SAMPLE,
+    Stage.LS_IN_APPLY_PORT_SEC, Stage.LS_IN_MIRROR, Stage.LS_IN_LOOKUP_FDB, Stage.LS_IN_PUT_FDB, Stage.LS_IN_PRE_ACL,
+    Stage.LS_IN_PRE_LB, Stage.LS_IN_PRE_STATEFUL, Stage.LS_IN_ACL_SAMPLE, Stage.LS_IN_QOS, Stage.LS_IN_CT_EXTRACT,
+    Stage.LS_IN_LB_AFF_CHECK, Stage.LS_IN_LB, Stage.LS_IN_LB_AFF_LEARN, Stage.LS_IN_PRE_HAIRPIN,
+    Stage.LS_IN_NAT_HAIRPIN, Stage.LS_IN_HAIRPIN, Stage.LS_IN_ACL_AFTER_LB_SAMPLE,
     Stage.LS_IN_PRE_NETWORK_FUNCTION, Stage.LS_IN_STATEFUL, Stage.LS_IN_NETWORK_FUNCTION, Stage.LS_IN_ARP_RSP,
-    Stage.LS_IN_DHCP_OPTIONS, Stage.LS_IN_DHCP_RESPONSE, Stage.LS_IN_DNS_LOOKUP, Stage.LS_IN_DNS_RESPONSE, Stage.LS_IN_EXTERNAL_PORT,
-    Stage.LS_OUT_LOOKUP_FDB, Stage.LS_OUT_PUT_FDB, Stage.LS_OUT_PRE_ACL, Stage.LS_OUT_PRE_LB, Stage.LS_OUT_PRE_STATEFUL,
-    Stage.LS_OUT_ACL_SAMPLE, Stage.LS_OUT_MIRROR, Stage.LS_OUT_QOS, Stage.LS_OUT_PRE_NETWORK_FUNCTION,
+    Stage.LS_IN_DHCP_OPTIONS, Stage.LS_IN_DHCP_RESPONSE, Stage.LS_IN_DNS_LOOKUP, Stage.LS_IN_DNS_RESPONSE,
+    Stage.LS_IN_EXTERNAL_PORT, Stage.LS_OUT_LOOKUP_FDB, Stage.LS_OUT_PUT_FDB, Stage.LS_OUT_PRE_ACL, Stage.LS_OUT_PRE_LB,
+    Stage.LS_OUT_PRE_STATEFUL, Stage.LS_OUT_ACL_SAMPLE, Stage.LS_OUT_MIRROR, Stage.LS_OUT_QOS,
+    Stage.LS_OUT_PRE_NETWORK_FUNCTION,
     Stage.LS_OUT_STATEFUL, Stage.LS_OUT_NETWORK_FUNCTION,
 )  # fmt: skip
 """The stages whose default flow continues in the next stage."""
@@ -56,7 +57,8 @@ def conntrack(db: Engine, traits: Switching) -> Iterator[Flow]:
         yield Flow(stage, 110, "eth.mcast", NEXT)
         # Packets of a stateless ACL bypass conntrack.
         yield Flow(stage, 110, f"{ACL_STATELESS} == 1", NEXT)
-    # Keep path MTU errors about tunnel packets out of conntrack, because they match no connection on this logical switch.
+    # Keep path MTU errors about tunnel packets out of conntrack, because they match no connection on this logical
+    # switch.
     yield Flow(Stage.LS_IN_PRE_LB, 110, f"({TOO_BIG} ||{TOO_BIG_V6}) && flags.tunnel_rx == 1", NEXT)
     # Flag fragments, so that a later stage takes their VIP from conntrack.
     yield Flow(Stage.LS_IN_PRE_STATEFUL, 115, f"{NAT_WANTED} == 1 && ip.is_frag", f"{IS_FRAGMENT} = 1; ct_lb_mark;")
@@ -71,13 +73,20 @@ OBSERVATION = "ct_mark.obs_stage = reg8[19..20]; ct_mark.obs_collector_id = reg8
 
 
 def commits() -> Iterator[Flow]:
-    """Commits a connection with the state that later packets need: the ACL that allowed it, its samples, its network function."""
+    """Commits a connection with the state that later packets need: the ACL that allowed it, its samples, its network
+    function.
+    """
     for stage in (Stage.LS_IN_STATEFUL, Stage.LS_OUT_STATEFUL):
         for labelled, observation in ((0, ""), (1, OBSERVATION)):
-            allowed = f"ct_mark.blocked = 0; ct_mark.allow_established = {ACL_PERSIST}; {observation}ct_label.acl_id = reg2[16..31]; "
+            allowed = (
+                f"ct_mark.blocked = 0; ct_mark.allow_established = {ACL_PERSIST}; "
+                f"{observation}ct_label.acl_id = reg2[16..31]; "
+            )
             wanted = f"{COMMIT_WANTED} == 1 && {ACL_LABEL} == {labelled}"
             redirected = f"ct_label.nf = 1; ct_label.nf_id = {NETWORK_FUNCTION_ID}; "
-            yield Flow(stage, 110, f"{wanted} && {NETWORK_FUNCTION} == 1", f"ct_commit {{ {allowed}{redirected}}}; next;")
+            yield Flow(
+                stage, 110, f"{wanted} && {NETWORK_FUNCTION} == 1", f"ct_commit {{ {allowed}{redirected}}}; next;"
+            )
             yield Flow(stage, 100, wanted, f"ct_commit {{ {allowed}ct_label.nf = 0; ct_label.nf_id = 0; }}; next;")
 
 
@@ -92,14 +101,16 @@ def service_monitor(db: Engine, traits: Switching) -> Iterator[Flow]:
 
 
 def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Flows that let packets from routers skip port security and ARP proxies, and packets of router, switch and localnet ports bypass
-    conntrack.
+    """Flows that let packets from routers skip port security and ARP proxies, and packets of router, switch and
+    localnet ports bypass conntrack.
     """
     if port.is_router and port.enabled:
         for name in (port.name, redirect_port_of(db, port.uuid)):
             if name is not None:
                 marked = f"{SKIP_ARP_REPLY} = 1; next;"
-                yield Flow(Stage.LS_IN_CHECK_PORT_SEC, 70, f"inport == {quoted(name)}", marked, hint=port.uuid, port=name)
+                yield Flow(
+                    Stage.LS_IN_CHECK_PORT_SEC, 70, f"inport == {quoted(name)}", marked, hint=port.uuid, port=name
+                )
     if not port.peer and port.type not in ("switch", "localnet"):
         return
     asked = policy(db, port.switch)

@@ -1,4 +1,6 @@
-"""The DHCP server for ports with `dhcpv4_options` or `dhcpv6_options`, implemented by two flows on the client's chassis."""
+"""The DHCP server for ports with `dhcpv4_options` or `dhcpv6_options`, implemented by two flows on the client's
+chassis.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +26,10 @@ V6_SERVERS = "ip6.mcast && ip6.dst == ff02::1:2 && udp.src == 546 && udp.dst == 
 
 
 class Lease(NamedTuple):
-    """The address offered to a client. `options` is the UUID of the DHCP_Options row, and `meter` rate-limits the requests."""
+    """The address offered to a client.
+
+    `options` is the UUID of the DHCP_Options row, and `meter` rate-limits the requests.
+    """
 
     options: str
     mac: str
@@ -47,7 +52,9 @@ def dhcpv4(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         offered = next((network for network in addresses.ipv4 if is_within(network, subnet)), None)
         if offered is not None:
             for inport in _inports(db, port):
-                yield from _dhcpv4_flows(port, inport, Lease(row.uuid, addresses.mac, offered.address, subnet.mask, meter), options)
+                yield from _dhcpv4_flows(
+                    port, inport, Lease(row.uuid, addresses.mac, offered.address, subnet.mask, meter), options
+                )
 
 
 def _dhcpv4_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str, str]) -> Iterator[Flow]:
@@ -60,16 +67,23 @@ def _dhcpv4_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str
     arguments = ", ".join(f"{name} = {value}" for name, value in sorted(carried.items()))
     client = f"inport == {quoted(inport)} && eth.src == {lease.mac}"
     # A client without an address sends from 0.0.0.0; one that renews may send to the server directly.
-    asks = f"(ip4.src == {{{lease.address}, 0.0.0.0}} && ip4.dst == {{{server}, 255.255.255.255}}) && udp.src == 68 && udp.dst == 67"
+    asks = (
+        f"(ip4.src == {{{lease.address}, 0.0.0.0}} && ip4.dst == {{{server}, 255.255.255.255}}) && udp.src == 68 "
+        "&& udp.dst == 67"
+    )
     offer = f"{DHCP_RESULT} = put_dhcp_opts(offerip = {lease.address}, {arguments}); {NEXT}"
-    yield Flow(OPTIONS, 100, f"{client} && {asks}{_by_whom(port)}", offer, hint=lease.options, meter=lease.meter, port=inport)
+    yield Flow(
+        OPTIONS, 100, f"{client} && {asks}{_by_whom(port)}", offer, hint=lease.options, meter=lease.meter, port=inport
+    )
     answered = f"{client} && ip4 && udp.src == 68 && udp.dst == 67 && {DHCP_RESULT}{_by_whom(port)}"
     reply = f"eth.dst = eth.src; eth.src = {mac}; ip4.src = {server}; udp.src = 67; udp.dst = 68; {SEND_BACK}"
     yield Flow(RESPONSE, 100, answered, reply, hint=lease.options, port=inport)
     if port.type == "external":
         return
     # The reply bypasses `to-lport` ACLs.
-    granted = f"outport == {port.json} && eth.src == {mac} && ip4.src == {server} && udp && udp.src == 67 && udp.dst == 68"
+    granted = (
+        f"outport == {port.json} && eth.src == {mac} && ip4.src == {server} && udp && udp.src == 67 && udp.dst == 68"
+    )
     yield Flow(Stage.LS_OUT_ACL_EVAL, 34000, granted, f"{ACL_ALLOW} = 1; {NEXT}", hint=lease.options, port=port.name)
 
 
@@ -85,7 +99,9 @@ def dhcpv6(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         offered = next((network for network in addresses.ipv6 if is_within(network, subnet)), None)
         if offered is not None:
             for inport in _inports(db, port):
-                yield from _dhcpv6_flows(port, inport, Lease(row.uuid, addresses.mac, offered.address, "", meter), row.options, server.mac)
+                yield from _dhcpv6_flows(
+                    port, inport, Lease(row.uuid, addresses.mac, offered.address, "", meter), row.options, server.mac
+                )
 
 
 def _dhcpv6_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str, str], mac: str) -> Iterator[Flow]:
@@ -97,18 +113,24 @@ def _dhcpv6_flows(port: SwitchPort, inport: str, lease: Lease, options: dict[str
     offer = f"{DHCP_RESULT} = put_dhcpv6_opts({arguments}); {NEXT}"
     yield Flow(OPTIONS, 100, client + _by_whom(port), offer, hint=lease.options, meter=lease.meter, port=inport)
     server = link_local(mac)
-    reply = f"eth.dst = eth.src; eth.src = {mac}; ip6.dst = ip6.src; ip6.src = {server}; udp.src = 547; udp.dst = 546; {SEND_BACK}"
+    reply = (
+        f"eth.dst = eth.src; eth.src = {mac}; ip6.dst = ip6.src; ip6.src = {server}; udp.src = 547; "
+        f"udp.dst = 546; {SEND_BACK}"
+    )
     yield Flow(RESPONSE, 100, f"{client} && {DHCP_RESULT}{_by_whom(port)}", reply, hint=lease.options, port=inport)
     if port.type == "external":
         return
-    granted = f"outport == {port.json} && eth.src == {mac} && ip6.src == {server} && udp && udp.src == 547 && udp.dst == 546"
+    granted = (
+        f"outport == {port.json} && eth.src == {mac} && ip6.src == {server} && udp && udp.src == 547 && udp.dst == 546"
+    )
     yield Flow(Stage.LS_OUT_ACL_EVAL, 34000, granted, f"{ACL_ALLOW} = 1; {NEXT}", hint=lease.options, port=port.name)
 
 
 def _is_served(db: Engine, port: SwitchPort) -> bool:
     """Whether OVN answers DHCP for a port. It never does on a switch with DHCP relay.
 
-    An external port needs an HA chassis group and a localnet port. Other ports must be enabled and not of type `router`.
+    An external port needs an HA chassis group and a localnet port. Other ports must be enabled and not of type
+    `router`.
     """
     if port.type == "external":
         is_placed = bool(port.ha_chassis_group and ports_of_type(db, port.switch, "localnet"))
@@ -117,8 +139,8 @@ def _is_served(db: Engine, port: SwitchPort) -> bool:
 
 
 def _inports(db: Engine, port: SwitchPort) -> Sequence[str]:
-    """The names of the ports by which a client's DHCP requests enter the switch: the localnet ports for an external port, otherwise the
-    port itself.
+    """The names of the ports by which a client's DHCP requests enter the switch: the localnet ports for an external
+    port, otherwise the port itself.
     """
     return ports_of_type(db, port.switch, "localnet") if port.type == "external" else (port.name,)
 

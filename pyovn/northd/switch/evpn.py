@@ -41,7 +41,11 @@ def is_evpn(facts: Switch) -> bool:
 def announces_addresses(db: Engine, ref: str) -> bool:
     """Whether an EVPN switch advertises IP addresses as well as MAC addresses."""
     facts = switch(db, ref)
-    return facts is not None and is_evpn(facts) and "ip" in SwitchConfig.dynamic_routing_redistribute(facts.other_config).split(",")
+    return (
+        facts is not None
+        and is_evpn(facts)
+        and "ip" in SwitchConfig.dynamic_routing_redistribute(facts.other_config).split(",")
+    )
 
 
 def datapath_ids(config: dict[str, str]) -> dict[str, str]:
@@ -81,7 +85,9 @@ def _unknown_destinations(db: Engine, facts: Switch) -> Iterator[Flow]:
 
     The remote entry wins, unless `dynamic-routing-fdb-prefer-local` is set.
     """
-    yield Flow(Stage.LS_IN_L2_LKUP, 0, ALWAYS, f"outport = get_fdb(eth.dst); remote_outport = get_remote_fdb(eth.dst); {NEXT}")
+    yield Flow(
+        Stage.LS_IN_L2_LKUP, 0, ALWAYS, f"outport = get_fdb(eth.dst); remote_outport = get_remote_fdb(eth.dst); {NEXT}"
+    )
     nowhere = 'outport == "none" && remote_outport == "none"'
     if unknown_ports(db, facts.uuid):
         yield Flow(UNKNOWN, 50, nowhere, f'outport = "_MC_unknown"; {OUTPUT}')

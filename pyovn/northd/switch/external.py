@@ -1,6 +1,7 @@
 """External ports: hosts on a physical network, reached through a localnet port; one chassis serves each.
 
-Their packets keep the localnet port as `inport`, so that they bypass conntrack and are never flooded back to the physical network.
+Their packets keep the localnet port as `inport`, so that they bypass conntrack and are never flooded back to the
+physical network.
 """
 
 from __future__ import annotations
@@ -18,8 +19,8 @@ STAGE = Stage.LS_IN_EXTERNAL_PORT
 
 
 def only_its_chassis(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Flows that drop an external host's packets and ARP or ND requests for a router, on every chassis except the one that has bound the
-    external port.
+    """Flows that drop an external host's packets and ARP or ND requests for a router, on every chassis except the one
+    that has bound the external port.
     """
     if port.type != "external":
         return
@@ -39,4 +40,6 @@ def _barred_from(router: Addresses, port: SwitchPort, sender: str, localnet: str
         match = f"{sender} && {elsewhere} && {asked}"
         yield Flow(STAGE, 100, match, DROP, hint=port.uuid, port=localnet, desc="Drop ND for unbound router ports")
     match = f"{sender} && eth.dst == {router.mac} && {elsewhere}"
-    yield Flow(STAGE, 100, match, DROP, hint=port.uuid, port=localnet, desc="Packet does not come from a chassis resident")
+    yield Flow(
+        STAGE, 100, match, DROP, hint=port.uuid, port=localnet, desc="Packet does not come from a chassis resident"
+    )

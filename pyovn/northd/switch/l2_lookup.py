@@ -24,8 +24,8 @@ def multicast(db: Engine, traits: Switching) -> Iterator[Flow]:
     # Output a packet that is redirected to a network function without an L2 lookup, because `outport` is already set.
     yield Flow(LOOKUP, 100, f"{FROM_NETWORK_FUNCTION} == 1", OUTPUT)
     if not traits.floods_requests:
-        # Flood ARP and ND requests only to ports with the address `unknown`. Requests for a router's address match the flows of
-        # `router_addresses` instead.
+        # Flood ARP and ND requests only to ports with the address `unknown`. Requests for a router's address match the
+        # flows of `router_addresses` instead.
         yield Flow(LOOKUP, 72, "eth.mcast && (arp.op == 1 || nd_ns)", FLOOD_UNKNOWN)
     # Flood these multicast messages to all ports, because routers need them too.
     yield Flow(LOOKUP, 72, "eth.mcast && (nd_na || nd_rs || nd_ra)", FLOOD)
@@ -40,7 +40,10 @@ def unicast(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         return
     peer = router_port(db, port.peer) if port.peer else None
     if peer is None:
-        yield from (Flow(LOOKUP, 50, f"eth.dst == {addresses.mac}", _reached(db, port), hint=port.uuid) for addresses in port.addresses)
+        yield from (
+            Flow(LOOKUP, 50, f"eth.dst == {addresses.mac}", _reached(db, port), hint=port.uuid)
+            for addresses in port.addresses
+        )
         return
     macs = router_macs(db, peer)
     half = redirect_port_of(db, port.uuid)
@@ -49,7 +52,9 @@ def unicast(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         yield Flow(LOOKUP, 50, f"eth.dst == {peer.mac} && !{resident(half)}", afar, hint=port.uuid)
         yield Flow(LOOKUP, 50, f"eth.dst == {macs} && {resident(half)}", _reached(db, port), hint=port.uuid)
     else:
-        yield Flow(LOOKUP, 50, f"eth.dst == {macs}{arp_responder_chassis(db, peer)}", _reached(db, port), hint=port.uuid)
+        yield Flow(
+            LOOKUP, 50, f"eth.dst == {macs}{arp_responder_chassis(db, peer)}", _reached(db, port), hint=port.uuid
+        )
 
 
 def _is_learned(port: SwitchPort) -> bool:

@@ -35,7 +35,9 @@ IN_REQUESTS = "ct.trk && ct.est && !ct.rpl"
 
 
 def connections(db: Engine, traits: Filtering) -> Iterator[Flow]:
-    """On a switch with a VIP, flows that send every IP packet through conntrack, so that no reply reaches the client untranslated."""
+    """On a switch with a VIP, flows that send every IP packet through conntrack, so that no reply reaches the client
+    untranslated.
+    """
     if not traits.policy.has_vips:
         return
     for stage in (Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_LB):
@@ -55,7 +57,9 @@ def hairpins(db: Engine, switch: Switch) -> Iterator[Flow]:
     hint = switch.uuid
     asked = f"{HAIRPIN} = chk_lb_hairpin(); {HAIRPIN_REPLY} = chk_lb_hairpin_reply(); {NEXT}"
     yield Flow(Stage.LS_IN_PRE_HAIRPIN, 100, "ip && ct.trk", asked, hint=hint)
-    yield Flow(Stage.LS_IN_NAT_HAIRPIN, 100, f"ip && ct.new && ct.trk && {HAIRPIN} == 1", f"ct_snat_to_vip; {NEXT}", hint=hint)
+    yield Flow(
+        Stage.LS_IN_NAT_HAIRPIN, 100, f"ip && ct.new && ct.trk && {HAIRPIN} == 1", f"ct_snat_to_vip; {NEXT}", hint=hint
+    )
     yield Flow(Stage.LS_IN_NAT_HAIRPIN, 100, f"ip && ct.est && ct.trk && {HAIRPIN} == 1", "ct_snat;", hint=hint)
     yield Flow(Stage.LS_IN_NAT_HAIRPIN, 90, f"ip && {HAIRPIN_REPLY} == 1", "ct_snat;", hint=hint)
     back = "eth.dst <-> eth.src; outport = inport; flags.loopback = 1; output;"
@@ -109,7 +113,14 @@ def _balanced(db: Engine, found: Balancer, vip: Vip, meters: Meters) -> Iterator
     decided = verdict(db, found, vip, on_switch=True)
     meter = meters.reject or None if decided.rejects else None
     # A VIP with an L4 port takes precedence over a VIP without.
-    yield Flow(LB, 120 if vip.seen.port else 110, f"ct.new && {tracked(found, vip)}", decided.closed(), hint=found.uuid, meter=meter)
+    yield Flow(
+        LB,
+        120 if vip.seen.port else 110,
+        f"ct.new && {tracked(found, vip)}",
+        decided.closed(),
+        hint=found.uuid,
+        meter=meter,
+    )
 
 
 def _affinity_flows(lb: Balancer, vip: Vip) -> Iterator[Flow]:

@@ -1,7 +1,8 @@
 """Network functions: packets that an ACL allows are sent through a middlebox, and their replies return through it.
 
-For `from-lport` ACLs, packets enter the network function by its `inport` and leave by its `outport`; for `to-lport` ACLs it is the other
-way round. On a switch that does not have these two ports, their child ports on that switch are used instead.
+For `from-lport` ACLs, packets enter the network function by its `inport` and leave by its `outport`; for `to-lport`
+ACLs it is the other way round. On a switch that does not have these two ports, their child ports on that switch are
+used instead.
 """
 
 from __future__ import annotations
@@ -106,10 +107,12 @@ def _sent(function: NetworkFunction, pair: Pair, *, on_the_way_in: bool) -> Iter
 def _passing(pair: Pair) -> Iterator[Flow]:
     """Flows that keep packets from or to a network function's own ports from being redirected again."""
     for port in pair:
-        # Load the tunnel by which the packet reached the network function, so that the packet returns through that tunnel.
+        # Load the tunnel by which the packet reached the network function, so that the packet returns through that
+        # tunnel.
         yield Flow(IN, 100, f"inport == {port.json}", f"{TUNNEL_INTERFACE} = ct_label.tun_if_id; {NEXT}")
         yield Flow(OUT, 100, f"outport == {port.json}", NEXT)
-    # Skip the earlier egress stages, because a packet that was redirected in the egress pipeline has already passed them and conntrack.
+    # Skip the earlier egress stages, because a packet that was redirected in the egress pipeline has already passed
+    # them and conntrack.
     skipped = f"next(pipeline=egress, table={OUT.number + 1});"
     yield Flow(Stage.LS_OUT_PRE_ACL, 110, f"inport == {pair.first.json}", skipped)
 

@@ -45,7 +45,9 @@ def port_admission(db: Engine, port: SwitchPort) -> Iterator[Flow]:
 
 
 def too_big_turned_around(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Swaps `inport` and `outport` of an ICMP error about an oversized tunnel packet, so that it reaches the inner packet's sender."""
+    """Swaps `inport` and `outport` of an ICMP error about an oversized tunnel packet, so that it reaches the inner
+    packet's sender.
+    """
     if port.is_router:
         yield from _turned_to_router(db, port)
     else:

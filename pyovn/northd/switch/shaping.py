@@ -21,7 +21,9 @@ def queue(db: Engine, port: SwitchPort) -> str:
 
 
 def queued(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """A port's packets are put into its queue where they enter the switch, and where they leave for the physical network."""
+    """A port's packets are put into its queue where they enter the switch, and where they leave for the physical
+    network.
+    """
     into = queue(db, port)
     if not into or not port.enabled or port.type in ("vtep", "external"):
         return

@@ -1,4 +1,6 @@
-"""IGMP and MLD snooping on switches: reports go to `ovn-controller`, and packets for a multicast group go to the group's members."""
+"""IGMP and MLD snooping on switches: reports go to `ovn-controller`, and packets for a multicast group go to the
+group's members.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +9,17 @@ from collections.abc import Iterator
 from pyovn.northd.allotted import GroupKey
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import DROP, NEXT, OUTPUT, Flow, quoted
-from pyovn.northd.multicast import FLOOD, FLOOD_L2, MROUTERS, STATIC, SnoopedGroup, floods_to_routers, is_looked_up, snooping, too_many
+from pyovn.northd.multicast import (
+    FLOOD,
+    FLOOD_L2,
+    MROUTERS,
+    STATIC,
+    SnoopedGroup,
+    floods_to_routers,
+    is_looked_up,
+    snooping,
+    too_many,
+)
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.topology import Switch, SwitchPort, switch
 from pyovn.query import Engine
@@ -35,7 +47,9 @@ def reports(db: Engine, switch: Switch) -> Iterator[Flow]:
 
 
 def remote_reports(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """On a transit switch, flows that send a copy of IGMP and MLD reports from other availability zones to the local `ovn-controller`."""
+    """On a transit switch, flows that send a copy of IGMP and MLD reports from other availability zones to the local
+    `ovn-controller`.
+    """
     holder = switch(db, port.switch)
     spans = holder is not None and SwitchConfig.interconn_ts in holder.other_config
     if not spans or port.type != "remote" or not snooping(db, port.switch).enabled:
@@ -60,12 +74,23 @@ def unknown_groups(db: Engine, switch: Switch) -> Iterator[Flow]:
 
 
 def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
-    """The flow that outputs packets for a snooped multicast group to its members, to relaying routers and to ports with `mcast_flood`."""
+    """The flow that outputs packets for a snooped multicast group to its members, to relaying routers and to ports with
+    `mcast_flood`.
+    """
     ipv6 = ":" in group.name
-    if db.get(GroupKey, group.owner) is None or not is_looked_up(group.name) or group.name in too_many(db, group.datapath, ipv6):
+    if (
+        db.get(GroupKey, group.owner) is None
+        or not is_looked_up(group.name)
+        or group.name in too_many(db, group.datapath, ipv6)
+    ):
         return
     asked = snooping(db, group.datapath)
     ip = "ip6" if ipv6 else "ip4"
     relayed = f'clone {{ outport = "{MROUTERS}"; output; }};' if asked.relays else ""
     static = f'clone {{ outport ="{STATIC}"; output; }};' if asked.floods else ""
-    yield Flow(LOOKUP, 90, f"eth.mcast && {ip} && {ip}.dst == {group.name} ", f"{relayed}{static}outport = {quoted(group.name)}; output; ")
+    yield Flow(
+        LOOKUP,
+        90,
+        f"eth.mcast && {ip} && {ip}.dst == {group.name} ",
+        f"{relayed}{static}outport = {quoted(group.name)}; output; ",
+    )

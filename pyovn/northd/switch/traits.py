@@ -1,5 +1,6 @@
-"""The switch properties (*traits*) that the common switch flows depend on. Switches with equal traits share these flows, which are
-generated only once.
+"""The switch properties (*traits*) that the common switch flows depend on.
+
+Switches with equal traits share these flows, which are generated only once.
 """
 
 from __future__ import annotations

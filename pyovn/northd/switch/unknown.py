@@ -1,5 +1,7 @@
-"""Flows for ports with the address `unknown`. MAC addresses behind such ports are learned in the FDB, and packets for unknown MAC addresses
-are flooded to these ports.
+"""Flows for ports with the address `unknown`.
+
+MAC addresses behind such ports are learned in the FDB, and packets for unknown MAC addresses are flooded to these
+ports.
 """
 
 from __future__ import annotations
@@ -35,13 +37,21 @@ def learning(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     if _learns(port) and port.unknown and not port.is_secured:
         localnet = "flags.localnet = 1; " if port.is_localnet else ""
         lookup = f"{localnet}{FDB_KNOWN} = lookup_fdb(inport, eth.src); {NEXT}"
-        # For a remote port, learn in the egress pipeline, because its packets passed the ingress pipeline in their own availability zone.
+        # For a remote port, learn in the egress pipeline, because its packets passed the ingress pipeline in their own
+        # availability zone.
         look, keep = OUT_STAGES if port.type == "remote" else IN_STAGES
         yield Flow(look, 100, f"inport == {port.json}", lookup, hint=port.uuid, port=port.name)
         put = f"inport == {port.json} && {FDB_KNOWN} == 0"
         yield Flow(keep, 100, put, f"put_fdb(inport, eth.src); {NEXT}", hint=port.uuid, port=port.name)
     if port.is_localnet:
-        yield Flow(Stage.LS_IN_LOOKUP_FDB, 50, f"inport == {port.json}", f"flags.localnet = 1; {NEXT}", hint=port.uuid, port=port.name)
+        yield Flow(
+            Stage.LS_IN_LOOKUP_FDB,
+            50,
+            f"inport == {port.json}",
+            f"flags.localnet = 1; {NEXT}",
+            hint=port.uuid,
+            port=port.name,
+        )
 
 
 def _learns(port: SwitchPort) -> bool:

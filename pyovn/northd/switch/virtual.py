@@ -1,4 +1,7 @@
-"""Virtual ports, whose IP address moves between VMs, as with VRRP. The VM that last sent ARP or ND for the address owns the port."""
+"""Virtual ports, whose IP address moves between VMs, as with VRRP.
+
+The VM that last sent ARP or ND for the address owns the port.
+"""
 
 from __future__ import annotations
 
@@ -41,5 +44,8 @@ def parents(db: Engine, port: SwitchPort) -> Iterator[SwitchPort]:
 def _claims(address: Network) -> str:
     ip = address.address
     if address.is_ipv6:
-        return f"(nd_ns && ip6.dst == {{{ip}, {address.solicited_node}}} && nd.target == {ip}) ||(nd_na && nd.target == {ip})"
+        return (
+            f"(nd_ns && ip6.dst == {{{ip}, {address.solicited_node}}} && nd.target == {ip}) ||(nd_na "
+            f"&& nd.target == {ip})"
+        )
     return f"(arp.op == 1 && arp.spa == {ip} && arp.tpa == {ip}) || (arp.op == 2 && arp.spa == {ip})"

@@ -14,14 +14,18 @@ from pyovn.query import Engine
 
 
 def admission(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """The flow that marks packets from a VTEP gateway and lets them skip the ingress stages for ACLs, QoS and load balancers."""
+    """The flow that marks packets from a VTEP gateway and lets them skip the ingress stages for ACLs, QoS and load
+    balancers.
+    """
     if port.type == "vtep" and port.enabled:
         skip = f"{queue(db, port)}{FROM_VTEP} = 1; next(pipeline=ingress, table={Stage.LS_IN_HAIRPIN.number});"
         yield Flow(Stage.LS_IN_CHECK_PORT_SEC, 70, f"inport == {port.json}", skip, hint=port.uuid, port=port.name)
 
 
 def forwarding(db: Engine, switch: Switch) -> Iterator[Flow]:
-    """Packets from a VTEP gateway skip to the L2 lookup; their ARP and ND get `flags.loopback`, so that replies can return."""
+    """Packets from a VTEP gateway skip to the L2 lookup; their ARP and ND get `flags.loopback`, so that replies can
+    return.
+    """
     if ports_of_type(db, switch.uuid, "vtep"):
         lookup = f"next(pipeline=ingress, table={Stage.LS_IN_L2_LKUP.number});"
         yield Flow(Stage.LS_IN_HAIRPIN, 1000, f"{FROM_VTEP} == 1", lookup)
@@ -31,7 +35,9 @@ def forwarding(db: Engine, switch: Switch) -> Iterator[Flow]:
 
 
 def _at_the_gateway(db: Engine, ref: str) -> Iterator[Flow]:
-    """On a router's gateway chassis, packets from a VTEP gateway do not skip to the L2 lookup, so that the router answers them."""
+    """On a router's gateway chassis, packets from a VTEP gateway do not skip to the L2 lookup, so that the router
+    answers them.
+    """
     side = switch_port(db, ref)
     towards = router_port(db, side.peer) if side and side.peer else None
     if towards is not None and towards.redirect:

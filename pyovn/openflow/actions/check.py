@@ -1,4 +1,6 @@
-"""Checks an action list: that each action is allowed in its position, and that the flow's match guarantees the headers that it uses."""
+"""Checks an action list: that each action is allowed in its position, and that the flow's match guarantees the headers
+that it uses.
+"""
 
 from __future__ import annotations
 
@@ -28,8 +30,12 @@ _APPLY = 1
 _LAST_METER = 0xFFFF0000
 _ALG_NEEDS = {21: Need.TCP, 69: Need.UDP}
 _EXPECTS: dict[type, Need] = {
-    act.DecTtl: Need.IP, act.DecMplsTtl: Need.MPLS, act.PopMpls: Need.MPLS, act.FinTimeout: Need.TCP, act.PopVlan: Need.VLAN,
-}  # fmt: skip
+    act.DecTtl: Need.IP,
+    act.DecMplsTtl: Need.MPLS,
+    act.PopMpls: Need.MPLS,
+    act.FinTimeout: Need.TCP,
+    act.PopVlan: Need.VLAN,
+}
 
 
 def _refuse(fault: Fault, fact: str) -> NoReturn:
@@ -40,16 +46,25 @@ def _word(action: Action) -> str:
     return "output" if type(action) is act.Output else split_pair(format_action(action))[0]
 
 
-def check_structure(actions: Actions, version: int = OF15, *, instructions: bool = True, outer: type | None = None) -> None:
-    """Raise `OpenFlowError` unless the instructions are allowed and in order, and every action is allowed in its position."""
+def check_structure(
+    actions: Actions, version: int = OF15, *, instructions: bool = True, outer: type | None = None
+) -> None:
+    """Raise `OpenFlowError` unless the instructions are allowed and in order, and every action is allowed in its
+    position.
+    """
     if act.Conjunction in map(type, actions):
         if other := next((action for action in actions if type(action) not in (act.Conjunction, act.Note)), None):
-            fact = f'may be used along with "note" but not any other kind of action (such as the "{_word(other)}" action used here)'
+            fact = (
+                f'may be used along with "note" but not any other kind of action (such as the "{_word(other)}" '
+                "action used here)"
+            )
             _refuse(Fault.NXBAC_BAD_CONJUNCTION, f'"conjunction" actions {fact}')
     previous_position = -1
     for action in actions:
         _check_nesting(action, outer)
-        position = _APPLY if type(action) is act.Meter and version >= OF15 else INSTRUCTION_ORDER.get(type(action), _APPLY)
+        position = (
+            _APPLY if type(action) is act.Meter and version >= OF15 else INSTRUCTION_ORDER.get(type(action), _APPLY)
+        )
         name = _INSTRUCTIONS[position]
         why = "for OpenFlow 1.1+ compatibility"
         if position == previous_position != _APPLY:
@@ -67,7 +82,13 @@ def check_structure(actions: Actions, version: int = OF15, *, instructions: bool
 
 
 def _check_nesting(action: Action, outer: type | None) -> None:
-    field = action.field if isinstance(action, act.SetField) else action.target.field if isinstance(action, act.Move) else None
+    field = (
+        action.field
+        if isinstance(action, act.SetField)
+        else action.target.field
+        if isinstance(action, act.Move)
+        else None
+    )
     is_tracked = field is not None and field.slot in (slot.CT_MARK, slot.CT_LABEL)
     if outer is not act.Ct:
         if is_tracked:
@@ -84,16 +105,18 @@ class Consistency:
 
     def __init__(self, match: Match, table: int = act.THIS_TABLE) -> None:
         self.is_strict = True
-        """Whether the match guarantees every header that the actions use. Only OpenFlow 1.0 allows an action on a header that may be
-        missing.
+        """Whether the match guarantees every header that the actions use. Only OpenFlow 1.0 allows an action on a
+        header that may be missing.
         """
         self._match = match
         self._table = table
         self._tags = 1 if match.at(slot.VLAN_TCI) & slot.VLAN_PRESENT else 0
 
     def checked(self, actions: Actions) -> Actions:
-        """Check the actions, and raise `OpenFlowError` for an action that cannot work with the match. Returns the actions with
-        `is_tagged` and `knows_protocol` filled in; both are needed to encode OpenFlow 1.0 actions in later versions.
+        """Check the actions, and raise `OpenFlowError` for an action that cannot work with the match.
+
+        Returns the actions with `is_tagged` and `knows_protocol` filled in; both are needed to encode OpenFlow 1.0
+        actions in later versions.
         """
         found = tuple([self._step(action) for action in actions])
         return actions if found == actions else found
@@ -107,9 +130,15 @@ class Consistency:
         if not isinstance(bits, Subfield):
             return
         if not self._has(bits.field.need):
-            raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, f"{role} field {bits.field.name} lacks correct prerequisites", "meta_flow")
+            raise OpenFlowError(
+                Fault.OFPBAC_MATCH_INCONSISTENT,
+                f"{role} field {bits.field.name} lacks correct prerequisites",
+                "meta_flow",
+            )
         if role == "destination" and not bits.field.writable:
-            raise OpenFlowError(Fault.OFPBAC_BAD_SET_ARGUMENT, f"destination field {bits.field.name} is not writable", "meta_flow")
+            raise OpenFlowError(
+                Fault.OFPBAC_BAD_SET_ARGUMENT, f"destination field {bits.field.name} is not writable", "meta_flow"
+            )
 
     def _step(self, action: Action) -> Action:
         if hasattr(action, "source") or hasattr(action, "target"):
@@ -151,7 +180,9 @@ class Consistency:
 
     def _fault(self, action: Action) -> Fault | None:
         match action:
-            case act.Output(port) | act.OutputTruncated(port) if ports.MAX <= port < ports.IN_PORT or port == ports.NONE:
+            case act.Output(port) | act.OutputTruncated(port) if (
+                ports.MAX <= port < ports.IN_PORT or port == ports.NONE
+            ):
                 return Fault.OFPBAC_BAD_OUT_PORT
             case act.Enqueue(port) if port >= ports.MAX and port not in (ports.IN_PORT, ports.LOCAL):
                 return Fault.OFPBAC_BAD_OUT_PORT
@@ -178,10 +209,13 @@ class Consistency:
 
     def _nested(self, action: act.Clone | act.WriteActions | act.Ct) -> Action:
         if isinstance(action, act.Ct):
-            if not self._has(_ALG_NEEDS.get(action.alg, Need.IP)) or (action.commit and self._match.at(slot.CT_STATE) & CT_INVALID):
+            if not self._has(_ALG_NEEDS.get(action.alg, Need.IP)) or (
+                action.commit and self._match.at(slot.CT_STATE) & CT_INVALID
+            ):
                 raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, format_action(action))
             if isinstance(action.zone, Subfield):
-                # If the zone comes from a field, skip checking the nested actions, as Open vSwitch does. OVN's flows rely on that.
+                # If the zone comes from a field, skip checking the nested actions, as Open vSwitch does. OVN's flows
+                # rely on that.
                 self._use(action.zone, "source")
                 return action
         before = self._match, self._tags, self.is_strict
@@ -196,7 +230,9 @@ class Consistency:
             if not isinstance(spec, act.LearnOutput):
                 Consistency(learned)._use(spec.target, "destination" if isinstance(spec, act.LearnLoad) else "source")
             if isinstance(spec, act.LearnMatch) and isinstance(spec.source, int):
-                learned = learned.with_fields({spec.target.field: (spec.source << spec.target.offset, spec.target.mask)})
+                learned = learned.with_fields(
+                    {spec.target.field: (spec.source << spec.target.offset, spec.target.mask)}
+                )
 
 
 def check_actions(match: Match, actions: Actions, version: int, table: int = act.THIS_TABLE) -> Actions:

@@ -1,6 +1,7 @@
 """Encodes and decodes the standard actions that write fields.
 
-OpenFlow 1.0 and 1.1 have a dedicated action for some fields, and later versions have Set-Field. Nicira's load action is the fallback.
+OpenFlow 1.0 and 1.1 have a dedicated action for some fields, and later versions have Set-Field. Nicira's load action is
+the fallback.
 """
 
 from __future__ import annotations
@@ -10,7 +11,15 @@ from struct import Struct
 from pyovn.core.caches import clearable_dict
 from pyovn.openflow.action import MODIFIERS, ModField, Move, PushVlan, SetField, SetVlanPcp, SetVlanVid
 from pyovn.openflow.actions.bitmap import action_types
-from pyovn.openflow.actions.registry import ONF_COPY_FIELD, decodes, decodes_nicira, encode_actions, encodes, nicira, standard
+from pyovn.openflow.actions.registry import (
+    ONF_COPY_FIELD,
+    decodes,
+    decodes_nicira,
+    encode_actions,
+    encodes,
+    nicira,
+    standard,
+)
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import FIELDS
 from pyovn.openflow.nicira.registers import decode_move, decode_written_entry, encode_entry, encode_load, encode_move
@@ -37,8 +46,8 @@ _WORDS |= {"udp_src": "mod_tp_src", "udp_dst": "mod_tp_dst"}
 
 MAX_REMEMBERED = 4096
 _encoded: dict[tuple[Field, int, int, int], bytes] = clearable_dict()
-"""A cache of recently encoded Set-Field actions. A flow that floods to a logical switch's ports has two such actions per port, and is
-sent again whenever a port is added.
+"""A cache of recently encoded Set-Field actions. A flow that floods to a logical switch's ports has two such actions
+per port, and is sent again whenever a port is added.
 """
 
 
@@ -59,7 +68,9 @@ def _older(name: str, value: int) -> Actions:
         value = value << 2
     if name in _WORDS:
         return (ModField(FIELDS[name], value, FIELDS[name].full, word=_WORDS[name]),)
-    return (SetVlanVid(value, False),) if name == "vlan_vid" else (SetVlanPcp(value, False),) if name == "vlan_pcp" else ()
+    return (
+        (SetVlanVid(value, False),) if name == "vlan_vid" else (SetVlanPcp(value, False),) if name == "vlan_pcp" else ()
+    )
 
 
 def _set_field(field: Field, value: int, mask: int, version: int) -> bytes:
@@ -129,10 +140,12 @@ _register("set_vlan_pcp", lambda data, version: SetVlanPcp(_value(data, FIELDS["
 
 @encodes(SetVlanVid, SetVlanPcp)
 def _encode_vlan(action: SetVlanVid | SetVlanPcp, version: int) -> bytes:
-    """From OpenFlow 1.1 on, the VLAN id and priority can be set only in an existing tag, so push a tag first if the packet may be
-    untagged.
+    """From OpenFlow 1.1 on, the VLAN id and priority can be set only in an existing tag, so push a tag first if the
+    packet may be untagged.
     """
-    field, value = (FIELDS["vlan_vid"], action.vid) if isinstance(action, SetVlanVid) else (FIELDS["vlan_pcp"], action.pcp)
+    field, value = (
+        (FIELDS["vlan_vid"], action.vid) if isinstance(action, SetVlanVid) else (FIELDS["vlan_pcp"], action.pcp)
+    )
     push = encode_actions((PushVlan(),), version) if action.pushes and not action.is_tagged else b""
     if version >= OF12:
         return push + _set_field(field, value, field.full, version)

@@ -1,7 +1,7 @@
 """Encodes and decodes instructions (OpenFlow 1.5.1, 7.2.5).
 
-In memory, a flow's instructions are one flat tuple: the actions of Apply-Actions, and one object for each other instruction. In
-OpenFlow 1.5 the meter is an action, not an instruction.
+In memory, a flow's instructions are one flat tuple: the actions of Apply-Actions, and one object for each other
+instruction. In OpenFlow 1.5 the meter is an action, not an instruction.
 """
 
 from __future__ import annotations
@@ -34,15 +34,20 @@ INSTRUCTION_ORDER: dict[type, int] = {Meter: 0, ClearActions: 2, WriteActions: 3
 _MAX_KEPT = 1 << 14
 _MAX_KEPT_BYTES = 512
 _decoded: dict[tuple[bytes, int], Actions | None] = clearable_dict()
-"""A cache of decoded instructions, keyed by bytes and version. Most never recur, so the first occurrence stores only None and the
-second stores the result.
+"""A cache of decoded instructions, keyed by bytes and version. Most never recur, so the first occurrence stores only
+None and the second stores the result.
 """
 _kept: dict[tuple[int, int], tuple[Actions, bytes]] = clearable_dict()
-"""A cache of encoded instructions, keyed by the `id` of their actions. It keeps the actions alive, so that the `id` is not reused."""
+"""A cache of encoded instructions, keyed by the `id` of their actions. It keeps the actions alive, so that the `id` is
+not reused.
+"""
 
 
 def encode_instructions(actions: Actions, version: int) -> bytes:
-    """Encode `actions` as instructions, in their order of execution. The result is cached, because many flows share their actions."""
+    """Encode `actions` as instructions, in their order of execution.
+
+    The result is cached, because many flows share their actions.
+    """
     key = id(actions), version
     known = _kept.get(key)
     if known is None:
@@ -96,7 +101,10 @@ def _encode_one(action: Action, version: int) -> bytes:
 
 
 def decode_instructions(data: bytes, version: int) -> Actions:
-    """Decode instructions into one tuple in order of execution. Flows with the same instructions share the tuple, to save memory."""
+    """Decode instructions into one tuple in order of execution.
+
+    Flows with the same instructions share the tuple, to save memory.
+    """
     actions = _decoded.get((data, version))
     if actions is None:
         if len(_decoded) >= _MAX_KEPT:
@@ -111,13 +119,19 @@ def _decode(data: bytes, version: int) -> Actions:
     if version == OF10:
         return decode_actions(data, version)
     if len(data) % 8:
-        raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"OpenFlow message instructions length {len(data)} is not a multiple of 8", "ofp_actions")
+        raise OpenFlowError(
+            Fault.OFPBIC_BAD_LEN,
+            f"OpenFlow message instructions length {len(data)} is not a multiple of 8",
+            "ofp_actions",
+        )
     parts: dict[int, Actions] = {}
     at = 0
     while at < len(data):
         kind, size = _HEAD.unpack_from(data, at)
         if size < 8 or size % 8 or at + size > len(data):
-            raise OpenFlowError(Fault.OFPBIC_BAD_LEN, f"bad instruction length {size}, with {len(data) - at} bytes left")
+            raise OpenFlowError(
+                Fault.OFPBIC_BAD_LEN, f"bad instruction length {size}, with {len(data) - at} bytes left"
+            )
         position, actions = _decode_one(data[at : at + size], kind, version)
         if position in parts:
             raise OpenFlowError(Fault.OFPBIC_DUP_INST, "an instruction type appears more than once")
@@ -146,4 +160,7 @@ def _decode_one(data: bytes, kind: int, version: int) -> tuple[int, Actions]:
         return 4, (WriteMetadata(value, mask),)
     if kind == _METER_KIND and version < OF15:
         return 0, (Meter(_METER.unpack(data)[2]),)
-    raise OpenFlowError(Fault.OFPBIC_BAD_EXPERIMENTER if kind == 0xFFFF else Fault.OFPBIC_UNKNOWN_INST, f"unknown instruction type {kind}")
+    raise OpenFlowError(
+        Fault.OFPBIC_BAD_EXPERIMENTER if kind == 0xFFFF else Fault.OFPBIC_UNKNOWN_INST,
+        f"unknown instruction type {kind}",
+    )

@@ -1,5 +1,7 @@
-"""Registers how actions are encoded and decoded: one table from classes to encoders, one from type numbers to decoders. Modules of this
-package register their actions; `actions/codec.py` imports them all."""
+"""Registers how actions are encoded and decoded: one table from classes to encoders, one from type numbers to decoders.
+
+Modules of this package register their actions; `actions/codec.py` imports them all.
+"""
 
 from __future__ import annotations
 
@@ -40,9 +42,15 @@ _NICIRA_BODY = Struct(">IH")
 
 
 _not_imported = [
-    "actions.standard_actions", "nicira.control", "actions.field_actions", "nicira.ct", "nicira.controller", "nicira.learn",
-    "nicira.sample", "nicira.encap",
-]  # fmt: skip
+    "actions.standard_actions",
+    "nicira.control",
+    "actions.field_actions",
+    "nicira.ct",
+    "nicira.controller",
+    "nicira.learn",
+    "nicira.sample",
+    "nicira.encap",
+]
 
 
 def registered(table: Mapping[Key, Found], key: Key, modules: list[str] = _not_imported) -> Found | None:
@@ -109,15 +117,17 @@ def encode_actions(actions: Actions, version: int) -> bytes:
 
 
 MAX_NESTING = 100
-"""The limit for action lists within actions such as `clone`, as in Open vSwitch. It bounds the recursion of all code that walks actions."""
+"""The limit for action lists within actions such as `clone`, as in Open vSwitch. It bounds the recursion of all code
+that walks actions.
+"""
 
 _nesting = ContextVar("nesting", default=0)
 
 _MAX_KEPT = 4096
 _MAX_KEPT_BYTES = 64
 _decoded: dict[tuple[bytes, int], Action] = clearable_dict()
-"""A cache of short actions by bytes and version, because different lists consist mostly of the same actions. It has none that contain
-actions, whose depth must be checked each time.
+"""A cache of short actions by bytes and version, because different lists consist mostly of the same actions. It has
+none that contain actions, whose depth must be checked each time.
 """
 
 
@@ -155,7 +165,9 @@ def decode_action(data: bytes, version: int) -> Action:
             raise error
         return (STANDARD.get((kind, version == 1)) or _decoder(data, kind, version))(data, version)
     except error:
-        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"bad length {len(data)} for an action with header {data[:4].hex()}") from None
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_LEN, f"bad length {len(data)} for an action with header {data[:4].hex()}"
+        ) from None
 
 
 def _decoder(data: bytes, kind: int, version: int) -> Decoder:

@@ -174,7 +174,9 @@ def _encode_dec_mpls_ttl(action: DecMplsTtl, version: int) -> bytes:
 def _decode_push_vlan(data: bytes, version: int) -> Action:
     eth_type = _SHORT.unpack(data)[2]
     if eth_type not in (0x8100, 0x88A8):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"push_vlan needs Ethernet type 0x8100 or 0x88a8, not {eth_type:#06x}")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_ARGUMENT, f"push_vlan needs Ethernet type 0x8100 or 0x88a8, not {eth_type:#06x}"
+        )
     return PushVlan(eth_type)
 
 
@@ -196,7 +198,9 @@ def _decode_nicira_push_mpls(data: bytes, version: int) -> Action:
 
 def _mpls_type(eth_type: int) -> int:
     if eth_type not in (0x8847, 0x8848):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"push_mpls needs Ethernet type 0x8847 or 0x8848, not {eth_type:#06x}")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_ARGUMENT, f"push_mpls needs Ethernet type 0x8847 or 0x8848, not {eth_type:#06x}"
+        )
     return eth_type
 
 
@@ -237,5 +241,7 @@ def _decode_dec_ttl_controllers(data: bytes, version: int) -> Action:
     count = int.from_bytes(data[10:12], "big")
     ids = data[16 : 16 + 2 * count]
     if len(ids) < 2 * count:
-        raise OpenFlowError(Fault.OFPBAC_BAD_LEN, f"dec_ttl of {len(data)} bytes is too short for {count} controller ids")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_LEN, f"dec_ttl of {len(data)} bytes is too short for {count} controller ids"
+        )
     return DecTtl(tuple(int.from_bytes(ids[n : n + 2], "big") for n in range(0, len(ids), 2)))

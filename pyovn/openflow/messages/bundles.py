@@ -59,8 +59,10 @@ class BundleAdd(Message, frozen=True, gc=False):
 
 
 class InnerMessage(WirePart):
-    """Encodes a complete message nested in the message named `outer`. The inner message is sent with the outer message's transaction
-    id. With `same_xid`, decoding rejects an inner message that has a different id.
+    """Encodes a complete message nested in the message named `outer`.
+
+    The inner message is sent with the outer message's transaction id. With `same_xid`, decoding rejects an inner
+    message that has a different id.
     """
 
     def __init__(self, allowed: tuple[type, ...], outer: str, *, same_xid: bool) -> None:
@@ -72,14 +74,20 @@ class InnerMessage(WirePart):
         size = int.from_bytes(data[at + 2 : at + 4])
         inner = data[at : at + size]
         if not HEAD.size <= size == len(inner):
-            raise OpenFlowError(Fault.OFPBFC_MSG_BAD_LEN, f"bad inner message length {size}, with {len(data) - at} bytes left")
+            raise OpenFlowError(
+                Fault.OFPBFC_MSG_BAD_LEN, f"bad inner message length {size}, with {len(data) - at} bytes left"
+            )
         if inner[0] != version:
-            raise OpenFlowError(Fault.OFPBFC_BAD_VERSION, f"inner message has version {inner[0]}, but the outer message has {version}")
+            raise OpenFlowError(
+                Fault.OFPBFC_BAD_VERSION, f"inner message has version {inner[0]}, but the outer message has {version}"
+            )
         if self._same_xid and inner[4:8] != data[4:8]:
             raise OpenFlowError(Fault.OFPBFC_MSG_BAD_XID, "the inner and outer messages have different transaction ids")
         form, start = find_form(inner)
         if form.layout.kind not in self._allowed:
-            raise OpenFlowError(Fault.OFPBFC_MSG_UNSUP, f"{form.name} message not allowed inside {self._outer}", "ofp_bundle")
+            raise OpenFlowError(
+                Fault.OFPBFC_MSG_UNSUP, f"{form.name} message not allowed inside {self._outer}", "ofp_bundle"
+            )
         members["message"] = form.read(inner, start)
         return len(data)
 
@@ -116,7 +124,10 @@ declare(
     WireForm("ONFT_BUNDLE_CONTROL", "1.3", 2300, *_CONTROL, kind=_KIND),
     WireForm("OFPT_BUNDLE_CONTROL", "1.4+", 33, *_CONTROL, kind=_KIND),
 )
-_ADD = ("bundle_id:I 2x flags:H", InnerMessage((FlowMod, GroupMod, PortMod, PacketOut), "OFPT14_BUNDLE_ADD_MESSAGE", same_xid=True))
+_ADD = (
+    "bundle_id:I 2x flags:H",
+    InnerMessage((FlowMod, GroupMod, PortMod, PacketOut), "OFPT14_BUNDLE_ADD_MESSAGE", same_xid=True),
+)
 declare(
     BundleAdd,
     _add,

@@ -39,8 +39,9 @@ class CtTuple(Value, frozen=True):
 
 
 class CtFlush(Message, frozen=True):
-    """Delete the matching connections. `family` is 4, 6, or 0 for both; a `zone` of None means all zones; `mark` and `labels` are (value,
-    mask).
+    """Delete the matching connections.
+
+    `family` is 4, 6, or 0 for both; a `zone` of None means all zones; `mark` and `labels` are (value, mask).
     """
 
     family: int = 0
@@ -56,11 +57,15 @@ def _toggle_prefix(members: Members) -> None:
     """Add the IPv4-mapped prefix to IPv4 addresses, or remove it. On the wire, all addresses have 128 bits."""
     for name in _SIDES if members["family"] == 4 else ():
         ends = {end: getattr(members[name], end) for end in ("src", "dst")}
-        members[name] = replace(members[name], **{end: address ^ _MAPPED for end, address in ends.items() if address is not None})
+        members[name] = replace(
+            members[name], **{end: address ^ _MAPPED for end, address in ends.items() if address is not None}
+        )
 
 
 def _read(members: Members, version: int) -> None:
-    addresses = (address for name in _SIDES for address in (members[name].src, members[name].dst) if address is not None)
+    addresses = (
+        address for name in _SIDES for address in (members[name].src, members[name].dst) if address is not None
+    )
     families = {4 if address & ~ONES32 == _MAPPED else 6 for address in addresses}
     if len(families) > 1:
         raise OpenFlowError(Fault.OFPBPC_BAD_VALUE, "the filter mixes IPv4 and IPv6 addresses")
@@ -84,23 +89,34 @@ def _tuple(m: CtFlush, side: CtTuple) -> str:
     numbers = {"ct_tp_src": side.src_port, "ct_tp_dst": side.dst_port}
     if m.protocol in (1, 58):
         numbers = {"icmp_id": side.icmp_id, "icmp_type": side.icmp_type, "icmp_code": side.icmp_code}
-    return f"{prefix}_src={src},{prefix}_dst={dst}" + "".join(f",{name}={number or 0}" for name, number in numbers.items())
+    return f"{prefix}_src={src},{prefix}_dst={dst}" + "".join(
+        f",{name}={number or 0}" for name, number in numbers.items()
+    )
 
 
 def _flush(m: CtFlush, how: Printing) -> str:
-    masked = "".join(f"{name}={masked_hex(pair[0], pair[1], full)} " for name, full in _MASKED.items() if (pair := getattr(m, name)))
+    masked = "".join(
+        f"{name}={masked_hex(pair[0], pair[1], full)} " for name, full in _MASKED.items() if (pair := getattr(m, name))
+    )
     return f" zone={m.zone or 0} {masked}'{_tuple(m, m.original)},ct_nw_proto={m.protocol}' '{_tuple(m, m.reply)}'"
 
 
 _ENDS = ("src:u128", "dst:u128", "src_port:H 2x", "dst_port:H 2x", "icmp_id:H 2x", "icmp_type:B", "icmp_code:B")
-_TUPLE = WireLayout(CtTuple, "4x", PropertyList(dict(enumerate(_ENDS)), dict.fromkeys(CtTuple.__struct_fields__), "NXT_CT_TUPLE"))
+_TUPLE = WireLayout(
+    CtTuple, "4x", PropertyList(dict(enumerate(_ENDS)), dict.fromkeys(CtTuple.__struct_fields__), "NXT_CT_TUPLE")
+)
 _PROPERTIES = PropertyList(
     {
-        0: nested("original", _TUPLE), 1: nested("reply", _TUPLE), 2: "zone:H 2x", 3: "mark:I", 4: "mark_mask:I", 5: "labels:u128",
+        0: nested("original", _TUPLE),
+        1: nested("reply", _TUPLE),
+        2: "zone:H 2x",
+        3: "mark:I",
+        4: "mark_mask:I",
+        5: "labels:u128",
         6: "labels_mask:u128",
     },
     {**dict.fromkeys(_SIDES, CtTuple()), **dict.fromkeys(("zone", "mark", "mark_mask", "labels", "labels_mask"))},
     "NXT_CT_FLUSH",
-)  # fmt: skip
+)
 declare(CtFlushZone, lambda m, how: f" zone_id={m.zone}", WireForm("NXT_CT_FLUSH_ZONE", "1.0+", 29, "6x zone:H"))
 declare(CtFlush, _flush, WireForm("NXT_CT_FLUSH", "1.0+", 32, "protocol:B 7x", _PROPERTIES, Derived(_read, _write)))

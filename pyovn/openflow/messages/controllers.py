@@ -1,4 +1,6 @@
-"""Messages for switches with several controllers: roles, controller ids, and each controller's choice of asynchronous messages."""
+"""Messages for switches with several controllers: roles, controller ids, and each controller's choice of asynchronous
+messages.
+"""
 
 from __future__ import annotations
 
@@ -27,11 +29,16 @@ if TYPE_CHECKING:
 _ROLES = ("nochange", "equal", "primary", "secondary")
 _ROLE_REASONS = ("primary_request", "configuration_changed", "experimenter_data_changed")
 _KINDS: dict[str, tuple[str, ...]] = {
-    "PACKET_IN": PACKET_IN_REASONS, "PORT_STATUS": ("add", "delete", "modify"), "FLOW_REMOVED": REMOVED_REASONS,
-    "ROLE_STATUS": _ROLE_REASONS, "TABLE_STATUS": ("", "", "", "vacancy_down", "vacancy_up"),
+    "PACKET_IN": PACKET_IN_REASONS,
+    "PORT_STATUS": ("add", "delete", "modify"),
+    "FLOW_REMOVED": REMOVED_REASONS,
+    "ROLE_STATUS": _ROLE_REASONS,
+    "TABLE_STATUS": ("", "", "", "vacancy_down", "vacancy_up"),
     "REQUESTFORWARD": ("group_mod_request", "meter_mod_request"),
-}  # fmt: skip
-"""For each type of asynchronous message, the names of its reason codes. The types are in the order of the attributes of `AsyncConfig`."""
+}
+"""For each type of asynchronous message, the names of its reason codes. The types are in the order of the attributes of
+`AsyncConfig`.
+"""
 
 
 class Role(IntEnum):
@@ -70,8 +77,9 @@ class SetControllerId(Message, frozen=True):
 
 
 class AsyncConfig(Value, frozen=True):
-    """The asynchronous messages that a controller receives. Each attribute is a pair of bitmaps of reasons: one for the primary and equal
-    roles, one for the secondary role.
+    """The asynchronous messages that a controller receives.
+
+    Each attribute is a pair of bitmaps of reasons: one for the primary and equal roles, one for the secondary role.
     """
 
     packet_in: tuple[int, int] = (0, 0)
@@ -92,7 +100,10 @@ def _config(masks: Sequence[int]) -> AsyncConfig:
 
 
 class SetAsync(Message, frozen=True):
-    """Select the asynchronous messages to receive. `kept` lists the indexes in `AsyncConfig.masks` that the message leaves unchanged."""
+    """Select the asynchronous messages to receive.
+
+    `kept` lists the indexes in `AsyncConfig.masks` that the message leaves unchanged.
+    """
 
     config: AsyncConfig
     kept: tuple[int, ...] = ()
@@ -120,12 +131,17 @@ class RequestForward(Message, frozen=True):
 
 def _allowed(at: int, version: int) -> int:
     """The bitmap of reasons that a version defines for the mask at index `at` of `AsyncConfig.masks`."""
-    return ((0x3F, 7, 0x3F) if version >= OF14 else (7, 7, 0xF if version == OF13 else 7))[at // 2] if at < 6 else (7, 0x18, 3)[at // 2 - 3]
+    return (
+        ((0x3F, 7, 0x3F) if version >= OF14 else (7, 7, 0xF if version == OF13 else 7))[at // 2]
+        if at < 6
+        else (7, 0x18, 3)[at // 2 - 3]
+    )
 
 
 class _AsyncProperties(WirePart):
-    """Encodes `AsyncConfig` as one property per mask, with the secondary role's mask first. With `strict`, unknown properties and bits are
-    errors; otherwise they are ignored.
+    """Encodes `AsyncConfig` as one property per mask, with the secondary role's mask first.
+
+    With `strict`, unknown properties and bits are errors; otherwise they are ignored.
     """
 
     def __init__(self, *, strict: bool = False) -> None:
@@ -137,9 +153,13 @@ class _AsyncProperties(WirePart):
             if kind >= 2 * len(_KINDS) and not self._strict:
                 continue
             if kind >= 2 * len(_KINDS):
-                raise OpenFlowError(Fault.OFPACFC_UNSUPPORTED, f"unknown async config property type {kind}", "ofp_connection")
+                raise OpenFlowError(
+                    Fault.OFPACFC_UNSUPPORTED, f"unknown async config property type {kind}", "ofp_connection"
+                )
             if len(payload) != 4:
-                raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"async config property {kind} has {len(payload)} bytes instead of 4")
+                raise OpenFlowError(
+                    Fault.OFPBPC_BAD_LEN, f"async config property {kind} has {len(payload)} bytes instead of 4"
+                )
             mask = int.from_bytes(payload)
             allowed = _allowed(kind, version)
             if mask & ~allowed and self._strict:
@@ -147,13 +167,17 @@ class _AsyncProperties(WirePart):
                 raise OpenFlowError(Fault.OFPACFC_INVALID, fact, "ofp_connection")
             masks[kind ^ 1] = mask & allowed
         indexes = range(2 * len(_KINDS))
-        members.update(config=_config([masks.get(at, 0) for at in indexes]), kept=tuple(at for at in indexes if at not in masks))
+        members.update(
+            config=_config([masks.get(at, 0) for at in indexes]), kept=tuple(at for at in indexes if at not in masks)
+        )
         return len(data)
 
     def write(self, members: Members, version: int) -> bytes:
         masks = members["config"].masks
         kinds = (kind for kind in range(len(masks)) if kind ^ 1 not in members.get("kept", ()))
-        return b"".join(encode_property(kind, (masks[kind ^ 1] & _allowed(kind, version)).to_bytes(4)) for kind in kinds)
+        return b"".join(
+            encode_property(kind, (masks[kind ^ 1] & _allowed(kind, version)).to_bytes(4)) for kind in kinds
+        )
 
 
 def _async(m: SetAsync | GetAsyncReply, how: Printing) -> str:
@@ -168,7 +192,9 @@ def _async(m: SetAsync | GetAsyncReply, how: Printing) -> str:
 
 def _role(m: RoleRequest | RoleReply | RoleStatus, how: Printing) -> str:
     is_question = isinstance(m, RoleRequest) and m.role is Role.NOCHANGE
-    return f" role={_ROLES[m.role]}" + ("" if m.generation_id is None or is_question else f" generation_id={m.generation_id}")
+    return f" role={_ROLES[m.role]}" + (
+        "" if m.generation_id is None or is_question else f" generation_id={m.generation_id}"
+    )
 
 
 def _forwarded(m: RequestForward, how: Printing) -> str:
@@ -183,7 +209,9 @@ for _kind, _name, _is_reply in ((RoleRequest, "ROLE_REQUEST", 0), (RoleReply, "R
     declare(
         _kind,
         _role,
-        WireForm(f"OFPT_{_name}", "1.2+", 24 + _is_reply, "role:I 4x generation_id:Q", role=_ROLE, generation_id=_GENERATION),
+        WireForm(
+            f"OFPT_{_name}", "1.2+", 24 + _is_reply, "role:I 4x generation_id:Q", role=_ROLE, generation_id=_GENERATION
+        ),
         WireForm(f"NXT_{_name}", "1.0+", 10 + _is_reply, "role:I", role=one_of(Role, Fault.OFPRRFC_BAD_ROLE, 1)),
     )
 _STATUS = ("role:I reason:B 3x generation_id:Q", PropertyList({}))
@@ -193,7 +221,11 @@ declare(
     WireForm("ONFT_ROLE_STATUS", "1.3", 1911, *_STATUS, role=_ROLE, generation_id=_GENERATION),
     WireForm("OFPT_ROLE_STATUS", "1.4+", 30, *_STATUS, role=_ROLE, generation_id=_GENERATION),
 )
-declare(SetControllerId, lambda m, how: f" id={m.controller_id}", WireForm("NXT_SET_CONTROLLER_ID", "1.0+", 20, "6x controller_id:H"))
+declare(
+    SetControllerId,
+    lambda m, how: f" id={m.controller_id}",
+    WireForm("NXT_SET_CONTROLLER_ID", "1.0+", 20, "6x controller_id:H"),
+)
 
 _SIX = Struct(">6I")
 _MASKS = CodedPart(
@@ -204,7 +236,9 @@ _MASKS = CodedPart(
 declare(
     SetAsync,
     _async,
-    WireForm("NXT_SET_ASYNC_CONFIG2", "1.0-1.3", 27, _AsyncProperties(), when=lambda m: m.kept or any(m.config.masks[6:])),
+    WireForm(
+        "NXT_SET_ASYNC_CONFIG2", "1.0-1.3", 27, _AsyncProperties(), when=lambda m: m.kept or any(m.config.masks[6:])
+    ),
     WireForm("OFPT_SET_ASYNC", "1.3", 28, _MASKS),
     WireForm("OFPT_SET_ASYNC", "1.4+", 28, _AsyncProperties(strict=True)),
     WireForm("NXT_SET_ASYNC_CONFIG", "1.0+", 19, _MASKS),

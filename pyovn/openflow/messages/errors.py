@@ -18,13 +18,18 @@ if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members
 
 _VENDOR, _OLD_VENDOR = 0xFFFF, 0xB0C2
-"""The error types that mark an experimenter's error: the standard type since OpenFlow 1.2, and Nicira's type for earlier versions."""
+"""The error types that mark an experimenter's error: the standard type since OpenFlow 1.2, and Nicira's type for
+earlier versions.
+"""
 _OLD_HEAD = Struct(">IHH")
 _WORD = Struct(">I")
 
 
 class Error(Message, frozen=True):
-    """An error reply. `data` quotes the start of the failed request. (`type`, `code`, `experimenter`) is the value of a `Fault`."""
+    """An error reply.
+
+    `data` quotes the start of the failed request. (`type`, `code`, `experimenter`) is the value of a `Fault`.
+    """
 
     type: int
     code: int
@@ -61,7 +66,9 @@ def _read(members: Members, version: int) -> None:
 
 def _write(members: Members, version: int) -> None:
     numbers = numbers_in((members["type"], members["code"], members["experimenter"]), version)
-    kind, code, experimenter = numbers or numbers_in(Fault.NXBRC_UNENCODABLE_ERROR.value, version) or Fault.OFPBRC_EPERM.value
+    kind, code, experimenter = (
+        numbers or numbers_in(Fault.NXBRC_UNENCODABLE_ERROR.value, version) or Fault.OFPBRC_EPERM.value
+    )
     if not experimenter:
         members.update(type=kind, code=code)
     elif version < OF12:
@@ -72,10 +79,15 @@ def _write(members: Members, version: int) -> None:
 
 def _text(m: Error, how: Printing) -> str:
     if m.name.startswith("OFPHFC"):
-        return f" {m.name}\n" + "".join(chr(byte) if 32 <= byte < 127 and byte not in b'\\"' else f"\\{byte:03o}" for byte in m.data)
-    # If the quoted request is itself an error message, print it in hexadecimal instead of decoding it: errors are never sent in reply
-    # to errors.
-    return f" {m.name}\n{hex_dump(m.data) if m.data[1:2] == how.data[1:2] else format_bytes(m.data, replace(how, verbosity=1))}"
+        return f" {m.name}\n" + "".join(
+            chr(byte) if 32 <= byte < 127 and byte not in b'\\"' else f"\\{byte:03o}" for byte in m.data
+        )
+    # If the quoted request is itself an error message, print it in hexadecimal instead of decoding it: errors are never
+    # sent in reply to errors.
+    return (
+        f" {m.name}\n"
+        f"{hex_dump(m.data) if m.data[1:2] == how.data[1:2] else format_bytes(m.data, replace(how, verbosity=1))}"
+    )
 
 
 declare(Error, _text, WireForm("OFPT_ERROR", "1.0+", 1, "type:H code:H", raw("data"), Derived(_read, _write)))

@@ -1,5 +1,6 @@
-"""Splits a flow statistics reply of OpenFlow 1.3 or later into flows whose matches and instructions stay encoded. That is many times
-faster than decoding the reply.
+"""Splits a flow statistics reply of OpenFlow 1.3 or later into flows whose matches and instructions stay encoded.
+
+That is many times faster than decoding the reply.
 """
 
 from __future__ import annotations
@@ -42,17 +43,43 @@ class FlowEntry(Value, frozen=True, gc=False):
     def decoded(self) -> FlowMod:
         """The request that adds this flow, without its flags."""
         return FlowMod(
-            decode_match(self.match)[0], decode_instructions(self.instructions, self.version), FlowCommand.ADD, self.table, self.priority,
-            self.cookie, 0, self.idle_timeout, self.hard_timeout, 0, self.importance,
-        )  # fmt: skip
+            decode_match(self.match)[0],
+            decode_instructions(self.instructions, self.version),
+            FlowCommand.ADD,
+            self.table,
+            self.priority,
+            self.cookie,
+            0,
+            self.idle_timeout,
+            self.hard_timeout,
+            0,
+            self.importance,
+        )
 
     def addition(self, xid: int, flags: int) -> bytes:
         """The bytes of the request that adds this flow, with these flags."""
         body = self.match + self.instructions
-        return FLOW_MOD_HEAD.pack(
-            self.version, FLOW_MOD_TYPE, FLOW_MOD_HEAD.size + len(body), xid, self.cookie, 0, self.table, FlowCommand.ADD,
-            self.idle_timeout, self.hard_timeout, self.priority, NO_BUFFER, ONES32, ANY_GROUP, flags, self.importance,
-        ) + body  # fmt: skip
+        return (
+            FLOW_MOD_HEAD.pack(
+                self.version,
+                FLOW_MOD_TYPE,
+                FLOW_MOD_HEAD.size + len(body),
+                xid,
+                self.cookie,
+                0,
+                self.table,
+                FlowCommand.ADD,
+                self.idle_timeout,
+                self.hard_timeout,
+                self.priority,
+                NO_BUFFER,
+                ONES32,
+                ANY_GROUP,
+                flags,
+                self.importance,
+            )
+            + body
+        )
 
 
 def flow_entries(reply: bytes) -> Iterator[FlowEntry]:
@@ -74,4 +101,6 @@ def flow_entries(reply: bytes) -> Iterator[FlowEntry]:
         if not rest <= at <= len(reply):
             raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad length {size} of a flow")
         importance = 0 if version == OF13 else importance
-        yield FlowEntry(version, table, priority, idle, hard, flags, importance, cookie, reply[start:end], reply[rest:at])
+        yield FlowEntry(
+            version, table, priority, idle, hard, flags, importance, cookie, reply[start:end], reply[rest:at]
+        )

@@ -53,8 +53,10 @@ class FlowFlag(IntFlag):
 
 
 class FlowMod(Message, frozen=True, gc=False):
-    """Add, modify or delete flows. Timeouts are in seconds. Instances are not tracked by the garbage collector, because there can be
-    hundreds of thousands.
+    """Add, modify or delete flows.
+
+    Timeouts are in seconds. Instances are not tracked by the garbage collector, because there can be hundreds of
+    thousands.
     """
 
     match: Match = ANY
@@ -85,7 +87,8 @@ def _read(members: Members, version: int) -> None:
     if version == OF10 and flags & _EMERGENCY:
         expires = members["idle_timeout"] or members["hard_timeout"]
         raise OpenFlowError(
-            Fault.OFPFMFC_BAD_EMERG_TIMEOUT if expires else Fault.OFPFMFC_TABLE_FULL, "the emergency flow table is not supported"
+            Fault.OFPFMFC_BAD_EMERG_TIMEOUT if expires else Fault.OFPFMFC_TABLE_FULL,
+            "the emergency flow table is not supported",
         )
     if flags & ~_FLAGS[version]:
         raise OpenFlowError(Fault.OFPFMFC_BAD_FLAGS, f"unknown bits in flow_mod flags {flags:#x}")
@@ -97,7 +100,10 @@ def _write(members: Members, version: int) -> None:
 
 
 def _read_cookie10(members: Members, version: int) -> None:
-    """Interpret OpenFlow 1.0's cookie field as the cookie to set. All ones means that modified flows keep their cookies."""
+    """Interpret OpenFlow 1.0's cookie field as the cookie to set.
+
+    All ones means that modified flows keep their cookies.
+    """
     cookie = members["own_cookie"]
     is_addition = members["command"] is FlowCommand.ADD
     if is_addition and members.get("cookie_mask"):
@@ -118,10 +124,23 @@ def encode_flow_mod(m: FlowMod, version: int, xid: int) -> bytes:
     body = encode_match(m.match, version) + encode_instructions(m.actions, version)
     port = m.out_port
     head = FLOW_MOD_HEAD.pack(
-        version, FLOW_MOD_TYPE, FLOW_MOD_HEAD.size + len(body), xid, m.cookie, m.cookie_mask, m.table, m.command, m.idle_timeout,
-        m.hard_timeout, m.priority, NO_BUFFER if m.buffer_id is None else m.buffer_id, port if port < ports.MAX else port + 0xFFFF0000,
-        m.out_group, m.flags, m.importance if version >= OF14 else 0,
-    )  # fmt: skip
+        version,
+        FLOW_MOD_TYPE,
+        FLOW_MOD_HEAD.size + len(body),
+        xid,
+        m.cookie,
+        m.cookie_mask,
+        m.table,
+        m.command,
+        m.idle_timeout,
+        m.hard_timeout,
+        m.priority,
+        NO_BUFFER if m.buffer_id is None else m.buffer_id,
+        port if port < ports.MAX else port + 0xFFFF0000,
+        m.out_group,
+        m.flags,
+        m.importance if version >= OF14 else 0,
+    )
     return head + body
 
 
@@ -132,11 +151,21 @@ _OXM_MATCH = b"\0\1"
 
 
 def decode_usual_flow_mod(data: bytes) -> FlowMod | None:
-    """Decode a flow_mod of OpenFlow 1.3 or later that has a valid head without buffer and output filter. Returns None for others."""
+    """Decode a flow_mod of OpenFlow 1.3 or later that has a valid head without buffer and output filter.
+
+    Returns None for others.
+    """
     if len(data) < _USUAL.size:
         return None
-    version, cookie, cookie_mask, table, command, idle, hard, priority, filters, flags, importance, match_type = _USUAL.unpack_from(data)
-    if filters != _NO_BUFFER_OR_FILTER or match_type != _OXM_MATCH or command >= len(_BY_NUMBER) or flags > _FLAGS[version]:
+    version, cookie, cookie_mask, table, command, idle, hard, priority, filters, flags, importance, match_type = (
+        _USUAL.unpack_from(data)
+    )
+    if (
+        filters != _NO_BUFFER_OR_FILTER
+        or match_type != _OXM_MATCH
+        or command >= len(_BY_NUMBER)
+        or flags > _FLAGS[version]
+    ):
         return None
     try:
         match, end = decode_match(data, FLOW_MOD_HEAD.size)
@@ -144,14 +173,20 @@ def decode_usual_flow_mod(data: bytes) -> FlowMod | None:
     except (error, IndexError, RecursionError):
         return None
     importance = importance if version >= OF14 else 0
-    return FlowMod(match, actions, _BY_NUMBER[command], table, priority, cookie, cookie_mask, idle, hard, flags, importance)
+    return FlowMod(
+        match, actions, _BY_NUMBER[command], table, priority, cookie, cookie_mask, idle, hard, flags, importance
+    )
 
 
 def normalized_with_log(match: Match, log: Callable[[str, str, str], object] | None) -> Match:
     """Remove the match fields whose prerequisites are missing. If any are removed, log the match before and after."""
     normal = normalized(match)
     if log and normal is not match:
-        for line in ("normalization changed ofp_match, details:", f" pre: {format_match(match)}", f"post: {format_match(normal)}"):
+        for line in (
+            "normalization changed ofp_match, details:",
+            f" pre: {format_match(match)}",
+            f"post: {format_match(normal)}",
+        ):
             log("ofp_match", "INFO", line)
     return normal
 
@@ -171,7 +206,9 @@ def _words(m: FlowMod, how: Printing) -> Iterator[str]:
     if m.cookie_mask and m.command is not FlowCommand.ADD:
         yield f"cookie:{m.cookie:#x}/{m.cookie_mask:#x}"
     yield from (
-        f"{name}:{value}" for name, value in (("idle", m.idle_timeout), ("hard", m.hard_timeout), ("importance", m.importance)) if value
+        f"{name}:{value}"
+        for name, value in (("idle", m.idle_timeout), ("hard", m.hard_timeout), ("importance", m.importance))
+        if value
     )
     if is_literal and m.priority != DEFAULT_PRIORITY:
         yield f"pri:{m.priority}"
@@ -212,6 +249,8 @@ declare(
     WireForm("OFPT_FLOW_MOD", "1.4+", 14, f"{_HEAD} importance:H", MATCH, *_REST, command=_COMMAND, **_QUICK),
     WireForm("OFPT_FLOW_MOD", "1.3", 14, f"{_HEAD} 2x", MATCH, *_REST, command=_COMMAND, **_QUICK),
     WireForm("OFPT_FLOW_MOD", "1.1-1.2", 14, f"{_HEAD} 2x", MATCH, *_REST, command=_COMMAND),
-    WireForm("NXT_FLOW_MOD", "1.0+", 13, f"{_HEAD10} match_len:H 6x", *NXM_WITH_COOKIE, *_REST, _COOKIE10, command=_COMMAND),
+    WireForm(
+        "NXT_FLOW_MOD", "1.0+", 13, f"{_HEAD10} match_len:H 6x", *NXM_WITH_COOKIE, *_REST, _COOKIE10, command=_COMMAND
+    ),
     WireForm("OFPT_FLOW_MOD", "1.0", 14, MATCH, _HEAD10, *_REST, _COOKIE10, Derived(_exact_first), command=_COMMAND),
 )

@@ -1,4 +1,6 @@
-"""Wire encodings that the messages about flows share: matches in their four formats, instructions, and OpenFlow 1.5's counters."""
+"""Wire encodings that the messages about flows share: matches in their four formats, instructions, and OpenFlow 1.5's
+counters.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +17,9 @@ if TYPE_CHECKING:
 NO_BUFFER = 0xFFFFFFFF
 ALL_TABLES = 0xFF
 ANY_GROUP = 0xFFFFFFFF
-"""In a filter, this group id means "do not filter by group". In contrast, `ALL_GROUPS` in a command means every group."""
+"""In a filter, this group id means "do not filter by group". In contrast, `ALL_GROUPS` in a command means
+every group.
+"""
 ALL_GROUPS = 0xFFFFFFFC
 FLOW_FLAGS = ("send_flow_rem", "check_overlap", "reset_counts", "no_packet_counts", "no_byte_counts")
 """The names of a flow's flags, lowest bit first."""
@@ -27,7 +31,10 @@ def format_flags(flags: int) -> str:
 
 
 class MatchPart(WirePart):
-    """A standard match: a fixed structure in OpenFlow 1.0 and 1.1, and OXM in later versions. See `decode_fields` for `loose`."""
+    """A standard match: a fixed structure in OpenFlow 1.0 and 1.1, and OXM in later versions.
+
+    See `decode_fields` for `loose`.
+    """
 
     def __init__(self, name: str = "match", *, loose: bool = False) -> None:
         self.name = name
@@ -53,7 +60,11 @@ class MatchPart(WirePart):
 def nxm(name: str = "match", *, loose: bool = False) -> CodedPart:
     """The `WirePart` for an NXM match. The message's `match_len` field holds the size of the match in bytes."""
     return CodedPart(
-        name, lambda data, _: decode_fields(data, loose=loose), lambda match, _: encode_fields(match, oxm=False), "match_len", padded=True
+        name,
+        lambda data, _: decode_fields(data, loose=loose),
+        lambda match, _: encode_fields(match, oxm=False),
+        "match_len",
+        padded=True,
     )
 
 
@@ -62,7 +73,10 @@ _MASKED_COOKIE = bytes.fromhex("00013d10")
 
 
 def split_cookie(data: bytes) -> tuple[bytes, int, int]:
-    """Extract the cookie filter, which NXM encodes as a match entry. Returns the remaining entries, the cookie and its mask."""
+    """Extract the cookie filter, which NXM encodes as a match entry.
+
+    Returns the remaining entries, the cookie and its mask.
+    """
     at = 0
     while at + 4 <= len(data):
         end = at + 4 + data[at + 3]
@@ -88,11 +102,16 @@ def _read_selection(members: Members, version: int) -> None:
 
 
 def _write_selection(members: Members, version: int) -> None:
-    members["entries"] = encode_fields(members["match"], oxm=False) + cookie_entry(members["cookie"], members["cookie_mask"])
+    members["entries"] = encode_fields(members["match"], oxm=False) + cookie_entry(
+        members["cookie"], members["cookie_mask"]
+    )
 
 
 class OxsCounters(WirePart):
-    """Encodes statistics as OXS entries (OpenFlow 1.5.1, 7.2.4.2). Only the counters that the message class has are written."""
+    """Encodes statistics as OXS entries (OpenFlow 1.5.1, 7.2.4.2).
+
+    Only the counters that the message class has are written.
+    """
 
     _ENTRIES = ((0, "duration_s:I duration_ns:I"), (1, "idle_s:I 4x"), (3, "flows:I"), (4, "packets:Q"), (5, "bytes:Q"))
 
@@ -103,7 +122,9 @@ class OxsCounters(WirePart):
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
         size = int.from_bytes(data[at + 2 : at + 4])
         if size < 4 or at + size + -size % 8 > len(data):
-            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"bad OXS statistics length {size}, with {len(data) - at} bytes left")
+            raise OpenFlowError(
+                Fault.OFPBRC_BAD_LEN, f"bad OXS statistics length {size}, with {len(data) - at} bytes left"
+            )
         members.update(packets=ONES64, bytes=ONES64, flows=ONES32)
         counters = data[at : at + size]
         offset = 4
@@ -114,7 +135,13 @@ class OxsCounters(WirePart):
         return at + size + -size % 8
 
     def write(self, members: Members, version: int) -> bytes:
-        data = b"".join([head + part.write(members, version) for head, part in self._parts.items() if members.get(part.name) is not None])
+        data = b"".join(
+            [
+                head + part.write(members, version)
+                for head, part in self._parts.items()
+                if members.get(part.name) is not None
+            ]
+        )
         return (4 + len(data)).to_bytes(4) + data + bytes((4 - len(data)) % 8)
 
 
@@ -123,4 +150,6 @@ NXM_WITH_COOKIE = (raw("entries", "match_len", padded=True), Derived(_read_selec
 INSTRUCTIONS = CodedPart("actions", decode_instructions, encode_instructions)
 COUNTERS = OxsCounters()
 USUAL_COUNTERS = (52, 0x80020008, 0x80020208, 0x80020808, 0x80020A08)
-"""For the usual OXS counters of a flow: their total size in bytes, then the headers of duration, idle time, packets and bytes."""
+"""For the usual OXS counters of a flow: their total size in bytes, then the headers of duration, idle time, packets and
+bytes.
+"""

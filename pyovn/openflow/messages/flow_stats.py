@@ -106,7 +106,9 @@ def format_rule(flow: FlowStats, names: Names = None) -> str:
 
 def format_settings(idle_timeout: int, hard_timeout: int, flags: int, importance: int) -> str:
     """Format a flow's timeouts, flags and importance, which `dump-flows` prints after the counters."""
-    text = (f"idle_timeout={idle_timeout}, " if idle_timeout else "") + (f"hard_timeout={hard_timeout}, " if hard_timeout else "")
+    text = (f"idle_timeout={idle_timeout}, " if idle_timeout else "") + (
+        f"hard_timeout={hard_timeout}, " if hard_timeout else ""
+    )
     return text + format_flags(flags) + (f"importance={importance}, " if importance else "")
 
 
@@ -115,12 +117,18 @@ def format_flow_stats(flow: FlowStats, names: Names = None, *, stats: bool = Tru
     table = format_table(flow.table, names)
     settings = format_settings(flow.idle_timeout, flow.hard_timeout, flow.flags, flow.importance)
     if stats:
-        head = f"cookie={flow.cookie:#x}, duration={format_duration(flow.duration_s, flow.duration_ns)}, table={table}, "
+        head = (
+            f"cookie={flow.cookie:#x}, duration={format_duration(flow.duration_s, flow.duration_ns)}, table={table}, "
+        )
         head += f"{format_counters(n_packets=flow.packets, n_bytes=flow.bytes)}, {settings}"
         head += "" if flow.idle_s is None else f"idle_age={flow.idle_s}, "
         head += "" if flow.hard_s in (None, flow.duration_s) else f"hard_age={flow.hard_s}, "
     else:
-        head = (f"cookie={flow.cookie:#x}, " if flow.cookie else "") + ("" if table == "0" else f"table={table}, ") + settings
+        head = (
+            (f"cookie={flow.cookie:#x}, " if flow.cookie else "")
+            + ("" if table == "0" else f"table={table}, ")
+            + settings
+        )
     match = format_match(flow.match, flow.priority, names)
     return f"{head}{match}{' ' if match else ''}actions={format_actions(flow.actions, names)}"
 
@@ -136,22 +144,38 @@ def _plain(name: str, number: int, *parts: str | WirePart) -> WireForm:
 
 
 _IGNORED = CodedPart("is_plain", lambda data, version: False, lambda is_plain, version: b"")
-"""Skips the bytes after the match in a flow statistics request, because some controllers append an empty list of counters."""
+"""Skips the bytes after the match in a flow statistics request, because some controllers append an empty list of
+counters.
+"""
 for _kind, _name, _number in ((FlowStatsRequest, "FLOW request", 1), (AggregateRequest, "AGGREGATE request", 2)):
     declare(
         _kind,
         _request,
         _plain(f"OFPST_{_name}", _number, MATCH, "table:B x out_port:H"),
         WireForm(f"NXST_{_name}", "1.0", _number - 1, "out_port:H match_len:H table:B 3x", *NXM_WITH_COOKIE),
-        WireForm(f"OFPST_{_name}", "1.1+", _number, "table:B 3x out_port:port out_group:I 4x cookie:Q cookie_mask:Q", MATCH, _IGNORED),
+        WireForm(
+            f"OFPST_{_name}",
+            "1.1+",
+            _number,
+            "table:B 3x out_port:port out_group:I 4x cookie:Q cookie_mask:Q",
+            MATCH,
+            _IGNORED,
+        ),
     )
 
 
-def _flows(*parts: str | WirePart, quick: Callable[[FlowStats, int], bytes] | None = None, **conversions: Conversion) -> CodedPart:
-    """Encode the list of flows in a reply. `quick` is a faster encoder for one flow; it must write the same bytes as `parts`."""
+def _flows(
+    *parts: str | WirePart, quick: Callable[[FlowStats, int], bytes] | None = None, **conversions: Conversion
+) -> CodedPart:
+    """Encode the list of flows in a reply.
+
+    `quick` is a faster encoder for one flow; it must write the same bytes as `parts`.
+    """
     layout = WireLayout(FlowStats, *parts, INSTRUCTIONS, **conversions)
     write = quick or layout.write
-    return CodedPart("flows", layout.read_all, lambda flows, version: b"".join([write(flow, version) for flow in flows]))
+    return CodedPart(
+        "flows", layout.read_all, lambda flows, version: b"".join([write(flow, version) for flow in flows])
+    )
 
 
 _QUICK = Struct(">HBxII6H3Q")
@@ -167,23 +191,42 @@ def _encode(m: FlowStats, version: int) -> bytes:
         match = encode_match(m.match, version)
         own = (m.flags, m.importance if version == OF14 else 0, 0)
     body = match + bytes(-len(match) % 8) + encode_instructions(m.actions, version)
-    return _QUICK.pack(
-        _QUICK.size + len(body), m.table, m.duration_s, m.duration_ns, m.priority, m.idle_timeout, m.hard_timeout, *own, m.cookie,
-        m.packets, m.bytes,
-    ) + body  # fmt: skip
+    return (
+        _QUICK.pack(
+            _QUICK.size + len(body),
+            m.table,
+            m.duration_s,
+            m.duration_ns,
+            m.priority,
+            m.idle_timeout,
+            m.hard_timeout,
+            *own,
+            m.cookie,
+            m.packets,
+            m.bytes,
+        )
+        + body
+    )
 
 
 def _encode15(m: FlowStats, version: int) -> bytes:
     if m.idle_s is None:
         return WireLayout(FlowStats, _HEAD15, MATCH, COUNTERS, INSTRUCTIONS).write(m, version)
     size, duration, idle, packets, octets = USUAL_COUNTERS
-    counters = _QUICK_COUNTERS.pack(size, duration, m.duration_s, m.duration_ns, idle, m.idle_s, packets, m.packets, octets, m.bytes)
+    counters = _QUICK_COUNTERS.pack(
+        size, duration, m.duration_s, m.duration_ns, idle, m.idle_s, packets, m.packets, octets, m.bytes
+    )
     body = encode_match(m.match, version) + counters + encode_instructions(m.actions, version)
     size = _QUICK15.size + len(body)
-    return _QUICK15.pack(size, m.table, m.priority, m.idle_timeout, m.hard_timeout, m.flags, m.importance, m.cookie) + body
+    return (
+        _QUICK15.pack(size, m.table, m.priority, m.idle_timeout, m.hard_timeout, m.flags, m.importance, m.cookie) + body
+    )
 
 
-_AGE: Conversion = (lambda age: age - 1 if age else None, lambda seconds: 0 if seconds is None else min(seconds + 1, 0xFFFF))
+_AGE: Conversion = (
+    lambda age: age - 1 if age else None,
+    lambda seconds: 0 if seconds is None else min(seconds + 1, 0xFFFF),
+)
 _TIMES = "duration_s:I duration_ns:I priority:H idle_timeout:H hard_timeout:H"
 _COUNTS = "cookie:Q packets:Q bytes:Q"
 _HEAD = f"length:H table:B x {_TIMES}"

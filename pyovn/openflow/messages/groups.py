@@ -1,5 +1,7 @@
-"""Messages about groups. In OpenFlow 1.1 to 1.4, a bucket is a fixed structure. In 1.5, and in Nicira's extension of 1.0, a bucket has
-an id and properties.
+"""Messages about groups.
+
+In OpenFlow 1.1 to 1.4, a bucket is a fixed structure. In 1.5, and in Nicira's extension of 1.0, a bucket has an id and
+properties.
 """
 
 from __future__ import annotations
@@ -52,7 +54,9 @@ BUCKET_LAST = 0xFFFFFFFE
 BUCKET_ALL = 0xFFFFFFFF
 BUCKET_NAMES = {BUCKET_FIRST: "first", BUCKET_LAST: "last", BUCKET_ALL: "all"}
 _NETRONOME_SELECTION, _FORMER_SELECTION = bytes.fromhex("0000154d 00000001"), bytes.fromhex("00001540 00000001")
-"""The experimenter id and type of the selection method property. Open vSwitch 2.4 sent `_FORMER_SELECTION`, which is still accepted."""
+"""The experimenter id and type of the selection method property. Open vSwitch 2.4 sent `_FORMER_SELECTION`, which is
+still accepted.
+"""
 
 
 class GroupCommand(IntEnum):
@@ -84,8 +88,10 @@ class Bucket(Value, frozen=True):
 
 
 class GroupMod(Message, frozen=True):
-    """Add, modify or delete a group. `selection_method` is "" (the default), "dp_hash" or "hash". "hash" uses those `selection_fields`
-    that are present in the packet.
+    """Add, modify or delete a group.
+
+    `selection_method` is "" (the default), "dp_hash" or "hash". "hash" uses those `selection_fields` that are present
+    in the packet.
     """
 
     command: GroupCommand
@@ -146,8 +152,10 @@ class GroupFeaturesRequest(Message, frozen=True):
 
 
 class GroupFeaturesReply(Message, frozen=True):
-    """The switch's group features. For each group type, `max_groups` has the maximum number of groups and `actions` has the bitmap of
-    supported actions. A bitmap of all ones means all actions of the version.
+    """The switch's group features.
+
+    For each group type, `max_groups` has the maximum number of groups and `actions` has the bitmap of supported
+    actions. A bitmap of all ones means all actions of the version.
     """
 
     types: int = 0xF
@@ -161,7 +169,9 @@ BUCKET_COMMANDS = (GroupCommand.INSERT_BUCKET, GroupCommand.REMOVE_BUCKET)
 
 def _bucket15(absent: Mapping[str, int]) -> WireLayout:
     unwatched = {"watch_port": ports.NONE, "watch_group": ANY_GROUP}
-    properties = PropertyList({0: "weight:H 2x", 1: "watch_port:port", 2: "watch_group:I"}, {**unwatched, **absent}, "group bucket")
+    properties = PropertyList(
+        {0: "weight:H 2x", 1: "watch_port:port", 2: "watch_group:I"}, {**unwatched, **absent}, "group bucket"
+    )
     actions = CodedPart("actions", decode_actions, encode_actions, "actions_len")
     return WireLayout(Bucket, "length:H actions_len:H bucket_id:I", implied(weight=1), actions, properties)
 
@@ -171,19 +181,25 @@ _UNWEIGHED = _bucket15({"weight": 0})
 
 
 def _read_buckets(members: Members, version: int) -> None:
-    members["buckets"] = (_WEIGHED if members["type"] is GroupType.SELECT else _UNWEIGHED).read_all(members["buckets"], version)
+    members["buckets"] = (_WEIGHED if members["type"] is GroupType.SELECT else _UNWEIGHED).read_all(
+        members["buckets"], version
+    )
 
 
 def _write_buckets(members: Members, version: int) -> None:
     taken = {bucket.bucket_id for bucket in members["buckets"]}
     free = (number for number in range(ONES32) if number not in taken)
-    buckets = (replace(bucket, bucket_id=next(free)) if bucket.bucket_id is None else bucket for bucket in members["buckets"])
+    buckets = (
+        replace(bucket, bucket_id=next(free)) if bucket.bucket_id is None else bucket for bucket in members["buckets"]
+    )
     members["buckets"] = (_WEIGHED if members["type"] is GroupType.SELECT else _UNWEIGHED).write_all(buckets, version)
 
 
 class _SelectionMethod(WirePart):
-    """Netronome's group property for the selection method. Each hashed field is encoded as a match entry whose value is the
-    field's mask."""
+    """Netronome's group property for the selection method.
+
+    Each hashed field is encoded as a match entry whose value is the field's mask.
+    """
 
     name = "selection_method"
     _head = FixedPart("4x selection_method:16s selection_param:Q", {})
@@ -222,7 +238,9 @@ def format_group(group: GroupDesc | GroupMod, names: Names = None) -> str:
     if group.selection_param:
         parts.append(f"selection_method_param={group.selection_param}")
     ordered = sorted(group.selection_fields, key=lambda each: ALL_FIELDS.index(each[0]))
-    if fields := [field.name + ("" if mask == field.full else f"={format_value(field, mask)}") for field, mask in ordered]:
+    if fields := [
+        field.name + ("" if mask == field.full else f"={format_value(field, mask)}") for field, mask in ordered
+    ]:
         parts.append(f"fields={fields[0]}" if len(fields) == 1 else f"fields({','.join(fields)})")
     return ",".join(parts + [f"bucket={','.join(_bucket(bucket, group.type, names))}" for bucket in group.buckets])
 
@@ -242,7 +260,11 @@ def _bucket(bucket: Bucket, kind: GroupType, names: Names) -> Iterator[str]:
 def format_group_mod(m: GroupMod, how: Printing) -> str:
     """Format the body of a group modification."""
     command = m.command.name.replace("MODIFY", "MOD").replace("DELETE", "DEL")
-    place = f"command_bucket_id:{BUCKET_NAMES.get(m.command_bucket_id, m.command_bucket_id)}," if m.command in BUCKET_COMMANDS else ""
+    place = (
+        f"command_bucket_id:{BUCKET_NAMES.get(m.command_bucket_id, m.command_bucket_id)},"
+        if m.command in BUCKET_COMMANDS
+        else ""
+    )
     return f"\n {command} {place}{format_group(m, how.names)}"
 
 
@@ -252,8 +274,15 @@ def _request(m: GroupDescRequest | GroupStatsRequest, how: Printing) -> str:
 
 def _stats(s: GroupStats, version: int) -> str:
     duration = "" if version in (OF11, OF12) else f"duration={format_duration(s.duration_s, s.duration_ns)},"
-    buckets = (f",bucket{n}:packet_count={packets},byte_count={size}" for n, (packets, size) in enumerate(s.buckets) if packets != ONES64)
-    return f"\n group_id={s.group_id},{duration}ref_count={s.references},packet_count={s.packets},byte_count={s.bytes}{''.join(buckets)}"
+    buckets = (
+        f",bucket{n}:packet_count={packets},byte_count={size}"
+        for n, (packets, size) in enumerate(s.buckets)
+        if packets != ONES64
+    )
+    return (
+        f"\n group_id={s.group_id},{duration}ref_count={s.references},packet_count={s.packets},"
+        f"byte_count={s.bytes}{''.join(buckets)}"
+    )
 
 
 def _features(m: GroupFeaturesReply, how: Printing) -> str:
@@ -267,7 +296,9 @@ def _features(m: GroupFeaturesReply, how: Printing) -> str:
 
 _COMMAND = one_of(GroupCommand, Fault.OFPGMFC_BAD_COMMAND)
 _TYPE = one_of(GroupType, Fault.OFPGMFC_BAD_TYPE)
-_BUCKET11 = WireLayout(Bucket, "length:H weight:H watch_port:port watch_group:I 4x", CodedPart("actions", decode_actions, encode_actions))
+_BUCKET11 = WireLayout(
+    Bucket, "length:H weight:H watch_port:port watch_group:I 4x", CodedPart("actions", decode_actions, encode_actions)
+)
 _BUCKETS15 = (
     raw("buckets", "buckets_len"),
     Derived(_read_buckets, _write_buckets),
@@ -289,8 +320,12 @@ declare(
     WireForm("OFPST_GROUP_DESC request", "1.1-1.4", 7),
     WireForm("OFPST_GROUP_DESC request", "1.5", 7, "group_id:I 4x"),
 )
-_DESC11 = entries("groups", WireLayout(GroupDesc, "length:H type:B x group_id:I", entries("buckets", _BUCKET11), type=_TYPE))
-_DESC15 = entries("groups", WireLayout(GroupDesc, "length:H type:B x group_id:I buckets_len:H 6x", *_BUCKETS15, type=_TYPE))
+_DESC11 = entries(
+    "groups", WireLayout(GroupDesc, "length:H type:B x group_id:I", entries("buckets", _BUCKET11), type=_TYPE)
+)
+_DESC15 = entries(
+    "groups", WireLayout(GroupDesc, "length:H type:B x group_id:I buckets_len:H 6x", *_BUCKETS15, type=_TYPE)
+)
 declare(
     GroupDescReply,
     lambda m, how: "".join(f"\n {format_group(group, how.names)}" for group in m.groups),
@@ -310,11 +345,16 @@ declare(
     GroupStatsReply,
     lambda m, how: "".join(_stats(stats, how.version) for stats in m.groups),
     WireForm("NXST_GROUP reply", "1.0", 7, _STATS13),
-    WireForm("OFPST_GROUP reply", "1.1-1.2", 6, entries("groups", WireLayout(GroupStats, _COUNTS, rows("buckets", "QQ")))),
+    WireForm(
+        "OFPST_GROUP reply", "1.1-1.2", 6, entries("groups", WireLayout(GroupStats, _COUNTS, rows("buckets", "QQ")))
+    ),
     WireForm("OFPST_GROUP reply", "1.3+", 6, _STATS13),
 )
 declare(
-    GroupFeaturesRequest, None, WireForm("NXST_GROUP_FEATURES request", "1.0-1.1", 9), WireForm("OFPST_GROUP_FEATURES request", "1.2+", 8)
+    GroupFeaturesRequest,
+    None,
+    WireForm("NXST_GROUP_FEATURES request", "1.0-1.1", 9),
+    WireForm("OFPST_GROUP_FEATURES request", "1.2+", 8),
 )
 _FEATURES = ("types:I capabilities:I max_groups:4I actions:4I", Derived(write=_write_features))
 declare(

@@ -1,4 +1,7 @@
-"""Messages that query the statistics of a switch's IPFIX exporters. An exporter receives the packets of `sample` actions."""
+"""Messages that query the statistics of a switch's IPFIX exporters.
+
+An exporter receives the packets of `sample` actions.
+"""
 
 from __future__ import annotations
 
@@ -7,7 +10,18 @@ from pyovn.openflow.message_registry import Message, WireForm, declare
 from pyovn.openflow.text.message_text import format_counters
 from pyovn.openflow.wire.layout import WireLayout, entries, nested
 
-_NAMES = ("flows", "current flows", "sampled pkts", "ipv4 ok", "ipv6 ok", "pkts errs", "ipv4 errs", "ipv6 errs", "tx pkts", "tx errs")
+_NAMES = (
+    "flows",
+    "current flows",
+    "sampled pkts",
+    "ipv4 ok",
+    "ipv6 ok",
+    "pkts errs",
+    "ipv4 errs",
+    "ipv6 errs",
+    "tx pkts",
+    "tx errs",
+)
 
 
 class IpfixStats(Value, frozen=True):
@@ -52,6 +66,8 @@ declare(
 declare(IpfixFlowRequest, None, WireForm("NXST_IPFIX_FLOW request", "1.0+", 4))
 declare(
     IpfixFlowReply,
-    lambda m, how: f" {len(m.exporters)} ids" + "".join(_lines(f"id {stats.collector_set_id:3}", stats) for stats in m.exporters),
+    lambda m, how: (
+        f" {len(m.exporters)} ids" + "".join(_lines(f"id {stats.collector_set_id:3}", stats) for stats in m.exporters)
+    ),
     WireForm("NXST_IPFIX_FLOW reply", "1.0+", 4, entries("exporters", _STATS)),
 )

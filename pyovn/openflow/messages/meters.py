@@ -37,7 +37,10 @@ class MeterFlag(IntFlag):
 
 
 class Band(Value, frozen=True):
-    """A band of a meter. Packets above `rate` are dropped (`kind` 1) or get a higher DSCP drop precedence (`kind` 2)."""
+    """A band of a meter.
+
+    Packets above `rate` are dropped (`kind` 1) or get a higher DSCP drop precedence (`kind` 2).
+    """
 
     rate: int
     burst: int = 0
@@ -99,7 +102,10 @@ class MeterFeaturesRequest(Message, frozen=True):
 
 
 class MeterFeaturesReply(Message, frozen=True):
-    """The switch's meter limits. `band_types` and `capabilities` are bitmaps of the supported band types and `MeterFlag`s."""
+    """The switch's meter limits.
+
+    `band_types` and `capabilities` are bitmaps of the supported band types and `MeterFlag`s.
+    """
 
     max_meters: int = 0
     band_types: int = 0
@@ -114,7 +120,11 @@ def _check_band(members: Members, version: int) -> None:
 
 
 def _check_unit(members: Members, version: int) -> None:
-    if members["flags"] & MeterFlag.KBPS and members["flags"] & MeterFlag.PKTPS and members["command"] is not MeterCommand.DELETE:
+    if (
+        members["flags"] & MeterFlag.KBPS
+        and members["flags"] & MeterFlag.PKTPS
+        and members["command"] is not MeterCommand.DELETE
+    ):
         raise OpenFlowError(Fault.OFPMMFC_BAD_FLAGS, "a meter cannot have both the kbps and the pktps flag")
 
 
@@ -140,7 +150,9 @@ def format_meter_mod(m: MeterMod, how: Printing) -> str:
 def _stats(s: MeterStats) -> str:
     text = f"\nmeter:{_id(s.meter_id)} flow_count:{s.flows} packet_in_count:{s.packets} byte_in_count:{s.bytes} "
     text += f"duration:{format_duration(s.duration_s, s.duration_ns)} bands:\n"
-    return text + "".join(f"{n}: packet_count:{packets} byte_count:{size}\n" for n, (packets, size) in enumerate(s.bands))
+    return text + "".join(
+        f"{n}: packet_count:{packets} byte_count:{size}\n" for n, (packets, size) in enumerate(s.bands)
+    )
 
 
 def _features(m: MeterFeaturesReply, how: Printing) -> str:
@@ -152,23 +164,46 @@ def _features(m: MeterFeaturesReply, how: Printing) -> str:
 
 _BANDS = entries("bands", WireLayout(Band, "kind:H length:H rate:I burst:I prec_level:B 3x", Derived(_check_band)))
 _COMMAND = one_of(MeterCommand, Fault.OFPMMFC_BAD_COMMAND)
-_STATS = WireLayout(MeterStats, "meter_id:I length:H 6x flows:I packets:Q bytes:Q duration_s:I duration_ns:I", rows("bands", "QQ"))
+_STATS = WireLayout(
+    MeterStats, "meter_id:I length:H 6x flows:I packets:Q bytes:Q duration_s:I duration_ns:I", rows("bands", "QQ")
+)
 declare(
     MeterMod,
     format_meter_mod,
-    WireForm("OFPT_METER_MOD", "1.3+", 29, "command:H flags:H meter_id:I", Derived(_check_unit), _BANDS, command=_COMMAND),
+    WireForm(
+        "OFPT_METER_MOD", "1.3+", 29, "command:H flags:H meter_id:I", Derived(_check_unit), _BANDS, command=_COMMAND
+    ),
 )
-declare(MeterStatsRequest, lambda m, how: f" meter={_id(m.meter_id)}", WireForm("OFPST_METER request", "1.3+", 9, "meter_id:I 4x"))
-declare(MeterStatsReply, lambda m, how: "".join(map(_stats, m.meters)), WireForm("OFPST_METER reply", "1.3+", 9, entries("meters", _STATS)))
-declare(MeterConfigRequest, lambda m, how: f" meter={_id(m.meter_id)}", WireForm("OFPST_METER_CONFIG request", "1.3+", 10, "meter_id:I 4x"))
+declare(
+    MeterStatsRequest,
+    lambda m, how: f" meter={_id(m.meter_id)}",
+    WireForm("OFPST_METER request", "1.3+", 9, "meter_id:I 4x"),
+)
+declare(
+    MeterStatsReply,
+    lambda m, how: "".join(map(_stats, m.meters)),
+    WireForm("OFPST_METER reply", "1.3+", 9, entries("meters", _STATS)),
+)
+declare(
+    MeterConfigRequest,
+    lambda m, how: f" meter={_id(m.meter_id)}",
+    WireForm("OFPST_METER_CONFIG request", "1.3+", 10, "meter_id:I 4x"),
+)
 declare(
     MeterConfigReply,
     lambda m, how: "".join(f"\n{_meter(meter)}" for meter in m.meters),
-    WireForm("OFPST_METER_CONFIG reply", "1.3+", 10, entries("meters", WireLayout(MeterConfig, "length:H flags:H meter_id:I", _BANDS))),
+    WireForm(
+        "OFPST_METER_CONFIG reply",
+        "1.3+",
+        10,
+        entries("meters", WireLayout(MeterConfig, "length:H flags:H meter_id:I", _BANDS)),
+    ),
 )
 declare(MeterFeaturesRequest, None, WireForm("OFPST_METER_FEATURES request", "1.3+", 11))
 declare(
     MeterFeaturesReply,
     _features,
-    WireForm("OFPST_METER_FEATURES reply", "1.3+", 11, "max_meters:I band_types:I capabilities:I max_bands:B max_color:B 2x"),
+    WireForm(
+        "OFPST_METER_FEATURES reply", "1.3+", 11, "max_meters:I band_types:I capabilities:I max_bands:B max_color:B 2x"
+    ),
 )

@@ -57,8 +57,9 @@ class FlowRemoved(Message, frozen=True):
 
 
 class MonitorFlag(IntFlag):
-    """The events that a flow monitor reports, as in OpenFlow 1.4. With OWN, the controller's own changes are reported in full instead
-    of abbreviated.
+    """The events that a flow monitor reports, as in OpenFlow 1.4.
+
+    With OWN, the controller's own changes are reported in full instead of abbreviated.
     """
 
     INITIAL = 1
@@ -97,7 +98,10 @@ class FlowMonitorRequest(Message, frozen=True):
 
 
 class FlowEvent(IntEnum):
-    """The kind of a monitor's event. Before OpenFlow 1.4, INITIAL is sent as ADDED, and PAUSED and RESUMED are separate messages."""
+    """The kind of a monitor's event.
+
+    Before OpenFlow 1.4, INITIAL is sent as ADDED, and PAUSED and RESUMED are separate messages.
+    """
 
     INITIAL = 0
     ADDED = 1
@@ -109,7 +113,10 @@ class FlowEvent(IntEnum):
 
 
 class FlowUpdate(Value, frozen=True):
-    """One event of a flow monitor, with the flow concerned. An ABBREV event has only the `xid` of the controller's own request."""
+    """One event of a flow monitor, with the flow concerned.
+
+    An ABBREV event has only the `xid` of the controller's own request.
+    """
 
     event: FlowEvent
     match: Match = ANY
@@ -173,7 +180,9 @@ class _OnfMatch(MatchPart):
 
 def _read_flags(members: Members, version: int) -> None:
     flags = members["flags"]
-    if members.get("command") is not MonitorCommand.DELETE and (not flags & 0xE or flags >> (7 if version >= OF14 else 6)):
+    if members.get("command") is not MonitorCommand.DELETE and (
+        not flags & 0xE or flags >> (7 if version >= OF14 else 6)
+    ):
         raise OpenFlowError(Fault.OFPMOFC_BAD_FLAGS, f"invalid flow monitor flags {flags:#x}")
     members["flags"] = flags if version >= OF14 else flags & 31 | (flags & 32) << 1
 
@@ -217,7 +226,9 @@ def _update(u: FlowUpdate, names: Names) -> str:
     return f"{text.rstrip()} actions={format_actions(u.actions, names)}" if u.actions else text
 
 
-def _removed_form(name: str, versions: str, number: int, *parts: str | WirePart, table: Conversion = (int, int)) -> WireForm:
+def _removed_form(
+    name: str, versions: str, number: int, *parts: str | WirePart, table: Conversion = (int, int)
+) -> WireForm:
     reason = one_of(RemovedReason, Fault.NXBRC_BAD_REASON)
     return WireForm(name, versions, number, *parts, Derived(write=_write_reason), reason=reason, table=table)
 
@@ -229,24 +240,46 @@ _FROM_ONE: Conversion = (lambda number: (number - 1) % 256, lambda table: (table
 declare(
     FlowRemoved,
     _removed,
-    _removed_form("OFPT_FLOW_REMOVED", "1.5", 11, "table:B reason:B priority:H idle_timeout:H hard_timeout:H cookie:Q", MATCH, COUNTERS),
+    _removed_form(
+        "OFPT_FLOW_REMOVED",
+        "1.5",
+        11,
+        "table:B reason:B priority:H idle_timeout:H hard_timeout:H cookie:Q",
+        MATCH,
+        COUNTERS,
+    ),
     _removed_form("OFPT_FLOW_REMOVED", "1.1-1.4", 11, f"{_WHY} table:B {_TIMES} hard_timeout:H {_COUNTS}", MATCH),
-    _removed_form("NXT_FLOW_REMOVED", "1.0+", 14, f"{_WHY} table:B {_TIMES} match_len:H {_COUNTS}", nxm(), table=_FROM_ONE),
+    _removed_form(
+        "NXT_FLOW_REMOVED", "1.0+", 14, f"{_WHY} table:B {_TIMES} match_len:H {_COUNTS}", nxm(), table=_FROM_ONE
+    ),
     _removed_form("OFPT_FLOW_REMOVED", "1.0", 11, MATCH, f"{_WHY} x {_TIMES} 2x {_COUNTS}", implied(table=ALL_TABLES)),
 )
 
 
 def _monitors(head: str, match: WirePart) -> CodedPart:
     command = one_of(MonitorCommand, Fault.OFPMOFC_BAD_COMMAND)
-    return entries("monitors", WireLayout(FlowMonitor, f"monitor_id:I {head}", match, Derived(_read_flags, _write_flags), command=command))
+    return entries(
+        "monitors",
+        WireLayout(FlowMonitor, f"monitor_id:I {head}", match, Derived(_read_flags, _write_flags), command=command),
+    )
 
 
 declare(
     FlowMonitorRequest,
     lambda m, how: "".join(_monitor(monitor, how.names) for monitor in m.monitors),
     WireForm("NXST_FLOW_MONITOR request", "1.0-1.2", 2, _monitors("flags:H out_port:H match_len:H table:B 5x", nxm())),
-    WireForm("ONFST_FLOW_MONITOR request", "1.3", 1870, _monitors("flags:H match_len:H out_port:port table:B 3x", _OnfMatch())),
-    WireForm("OFPST_FLOW_MONITOR request", "1.4+", 16, _monitors("out_port:port out_group:I flags:H table:B command:B", MATCH)),
+    WireForm(
+        "ONFST_FLOW_MONITOR request",
+        "1.3",
+        1870,
+        _monitors("flags:H match_len:H out_port:port table:B 3x", _OnfMatch()),
+    ),
+    WireForm(
+        "OFPST_FLOW_MONITOR request",
+        "1.4+",
+        16,
+        _monitors("out_port:port out_group:I flags:H table:B command:B", MATCH),
+    ),
 )
 _EVENT = one_of(FlowEvent, Fault.NXBRC_FM_BAD_EVENT)
 _OLD_EVENT: Conversion = (one_of(FlowEvent, Fault.NXBRC_FM_BAD_EVENT, 1)[0], lambda event: max(event - 1, 0))
@@ -255,8 +288,15 @@ _UPDATE = "table:B reason:B idle_timeout:H hard_timeout:H priority:H 4x cookie:Q
 declare(
     FlowMonitorReply,
     lambda m, how: "".join(_update(update, how.names) for update in m.updates),
-    WireForm("NXST_FLOW_MONITOR reply", "1.0-1.2", 2, entries("updates", _UpdateLayout(_OLD_EVENT, _OLD_UPDATE, nxm(), actions=_ACTIONS))),
-    WireForm("ONFST_FLOW_MONITOR reply", "1.3", 1870, entries("updates", _UpdateLayout(_OLD_EVENT, _OLD_UPDATE, _OnfMatch()))),
+    WireForm(
+        "NXST_FLOW_MONITOR reply",
+        "1.0-1.2",
+        2,
+        entries("updates", _UpdateLayout(_OLD_EVENT, _OLD_UPDATE, nxm(), actions=_ACTIONS)),
+    ),
+    WireForm(
+        "ONFST_FLOW_MONITOR reply", "1.3", 1870, entries("updates", _UpdateLayout(_OLD_EVENT, _OLD_UPDATE, _OnfMatch()))
+    ),
     WireForm("OFPST_FLOW_MONITOR reply", "1.4+", 16, entries("updates", _UpdateLayout(_EVENT, _UPDATE, MATCH))),
 )
 declare(
@@ -265,5 +305,15 @@ declare(
     WireForm("NXT_FLOW_MONITOR_CANCEL", "1.0-1.2", 21, "monitor_id:I"),
     WireForm("ONFT_FLOW_MONITOR_CANCEL", "1.3", 1870, "monitor_id:I"),
 )
-declare(FlowMonitorPaused, None, WireForm("NXT_FLOW_MONITOR_PAUSED", "1.0-1.2", 22), WireForm("ONFT_FLOW_MONITOR_PAUSED", "1.3", 1871))
-declare(FlowMonitorResumed, None, WireForm("NXT_FLOW_MONITOR_RESUMED", "1.0-1.2", 23), WireForm("ONFT_FLOW_MONITOR_RESUMED", "1.3", 1872))
+declare(
+    FlowMonitorPaused,
+    None,
+    WireForm("NXT_FLOW_MONITOR_PAUSED", "1.0-1.2", 22),
+    WireForm("ONFT_FLOW_MONITOR_PAUSED", "1.3", 1871),
+)
+declare(
+    FlowMonitorResumed,
+    None,
+    WireForm("NXT_FLOW_MONITOR_RESUMED", "1.0-1.2", 23),
+    WireForm("ONFT_FLOW_MONITOR_RESUMED", "1.3", 1872),
+)

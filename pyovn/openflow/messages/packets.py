@@ -40,9 +40,10 @@ class PacketInReason(IntEnum):
 
 
 class PacketIn(Message, frozen=True):
-    """A packet that the switch sends to the controller. `metadata` has its pipeline fields, such as `in_port`. `userdata` comes from
-    the flow's `Controller` action. `continuation` is the opaque state of a paused packet; the controller returns that state in
-    `Resume`.
+    """A packet that the switch sends to the controller.
+
+    `metadata` has its pipeline fields, such as `in_port`. `userdata` comes from the flow's `Controller` action.
+    `continuation` is the opaque state of a paused packet; the controller returns that state in `Resume`.
     """
 
     data: bytes
@@ -57,7 +58,10 @@ class PacketIn(Message, frozen=True):
 
 
 class PacketOut(Message, frozen=True):
-    """Run `actions` on a packet with input port `in_port`. `metadata` sets other pipeline fields before the actions run (OpenFlow 1.5)."""
+    """Run `actions` on a packet with input port `in_port`.
+
+    `metadata` sets other pipeline fields before the actions run (OpenFlow 1.5).
+    """
 
     data: bytes
     actions: Actions
@@ -116,7 +120,9 @@ def _read_out(members: Members, version: int) -> None:
         members["in_port"] = next((value for at, value, _ in terms if at == slot.IN_PORT), ports.UNSET)
         members["metadata"] = Match(tuple(term for term in terms if term[0] != slot.IN_PORT))
     if ports.MAX <= members["in_port"] < ports.CONTROLLER:
-        raise OpenFlowError(Fault.OFPBRC_BAD_PORT, f"packet-out has invalid input port {format_port(members['in_port'])}")
+        raise OpenFlowError(
+            Fault.OFPBRC_BAD_PORT, f"packet-out has invalid input port {format_port(members['in_port'])}"
+        )
 
 
 def _write_out(members: Members, version: int) -> None:
@@ -127,7 +133,9 @@ def _write_out(members: Members, version: int) -> None:
 def _frame(data: bytes, how: Printing) -> str:
     from pyovn.openflow.text.frame_text import format_frame
 
-    return (f"{format_frame(data)}\n" if how.verbosity else "") + (hex_dump(data, letters=False) if how.verbosity > 2 else "")
+    return (f"{format_frame(data)}\n" if how.verbosity else "") + (
+        hex_dump(data, letters=False) if how.verbosity > 2 else ""
+    )
 
 
 def _in(m: PacketIn, how: Printing) -> str:
@@ -135,11 +143,16 @@ def _in(m: PacketIn, how: Printing) -> str:
     size = len(m.data)
     total = m.total_len or len(m.data)
     text = ("" if table == "0" else f" table_id={table}") + ("" if m.cookie == NO_COOKIE else f" cookie={m.cookie:#x}")
-    text += f" total_len={total} {format_match(m.metadata, names=how.names)} (via {name_or_number(m.reason, PACKET_IN_REASONS)})"
+    text += (
+        f" total_len={total} {format_match(m.metadata, names=how.names)} (via "
+        f"{name_or_number(m.reason, PACKET_IN_REASONS)})"
+    )
     if m.buffer_id is None:
         text += f" data_len={size} (unbuffered){' (***total_len != data_len***)' if total != size else ''}\n"
     else:
-        text += f" data_len={size} buffer={m.buffer_id:#010x}{' (***total_len < data_len***)' if total < size else ''}\n"
+        text += (
+            f" data_len={size} buffer={m.buffer_id:#010x}{' (***total_len < data_len***)' if total < size else ''}\n"
+        )
     text += f" userdata={m.userdata.hex('.')}\n" if m.userdata else ""
     text += f" continuation={m.continuation.hex()}\n" if m.continuation else ""
     return text + _frame(m.data, how)
@@ -155,12 +168,22 @@ def _out(m: PacketOut, how: Printing) -> str:
 
 _PROPERTIES = PropertyList(
     {
-        0: raw("data"), 1: "total_len:I", 2: "buffer_id:I", 3: "table:B", 4: "4x cookie:Q", 5: "reason:B",
-        6: CodedPart("metadata", lambda data, _: decode_fields(data, loose=True), lambda match, version: encode_fields(match, version)),
-        7: raw("userdata"), 8: CodedPart("continuation", lambda data, _: data[4:], lambda data, _: bytes(4) + data),
+        0: raw("data"),
+        1: "total_len:I",
+        2: "buffer_id:I",
+        3: "table:B",
+        4: "4x cookie:Q",
+        5: "reason:B",
+        6: CodedPart(
+            "metadata",
+            lambda data, _: decode_fields(data, loose=True),
+            lambda match, version: encode_fields(match, version),
+        ),
+        7: raw("userdata"),
+        8: CodedPart("continuation", lambda data, _: data[4:], lambda data, _: bytes(4) + data),
     },
     {"total_len": None, "buffer_id": None, "cookie": NO_COOKIE, "userdata": None, "continuation": b""},
-)  # fmt: skip
+)
 _IN2 = (_PROPERTIES, Derived(_read_in, _write_reason))
 _HEAD = "buffer_id:buffer total_len:H reason:B table:B"
 _METADATA = MatchPart("metadata", loose=True)
@@ -170,13 +193,29 @@ declare(
     _in,
     WireForm("NXT_PACKET_IN2", "1.0+", 30, *_IN2, when=lambda m: m.userdata is not None or m.continuation),
     WireForm("OFPT_PACKET_IN", "1.3+", 10, f"{_HEAD} cookie:Q", _METADATA, "2x", *_FRAME),
-    WireForm("NXT_PACKET_IN", "1.0+", 17, f"{_HEAD} cookie:Q match_len:H 6x", nxm("metadata", loose=True), "2x", *_FRAME),
+    WireForm(
+        "NXT_PACKET_IN", "1.0+", 17, f"{_HEAD} cookie:Q match_len:H 6x", nxm("metadata", loose=True), "2x", *_FRAME
+    ),
     WireForm("OFPT_PACKET_IN", "1.2", 10, _HEAD, _METADATA, "2x", *_FRAME),
-    WireForm("OFPT_PACKET_IN", "1.1", 10, "buffer_id:buffer in_port:port physical_port:port total_len:H reason:B table:B", *_FRAME),
+    WireForm(
+        "OFPT_PACKET_IN",
+        "1.1",
+        10,
+        "buffer_id:buffer in_port:port physical_port:port total_len:H reason:B table:B",
+        *_FRAME,
+    ),
     WireForm("OFPT_PACKET_IN", "1.0", 10, "buffer_id:buffer total_len:H in_port:H reason:B x", *_FRAME),
 )
-declare(Resume, lambda m, how: _in(m.packet, how), WireForm("NXT_RESUME", "1.0+", 28, nested("packet", WireLayout(PacketIn, *_IN2))))
-_OUT = (CodedPart("actions", decode_actions, encode_actions, "actions_len"), raw("data"), Derived(_read_out, _write_out))
+declare(
+    Resume,
+    lambda m, how: _in(m.packet, how),
+    WireForm("NXT_RESUME", "1.0+", 28, nested("packet", WireLayout(PacketIn, *_IN2))),
+)
+_OUT = (
+    CodedPart("actions", decode_actions, encode_actions, "actions_len"),
+    raw("data"),
+    Derived(_read_out, _write_out),
+)
 declare(
     PacketOut,
     _out,

@@ -23,9 +23,15 @@ _RFC2819, _CUSTOM = bytes.fromhex("0000aa01 00000001"), bytes.fromhex("0000aa01 
 """The experimenter id and type of Intel's two port statistics properties."""
 _SIZES = ("1_to_64", "65_to_127", "128_to_255", "256_to_511", "512_to_1023", "1024_to_1522", "1523_to_max")
 _RFC2819_NAMES = (
-    *(f"{side} {size}_packets" for side in ("rx", "tx") for size in _SIZES), "tx multicast_packets", "rx broadcast_packets",
-    "tx broadcast_packets", "rx undersized_errors", "rx oversize_errors", "rx rx_fragmented_errors", "rx rx_jabber_errors",
-)  # fmt: skip
+    *(f"{side} {size}_packets" for side in ("rx", "tx") for size in _SIZES),
+    "tx multicast_packets",
+    "rx broadcast_packets",
+    "tx broadcast_packets",
+    "rx undersized_errors",
+    "rx oversize_errors",
+    "rx rx_fragmented_errors",
+    "rx rx_jabber_errors",
+)
 _RFC2819_COUNTERS = Struct(">12x21Q")
 _COUNTER = Struct(">Q")
 
@@ -78,7 +84,9 @@ class _IntelCounters(WirePart):
         return len(data)
 
     def write(self, members: Members, version: int) -> bytes:
-        counters = [bytes([len(name.encode())]) + name.encode() + _COUNTER.pack(count) for name, count in members["custom"]]
+        counters = [
+            bytes([len(name.encode())]) + name.encode() + _COUNTER.pack(count) for name, count in members["custom"]
+        ]
         return _CUSTOM + len(counters).to_bytes(4) + b"".join(counters)
 
 
@@ -86,11 +94,17 @@ def _lines(s: PortStats, how: Printing) -> Iterator[str]:
     received = format_counters(pkts=s.rx_packets, bytes=s.rx_bytes, drop=s.rx_dropped, errs=s.rx_errors)
     errors = format_counters(frame=s.rx_frame_errors, over=s.rx_over_errors, crc=s.rx_crc_errors)
     yield f"  port {' ' * (s.port < 10)}{format_port(s.port, how.names)}: rx {received}, {errors}"
-    yield "tx " + format_counters(pkts=s.tx_packets, bytes=s.tx_bytes, drop=s.tx_dropped, errs=s.tx_errors, coll=s.collisions)
+    yield "tx " + format_counters(
+        pkts=s.tx_packets, bytes=s.tx_bytes, drop=s.tx_dropped, errs=s.tx_errors, coll=s.collisions
+    )
     if how.version >= OF13 and s.duration_s != ONES32:
         yield f"duration={format_duration(s.duration_s, s.duration_ns)}"
     for side in ("rx", "tx"):
-        if known := [f"{name[3:]}={count}, " for name, count in zip(_RFC2819_NAMES, s.rfc2819) if name[:2] == side and count != ONES64]:
+        if known := [
+            f"{name[3:]}={count}, "
+            for name, count in zip(_RFC2819_NAMES, s.rfc2819)
+            if name[:2] == side and count != ONES64
+        ]:
             yield f"{side} rfc2819 {''.join(known)}"
     if s.custom:
         yield "CUSTOM Statistics"
@@ -99,7 +113,9 @@ def _lines(s: PortStats, how: Printing) -> Iterator[str]:
 
 
 def _reply(m: PortStatsReply, how: Printing) -> str:
-    return f" {len(m.ports)} ports\n" + "\n".join(f"\n{'':11}".join(_lines(stats, how)) for stats in m.ports if how.verbosity)
+    return f" {len(m.ports)} ports\n" + "\n".join(
+        f"\n{'':11}".join(_lines(stats, how)) for stats in m.ports if how.verbosity
+    )
 
 
 _COUNTERS = "rx_packets:Q tx_packets:Q rx_bytes:Q tx_bytes:Q rx_dropped:Q tx_dropped:Q rx_errors:Q tx_errors:Q"
@@ -117,4 +133,8 @@ declare(
     WireForm("OFPST_PORT request", "1.0", 4, "port:H 6x"),
     WireForm("OFPST_PORT request", "1.1+", 4, "port:port 4x"),
 )
-declare(PortStatsReply, _reply, *(WireForm("OFPST_PORT reply", versions, 4, entries("ports", each)) for versions, each in _LAYOUTS.items()))
+declare(
+    PortStatsReply,
+    _reply,
+    *(WireForm("OFPST_PORT reply", versions, 4, entries("ports", each)) for versions, each in _LAYOUTS.items()),
+)

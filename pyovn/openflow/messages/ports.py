@@ -20,8 +20,8 @@ if TYPE_CHECKING:
 
 _CONFIG = ("PORT_DOWN", "NO_STP", "NO_RECV", "NO_RECV_STP", "NO_FLOOD", "NO_FWD", "NO_PACKET_IN")
 _SPEEDS_MBPS = {
-    "10MB-HD": 10, "10MB-FD": 10, "100MB-HD": 100, "100MB-FD": 100, "1GB-HD": 1000, "1GB-FD": 1000, "10GB-FD": 10_000, "40GB-FD": 40_000,
-    "100GB-FD": 100_000, "1TB-FD": 1_000_000,
+    "10MB-HD": 10, "10MB-FD": 10, "100MB-HD": 100, "100MB-FD": 100, "1GB-HD": 1000, "1GB-FD": 1000, "10GB-FD": 10_000,
+    "40GB-FD": 40_000, "100GB-FD": 100_000, "1TB-FD": 1_000_000,
 }  # fmt: skip
 _FEATURES = (*_SPEEDS_MBPS, "OTHER", "COPPER", "FIBER", "AUTO_NEG", "AUTO_PAUSE", "AUTO_PAUSE_ASYM")
 
@@ -43,7 +43,10 @@ class PortState(IntFlag):
 
 
 class PortDesc(Value, frozen=True):
-    """The description of a port. `current`, `advertised`, `supported` and `peer` are feature bitmaps as in OpenFlow 1.1."""
+    """The description of a port.
+
+    `current`, `advertised`, `supported` and `peer` are feature bitmaps as in OpenFlow 1.1.
+    """
 
     number: int
     name: str
@@ -99,14 +102,24 @@ _STATE11 = only(0x7)
 _FOUR = "current:I advertised:I supported:I peer:I"
 _ETHERNET = f"{_FOUR} current_speed_kbps:I max_speed_kbps:I"
 PORT10 = WireLayout(
-    PortDesc, f"number:H hw_addr:mac name:16s config:I state:I {_FOUR}", state=only(0x301),
-    current=_FEATURES10, advertised=_FEATURES10, supported=_FEATURES10, peer=_FEATURES10,
-)  # fmt: skip
-PORT11 = WireLayout(PortDesc, f"number:port 4x hw_addr:mac 2x name:16s config:I state:I {_ETHERNET}", config=_CONFIG11, state=_STATE11)
+    PortDesc,
+    f"number:H hw_addr:mac name:16s config:I state:I {_FOUR}",
+    state=only(0x301),
+    current=_FEATURES10,
+    advertised=_FEATURES10,
+    supported=_FEATURES10,
+    peer=_FEATURES10,
+)
+PORT11 = WireLayout(
+    PortDesc, f"number:port 4x hw_addr:mac 2x name:16s config:I state:I {_ETHERNET}", config=_CONFIG11, state=_STATE11
+)
 _PORT14 = WireLayout(
-    PortDesc, "number:port length:H 2x hw_addr:mac 2x name:16s config:I state:I", PropertyList({0: f"4x {_ETHERNET}"}),
-    config=_CONFIG11, state=_STATE11,
-)  # fmt: skip
+    PortDesc,
+    "number:port length:H 2x hw_addr:mac 2x name:16s config:I state:I",
+    PropertyList({0: f"4x {_ETHERNET}"}),
+    config=_CONFIG11,
+    state=_STATE11,
+)
 _LAYOUTS = {"1.0": PORT10, "1.1-1.3": PORT11, "1.4+": _PORT14}
 
 

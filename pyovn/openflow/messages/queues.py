@@ -18,7 +18,10 @@ if TYPE_CHECKING:
 
 ALL_QUEUES = 0xFFFFFFFF
 _NO_RATE = 0xFFFF
-_ALL_FOR_ANY: Conversion = (lambda port: ports.NONE if port == ports.ALL else port, lambda port: ports.ALL if port == ports.NONE else port)
+_ALL_FOR_ANY: Conversion = (
+    lambda port: ports.NONE if port == ports.ALL else port,
+    lambda port: ports.ALL if port == ports.NONE else port,
+)
 
 
 class QueueSelection(Message, frozen=True):
@@ -95,7 +98,9 @@ def _config(m: QueueConfigReply, how: Printing) -> str:
     text = " "
     for port, queues in groupby(sorted(m.queues, key=lambda q: (q.port, q.queue_id)), lambda q: q.port):
         text += f"port={format_port(port, how.names)}\n"
-        text += "".join(f"queue {q.queue_id}:{_rate('min_rate', q.min_rate)}{_rate('max_rate', q.max_rate)}\n" for q in queues)
+        text += "".join(
+            f"queue {q.queue_id}:{_rate('min_rate', q.min_rate)}{_rate('max_rate', q.max_rate)}\n" for q in queues
+        )
     return text
 
 
@@ -104,7 +109,9 @@ def _spread_port(members: Members, version: int) -> None:
 
 
 def _queues(head: str, rate: str, **conversions: Conversion) -> CodedPart:
-    rates = PropertyList({1: rate.format("min_rate"), 2: rate.format("max_rate")}, {"min_rate": _NO_RATE, "max_rate": _NO_RATE})
+    rates = PropertyList(
+        {1: rate.format("min_rate"), 2: rate.format("max_rate")}, {"min_rate": _NO_RATE, "max_rate": _NO_RATE}
+    )
     return entries("queues", WireLayout(QueueConfig, implied(port=ports.NONE), head, rates, **conversions))
 
 
@@ -116,13 +123,18 @@ declare(
 )
 _COUNTS = "queue_id:I bytes:Q packets:Q errors:Q"
 _STATS = {
-    "1.0": f"port:H 2x {_COUNTS}", "1.1-1.2": f"port:port {_COUNTS}", "1.3": f"port:port {_COUNTS} duration_s:I duration_ns:I",
+    "1.0": f"port:H 2x {_COUNTS}",
+    "1.1-1.2": f"port:port {_COUNTS}",
+    "1.3": f"port:port {_COUNTS} duration_s:I duration_ns:I",
     "1.4+": f"length:H 6x port:port {_COUNTS} duration_s:I duration_ns:I",
-}  # fmt: skip
+}
 declare(
     QueueStatsReply,
     _stats,
-    *(WireForm("OFPST_QUEUE reply", versions, 5, entries("queues", WireLayout(QueueStats, text))) for versions, text in _STATS.items()),
+    *(
+        WireForm("OFPST_QUEUE reply", versions, 5, entries("queues", WireLayout(QueueStats, text)))
+        for versions, text in _STATS.items()
+    ),
 )
 declare(
     QueueConfigRequest,

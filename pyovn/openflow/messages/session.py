@@ -18,7 +18,10 @@ _BITMAP = 1
 
 
 class Hello(Message, frozen=True):
-    """The OpenFlow versions that the sender supports. `is_understood` is False if the message also had unknown or malformed elements."""
+    """The OpenFlow versions that the sender supports.
+
+    `is_understood` is False if the message also had unknown or malformed elements.
+    """
 
     versions: tuple[int, ...] = VERSIONS
     is_understood: bool = True
@@ -49,14 +52,17 @@ class SetFlowFormat(Message, frozen=True):
 
 
 class FlowModTableId(Message, frozen=True):
-    """Enable or disable the OpenFlow 1.0 extension that puts a table number in the upper byte of a flow_mod's command."""
+    """Enable or disable the OpenFlow 1.0 extension that puts a table number in the upper byte of a
+    flow_mod's command.
+    """
 
     enabled: bool
 
 
 class FlowAge(Message, frozen=True):
-    """Asks whether the switch supports Nicira's extension for the idle and hard ages of flows. A switch without it replies with an
-    error.
+    """Asks whether the switch supports Nicira's extension for the idle and hard ages of flows.
+
+    A switch without it replies with an error.
     """
 
 
@@ -97,6 +103,8 @@ declare(
     WireForm("NXT_SET_FLOW_FORMAT", "1.0", 12, "format:I"),
 )
 declare(
-    FlowModTableId, lambda m, how: " enable" if m.enabled else " disable", WireForm("NXT_FLOW_MOD_TABLE_ID", "1.0+", 15, "enabled:? 7x")
+    FlowModTableId,
+    lambda m, how: " enable" if m.enabled else " disable",
+    WireForm("NXT_FLOW_MOD_TABLE_ID", "1.0+", 15, "enabled:? 7x"),
 )
 declare(FlowAge, None, WireForm("NXT_FLOW_AGE", "1.0+", 18))

@@ -21,13 +21,14 @@ FRAGMENT_MODES = ("normal", "drop", "reassemble", "nx-match")
 INVALID_TTL_TO_CONTROLLER = 4
 """A bit of `flags` in `SetConfig` and `GetConfigReply`, before OpenFlow 1.3."""
 _CAPABILITIES = (
-    "FLOW_STATS", "TABLE_STATS", "PORT_STATS", "GROUP_STATS", "", "IP_REASM", "QUEUE_STATS", "ARP_MATCH_IP", "PORT_BLOCKED", "BUNDLES",
-    "FLOW_MONITORING",
+    "FLOW_STATS", "TABLE_STATS", "PORT_STATS", "GROUP_STATS", "", "IP_REASM", "QUEUE_STATS", "ARP_MATCH_IP",
+    "PORT_BLOCKED", "BUNDLES", "FLOW_MONITORING",
 )  # fmt: skip
 _DEFINED = {OF10: 0xEF, OF11: 0xEF, OF12: 0x16F, OF13: 0x16F, OF14: 0x76F, OF15: 0x76F}
 _USUAL = {OF10: 0xC7, OF11: 0xCF, OF12: 0x4F, OF13: 0x4F, OF14: 0x24F, OF15: 0x24F}
 _MAX_PORTS = {OF10: 1364, OF11: 1023, OF12: 1023}
-"""The most ports that fit into a features reply. If a reply has this many, the controller must send a `PortDescRequest` to get all ports.
+"""The most ports that fit into a features reply. If a reply has this many, the controller must send a `PortDescRequest`
+to get all ports.
 """
 
 
@@ -36,8 +37,10 @@ class FeaturesRequest(Message, frozen=True):
 
 
 class FeaturesReply(Message, frozen=True):
-    """The switch's features. `capabilities` is a bitmap whose meaning depends on the version; None sends the capabilities of Open
-    vSwitch. Only OpenFlow 1.0 has `actions`, and only versions before 1.3 have `ports`.
+    """The switch's features.
+
+    `capabilities` is a bitmap whose meaning depends on the version; None sends the capabilities of Open vSwitch. Only
+    OpenFlow 1.0 has `actions`, and only versions before 1.3 have `ports`.
     """
 
     datapath_id: int
@@ -49,8 +52,9 @@ class FeaturesReply(Message, frozen=True):
     ports: tuple[PortDesc, ...] = ()
 
     def has_all_ports(self, version: int) -> bool:
-        """Whether `ports` is known to list all of the switch's ports. False from OpenFlow 1.3 on, and if the list has its maximum
-        length.
+        """Whether `ports` is known to list all of the switch's ports.
+
+        False from OpenFlow 1.3 on, and if the list has its maximum length.
         """
         return len(self.ports) < _MAX_PORTS.get(version, 0)
 
@@ -60,8 +64,9 @@ class GetConfigRequest(Message, frozen=True):
 
 
 class GetConfigReply(Message, frozen=True):
-    """The switch's configuration: `flags` has the fragment handling mode, and `miss_send_len` is the number of bytes sent on a
-    table miss."""
+    """The switch's configuration: `flags` has the fragment handling mode, and `miss_send_len` is the number of bytes
+    sent on a table miss.
+    """
 
     flags: int = 0
     miss_send_len: int = 128
@@ -108,7 +113,9 @@ def _config(m: GetConfigReply | SetConfig, how: Printing) -> str:
 
 def _check_config(members: Members, version: int) -> None:
     if members["flags"] > (7 if version < OF13 else 3):
-        raise OpenFlowError(Fault.OFPSCFC_BAD_FLAGS, f"unknown bits in switch configuration flags {members['flags']:#x}")
+        raise OpenFlowError(
+            Fault.OFPSCFC_BAD_FLAGS, f"unknown bits in switch configuration flags {members['flags']:#x}"
+        )
 
 
 def _description(m: DescReply, how: Printing) -> str:
@@ -118,7 +125,9 @@ def _description(m: DescReply, how: Printing) -> str:
 
 def _features_form(versions: str, *parts: str | WirePart) -> WireForm:
     head = "datapath_id:Q buffers:I tables:B"
-    return WireForm("OFPT_FEATURES_REPLY", versions, 6, head, implied(actions=0), *parts, Derived(write=_write_features))
+    return WireForm(
+        "OFPT_FEATURES_REPLY", versions, 6, head, implied(actions=0), *parts, Derived(write=_write_features)
+    )
 
 
 declare(FeaturesRequest, None, WireForm("OFPT_FEATURES_REQUEST", "1.0+", 5))

@@ -24,20 +24,31 @@ if TYPE_CHECKING:
     from pyovn.openflow.wire.layout import Members
 
 LAST_TABLE = 253
-_INSTRUCTIONS, _NEXT_TABLES, _WRITE_ACTIONS, _APPLY_ACTIONS, _MATCH, _WILDCARDS, _WRITE_FIELDS, _APPLY_FIELDS = range(0, 16, 2)
-"""The types of table feature properties. The next higher type is the same property for the table-miss flow; it is sent only if its
-value differs.
+_INSTRUCTIONS, _NEXT_TABLES, _WRITE_ACTIONS, _APPLY_ACTIONS, _MATCH, _WILDCARDS, _WRITE_FIELDS, _APPLY_FIELDS = range(
+    0, 16, 2
+)
+"""The types of table feature properties. The next higher type is the same property for the table-miss flow; it is sent
+only if its value differs.
 """
-_INSTRUCTION_NAMES = {6: "meter", 4: "apply_actions", 5: "clear_actions", 3: "write_actions", 2: "write_metadata", 1: "goto_table"}
+_INSTRUCTION_NAMES = {
+    6: "meter",
+    4: "apply_actions",
+    5: "clear_actions",
+    3: "write_actions",
+    2: "write_metadata",
+    1: "goto_table",
+}
 _FIELDS10 = {
-    0: "in_port", 1: "vlan_vid", 2: "eth_src", 3: "eth_dst", 4: "eth_type", 5: "nw_proto", 6: "tcp_src", 7: "tcp_dst", 13: "ip_src",
-    19: "ip_dst", 20: "vlan_pcp", 21: "nw_tos",
+    0: "in_port", 1: "vlan_vid", 2: "eth_src", 3: "eth_dst", 4: "eth_type", 5: "nw_proto", 6: "tcp_src", 7: "tcp_dst",
+    13: "ip_src", 19: "ip_dst", 20: "vlan_pcp", 21: "nw_tos",
 }  # fmt: skip
 _FIELDS11 = {
-    0: "in_port", 1: "vlan_vid", 2: "vlan_pcp", 3: "eth_type", 4: "nw_tos", 5: "nw_proto", 6: "tcp_src", 7: "tcp_dst", 8: "mpls_label",
-    9: "mpls_tc", 11: "eth_src", 12: "eth_dst", 13: "ip_src", 14: "ip_dst", 15: "metadata",
+    0: "in_port", 1: "vlan_vid", 2: "vlan_pcp", 3: "eth_type", 4: "nw_tos", 5: "nw_proto", 6: "tcp_src", 7: "tcp_dst",
+    8: "mpls_label", 9: "mpls_tc", 11: "eth_src", 12: "eth_dst", 13: "ip_src", 14: "ip_dst", 15: "metadata",
 }  # fmt: skip
-_FIELDS12 = {number: field.name for (oxm_class, number, _), field in BY_HEADER.items() if oxm_class == 0x8000 and number < 36}
+_FIELDS12 = {
+    number: field.name for (oxm_class, number, _), field in BY_HEADER.items() if oxm_class == 0x8000 and number < 36
+}
 
 
 class TableStatsRequest(Message, frozen=True):
@@ -54,7 +65,9 @@ class TableStats(Value, frozen=True):
     miss: int = 0
     """A `TableMiss`, in OpenFlow 1.1 and 1.2."""
     abilities: tuple[int, ...] = ()
-    """The bitmaps of supported fields, actions and instructions, in the version's wire order. Empty if the table supports everything."""
+    """The bitmaps of supported fields, actions and instructions, in the version's wire order. Empty if the table
+    supports everything.
+    """
 
 
 class TableStatsReply(Message, frozen=True):
@@ -127,12 +140,19 @@ def full_properties(table: int, version: int) -> tuple[tuple[int, bytes], ...]:
         actions = _ids(action_types(version).values())
         writable = b"".join(header.exact for field, header in headers if field.writable)
         _shared[version] = {
-            _WRITE_ACTIONS: actions, _APPLY_ACTIONS: actions,
+            _WRITE_ACTIONS: actions,
+            _APPLY_ACTIONS: actions,
             _MATCH: b"".join(header.masked if field.maskable else header.exact for field, header in headers),
-            _WILDCARDS: b"".join(header.exact for _, header in headers), _WRITE_FIELDS: writable, _APPLY_FIELDS: writable,
-        }  # fmt: skip
+            _WILDCARDS: b"".join(header.exact for _, header in headers),
+            _WRITE_FIELDS: writable,
+            _APPLY_FIELDS: writable,
+        }
     instructions = _ids(range(1 if table < LAST_TABLE else 2, 6 if version >= OF15 else 7))
-    return ((_INSTRUCTIONS, instructions), (_NEXT_TABLES, bytes(range(table + 1, LAST_TABLE + 1))), *_shared[version].items())
+    return (
+        (_INSTRUCTIONS, instructions),
+        (_NEXT_TABLES, bytes(range(table + 1, LAST_TABLE + 1))),
+        *_shared[version].items(),
+    )
 
 
 def _write_properties(members: Members, version: int) -> None:
@@ -150,7 +170,9 @@ def _lines(metadata: Sequence[int], settings: Iterable[str], max_entries: int) -
 
 def _of_stats(stats: TableStats, version: int) -> TableAbilities:
     def fields(bits: int) -> frozenset[Field]:
-        return frozenset(FIELDS[name] for bit, name in (_FIELDS10, _FIELDS11, _FIELDS12)[version - 1].items() if bits >> bit & 1)
+        return frozenset(
+            FIELDS[name] for bit, name in (_FIELDS10, _FIELDS11, _FIELDS12)[version - 1].items() if bits >> bit & 1
+        )
 
     if version >= OF13:
         return TableAbilities()
@@ -160,9 +182,14 @@ def _of_stats(stats: TableStats, version: int) -> TableAbilities:
     if version == OF11:
         sets = (sets[1], sets[0], sets[3], sets[4], 0, 0, 0, 0, sets[2])
     matched, wildcarded, write, apply, write_fields, apply_fields, *metadata, instructions = sets
-    lists = ((format_action_bits(actions, version), fields(bits)) for actions, bits in ((write, write_fields), (apply, apply_fields)))
+    lists = (
+        (format_action_bits(actions, version), fields(bits))
+        for actions, bits in ((write, write_fields), (apply, apply_fields))
+    )
     flows = FlowAbilities(frozenset(), _instructions(instructions), *lists)
-    lines = _lines(metadata, [f"config={name_or_number(stats.miss & 3, ('controller', 'continue', 'drop'))}"], stats.max_entries)
+    lines = _lines(
+        metadata, [f"config={name_or_number(stats.miss & 3, ('controller', 'continue', 'drop'))}"], stats.max_entries
+    )
     return TableAbilities(lines, flows, flows, fields(matched | wildcarded), fields(wildcarded))
 
 
@@ -186,7 +213,9 @@ def _listed_fields(headers: bytes) -> tuple[frozenset[Field], frozenset[Field]]:
     return frozenset(fields), frozenset(field for field in fields if fields[field])
 
 
-def _of_features(table: TableFeatures, version: int, known: dict[bytes, tuple[frozenset[Field], frozenset[Field]]]) -> TableAbilities:
+def _of_features(
+    table: TableFeatures, version: int, known: dict[bytes, tuple[frozenset[Field], frozenset[Field]]]
+) -> TableAbilities:
     properties = dict(table.properties)
 
     def get(kind: int) -> bytes:
@@ -198,7 +227,9 @@ def _of_features(table: TableFeatures, version: int, known: dict[bytes, tuple[fr
     def flows(miss: int) -> FlowAbilities:
         kinds = ((_WRITE_ACTIONS + miss, _WRITE_FIELDS + miss), (_APPLY_ACTIONS + miss, _APPLY_FIELDS + miss))
         lists = ((format_action_bits(_bits(get(actions)), version), fields(settable)[0]) for actions, settable in kinds)
-        return FlowAbilities(frozenset(get(_NEXT_TABLES + miss)), _instructions(_bits(get(_INSTRUCTIONS + miss))), *lists)
+        return FlowAbilities(
+            frozenset(get(_NEXT_TABLES + miss)), _instructions(_bits(get(_INSTRUCTIONS + miss))), *lists
+        )
 
     capabilities = {"eviction": EVICTION, "vacancy events": VACANCY_EVENTS} if version >= OF14 else {}
     settings = (f"{name}: {'' if table.config & bit else 'not '}supported" for name, bit in capabilities.items())
@@ -213,12 +244,15 @@ def format_table_features(m: TableFeaturesRequest | TableFeaturesReply, how: Pri
     known: dict[bytes, tuple[frozenset[Field], frozenset[Field]]] = {}
     command = m.tables[0].command if m.tables and how.version >= OF15 else 0
     text = f"\n  command: {name_or_number(command, ('replace', 'modify', 'enable', 'disable'))}" if command else ""
-    return text + format_tables((table.table, table.name, "", _of_features(table, how.version, known)) for table in m.tables)
+    return text + format_tables(
+        (table.table, table.name, "", _of_features(table, how.version, known)) for table in m.tables
+    )
 
 
 def _stats(m: TableStatsReply, how: Printing) -> str:
     return format_tables(
-        (s.table, s.name, f"active={s.active}, lookup={s.lookups}, matched={s.matched}", _of_stats(s, how.version)) for s in m.tables
+        (s.table, s.name, f"active={s.active}, lookup={s.lookups}, matched={s.matched}", _of_stats(s, how.version))
+        for s in m.tables
     )
 
 
@@ -232,12 +266,16 @@ _STATS = {
 }
 declare(TableStatsRequest, None, WireForm("OFPST_TABLE request", "1.0+", 3))
 declare(
-    TableStatsReply, _stats, *(WireForm("OFPST_TABLE reply", versions, 3, entries("tables", each)) for versions, each in _STATS.items())
+    TableStatsReply,
+    _stats,
+    *(WireForm("OFPST_TABLE reply", versions, 3, entries("tables", each)) for versions, each in _STATS.items()),
 )
 _FEATURES = (
     "length:H table:B command:B 4x name:32s metadata_match:Q metadata_write:Q config:I max_entries:I",
     CodedPart(
-        "properties", lambda data, _: tuple(read_properties(data)), lambda found, _: b"".join(encode_property(*each) for each in found)
+        "properties",
+        lambda data, _: tuple(read_properties(data)),
+        lambda found, _: b"".join(encode_property(*each) for each in found),
     ),
 )
 declare(
@@ -246,4 +284,8 @@ declare(
     WireForm("OFPST_TABLE_FEATURES request", "1.3+", 12, entries("tables", WireLayout(TableFeatures, *_FEATURES))),
 )
 _COMPLETED = WireLayout(TableFeatures, *_FEATURES, Derived(write=_write_properties))
-declare(TableFeaturesReply, format_table_features, WireForm("OFPST_TABLE_FEATURES reply", "1.3+", 12, entries("tables", _COMPLETED)))
+declare(
+    TableFeaturesReply,
+    format_table_features,
+    WireForm("OFPST_TABLE_FEATURES reply", "1.3+", 12, entries("tables", _COMPLETED)),
+)

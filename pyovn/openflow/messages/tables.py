@@ -1,4 +1,6 @@
-"""The configuration of flow tables: table-miss handling (OpenFlow 1.1 and 1.2), eviction and vacancy events (from 1.4 on)."""
+"""The configuration of flow tables: table-miss handling (OpenFlow 1.1 and 1.2), eviction and vacancy events (from 1.4
+on).
+"""
 
 from __future__ import annotations
 
@@ -72,7 +74,9 @@ class TableStatus(Message, frozen=True):
 def _check_vacancy(members: Members, version: int) -> None:
     down, up, _ = members["vacancy"] or (0, 0, 0)
     if not down <= up <= 100:
-        raise OpenFlowError(Fault.OFPBPC_BAD_VALUE, f"invalid vacancy thresholds {down} and {up}: need down <= up <= 100")
+        raise OpenFlowError(
+            Fault.OFPBPC_BAD_VALUE, f"invalid vacancy thresholds {down} and {up}: need down <= up <= 100"
+        )
 
 
 def _switched(config: int, bit: int) -> str:
@@ -80,12 +84,21 @@ def _switched(config: int, bit: int) -> str:
 
 
 def _eviction_flags(flags: int | None) -> str:
-    return "eviction_flags=" + ("(default)" if flags is None else format_bits(flags, ("OTHER", "IMPORTANCE", "LIFETIME"), "|"))
+    return "eviction_flags=" + (
+        "(default)" if flags is None else format_bits(flags, ("OTHER", "IMPORTANCE", "LIFETIME"), "|")
+    )
 
 
 def _desc(t: TableDesc, names: Names) -> str:
-    text = f"\n  table {format_table(t.table, names)}:\n   eviction={_switched(t.config, EVICTION)} {_eviction_flags(t.eviction_flags)}\n"
-    levels = " vacancy_down={}% vacancy_up={}% vacancy={}%".format(*t.vacancy or (0, 0, 0)) if t.config & VACANCY_EVENTS else ""
+    text = (
+        f"\n  table {format_table(t.table, names)}:\n"
+        f"   eviction={_switched(t.config, EVICTION)} {_eviction_flags(t.eviction_flags)}\n"
+    )
+    levels = (
+        " vacancy_down={}% vacancy_up={}% vacancy={}%".format(*t.vacancy or (0, 0, 0))
+        if t.config & VACANCY_EVENTS
+        else ""
+    )
     return f"{text}   vacancy={_switched(t.config, VACANCY_EVENTS)}{levels}\n"
 
 
@@ -93,7 +106,11 @@ def _mod(m: TableMod, how: Printing) -> str:
     text = " table_id: ALL_TABLES" if m.table == 0xFF else f" table_id={format_table(m.table, how.names)}"
     text += "" if m.miss is None else f", flow_miss_config={m.miss.name.lower()}"
     if m.config is not None:
-        text += f", eviction={_switched(m.config, EVICTION)}{'' if m.eviction_flags is None else ' ' + _eviction_flags(m.eviction_flags)}"
+        text += (
+            ", "
+            f"eviction={_switched(m.config, EVICTION)}"
+            f"{'' if m.eviction_flags is None else ' ' + _eviction_flags(m.eviction_flags)}"
+        )
         text += f", vacancy={_switched(m.config, VACANCY_EVENTS)}"
         text += " vacancy:{},{}".format(*m.vacancy or (0, 0)) if m.config & VACANCY_EVENTS else ""
     return text
@@ -117,5 +134,12 @@ declare(
 declare(
     TableStatus,
     lambda m, how: f" reason={m.reason.name}\ntable_desc:-{_desc(m.table, how.names)}",
-    WireForm("OFPT_TABLE_STATUS", "1.4+", 31, "reason:B 7x", nested("table", _DESC), reason=one_of(TableReason, Fault.OFPBPC_BAD_VALUE)),
+    WireForm(
+        "OFPT_TABLE_STATUS",
+        "1.4+",
+        31,
+        "reason:B 7x",
+        nested("table", _DESC),
+        reason=one_of(TableReason, Fault.OFPBPC_BAD_VALUE),
+    ),
 )

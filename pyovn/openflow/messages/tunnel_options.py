@@ -1,4 +1,6 @@
-"""Messages that configure and query the TLV table, which maps Geneve options to the fields `tun_metadata0` to `tun_metadata63`."""
+"""Messages that configure and query the TLV table, which maps Geneve options to the fields `tun_metadata0` to
+`tun_metadata63`.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +48,9 @@ class TlvTableRequest(Message, frozen=True):
 
 
 class TlvTableReply(Message, frozen=True):
-    """The current Geneve option mappings, and the switch's limits on their total bytes (`max_space`) and number (`max_fields`)."""
+    """The current Geneve option mappings, and the switch's limits on their total bytes (`max_space`) and number
+    (`max_fields`).
+    """
 
     mappings: tuple[TlvMapping, ...] = ()
     max_space: int = 256
@@ -58,18 +62,24 @@ def _check(members: Members, version: int) -> None:
         if mapping.index >= slot.TUN_OPTIONS:
             raise OpenFlowError(Fault.NXTTMFC_BAD_FIELD_IDX, f"there is no field tun_metadata{mapping.index}")
         if members["command"] is TlvCommand.ADD and (mapping.length % 4 or not 0 < mapping.length <= 124):
-            raise OpenFlowError(Fault.NXTTMFC_BAD_OPT_LEN, f"option length {mapping.length} is not a multiple of 4 from 4 to 124")
+            raise OpenFlowError(
+                Fault.NXTTMFC_BAD_OPT_LEN, f"option length {mapping.length} is not a multiple of 4 from 4 to 124"
+            )
 
 
 def _table(mappings: Iterable[TlvMapping]) -> str:
     return " mapping table:\n  class  type  length  match field\n ------  ----  ------  --------------" + "".join(
-        f"\n {hexadecimal(m.option_class):>6}  {hexadecimal(m.option_type):>4}  {m.length:6}  tun_metadata{m.index}" for m in mappings
+        f"\n {hexadecimal(m.option_class):>6}  {hexadecimal(m.option_type):>4}  {m.length:6}  tun_metadata{m.index}"
+        for m in mappings
     )
 
 
 def _reply(m: TlvTableReply, how: Printing) -> str:
     used = sum(mapping.length for mapping in m.mappings)
-    return f"\n max option space={m.max_space} max fields={m.max_fields}\n allocated option space={used}\n\n{_table(m.mappings)}"
+    return (
+        f"\n max option space={m.max_space} max fields={m.max_fields}\n allocated option space={used}\n\n"
+        f"{_table(m.mappings)}"
+    )
 
 
 _MAPPING = Struct(">HBBH2x")

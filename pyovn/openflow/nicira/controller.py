@@ -65,7 +65,9 @@ def _decode2(data: bytes, version: int) -> Action:
     for kind, payload in read_properties(data[16:]):
         if kind in _WIDTHS:
             if len(payload) != _WIDTHS[kind]:
-                raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"bad length {len(payload)} for property {kind} of a controller action")
+                raise OpenFlowError(
+                    Fault.OFPBPC_BAD_LEN, f"bad length {len(payload)} for property {kind} of a controller action"
+                )
             numbers[kind] = int.from_bytes(payload[:2] if kind in (MAX_LEN, CONTROLLER_ID) else payload, "big")
         elif kind == USERDATA:
             userdata = payload
@@ -74,5 +76,10 @@ def _decode2(data: bytes, version: int) -> Action:
         else:
             raise OpenFlowError(Fault.OFPBPC_BAD_TYPE, f"unknown property {kind} in a controller action")
     return Controller(
-        numbers.get(MAX_LEN, 0xFFFF), numbers.get(CONTROLLER_ID, 0), numbers.get(REASON, ACTION), userdata, pause, numbers.get(METER_ID),
-    )  # fmt: skip
+        numbers.get(MAX_LEN, 0xFFFF),
+        numbers.get(CONTROLLER_ID, 0),
+        numbers.get(REASON, ACTION),
+        userdata,
+        pause,
+        numbers.get(METER_ID),
+    )

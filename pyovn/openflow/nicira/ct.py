@@ -27,7 +27,9 @@ _PERSISTENT = 4
 _HASH = 8
 _RANDOM = 16
 _PRESENT = ((1, 4), (2, 4), (4, 16), (8, 16), (16, 2), (32, 2))
-"""The presence bit and size in bytes of each optional NAT field, in wire order: first and last IPv4 address, IPv6 address and port."""
+"""The presence bit and size in bytes of each optional NAT field, in wire order: first and last IPv4 address, IPv6
+address and port.
+"""
 
 _CT = Struct(">HIHB3xH")
 _NAT = Struct(">2xHH")
@@ -70,7 +72,9 @@ def _decode_ct_clear(data: bytes, version: int) -> Action:
 @encodes(Nat)
 def _encode_nat(action: Nat, version: int) -> bytes:
     flags = {"": 0, "src": _SRC, "dst": _DST}[action.kind]
-    flags |= (_PERSISTENT if action.persistent else 0) | (_HASH if action.hash else 0) | (_RANDOM if action.random else 0)
+    flags |= (
+        (_PERSISTENT if action.persistent else 0) | (_HASH if action.hash else 0) | (_RANDOM if action.random else 0)
+    )
     present = 0
     body = b""
     for bit, payload in _range(action):
@@ -104,9 +108,23 @@ def _decode_nat(data: bytes, version: int) -> Action:
             parts[bit] = int.from_bytes(data[at : at + size], "big")
             at += size
     if at > len(data) or (present & 3 and present & 12):
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"nat range (fields {present:#x}) is truncated or mixes IPv4 and IPv6")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_ARGUMENT, f"nat range (fields {present:#x}) is truncated or mixes IPv4 and IPv6"
+        )
     if any(high in parts and parts.get(low, 1 << 128) > parts[high] for low, high in ((1, 2), (4, 8), (16, 32))):
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "the end of the nat range is lower than its start")
-    first, last = (format_ipv4(parts[v4]) if v4 in parts else format_ipv6(parts[v6]) if v6 in parts else "" for v4, v6 in ((1, 4), (2, 8)))
+    first, last = (
+        format_ipv4(parts[v4]) if v4 in parts else format_ipv6(parts[v6]) if v6 in parts else ""
+        for v4, v6 in ((1, 4), (2, 8))
+    )
     kind = "src" if flags & _SRC else "dst" if flags & _DST else ""
-    return Nat(kind, first, last, parts.get(16, 0), parts.get(32, 0), bool(flags & _PERSISTENT), bool(flags & _HASH), bool(flags & _RANDOM))
+    return Nat(
+        kind,
+        first,
+        last,
+        parts.get(16, 0),
+        parts.get(32, 0),
+        bool(flags & _PERSISTENT),
+        bool(flags & _HASH),
+        bool(flags & _RANDOM),
+    )

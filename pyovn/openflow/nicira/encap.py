@@ -45,7 +45,11 @@ def _parse_decap(text: str, names: object) -> Action:
 
 def _format_decap(action: Decap, names: object) -> str:
     namespace, kind = divmod(action.packet_type, 1 << 16)
-    return "decap()" if action.packet_type == NEXT_PROTOCOL else f"decap(packet_type(ns={namespace},type={kind and hex(kind)}))"
+    return (
+        "decap()"
+        if action.packet_type == NEXT_PROTOCOL
+        else f"decap(packet_type(ns={namespace},type={kind and hex(kind)}))"
+    )
 
 
 syntax(Encap, lambda action, names: f"encap({_NAMES[action.packet_type]})", encap=_parse_encap)

@@ -31,14 +31,22 @@ Spec = LearnMatch | LearnLoad | LearnOutput
 def _encode(action: Learn, version: int) -> bytes:
     flags = action.flags | (WRITE_RESULT if action.result else 0)
     body = _HEAD.pack(
-        action.idle_timeout, action.hard_timeout, action.priority, action.cookie, flags, action.table,
-        action.fin_idle_timeout, action.fin_hard_timeout,
-    )  # fmt: skip
+        action.idle_timeout,
+        action.hard_timeout,
+        action.priority,
+        action.cookie,
+        flags,
+        action.table,
+        action.fin_idle_timeout,
+        action.fin_hard_timeout,
+    )
     specs = b"".join(_encode_spec(spec) for spec in action.specs)
     if not action.limit and not action.result:
         return nicira(LEARN, body + specs)
     result = nxm_header(action.result.field).exact if action.result else b""
-    return nicira(LEARN2, body + _HEAD2.pack(action.limit, action.result.offset if action.result else 0) + result + specs)
+    return nicira(
+        LEARN2, body + _HEAD2.pack(action.limit, action.result.offset if action.result else 0) + result + specs
+    )
 
 
 def _encode_spec(spec: Spec) -> bytes:
@@ -69,10 +77,22 @@ def _decode(data: bytes, version: int) -> Action:
             field, at = read_field(data, at)
             result = make_subfield(field, offset, 1)
     if table == 0xFF or flags & ~7:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"learn has an invalid table ({table}) or unknown flags ({flags:#x})")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_ARGUMENT, f"learn has an invalid table ({table}) or unknown flags ({flags:#x})"
+        )
     return Learn(
-        table, _decode_specs(data, at), priority, idle, hard, fin_idle, fin_hard, cookie, flags & ~WRITE_RESULT, limit, result
-    )  # fmt: skip
+        table,
+        _decode_specs(data, at),
+        priority,
+        idle,
+        hard,
+        fin_idle,
+        fin_hard,
+        cookie,
+        flags & ~WRITE_RESULT,
+        limit,
+        result,
+    )
 
 
 def _decode_specs(data: bytes, at: int) -> tuple[Spec, ...]:

@@ -21,16 +21,47 @@ from pyovn.openflow.actions.registry import decodes_nicira, encodes, nicira
 from pyovn.openflow.error import Fault, OpenFlowError
 from pyovn.openflow.fields import Field, Subfield, load_runs
 from pyovn.openflow.wire.oxm import read_entry
-from pyovn.openflow.wire.subfield import header_of_32_bits, make_subfield, nxm_header, pack_range, read_field, subfield_of
+from pyovn.openflow.wire.subfield import (
+    header_of_32_bits,
+    make_subfield,
+    nxm_header,
+    pack_range,
+    read_field,
+    subfield_of,
+)
 from pyovn.packet import slot
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
     from pyovn.openflow.fields import Header
 
-MOVE, LOAD, MULTIPATH, BUNDLE, BUNDLE_LOAD, OUTPUT_REG, PUSH, POP, OUTPUT_REG2, LOAD2, CHECK_PKT_LARGER, DELETE_FIELD = (
-    6, 7, 10, 12, 13, 15, 27, 28, 32, 33, 49, 50,
-)  # fmt: skip
+(
+    MOVE,
+    LOAD,
+    MULTIPATH,
+    BUNDLE,
+    BUNDLE_LOAD,
+    OUTPUT_REG,
+    PUSH,
+    POP,
+    OUTPUT_REG2,
+    LOAD2,
+    CHECK_PKT_LARGER,
+    DELETE_FIELD,
+) = (
+    6,
+    7,
+    10,
+    12,
+    13,
+    15,
+    27,
+    28,
+    32,
+    33,
+    49,
+    50,
+)
 
 _LOAD = Struct(">HIQ")
 _THREE = Struct(">HHH")
@@ -41,9 +72,17 @@ _BUNDLE = Struct(">HHHIHHI4x")
 _IN_PORT_HEADER = 0x00000002
 
 HASH_FIELDS = (
-    "eth_src", "symmetric_l4", "symmetric_l3l4", "symmetric_l3l4+udp", "nw_src", "nw_dst", "symmetric_l3",
-)  # fmt: skip
-"""The names of the sets of packet fields that `Multipath` and `Bundle` can hash, indexed by their number on the wire."""
+    "eth_src",
+    "symmetric_l4",
+    "symmetric_l3l4",
+    "symmetric_l3l4+udp",
+    "nw_src",
+    "nw_dst",
+    "symmetric_l3",
+)
+"""The names of the sets of packet fields that `Multipath` and `Bundle` can hash, indexed by their number on
+the wire.
+"""
 LINK_ALGORITHMS = ("modulo_n", "hash_threshold", "hrw", "iter_hash")
 MEMBER_ALGORITHMS = ("active_backup", "hrw")
 
@@ -55,7 +94,10 @@ def encode_move(action: Move) -> bytes:
 
 
 def decode_move(data: bytes, numbers_at: int, headers_at: int) -> Action:
-    """Decode any action that copies bits. The variants differ only in the positions of the bit ranges and of the field headers."""
+    """Decode any action that copies bits.
+
+    The variants differ only in the positions of the bit ranges and of the field headers.
+    """
     bits, source_at, target_at = _THREE.unpack_from(data, numbers_at)
     source, at = read_field(data, headers_at)
     target, _ = read_field(data, at)
@@ -68,21 +110,25 @@ decodes_nicira(MOVE)(lambda data, version: decode_move(data, 10, 16))
 
 
 def encode_load(field: Field, value: int, mask: int) -> bytes:
-    """Encode a write to a field as one NXAST_REG_LOAD for each run of up to 64 bits in `mask`. Use NXAST_REG_LOAD2 for a tunnel option
-    or a field without a 32-bit header.
+    """Encode a write to a field as one NXAST_REG_LOAD for each run of up to 64 bits in `mask`.
+
+    Use NXAST_REG_LOAD2 for a tunnel option or a field without a 32-bit header.
     """
     header = nxm_header(field)
     if header.experimenter or header.size == 124:
         return nicira(LOAD2, encode_entry(field, header, value, mask))
     return b"".join(
         nicira(LOAD, _LOAD.pack(pack_range(run), header.value, value >> run.offset & ((1 << run.bits) - 1)))
-        for run in ([Subfield(field, 0, field.bits)] if mask == field.full and field.bits <= 64 else load_runs(field, mask))
+        for run in (
+            [Subfield(field, 0, field.bits)] if mask == field.full and field.bits <= 64 else load_runs(field, mask)
+        )
     )
 
 
 def encode_entry(field: Field, header: Header, value: int, mask: int) -> bytes:
-    """Encode the value and mask that an action writes to a field, in the format of a match entry. A tunnel option is encoded without
-    its leading zero bytes.
+    """Encode the value and mask that an action writes to a field, in the format of a match entry.
+
+    A tunnel option is encoded without its leading zero bytes.
     """
     size = header.size
     is_whole = mask == field.full
@@ -219,7 +265,9 @@ def _encode_bundle(action: Bundle, version: int) -> bytes:
 def _decode_bundle(data: bytes, version: int) -> Action:
     algorithm, fields, basis, kind, count, packed, header = _BUNDLE.unpack_from(data, 10)
     if kind != _IN_PORT_HEADER or len(data) < 32 + 2 * count:
-        raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, f"bundle has a bad member type or is too short for {count} members")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_ARGUMENT, f"bundle has a bad member type or is too short for {count} members"
+        )
     members = tuple(int.from_bytes(data[at : at + 2], "big") for at in range(32, 32 + 2 * count, 2))
     target = subfield_of(header, packed) if int.from_bytes(data[8:10], "big") == BUNDLE_LOAD else None
     return Bundle(_name(HASH_FIELDS, fields), basis, _name(MEMBER_ALGORITHMS, algorithm), members, target)

@@ -25,7 +25,12 @@ def _encode(action: Sample, version: int) -> bytes:
     point = action.obs_point_id
     if isinstance(domain, Subfield) or isinstance(point, Subfield):
         body = _NEW.pack(
-            action.probability, action.collector_set_id, *_source(domain), *_source(point), action.sampling_port, action.direction
+            action.probability,
+            action.collector_set_id,
+            *_source(domain),
+            *_source(point),
+            action.sampling_port,
+            action.direction,
         )
         return nicira(SAMPLE4, body)
     body = _OLD.pack(action.probability, action.collector_set_id, domain, point)
@@ -37,7 +42,9 @@ def _encode(action: Sample, version: int) -> bytes:
 
 
 def _source(value: int | Subfield) -> tuple[int, int]:
-    """Encode an observation id as two 32-bit words: (0, constant), or (field header, bit range in the upper 16 bits)."""
+    """Encode an observation id as two 32-bit words: (0, constant), or (field header, bit range in the upper
+    16 bits).
+    """
     if isinstance(value, Subfield):
         return int.from_bytes(header_of_32_bits(value.field), "big"), pack_range(value) << 16
     return 0, value

@@ -15,7 +15,14 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
     from pyovn.openflow.text.action_text import ActionParser
 
-_NOUNS = {"nw_tos": "TOS", "nw_ecn": "ECN", "nw_ttl": "TTL", "mpls_label": "MPLS label", "mpls_tc": "MPLS TC", "mpls_ttl": "MPLS TTL"}
+_NOUNS = {
+    "nw_tos": "TOS",
+    "nw_ecn": "ECN",
+    "nw_ttl": "TTL",
+    "mpls_label": "MPLS label",
+    "mpls_tc": "MPLS TC",
+    "mpls_ttl": "MPLS TTL",
+}
 
 
 def _arrow(text: str) -> tuple[str, str]:
@@ -35,7 +42,9 @@ def _show_set_field(action: act.SetField, names: Names) -> str:
     field = action.field
     if action.load:
         runs = load_runs(field, action.mask)
-        return ",".join([f"load:{hexadecimal(action.value >> run.offset & ((1 << run.bits) - 1))}->{run}" for run in runs])
+        return ",".join(
+            [f"load:{hexadecimal(action.value >> run.offset & ((1 << run.bits) - 1))}->{run}" for run in runs]
+        )
     # Print bit 0x1000 (OFPVID_PRESENT) as part of vlan_vid, because OpenFlow uses it to mean that the packet has a tag.
     value = action.value | 0x1000 if field.name == "vlan_vid" and action.mask == field.full else action.value
     return f"set_field:{format_value(field, value, action.mask, names)}->{field.name}"
@@ -57,7 +66,10 @@ def _load(text: str, names: Names) -> Action:
 
 def _move(text: str, names: Names) -> Action:
     source, target = (parse_subfield(part) for part in _arrow(text))
-    require(source.bits == target.bits, f"{text}: source field is {source.bits} bits wide but destination is {target.bits} bits wide")
+    require(
+        source.bits == target.bits,
+        f"{text}: source field is {source.bits} bits wide but destination is {target.bits} bits wide",
+    )
     return act.Move(source, target)
 
 
@@ -106,7 +118,11 @@ def _vlan_part(kind: type, part: str) -> None:
         return lambda text, names: kind(_small(text, FIELDS[f"vlan_{part}"], f"VLAN {part.upper()}"), pushes)
 
     parsers = {f"mod_vlan_{part}": parser(True), f"set_vlan_{part}": parser(False)}
-    syntax(kind, lambda action, names: f"{'mod' if action.pushes else 'set'}_vlan_{part}:{getattr(action, part)}", **parsers)
+    syntax(
+        kind,
+        lambda action, names: f"{'mod' if action.pushes else 'set'}_vlan_{part}:{getattr(action, part)}",
+        **parsers,
+    )
 
 
 def _tag_type(text: str) -> int:
@@ -128,7 +144,12 @@ def _check_pkt_larger(text: str, names: Names) -> Action:
     return act.CheckPktLarger(parse_number(length.removesuffix(")"), 16, "pkt_len"), target)
 
 
-syntax(act.ModField, _show_modifier, set_nw_ttl=_modifier("mod_nw_ttl"), **{word: _modifier(word) for word in act.MODIFIERS})
+syntax(
+    act.ModField,
+    _show_modifier,
+    set_nw_ttl=_modifier("mod_nw_ttl"),
+    **{word: _modifier(word) for word in act.MODIFIERS},
+)
 _vlan_part(act.SetVlanVid, "vid")
 _vlan_part(act.SetVlanPcp, "pcp")
 with_number(act.PushVlan, "push_vlan", _tag_type, "#06x")
@@ -143,13 +164,21 @@ with_number(act.PopMpls, "pop_mpls", lambda text: parse_number(text, 16, "pop_mp
 bare_word(act.DecMplsTtl, "dec_mpls_ttl")
 syntax(
     act.DecTtl,
-    lambda action, names: "dec_ttl" if action.controllers == (0,) else f"dec_ttl({','.join(map(str, action.controllers))})",
+    lambda action, names: (
+        "dec_ttl" if action.controllers == (0,) else f"dec_ttl({','.join(map(str, action.controllers))})"
+    ),
     dec_ttl=_dec_ttl,
 )
 syntax(
     act.SetTunnel,
-    lambda action, names: f"set_tunnel{'64' if action.wide or action.tun_id >> 32 else ''}:{hexadecimal(action.tun_id)}",
+    lambda action, names: (
+        f"set_tunnel{'64' if action.wide or action.tun_id >> 32 else ''}:{hexadecimal(action.tun_id)}"
+    ),
     set_tunnel=lambda text, names: act.SetTunnel(parse_number(text, 64)),
     set_tunnel64=lambda text, names: act.SetTunnel(parse_number(text, 64), wide=True),
 )
-syntax(act.CheckPktLarger, lambda action, names: f"check_pkt_larger({action.length})->{action.target}", check_pkt_larger=_check_pkt_larger)
+syntax(
+    act.CheckPktLarger,
+    lambda action, names: f"check_pkt_larger({action.length})->{action.target}",
+    check_pkt_larger=_check_pkt_larger,
+)

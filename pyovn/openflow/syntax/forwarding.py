@@ -53,14 +53,20 @@ def _truncated_port(text: str, names: Names) -> int:
 
 def _truncated(text: str, names: Names) -> Action:
     action: act.OutputTruncated = _TRUNCATED.parse(pairs(text), names)
-    require(action.max_len >= _ETHERNET_HEADER, f"max_len {action.max_len} is less than the minimum value {_ETHERNET_HEADER}")
+    require(
+        action.max_len >= _ETHERNET_HEADER,
+        f"max_len {action.max_len} is less than the minimum value {_ETHERNET_HEADER}",
+    )
     return action
 
 
 _TRUNCATED = Keywords(
-    act.OutputTruncated(0, 0), "invalid key '{}' in output_trunc argument",
-    Keyword("port", "port", _truncated_port, format_port), numeric("max_len", 32), always=2,
-)  # fmt: skip
+    act.OutputTruncated(0, 0),
+    "invalid key '{}' in output_trunc argument",
+    Keyword("port", "port", _truncated_port, format_port),
+    numeric("max_len", 32),
+    always=2,
+)
 syntax(act.Output, _show_output, output=_output)
 syntax(act.OutputField, lambda action, names: f"output:{action.source}")
 syntax(act.OutputTruncated, lambda action, names: f"output({','.join(_TRUNCATED.parts(action, names))})")
@@ -89,7 +95,9 @@ def _controller(text: str, names: Names) -> Action:
 _CONTROLLER = Keywords(
     act.Controller(),
     'unknown key "{}" parsing controller action',
-    Keyword("reason", "reason", _reason, lambda reason, names: dict(enumerate(PACKET_IN_REASONS)).get(reason, str(reason))),
+    Keyword(
+        "reason", "reason", _reason, lambda reason, names: dict(enumerate(PACKET_IN_REASONS)).get(reason, str(reason))
+    ),
     numeric("max_len", 16),
     numeric("id", 16, "controller_id"),
     Keyword("userdata", "userdata", _userdata, lambda data, names: data.hex(".")),
@@ -102,7 +110,11 @@ syntax(act.Controller, _show_controller, controller=_controller)
 def _show_resubmit(action: act.Resubmit, names: Names) -> str:
     port = format_port(action.port, names) if action.port != ports.IN_PORT else ""
     table = format_table(action.table, names) if action.table != act.THIS_TABLE else ""
-    return f"resubmit:{port}" if port and not table and not action.ct else f"resubmit({port},{table}{',ct' if action.ct else ''})"
+    return (
+        f"resubmit:{port}"
+        if port and not table and not action.ct
+        else f"resubmit({port},{table}{',ct' if action.ct else ''})"
+    )
 
 
 def _resubmit(text: str, names: Names) -> Action:
@@ -114,7 +126,8 @@ def _resubmit(text: str, names: Names) -> Action:
     )
     require(rest in ("", "ct"), f"{rest}: unknown parameter")
     require(
-        (action.port, action.table) != (ports.IN_PORT, act.THIS_TABLE), 'at least one "in_port" or "table" must be specified on resubmit'
+        (action.port, action.table) != (ports.IN_PORT, act.THIS_TABLE),
+        'at least one "in_port" or "table" must be specified on resubmit',
     )
     return action
 
@@ -149,8 +162,14 @@ def _nesting(kind: type, word: str) -> None:
 
 
 syntax(act.Resubmit, _show_resubmit, resubmit=_resubmit)
-syntax(act.Enqueue, lambda action, names: f"enqueue:{format_port(action.port, names)}:{action.queue_id}", enqueue=_enqueue)
-syntax(act.Conjunction, lambda action, names: f"conjunction({action.conj_id},{action.clause}/{action.clauses})", conjunction=_conjunction)
+syntax(
+    act.Enqueue, lambda action, names: f"enqueue:{format_port(action.port, names)}:{action.queue_id}", enqueue=_enqueue
+)
+syntax(
+    act.Conjunction,
+    lambda action, names: f"conjunction({action.conj_id},{action.clause}/{action.clauses})",
+    conjunction=_conjunction,
+)
 syntax(act.Note, lambda action, names: f"note:{action.data.hex('.')}", note=_note)
 syntax(
     act.GotoTable,

@@ -32,7 +32,10 @@ def _multipath(text: str, names: Names) -> Action:
     require(1 <= links <= 1 << 16, f"{text}: n_links {links} is not in valid range 1 to 65536")
     target = parse_short_subfield(parts[5], text)
     room = 1 << target.bits
-    require(links <= room, f"{text}: {target.bits}-bit destination field has {room} possible values, less than specified n_links {links}")
+    require(
+        links <= room,
+        f"{text}: {target.bits}-bit destination field has {room} possible values, less than specified n_links {links}",
+    )
     return Multipath(fields, parse_number(parts[1], 16, "basis"), algorithm, links, parse_number(parts[4]), target)
 
 
@@ -40,18 +43,31 @@ def _bundle(text: str, names: Names, *, loads: bool = False) -> Action:
     head, _, members = text.partition(":")
     parts = head.replace(",", " ").split()
     require(len(parts) >= 5 + loads, f"{text}: not enough arguments to bundle action")
-    require(parts[4 + loads] in ("members", "slaves"), f"{text}: missing member delimiter, expected `members', got `{parts[4 + loads]}'")
+    require(
+        parts[4 + loads] in ("members", "slaves"),
+        f"{text}: missing member delimiter, expected `members', got `{parts[4 + loads]}'",
+    )
     numbers = tuple(parse_port(member, names, "{}: bad port number") for _, member in split_list(members.strip("[ ]")))
     fields = _chosen(parts[0], HASH_FIELDS, "fields", text)
     algorithm = _chosen(parts[2], MEMBER_ALGORITHMS, "algorithm", text)
     _chosen(parts[3], ["ofport"], "member_type", text)
-    return Bundle(fields, parse_number(parts[1], 16, "basis"), algorithm, numbers, parse_short_subfield(parts[4], text) if loads else None)
+    return Bundle(
+        fields,
+        parse_number(parts[1], 16, "basis"),
+        algorithm,
+        numbers,
+        parse_short_subfield(parts[4], text) if loads else None,
+    )
 
 
 def _show_bundle(action: Bundle, names: Names) -> str:
     head = f"{action.fields},{action.basis},{action.algorithm},ofport"
     members = ",".join(format_port(member, names) for member in action.members)
-    return f"bundle_load({head},{action.target},members:{members})" if action.target else f"bundle({head},members:{members})"
+    return (
+        f"bundle_load({head},{action.target},members:{members})"
+        if action.target
+        else f"bundle({head},members:{members})"
+    )
 
 
 def _observed(word: str) -> Keyword:
@@ -72,7 +88,9 @@ _SAMPLE = Keywords(
     numeric("collector_set_id", 32),
     _observed("obs_domain_id"),
     _observed("obs_point_id"),
-    Keyword("sampling_port", "sampling_port", lambda text, names: parse_port(text, names, "{}: unknown port"), format_port),
+    Keyword(
+        "sampling_port", "sampling_port", lambda text, names: parse_port(text, names, "{}: unknown port"), format_port
+    ),
     Keyword("ingress", "direction", bit=1),
     Keyword("egress", "direction", bit=2),
     always=4,
@@ -87,6 +105,10 @@ def _sample(text: str, names: Names) -> Action:
     return action
 
 
-syntax(Multipath, lambda a, names: f"multipath({a.fields},{a.basis},{a.algorithm},{a.links},{a.arg},{a.target})", multipath=_multipath)
+syntax(
+    Multipath,
+    lambda a, names: f"multipath({a.fields},{a.basis},{a.algorithm},{a.links},{a.arg},{a.target})",
+    multipath=_multipath,
+)
 syntax(Bundle, _show_bundle, bundle=_bundle, bundle_load=lambda text, names: _bundle(text, names, loads=True))
 syntax(Sample, lambda action, names: f"sample({','.join(_SAMPLE.parts(action, names))})", sample=_sample)

@@ -66,7 +66,9 @@ def _spec(word: str, text: str, names: Names, whole: str) -> LearnMatch | LearnL
         require(not source[0].isdecimal() or integer(source) is not None, f"load: garbage before `->' in `{text}'")
         target = parse_short_subfield(name, text)
         require(not (integer(source) or 0) >> target.bits, f"{text}: value does not fit into {target.bits} bits")
-        return LearnLoad(parse_bits(target, source, text) if source[0].isdecimal() else _source(source, target, text), target)
+        return LearnLoad(
+            parse_bits(target, source, text) if source[0].isdecimal() else _source(source, target, text), target
+        )
     require(word.partition("[")[0] in FIELDS, f"{whole}: unknown keyword {word}")
     target = parse_short_subfield(word, whole)
     if not text or text.partition("[")[0] in FIELDS:
@@ -78,14 +80,18 @@ def _spec(word: str, text: str, names: Names, whole: str) -> LearnMatch | LearnL
 
 def _source(text: str, target: Subfield, whole: str) -> Subfield:
     source = parse_subfield(text)
-    require(source.bits == target.bits, f"{whole}: bit widths of {text} ({source.bits}) and {target} ({target.bits}) differ")
+    require(
+        source.bits == target.bits, f"{whole}: bit widths of {text} ({source.bits}) and {target} ({target.bits}) differ"
+    )
     return source
 
 
 def _learn(text: str, names: Names) -> Action:
     given = pairs(text)
     action: Learn = _LEARN.parse((pair for pair in given if pair[0] in _LEARN.by_word), names)
-    return replace(action, specs=tuple(_spec(word, value, names, text) for word, value in given if word not in _LEARN.by_word))
+    return replace(
+        action, specs=tuple(_spec(word, value, names, text) for word, value in given if word not in _LEARN.by_word)
+    )
 
 
 def _show_learn(action: Learn, names: Names) -> str:

@@ -78,12 +78,16 @@ def _ct(text: str, names: Names) -> Action:
     return Ct(bare.commit, bare.force, bare.zone, bare.table, bare.alg, inside)
 
 
-_NAT = Keywords(Nat(), 'invalid key "{}" in "nat" argument', *(Keyword(word, word) for word in ("persistent", "hash", "random")))
+_NAT = Keywords(
+    Nat(), 'invalid key "{}" in "nat" argument', *(Keyword(word, word) for word in ("persistent", "hash", "random"))
+)
 
 
 def _show_nat(action: Nat, names: Names) -> str:
     form = "[{}]" if ":" in action.address and action.port else "{}"
-    addresses = "-".join(form.format(address) for address in dict.fromkeys((action.address, action.last_address)) if address)
+    addresses = "-".join(
+        form.format(address) for address in dict.fromkeys((action.address, action.last_address)) if address
+    )
     numbers = "-".join(str(port) for port in dict.fromkeys((action.port, action.last_port)) if port)
     first = action.kind + (f"={addresses}" if addresses else "") + (f":{numbers}" if addresses and numbers else "")
     return f"nat({','.join((first, *_NAT.parts(action, names)))})" if action.kind else "nat"
@@ -105,8 +109,9 @@ def _nat(text: str, names: Names) -> Action:
 
 
 def _range(text: str) -> tuple[str, str, int, int]:
-    """The first and last address and port of a NAT range: `A` or `A-B`, optionally followed by `:p` or `:p-q`. IPv6 addresses are in
-    brackets if ports follow.
+    """The first and last address and port of a NAT range: `A` or `A-B`, optionally followed by `:p` or `:p-q`.
+
+    IPv6 addresses are in brackets if ports follow.
     """
     is_ipv6 = text.count(":") > 1
     head, _, tail = text.partition("]:" if is_ipv6 else ":")

@@ -34,7 +34,14 @@ _REFUSED = {
 }
 _PRINTERS: dict[type, ActionPrinter] = {}
 _PARSERS: dict[str, ActionParser] = {}
-_not_imported = ["syntax.forwarding", "syntax.fields", "syntax.tracking", "syntax.learning", "syntax.hashing", "nicira.encap"]
+_not_imported = [
+    "syntax.forwarding",
+    "syntax.fields",
+    "syntax.tracking",
+    "syntax.learning",
+    "syntax.hashing",
+    "nicira.encap",
+]
 
 
 def syntax(kind: type, show: ActionPrinter, **parsers: ActionParser) -> None:
@@ -58,7 +65,10 @@ def with_number(kind: type, word: str, parse: Callable[[str], int] = parse_numbe
 
 
 class Keyword(Value, frozen=True):
-    """An action argument `word=value` that sets `attribute`. Without `parse`, it is a bare flag that sets `bit` in the attribute."""
+    """An action argument `word=value` that sets `attribute`.
+
+    Without `parse`, it is a bare flag that sets `bit` in the attribute.
+    """
 
     word: str
     attribute: str
@@ -73,8 +83,9 @@ def numeric(word: str, bits: int, attribute: str = "") -> Keyword:
 
 
 class Keywords:
-    """The keyword arguments of an action, in printing order. `usual` is an instance of the action with the default values; arguments
-    with those values are not printed.
+    """The keyword arguments of an action, in printing order.
+
+    `usual` is an instance of the action with the default values; arguments with those values are not printed.
     """
 
     def __init__(self, usual: Value, error: str, *keywords: Keyword, always: int = 0) -> None:
@@ -98,7 +109,9 @@ class Keywords:
         for word, text in given:
             require(word in self.by_word, self._error.format(word))
             keyword = self.by_word[word]
-            values[keyword.attribute] = keyword.parse(text, names) if keyword.parse else values.get(keyword.attribute, False) | keyword.bit
+            values[keyword.attribute] = (
+                keyword.parse(text, names) if keyword.parse else values.get(keyword.attribute, False) | keyword.bit
+            )
         return replace(self._usual, **values) if values else self._usual
 
 

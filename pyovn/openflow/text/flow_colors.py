@@ -7,16 +7,24 @@ import re
 from pyovn.openflow.text.match_text import PROTOCOLS
 
 _USUAL = {"ac": "1;31", "dr": "34", "le": "31", "pm": "36", "pr": "35", "sp": "33", "vl": "32"}
-"""The default colors of actions, drop, learn, parameters, parentheses, special words and values, keyed as in OVS_COLORS."""
+"""The default colors of actions, drop, learn, parameters, parentheses, special words and values, keyed as in
+OVS_COLORS.
+"""
 _SPECIAL = ("table", "priority", "output", "load", "move", "set_field", "resubmit", "group", "->", "exit")
 _VALUES = (
-    *PROTOCOLS, "commit", "force", "hash", "random", "persistent", "pause", "ct_clear", "clear_actions", "pop_queue", "pop_vlan",
-    "strip_vlan", "dec_mpls_ttl", "debug_recirc", "debug_slow",
+    *PROTOCOLS, "commit", "force", "hash", "random", "persistent", "pause", "ct_clear", "clear_actions", "pop_queue",
+    "pop_vlan", "strip_vlan", "dec_mpls_ttl", "debug_recirc", "debug_slow",
 )  # fmt: skip
 _KINDS = {
-    "actions": "ac", "drop": "dr", "learn": "le", "dec_ttl": "pr", "nat": "pr", "CONTROLLER": "", **dict.fromkeys(_SPECIAL, "sp"),
+    "actions": "ac",
+    "drop": "dr",
+    "learn": "le",
+    "dec_ttl": "pr",
+    "nat": "pr",
+    "CONTROLLER": "",
+    **dict.fromkeys(_SPECIAL, "sp"),
     **dict.fromkeys(_VALUES, "vl"),
-}  # fmt: skip
+}
 _TOKEN = re.compile(r'"(?:[^"\\]|\\.)*"|(->)|(?:(?<=[ ,(])|(?<=actions=))([A-Za-z]\w*)([=:(]?)|([()])')
 
 

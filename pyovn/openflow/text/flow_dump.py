@@ -1,7 +1,8 @@
-"""Prints a flow statistics reply directly from its bytes. The text equals that of `format_flow_stats`, but is produced many times faster.
+"""Prints a flow statistics reply directly from its bytes. The text equals that of `format_flow_stats`, but is produced
+many times faster.
 
-A host can have hundreds of thousands of flows, but they share few distinct match entries and actions. Each distinct entry and action is
-decoded and formatted once, then cached.
+A host can have hundreds of thousands of flows, but they share few distinct match entries and actions. Each distinct
+entry and action is decoded and formatted once, then cached.
 """
 
 from __future__ import annotations
@@ -33,7 +34,9 @@ if TYPE_CHECKING:
     from pyovn.openflow.ports import Names
 
     Conditions = tuple[tuple[int, str], ...]
-    """The formatted conditions of a match, as (sort key, text). The sort key gives the order in which conditions are printed."""
+    """The formatted conditions of a match, as (sort key, text). The sort key gives the order in which conditions are
+    printed.
+    """
 
 _NICIRA = Struct(">HBx8sH4sHHHQQQ")
 _STANDARD = Struct(">HBx8sH8s2xQQQ2xH")
@@ -42,8 +45,8 @@ _COUNTERS15 = Struct(">II8sII4xIQIQ4x")
 _TWO_WORDS = Struct(">II")
 _FOUR_SHORTS = Struct(">4H")
 _TOGETHER = (slot.ETH_TYPE, slot.NW_PROTO, slot.VLAN_TCI, slot.PACKET_TYPE, slot.IN_PORT, slot.ACTSET_OUTPUT)
-"""The slots (indexes into `PacketFields`) whose match entries cannot be formatted one at a time, because their text depends on other
-entries or on port names.
+"""The slots (indexes into `PacketFields`) whose match entries cannot be formatted one at a time, because their text
+depends on other entries or on port names.
 """
 _APPLY_ACTIONS = b"\0\4"
 
@@ -53,15 +56,18 @@ class _Unusual(Exception):
 
 
 def _reader(header: bytes) -> Callable[[bytes], Conditions]:
-    """Return a function that formats match entries with this NXM or OXM header. That function returns () for entries that must be
-    formatted together with others (see `_TOGETHER`).
+    """Return a function that formats match entries with this NXM or OXM header.
+
+    That function returns () for entries that must be formatted together with others (see `_TOGETHER`).
     """
     field, has_mask, size, start = read_header(header, 0)
     if field is None:
         raise _Unusual
     if field.slot in _TOGETHER or size != field.size << has_mask:
         return lambda entry: ()
-    fields = [field] if field.parts == 1 else [FIELDS[f"reg{field.slot - slot.REG0 + part}"] for part in range(field.parts)]
+    fields = (
+        [field] if field.parts == 1 else [FIELDS[f"reg{field.slot - slot.REG0 + part}"] for part in range(field.parts)]
+    )
     places = [(start + 4 * part, each.size, each.full, *condition_style(each)) for part, each in enumerate(fields)]
     number = int.from_bytes
     to_mask = field.size
@@ -82,7 +88,9 @@ def _reader(header: bytes) -> Callable[[bytes], Conditions]:
 
 
 class FlowPrinter:
-    """Prints the messages of a flow statistics reply for one OpenFlow version, with caches that last across messages."""
+    """Prints the messages of a flow statistics reply for one OpenFlow version, with caches that last across
+    messages.
+    """
 
     def __init__(self, version: int, names: Names = None, *, stats: bool = True) -> None:
         self._version = version
@@ -98,7 +106,10 @@ class FlowPrinter:
         self._settings = Memo(lambda data: format_settings(*_FOUR_SHORTS.unpack(data[:kept].ljust(8, b"\0"))))
 
     def lines(self, data: bytes) -> str:
-        """A line for each flow of a message. A flow that cannot be decoded is reported, and the other flows are still printed."""
+        """A line for each flow of a message.
+
+        A flow that cannot be decoded is reported, and the other flows are still printed.
+        """
         form, start = find_form(data)
         if len(self._entries) > MAX_KEPT:
             self._entries.clear()
@@ -126,14 +137,18 @@ class FlowPrinter:
         end = len(data)
         while at < end:
             if version == OF10:
-                size, table, duration, priority, settings, length, idle, hard, cookie, packets, octets = _NICIRA.unpack_from(data, at)
+                size, table, duration, priority, settings, length, idle, hard, cookie, packets, octets = (
+                    _NICIRA.unpack_from(data, at)
+                )
                 first = at + 48
                 last = at + 48 + length
                 ages = f"idle_age={idle - 1}, " if idle else ""
                 if hard and hard - 1 != int.from_bytes(duration[:4]):
                     ages += f"hard_age={hard - 1}, "
             elif version < OF15:
-                size, table, duration, priority, settings, cookie, packets, octets, length = _STANDARD.unpack_from(data, at)
+                size, table, duration, priority, settings, cookie, packets, octets, length = _STANDARD.unpack_from(
+                    data, at
+                )
                 first = at + 52
                 last = at + 48 + length
                 ages = ""
@@ -159,7 +174,10 @@ class FlowPrinter:
             else:
                 head = (f"cookie={cookie:#x}, " if cookie else "") + ("" if table == "0" else f"table={table}, ")
                 ages = ""
-            yield f" {head}{self._settings[settings]}{ages}{self._match(data, first, last, priority)}actions={self._lists[data[rest:at]]}\n"
+            yield (
+                f" {head}{self._settings[settings]}{ages}{self._match(data, first, last, priority)}"
+                f"actions={self._lists[data[rest:at]]}\n"
+            )
 
     def _match(self, data: bytes, at: int, last: int, priority: int) -> str:
         known = self._entries

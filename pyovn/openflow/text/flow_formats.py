@@ -1,5 +1,5 @@
-"""Flow formats, as in `ovs-ofctl -F`: one per OpenFlow version, but four for OpenFlow 1.0 (standard or NXM matches, with or without the
-table id extension). A set of formats is a bitmap.
+"""Flow formats, as in `ovs-ofctl -F`: one per OpenFlow version, but four for OpenFlow 1.0 (standard or NXM matches,
+with or without the table id extension). A set of formats is a bitmap.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ ANY_FORMAT = 0x1FF
 WITH_TABLES = ANY_FORMAT & ~(PLAIN10 | NXM10)
 """The flow formats in which a flow_mod can specify a table."""
 _NAMES = {
-    "any": ANY_FORMAT, "OpenFlow10": PLAIN, "NXM": NXM, "OXM": OXM, "OpenFlow10-table_id": PLAIN10, "OpenFlow10+table_id": PLAIN10_TABLES,
-    "NXM-table_id": NXM10, "NXM+table_id": NXM10_TABLES, "OpenFlow11": FORMAT11,
+    "any": ANY_FORMAT, "OpenFlow10": PLAIN, "NXM": NXM, "OXM": OXM, "OpenFlow10-table_id": PLAIN10,
+    "OpenFlow10+table_id": PLAIN10_TABLES, "NXM-table_id": NXM10, "NXM+table_id": NXM10_TABLES, "OpenFlow11": FORMAT11,
     **{f"OXM-{VERSION_NAMES[version]}": 4 << version for version in VERSIONS[2:]},
 }  # fmt: skip
 

@@ -1,6 +1,7 @@
 """Parses flows in the syntax of `ovs-ofctl`: `table=1,priority=5,tcp,tp_dst=80,actions=drop`.
 
-The output of `dump-flows` is accepted, too: its statistics are ignored. Each result comes with the flow formats that can express it.
+The output of `dump-flows` is accepted, too: its statistics are ignored. Each result comes with the flow formats that
+can express it.
 """
 
 from __future__ import annotations
@@ -37,18 +38,27 @@ _IGNORED = ("duration", "n_packets", "n_bytes", "idle_age", "hard_age", "no_read
 _CHANGING = ("priority", "idle_timeout", "hard_timeout", *FLOW_FLAGS)
 _SELECTING = ("out_port", "out_group")
 _KEYS = {
-    FlowCommand.ADD: (*_CHANGING, "importance"), FlowCommand.MODIFY: _CHANGING, FlowCommand.MODIFY_STRICT: _CHANGING,
-    FlowCommand.DELETE: _SELECTING, FlowCommand.DELETE_STRICT: (*_SELECTING, "priority"),
-}  # fmt: skip
+    FlowCommand.ADD: (*_CHANGING, "importance"),
+    FlowCommand.MODIFY: _CHANGING,
+    FlowCommand.MODIFY_STRICT: _CHANGING,
+    FlowCommand.DELETE: _SELECTING,
+    FlowCommand.DELETE_STRICT: (*_SELECTING, "priority"),
+}
 _FLAGS_SINCE = (OF10, OF10, OF12, OF13, OF13)
 
 _EXTENSIBLE = NXM | OXM
 _MAC = 0xFFFFFFFFFFFF
 _PREFIXES = {ONES32 << bits & ONES32 for bits in range(32)}
 _MASKS10: dict[int, Collection[int]] = {
-    **dict.fromkeys((slot.IN_PORT, slot.ETH_TYPE, slot.TP_SRC, slot.TP_DST), (0xFFFF,)), slot.ETH_SRC: (_MAC,), slot.ETH_DST: (_MAC,),
-    slot.NW_SRC: _PREFIXES, slot.NW_DST: _PREFIXES, slot.NW_PROTO: (0xFF,), slot.NW_TOS: (0xFC,), slot.VLAN_TCI: (0xFFFF, 0x1FFF, 0xF000),
-}  # fmt: skip
+    **dict.fromkeys((slot.IN_PORT, slot.ETH_TYPE, slot.TP_SRC, slot.TP_DST), (0xFFFF,)),
+    slot.ETH_SRC: (_MAC,),
+    slot.ETH_DST: (_MAC,),
+    slot.NW_SRC: _PREFIXES,
+    slot.NW_DST: _PREFIXES,
+    slot.NW_PROTO: (0xFF,),
+    slot.NW_TOS: (0xFC,),
+    slot.VLAN_TCI: (0xFFFF, 0x1FFF, 0xF000),
+}
 """The masks that OpenFlow 1.0's match can express."""
 _MASKED11 = (slot.ETH_SRC, slot.ETH_DST, slot.NW_SRC, slot.NW_DST, slot.METADATA)
 _ACTIONS_SINCE: dict[type, int] = {PushVlan: OF11, ClearActions: OF11, WriteActions: OF11, Meter: OF13}
@@ -61,23 +71,32 @@ def match_formats(match: Match) -> int:
     for at, value, mask in match.terms:
         if at in (slot.SKB_PRIORITY, slot.TUN_TOS, slot.TUN_TTL):
             return 0
-        if (is_ipv6 and at >= slot.NW_SRC) or (at == slot.VLAN_TCI and not value & slot.VLAN_PRESENT and (value or mask != 0xFFFF)):
+        if (is_ipv6 and at >= slot.NW_SRC) or (
+            at == slot.VLAN_TCI and not value & slot.VLAN_PRESENT and (value or mask != 0xFFFF)
+        ):
             formats &= _EXTENSIBLE
         elif mask not in _MASKS10.get(at, ()):
-            formats &= _EXTENSIBLE | FORMAT11 if at in _MASKED11 or (at == slot.MPLS_LSE and not mask & 0x1FF) else _EXTENSIBLE
+            formats &= (
+                _EXTENSIBLE | FORMAT11 if at in _MASKED11 or (at == slot.MPLS_LSE and not mask & 0x1FF) else _EXTENSIBLE
+            )
     return formats
 
 
 def action_formats(actions: Actions, *, instructions: bool = True) -> int:
-    """The flow formats that can express `actions`. Before OpenFlow 1.5, a meter is an instruction, so it must come first and cannot be
-    nested.
+    """The flow formats that can express `actions`.
+
+    Before OpenFlow 1.5, a meter is an instruction, so it must come first and cannot be nested.
     """
     formats = ANY_FORMAT
     for at, action in enumerate(actions):
         if type(action) in _ACTIONS_SINCE:
-            formats &= formats_since(OF15 if type(action) is Meter and (at or not instructions) else _ACTIONS_SINCE[type(action)])
+            formats &= formats_since(
+                OF15 if type(action) is Meter and (at or not instructions) else _ACTIONS_SINCE[type(action)]
+            )
         if type(action) is SetField and not action.load:
-            formats &= match_formats(Match.of({action.field: action.field.full})) | (FORMAT11 if action.field.name == "nw_ecn" else 0)
+            formats &= match_formats(Match.of({action.field: action.field.full})) | (
+                FORMAT11 if action.field.name == "nw_ecn" else 0
+            )
         elif type(action) is WriteMetadata:
             formats &= ~PLAIN
         elif isinstance(action, Clone | WriteActions):
@@ -155,12 +174,18 @@ class _FlowReader:
             self.settings.update(cookie=parse_number(value, 64), cookie_mask=parse_number(mask, 64))
             self.formats &= ~PLAIN if self.settings["cookie_mask"] else ANY_FORMAT
             return
-        require(self.command < FlowCommand.DELETE, f"cannot set cookie (to match on a cookie, specify a mask, e.g. cookie={value}/-1)")
+        require(
+            self.command < FlowCommand.DELETE,
+            f"cannot set cookie (to match on a cookie, specify a mask, e.g. cookie={value}/-1)",
+        )
         self.settings["cookie" if self.command is FlowCommand.ADD else "new_cookie"] = parse_number(value, 64)
 
 
 def _read_word(command: FlowCommand, word: str) -> tuple[Terms, dict[str, Any], int]:
-    """The meaning of one word before the actions: its terms, its settings and its flow formats. A term's mask can be 0."""
+    """The meaning of one word before the actions: its terms, its settings and its flow formats.
+
+    A term's mask can be 0.
+    """
     reader = _FlowReader(command, UNKNOWN_NAMES)
     reader.take(*split_pair(word))
     terms = tuple([(at, value, mask) for at, (value, mask) in reader.slots.items()])
@@ -171,7 +196,10 @@ _WORDS = Memo(lambda command: Memo(lambda word: _read_word(command, word)))
 
 
 def _read_head_quickly(head: str, command: FlowCommand) -> tuple[Match, dict[str, Any], int] | None:
-    """Like `_read_head`, but joins the cached meanings of the words. None if a word is invalid, has a name, or affects another word."""
+    """Like `_read_head`, but joins the cached meanings of the words.
+
+    None if a word is invalid, has a name, or affects another word.
+    """
     if "(" in head or '"' in head or not head.isprintable():
         return None
     known = _WORDS[command]
@@ -222,7 +250,10 @@ def _read_actions(text: str, names: Names) -> tuple[Actions, int]:
 
 @cached_parser
 def _read_tail(given: tuple[str, int, Terms], names: Names) -> tuple[Actions, int]:
-    """Parse a flow's actions, and check them against its table and the terms of its match. Also returns their flow formats."""
+    """Parse a flow's actions, and check them against its table and the terms of its match.
+
+    Also returns their flow formats.
+    """
     text, table, terms = given
     actions, formats = _read_actions(text, names)
     consistency = Consistency(Match(terms), table)
@@ -231,10 +262,11 @@ def _read_tail(given: tuple[str, int, Terms], names: Names) -> tuple[Actions, in
 
 
 def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names = None) -> tuple[FlowMod, int]:
-    """Parse a flow. Returns the `FlowMod` and the flow formats that can express it. The table is `ALL_TABLES` if the text has none.
+    """Parse a flow. Returns the `FlowMod` and the flow formats that can express it. The table is `ALL_TABLES` if the
+    text has none.
 
-    Raises a ValueError that names the invalid part. If the actions are inconsistent with the match, the error's `__cause__` is an
-    `OpenFlowError`.
+    Raises a ValueError that names the invalid part. If the actions are inconsistent with the match, the error's
+    `__cause__` is an `OpenFlowError`.
     """
     head, tail = split_actions(text) if command < FlowCommand.DELETE else (text, "")
     if tail is None:
@@ -243,11 +275,15 @@ def parse_flow(text: str, command: FlowCommand = FlowCommand.ADD, names: Names =
     table = settings.setdefault("table", ALL_TABLES)
     offset = len(text) - len(tail)
     try:
-        actions, usable = _read_tail((tail, table, tuple([term for term in match.terms if term[0] in CHECKED_SLOTS])), names)
+        actions, usable = _read_tail(
+            (tail, table, tuple([term for term in match.terms if term[0] in CHECKED_SLOTS])), names
+        )
         if not formats & usable:
             raise OpenFlowError(Fault.OFPBAC_MATCH_INCONSISTENT, "no flow format can express this flow")
     except PlacedError as problem:
         raise PlacedError(problem, offset + problem.offset) from None
     except OpenFlowError as problem:
-        raise PlacedError(ValueError(f"actions are invalid with specified match ({problem.fault.name})"), offset) from problem
+        raise PlacedError(
+            ValueError(f"actions are invalid with specified match ({problem.fault.name})"), offset
+        ) from problem
     return FlowMod(match, actions, command, **settings), formats & usable

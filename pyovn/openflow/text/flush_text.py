@@ -11,8 +11,12 @@ if TYPE_CHECKING:
 
 _ADDRESSES = {"ct_nw_src": ("src", 4), "ct_nw_dst": ("dst", 4), "ct_ipv6_src": ("src", 6), "ct_ipv6_dst": ("dst", 6)}
 _NUMBERS = {
-    "ct_tp_src": "src_port", "ct_tp_dst": "dst_port", "icmp_id": "icmp_id", "icmp_type": "icmp_type", "icmp_code": "icmp_code",
-}  # fmt: skip
+    "ct_tp_src": "src_port",
+    "ct_tp_dst": "dst_port",
+    "icmp_id": "icmp_id",
+    "icmp_type": "icmp_type",
+    "icmp_code": "icmp_code",
+}
 _BITS = {"mark": 32, "labels": 128, "ct_nw_proto": 8, "icmp_type": 8, "icmp_code": 8}
 """The width in bits of each numeric argument; the default is 16."""
 
@@ -41,7 +45,10 @@ def parse_flush(words: Sequence[str]) -> CtFlush:
     family = max(families, default=0)
     protocol = max(protocols, default=0)
     require(len(families) <= 1 and len(protocols) <= 1, "the two directions have different protocols")
-    require(protocol in (1, 58) or not any(key.startswith("icmp") for direction in tuples for key in direction), "invalid L4 fields")
+    require(
+        protocol in (1, 58) or not any(key.startswith("icmp") for direction in tuples for key in direction),
+        "invalid L4 fields",
+    )
     return CtFlush(family, protocol, zone, original, reply, marks.get("mark"), marks.get("labels"))
 
 

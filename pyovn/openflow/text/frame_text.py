@@ -6,7 +6,13 @@ from pyovn.openflow.text.match_text import format_flow
 from pyovn.packet import slot
 from pyovn.packet.flow import dissect, empty_flow
 
-_CHECKSUMS = {6: ("tcp", 16, 2, 20), 17: ("udp", 6, 2, 8), 132: ("sctp", 8, 4, 12), 1: ("icmp", 2, 2, 8), 58: ("icmp6", 2, 2, 4)}
+_CHECKSUMS = {
+    6: ("tcp", 16, 2, 20),
+    17: ("udp", 6, 2, 8),
+    132: ("sctp", 8, 4, 12),
+    1: ("icmp", 2, 2, 8),
+    58: ("icmp6", 2, 2, 4),
+}
 """For each IP protocol number: the protocol's name, the offset and size of its checksum, and the size of its header."""
 
 

@@ -6,11 +6,28 @@ from pyovn.core.value import replace
 from pyovn.openflow import ports
 from pyovn.openflow.fields import ALL_FIELDS, FIELDS
 from pyovn.openflow.messages.flow_parts import ALL_GROUPS
-from pyovn.openflow.messages.groups import BUCKET_COMMANDS, BUCKET_NAMES, GROUP_TYPES, Bucket, GroupCommand, GroupMod, GroupType
+from pyovn.openflow.messages.groups import (
+    BUCKET_COMMANDS,
+    BUCKET_NAMES,
+    GROUP_TYPES,
+    Bucket,
+    GroupCommand,
+    GroupMod,
+    GroupType,
+)
 from pyovn.openflow.ports import parse_port
 from pyovn.openflow.text.flow_formats import ANY_FORMAT, formats_of
 from pyovn.openflow.text.flow_parse import action_formats, parse_checked_actions
-from pyovn.openflow.text.tokens import PlacedError, each_pair, integer, pairs, parse_number, require, split_list, split_pair
+from pyovn.openflow.text.tokens import (
+    PlacedError,
+    each_pair,
+    integer,
+    pairs,
+    parse_number,
+    require,
+    split_list,
+    split_pair,
+)
 from pyovn.openflow.text.value_text import parse_value
 from pyovn.openflow.versions import OF10, OF15
 
@@ -28,9 +45,12 @@ _LAST_ID = 0xFFFFFF00
 _WITH_BUCKET_IDS = formats_of((OF10, OF15))
 _WHOLE = (GroupCommand.ADD, GroupCommand.MODIFY, GroupCommand.ADD_OR_MODIFY)
 _OF_WHOLE_GROUPS = {
-    "type": "type is", "selection_method": "selection method is", "selection_method_param": "selection method param is",
-    "selection_param": "selection method param is", "fields": "fields are",
-}  # fmt: skip
+    "type": "type is",
+    "selection_method": "selection method is",
+    "selection_method_param": "selection method param is",
+    "selection_param": "selection method param is",
+    "fields": "fields are",
+}
 
 
 def _id(text: str, what: str, words: Mapping[int, str] | None = None) -> int:
@@ -65,7 +85,11 @@ def _setting(key: str, value: str, command: GroupCommand, names: Names) -> dict[
     if key == "selection_method":
         require(len(value.encode()) < 16, "selection method is longer than 15 bytes long")
         return {key: value}
-    return {"selection_fields": _selection(value, names)} if key == "fields" else {"selection_param": parse_number(value, 64)}
+    return (
+        {"selection_fields": _selection(value, names)}
+        if key == "fields"
+        else {"selection_param": parse_number(value, 64)}
+    )
 
 
 def _bucket(text: str, group: GroupMod, names: Names) -> Bucket:
@@ -84,24 +108,38 @@ def _bucket(text: str, group: GroupMod, names: Names) -> Bucket:
             actions.append(value if key in ("action", "actions") else part)
     require(actions, "bucket must specify actions")
     is_watching = "watch_port" in settings or "watch_group" in settings
-    require(is_watching or group.type is not GroupType.FAST_FAILOVER, "fast failover bucket requires watch_port or watch_group")
+    require(
+        is_watching or group.type is not GroupType.FAST_FAILOVER,
+        "fast failover bucket requires watch_port or watch_group",
+    )
     may_weigh = group.type is GroupType.SELECT or group.command is GroupCommand.INSERT_BUCKET
     require(may_weigh or not settings["weight"], "Only select groups can have bucket weights.")
     return Bucket(parse_checked_actions(",".join(actions), names), **settings)
 
 
 def parse_group(text: str, command: GroupCommand = GroupCommand.ADD, names: Names = None) -> tuple[GroupMod, int]:
-    """Parse a group. Returns the `GroupMod` and the flow formats that can express it. Raises ValueError, which names the invalid part."""
+    """Parse a group.
+
+    Returns the `GroupMod` and the flow formats that can express it. Raises ValueError, which names the invalid part.
+    """
     head, *texts = text.split("bucket=")
     require(not texts or command in (*_WHOLE, GroupCommand.INSERT_BUCKET), "bucket is not needed")
     settings: dict[str, Any] = {"group_id": ALL_GROUPS} if command is GroupCommand.DELETE and not text.strip() else {}
     each_pair(head, lambda key, value: settings.update(_setting(key, value, command, names)))
     require("group_id" in settings, "must specify a group_id")
     require("type" in settings or command not in _WHOLE, "must specify a type")
-    require("command_bucket_id" in settings or command is not GroupCommand.INSERT_BUCKET, "must specify a command bucket id")
+    require(
+        "command_bucket_id" in settings or command is not GroupCommand.INSERT_BUCKET, "must specify a command bucket id"
+    )
     group = GroupMod(command, **settings)
-    require(group.selection_method == "hash" or not group.selection_fields, 'fields may only be specified with "selection_method=hash"')
-    require(group.selection_method or not group.selection_param, 'selection_method_param is only allowed with "selection_method"')
+    require(
+        group.selection_method == "hash" or not group.selection_fields,
+        'fields may only be specified with "selection_method=hash"',
+    )
+    require(
+        group.selection_method or not group.selection_param,
+        'selection_method_param is only allowed with "selection_method"',
+    )
     require(group.type is not GroupType.INDIRECT or len(texts) <= 1, "Indirect groups can have at most one bucket.")
     formats = _WITH_BUCKET_IDS if command in BUCKET_COMMANDS or group.selection_method else ANY_FORMAT
     buckets = []

@@ -1,4 +1,7 @@
-"""Caches for printing and parsing. A host can have hundreds of thousands of flows, but they share few distinct words and actions."""
+"""Caches for printing and parsing.
+
+A host can have hundreds of thousands of flows, but they share few distinct words and actions.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,9 @@ class _UnknownNames(dict[int, str]):
 
 
 UNKNOWN_NAMES: Names = _UnknownNames()
-"""Names that raise `NeedsNames` if a parser looks one up. A result that was parsed with these holds for every switch."""
+"""Names that raise `NeedsNames` if a parser looks one up. A result that was parsed with these holds for
+every switch.
+"""
 
 
 def cached_parser(parse: Callable[[Any, Names], Parsed]) -> Callable[[Any, Names], Parsed]:

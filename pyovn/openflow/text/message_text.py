@@ -40,7 +40,11 @@ def format_bytes(data: bytes, how: Printing = _USUAL) -> str:
         if how.log and problem.module:
             how.log(problem.module, "WARN", problem.fact)
         return f"{title} ***decode error: {problem.fault.name}***\n".lstrip() + hex_dump(data)
-    return (title + body).removesuffix(" ").removesuffix("\n") + "\n" + (hex_dump(data) if how.verbosity >= _WITH_BYTES else "")
+    return (
+        (title + body).removesuffix(" ").removesuffix("\n")
+        + "\n"
+        + (hex_dump(data) if how.verbosity >= _WITH_BYTES else "")
+    )
 
 
 def _title_if_known(data: bytes) -> str:

@@ -3,7 +3,16 @@
 from __future__ import annotations
 
 from pyovn.core.value import replace
-from pyovn.openflow.messages.meters import BAND_TYPES, METER_FLAGS, METER_NAMES, REMARK_BAND, Band, MeterCommand, MeterFlag, MeterMod
+from pyovn.openflow.messages.meters import (
+    BAND_TYPES,
+    METER_FLAGS,
+    METER_NAMES,
+    REMARK_BAND,
+    Band,
+    MeterCommand,
+    MeterFlag,
+    MeterMod,
+)
 from pyovn.openflow.text.tokens import pairs, parse_number, require
 
 _BAND_KEYS = {"rate": ("rate", 32), "burst_size": ("burst", 32), "prec_level": ("prec_level", 8)}
@@ -27,7 +36,12 @@ def parse_meter(text: str, command: MeterCommand = MeterCommand.ADD) -> MeterMod
     require(meter_id, "must specify 'meter'")
     if not is_whole:
         return MeterMod(command, meter_id, 0)
-    return MeterMod(command, meter_id, flags if flags & MeterFlag.PKTPS else flags | MeterFlag.KBPS, _bands(rest.partition("=")[2], flags))
+    return MeterMod(
+        command,
+        meter_id,
+        flags if flags & MeterFlag.PKTPS else flags | MeterFlag.KBPS,
+        _bands(rest.partition("=")[2], flags),
+    )
 
 
 def _bands(text: str, flags: int) -> tuple[Band, ...]:

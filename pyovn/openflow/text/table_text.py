@@ -15,8 +15,9 @@ if TYPE_CHECKING:
 
 
 class FlowAbilities(Value, frozen=True):
-    """The features available to a table's flows. `write` and `apply` hold the action names and settable fields for Write-Actions and
-    Apply-Actions.
+    """The features available to a table's flows.
+
+    `write` and `apply` hold the action names and settable fields for Write-Actions and Apply-Actions.
     """
 
     next_tables: frozenset[int] = frozenset()
@@ -26,8 +27,8 @@ class FlowAbilities(Value, frozen=True):
 
 
 class TableAbilities(Value, frozen=True):
-    """The features of a table: preformatted `lines` of general settings, the features of ordinary flows (`hit`) and of the table-miss flow
-    (`miss`), and the fields that can be matched, wildcarded and masked.
+    """The features of a table: preformatted `lines` of general settings, the features of ordinary flows (`hit`) and of
+    the table-miss flow (`miss`), and the fields that can be matched, wildcarded and masked.
     """
 
     lines: tuple[str, ...] = ()
@@ -47,14 +48,18 @@ def _runs(numbers: Iterable[int]) -> Iterator[tuple[int, int]]:
 
 def _shortened(names: Iterable[str]) -> Iterator[str]:
     """Abbreviate related names, as in `eth_{src,dst}` and `reg0...reg7`."""
-    for stem, group in groupby(names, lambda name: name[: name.index("_") + 1] if "_" in name else name.rstrip("0123456789")):
+    for stem, group in groupby(
+        names, lambda name: name[: name.index("_") + 1] if "_" in name else name.rstrip("0123456789")
+    ):
         ends = [name.removeprefix(stem) for name in group]
         if len(ends) == 1:
             yield stem + ends[0]
         elif stem.endswith("_"):
             yield f"{stem}{{{','.join(_shortened(ends))}}}"
         else:
-            yield from (f"{stem}{first}" + (f"...{stem}{last}" if last > first else "") for first, last in _runs(map(int, ends)))
+            yield from (
+                f"{stem}{first}" + (f"...{stem}{last}" if last > first else "") for first, last in _runs(map(int, ends))
+            )
 
 
 def _fields(fields: frozenset[Field]) -> str:
@@ -98,13 +103,17 @@ def _table_lines(new: TableAbilities, old: TableAbilities) -> Iterator[str]:
     elif new.matched:
         yield "matching:"
         free = new.matched & new.wildcarded
-        ways = {"arbitrary mask": free & new.masked, "exact match or wildcard": free - new.masked, "must exact match": new.matched - free}
+        ways = {
+            "arbitrary mask": free & new.masked,
+            "exact match or wildcard": free - new.masked,
+            "must exact match": new.matched - free,
+        }
         yield from (f"  {title}: {_fields(fields)}" for title, fields in ways.items() if fields)
 
 
 def _without_goto_target(table: int, abilities: TableAbilities) -> TableAbilities:
-    """Remove `table` from the Goto-Table targets in the previous table's `abilities`, so that the two tables can be compared. A table
-    can never be its own target.
+    """Remove `table` from the Goto-Table targets in the previous table's `abilities`, so that the two tables can be
+    compared. A table can never be its own target.
     """
     hit, miss = (replace(each, next_tables=each.next_tables - {table}) for each in (abilities.hit, abilities.miss))
     return replace(abilities, hit=hit, miss=miss)
@@ -112,12 +121,19 @@ def _without_goto_target(table: int, abilities: TableAbilities) -> TableAbilitie
 
 def _ditto(tables: list[int]) -> str:
     return (
-        "" if not tables else f"\n  table {tables[0]}: ditto\n" if len(tables) == 1 else f"\n  tables {tables[0]}...{tables[-1]}: ditto\n"
+        ""
+        if not tables
+        else f"\n  table {tables[0]}: ditto\n"
+        if len(tables) == 1
+        else f"\n  tables {tables[0]}...{tables[-1]}: ditto\n"
     )
 
 
 def format_tables(tables: Iterable[tuple[int, str, str, TableAbilities]]) -> str:
-    """Format tables, each given as (number, name, line of counters or "", abilities). Runs of identical tables are printed as "ditto"."""
+    """Format tables, each given as (number, name, line of counters or "", abilities).
+
+    Runs of identical tables are printed as "ditto".
+    """
     text = ""
     old_counters = None
     old = TableAbilities()

@@ -40,7 +40,10 @@ def split_list(text: str) -> list[tuple[int, str]]:
 
 
 def split_pair(part: str) -> tuple[str, str]:
-    """Key and value of `key=value`, `key:value`, `key(value)` or `key`. Text after the parentheses stays in the value."""
+    """Key and value of `key=value`, `key:value`, `key(value)` or `key`.
+
+    Text after the parentheses stays in the value.
+    """
     key, _, value = part.partition("=")
     if ":" not in key and "(" not in key:
         return key, value
@@ -56,7 +59,10 @@ def pairs(text: str) -> list[tuple[str, str]]:
 
 
 def each_pair(text: str, take: Callable[[str, str], object]) -> None:
-    """Call `take` with each key and value of a list. A ValueError from `take` is raised as a `PlacedError` with the item's offset."""
+    """Call `take` with each key and value of a list.
+
+    A ValueError from `take` is raised as a `PlacedError` with the item's offset.
+    """
     for offset, part in split_list(text):
         try:
             take(*split_pair(part))
@@ -67,17 +73,26 @@ def each_pair(text: str, take: Callable[[str, str], object]) -> None:
 def integer(text: str) -> int | None:
     """A decimal, hexadecimal (0x1f) or octal (017) number; None for other text."""
     try:
-        return int(text, 8 if text.isdecimal() and text[0] == "0" else 0) if text.isascii() and "_" not in text else None
+        return (
+            int(text, 8 if text.isdecimal() and text[0] == "0" else 0) if text.isascii() and "_" not in text else None
+        )
     except ValueError:
         return None
 
 
 def parse_number(text: str, bits: int = 32, name: str = "") -> int:
-    """Parse a number of at most `bits` bits. If `bits` is 32 or more, -1 means all ones. `name` appears in the error message."""
+    """Parse a number of at most `bits` bits.
+
+    If `bits` is 32 or more, -1 means all ones. `name` appears in the error message.
+    """
     number = (1 << bits) - 1 if text == "-1" and bits >= 32 else integer(text)
     if number is None or number >> bits:
         raise ValueError(
-            f'invalid {name} "{text}"' if name else f"invalid numeric format {text}" if text else "missing required numeric argument"
+            f'invalid {name} "{text}"'
+            if name
+            else f"invalid numeric format {text}"
+            if text
+            else "missing required numeric argument"
         )
     return number
 

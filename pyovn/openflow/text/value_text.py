@@ -17,8 +17,8 @@ if TYPE_CHECKING:
 
 CT_STATES = {0x01: "new", 0x02: "est", 0x04: "rel", 0x08: "rpl", 0x10: "inv", 0x20: "trk", 0x40: "snat", 0x80: "dnat"}
 TCP_FLAGS = {
-    0x001: "fin", 0x002: "syn", 0x004: "rst", 0x008: "psh", 0x010: "ack", 0x020: "urg", 0x040: "ece", 0x080: "cwr", 0x100: "ns",
-    0x200: "[200]", 0x400: "[400]", 0x800: "[800]",
+    0x001: "fin", 0x002: "syn", 0x004: "rst", 0x008: "psh", 0x010: "ack", 0x020: "urg", 0x040: "ece", 0x080: "cwr",
+    0x100: "ns", 0x200: "[200]", 0x400: "[400]", 0x800: "[800]",
 }  # fmt: skip
 TUNNEL_FLAGS = {1: "oam", 2: "df", 4: "csum", 8: "key"}
 FRAGMENTS = {"no": (0, 3), "yes": (1, 1), "first": (1, 3), "later": (3, 3), "not_later": (0, 2)}
@@ -136,7 +136,9 @@ def _parse_address(text: str, bits: int, address: Callable[[str], int]) -> tuple
     if slash and (bits == 48 or not mask.isdecimal()):
         return address(value), address(mask)
     length = int(mask) if slash else bits
-    require(length <= bits, f"{text}: IPv{4 if bits == 32 else 6} network prefix bits not between 0 and {bits}, inclusive")
+    require(
+        length <= bits, f"{text}: IPv{4 if bits == 32 else 6} network prefix bits not between 0 and {bits}, inclusive"
+    )
     return address(value), (1 << bits) - (1 << bits - length)
 
 
@@ -150,11 +152,17 @@ def _parse_numbers(text: str, field: Field) -> tuple[int, int]:
             raise ValueError(f"{text}: bad syntax for {field.name} {what}")
         require(not number >> 8 * field.size, f"{text}: {what} too large for {field.size}-byte field {field.name}")
         numbers.append(number)
-    require(field.maskable or numbers[1:] in ([], [0], [(1 << 8 * field.size) - 1]), f"{text}: invalid mask for field {field.name}")
+    require(
+        field.maskable or numbers[1:] in ([], [0], [(1 << 8 * field.size) - 1]),
+        f"{text}: invalid mask for field {field.name}",
+    )
     # Ignore bit 0x1000, with which OpenFlow's vlan_vid marks a tagged packet, because dl_vlan already implies a tag.
     if field.name == "dl_vlan":
         numbers[0] &= ~0x1000
-    require(not numbers[0] >> (13 if field.name == "vlan_vid" else field.bits), f"{text} is not a valid value for field {field.name}")
+    require(
+        not numbers[0] >> (13 if field.name == "vlan_vid" else field.bits),
+        f"{text} is not a valid value for field {field.name}",
+    )
     return numbers[0], numbers[1] if numbers[1:] else field.full
 
 
@@ -183,9 +191,10 @@ def _parse_flags(text: str, names: Mapping[int, str], full: int, kind: str) -> t
 
 
 _FLAGS = {
-    Format.CT_STATE: (CT_STATES, 0xFF, "ct_state"), Format.TCP_FLAGS: (TCP_FLAGS, 0xFFF, "TCP"),
+    Format.CT_STATE: (CT_STATES, 0xFF, "ct_state"),
+    Format.TCP_FLAGS: (TCP_FLAGS, 0xFFF, "TCP"),
     Format.TUNNEL_FLAGS: (TUNNEL_FLAGS, 1, "tunnel"),
-}  # fmt: skip
+}
 _ADDRESSES = {Format.MAC: parse_mac, Format.IPV4: parse_ipv4, Format.IPV6: parse_ipv6}
 
 
@@ -196,7 +205,10 @@ def parse_value(field: Field, text: str, names: Names = None) -> tuple[int, int]
     if field.format in _FLAGS:
         return _parse_flags(text, *_FLAGS[field.format])
     if field.format is Format.FRAG:
-        require(text in FRAGMENTS, f'{text}: unknown fragment type (valid types are "no", "yes", "first", "later", "not_later")')
+        require(
+            text in FRAGMENTS,
+            f'{text}: unknown fragment type (valid types are "no", "yes", "first", "later", "not_later")',
+        )
         return FRAGMENTS[text]
     if field.format is Format.PORT:
         return parse_port(text, names, f"{{}}: invalid or unknown port for {field.name}"), field.full

@@ -34,7 +34,10 @@ def format_entries(data: bytes) -> str:
 
 
 def parse_entries(text: str) -> bytes:
-    """The inverse of `format_entries`; a header may also be given in hexadecimal. ValueError names the part that is wrong."""
+    """The inverse of `format_entries`; a header may also be given in hexadecimal.
+
+    ValueError names the part that is wrong.
+    """
     data = b""
     for part in [] if text == "<any>" else filter(None, (part.strip(", ") for part in text.split(")"))):
         name, _, digits = part.partition("(")
@@ -56,7 +59,17 @@ def format_match10(data: bytes, names: Names) -> str:
     if word:
         asked.pop("dl_type")
         asked.pop("nw_proto" if PROTOCOLS[word][1] else "", None)
-    renamed = {"nw_proto": "arp_op"} if word.endswith("arp") else {"tp_src": "icmp_type", "tp_dst": "icmp_code"} if word == "icmp" else {}
+    renamed = (
+        {"nw_proto": "arp_op"}
+        if word.endswith("arp")
+        else {"tp_src": "icmp_type", "tp_dst": "icmp_code"}
+        if word == "icmp"
+        else {}
+    )
     order = "in_port dl_vlan dl_vlan_pcp dl_src dl_dst dl_type nw_src nw_dst nw_proto nw_tos tp_src tp_dst"
-    parts = [f"{renamed.get(name, name)}={format_value(FIELDS[name], *asked[name], names)}" for name in order.split() if name in asked]
+    parts = [
+        f"{renamed.get(name, name)}={format_value(FIELDS[name], *asked[name], names)}"
+        for name in order.split()
+        if name in asked
+    ]
     return ",".join(filter(None, [word, *parts]))

@@ -1,4 +1,7 @@
-"""The error types and codes of each version. Many errors began as experimenter errors, and were renumbered in the standard."""
+"""The error types and codes of each version.
+
+Many errors began as experimenter errors, and were renumbered in the standard.
+"""
 
 from __future__ import annotations
 
@@ -12,18 +15,21 @@ ErrorNumbers = tuple[int, int, int]
 
 _NEVER = OF15 + 1
 _SINCE = {
-    "OFPHFC_INCOMPATIBLE": OF10, "OFPBRC_BAD_TABLE_ID": OF11, "OFPBRC_IS_SECONDARY": OF12, "OFPBRC_MULTIPART_BUFFER_OVERFLOW": OF13,
-    "OFPBRC_MULTIPART_REQUEST_TIMEOUT": OF14, "OFPBRC_MULTIPART_BAD_SCHED": OF15, "OFPBAC_BAD_TYPE": OF10, "OFPBAC_BAD_OUT_GROUP": OF11,
+    "OFPHFC_INCOMPATIBLE": OF10, "OFPBRC_BAD_TABLE_ID": OF11, "OFPBRC_IS_SECONDARY": OF12,
+    "OFPBRC_MULTIPART_BUFFER_OVERFLOW": OF13, "OFPBRC_MULTIPART_REQUEST_TIMEOUT": OF14,
+    "OFPBRC_MULTIPART_BAD_SCHED": OF15, "OFPBAC_BAD_TYPE": OF10, "OFPBAC_BAD_OUT_GROUP": OF11,
     "OFPBAC_BAD_SET_TYPE": OF12, "OFPBAC_BAD_SET_MASK": OF15, "OFPBIC_UNKNOWN_INST": OF11, "OFPBIC_BAD_EXP_TYPE": OF12,
-    "OFPBIC_DUP_INST": OF14, "OFPBMC_BAD_TYPE": OF11, "OFPBMC_BAD_MASK": OF12, "OFPFMFC_UNKNOWN": OF11, "OFPFMFC_BAD_FLAGS": OF12,
-    "OFPFMFC_CANT_SYNC": OF14, "OFPFMFC_BAD_EMERG_TIMEOUT": _NEVER, "OFPGMFC_GROUP_EXISTS": OF11, "OFPGMFC_CHAINED_GROUP": OF12,
-    "OFPGMFC_UNKNOWN_BUCKET": OF15, "OFPPMFC_BAD_PORT": OF11, "OFPPMFC_EPERM": OF12, "OFPTMFC_BAD_TABLE": OF11, "OFPTMFC_EPERM": OF12,
-    "OFPQOFC_BAD_PORT": OF11, "OFPSCFC_EPERM": OF12, "OFPRRFC_ID_UNSUP": OF15, "OFPMMFC_UNKNOWN": OF13, "OFPTFFC_BAD_CAPA": OF15,
-    "OFPBPC_BAD_TYPE": OF14, "OFPBFC_SCHED_NOT_SUPPORTED": OF15, "NXBRC_NXM_INVALID": OF12, "OFPBFC_BAD_VERSION": OF14,
-    "NXR_NOT_SUPPORTED": OF12, "NXBAC_BAD_HEADER_TYPE": OF13, "NXBAC_CT_DATAPATH_SUPPORT": OF12, "NXTFFC_DUP_TABLE": OF13,
+    "OFPBIC_DUP_INST": OF14, "OFPBMC_BAD_TYPE": OF11, "OFPBMC_BAD_MASK": OF12, "OFPFMFC_UNKNOWN": OF11,
+    "OFPFMFC_BAD_FLAGS": OF12, "OFPFMFC_CANT_SYNC": OF14, "OFPFMFC_BAD_EMERG_TIMEOUT": _NEVER,
+    "OFPGMFC_GROUP_EXISTS": OF11, "OFPGMFC_CHAINED_GROUP": OF12, "OFPGMFC_UNKNOWN_BUCKET": OF15,
+    "OFPPMFC_BAD_PORT": OF11, "OFPPMFC_EPERM": OF12, "OFPTMFC_BAD_TABLE": OF11, "OFPTMFC_EPERM": OF12,
+    "OFPQOFC_BAD_PORT": OF11, "OFPSCFC_EPERM": OF12, "OFPRRFC_ID_UNSUP": OF15, "OFPMMFC_UNKNOWN": OF13,
+    "OFPTFFC_BAD_CAPA": OF15, "OFPBPC_BAD_TYPE": OF14, "OFPBFC_SCHED_NOT_SUPPORTED": OF15, "NXBRC_NXM_INVALID": OF12,
+    "OFPBFC_BAD_VERSION": OF14, "NXR_NOT_SUPPORTED": OF12, "NXBAC_BAD_HEADER_TYPE": OF13,
+    "NXBAC_CT_DATAPATH_SUPPORT": OF12, "NXTFFC_DUP_TABLE": OF13,
 }  # fmt: skip
-"""The first OpenFlow version in which an error has the type and code that `Fault` gives it. Each entry also applies to the following
-members of `Fault`, up to the next entry.
+"""The first OpenFlow version in which an error has the type and code that `Fault` gives it. Each entry also applies to
+the following members of `Fault`, up to the next entry.
 """
 
 _EARLIER: dict[Fault, dict[str, ErrorNumbers]] = {
@@ -141,14 +147,17 @@ def _table(version: int) -> dict[ErrorNumbers, ErrorNumbers | None]:
     since = OF10
     for fault in Fault:
         since = _SINCE.get(fault.name, since)
-        earlier = (numbers for versions, numbers in _EARLIER.get(fault, {}).items() if version in version_range(versions))
+        earlier = (
+            numbers for versions, numbers in _EARLIER.get(fault, {}).items() if version in version_range(versions)
+        )
         table[fault.value] = fault.value if version >= since else next(earlier, None)
     return table
 
 
 def numbers_in(latest: ErrorNumbers, version: int) -> ErrorNumbers | None:
-    """Translate an error's latest numbers to those of `version`, or None if that version lacks the error. Unknown numbers are returned
-    unchanged.
+    """Translate an error's latest numbers to those of `version`, or None if that version lacks the error.
+
+    Unknown numbers are returned unchanged.
     """
     return _table(min(version, OF15)).get(latest, latest)
 

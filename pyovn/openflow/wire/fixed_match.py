@@ -1,5 +1,6 @@
-"""Encodes and decodes the matches of OpenFlow 1.0 and 1.1. They are fixed structures with a few fields and a bitmap of the wildcarded
-fields.
+"""Encodes and decodes the matches of OpenFlow 1.0 and 1.1.
+
+They are fixed structures with a few fields and a bitmap of the wildcarded fields.
 """
 
 from __future__ import annotations
@@ -20,28 +21,31 @@ _NO_VLAN = 0xFFFF
 _ANY_VLAN = 0xFFFE
 STRUCTURES = {
     OF10: FixedPart(
-        "wildcards:I in_port:H dl_src:mac dl_dst:mac dl_vlan:H dl_vlan_pcp:B x dl_type:H nw_tos:B nw_proto:B 2x nw_src:I nw_dst:I "
-        "tp_src:H tp_dst:H", {},
+        "wildcards:I in_port:H dl_src:mac dl_dst:mac dl_vlan:H dl_vlan_pcp:B x dl_type:H nw_tos:B nw_proto:B 2x "
+        "nw_src:I nw_dst:I tp_src:H tp_dst:H",
+        {},
     ),
     OF11: FixedPart(
-        "2x length:H in_port:I wildcards:I dl_src:mac ~dl_src:mac dl_dst:mac ~dl_dst:mac dl_vlan:H dl_vlan_pcp:B x dl_type:H nw_tos:B "
-        "nw_proto:B nw_src:I ~nw_src:I nw_dst:I ~nw_dst:I tp_src:H tp_dst:H mpls_label:I mpls_tc:B 3x metadata:Q ~metadata:Q", {},
+        "2x length:H in_port:I wildcards:I dl_src:mac ~dl_src:mac dl_dst:mac ~dl_dst:mac dl_vlan:H dl_vlan_pcp:B x "
+        "dl_type:H nw_tos:B nw_proto:B nw_src:I ~nw_src:I nw_dst:I ~nw_dst:I tp_src:H tp_dst:H mpls_label:I mpls_tc:B "
+        "3x metadata:Q ~metadata:Q",
+        {},
     ),
-}  # fmt: skip
+}
 """The match structure of each version. A member `~name` is the inverted mask of the field `name`."""
 WILDCARD_BITS = {
     OF10: {
-        "in_port": 0, "dl_vlan": 1, "dl_src": 2, "dl_dst": 3, "dl_type": 4, "nw_proto": 5, "tp_src": 6, "tp_dst": 7, "dl_vlan_pcp": 20,
-        "nw_tos": 21,
+        "in_port": 0, "dl_vlan": 1, "dl_src": 2, "dl_dst": 3, "dl_type": 4, "nw_proto": 5, "tp_src": 6, "tp_dst": 7,
+        "dl_vlan_pcp": 20, "nw_tos": 21,
     },
     OF11: {
-        "in_port": 0, "dl_vlan": 1, "dl_vlan_pcp": 2, "dl_type": 3, "nw_tos": 4, "nw_proto": 5, "tp_src": 6, "tp_dst": 7, "mpls_label": 8,
-        "mpls_tc": 9,
+        "in_port": 0, "dl_vlan": 1, "dl_vlan_pcp": 2, "dl_type": 3, "nw_tos": 4, "nw_proto": 5, "tp_src": 6,
+        "tp_dst": 7, "mpls_label": 8, "mpls_tc": 9,
     },
 }  # fmt: skip
 _PREFIXES10 = {"nw_src": 8, "nw_dst": 14}
-"""OpenFlow 1.0's `wildcards` holds, for each IPv4 address, the number of wildcarded low bits. These are the bit offsets of the two
-counts.
+"""OpenFlow 1.0's `wildcards` holds, for each IPv4 address, the number of wildcarded low bits. These are the bit offsets
+of the two counts.
 """
 _MASKED11 = ("dl_src", "dl_dst", "nw_src", "nw_dst", "metadata")
 
@@ -72,16 +76,23 @@ def read_fixed(data: bytes, at: int, version: int) -> dict[str, tuple[int, int]]
     structure.read(data, at, version, members)
     if members.get("length", structure.size) != structure.size:
         raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"match has length {members['length']} instead of {structure.size}")
-    masks = {name: FIELDS[name].full for name, bit in WILDCARD_BITS[version].items() if not members["wildcards"] >> bit & 1}
+    masks = {
+        name: FIELDS[name].full for name, bit in WILDCARD_BITS[version].items() if not members["wildcards"] >> bit & 1
+    }
     if version == OF10:
-        masks.update({name: ONES32 << (members["wildcards"] >> shift & 63) & ONES32 for name, shift in _PREFIXES10.items()})
+        masks.update(
+            {name: ONES32 << (members["wildcards"] >> shift & 63) & ONES32 for name, shift in _PREFIXES10.items()}
+        )
     else:
         masks.update({name: FIELDS[name].full ^ members[f"~{name}"] for name in _MASKED11})
     return {name: (members[name], masks[name]) for name in members if masks.get(name)}
 
 
 def decode_fixed(data: bytes, at: int, version: int) -> tuple[Match, int]:
-    """Decode a match, and return it with its end offset. An OpenFlow 1.0 match may lack prerequisites; see `normalized`."""
+    """Decode a match, and return it with its end offset.
+
+    An OpenFlow 1.0 match may lack prerequisites; see `normalized`.
+    """
     asked = read_fixed(data, at, version)
     vid = asked.get("dl_vlan", (None, 0))[0]
     if vid == _NO_VLAN or (vid is None and version == OF11):

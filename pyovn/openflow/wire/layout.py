@@ -2,9 +2,10 @@
 
     WireLayout(MeterConfig, "length:H flags:H meter_id:I", entries("bands", BAND))
 
-A string lists fixed-size members as `name:code`, with the codes of `struct` or of `CODES`, and padding as `4x`. A name is either an
-attribute of the class or an auxiliary value for other parts; `length` is the size of the whole structure. Parts are read from first to
-last but written from last to first, so a variable part can read its size from an earlier member, and set that member when writing.
+A string lists fixed-size members as `name:code`, with the codes of `struct` or of `CODES`, and padding as `4x`. A name
+is either an attribute of the class or an auxiliary value for other parts; `length` is the size of the whole structure.
+Parts are read from first to last but written from last to first, so a variable part can read its size from an earlier
+member, and set that member when writing.
 """
 
 from __future__ import annotations
@@ -45,8 +46,9 @@ def optional(absent: int) -> Conversion:
 
 
 def one_of(kind: Callable[[int], int], fault: Fault, offset: int = 0) -> Conversion:
-    """The conversion between a wire value and the enumeration `kind`, whose members equal the wire value plus `offset`. An unknown wire
-    value raises `OpenFlowError` with `fault`.
+    """The conversion between a wire value and the enumeration `kind`, whose members equal the wire value plus `offset`.
+
+    An unknown wire value raises `OpenFlowError` with `fault`.
     """
 
     def read(number: int) -> int:
@@ -68,17 +70,26 @@ def _integer(size: int) -> tuple[str, Conversion]:
 
 
 CODES: dict[str, tuple[str, Conversion]] = {
-    "port": ("I", (narrow, ports.to_wide)), "mac": _integer(6), "u128": _integer(16), "buffer": ("I", optional(ONES32)),
-}  # fmt: skip
+    "port": ("I", (narrow, ports.to_wide)),
+    "mac": _integer(6),
+    "u128": _integer(16),
+    "buffer": ("I", optional(ONES32)),
+}
 
 
 def _member(code: str) -> tuple[str, Conversion | None]:
-    """Translate a member's type code to a `struct` format and a conversion. `16s` is a null-terminated string, and `4I` is a tuple."""
+    """Translate a member's type code to a `struct` format and a conversion.
+
+    `16s` is a null-terminated string, and `4I` is a tuple.
+    """
     if len(code) == 1 or code in CODES:
         return CODES.get(code, (code, None))
     inner = Struct(">" + code)
     if code[-1] == "s":
-        return code, (lambda data: data.partition(b"\0")[0].decode(errors="replace"), lambda text: text.encode()[: inner.size - 1])
+        return code, (
+            lambda data: data.partition(b"\0")[0].decode(errors="replace"),
+            lambda text: text.encode()[: inner.size - 1],
+        )
     return f"{inner.size}s", (inner.unpack, lambda values: inner.pack(*values))
 
 
@@ -129,14 +140,20 @@ class FixedPart(WirePart):
 
 
 class CodedPart(WirePart):
-    """A member of a wire structure with its own encoder and decoder. It occupies the remaining bytes, or `size` bytes; `size` is a
-    number, or the name of the member that holds the size.
+    """A member of a wire structure with its own encoder and decoder.
+
+    It occupies the remaining bytes, or `size` bytes; `size` is a number, or the name of the member that holds the size.
     """
 
     def __init__(
-        self, name: str, decode: Callable[[bytes, int], Any], encode: Callable[[Any, int], bytes], size: str | int = "",
-        *, padded: bool = False,
-    ) -> None:  # fmt: skip
+        self,
+        name: str,
+        decode: Callable[[bytes, int], Any],
+        encode: Callable[[Any, int], bytes],
+        size: str | int = "",
+        *,
+        padded: bool = False,
+    ) -> None:
         self.name = name
         self._decode = decode
         self._encode = encode
@@ -147,7 +164,9 @@ class CodedPart(WirePart):
         size: int = self._size if isinstance(self._size, int) else members[self._size] if self._size else len(data) - at
         end = at + size + -size % self._unit
         if end > len(data):
-            raise OpenFlowError(Fault.OFPBRC_BAD_LEN, f"{self.name} is truncated: length {size}, with {len(data) - at} bytes left")
+            raise OpenFlowError(
+                Fault.OFPBRC_BAD_LEN, f"{self.name} is truncated: length {size}, with {len(data) - at} bytes left"
+            )
         members[self.name] = self._decode(data[at : at + size], version)
         return end
 
@@ -166,15 +185,22 @@ def raw(name: str, size: str = "", *, padded: bool = False) -> CodedPart:
 def rows(name: str, codes: str) -> CodedPart:
     """A member that holds the remaining bytes as tuples of numbers."""
     row = Struct(">" + codes)
-    return CodedPart(name, lambda data, _: tuple(row.iter_unpack(data)), lambda found, _: b"".join(row.pack(*each) for each in found))
+    return CodedPart(
+        name, lambda data, _: tuple(row.iter_unpack(data)), lambda found, _: b"".join(row.pack(*each) for each in found)
+    )
 
 
 class Derived(WirePart):
-    """A `WirePart` that occupies no bytes, and only checks or computes members. Its `read` hook runs after the preceding parts have
-    been read. Its `write` hook runs before those parts are written.
+    """A `WirePart` that occupies no bytes, and only checks or computes members.
+
+    Its `read` hook runs after the preceding parts have been read. Its `write` hook runs before those parts are written.
     """
 
-    def __init__(self, read: Callable[[Members, int], object] | None = None, write: Callable[[Members, int], object] | None = None) -> None:
+    def __init__(
+        self,
+        read: Callable[[Members, int], object] | None = None,
+        write: Callable[[Members, int], object] | None = None,
+    ) -> None:
         self._read = read
         self._write = write
 
@@ -195,13 +221,16 @@ def implied(**values: object) -> Derived:
 
 
 class PropertyList(WirePart):
-    """Encodes the remaining bytes of a structure as properties (type, length, value). `parts` is keyed by property type.
+    """Encodes the remaining bytes of a structure as properties (type, length, value). `parts` is keyed by property
+    type.
 
-    A property is not written if its first member has the value in `absent`. Unknown properties are skipped. If `strict` is set, they
-    are errors instead, and `strict` is the list's name in the error message.
+    A property is not written if its first member has the value in `absent`. Unknown properties are skipped. If `strict`
+    is set, they are errors instead, and `strict` is the list's name in the error message.
     """
 
-    def __init__(self, parts: Mapping[int, str | WirePart], absent: Mapping[str, object] | None = None, strict: str = "") -> None:
+    def __init__(
+        self, parts: Mapping[int, str | WirePart], absent: Mapping[str, object] | None = None, strict: str = ""
+    ) -> None:
         self._parts = {kind: FixedPart(part, {}) if isinstance(part, str) else part for kind, part in parts.items()}
         self._absent = absent or {}
         self._strict = strict
@@ -211,7 +240,9 @@ class PropertyList(WirePart):
         for kind, payload in read_properties(data[at:]):
             part = self._parts.get(kind)
             if isinstance(part, FixedPart) and part.size != len(payload):
-                raise OpenFlowError(Fault.OFPBPC_BAD_LEN, f"property {kind} has {len(payload)} bytes instead of {part.size}")
+                raise OpenFlowError(
+                    Fault.OFPBPC_BAD_LEN, f"property {kind} has {len(payload)} bytes instead of {part.size}"
+                )
             if part:
                 part.read(payload, 0, version, members)
             elif self._strict:
@@ -219,7 +250,9 @@ class PropertyList(WirePart):
         return len(data)
 
     def write(self, members: Members, version: int) -> bytes:
-        present = ((kind, part) for kind, part in self._parts.items() if members[part.name] != self._absent.get(part.name, ...))
+        present = (
+            (kind, part) for kind, part in self._parts.items() if members[part.name] != self._absent.get(part.name, ...)
+        )
         return b"".join(encode_property(kind, part.write(members, version)) for kind, part in present)
 
 
@@ -237,7 +270,10 @@ class WireLayout:
         return self._parts
 
     def read(self, data: bytes, start: int, version: int, **members: Any) -> tuple[Any, int]:
-        """Decode the value at `start`, and return it with its end offset. Raises `struct.error` if the data is too short."""
+        """Decode the value at `start`, and return it with its end offset.
+
+        Raises `struct.error` if the data is too short.
+        """
         at = start
         end = 0
         for part in self._parts or self._analysed():
@@ -245,7 +281,9 @@ class WireLayout:
             if "length" in members:
                 end = start + members.pop("length")
                 if not at <= end <= len(data):
-                    raise error(f"bad length {end - start} for {self.kind.__name__}, with {len(data) - start} bytes left")
+                    raise error(
+                        f"bad length {end - start} for {self.kind.__name__}, with {len(data) - start} bytes left"
+                    )
                 data = data[start:end]
                 at = at - start
         return self.kind(**{name: members[name] for name in self.kind.__struct_fields__ if name in members}), end or at

@@ -1,8 +1,8 @@
 """Encodes and decodes matches as NXM and OXM entries (OpenFlow 1.5.1, 7.2.3).
 
-Most matches of a network have the same fields and masks and differ only in values. For each combination of fields and masks, the
-encoding with all values zero is computed once and cached as one big integer (`_Plan`). Encoding a match then only shifts its values
-into that integer. A "term" is one (slot, value, mask) of `Match.terms`.
+Most matches of a network have the same fields and masks and differ only in values. For each combination of fields and
+masks, the encoding with all values zero is computed once and cached as one big integer (`_Plan`). Encoding a match then
+only shifts its values into that integer. A "term" is one (slot, value, mask) of `Match.terms`.
 """
 
 from __future__ import annotations
@@ -33,11 +33,11 @@ _DECIDING = {slot.ETH_TYPE: 0xFFFF, slot.NW_PROTO: 0xFF, slot.VLAN_TCI: slot.VLA
 _MAX_PLANS = 4096
 _WHOLE_OPTION = (1 << 992) - 1
 _ORDER = (
-    " packet_type dp_hash recirc_id conj_id in_port actset_output eth_src eth_dst eth_type vlan_tci mpls_tc mpls_bos mpls_ttl mpls_label"
-    " ip_src ip_dst ipv6_src ipv6_dst ip_frag ip_dscp nw_ecn nw_ttl ipv6_label nw_proto ports tcp_flags nd_reserved nd_target"
-    " nd_options_type nd_sll nd_tll arp_op arp_spa arp_tpa arp_sha arp_tha tun_id tun_flags tun_src tun_dst tun_ipv6_src tun_ipv6_dst"
-    " tun_gbp_id tun_gbp_flags tun_metadata reg pkt_mark ct_state ct_zone ct_mark ct_label ct_nw_src ct_ipv6_src ct_nw_dst ct_ipv6_dst"
-    " ct_nw_proto ct_tp_src ct_tp_dst metadata "
+    " packet_type dp_hash recirc_id conj_id in_port actset_output eth_src eth_dst eth_type vlan_tci mpls_tc mpls_bos "
+    "mpls_ttl mpls_label ip_src ip_dst ipv6_src ipv6_dst ip_frag ip_dscp nw_ecn nw_ttl ipv6_label nw_proto ports "
+    "tcp_flags nd_reserved nd_target nd_options_type nd_sll nd_tll arp_op arp_spa arp_tpa arp_sha arp_tha tun_id "
+    "tun_flags tun_src tun_dst tun_ipv6_src tun_ipv6_dst tun_gbp_id tun_gbp_flags tun_metadata reg pkt_mark ct_state "
+    "ct_zone ct_mark ct_label ct_nw_src ct_ipv6_src ct_nw_dst ct_ipv6_dst ct_nw_proto ct_tp_src ct_tp_dst metadata "
 )
 """The order of entries, which is Open vSwitch's: prerequisites come before the fields that need them."""
 
@@ -52,15 +52,19 @@ class _Plan(Value, frozen=True):
     size: int
     """The size of the encoded entries in bytes."""
     ports: tuple[tuple[int, int], ...]
-    """(Index of the term, left shift) for each port that is encoded in 32 bits, because reserved port numbers must then be translated."""
+    """(Index of the term, left shift) for each port that is encoded in 32 bits, because reserved port numbers must then
+    be translated.
+    """
 
 
 _METADATA = FIELDS["metadata"]
 _but_metadata: dict[tuple[object, ...], tuple[bytes, bytes]] = clearable_dict()
-"""A cache for matches with `metadata`: the encoded bytes before and after its value, keyed by the other terms and the version."""
+"""A cache for matches with `metadata`: the encoded bytes before and after its value, keyed by the other terms and the
+version.
+"""
 _read: dict[bytes, tuple[str | None, tuple[Term, ...]] | None] = clearable_dict()
-"""A cache of decoded match entries, keyed by their bytes. Most addresses never recur, so the first occurrence stores only None and the
-second stores the result.
+"""A cache of decoded match entries, keyed by their bytes. Most addresses never recur, so the first occurrence stores
+only None and the second stores the result.
 """
 _METADATA_HEADER = bytes.fromhex("80000408")
 _before_metadata: dict[bytes, tuple[Term, ...]] = clearable_dict()
@@ -95,10 +99,15 @@ def encode_fields(match: Match, version: int = OF15, *, oxm: bool = True) -> byt
 
 
 def _deciding_bits(match: Match) -> tuple[tuple[int, int], ...]:
-    """(Index, mask of the relevant bits) for each term whose value affects the layout. That includes unmasked tunnel options, because
-    their encoded length depends on the value.
+    """(Index, mask of the relevant bits) for each term whose value affects the layout.
+
+    That includes unmasked tunnel options, because their encoded length depends on the value.
     """
-    return tuple((n, _DECIDING.get(at, mask)) for n, (at, _, mask) in enumerate(match.terms) if at in _DECIDING or mask == _WHOLE_OPTION)
+    return tuple(
+        (n, _DECIDING.get(at, mask))
+        for n, (at, _, mask) in enumerate(match.terms)
+        if at in _DECIDING or mask == _WHOLE_OPTION
+    )
 
 
 def _remember(key: tuple[object, ...], match: Match, version: int) -> _Plan:
@@ -110,8 +119,8 @@ def _remember(key: tuple[object, ...], match: Match, version: int) -> _Plan:
 
 
 class _Entry(Value, frozen=True):
-    """One NXM or OXM entry to encode: its header, the index of its term in `Match.terms`, its bit position within that term, and its
-    masks.
+    """One NXM or OXM entry to encode: its header, the index of its term in `Match.terms`, its bit position within that
+    term, and its masks.
     """
 
     header: Header
@@ -130,8 +139,8 @@ def _plan(match: Match, version: int) -> _Plan:
         width = header.size
         full = entry.full
         if width == 124:
-            # Leave out the leading zero bytes of a tunnel option, because Open vSwitch truncates a value that is longer than the
-            # option's TLV mapping.
+            # Leave out the leading zero bytes of a tunnel option, because Open vSwitch truncates a value that is longer
+            # than the option's TLV mapping.
             width = ((match.terms[entry.term][1] if entry.mask == full else entry.mask).bit_length() + 7) // 8 or 1
             masked = _option_header(header, width, True)
             exact = _option_header(header, width, False)
@@ -171,12 +180,15 @@ def _entries(match: Match, version: int) -> Iterator[_Entry]:
             full = (1 << 8 * chosen.size) - 1
             yield _Entry(chosen, numbers[field.slot], 0, full, full)
             continue
-        yield _Entry(chosen, numbers[field.slot], field.shift, 0xFFFFFFFF if field.slot == slot.CT_STATE else field.full, mask)
+        yield _Entry(
+            chosen, numbers[field.slot], field.shift, 0xFFFFFFFF if field.slot == slot.CT_STATE else field.full, mask
+        )
 
 
 def _rank(field: Field) -> int:
-    """The sort key for a field's entry. Numbered fields such as registers share a key, as do transport ports, so they stay in the order
-    of `Match.terms`.
+    """The sort key for a field's entry.
+
+    Numbered fields such as registers share a key, as do transport ports, so they stay in the order of `Match.terms`.
     """
     name = "ports" if field.slot in (slot.TP_SRC, slot.TP_DST) else field.name.rstrip("0123456789")
     return _ORDER.find(f" {name} ")
@@ -244,7 +256,10 @@ def decode_match(data: bytes, at: int = 0, *, loose: bool = False) -> tuple[Matc
 
 
 def _terms_before_metadata(entries: bytes) -> tuple[Term, ...] | None:
-    """Decode entries once for all logical datapaths that use them. Returns None if they are invalid, or `metadata` cannot go first."""
+    """Decode entries once for all logical datapaths that use them.
+
+    Returns None if they are invalid, or `metadata` cannot go first.
+    """
     terms = _before_metadata.get(entries)
     if terms is None:
         try:
@@ -337,8 +352,9 @@ def read_entries(data: bytes, *, loose: bool = False) -> Iterator[tuple[Field, i
 
 
 class ReadEntry(Value, frozen=True):
-    """A decoded match entry. `field` is None if it is unknown, `size` is the value's size in bytes, and `end` is the offset of the next
-    entry.
+    """A decoded match entry.
+
+    `field` is None if it is unknown, `size` is the value's size in bytes, and `end` is the offset of the next entry.
     """
 
     field: Field | None
@@ -349,7 +365,10 @@ class ReadEntry(Value, frozen=True):
 
 
 def read_header(data: bytes, at: int) -> tuple[Field | None, bool, int, int]:
-    """Decode an entry's header. Returns the field (None if unknown), whether there is a mask, and the payload's size and offset."""
+    """Decode an entry's header.
+
+    Returns the field (None if unknown), whether there is a mask, and the payload's size and offset.
+    """
     if len(data) < at + 4:
         raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"field header is truncated: {len(data) - at} of 4 bytes")
     word = _WORD.unpack_from(data, at)[0]
@@ -372,7 +391,9 @@ def read_entry(data: bytes, at: int) -> ReadEntry:
     field, has_mask, size, start = read_header(data, at)
     end = start + size
     if end > len(data):
-        raise OpenFlowError(Fault.OFPBMC_BAD_LEN, f"field is truncated: length {size}, with {len(data) - start} bytes left")
+        raise OpenFlowError(
+            Fault.OFPBMC_BAD_LEN, f"field is truncated: length {size}, with {len(data) - start} bytes left"
+        )
     if field is None:
         return ReadEntry(None, size, end, 0, 0)
     width = size // 2 if has_mask else size

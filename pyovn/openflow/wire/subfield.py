@@ -1,5 +1,6 @@
-"""Encodes and decodes the bit ranges (`Subfield`) in Nicira's actions. A range is a field's header with an offset and a width. Some
-actions pack offset and width into one 16-bit number.
+"""Encodes and decodes the bit ranges (`Subfield`) in Nicira's actions.
+
+A range is a field's header with an offset and a width. Some actions pack offset and width into one 16-bit number.
 """
 
 from __future__ import annotations
@@ -32,22 +33,29 @@ def oxm_header(field: Field, version: int = OF15) -> Header:
 
 
 def header_of_32_bits(field: Field) -> bytes:
-    """The field's header, for an action that has room for only 32 bits. Raises `OpenFlowError` for an experimenter's field, whose
-    header has 64 bits.
+    """The field's header, for an action that has room for only 32 bits.
+
+    Raises `OpenFlowError` for an experimenter's field, whose header has 64 bits.
     """
     header = nxm_header(field)
     if header.experimenter:
-        raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} cannot be used in this action, which needs a 32-bit field header")
+        raise OpenFlowError(
+            Fault.OFPBAC_BAD_SET_TYPE, f"{field.name} cannot be used in this action, which needs a 32-bit field header"
+        )
     return header.exact
 
 
 def make_subfield(field: Field | None, offset: int, bits: int) -> Subfield:
-    """Build the `Subfield` for a decoded bit range. Raises `OpenFlowError` if the field is unknown or the range exceeds its width."""
+    """Build the `Subfield` for a decoded bit range.
+
+    Raises `OpenFlowError` if the field is unknown or the range exceeds its width.
+    """
     if field is None:
         raise OpenFlowError(Fault.OFPBAC_BAD_SET_TYPE, "unknown field")
     if bits < 1 or offset + bits > field.bits:
         raise OpenFlowError(
-            Fault.OFPBAC_BAD_SET_LEN, f"{field.name} has no bits {offset} to {offset + bits - 1}: its width is {field.bits}"
+            Fault.OFPBAC_BAD_SET_LEN,
+            f"{field.name} has no bits {offset} to {offset + bits - 1}: its width is {field.bits}",
         )
     return Subfield(field, offset, bits)
 

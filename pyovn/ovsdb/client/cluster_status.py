@@ -6,8 +6,8 @@ import re
 from typing import NamedTuple
 
 MINIMUM_SILENCE_MS = 5000
-"""How long a follower may at least be silent before its leader counts it as absent. A follower answers three heartbeats in each period
-of the election timer.
+"""How long a follower may at least be silent before its leader counts it as absent. A follower answers three heartbeats
+in each period of the election timer.
 """
 _SERVER = re.compile(r"^ +(\S+) \((\w+) at (\S+)\)(.*)", re.M)
 
@@ -20,7 +20,9 @@ class Member(NamedTuple):
     address: str
     """The Raft address, such as `tcp:192.0.2.1:6644`."""
     absence: str
-    """The evidence that the member is out of touch with the server that replied; empty if it is in touch, or is that server."""
+    """The evidence that the member is out of touch with the server that replied; empty if it is in touch, or is that
+    server.
+    """
 
 
 class ClusterStatus(NamedTuple):
@@ -30,14 +32,19 @@ class ClusterStatus(NamedTuple):
     """The first digits of the cluster ID; empty if the server has not yet reached the cluster."""
     address: str
     fault: str
-    """The server's status if it is not connected to its cluster; otherwise empty. Such a server still answers from its last copy."""
+    """The server's status if it is not connected to its cluster; otherwise empty. Such a server still answers from its
+    last copy.
+    """
     leader: str
     """The address of the leader; empty during an election."""
     members: tuple[Member, ...]
 
 
 def parse_cluster_status(text: str) -> ClusterStatus:
-    """Parse a reply. Only the leader gets regular messages from all members, so a follower knows only their connections."""
+    """Parse a reply.
+
+    Only the leader gets regular messages from all members, so a follower knows only their connections.
+    """
     fields = dict(re.findall(r"^(\w[\w ]*): (.*)", text, re.M))
     connections = fields.get("Connections", "").split()
     leader = fields.get("Leader")
@@ -53,7 +60,8 @@ def parse_cluster_status(text: str) -> ClusterStatus:
         if leader == "self" and (last := re.search(r"last msg (\d+) ms ago", notes)) and int(last[1]) > limit_ms:
             return f"its last message came {int(last[1]) // 1000} s ago"
         if has_predecessor and at != address:
-            # The others still send to the server that had this address before, so this one cannot identify their connections.
+            # The others still send to the server that had this address before, so this one cannot identify their
+            # connections.
             return ""
         # Ignore the outgoing connection, because it can lead to another server that now has the member's address.
         return "" if f"<-{name}" in connections else "it has no connection to this server"

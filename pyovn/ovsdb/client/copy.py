@@ -1,5 +1,7 @@
-"""The client's copy of a database. It applies a server's updates and returns the resulting row changes. Columns that are not monitored, or
-that the server lacks, hold their default values.
+"""The client's copy of a database.
+
+It applies a server's updates and returns the resulting row changes. Columns that are not monitored, or that the server
+lacks, hold their default values.
 """
 
 from __future__ import annotations
@@ -31,18 +33,24 @@ from pyovn.ovsdb.row import NO_UUID, Table, columns_of, make, replaced, table_sc
 
 @dataclass(frozen=True, slots=True)
 class Interest:
-    """The columns (None: all) and the conditions (None: all rows) to monitor in a table. A row must meet one of the conditions."""
+    """The columns (None: all) and the conditions (None: all rows) to monitor in a table.
+
+    A row must meet one of the conditions.
+    """
 
     columns: tuple[str, ...] | None = None
     where: tuple[Condition, ...] | None = None
     by_uuid: bool = False
-    """Whether later conditions may test `_uuid`. The first request then does so too, so that the server never has to add that column."""
+    """Whether later conditions may test `_uuid`. The first request then does so too, so that the server never has to
+    add that column.
+    """
     by_reference: str = ""
     """The same for a column of references that is not monitored."""
 
     def where_for(self, theirs: TableSchema) -> tuple[Condition, ...] | None:
-        """The conditions to send, given the server's schema of the table. None (all rows) if a condition uses a column that the server
-        lacks.
+        """The conditions to send, given the server's schema of the table.
+
+        None (all rows) if a condition uses a column that the server lacks.
         """
         named = {condition.column for condition in self.where or ()} - {""}
         return self.where if all(column_of(theirs, name) for name in named) else None
@@ -53,8 +61,9 @@ EVERYTHING = Interest()
 
 @dataclass(frozen=True, slots=True)
 class CopiedColumn:
-    """How to decode a column's value, or an `update2` difference, from a monitor update. JSON values of the Python type `plain` need no
-    conversion.
+    """How to decode a column's value, or an `update2` difference, from a monitor update.
+
+    JSON values of the Python type `plain` need no conversion.
     """
 
     type: Type
@@ -68,8 +77,8 @@ Updates = Mapping[str, Mapping[str, Any]]
 
 
 class Copying(Protocol):
-    """The interface of the storage into which a `Replica` writes: a client's `Copy`, or the database of a backup or relay server
-    (`Followed`). A failed update changes nothing.
+    """The interface of the storage into which a `Replica` writes: a client's `Copy`, or the database of a backup or
+    relay server (`Followed`). A failed update changes nothing.
     """
 
     name: str
@@ -97,7 +106,9 @@ ReadRow = Callable[[str, Mapping[str, Any]], Table]
 
 
 class Copy:
-    """The in-memory tables of a client's replica, with the `Interest` that selects the monitored columns and rows of each."""
+    """The in-memory tables of a client's replica, with the `Interest` that selects the monitored columns and rows of
+    each.
+    """
 
     def __init__(self, name: str, classes: Mapping[str, type[Table]], interests: Mapping[str, Interest]) -> None:
         self.name = name
@@ -106,7 +117,8 @@ class Copy:
         self._columns: dict[str, dict[str, CopiedColumn]] = {}
         self._read_row: dict[str, ReadRow] = {}
         for name, data in self.tables.items():
-            # Drop the reference tracking, because the server guarantees referential integrity. Keep only the schema's unique indexes.
+            # Drop the reference tracking, because the server guarantees referential integrity. Keep only the schema's
+            # unique indexes.
             data.links.clear()
             data.extra.clear()
             data.indexes[:] = data.unique.values()
@@ -128,7 +140,10 @@ class Copy:
             if conditional and interest.by_uuid:
                 request["where"] = [*request.get("where", [True]), ["_uuid", "==", ["uuid", NO_UUID]]]
             if conditional and interest.by_reference in theirs.columns:
-                request["where"] = [*request.get("where", [True]), [interest.by_reference, "includes", ["uuid", NO_UUID]]]
+                request["where"] = [
+                    *request.get("where", [True]),
+                    [interest.by_reference, "includes", ["uuid", NO_UUID]],
+                ]
             requests[name] = [request]
         return requests
 
@@ -150,7 +165,9 @@ class Copy:
 
     def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str = "") -> list[Change]:
         """Make the copy equal to a complete set of initial rows. Only real differences are reported as changes."""
-        return self._all_or_none(self._replacing(_split_by_table(updates) if isinstance(updates, msgspec.Raw) else updates, form))
+        return self._all_or_none(
+            self._replacing(_split_by_table(updates) if isinstance(updates, msgspec.Raw) else updates, form)
+        )
 
     def _all_or_none(self, made: Iterator[Change]) -> list[Change]:
         """Collect the changes that an iterator applies. If the iterator raises an exception, they are rolled back."""
@@ -175,8 +192,10 @@ class Copy:
                     yield _put(data, uuid, row)
 
     def _read_table(self, name: str, encoded: Any, event: str) -> tuple[Mapping[str, Any], Iterable[tuple[str, Table]]]:
-        """Decode a table's initial rows. Returns the row updates keyed by uuid, and the (uuid, row) pairs built from them. Uses the
-        faster `InitialRows` if it can decode the JSON.
+        """Decode a table's initial rows.
+
+        Returns the row updates keyed by uuid, and the (uuid, row) pairs built from them. Uses the faster `InitialRows`
+        if it can decode the JSON.
         """
         if isinstance(encoded, msgspec.Raw) and event == "initial":
             with contextlib.suppress(msgspec.DecodeError):
@@ -190,18 +209,24 @@ class Copy:
     def _initial_rows(self, name: str) -> InitialRows:
         data = self.tables[name]
         columns = self._columns[name]
-        how = [ReadColumn(each, columns[each].plain, columns[each].read, default) for each, default in data.defaults.items()]
+        how = [
+            ReadColumn(each, columns[each].plain, columns[each].read, default)
+            for each, default in data.defaults.items()
+        ]
         return InitialRows(data.table, how)
 
     def apply(self, updates: Updates, *, form: str, transaction_id: str = "") -> list[Change]:
-        """Apply an `update` or `update2`. An insertion of a known row replaces it, and a deletion of an unknown row is ignored. An
-        `update2` that modifies an unknown row raises `OvsdbError`.
+        """Apply an `update` or `update2`.
+
+        An insertion of a known row replaces it, and a deletion of an unknown row is ignored. An `update2` that modifies
+        an unknown row raises `OvsdbError`.
         """
         return self._all_or_none(self._applying(updates, form))
 
     def apply_encoded(self, updates: msgspec.Raw, inserting: Sequence[InsertRows]) -> list[Change]:
-        """Like `apply`, for an `update2` that is still encoded. The update may omit the contents of rows that this client is `inserting`;
-        see `own_rows`.
+        """Like `apply`, for an `update2` that is still encoded.
+
+        The update may omit the contents of rows that this client is `inserting`; see `own_rows`.
         """
         return self._all_or_none(self._applying_encoded(_split_by_table(updates), inserting))
 
@@ -214,7 +239,9 @@ class Copy:
             for operation in inserting:
                 inserted.update(omitted_rows(operation, new) if operation.table is data.table else ())
             with contextlib.suppress(msgspec.DecodeError):
-                inserted |= self._initial_rows(name).inserted({uuid: text for uuid, text in new.items() if uuid not in inserted})
+                inserted |= self._initial_rows(name).inserted(
+                    {uuid: text for uuid, text in new.items() if uuid not in inserted}
+                )
             data.add(inserted)
             yield from [Change(data.table, uuid, None, row) for uuid, row in inserted.items()]
             for uuid in [uuid for uuid in encoded if uuid not in inserted]:
@@ -246,7 +273,9 @@ class Copy:
             return () if known is None else (_put(data, uuid, None),)
         if "modify" in update:
             if known is None:
-                raise OvsdbError("inconsistent update", f"the server has modified row {uuid} of {name}, which the copy lacks")
+                raise OvsdbError(
+                    "inconsistent update", f"the server has modified row {uuid} of {name}, which the copy lacks"
+                )
             return (_put(data, uuid, self._modified(name, known, update["modify"])),)
         row = update["insert"] if "insert" in update else update["initial"]
         return (_put(data, uuid, self._read_row[name](uuid, row)),)
@@ -287,19 +316,25 @@ def _copied_columns(table: type[Table]) -> dict[str, CopiedColumn]:
 
 @lru_cache(maxsize=512)
 def _copied(type_: Type) -> CopiedColumn:
-    """The `CopiedColumn` for a column type. Ranges and enumerations are not checked: a newer server may allow more than this schema."""
+    """The `CopiedColumn` for a column type.
+
+    Ranges and enumerations are not checked: a newer server may allow more than this schema.
+    """
     value = None if type_.value is None else BaseType(type_.value.kind)
     free = with_fields(type_, key=BaseType(type_.key.kind), value=value, min=min(type_.min, 1))
     is_as_is = type_.max == 1 and not type_.is_map and type_.key.kind in AS_IS and type_.key.enum is None
-    return CopiedColumn(type_, PYTHON_TYPES[type_.key.kind] if is_as_is else None, sharing(free), reader(diff_type(free)))
+    return CopiedColumn(
+        type_, PYTHON_TYPES[type_.key.kind] if is_as_is else None, sharing(free), reader(diff_type(free))
+    )
 
 
 REMEMBERED = 1024
 
 
 def _row_reader(data: TableData, columns: Mapping[str, CopiedColumn]) -> ReadRow:
-    """Return a function that builds a row from its uuid and row update. For each combination of column names, that function caches the
-    columns' positions and decoders.
+    """Return a function that builds a row from its uuid and row update.
+
+    For each combination of column names, that function caches the columns' positions and decoders.
     """
     table = data.table
     defaults = tuple(data.defaults.values())
@@ -308,7 +343,9 @@ def _row_reader(data: TableData, columns: Mapping[str, CopiedColumn]) -> ReadRow
     plans: dict[tuple[str, ...], list[Any]] = {}
 
     def plan(names: tuple[str, ...]) -> list[Any]:
-        made = [(places[name], columns[name].plain, columns[name].read) if name in places else nowhere for name in names]
+        made = [
+            (places[name], columns[name].plain, columns[name].read) if name in places else nowhere for name in names
+        ]
         if len(plans) < REMEMBERED:
             plans[names] = made
         return made

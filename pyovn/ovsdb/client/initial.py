@@ -1,5 +1,6 @@
-"""A fast reader for initial rows, because the first copy of a southbound database can have hundreds of thousands of rows in a few
-tables."""
+"""A fast reader for initial rows, because the first copy of a southbound database can have hundreds of thousands of
+rows in a few tables.
+"""
 
 from __future__ import annotations
 
@@ -23,8 +24,8 @@ class InitialRows:
         self._reader = RowsReader([ReadColumn("_version", None, reader(VERSION_COLUMN.type), ""), *columns])
         update = msgspec.defstruct("Initial", [("initial", self._reader.struct)], gc=False)
         self.decode: Callable[[msgspec.Raw], dict[str, Any]] = msgspec.json.Decoder(dict[str, update]).decode  # type: ignore[valid-type]
-        """A function that decodes a table's row updates, keyed by uuid, as input for `rows`. It raises `msgspec.DecodeError` unless all
-        are valid `initial` updates.
+        """A function that decodes a table's row updates, keyed by uuid, as input for `rows`. It raises
+        `msgspec.DecodeError` unless all are valid `initial` updates.
         """
 
     def rows(self, told: Mapping[str, Any]) -> Iterator[tuple[str, Table]]:

@@ -1,5 +1,7 @@
-"""`Local`: a store directly on a `Database` in the same process, without serialization. Several stores and a server may share a database;
-`Locks` is shared with the server too."""
+"""`Local`: a store directly on a `Database` in the same process, without serialization.
+
+Several stores and a server may share a database; `Locks` is shared with the server too.
+"""
 
 from __future__ import annotations
 
@@ -18,8 +20,10 @@ T = TypeVar("T", bound=Table)
 
 
 class Local:
-    """A `Store` for one user of a database. Changes are queued until `take_changes`. A transaction whose `Wait` is not satisfied is retried
-    after each commit. This store has no clock, so only a timeout of 0 expires.
+    """A `Store` for one user of a database.
+
+    Changes are queued until `take_changes`. A transaction whose `Wait` is not satisfied is retried after each commit.
+    This store has no clock, so only a timeout of 0 expires.
     """
 
     synced = True
@@ -29,7 +33,9 @@ class Local:
         self.database = database
         self.locks = locks or Locks()
         self.lock = lock
-        self._changes = [Change(data.table, uuid, None, row) for data in database.tables.values() for uuid, row in data.rows.items()]
+        self._changes = [
+            Change(data.table, uuid, None, row) for data in database.tables.values() for uuid, row in data.rows.items()
+        ]
         self._waiting: list[tuple[Sequence[Operation], Pending]] = []
         database.listeners.append(self._committed)
         if lock is not None:
@@ -91,4 +97,6 @@ class Local:
     def _committed(self, committed: Committed) -> None:
         self._changes.extend(committed.changes)
         waiting, self._waiting = self._waiting, []
-        self._waiting += [(operations, pending) for operations, pending in waiting if not self._attempt(operations, pending)]
+        self._waiting += [
+            (operations, pending) for operations, pending in waiting if not self._attempt(operations, pending)
+        ]

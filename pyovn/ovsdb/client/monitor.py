@@ -1,4 +1,6 @@
-"""The state of one monitor of a `Replica`: its rows, its id and conditions, and the transaction from which it can resume."""
+"""The state of one monitor of a `Replica`: its rows, its id and conditions, and the transaction from which it can
+resume.
+"""
 
 from __future__ import annotations
 
@@ -19,12 +21,14 @@ class Monitor:
     first_ident: list[Any]
     ident: list[Any] = field(default_factory=list)
     former_ident: list[Any] | None = None
-    """Each change of conditions renames the monitor, and the old id stays valid until the first update under the new id."""
+    """Each change of conditions renames the monitor, and the old id stays valid until the first update under the new
+    id.
+    """
     refusals: int = 0
     """The number of `METHODS` that the server has refused."""
     last_transaction: str = NO_TRANSACTION
-    """The id of the transaction to resume from after a reconnection. The copy has exactly the rows that met the current conditions at
-    that transaction.
+    """The id of the transaction to resume from after a reconnection. The copy has exactly the rows that met the current
+    conditions at that transaction.
     """
     unapplied: set[str] = field(default_factory=set)
     """The tables whose conditions have changed since the last request."""
@@ -72,8 +76,8 @@ class Monitor:
 
     def end_change(self) -> None:
         if self.former_ident is not None:
-            # No update has arrived under the new conditions, so the last transaction id belongs to the old ones. Forget it, so
-            # that a reconnection fetches all rows.
+            # No update has arrived under the new conditions, so the last transaction id belongs to the old ones. Forget
+            # it, so that a reconnection fetches all rows.
             self.last_transaction = NO_TRANSACTION
             self.former_ident = None
         self.is_changing = False

@@ -1,8 +1,9 @@
-"""A client's live copy of a database (ovsdb-server(7), 4.1.12 to 4.1.16): a state machine on a byte stream that is also a `Store`.
+"""A client's live copy of a database (ovsdb-server(7), 4.1.12 to 4.1.16): a state machine on a byte stream that is also
+a `Store`.
 
-It tries its remotes in turn, gets the schema, and monitors its tables with the best of `monitor_cond_since`, `monitor_cond` and
-`monitor` that the server supports. After a reconnection it fetches only the changes it missed, if the server still has them. While
-disconnected, the copy keeps its rows and transactions fail.
+It tries its remotes in turn, gets the schema, and monitors its tables with the best of `monitor_cond_since`,
+`monitor_cond` and `monitor` that the server supports. After a reconnection it fetches only the changes it missed, if
+the server still has them. While disconnected, the copy keeps its rows and transactions fail.
 """
 
 from __future__ import annotations
@@ -28,7 +29,17 @@ from pyovn.ovsdb.engine.history import NO_TRANSACTION
 from pyovn.ovsdb.errors import OvsdbError, error_from_json
 from pyovn.ovsdb.operation import Assert, Condition, InsertRows, Operation
 from pyovn.ovsdb.protocol import own_rows
-from pyovn.ovsdb.protocol.jsonrpc import LARGEST_DATABASE, Framer, Message, Notify, ProtocolError, Reply, Request, decode, encode_json
+from pyovn.ovsdb.protocol.jsonrpc import (
+    LARGEST_DATABASE,
+    Framer,
+    Message,
+    Notify,
+    ProtocolError,
+    Reply,
+    Request,
+    decode,
+    encode_json,
+)
 from pyovn.ovsdb.protocol.reconnect import PROBE_INTERVAL_S, Action, Reconnect
 from pyovn.ovsdb.protocol.traffic import received, sent
 from pyovn.ovsdb.protocol.undecoded import Undecoded, decode_long
@@ -52,32 +63,47 @@ TXN_BY_ERROR = {"not owner": counter("txn_not_locked"), "timed out": TXN_TRY_AGA
 SERVER_COLUMNS = ["name", "model", "leader", "connected", "index"]
 
 SERVER_MONITOR = ["monid", "_Server"]
-"""The id of the monitor on the `_Server` database. Any id would work; this one is familiar from the JSON-RPC logs of Open vSwitch."""
-NOT_CONNECTED = {"standalone": "a backup server that has no copy of its active server yet", "relay": "a relay without its source"}
+"""The id of the monitor on the `_Server` database. Any id would work; this one is familiar from the JSON-RPC logs of
+Open vSwitch.
+"""
+NOT_CONNECTED = {
+    "standalone": "a backup server that has no copy of its active server yet",
+    "relay": "a relay without its source",
+}
 """For each service model other than `clustered`, the explanation of `connected=false` in the `_Server` database."""
 
 MAX_PATIENCE = 16
-"""A server is silent while it encodes a large database. Each time it misses an inactivity probe during the monitor request, the probe
-interval is doubled, up to this factor, until the rows have arrived. Otherwise the client would ask for the rows again for ever.
+"""A server is silent while it encodes a large database. Each time it misses an inactivity probe during the monitor
+request, the probe interval is doubled, up to this factor, until the rows have arrived. Otherwise the client would ask
+for the rows again for ever.
 """
 
 
 class Replica:
-    """A live copy of a remote database. `schema` is the module that declares the database, or a `Copying` object that stores the rows.
+    """A live copy of a remote database. `schema` is the module that declares the database, or a `Copying` object that
+    stores the rows.
 
-    `tables` selects the tables, columns and rows to copy (None: everything). `lock` is requested on every connection and asserted by
-    every transaction. With `leader_only`, servers that are not the cluster's leader are skipped. Servers that are cut off from their
-    cluster, or whose data is older than this copy, are always skipped. `not_server` is a server id to refuse, so that a server does
-    not replicate itself. `refusal` explains why copying is impossible: the server has that id, or its schema is incompatible.
+    `tables` selects the tables, columns and rows to copy (None: everything). `lock` is requested on every connection
+    and asserted by every transaction. With `leader_only`, servers that are not the cluster's leader are skipped.
+    Servers that are cut off from their cluster, or whose data is older than this copy, are always skipped. `not_server`
+    is a server id to refuse, so that a server does not replicate itself. `refusal` explains why copying is impossible:
+    the server has that id, or its schema is incompatible.
 
-    A class in `tables` that is not the schema's own selects other rows and columns of the table that it names. It gets a monitor of its
-    own, whose updates arrive separately.
+    A class in `tables` that is not the schema's own selects other rows and columns of the table that it names. It gets
+    a monitor of its own, whose updates arrive separately.
     """
 
     def __init__(
-        self, schema: ModuleType | Copying, remotes: Sequence[str], *, tables: Mapping[type[Table], Interest] | None = None,
-        lock: str | None = None, leader_only: bool = False, probe_interval_s: float = PROBE_INTERVAL_S, not_server: str = "",
-    ) -> None:  # fmt: skip
+        self,
+        schema: ModuleType | Copying,
+        remotes: Sequence[str],
+        *,
+        tables: Mapping[type[Table], Interest] | None = None,
+        lock: str | None = None,
+        leader_only: bool = False,
+        probe_interval_s: float = PROBE_INTERVAL_S,
+        not_server: str = "",
+    ) -> None:
         self._copy: Copying = _copy_of(schema, tables) if isinstance(schema, ModuleType) else schema
         self.name = self._copy.name
         self._main = Monitor(self._copy, ["monid", self.name])
@@ -104,11 +130,13 @@ class Replica:
         self._offers: dict[str, dict[str, Any]] = {}
         self._replies: dict[int, Then] = {}
         self._in_flight: dict[int, tuple[Pending, list[Operation], int]] = {}
-        """The transactions in flight, keyed by request id: the pending result, the operations, and the number of operations (the lock's
-        `Assert`) that were prepended to the caller's.
+        """The transactions in flight, keyed by request id: the pending result, the operations, and the number of
+        operations (the lock's `Assert`) that were prepended to the caller's.
         """
         self._omitting = -1
-        """The request id of the latest transaction whose inserted rows the server may omit from its update; see `own_rows`."""
+        """The request id of the latest transaction whose inserted rows the server may omit from its update; see
+        `own_rows`.
+        """
         self._forwarded: dict[int, Then] = {}
         self._watchers: dict[str, OnRows] = {}
         """The callbacks of `watch`, by the ids of their monitors."""
@@ -119,7 +147,9 @@ class Replica:
 
     @property
     def connected(self) -> bool:
-        """Whether the copy is synchronized with a server: its initial rows have arrived, and every later update has been applied."""
+        """Whether the copy is synchronized with a server: its initial rows have arrived, and every later update has
+        been applied.
+        """
         return self._watching
 
     @property
@@ -160,7 +190,10 @@ class Replica:
         """See `Store`. Without a connection, the transaction fails immediately."""
         pending = Pending()
         if not self._watching:
-            pending.done, pending.error = True, OvsdbError("not connected", f"no connection to the {self.name} database")
+            pending.done, pending.error = (
+                True,
+                OvsdbError("not connected", f"no connection to the {self.name} database"),
+            )
             TXN_TRY_AGAIN.count += 1
             return pending
         guarded = list(operations) if self.lock is None else [Assert(self.lock), *operations]
@@ -174,12 +207,18 @@ class Replica:
         if InsertRows not in map(type, operations):
             return
         interests = self._copy.interests if isinstance(self._copy, Copy) else {}
-        if tables := [name for name in own_rows.predictable_tables(operations) if name in interests and interests[name].columns is None]:
+        if tables := [
+            name
+            for name in own_rows.predictable_tables(operations)
+            if name in interests and interests[name].columns is None
+        ]:
             self._ask(own_rows.METHOD, tables, lambda reply: None)
             self._omitting = self._next_id
 
     def forward(self, method: str, params: list[Any], then: Then) -> int:
-        """Forward another client's request and return its id; `then` gets the reply, or the error "canceled" if the connection ends."""
+        """Forward another client's request and return its id; `then` gets the reply, or the error "canceled" if the
+        connection ends.
+        """
         ident = self._next_id
         self._forwarded[ident] = then
         self._request(method, params)
@@ -193,7 +232,8 @@ class Replica:
     def watch(self, columns: Mapping[str, Sequence[str]], on_rows: OnRows) -> Callable[[], None]:
         """Monitor columns that the copy does not hold, until the connection ends or the returned function is called.
 
-        `on_rows` gets the initial rows and then each update, as <table-updates> (RFC 7047 4.1.6), or None if the server refuses.
+        `on_rows` gets the initial rows and then each update, as <table-updates> (RFC 7047 4.1.6), or None if the server
+        refuses.
         """
         ident = f"watch {self._next_id}"
 
@@ -211,8 +251,9 @@ class Replica:
         return stop
 
     def set_conditions(self, table: type[Table], where: Sequence[Condition] | None) -> None:
-        """Restrict the copy to the rows of `table` that meet any of these conditions (None: all rows; empty: no rows). All changes before
-        the next `take` are sent as one request.
+        """Restrict the copy to the rows of `table` that meet any of these conditions (None: all rows; empty: no rows).
+
+        All changes before the next `take` are sent as one request.
         """
         name = table.__table__
         monitor = self._monitor_of(table)
@@ -268,8 +309,9 @@ class Replica:
                 self._fail(error)
 
     def _fail(self, error: Exception) -> None:
-        """Recover from a failure to handle a message: log it and reconnect. Unless the cause was a disk error, the copy may be wrong,
-        so all rows are requested again.
+        """Recover from a failure to handle a message: log it and reconnect.
+
+        Unless the cause was a disk error, the copy may be wrong, so all rows are requested again.
         """
         is_foreseen = isinstance(error, (ProtocolError, OvsdbError))
         log.warning("%s: cannot monitor %s: %s", self.reconnect.remote, self.name, error, exc_info=not is_foreseen)
@@ -324,7 +366,9 @@ class Replica:
         self._offers.clear()
         if self._not_server:
             self._ask("get_server_id", [], self._on_server_id)
-        self._ask("monitor_cond", ["_Server", SERVER_MONITOR, {"Database": [{"columns": SERVER_COLUMNS}]}], self._on_server)
+        self._ask(
+            "monitor_cond", ["_Server", SERVER_MONITOR, {"Database": [{"columns": SERVER_COLUMNS}]}], self._on_server
+        )
 
     def _on_server_id(self, reply: Reply) -> None:
         if reply.result == self._not_server:
@@ -332,14 +376,19 @@ class Replica:
             self._disconnect(self.refusal)
 
     def _on_server(self, reply: Reply) -> None:
-        """Handle the reply to the monitor request for `_Server`. Older servers have no such database, and no clustering either."""
+        """Handle the reply to the monitor request for `_Server`.
+
+        Older servers have no such database, and no clustering either.
+        """
         if reply.error is None:
             self._apply_server_updates(reply.result)
         if self.reconnect.connected:
             self._ask("get_schema", [self.name], self._on_schema)
 
     def _apply_server_updates(self, updates: Mapping[str, Mapping[str, Any]]) -> None:
-        """Apply an update of `_Server`'s Database table, and move to the next remote if it shows that this server is unsuitable."""
+        """Apply an update of `_Server`'s Database table, and move to the next remote if it shows that this server is
+        unsuitable.
+        """
         for uuid, update in updates.get("Database", {}).items():
             if "delete" in update:
                 self._offers.pop(uuid, None)
@@ -352,7 +401,9 @@ class Replica:
             self._disconnect(problem, skip=True)
 
     def _problem_of(self, server: Mapping[str, Any]) -> str:
-        """Why the server is unsuitable (disconnected, not the leader, or older than this copy), or "" if it is suitable."""
+        """Why the server is unsuitable (disconnected, not the leader, or older than this copy), or "" if it is
+        suitable.
+        """
         if not server.get("connected"):
             return NOT_CONNECTED.get(server.get("model", ""), "cut off from its cluster")
         if self.leader_only and not server.get("leader"):
@@ -377,8 +428,8 @@ class Replica:
         for monitor in self._monitors:
             monitor.refusals = 0
             self._ask_monitor(monitor)
-        # Send `set_db_change_aware` last. Until then, the server disconnects on a schema conversion, so the schema just fetched cannot
-        # become stale unnoticed.
+        # Send `set_db_change_aware` last. Until then, the server disconnects on a schema conversion, so the schema just
+        # fetched cannot become stale unnoticed.
         if self.reconnect.connected:
             self._ask("set_db_change_aware", [True], lambda reply: None)
 
@@ -540,7 +591,11 @@ class Replica:
             monitor.former_ident = None
         copy = monitor.copy
         transaction_id = params[1] if form == "update3" else NO_TRANSACTION
-        if isinstance(copy, Copy) and form != "update" and (isinstance(params, Undecoded) or self._omitting in self._in_flight):
+        if (
+            isinstance(copy, Copy)
+            and form != "update"
+            and (isinstance(params, Undecoded) or self._omitting in self._in_flight)
+        ):
             encoded = params.part(-1) if isinstance(params, Undecoded) else msgspec.Raw(encode_json(params[-1]))
             self._changes += copy.apply_encoded(encoded, self._inserting())
         else:
@@ -548,7 +603,9 @@ class Replica:
         monitor.last_transaction = transaction_id
 
     def _inserting(self) -> list[InsertRows]:
-        return [each for _, operations, _ in self._in_flight.values() for each in operations if isinstance(each, InsertRows)]
+        return [
+            each for _, operations, _ in self._in_flight.values() for each in operations if isinstance(each, InsertRows)
+        ]
 
     def _send_conditions(self) -> None:
         if not self._watching or self._schema is None:
@@ -561,8 +618,8 @@ class Replica:
         if reply.error is None:
             monitor.end_change()
         else:
-            # The replica would lack rows, so reconnect. The new monitor request carries the conditions. If the server refuses that
-            # request too, all rows are monitored.
+            # The replica would lack rows, so reconnect. The new monitor request carries the conditions. If the server
+            # refuses that request too, all rows are monitored.
             self._disconnect(f"conditions refused: {error_of(reply.error)}")
 
 
@@ -570,7 +627,9 @@ def _copy_of(schema: ModuleType, tables: Mapping[type[Table], Interest] | None) 
     classes = tables_of(schema)
     if tables is None:
         return Copy(schema.SCHEMA, classes, dict.fromkeys(classes, EVERYTHING))
-    return Copy(schema.SCHEMA, classes, {table.__table__: how for table, how in tables.items() if not _is_other(classes, table)})
+    return Copy(
+        schema.SCHEMA, classes, {table.__table__: how for table, how in tables.items() if not _is_other(classes, table)}
+    )
 
 
 def _is_other(classes: Mapping[str, type[Table]], table: type[Table]) -> bool:

@@ -12,11 +12,20 @@ from pyovn.ovsdb.data.types import INTEGER_RANGE, BaseType
 from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import Named
 
-__all__ = ["atom_reader", "atom_to_json", "check_atom", "compact", "format_atom", "parse_atom", "syntax_error", "violation"]
+__all__ = [
+    "atom_reader",
+    "atom_to_json",
+    "check_atom",
+    "compact",
+    "format_atom",
+    "parse_atom",
+    "syntax_error",
+    "violation",
+]
 
 Resolve = Callable[[str], str] | None
-"""A function that turns a `named-uuid` into the uuid of the row that the same transaction inserts. None where named uuids are not
-allowed.
+"""A function that turns a `named-uuid` into the uuid of the row that the same transaction inserts. None where named
+uuids are not allowed.
 """
 
 UUID = re.compile(r"[0-9a-fA-F]{8}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{4}-[0-9a-fA-F]{12}\Z")
@@ -34,8 +43,9 @@ def compact(value: Any) -> str:
 
 
 def atom_reader(base: BaseType) -> Callable[[Any, Resolve], Any]:
-    """Return a function that decodes JSON into a checked atom of this type. It is built once per column, so that the work per value is
-    minimal.
+    """Return a function that decodes JSON into a checked atom of this type.
+
+    It is built once per column, so that the work per value is minimal.
     """
     take = {"integer": _integer, "real": _real, "boolean": _boolean, "string": _string, "uuid": _uuid}[base.kind]
     if base.enum is None and base.low is None and base.high is None:

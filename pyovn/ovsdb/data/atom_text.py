@@ -1,5 +1,6 @@
-"""Prints and parses atoms in command-line syntax, and checks the constraints of their types. JSON goes through the same checks (`atom.py`),
-so every stored atom satisfies its column's type.
+"""Prints and parses atoms in command-line syntax, and checks the constraints of their types.
+
+JSON goes through the same checks (`atom.py`), so every stored atom satisfies its column's type.
 """
 
 from __future__ import annotations
@@ -20,8 +21,8 @@ if TYPE_CHECKING:
 
 LETTERS = "_abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ"
 BARE = LETTERS + "0123456789.-"
-"""The characters of strings that are printed without quotes. Such a string must also begin with a letter and not look like a boolean or a
-uuid.
+"""The characters of strings that are printed without quotes. Such a string must also begin with a letter and not look
+like a boolean or a uuid.
 """
 CONTROLS = {code: f"\\u{code:04x}" for code in range(32)}
 """JSON escapes for control characters, which are allowed in a quoted command-line string but not in JSON."""
@@ -33,7 +34,10 @@ def violation(details: str) -> OvsdbError:
 
 
 def check_atom(base: BaseType, atom: Any) -> None:
-    """Raise `OvsdbError` unless the atom satisfies its type's enumeration, range or length. The caller has already checked its kind."""
+    """Raise `OvsdbError` unless the atom satisfies its type's enumeration, range or length.
+
+    The caller has already checked its kind.
+    """
     if base.enum is not None:
         if atom not in base.enum:
             allowed = ", ".join(format_atom(base.kind, value) for value in base.enum)
@@ -51,10 +55,16 @@ def _check_limits(base: BaseType, atom: Any) -> None:
         less = base.low is not None and size < base.low
         word, limit = ("less than minimum", base.low) if less else ("greater than maximum", base.high)
         raise violation(f"{text_of(atom)} length {size} is {word} allowed length {limit}")
-    shown, low, high = (format_atom(base.kind, value) if value is not None else "" for value in (atom, base.low, base.high))
+    shown, low, high = (
+        format_atom(base.kind, value) if value is not None else "" for value in (atom, base.low, base.high)
+    )
     if low and high:
         raise violation(f"{shown} is not in the valid range {low} to {high} (inclusive)")
-    raise violation(f"{shown} is less than minimum allowed value {low}" if low else f"{shown} is greater than maximum allowed value {high}")
+    raise violation(
+        f"{shown} is less than minimum allowed value {low}"
+        if low
+        else f"{shown} is greater than maximum allowed value {high}"
+    )
 
 
 def format_atom(kind: str, atom: Any) -> str:

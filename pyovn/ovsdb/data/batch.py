@@ -1,7 +1,8 @@
-"""Converts many new rows of a table to and from JSON, column by column. The loops then run in C, at a fifth of the cost of converting row
-by row.
+"""Converts many new rows of a table to and from JSON, column by column. The loops then run in C, at a fifth of the cost
+of converting row by row.
 
-In JSON, a row is an object that omits columns with default values, as in an `insert`, an `update2` and a record of a database file.
+In JSON, a row is an object that omits columns with default values, as in an `insert`, an `update2` and a record of a
+database file.
 """
 
 from __future__ import annotations
@@ -32,7 +33,9 @@ REMEMBERED = 4096
 """How many decoded values of a column are cached."""
 
 UNUSUAL = (msgspec.DecodeError, UnicodeDecodeError, RecursionError, OvsdbError)
-"""The exceptions that `RowsReader` raises for rows that are invalid or use named uuids. The caller then reads the rows one by one."""
+"""The exceptions that `RowsReader` raises for rows that are invalid or use named uuids. The caller then reads the rows
+one by one.
+"""
 
 ColumnWriter = Callable[[Iterable[Any]], Iterable[Any]]
 
@@ -52,7 +55,11 @@ def encoded_rows(rows: Sequence[Table], names: tuple[str, ...]) -> list[bytes]:
     if not names:
         return [b"{}"] * len(rows)
     getters = [attrgetter(ATTRIBUTE.get(name, name)) for name in names]
-    return [text for some in in_batches(rows) for text in _encoded(type(some[0]), names, [map(get, some) for get in getters])]
+    return [
+        text
+        for some in in_batches(rows)
+        for text in _encoded(type(some[0]), names, [map(get, some) for get in getters])
+    ]
 
 
 def _encoded(table: type[Table], names: tuple[str, ...], columns: Iterable[Iterable[Any]]) -> Iterator[bytes]:
@@ -76,17 +83,20 @@ def _is_as_is(type_: Type) -> bool:
 
 
 def _struct(names: Sequence[str], kinds: Sequence[tuple[Any, Any]], **how: Any) -> Any:
-    """Define a msgspec struct with one field per column; `kinds` has each field's type and default. Fields are numbered, because column
-    names need not be valid identifiers.
+    """Define a msgspec struct with one field per column; `kinds` has each field's type and default.
+
+    Fields are numbered, because column names need not be valid identifiers.
     """
     fields = [(f"c{place}", *kind) for place, kind in enumerate(kinds)]
-    return msgspec.defstruct("Row", fields, rename={f"c{place}": name for place, name in enumerate(names)}, gc=False, **how)
+    return msgspec.defstruct(
+        "Row", fields, rename={f"c{place}": name for place, name in enumerate(names)}, gc=False, **how
+    )
 
 
 def _column_writer(type_: Type) -> ColumnWriter:
-    """Like `value.writer`, but converts the values of one column in many rows, with a specialized loop for each common type. Default
-    values become `UNSET`, so that they are omitted from the JSON. Values that need no conversion are passed through, because the
-    msgspec struct omits their defaults.
+    """Like `value.writer`, but converts the values of one column in many rows, with a specialized loop for each common
+    type. Default values become `UNSET`, so that they are omitted from the JSON. Values that need no conversion are
+    passed through, because the msgspec struct omits their defaults.
     """
     default = default_of(type_)
     kind = type_.key.kind
@@ -102,21 +112,29 @@ def _column_writer(type_: Type) -> ColumnWriter:
 
 
 def plain_type(type_: Type) -> Any:
-    """The msgspec type that validates a column's JSON, for columns whose JSON needs no conversion. None for other columns."""
+    """The msgspec type that validates a column's JSON, for columns whose JSON needs no conversion.
+
+    None for other columns.
+    """
     base = type_.key
     if not (type_.is_scalar and base.kind in AS_IS):
         return None
     if base.enum is not None:
         return Literal[base.enum] if base.kind == "string" else None
     if base.kind == "integer":
-        low, high = (limit if given is None else int(given) for limit, given in ((-(1 << 63), base.low), ((1 << 63) - 1, base.high)))
+        low, high = (
+            limit if given is None else int(given)
+            for limit, given in ((-(1 << 63), base.low), ((1 << 63) - 1, base.high))
+        )
         return Annotated[int, msgspec.Meta(ge=low, le=high)]
     return PYTHON_TYPES[base.kind] if is_free(base) else None
 
 
 class ReadColumn(Value, frozen=True):
-    """How `RowsReader` decodes a column. If `plain` is a type, JSON values of that type are used unchanged; otherwise `read` converts
-    them. A missing column gets `default`, or is an error if `default` is `msgspec.NODEFAULT`.
+    """How `RowsReader` decodes a column.
+
+    If `plain` is a type, JSON values of that type are used unchanged; otherwise `read` converts them. A missing column
+    gets `default`, or is an error if `default` is `msgspec.NODEFAULT`.
     """
 
     name: str
@@ -144,13 +162,17 @@ class _ValueCache(dict[bytes, Any]):
 
 
 class RowsReader:
-    """Decodes rows with the given columns in batches. Unknown columns are ignored, or rejected if `strict`. Raises one of `UNUSUAL` for
-    rows that it cannot read.
+    """Decodes rows with the given columns in batches.
+
+    Unknown columns are ignored, or rejected if `strict`. Raises one of `UNUSUAL` for rows that it cannot read.
     """
 
     def __init__(self, columns: Sequence[ReadColumn], *, strict: bool = False) -> None:
         kinds = [
-            (column.plain or msgspec.Raw, column.default if column.plain or column.default is msgspec.NODEFAULT else msgspec.Raw())
+            (
+                column.plain or msgspec.Raw,
+                column.default if column.plain or column.default is msgspec.NODEFAULT else msgspec.Raw(),
+            )
             for column in columns
         ]
         self.struct = _struct([column.name for column in columns], kinds, forbid_unknown_fields=strict, kw_only=True)
@@ -163,12 +185,17 @@ class RowsReader:
         return [values for some in in_batches(texts) for values in self.values([*map(self._decode, some)])]
 
     def values(self, structs: Sequence[Any]) -> Iterator[tuple[Any, ...]]:
-        """Like `read`, for rows already decoded to `struct`. Equal values in a column share one object, to save memory."""
+        """Like `read`, for rows already decoded to `struct`.
+
+        Equal values in a column share one object, to save memory.
+        """
         columns = zip(*map(msgspec.structs.astuple, structs))
-        return zip(*[
-            map({}.setdefault, column, column) if known is None else known.values_of(column)
-            for known, column in zip(self._known, columns)
-        ])  # fmt: skip
+        return zip(
+            *[
+                map({}.setdefault, column, column) if known is None else known.values_of(column)
+                for known, column in zip(self._known, columns)
+            ]
+        )
 
 
 forward(__name__, recognized="pyovn.forwards.batch:recognized")

@@ -26,7 +26,12 @@ EVERYWHERE = {"_uuid": UUID_COLUMN, "_version": VERSION_COLUMN}
 ATTRIBUTE = {"_uuid": "uuid", "_version": "row_version"}
 """The row attributes that hold `_uuid` and `_version`."""
 
-ORDERED: dict[str, Callable[[Any, Any], bool]] = {"<": operator.lt, "<=": operator.le, ">": operator.gt, ">=": operator.ge}
+ORDERED: dict[str, Callable[[Any, Any], bool]] = {
+    "<": operator.lt,
+    "<=": operator.le,
+    ">": operator.gt,
+    ">=": operator.ge,
+}
 FUNCTIONS = ("==", "!=", *ORDERED, "includes", "excludes")
 
 ALWAYS = Condition("", "true", None)
@@ -52,7 +57,9 @@ def condition_from_json(table: type[Table], given: Any, resolve: Resolve = None)
     try:
         read = _operand_reader(table, name, str(function))
     except OvsdbError as error:
-        raise OvsdbError(error.tag, error.details, syntax=None if error.tag == "unknown function" else compact(given)) from None
+        raise OvsdbError(
+            error.tag, error.details, syntax=None if error.tag == "unknown function" else compact(given)
+        ) from None
     return Condition(name, function, read(value, resolve))
 
 
@@ -73,11 +80,16 @@ def compared_type(column: Column, function: str) -> Type:
     type_ = column.type
     if function in ORDERED:
         if type_.value is not None or type_.max != 1 or type_.key.kind not in ("integer", "real"):
-            details = f'Type mismatch: "{function}" operator may not be applied to column {column.name} of type {describe(type_)}.'
+            details = (
+                f'Type mismatch: "{function}" operator may not be applied to column {column.name} of type '
+                f"{describe(type_)}."
+            )
             raise OvsdbError("syntax error", details)
         return Type(type_.key)
     if function in ("includes", "excludes") and not type_.is_scalar:
-        return with_fields(type_, min=0, max=None) if function == "excludes" or type_.is_map else with_fields(type_, min=0)
+        return (
+            with_fields(type_, min=0, max=None) if function == "excludes" or type_.is_map else with_fields(type_, min=0)
+        )
     return type_
 
 

@@ -1,8 +1,8 @@
-"""Differences between two values of a column, as they appear in database files and in `update2` notifications (ovsdb-server(7),
-<row-update2>).
+"""Differences between two values of a column, as they appear in database files and in `update2` notifications
+(ovsdb-server(7), <row-update2>).
 
-For a column of at most one element the difference is the new value. For a set it is the elements that were added or removed. For a
-map it is the added and removed pairs, and the new pairs of keys whose value changed.
+For a column of at most one element the difference is the new value. For a set it is the elements that were added or
+removed. For a map it is the added and removed pairs, and the new pairs of keys whose value changed.
 """
 
 from __future__ import annotations
@@ -43,8 +43,8 @@ def set_difference(old: Any, new: Any) -> tuple[Any, ...]:
 def set_changes(old: Any, new: Any) -> tuple[set[Any], set[Any]]:
     """The removed and the added elements of a tuple without duplicates.
 
-    A large set usually changes in one place. The equal parts before and after it are skipped by comparing slices, which is much faster
-    than hashing their elements.
+    A large set usually changes in one place. The equal parts before and after it are skipped by comparing slices, which
+    is much faster than hashing their elements.
     """
     first = 0
     old_end = len(old)
@@ -75,7 +75,8 @@ def patched(type_: Type, old: Any, diff: Any) -> Any:
 def toggled(old: tuple[Any, ...], diff: tuple[Any, ...]) -> tuple[Any, ...]:
     """A sorted set with a few elements added or removed.
 
-    Many rows may have the same large set and get the same change, as all HA chassis groups do for a new host. They then share the result.
+    Many rows may have the same large set and get the same change, as all HA chassis groups do for a new host. They then
+    share the result.
     """
     return _toggled_recently(old, diff) if len(old) > FEW and type(old[0]) is str else _toggled(old, diff)
 

@@ -1,4 +1,7 @@
-"""Checks the members of JSON objects in operations, schemas and requests. The error messages match upstream's ovsdb-server."""
+"""Checks the members of JSON objects in operations, schemas and requests.
+
+The error messages match upstream's ovsdb-server.
+"""
 
 from __future__ import annotations
 

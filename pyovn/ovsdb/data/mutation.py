@@ -33,13 +33,18 @@ def mutation_from_json(table: type[Table], given: Any, resolve: Resolve = None) 
     try:
         read = _operand_reader(table, name, str(mutator), type(value) is list and value[:1] == ["map"])
     except OvsdbError as error:
-        raise OvsdbError(error.tag, error.details, syntax=None if error.tag == "unknown mutator" else compact(given)) from None
+        raise OvsdbError(
+            error.tag, error.details, syntax=None if error.tag == "unknown mutator" else compact(given)
+        ) from None
     return Mutation(name, mutator, read(value, resolve))
 
 
 @lru_cache(OPERANDS)
 def _operand_reader(table: type[Table], name: str, mutator: str, with_map: bool) -> Reader:
-    """Return a function that decodes a mutation's operand. To delete from a map, the operand is a set of keys or a map of pairs."""
+    """Return a function that decodes a mutation's operand.
+
+    To delete from a map, the operand is a set of keys or a map of pairs.
+    """
     column = mutable_column(table, name)
     if mutator not in MUTATORS:
         raise OvsdbError("unknown mutator", f"No mutator named {mutator}.")
@@ -69,7 +74,9 @@ def operand_type(column: Column, mutator: str) -> Type:
         if type_.is_map and mutator == "delete":
             return with_fields(type_, value=None, min=0, max=None)
         return with_fields(type_, min=0, max=None)
-    details = f'Type mismatch: "{mutator}" operator may not be applied to column {column.name} of type {describe(type_)}.'
+    details = (
+        f'Type mismatch: "{mutator}" operator may not be applied to column {column.name} of type {describe(type_)}.'
+    )
     raise OvsdbError("syntax error", details)
 
 
@@ -89,12 +96,17 @@ def mutated(type_: Type, held: Any, mutation: Mutation) -> Any:
     if mutation.mutator in ARITHMETIC:
         return _calculated(type_, held, mutation)
     if type_.is_map:
-        after = _inserted_pairs(held, mutation.value) if mutation.mutator == "insert" else _deleted_pairs(held, mutation.value)
+        after = (
+            _inserted_pairs(held, mutation.value)
+            if mutation.mutator == "insert"
+            else _deleted_pairs(held, mutation.value)
+        )
         check_size(type_, len(after))
         return after
     operand = _members(mutation.value)
     if type_.max != 1 and len(operand) <= FEW:
-        # Do not sort the set again, because ports are added one by one to logical switches that have thousands of ports.
+        # Do not sort the set again, because ports are added one by one to logical switches that have thousands of
+        # ports.
         changing = [atom for atom in operand if _has(held, atom) != (mutation.mutator == "insert")]
         few = toggled(held, tuple(sorted(changing))) if changing else held
         check_size(type_, len(few))
@@ -164,7 +176,11 @@ def _integer(atom: int, mutator: str, operand: int) -> int:
 def _real(atom: float, mutator: str, operand: float) -> float:
     if mutator == "/=" and operand == 0:
         raise OvsdbError("domain error", "Division by zero.")
-    result = atom / operand if mutator == "/=" else {"+=": atom + operand, "-=": atom - operand, "*=": atom * operand}[mutator]
+    result = (
+        atom / operand
+        if mutator == "/="
+        else {"+=": atom + operand, "-=": atom - operand, "*=": atom * operand}[mutator]
+    )
     if not math.isfinite(result):
         raise _out_of_range(mutator)
     return result

@@ -1,6 +1,7 @@
 """The schema language of RFC 7047 3.2: databases and tables, and their canonical JSON. Columns are in `types.py`.
 
-Two schemas are equal if their canonical JSON is equal. As in Open vSwitch, that JSON omits members that have their default values.
+Two schemas are equal if their canonical JSON is equal. As in Open vSwitch, that JSON omits members that have their
+default values.
 """
 
 from __future__ import annotations
@@ -18,7 +19,10 @@ __all__ = ["UNLIMITED", "BaseType", "Column", "DatabaseSchema", "TableSchema", "
 
 @dataclass(frozen=True, slots=True)
 class TableSchema:
-    """The schema of one table. Unless it `is_root`, a row is garbage-collected when no strong reference to it remains."""
+    """The schema of one table.
+
+    Unless it `is_root`, a row is garbage-collected when no strong reference to it remains.
+    """
 
     name: str
     columns: Mapping[str, Column]

@@ -21,14 +21,19 @@ VERSION = re.compile(r"[0-9]+\.[0-9]+\.[0-9]+\Z")
 
 
 def schema_from_json(given: Any) -> DatabaseSchema:
-    """Parse and check a <database-schema>. Recent results are cached, because every connection and every file begins with a schema."""
+    """Parse and check a <database-schema>.
+
+    Recent results are cached, because every connection and every file begins with a schema.
+    """
     return _parsed(msgspec.json.encode(given))
 
 
 @lru_cache(maxsize=8)
 def _parsed(text: bytes) -> DatabaseSchema:
     given = json.loads(text)
-    check_members(given, "database schema", {"name": "id", "tables": "object"}, {"version": "string", "cksum": "string"})
+    check_members(
+        given, "database schema", {"name": "id", "tables": "object"}, {"version": "string", "cksum": "string"}
+    )
     version = given.get("version", "")
     if "version" in given and not VERSION.match(version):
         raise syntax_error(given, f'schema version "{version}" not in format x.y.z')
@@ -44,17 +49,23 @@ def _parsed(text: bytes) -> DatabaseSchema:
 
 
 def _with_corrected_flags(table: TableSchema, tables: dict[str, TableSchema]) -> TableSchema:
-    """Override column flags that cannot work. A column with strong references to a non-root table cannot be ephemeral, or the
-    referenced rows would be lost on restart. A column with weak references must be mutable, because references to deleted rows are
-    removed from it.
+    """Override column flags that cannot work.
+
+    A column with strong references to a non-root table cannot be ephemeral, or the referenced rows would be lost on
+    restart. A column with weak references must be mutable, because references to deleted rows are removed from it.
     """
     columns = {}
     for name, column in table.columns.items():
-        bases = [base for base in (column.type.key, column.type.value) if base is not None and base.ref_table is not None]
+        bases = [
+            base for base in (column.type.key, column.type.value) if base is not None and base.ref_table is not None
+        ]
         keeps_rows_alive = any(base.is_strong and not tables[str(base.ref_table)].is_root for base in bases)
         has_weak_references = any(base.weak for base in bases)
         columns[name] = Column(
-            name, column.type, mutable=column.mutable or has_weak_references, ephemeral=column.ephemeral and not keeps_rows_alive
+            name,
+            column.type,
+            mutable=column.mutable or has_weak_references,
+            ephemeral=column.ephemeral and not keeps_rows_alive,
         )
     return with_fields(table, columns=columns)
 
@@ -77,7 +88,9 @@ def _check_references(schema: DatabaseSchema) -> None:
     for column in columns:
         for part, base in (("key", column.type.key), ("value", column.type.value)):
             if base is not None and base.ref_table is not None and base.ref_table not in schema.tables:
-                raise OvsdbError("syntax error", f"column {column.name} {part} refers to undefined table {base.ref_table}")
+                raise OvsdbError(
+                    "syntax error", f"column {column.name} {part} refers to undefined table {base.ref_table}"
+                )
 
 
 def _table(name: str, given: Any) -> TableSchema:
@@ -110,7 +123,9 @@ def _index(given: Any, columns: dict[str, Column], table: Any) -> tuple[str, ...
 
 def _column(name: str, given: Any) -> Column:
     check_members(given, f"schema for column {name}", {"type": "type"}, {"mutable": "boolean", "ephemeral": "boolean"})
-    return Column(name, _type(msgspec.json.encode(given["type"])), given.get("mutable", True), given.get("ephemeral", False))
+    return Column(
+        name, _type(msgspec.json.encode(given["type"])), given.get("mutable", True), given.get("ephemeral", False)
+    )
 
 
 @lru_cache(maxsize=256)

@@ -9,7 +9,10 @@ BYTES_AN_ENTRY: Final = 256
 
 
 class SharedValues:
-    """The values that were decoded recently. All are dropped when their number or their total size reaches its limit."""
+    """The values that were decoded recently.
+
+    All are dropped when their number or their total size reaches its limit.
+    """
 
     def __init__(self, max_entries: int) -> None:
         self._max_entries = max_entries

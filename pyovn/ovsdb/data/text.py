@@ -1,5 +1,7 @@
-"""Values as command lines print and parse them (`[a, b]`, `{k=v}`; see ovs-vsctl(8), Database Values). Unambiguous strings have no quotes,
-others are quoted as in JSON; elements are separated by commas or spaces."""
+"""Values as command lines print and parse them (`[a, b]`, `{k=v}`; see ovs-vsctl(8), Database Values).
+
+Unambiguous strings have no quotes, others are quoted as in JSON; elements are separated by commas or spaces.
+"""
 
 from __future__ import annotations
 
@@ -47,7 +49,10 @@ def _bare(base: BaseType, atom: Any) -> str:
 
 
 def parse_text(type_: Type, text: str, resolve: Resolve = None) -> Any:
-    """Parse and check a value from a command line; `resolve` returns the uuids of `@name`. Errors are `OvsdbError`s without a tag."""
+    """Parse and check a value from a command line; `resolve` returns the uuids of `@name`.
+
+    Errors are `OvsdbError`s without a tag.
+    """
     kind, brackets = ("map", "{}") if type_.is_map else ("set", "[]")
     at = _skip_spaces(text, 0)
     if at == len(text):
@@ -69,8 +74,10 @@ def parse_text(type_: Type, text: str, resolve: Resolve = None) -> Any:
 
 
 def next_token(text: str, start: int, whole: str = "") -> tuple[str, int]:
-    """Return the token at `start`, which may be empty, and its end offset. Within quotes there are no delimiters, and escapes are kept for
-    the JSON parser. Outside quotes, a backslash escapes the next character.
+    """Return the token at `start`, which may be empty, and its end offset.
+
+    Within quotes there are no delimiters, and escapes are kept for the JSON parser. Outside quotes, a backslash escapes
+    the next character.
     """
     token = ""
     quoted = False
@@ -91,8 +98,9 @@ def next_token(text: str, start: int, whole: str = "") -> tuple[str, int]:
 
 
 def _member(type_: Type, text: str, start: int, resolve: Resolve) -> tuple[list[tuple[Any, Any]], int]:
-    """Parse one element of a set or map. Returns its (key, value) pairs, several for an integer range, and its end offset. A set's values
-    are None.
+    """Parse one element of a set or map.
+
+    Returns its (key, value) pairs, several for an integer range, and its end offset. A set's values are None.
     """
     if text[start] in DELIMITERS:
         raise OvsdbError("", f'{text}: unexpected "{text[start]}" parsing {describe(type_)}')

@@ -1,7 +1,7 @@
 """Columns and their types (RFC 7047 3.2), to and from JSON.
 
-Command-line tools import this module, `atom_text.py`, `text.py` and `plain.py`, so these four modules avoid imports that would slow
-startup.
+Command-line tools import this module, `atom_text.py`, `text.py` and `plain.py`, so these four modules avoid imports
+that would slow startup.
 """
 
 from __future__ import annotations
@@ -73,7 +73,10 @@ def _json_of(kind: str, atom: Atom) -> Any:
 
 
 class Type(Value, frozen=True):
-    """The type of a column: between `min` and `max` keys, each with a value if it is a map. `max` may be `UNLIMITED`."""
+    """The type of a column: between `min` and `max` keys, each with a value if it is a map.
+
+    `max` may be `UNLIMITED`.
+    """
 
     key: BaseType
     value: BaseType | None = None
@@ -151,7 +154,10 @@ class Column(Value, frozen=True):
 
 
 def column_of_json(name: str, given: Any) -> Column:
-    """Parse a <column-schema> without checking it. It must come from a server or have been checked by `schema_json.py`."""
+    """Parse a <column-schema> without checking it.
+
+    It must come from a server or have been checked by `schema_json.py`.
+    """
     return Column(name, type_of_json(given["type"]), given.get("mutable", True), given.get("ephemeral", False))
 
 
@@ -172,7 +178,14 @@ def _base(given: Any) -> BaseType:
         convert: Any = {"integer": int, "real": float, "boolean": bool, "string": str, "uuid": str.lower}[kind]
         return BaseType(kind, tuple(sorted(map(convert, elements(given["enum"])))))
     word = LIMITS.get(kind)
-    return BaseType(kind, None, given.get(f"min{word}"), given.get(f"max{word}"), given.get("refTable"), given.get("refType") == "weak")
+    return BaseType(
+        kind,
+        None,
+        given.get(f"min{word}"),
+        given.get(f"max{word}"),
+        given.get("refTable"),
+        given.get("refType") == "weak",
+    )
 
 
 def atoms_of(type_: Type, value: Any) -> Iterable[Any]:

@@ -1,5 +1,7 @@
-"""Column values: converts between JSON (RFC 7047 5.1 <value>), the typed values of rows, and the text of command lines. Input is checked
-against the column's type; sets are sorted, maps are sorted by key, duplicates are errors."""
+"""Column values: converts between JSON (RFC 7047 5.1 <value>), the typed values of rows, and the text of command lines.
+
+Input is checked against the column's type; sets are sorted, maps are sorted by key, duplicates are errors.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +30,13 @@ REMEMBERED = 1024
 REMEMBERED_MEMBERS = 8192
 """The same for the members of sets of weak references, in which many rows may list all chassis."""
 SMALL_MAP = 64
-"""Only maps of up to this many pairs are shared, and only their keys. A larger map holds names, such as DNS records or VIPs, that no
-other row repeats.
+"""Only maps of up to this many pairs are shared, and only their keys. A larger map holds names, such as DNS records or
+VIPs, that no other row repeats.
 """
 
 AS_IS = ("string", "integer", "boolean")
-"""The atomic types whose decoded JSON is already the Python value, so that they need no conversion. (JSON integers beyond 64 bits are
-decoded as floats.)
+"""The atomic types whose decoded JSON is already the Python value, so that they need no conversion. (JSON integers
+beyond 64 bits are decoded as floats.)
 """
 
 PYTHON_TYPES: dict[str, type] = {"integer": int, "real": float, "boolean": bool, "string": str, "uuid": str}
@@ -119,8 +121,9 @@ def _read_strings(given: Any, resolve: Resolve) -> dict[str, str]:
 
 
 def _shared_key(key: str) -> Any:
-    """The one object for equal map keys, because most rows of a table have the same few keys. `sys.intern` would not do: clouds put
-    names into keys, and Python 3.12 never frees an interned string.
+    """The one object for equal map keys, because most rows of a table have the same few keys.
+
+    `sys.intern` would not do: clouds put names into keys, and Python 3.12 never frees an interned string.
     """
     found = _KEYS.known.get(key)
     if found is None:
@@ -133,7 +136,10 @@ _ANY_STRINGS = Type(BaseType("string"), BaseType("string"), 0, None)
 
 
 def _members(type_: Type, word: str, given: Any) -> list[Any]:
-    """Return the elements of `["set", […]]` or `["map", […]]`. Raises `OvsdbError` if the type does not allow that many elements."""
+    """Return the elements of `["set", […]]` or `["map", […]]`.
+
+    Raises `OvsdbError` if the type does not allow that many elements.
+    """
     if type(given) is not list or len(given) != 2 or given[0] != word or type(given[1]) is not list:
         raise syntax_error(given, f'expected ["{word}", <array>]')
     count = len(given[1])
@@ -151,8 +157,10 @@ def _how_many(type_: Type) -> str:
 
 
 def sharing(type_: Type) -> Reader:
-    """Like `reader`, but the returned function usually yields the same object for equal JSON. That saves memory, because most rows of a
-    table repeat the values of other rows. The cache is bounded in entries and in size.
+    """Like `reader`, but the returned function usually yields the same object for equal JSON.
+
+    That saves memory, because most rows of a table repeat the values of other rows. The cache is bounded in entries and
+    in size.
     """
     read = reader(type_)
     if type_ == _ANY_STRINGS:
@@ -228,7 +236,10 @@ def writer(type_: Type) -> Callable[[Any], Any]:
         value_kind = type_.value.kind
         if as_is and value_kind in AS_IS:
             return lambda pairs: ["map", [*map(list, pairs.items())]]
-        return lambda pairs: ["map", [[atom_to_json(kind, key), atom_to_json(value_kind, value)] for key, value in pairs.items()]]
+        return lambda pairs: [
+            "map",
+            [[atom_to_json(kind, key), atom_to_json(value_kind, value)] for key, value in pairs.items()],
+        ]
     if type_.is_scalar:
         return (lambda atom: atom) if as_is else (lambda atom: atom_to_json(kind, atom))
     if type_.is_optional:
@@ -248,7 +259,9 @@ def to_json(type_: Type, value: Any) -> Any:
 
 
 def settler(type_: Type) -> Reader:
-    """Return a function that validates a Python value for a column of this type, resolves its named uuids, and sorts it."""
+    """Return a function that validates a Python value for a column of this type, resolves its named uuids, and sorts
+    it.
+    """
     atom = _atom_settler(type_.key, type_)
     if type_.value is not None:
         return _map_settler(type_, type_.value, atom)
@@ -287,7 +300,10 @@ def is_free(base: BaseType) -> bool:
 
 
 def _atom_settler(base: BaseType, type_: Type) -> Reader:
-    """Return a function that validates an atom. It has a fast path for the usual case: the right Python type, within the limits."""
+    """Return a function that validates an atom.
+
+    It has a fast path for the usual case: the right Python type, within the limits.
+    """
     wanted: Any = PYTHON_TYPES[base.kind]
     free = is_free(base)
     enum = base.enum or ()

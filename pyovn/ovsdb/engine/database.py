@@ -1,5 +1,7 @@
-"""A database in memory: tables, transactions, listeners. A commit is checked, then passed to the `journal` callback (which writes the
-database file), then reported to listeners. If a check or the callback fails, the transaction is rolled back.
+"""A database in memory: tables, transactions, listeners.
+
+A commit is checked, then passed to the `journal` callback (which writes the database file), then reported to listeners.
+If a check or the callback fails, the transaction is rolled back.
 """
 
 from __future__ import annotations
@@ -29,8 +31,10 @@ class Committed(NamedTuple):
 
 
 class Outcome(NamedTuple):
-    """The outcome of a transaction: a result for each operation that ran, and the error if it was rolled back. The error belongs to
-    operation `len(results)`, or to the commit itself if all operations ran."""
+    """The outcome of a transaction: a result for each operation that ran, and the error if it was rolled back.
+
+    The error belongs to operation `len(results)`, or to the commit itself if all operations ran.
+    """
 
     results: list[Result]
     error: OvsdbError | None = None
@@ -43,9 +47,11 @@ Parse = Callable[[Transaction, Any, int], Operation]
 
 @dataclass(slots=True, eq=False)
 class Database:
-    """The tables of one database. `new_uuid` generates uuids. `journal` makes a commit durable, or raises `OvsdbError`. All rows that a
-    transaction touches get the same `_version`, which is also the transaction's id. `untold` queues the commits that listeners have not
-    received yet, and `telling` is set while listeners are being called.
+    """The tables of one database.
+
+    `new_uuid` generates uuids. `journal` makes a commit durable, or raises `OvsdbError`. All rows that a transaction
+    touches get the same `_version`, which is also the transaction's id. `untold` queues the commits that listeners have
+    not received yet, and `telling` is set while listeners are being called.
     """
 
     schema: DatabaseSchema
@@ -62,14 +68,25 @@ class Database:
         self.tables = tables_data(self.classes)
 
     def transact(
-        self, operations: Sequence[Any], *, parse: Parse | None = None,
-        elapsed_ms: float = float("inf"), holds_lock: Callable[[str], bool] = lambda name: False,
-    ) -> Outcome | None:  # fmt: skip
-        """Run operations as one transaction. Returns None if a `Wait` must block; `elapsed_ms` is the time since the first attempt. `parse`
-        converts each operation just before it runs; without `parse`, the operations must be `Operation` objects.
+        self,
+        operations: Sequence[Any],
+        *,
+        parse: Parse | None = None,
+        elapsed_ms: float = float("inf"),
+        holds_lock: Callable[[str], bool] = lambda name: False,
+    ) -> Outcome | None:
+        """Run operations as one transaction.
+
+        Returns None if a `Wait` must block; `elapsed_ms` is the time since the first attempt. `parse` converts each
+        operation just before it runs; without `parse`, the operations must be `Operation` objects.
         """
         transaction = Transaction(
-            self.tables, self.new_uuid, self.new_uuid(), elapsed_ms=elapsed_ms, holds_lock=holds_lock, from_json=parse is not None
+            self.tables,
+            self.new_uuid,
+            self.new_uuid(),
+            elapsed_ms=elapsed_ms,
+            holds_lock=holds_lock,
+            from_json=parse is not None,
         )
         if len(operations) < BULK:
             return self._run(transaction, operations, parse)
@@ -95,8 +112,9 @@ class Database:
         return Outcome(results)
 
     def apply(self, changes: Iterable[tuple[TableData, str, Table | None]], transaction_id: str = "") -> None:
-        """Commit rows that come from a database file or another server, under `transaction_id` if one is given. Raises `OvsdbError` if
-        the result violates integrity.
+        """Commit rows that come from a database file or another server, under `transaction_id` if one is given.
+
+        Raises `OvsdbError` if the result violates integrity.
         """
         transaction = Transaction(self.tables, self.new_uuid, transaction_id or self.new_uuid(), again=True)
         try:
@@ -108,8 +126,9 @@ class Database:
             raise
 
     def fill(self, tables: Mapping[str, dict[str, Table]]) -> None:
-        """Load a file's rows, keyed by table and uuid, into an empty database. Raises like `apply`, but does not roll back, so the database
-        must then be discarded.
+        """Load a file's rows, keyed by table and uuid, into an empty database.
+
+        Raises like `apply`, but does not roll back, so the database must then be discarded.
         """
         transaction = Transaction(self.tables, self.new_uuid, self.new_uuid())
         for name, rows in tables.items():

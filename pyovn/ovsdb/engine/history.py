@@ -1,10 +1,11 @@
-"""The most recent commits, so that a slow or reconnecting client gets only the changes that it missed (`monitor_cond_since`).
+"""The most recent commits, so that a slow or reconnecting client gets only the changes that it missed
+(`monitor_cond_since`).
 
-The history is bounded in commits, in changed rows, and in bytes, because it keeps the old versions of rows alive. A client that
-reconnects too late gets a complete copy, and a client that lags too far gets the net changes.
+The history is bounded in commits, in changed rows, and in bytes, because it keeps the old versions of rows alive. A
+client that reconnects too late gets a complete copy, and a client that lags too far gets the net changes.
 
-If `History.kept` is false, the history serves only connected clients that lag behind. It then reports `NO_TRANSACTION` as every
-commit's id, and is cleared when no client lags.
+If `History.kept` is false, the history serves only connected clients that lag behind. It then reports `NO_TRANSACTION`
+as every commit's id, and is cleared when no client lags.
 """
 
 from __future__ import annotations
@@ -29,7 +30,9 @@ MAX_COMMITS = 4000
 """One round of `nb_cfg` takes a commit for each host."""
 MAX_CHANGES = 200_000
 MIN_BYTES = 12_000_000
-"""The history may always be this large. Beyond that, it may be as large as the database, whose download would then cost less."""
+"""The history may always be this large. Beyond that, it may be as large as the database, whose download would then cost
+less.
+"""
 ROW_BYTES = 400
 """The estimated size of a row without large values."""
 LARGE_SET = 32
@@ -75,7 +78,9 @@ class History:
             self.trim()
 
     def take_checkpoint(self) -> bool:
-        """Whether it is time to send all clients the newest transaction id, because that of a client without updates is getting old."""
+        """Whether it is time to send all clients the newest transaction id, because that of a client without updates is
+        getting old.
+        """
         if not self.kept or self._since_checkpoint < CHECKPOINT_SHARE:
             return False
         self._since_checkpoint = 0.0
@@ -123,11 +128,15 @@ class History:
             self.changes = 0
 
     def after(self, transaction_id: str) -> int | None:
-        """The position of the commit that follows `transaction_id`, or None if that transaction is no longer in the history."""
+        """The position of the commit that follows `transaction_id`, or None if that transaction is no longer in the
+        history.
+        """
         return self.positions.get(transaction_id) if self.kept else None
 
     def told(self, transaction_id: str) -> str:
-        """The transaction id to send to clients: `transaction_id` if they can resume from it, otherwise `NO_TRANSACTION`."""
+        """The transaction id to send to clients: `transaction_id` if they can resume from it, otherwise
+        `NO_TRANSACTION`.
+        """
         return transaction_id if self.kept and transaction_id else NO_TRANSACTION
 
     def since(self, position: int) -> list[Committed]:
@@ -137,7 +146,9 @@ class History:
 
 
 def _bytes_kept_alive(changes: list[Change]) -> int:
-    """Estimate the memory that a commit holds: a row for each change, and the large values that it has replaced or deleted."""
+    """Estimate the memory that a commit holds: a row for each change, and the large values that it has replaced or
+    deleted.
+    """
     sizes: dict[int, int] = {}  # By identity, because rows may share a value.
     for change in changes:
         if change.old is None:
@@ -174,7 +185,10 @@ def _own_bytes(before: Any, after: Any) -> int:
 
 
 def _own_elements(before: tuple[Any, ...], after: tuple[Any, ...]) -> Iterable[Any]:
-    """The elements of a set that its successor lacks. A mutation keeps the objects of the other elements, and an update keeps none."""
+    """The elements of a set that its successor lacks.
+
+    A mutation keeps the objects of the other elements, and an update keeps none.
+    """
     if not _has_object(after, before[len(before) // 2]):
         return before
     removed, _ = set_changes(before, after)

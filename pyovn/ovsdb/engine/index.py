@@ -12,13 +12,17 @@ from pyovn.ovsdb.data.difference import set_changes
 Keys = Callable[[Any], Collection[Any]]
 
 FEW = 8
-"""If a changed row has at most this many old and new keys, re-indexing all of them is faster than computing the difference."""
+"""If a changed row has at most this many old and new keys, re-indexing all of them is faster than computing the
+difference.
+"""
 
 
 @dataclass(slots=True)
 class Index:
-    """A hash index on one table. `keys` returns a row's keys. A bucket with one row holds just its uuid instead of a dict, which halves the
-    memory. `shared` counts the keys that have more than one row.
+    """A hash index on one table.
+
+    `keys` returns a row's keys. A bucket with one row holds just its uuid instead of a dict, which halves the memory.
+    `shared` counts the keys that have more than one row.
     """
 
     keys: Keys

@@ -1,5 +1,6 @@
-"""Runs the insertions of a long transaction in batches. The first transaction of `ovn-northd` can have hundreds of thousands of insertions,
-each with an explicit uuid.
+"""Runs the insertions of a long transaction in batches.
+
+The first transaction of `ovn-northd` can have hundreds of thousands of insertions, each with an explicit uuid.
 """
 
 from __future__ import annotations
@@ -40,12 +41,17 @@ def checking_reader(data: TableData) -> RowsReader:
     """A batch reader for a table's rows that enforces all column constraints and rejects unknown columns."""
     defaults = data.defaults | dict.fromkeys(data.unfit_defaults, msgspec.NODEFAULT)
     types = {name: column.type for name, column in data.schema.columns.items()}
-    return RowsReader([ReadColumn(name, plain_type(type_), reader(type_), defaults[name]) for name, type_ in types.items()], strict=True)
+    return RowsReader(
+        [ReadColumn(name, plain_type(type_), reader(type_), defaults[name]) for name, type_ in types.items()],
+        strict=True,
+    )
 
 
 def transact_in_batches(database: Database, operations: Undecoded, **session: Any) -> list[Any] | None:
-    """Like `wire.transact_json`, but faster for long runs of insertions. Returns None if there are no such runs, or if the transaction
-    does not commit. The caller then runs the operations one by one, to find the operation that fails.
+    """Like `wire.transact_json`, but faster for long runs of insertions.
+
+    Returns None if there are no such runs, or if the transaction does not commit. The caller then runs the operations
+    one by one, to find the operation that fails.
     """
     steps = list(_steps(database, operations))
     if len(steps) == len(operations):
@@ -69,11 +75,17 @@ def transact_in_batches(database: Database, operations: Undecoded, **session: An
 
 
 def _steps(database: Database, operations: Undecoded) -> Iterator[Any]:
-    """Yield the operations, with each long run of plain insertions into one table grouped into tuples of `_Insertion`."""
+    """Yield the operations, with each long run of plain insertions into one table grouped into tuples of
+    `_Insertion`.
+    """
     first = 0
     for table, group in groupby(map(_insertion, map(operations.part, range(len(operations)))), attrgetter("table")):
         run = tuple(group)
-        yield from in_batches(run) if table in database.tables and len(run) >= MIN_ROWS else operations[first : first + len(run)]
+        yield from (
+            in_batches(run)
+            if table in database.tables and len(run) >= MIN_ROWS
+            else operations[first : first + len(run)]
+        )
         first += len(run)
 
 

@@ -1,7 +1,8 @@
-"""The checks at the end of a transaction (RFC 7047 3.2 and 4.1.3): references, garbage collection, unique indexes, maximum numbers of rows.
+"""The checks at the end of a transaction (RFC 7047 3.2 and 4.1.3): references, garbage collection, unique indexes,
+maximum numbers of rows.
 
-Only rows that were touched, and rows they refer to, are checked. Unreferenced rows of non-root tables are deleted, and weak references
-to deleted rows are removed.
+Only rows that were touched, and rows they refer to, are checked. Unreferenced rows of non-root tables are deleted, and
+weak references to deleted rows are removed.
 """
 
 from __future__ import annotations
@@ -19,8 +20,10 @@ from pyovn.ovsdb.row import NO_UUID, Table, columns_of, replaced
 
 
 def settle(transaction: Transaction) -> None:
-    """Collect garbage, remove dangling weak references and check all constraints. Raises `OvsdbError`, after which the caller
-    rolls back."""
+    """Collect garbage, remove dangling weak references and check all constraints.
+
+    Raises `OvsdbError`, after which the caller rolls back.
+    """
     touched = _touched(transaction)
     for data, rows in touched:
         _check_targets(data, rows)
@@ -43,7 +46,9 @@ def _touched(transaction: Transaction) -> list[tuple[TableData, dict[str, Table 
 
 
 def _drop_unchanged(data: TableData, rows: dict[str, Table | None]) -> None:
-    """Remove from `rows` each row whose final state equals its original state, so that it is not reported as a change."""
+    """Remove from `rows` each row whose final state equals its original state, so that it is not reported
+    as a change.
+    """
     for uuid, old in list(rows.items()):
         new = data.rows.get(uuid)
         if old is None:
@@ -108,8 +113,8 @@ def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[
     for link in data.weak_links:
         for uuid, old in list(rows.items()):
             new = data.rows.get(uuid)
-            # Check only new references. If an old one refers to a row that was just deleted, the first loop removes it when this
-            # function runs for that row's table.
+            # Check only new references. If an old one refers to a row that was just deleted, the first loop removes it
+            # when this function runs for that row's table.
             if new is None or (old is not None and getattr(old, link.column) is getattr(new, link.column)):
                 continue
             added = link.refs(new) if old is None else set_changes(tuple(link.refs(old)), tuple(link.refs(new)))[1]
@@ -140,8 +145,9 @@ def _must_not_be_empty(link: Link, row: Table, gone: int) -> OvsdbError:
     where = f'"{link.column}" in "{link.source.schema.name}" row {row.uuid}'
     if NO_UUID in link.refs(row):
         return violation(
-            f"Weak reference column {where} (inserted within this transaction) contained all-zeros UUID (probably as the default value "
-            "for this column) but deleting this value caused a constraint volation because this column is not allowed to be empty."
+            f"Weak reference column {where} (inserted within this transaction) contained all-zeros UUID (probably as "
+            "the default value for this column) but deleting this value caused a constraint volation because this "
+            "column is not allowed to be empty."
         )
     return violation(
         f"Deletion of {gone} weak reference(s) to deleted (or never-existing) rows from column {where} "
@@ -162,7 +168,9 @@ def _check_unique(data: TableData, rows: dict[str, Table | None]) -> None:
                 raise _not_unique(data, rows, columns, (next(other for other in sharing if other != uuid), uuid))
 
 
-def _not_unique(data: TableData, touched: dict[str, Table | None], columns: tuple[str, ...], pair: tuple[str, str]) -> OvsdbError:
+def _not_unique(
+    data: TableData, touched: dict[str, Table | None], columns: tuple[str, ...], pair: tuple[str, str]
+) -> OvsdbError:
     first, second = pair
     names = _listed([f'"{column}"' for column in columns])
     plural = "column" if len(columns) == 1 else "columns"
@@ -194,7 +202,8 @@ def _history(data: TableData, touched: dict[str, Table | None], columns: tuple[s
         return "was inserted by this transaction."
     if _key_text(data, old, columns) == _key_text(data, data.rows[uuid], columns):
         return (
-            "existed in the database before this transaction, which modified some of the row's columns but not any columns in this index."
+            "existed in the database before this transaction, which modified some of the row's columns but not any "
+            "columns in this index."
         )
     return f"had the following index values before the transaction: {_key_text(data, old, columns)}."
 

@@ -1,5 +1,7 @@
-"""Named locks (RFC 7047 4.1.8): one owner each and a queue. `steal` makes the caller owner at once; the previous owner is next in the
-queue, as with ovsdb-server."""
+"""Named locks (RFC 7047 4.1.8): one owner each and a queue.
+
+`steal` makes the caller owner at once; the previous owner is next in the queue, as with ovsdb-server.
+"""
 
 from __future__ import annotations
 
@@ -9,8 +11,9 @@ from dataclasses import dataclass, field
 
 @dataclass(slots=True)
 class Locks:
-    """For each lock, `lines` has the queue of sessions that requested it; the first session in a queue is the owner. The caller must
-    notify the sessions when the owner changes.
+    """For each lock, `lines` has the queue of sessions that requested it; the first session in a queue is the owner.
+
+    The caller must notify the sessions when the owner changes.
     """
 
     lines: dict[str, list[Hashable]] = field(default_factory=dict)

@@ -1,6 +1,7 @@
 """The rows of one table in memory, with their indexes, strong reference counts and weak references.
 
-`put` replaces one row and `add` inserts many; both update the indexes and counts. Putting the old row back undoes a change exactly.
+`put` replaces one row and `add` inserts many; both update the indexes and counts. Putting the old row back undoes a
+change exactly.
 """
 
 from __future__ import annotations
@@ -28,10 +29,12 @@ WORTH_AN_INDEX = 32
 
 @dataclass(slots=True, eq=False)
 class TableData:
-    """The rows and indexes of one table. `references` counts the strong references to each uuid, except a row's references to itself.
-    `kept` lists the columns that are stored on disk, and `fetch_kept` gets their values from a row. `plain` has the Python type of
-    each column for which a type check is the only validation needed. `loosened`, shared by all tables, collects the rows of non-root
-    tables that lost their last strong reference, as candidates for garbage collection.
+    """The rows and indexes of one table.
+
+    `references` counts the strong references to each uuid, except a row's references to itself. `kept` lists the
+    columns that are stored on disk, and `fetch_kept` gets their values from a row. `plain` has the Python type of each
+    column for which a type check is the only validation needed. `loosened`, shared by all tables, collects the rows of
+    non-root tables that lost their last strong reference, as candidates for garbage collection.
     """
 
     table: type[Table]
@@ -139,8 +142,9 @@ class TableData:
 
 
 class KeptColumn(NamedTuple):
-    """A column that is stored on disk. `write` and `write_difference` convert a value or a difference to JSON, and are None if no
-    conversion is needed.
+    """A column that is stored on disk.
+
+    `write` and `write_difference` convert a value or a difference to JSON, and are None if no conversion is needed.
     """
 
     name: str
@@ -152,8 +156,10 @@ class KeptColumn(NamedTuple):
 
 @dataclass(slots=True, eq=False)
 class Link:
-    """A column of `source` whose keys or values refer to rows of `target`. For a weak reference, `index` finds the rows that refer to a
-    uuid; for a strong reference it is None. `is_single` means that the column holds at most one reference.
+    """A column of `source` whose keys or values refer to rows of `target`.
+
+    For a weak reference, `index` finds the rows that refer to a uuid; for a strong reference it is None. `is_single`
+    means that the column holds at most one reference.
     """
 
     column: str
@@ -176,7 +182,11 @@ class Link:
 
     def targets(self, rows: Iterable[Table]) -> Iterable[str]:
         """All uuids that rows of `source` refer to, with repetitions."""
-        return filter(None, map(attrgetter(self.column), rows)) if self.is_single else chain.from_iterable(map(self.refs, rows))
+        return (
+            filter(None, map(attrgetter(self.column), rows))
+            if self.is_single
+            else chain.from_iterable(map(self.refs, rows))
+        )
 
     def adjust(self, old: Table | None, new: Table | None) -> None:
         """Update the strong reference counts after a row of `source` was replaced."""
@@ -229,8 +239,9 @@ def _kept(data: TableData, name: str, type_: Type) -> KeptColumn:
 
 @lru_cache(maxsize=512)
 def _prototype(table: type[Table]) -> TableData:
-    """An empty `TableData` with the readers, writers and defaults that depend only on the schema. It is cached, so that all databases
-    and replicas in the process share those objects.
+    """An empty `TableData` with the readers, writers and defaults that depend only on the schema.
+
+    It is cached, so that all databases and replicas in the process share those objects.
     """
     data = TableData(table, table_schema(table))
     for name, column in data.schema.columns.items():
@@ -250,14 +261,25 @@ def _prototype(table: type[Table]) -> TableData:
 
 def _from_prototype(other: TableData, loosened: list[tuple[TableData, str]]) -> TableData:
     return TableData(
-        other.table, other.schema, loosened=loosened, readers=other.readers, settlers=other.settlers, writers=other.writers,
-        defaults=other.defaults, plain=other.plain, immutable=other.immutable, kept=other.kept, fetch_kept=other.fetch_kept,
+        other.table,
+        other.schema,
+        loosened=loosened,
+        readers=other.readers,
+        settlers=other.settlers,
+        writers=other.writers,
+        defaults=other.defaults,
+        plain=other.plain,
+        immutable=other.immutable,
+        kept=other.kept,
+        fetch_kept=other.fetch_kept,
         unfit_defaults=other.unfit_defaults,
-    )  # fmt: skip
+    )
 
 
 def _note_default(data: TableData, name: str, type_: Type) -> None:
-    """Record the default that an insertion stores for a column, and the error if the column's type does not allow it."""
+    """Record the default that an insertion stores for a column, and the error if the column's type does not
+    allow it.
+    """
     default = data.defaults[name] = default_of(type_)
     try:
         data.settlers[name](default, None)
@@ -271,7 +293,15 @@ def _link(tables: dict[str, TableData], data: TableData, name: str, type_: Type)
             continue
         target = tables[base.ref_table]
         refs = elements_of(name, type_, part)
-        link = Link(name, part, data, target, refs, data._index(refs) if base.weak else None, type_.max == 1 and not type_.is_map)
+        link = Link(
+            name,
+            part,
+            data,
+            target,
+            refs,
+            data._index(refs) if base.weak else None,
+            type_.max == 1 and not type_.is_map,
+        )
         (target.weak_sources if base.weak else data.links).append(link)
         if base.weak:
             data.weak_links.append(link)

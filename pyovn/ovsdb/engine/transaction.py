@@ -1,7 +1,7 @@
 """A transaction: runs operations one after the other on the live rows, and commits or rolls back all of them.
 
-Rows are replaced in place and their original versions are remembered. So a transaction reads its own writes at no cost, and both commit
-and rollback take time in proportion to the rows touched.
+Rows are replaced in place and their original versions are remembered. So a transaction reads its own writes at no cost,
+and both commit and rollback take time in proportion to the rows touched.
 """
 
 from __future__ import annotations
@@ -37,8 +37,9 @@ if TYPE_CHECKING:
 
 
 class MustWait(Exception):
-    """Raised when the condition of a `Wait` operation is not yet met. The caller rolls back, and retries the transaction after the next
-    commit.
+    """Raised when the condition of a `Wait` operation is not yet met.
+
+    The caller rolls back, and retries the transaction after the next commit.
     """
 
 
@@ -47,17 +48,25 @@ def _holds_none(lock: str) -> bool:
 
 
 class Transaction:
-    """A running transaction. `before` has the original version of each touched row, keyed by table and uuid (None if the row is new).
+    """A running transaction. `before` has the original version of each touched row, keyed by table and uuid (None if
+    the row is new).
 
-    `elapsed_ms` is the time since the first attempt, and `holds_lock` tells whether the client holds a lock. `from_json` means that the
-    operations were validated when they were parsed. `again` is set if a row was replaced more than once, and so may be back in its
-    original state.
+    `elapsed_ms` is the time since the first attempt, and `holds_lock` tells whether the client holds a lock.
+    `from_json` means that the operations were validated when they were parsed. `again` is set if a row was replaced
+    more than once, and so may be back in its original state.
     """
 
     def __init__(
-        self, tables: Mapping[str, TableData], new_uuid: Callable[[], str], version: str, *, elapsed_ms: float = float("inf"),
-        holds_lock: Callable[[str], bool] = _holds_none, from_json: bool = False, again: bool = False,
-    ) -> None:  # fmt: skip
+        self,
+        tables: Mapping[str, TableData],
+        new_uuid: Callable[[], str],
+        version: str,
+        *,
+        elapsed_ms: float = float("inf"),
+        holds_lock: Callable[[str], bool] = _holds_none,
+        from_json: bool = False,
+        again: bool = False,
+    ) -> None:
         self.tables = tables
         self.new_uuid = new_uuid
         self.version = version
@@ -142,7 +151,9 @@ def _uuid_of_insert(transaction: Transaction, data: TableData, operation: Insert
 
 def _must_be_new(transaction: Transaction, data: TableData, uuid: str) -> None:
     if uuid in data.rows or uuid in transaction.before.get(data.schema.name, ()):
-        details = "This UUID would duplicate a UUID already present within the table or deleted within the same transaction."
+        details = (
+            "This UUID would duplicate a UUID already present within the table or deleted within the same transaction."
+        )
         raise OvsdbError("duplicate uuid", details, syntax=f'"{uuid}"')
 
 
@@ -151,7 +162,9 @@ def _insert_rows(transaction: Transaction, operation: InsertRows) -> Result:
     version = transaction.version
     data = transaction.data(table)
     made = {uuid: make(table, uuid, values, version) for uuid, values in operation.rows}
-    for uuid in sorted(made.keys() & data.rows.keys() | made.keys() & transaction.before.get(data.schema.name, {}).keys()):
+    for uuid in sorted(
+        made.keys() & data.rows.keys() | made.keys() & transaction.before.get(data.schema.name, {}).keys()
+    ):
         _must_be_new(transaction, data, uuid)
     assert len(made) == len(operation.rows), "each row has a uuid of its own"
     transaction.add(data, made)
@@ -159,7 +172,9 @@ def _insert_rows(transaction: Transaction, operation: InsertRows) -> Result:
 
 
 def _settled(transaction: Transaction, data: TableData, columns: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Validate an operation's column values and resolve their named uuids, unless that was done when they were parsed from JSON."""
+    """Validate an operation's column values and resolve their named uuids, unless that was done when they were parsed
+    from JSON.
+    """
     if transaction.from_json:
         return columns
     plain = data.plain
@@ -263,7 +278,10 @@ def _wait(transaction: Transaction, operation: Wait) -> Result:
         return NOTHING
     if operation.timeout_ms is not None and transaction.elapsed_ms >= operation.timeout_ms:
         waited_ms = operation.timeout_ms if transaction.elapsed_ms == float("inf") else int(transaction.elapsed_ms)
-        raise OvsdbError("timed out", f'"wait" timed out after {waited_ms} ms' if operation.timeout_ms else '"where" clause test failed')
+        raise OvsdbError(
+            "timed out",
+            f'"wait" timed out after {waited_ms} ms' if operation.timeout_ms else '"where" clause test failed',
+        )
     raise MustWait
 
 
@@ -300,6 +318,6 @@ def _assert(transaction: Transaction, operation: Assert) -> Result:
 
 
 _EXECUTE: dict[type, Callable[[Transaction, Any], Result]] = {
-    Insert: _insert, InsertRows: _insert_rows, Select: _select, Update: _update, Mutate: _mutate, Delete: _delete, Wait: _wait,
-    Commit: _commit, Abort: _abort, Comment: _comment, Assert: _assert,
+    Insert: _insert, InsertRows: _insert_rows, Select: _select, Update: _update, Mutate: _mutate, Delete: _delete,
+    Wait: _wait, Commit: _commit, Abort: _abort, Comment: _comment, Assert: _assert,
 }  # fmt: skip

@@ -1,6 +1,7 @@
 """JSON-RPC 1.0 as in RFC 7047 section 4: splits a byte stream into messages, and decodes and encodes them.
 
-Each byte is examined a bounded number of times, however the stream is fragmented, so a slow sender cannot waste the server's CPU time.
+Each byte is examined a bounded number of times, however the stream is fragmented, so a slow sender cannot waste the
+server's CPU time.
 """
 
 from __future__ import annotations
@@ -49,8 +50,8 @@ class Reply(NamedTuple):
 
 Message = Request | Notify | Reply
 
-# Matches a whole string without escapes, a single quote character or a brace. Strings with escapes are scanned separately, because a
-# regular expression for them would store a backtracking position for each escape.
+# Matches a whole string without escapes, a single quote character or a brace. Strings with escapes are scanned
+# separately, because a regular expression for them would store a backtracking position for each escape.
 _TOKEN = re.compile(rb'"[^"\\]*"|["{}]')
 _BACKSLASH = 0x5C
 _OPEN, _CLOSE = b"{}"
@@ -69,7 +70,9 @@ _MAY_END = re.compile(rb"\}(?=[ \t\r\n]*(?:\{|\Z))")
 
 FIRST_CHECK = 65536
 CHECK_FACTOR = 8
-"""An incomplete message's nesting depth is checked when it reaches `FIRST_CHECK` bytes, and again each time it has grown by this factor."""
+"""An incomplete message's nesting depth is checked when it reaches `FIRST_CHECK` bytes, and again each time it has
+grown by this factor.
+"""
 
 
 def _is_escaped(buffer: bytearray, position: int) -> bool:
@@ -81,11 +84,14 @@ def _is_escaped(buffer: bytearray, position: int) -> bool:
 
 
 def _braces(text: bytes, in_string: bool) -> tuple[bytes, bool]:
-    """Return the braces outside strings, and whether the text ends within a string. The text must not end within an escape sequence."""
+    """Return the braces outside strings, and whether the text ends within a string.
+
+    The text must not end within an escape sequence.
+    """
     if b"\\" in text:
         text = text.replace(b"\\\\", b"").replace(b'\\"', b"")
-    # Remove adjacent quotes, so that the split yields few parts. They are either an empty string or the gap between two strings, so no
-    # brace changes sides.
+    # Remove adjacent quotes, so that the split yields few parts. They are either an empty string or the gap between two
+    # strings, so no brace changes sides.
     marks = text.translate(None, _NO_MARKS)
     parts = (b'"' + marks if in_string else marks).replace(b'""', b"").split(b'"')
     return b"".join(parts[::2]), len(parts) % 2 == 0
@@ -94,8 +100,8 @@ def _braces(text: bytes, in_string: bool) -> tuple[bytes, bool]:
 class Framer:
     """Splits a byte stream into JSON objects. An incomplete object is kept until the rest arrives.
 
-    The end of an object is found by counting braces outside strings. For long objects there are two faster methods: `_skip_piece`
-    counts the braces of a whole chunk at once, and `_guess` tries likely ends with the JSON decoder.
+    The end of an object is found by counting braces outside strings. For long objects there are two faster methods:
+    `_skip_piece` counts the braces of a whole chunk at once, and `_guess` tries likely ends with the JSON decoder.
     """
 
     def __init__(self, largest: int = LARGEST_MESSAGE) -> None:
@@ -115,16 +121,18 @@ class Framer:
         return len(self._buffer)
 
     def take(self, data: bytes) -> list[bytes | Any]:
-        """Like `feed`, with a much faster path for the usual case that `data` consists of whole messages. On that path, the messages
-        are returned as decoded dicts instead of bytes.
+        """Like `feed`, with a much faster path for the usual case that `data` consists of whole messages.
+
+        On that path, the messages are returned as decoded dicts instead of bytes.
         """
         if not self._buffer and len(data) <= USUALLY_WHOLE and (values := _decode_whole_messages(data)) is not None:
             return values
         return [*self.feed(data)]
 
     def feed(self, data: bytes) -> list[bytes]:
-        """Add `data`, and return the messages that it completes. Raises `ProtocolError` as soon as the stream cannot be a sequence of JSON
-        objects.
+        """Add `data`, and return the messages that it completes.
+
+        Raises `ProtocolError` as soon as the stream cannot be a sequence of JSON objects.
         """
         self._buffer += data
         start = 0
@@ -154,7 +162,11 @@ class Framer:
             return None
         size = len(buffer)
         while self._scanned < size:
-            if self._guesses and self._scanned - start >= WORTH_A_GUESS and ((end := self._guess(start)) or self._guesses):
+            if (
+                self._guesses
+                and self._scanned - start >= WORTH_A_GUESS
+                and ((end := self._guess(start)) or self._guesses)
+            ):
                 return end
             is_long = self._scanned - start >= WORTH_A_GLANCE <= size - self._scanned
             if is_long and self._skip_piece():
@@ -168,8 +180,8 @@ class Framer:
     def _guess(self, start: int) -> int | None:
         """Find the end of a long object by trial decoding, or return None.
 
-        An object can only end before another object or at the end of the buffer. Few closing braces are in such a position, and the
-        JSON decoder checks such a candidate at a tenth of the cost of scanning.
+        An object can only end before another object or at the end of the buffer. Few closing braces are in such a
+        position, and the JSON decoder checks such a candidate at a tenth of the cost of scanning.
         """
         buffer = self._buffer
         position = max(self._scanned, start + self._guessed)
@@ -187,8 +199,9 @@ class Framer:
         return None
 
     def _step_to(self, stop: int) -> bool:
-        """Scan until the object ends (returning True) or the offset `stop` is passed. Stops within a string only if its closing quote has
-        not arrived.
+        """Scan until the object ends (returning True) or the offset `stop` is passed.
+
+        Stops within a string only if its closing quote has not arrived.
         """
         while not self._in_string or self._leave_string():
             if self._scanned >= stop:
@@ -198,8 +211,10 @@ class Framer:
         return False
 
     def _leave_string(self) -> bool:
-        """Advance past the closing quote of the current string. Returns False if that quote has not arrived; an incomplete escape
-        sequence is then examined again on the next call.
+        """Advance past the closing quote of the current string.
+
+        Returns False if that quote has not arrived; an incomplete escape sequence is then examined again on the next
+        call.
         """
         buffer = self._buffer
         position = self._scanned
@@ -213,7 +228,10 @@ class Framer:
         return False
 
     def _step_over(self, stop: int) -> bool:
-        """Scan up to the end of the object, the start of a string with escapes, or the offset `stop`. Returns whether the object ended."""
+        """Scan up to the end of the object, the start of a string with escapes, or the offset `stop`.
+
+        Returns whether the object ended.
+        """
         buffer = self._buffer
         for found in _TOKEN.finditer(buffer, self._scanned, stop):
             at, end = found.span()
@@ -230,10 +248,11 @@ class Framer:
         return False
 
     def _skip_piece(self) -> bool:
-        """Skip the next `GLANCE` bytes if the object cannot end in them, and return whether that was possible. This is several times faster
-        than scanning.
+        """Skip the next `GLANCE` bytes if the object cannot end in them, and return whether that was possible. This is
+        several times faster than scanning.
 
-        The text outside strings is reduced to its braces, and matching pairs are removed, which leaves some `}` followed by some `{`.
+        The text outside strings is reduced to its braces, and matching pairs are removed, which leaves some `}`
+        followed by some `{`.
         """
         text = bytes(memoryview(self._buffer)[self._scanned : self._scanned + GLANCE])
         if text.endswith(b"\\"):
@@ -277,7 +296,9 @@ def _check_depth(beginning: bytearray) -> None:
 
 
 def _plain(value: object) -> Any:
-    """Convert values that msgspec cannot encode: a subclass of `str` becomes `str`, and a lazy sequence (`Undecoded`) becomes a list."""
+    """Convert values that msgspec cannot encode: a subclass of `str` becomes `str`, and a lazy sequence (`Undecoded`)
+    becomes a list.
+    """
     if isinstance(value, str):
         return str(value)
     if isinstance(value, Sequence):
@@ -297,8 +318,9 @@ _ESCAPED_ZERO = re.compile(rb"(?<!\\)(?:\\\\)*\\u0000")
 
 
 def _decode_whole_messages(data: bytes) -> list[Any] | None:
-    """Decode `data` if it is only a sequence of complete JSON objects. Returns None if that is uncertain, for example with `}{` in a
-    string.
+    """Decode `data` if it is only a sequence of complete JSON objects.
+
+    Returns None if that is uncertain, for example with `}{` in a string.
     """
     if _ZERO in data:
         return None
@@ -315,10 +337,11 @@ def may_have_zero(frame: bytes | dict[str, Any]) -> TypeGuard[bytes]:
 
 
 def decode(frame: bytes | dict[str, Any]) -> Message:
-    """Decode a message that `Framer` returned. Raises `ProtocolError` if it is not JSON, nested too deeply, or not JSON-RPC.
+    """Decode a message that `Framer` returned. Raises `ProtocolError` if it is not JSON, nested too deeply, or not
+    JSON-RPC.
 
-    Strings may not contain U+0000 (RFC 7047 3.1), because Open vSwitch's programs could then not read the table or the database
-    file.
+    Strings may not contain U+0000 (RFC 7047 3.1), because Open vSwitch's programs could then not read the table or the
+    database file.
     """
     if may_have_zero(frame) and _ESCAPED_ZERO.search(frame):
         raise ProtocolError("null bytes not supported in quoted strings")

@@ -1,7 +1,9 @@
-"""A protocol extension that follows a chain of rows in one round trip. RFC 7047 has no joins, so each link would take a round trip.
+"""A protocol extension that follows a chain of rows in one round trip. RFC 7047 has no joins, so each link would take a
+round trip.
 
-The parameters of the request `look_ahead` are a database's name and a `Search`. The result has a <row> for each row found, by table and
-uuid. It may be incomplete, so a client can use it only to choose its monitor conditions. Other servers answer with an error.
+The parameters of the request `look_ahead` are a database's name and a `Search`. The result has a <row> for each row
+found, by table and uuid. It may be incomplete, so a client can use it only to choose its monitor conditions. Other
+servers answer with an error.
 """
 
 from __future__ import annotations
@@ -22,7 +24,10 @@ class Source(Struct, frozen=True, omit_defaults=True):
 
 
 class Lookup(Struct, frozen=True, omit_defaults=True):
-    """Finds the rows whose `column` has a given string or uuid. Of a set, the result has only the elements that were looked up."""
+    """Finds the rows whose `column` has a given string or uuid.
+
+    Of a set, the result has only the elements that were looked up.
+    """
 
     table: str
     column: str
@@ -39,4 +44,6 @@ class Search(Struct, frozen=True):
     columns: dict[str, tuple[str, ...]]
     """The columns to return, by table."""
     many: int
-    """If a lookup finds more rows than this for one value, the result has `many + 1` of them, and the search does not follow them."""
+    """If a lookup finds more rows than this for one value, the result has `many + 1` of them, and the search does not
+    follow them.
+    """

@@ -1,7 +1,7 @@
 """The state machine of a connection: when to connect, probe, give up and back off.
 
-The first attempt is immediate. With several remotes, all are tried before backing off. The backoff doubles each time all remotes
-have failed, and is reset by a connection that lasted at least the minimum backoff.
+The first attempt is immediate. With several remotes, all are tried before backing off. The backoff doubles each time
+all remotes have failed, and is reset by a connection that lasted at least the minimum backoff.
 """
 
 from __future__ import annotations
@@ -20,15 +20,17 @@ MAX_BACKOFF_S = 8.0
 PROBE_INTERVAL_S = 5.0
 MIN_PROBE_S = 1.0
 LATE_S = 1.0
-"""If the timeout of an inactivity probe is noticed more than this many seconds late, this process was stalled and may not have read the
-reply. It then probes once more instead of disconnecting.
+"""If the timeout of an inactivity probe is noticed more than this many seconds late, this process was stalled and may
+not have read the reply. It then probes once more instead of disconnecting.
 """
 
 ATTEMPTS = counter("reconnect_attempt")
 
 
 def shuffled(remotes: Sequence[str], salt: str) -> list[str]:
-    """Shuffle the remotes deterministically by `salt`, so that clients with random salts spread evenly over the servers."""
+    """Shuffle the remotes deterministically by `salt`, so that clients with random salts spread evenly over the
+    servers.
+    """
     return sorted(remotes, key=lambda remote: blake2b(f"{salt} {remote}".encode(errors="replace")).digest())
 
 
@@ -51,8 +53,10 @@ class Action(Enum):
 
 @dataclass(slots=True)
 class Reconnect:
-    """Decides when to connect to, probe and drop one of `remotes`. A `probe_interval_s` of 0 disables inactivity probes. `since` is the
-    time of the last state change, and `heard` that of the peer's last activity.
+    """Decides when to connect to, probe and drop one of `remotes`.
+
+    A `probe_interval_s` of 0 disables inactivity probes. `since` is the time of the last state change, and `heard` that
+    of the peer's last activity.
     """
 
     remotes: Sequence[str]
@@ -75,15 +79,18 @@ class Reconnect:
         return self.remotes[max(self.index, 0)]
 
     def probe_every(self, setting: str) -> None:
-        """Set the inactivity probe interval from an option's value in milliseconds. The minimum is 1000, and 0 disables probes. If the
-        option is unset, Unix sockets are not probed: a local peer that dies closes the socket, so silence only means that it is
-        busy.
+        """Set the inactivity probe interval from an option's value in milliseconds.
+
+        The minimum is 1000, and 0 disables probes. If the option is unset, Unix sockets are not probed: a local peer
+        that dies closes the socket, so silence only means that it is busy.
         """
         interval_ms = whole_number(setting, -1)
         if interval_ms >= 0:
             self.probe_interval_s = max(interval_ms / 1000, MIN_PROBE_S) if interval_ms else 0.0
         else:
-            self.probe_interval_s = 0.0 if all(remote.startswith("unix:") for remote in self.remotes) else PROBE_INTERVAL_S
+            self.probe_interval_s = (
+                0.0 if all(remote.startswith("unix:") for remote in self.remotes) else PROBE_INTERVAL_S
+            )
 
     @property
     def connected(self) -> bool:
@@ -132,19 +139,23 @@ class Reconnect:
     def closed(self, now: float) -> None:
         """Record that the connection was closed or could not be opened, and choose the backoff."""
         if self.connected:
-            # Reopen a long-lived connection at once. Back off after a short-lived connection, to avoid retrying in a busy loop.
+            # Reopen a long-lived connection at once. Back off after a short-lived connection, to avoid retrying in a
+            # busy loop.
             self.backoff_s = 0.0 if now - self.since >= self.min_backoff_s else self.min_backoff_s
             self.failures = 0
         else:
             self.failures += 1
             rounds = self.failures // len(self.remotes)
             whole_round = self.failures % len(self.remotes) == 0
-            self.backoff_s = min(self.min_backoff_s * 2 ** min(rounds - 1, 16), self.max_backoff_s) if whole_round else 0.0
+            self.backoff_s = (
+                min(self.min_backoff_s * 2 ** min(rounds - 1, 16), self.max_backoff_s) if whole_round else 0.0
+            )
         self._become(State.BACKOFF, now)
 
     def skip(self, now: float) -> None:
-        """Leave this remote for the next one, for example because it is not the leader. It has answered, so the backoff does not grow,
-        even if another remote is down.
+        """Leave this remote for the next one, for example because it is not the leader.
+
+        It has answered, so the backoff does not grow, even if another remote is down.
         """
         self._become(State.BACKOFF, now)
         self.failures = (self.failures + 1) % len(self.remotes)

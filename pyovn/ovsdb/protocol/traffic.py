@@ -21,7 +21,10 @@ def is_logged() -> bool:
 
 
 def sent_encoded(peer: str, parts: Iterable[bytes]) -> None:
-    """Log an outgoing message that is already encoded. Call this only if `is_logged`, because it decodes the message."""
+    """Log an outgoing message that is already encoded.
+
+    Call this only if `is_logged`, because it decodes the message.
+    """
     _log(peer, "send", decode(b"".join(parts)))
 
 

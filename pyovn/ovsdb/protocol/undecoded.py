@@ -1,6 +1,6 @@
-"""Decodes the parts of a long message one at a time: the operations of a transaction, and the reply to `monitor_cond_since`. Decoding
-everything at once would need several times the memory of the resulting rows, and the process would not return most of that memory to
-the system.
+"""Decodes the parts of a long message one at a time: the operations of a transaction, and the reply to
+`monitor_cond_since`. Decoding everything at once would need several times the memory of the resulting rows, and the
+process would not return most of that memory to the system.
 """
 
 from __future__ import annotations
@@ -56,7 +56,9 @@ _decode_long = msgspec.json.Decoder(_Long).decode
 
 
 def decode_long(frame: bytes) -> Message:
-    """Like `jsonrpc.decode`, but the parameters of transactions and updates, and results that are arrays, are left `Undecoded`."""
+    """Like `jsonrpc.decode`, but the parameters of transactions and updates, and results that are arrays, are left
+    `Undecoded`.
+    """
     # msgspec checks the syntax of undecoded parts but not their UTF-8, so decode non-ASCII messages in full.
     if not frame.isascii() or may_have_zero(frame):
         return decode(frame)

@@ -1,5 +1,6 @@
-"""Operations and their results as JSON (RFC 7047 4.1.3 and 5.2): a server parses operations and writes results, a client does the
-reverse."""
+"""Operations and their results as JSON (RFC 7047 4.1.3 and 5.2): a server parses operations and writes results, a
+client does the reverse.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +12,15 @@ import msgspec
 
 from pyovn.ovsdb.data.atom import IDENTIFIER, UUID, Resolve, syntax_error
 from pyovn.ovsdb.data.batch import MIN_ROWS, encoded_values, in_batches
-from pyovn.ovsdb.data.condition import ALWAYS, EVERYWHERE, NEVER, UUID_COLUMN, column_of, compared_type, condition_from_json
+from pyovn.ovsdb.data.condition import (
+    ALWAYS,
+    EVERYWHERE,
+    NEVER,
+    UUID_COLUMN,
+    column_of,
+    compared_type,
+    condition_from_json,
+)
 from pyovn.ovsdb.data.members import check_members, refused
 from pyovn.ovsdb.data.mutation import mutation_from_json, operand_type
 from pyovn.ovsdb.data.schema import Type
@@ -45,7 +54,10 @@ MEMBERS: dict[str, tuple[dict[str, str], dict[str, str]]] = {
     "update": ({"table": "id", "where": "array", "row": "object"}, {}),
     "mutate": ({"table": "id", "where": "array", "mutations": "array"}, {}),
     "delete": ({"table": "id", "where": "array"}, {}),
-    "wait": ({"table": "id", "where": "array", "until": "string", "rows": "array"}, {"columns": "array", "timeout": "integer"}),
+    "wait": (
+        {"table": "id", "where": "array", "until": "string", "rows": "array"},
+        {"columns": "array", "timeout": "integer"},
+    ),
     "commit": ({"durable": "boolean"}, {}),
     "abort": ({}, {}),
     "comment": ({"comment": "string"}, {}),
@@ -61,14 +73,15 @@ USUAL: dict[str, dict[str, type]] = {
     "select": {"table": str, "where": list, "columns": list},
     "wait": {"table": str, "where": list, "until": str, "rows": list, "columns": list, "timeout": int},
 }
-"""The members that each operation usually has. An operation with exactly these members (plus `uuid` or `uuid-name` for an insertion)
-skips `check_members`, which is much slower.
+"""The members that each operation usually has. An operation with exactly these members (plus `uuid` or `uuid-name` for
+an insertion) skips `check_members`, which is much slower.
 """
 
 
 def transact_json(database: Database, operations: Sequence[Any], **session: Any) -> list[Any] | None:
-    """Run the operations of a `transact` request (without the database's name) and return the result; None if it has to wait. `session` has
-    the client's details for `Database.transact`: `elapsed_ms`, `holds_lock`."""
+    """Run the operations of a `transact` request (without the database's name) and return the result; None if it has to
+    wait. `session` has the client's details for `Database.transact`: `elapsed_ms`, `holds_lock`.
+    """
     total = len(operations)
 
     def parse(transaction: Transaction, given: Any, position: int) -> Operation:
@@ -79,7 +92,9 @@ def transact_json(database: Database, operations: Sequence[Any], **session: Any)
 
 
 def outcome_to_json(database: Database, operations: Sequence[Any], outcome: Outcome) -> list[Any]:
-    """The result array of RFC 7047 4.1.3: null for operations that did not run, and one more element for an error at commit."""
+    """The result array of RFC 7047 4.1.3: null for operations that did not run, and one more element for an error at
+    commit.
+    """
     answer: list[Any] = []
     for position, result in enumerate(outcome.results):
         if result.uuid is not None:
@@ -98,8 +113,9 @@ def outcome_to_json(database: Database, operations: Sequence[Any], outcome: Outc
 
 
 def _rows_to_json(data: TableData, rows: Sequence[Mapping[str, Any]]) -> list[dict[str, Any]]:
-    """Convert rows that have the same columns to JSON. Large results are converted column by column, skipping columns that need no
-    conversion.
+    """Convert rows that have the same columns to JSON.
+
+    Large results are converted column by column, skipping columns that need no conversion.
     """
     if len(rows) < MIN_ROWS:
         return [row_to_json(data, row) for row in rows]
@@ -126,9 +142,12 @@ def row_to_json(data: TableData, columns: Mapping[str, Any]) -> dict[str, Any]:
 # The server's side: parsing operations from JSON
 
 
-def operation_from_json(tables: Mapping[str, TableData], given: Any, resolve: Resolve, which: tuple[int, int]) -> Operation:
-    """Parse one <operation>; `resolve` returns the uuids of named rows. `which` is (position from 1, number of operations), for error
-    messages.
+def operation_from_json(
+    tables: Mapping[str, TableData], given: Any, resolve: Resolve, which: tuple[int, int]
+) -> Operation:
+    """Parse one <operation>; `resolve` returns the uuids of named rows.
+
+    `which` is (position from 1, number of operations), for error messages.
     """
     kind = given.get("op") if type(given) is dict else None
     if type(kind) is str and kind in USUAL and _is_usual(given, USUAL[kind]):
@@ -203,14 +222,18 @@ def _insert(given: dict[str, Any], data: TableData, resolve: Resolve) -> Insert:
 
 def _select(given: dict[str, Any], data: TableData, resolve: Resolve) -> Select:
     columns = column_names(data, given["columns"]) if "columns" in given else None
-    return Select(data.table, where_from_json(data, given["where"], resolve), columns, column_names(data, given.get("sort", [])))
+    return Select(
+        data.table, where_from_json(data, given["where"], resolve), columns, column_names(data, given.get("sort", []))
+    )
 
 
 def _update(given: dict[str, Any], data: TableData, resolve: Resolve) -> Update:
     row = columns_from_json(data, given["row"], resolve)
     if not data.immutable.isdisjoint(given["row"]):
         name = next(name for name in given["row"] if name in data.immutable)
-        raise syntax_error(given, f"Cannot update immutable column {name} in table {data.schema.name}.", "constraint violation")
+        raise syntax_error(
+            given, f"Cannot update immutable column {name} in table {data.schema.name}.", "constraint violation"
+        )
     return Update(data.table, where_from_json(data, given["where"], resolve), row)
 
 
@@ -270,8 +293,9 @@ def operations_to_json(operations: Iterable[Operation]) -> list[dict[str, Any]]:
 
 
 def encodable_operations(operations: Iterable[Operation]) -> list[Any]:
-    """Like `operations_to_json`, but only for passing to the JSON encoder: each batch of an `InsertRows` becomes one pre-encoded
-    element."""
+    """Like `operations_to_json`, but only for passing to the JSON encoder: each batch of an `InsertRows` becomes one
+    pre-encoded element.
+    """
     parts: list[Any] = []
     for operation in operations:
         if not isinstance(operation, InsertRows):
@@ -280,7 +304,9 @@ def encodable_operations(operations: Iterable[Operation]) -> list[Any]:
         insertion = b'{"op":"insert","table":"%b","uuid":"%%b","row":%%b}' % operation.table.__table__.encode()
         for rows in in_batches(operation.rows):
             texts = encoded_values(operation.table, [values for _, values in rows])
-            parts.append(msgspec.Raw(b",".join([insertion % (uuid.encode(), text) for (uuid, _), text in zip(rows, texts)])))
+            parts.append(
+                msgspec.Raw(b",".join([insertion % (uuid.encode(), text) for (uuid, _), text in zip(rows, texts)]))
+            )
     return parts
 
 
@@ -296,7 +322,11 @@ def operation_to_json(operation: Operation) -> dict[str, Any]:
         case Update(table, where, row):
             return {"op": "update", **_where(table, where), "row": _columns_to_json(table, row)}
         case Mutate(table, where, mutations):
-            return {"op": "mutate", **_where(table, where), "mutations": [_mutation_to_json(table, each) for each in mutations]}
+            return {
+                "op": "mutate",
+                **_where(table, where),
+                "mutations": [_mutation_to_json(table, each) for each in mutations],
+            }
         case Delete(table, where):
             return {"op": "delete", **_where(table, where)}
         case Wait():
@@ -400,6 +430,9 @@ def _result_from_json(operation: Operation, result_json: Mapping[str, Any]) -> R
     if "rows" in result_json and isinstance(operation, Select):
         schema = table_schema(operation.table)
         return Result(
-            rows=tuple({name: from_json(_type_of(schema, name), value) for name, value in row.items()} for row in result_json["rows"])
+            rows=tuple(
+                {name: from_json(_type_of(schema, name), value) for name, value in row.items()}
+                for row in result_json["rows"]
+            )
         )
     return Result()

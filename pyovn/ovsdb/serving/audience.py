@@ -1,5 +1,6 @@
-"""Indexes a database's monitors by their conditions, so that the cost of a commit is proportional to the number of clients that
-it affects."""
+"""Indexes a database's monitors by their conditions, so that the cost of a commit is proportional to the number of
+clients that it affects.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +21,10 @@ Selection = tuple[tuple[WatchedColumn, ...], frozenset[str]]
 
 
 class Audience:
-    """An index from rows to the monitors (`Watch`) whose conditions select them. It is keyed by table, then by `Selection`, then by
-    `Probe` (a column and a kind of comparison), then by the compared value.
+    """An index from rows to the monitors (`Watch`) whose conditions select them.
+
+    It is keyed by table, then by `Selection`, then by `Probe` (a column and a kind of comparison), then by the compared
+    value.
     """
 
     def __init__(self) -> None:
@@ -75,8 +78,8 @@ class Audience:
             del selections[_selection(table)]
 
     def shares(self, changes: Iterable[Change]) -> dict[Watch, list[list[Change]]]:
-        """Distribute changes to the monitors that select the old or the new row. Each monitor gets several lists of changes, which may
-        overlap and may be shared with other monitors of the same `Selection`.
+        """Distribute changes to the monitors that select the old or the new row. Each monitor gets several lists of
+        changes, which may overlap and may be shared with other monitors of the same `Selection`.
 
         A change of other columns reaches only the monitors whose clauses it enters or leaves.
         """
@@ -94,7 +97,9 @@ def _selection(table: WatchedTable) -> Selection:
     return table.columns, table.events
 
 
-def _distribute(changes: list[Change], columns: tuple[WatchedColumn, ...], probes: Probes, shares: dict[Watch, list[list[Change]]]) -> None:
+def _distribute(
+    changes: list[Change], columns: tuple[WatchedColumn, ...], probes: Probes, shares: dict[Watch, list[list[Change]]]
+) -> None:
     visible: list[Change] = []
     invisible: list[Change] = []
     for change in changes:
@@ -105,7 +110,9 @@ def _distribute(changes: list[Change], columns: tuple[WatchedColumn, ...], probe
                 shares.setdefault(watch, []).append(share)
 
 
-def _changes_by_key(probe: Probe, wanted: dict[Any, Watches], visible: list[Change], invisible: list[Change]) -> dict[Any, list[Change]]:
+def _changes_by_key(
+    probe: Probe, wanted: dict[Any, Watches], visible: list[Change], invisible: list[Change]
+) -> dict[Any, list[Change]]:
     if probe in EVERY_ROW:
         return {True: visible} if visible else {}
     by_key: dict[Any, list[Change]] = {}

@@ -1,8 +1,9 @@
-"""Groups a monitor's conditions, of which a row must meet at least one, so that they can be evaluated by lookup instead of one by one.
+"""Groups a monitor's conditions, of which a row must meet at least one, so that they can be evaluated by lookup instead
+of one by one.
 
-ovn-controller sends thousands of `column == value` and `column includes element` conditions. Those with the same column and function
-become one `Probe`, which extracts keys from a row, and one set of wanted keys. Any other condition gets its own probe, whose only key is
-`True`.
+ovn-controller sends thousands of `column == value` and `column includes element` conditions. Those with the same column
+and function become one `Probe`, which extracts keys from a row, and one set of wanted keys. Any other condition gets
+its own probe, whose only key is `True`.
 """
 
 from __future__ import annotations
@@ -25,8 +26,10 @@ HOLDS_PAIR = "holds pair"
 
 @dataclass(frozen=True, slots=True)
 class Probe:
-    """Extracts the lookup keys for monitor conditions from a column of a row. `how` is `EQUALS` (`==`), `HOLDS` (`includes` one
-    element), `HOLDS_PAIR` (`includes` one map pair), or the (function, value) of any other condition.
+    """Extracts the lookup keys for monitor conditions from a column of a row.
+
+    `how` is `EQUALS` (`==`), `HOLDS` (`includes` one element), `HOLDS_PAIR` (`includes` one map pair), or the
+    (function, value) of any other condition.
     """
 
     column: str
@@ -107,10 +110,17 @@ def selections(data: TableData, clauses: Clauses) -> Iterator[Sequence[str]]:
 
 
 def candidates(data: TableData, clauses: Clauses) -> Collection[Table]:
-    """A superset of the rows that meet the clauses: found by index if every probe allows that, otherwise the whole table."""
+    """A superset of the rows that meet the clauses: found by index if every probe allows that, otherwise the whole
+    table.
+    """
     if any(probe.how not in (EQUALS, HOLDS, HOLDS_PAIR) for probe in clauses):
         return data.rows.values()
-    uuids = (uuid for probe, wanted in clauses.items() for key in sorted(wanted, key=repr) for uuid in _found(data, probe, key))
+    uuids = (
+        uuid
+        for probe, wanted in clauses.items()
+        for key in sorted(wanted, key=repr)
+        for uuid in _found(data, probe, key)
+    )
     return [data.rows[uuid] for uuid in dict.fromkeys(uuids)]
 
 

@@ -1,5 +1,5 @@
-"""The configuration of a database server: databases with their service models, and remotes with their options, from a command line or a
-JSON file (ovsdb-server(1), --config-file). The error messages match upstream's ovsdb-server.
+"""The configuration of a database server: databases with their service models, and remotes with their options, from a
+command line or a JSON file (ovsdb-server(1), --config-file). The error messages match upstream's ovsdb-server.
 """
 
 from __future__ import annotations
@@ -35,8 +35,10 @@ class ConfigurationError(Exception):
 
 @dataclass(frozen=True, slots=True)
 class DatabaseConfig:
-    """How one database is served. An empty `model` means the service model of the database's file. `source` is the server that a backup
-    or relay copies from, and `source_options` are the options of that connection.
+    """How one database is served.
+
+    An empty `model` means the service model of the database's file. `source` is the server that a backup or relay
+    copies from, and `source_options` are the options of that connection.
     """
 
     model: str = ""
@@ -72,12 +74,18 @@ def configuration_to_json(configuration: Configuration) -> str:
     """The text that `parse_configuration` parses to this configuration."""
     databases = {name: _database_to_json(config) for name, config in configuration.databases.items()}
     return json.dumps(
-        {"remotes": {name: _options_to_json(options) for name, options in configuration.remotes.items()}, "databases": databases}
+        {
+            "remotes": {name: _options_to_json(options) for name, options in configuration.remotes.items()},
+            "databases": databases,
+        }
     )
 
 
 def relay_operand(word: str) -> tuple[str, DatabaseConfig] | None:
-    """Parse an argument `relay:NAME:REMOTES` into the database's name and configuration. Returns None for any other argument."""
+    """Parse an argument `relay:NAME:REMOTES` into the database's name and configuration.
+
+    Returns None for any other argument.
+    """
     kind, _, rest = word.partition(":")
     name, _, source = rest.partition(":")
     return (name, DatabaseConfig(RELAY, source)) if kind == RELAY and name and source else None
@@ -122,9 +130,12 @@ def _database(name: str, entry: Any, warn: Warn) -> DatabaseConfig:
         raise refused(entry, what, "'source' should be an object with exactly one element")
     ((source, options),) = sources.items()
     return DatabaseConfig(
-        model, source, _options({} if options is None else options, SESSION_MEMBERS, warn), entry.get("backup", False),
+        model,
+        source,
+        _options({} if options is None else options, SESSION_MEMBERS, warn),
+        entry.get("backup", False),
         frozenset(_strings(entry.get("exclude-tables", []))),
-    )  # fmt: skip
+    )
 
 
 def _strings(value: Any) -> list[str]:

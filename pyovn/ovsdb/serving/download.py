@@ -1,7 +1,8 @@
 """The rows that a client gets when it starts a monitor or changes its conditions.
 
-Rows are immutable, so a list of them is a snapshot. It is taken at once, and encoded batch by batch while the client reads. The rows of a
-clause that selects many form batches of their own, which are therefore the same for all clients with that clause.
+Rows are immutable, so a list of them is a snapshot. It is taken at once, and encoded batch by batch while the client
+reads. The rows of a clause that selects many form batches of their own, which are therefore the same for all clients
+with that clause.
 """
 
 from __future__ import annotations
@@ -24,7 +25,10 @@ Batch = tuple[Table, ...]
 
 
 class Section(NamedTuple):
-    """Rows of one table. `encode` returns the members of the <table-update> for a batch, and `style` identifies that encoding."""
+    """Rows of one table.
+
+    `encode` returns the members of the <table-update> for a batch, and `style` identifies that encoding.
+    """
 
     style: Hashable
     encode: Callable[[Batch], bytes]
@@ -39,7 +43,9 @@ class Download:
 
     @property
     def rows(self) -> int:
-        return sum(len(batch) for sections in self.sections.values() for section in sections for batch in section.batches)
+        return sum(
+            len(batch) for sections in self.sections.values() for section in sections for batch in section.batches
+        )
 
     def parts(self, encodings: Encodings) -> Iterator[bytes]:
         """The JSON of the <table-updates>. Each part takes at most one batch to encode."""
@@ -49,7 +55,11 @@ class Download:
             for style, encode, batches in sections:
                 for batch in batches:
                     yield before
-                    yield encodings.get((style, batch), partial(encode, batch)) if len(batch) >= MANY_ROWS else encode(batch)
+                    yield (
+                        encodings.get((style, batch), partial(encode, batch))
+                        if len(batch) >= MANY_ROWS
+                        else encode(batch)
+                    )
                     before = b","
             yield b"}"
         yield b"}"

@@ -39,7 +39,10 @@ class Encodings:
         return known
 
     def age(self, now: float) -> int:
-        """Start or end a generation, if it is time. Returns the number of bytes that were freed by emptying the cache."""
+        """Start or end a generation, if it is time.
+
+        Returns the number of bytes that were freed by emptying the cache.
+        """
         freed = 0
         if now >= self.due:
             freed = 0 if self._young else sum(map(len, self._old.values()))

@@ -30,7 +30,11 @@ def look_ahead(tables: Mapping[str, TableData], given: Any) -> dict[str, dict[st
         columns = found.setdefault((lookup.table, row.uuid), {})
         for name in search.columns.get(lookup.table, ()):
             whole = getattr(row, name)
-            columns[name] = tuple(sorted({*columns.get(name, ()), value})) if name == lookup.column and type(whole) is tuple else whole
+            columns[name] = (
+                tuple(sorted({*columns.get(name, ()), value}))
+                if name == lookup.column and type(whole) is tuple
+                else whole
+            )
         if len(found) >= MAX_ROWS:
             break
     result: dict[str, dict[str, Any]] = {}

@@ -1,8 +1,9 @@
-"""Monitors: the rows that a client watches, and the notifications of their changes: `update` (RFC 7047 4.1.6), `update2` or `update3`
-(ovsdb-server(7)).
+"""Monitors: the rows that a client watches, and the notifications of their changes: `update` (RFC 7047 4.1.6),
+`update2` or `update3` (ovsdb-server(7)).
 
-A `View` is the selection of tables, columns and rows in a monitor request. Clients with equal requests share a view. Views that differ
-only in their conditions share the work for a commit through its `CommitCache`, and that for initial rows through `download.py`.
+A `View` is the selection of tables, columns and rows in a monitor request. Clients with equal requests share a view.
+Views that differ only in their conditions share the work for a commit through its `CommitCache`, and that for initial
+rows through `download.py`.
 """
 
 from __future__ import annotations
@@ -49,7 +50,9 @@ sorted_json = msgspec.json.Encoder(order="sorted").encode
 
 @dataclass(frozen=True, slots=True, eq=False)
 class WatchedColumn:
-    """One monitored column: how to read, encode and compare it, and for which events (initial, insert, delete, modify) it is sent."""
+    """One monitored column: how to read, encode and compare it, and for which events (initial, insert, delete, modify)
+    it is sent.
+    """
 
     name: str
     attribute: str
@@ -63,15 +66,24 @@ class WatchedColumn:
 class CommitCache:
     """The encodings of one commit. They are freed when the last monitor has been sent its update."""
 
-    modifications: dict[tuple[Form, tuple[WatchedColumn, ...]], dict[str, msgspec.Raw | None]] = field(default_factory=dict)
-    """For each form and selection of columns, the updates of modified rows by UUID. None means that none of those columns has changed."""
+    modifications: dict[tuple[Form, tuple[WatchedColumn, ...]], dict[str, msgspec.Raw | None]] = field(
+        default_factory=dict
+    )
+    """For each form and selection of columns, the updates of modified rows by UUID. None means that none of those
+    columns has changed.
+    """
     tables: dict[tuple[object, ...], bytes] = field(default_factory=dict)
-    """The updates of a table, by the form and the identities of the lists of changes that `Audience.shares` has made."""
+    """The updates of a table, by the form and the identities of the lists of changes that `Audience.shares`
+    has made.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class WatchedTable:
-    """One monitored table of a `View`. `matches` tests a row against the monitor's conditions, and is None if all rows match."""
+    """One monitored table of a `View`.
+
+    `matches` tests a row against the monitor's conditions, and is None if all rows match.
+    """
 
     data: TableData
     columns: tuple[WatchedColumn, ...]
@@ -84,10 +96,14 @@ class WatchedTable:
 
     def section(self, form: Form, event: str, wanted: Clauses, unwanted: Clauses) -> Section:
         """The rows that meet only the `wanted` clauses, which the client gets or, with the event `delete`, loses."""
-        return Section((form, self.columns, event), partial(self._encode, form, event), batches_of(self.data, wanted, unwanted))
+        return Section(
+            (form, self.columns, event), partial(self._encode, form, event), batches_of(self.data, wanted, unwanted)
+        )
 
     def _encode(self, form: Form, event: str, rows: Sequence[Table]) -> bytes:
-        updates = {row.uuid: {"delete": None} for row in rows} if event == "delete" else _new_rows(form, self, event, rows)
+        updates = (
+            {row.uuid: {"delete": None} for row in rows} if event == "delete" else _new_rows(form, self, event, rows)
+        )
         return encode_json(updates)[1:-1]
 
 
@@ -105,7 +121,10 @@ def is_invisible(columns: Iterable[WatchedColumn], change: Change) -> bool:
 
 @dataclass(slots=True, eq=False, weakref_slot=True)
 class View:
-    """The tables, columns and rows that a monitor request selects, and the update format. `updates` caches the latest encoded updates."""
+    """The tables, columns and rows that a monitor request selects, and the update format.
+
+    `updates` caches the latest encoded updates.
+    """
 
     database: Database
     form: Form
@@ -117,8 +136,10 @@ class View:
         return b"".join(initial_rows(self).parts(Encodings()))
 
     def update(self, transaction_id: str, changes: Iterable[Change], position: int = 0) -> bytes:
-        """Like `compose`, but cached. The commit's `position` in the history is part of the key, because a relay that switches to a lagging
-        source sees the same transaction id twice.
+        """Like `compose`, but cached.
+
+        The commit's `position` in the history is part of the key, because a relay that switches to a lagging source
+        sees the same transaction id twice.
         """
         known = self.updates.get((transaction_id, position))
         if known is None:
@@ -128,8 +149,9 @@ class View:
         return known
 
     def compose(self, changes: Iterable[Change], omitted: Container[str] = ()) -> bytes:
-        """Encode changes as an update, or b"" if none is visible. New rows of the `omitted` tables are sent without their columns; see
-        `own_rows`.
+        """Encode changes as an update, or b"" if none is visible.
+
+        New rows of the `omitted` tables are sent without their columns; see `own_rows`.
         """
         by_table: dict[type, list[Change]] = {}
         for change in changes:
@@ -137,7 +159,10 @@ class View:
         return b"".join(self.parts(list(by_table.values()), CommitCache(), omitted))
 
     def parts(self, share: Sequence[list[Change]], cache: CommitCache, omitted: Container[str] = ()) -> list[bytes]:
-        """Like `compose`, for this view's share of a commit. Views that get the same lists of a table get the same object for it."""
+        """Like `compose`, for this view's share of a commit.
+
+        Views that get the same lists of a table get the same object for it.
+        """
         by_table: dict[str, list[list[Change]]] = {}
         for changes in share:
             by_table.setdefault(changes[0].table.__table__, []).append(changes)
@@ -157,7 +182,9 @@ class View:
             parts.append(b"}")
         return parts
 
-    def _compose(self, table: WatchedTable, changes: Iterable[Change], cache: CommitCache, *, is_omitted: bool) -> dict[str, Any]:
+    def _compose(
+        self, table: WatchedTable, changes: Iterable[Change], cache: CommitCache, *, is_omitted: bool
+    ) -> dict[str, Any]:
         encode_update = _row_update if self.form == "update" else _row_update2
         updates: dict[str, Any] = {}
         inserted = []
@@ -271,7 +298,9 @@ def any_of(data: TableData, conditions: list[Condition]) -> Match | None:
 
 def _with_conditions(table: WatchedTable, conditions: list[Condition]) -> WatchedTable:
     clauses = clauses_of(table.data, conditions)
-    return with_fields(table, matches=None if clauses is EVERY_ROW else partial(meets, clauses), conditions=conditions, clauses=clauses)
+    return with_fields(
+        table, matches=None if clauses is EVERY_ROW else partial(meets, clauses), conditions=conditions, clauses=clauses
+    )
 
 
 def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> WatchedTable:
@@ -289,15 +318,18 @@ def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> Watc
             if name in columns:
                 raise syntax_error(names, "column name mentioned more than once")
             columns[name] = _column(data.table, name, events)
-        conditions += [condition_from_json(data.table, given) for given in _member(request, "where", list, where, allowed) or []]
+        conditions += [
+            condition_from_json(data.table, given) for given in _member(request, "where", list, where, allowed) or []
+        ]
     watched, rows = _shared_columns(tuple(columns.values()))
     return _with_conditions(WatchedTable(data, watched, all_events, None, rows), conditions)
 
 
 @lru_cache(maxsize=1024)
 def _shared_columns(columns: tuple[WatchedColumn, ...]) -> tuple[tuple[WatchedColumn, ...], Mapping[str, Row2]]:
-    """Cache a table's monitored columns and the encoders for its new rows. All ovn-controller clients share them, because their monitor
-    requests differ only in conditions.
+    """Cache a table's monitored columns and the encoders for its new rows.
+
+    All ovn-controller clients share them, because their monitor requests differ only in conditions.
     """
     return columns, {event: _row2(columns, event) for event in ("initial", "insert")}
 
@@ -318,7 +350,9 @@ def _events(select: dict[str, Any] | None, where: str) -> frozenset[str]:
         return _ALL_EVENTS
     for name, value in select.items():
         if name not in EVENTS:
-            raise syntax_error(select, f"Parsing {where} select failed: Member '{name}' is present but not allowed here.")
+            raise syntax_error(
+                select, f"Parsing {where} select failed: Member '{name}' is present but not allowed here."
+            )
         if type(value) is not bool:
             raise syntax_error(select, f"Parsing {where} select failed: Type mismatch for member '{name}'.")
     return frozenset(event for event in EVENTS if select.get(event, True))
@@ -342,7 +376,9 @@ def _checked(data: TableData, names: list[Any]) -> list[str]:
 @lru_cache(maxsize=4096)
 def _column(table: type[Table], name: str, events: frozenset[str]) -> WatchedColumn:
     column = table_schema(table).columns.get(name) or (UUID_COLUMN if name == "_uuid" else VERSION_COLUMN)
-    return WatchedColumn(name, ATTRIBUTE.get(name, name), column.type, writer(column.type), default_of(column.type), events)
+    return WatchedColumn(
+        name, ATTRIBUTE.get(name, name), column.type, writer(column.type), default_of(column.type), events
+    )
 
 
 def _if_visible(table: WatchedTable, row: Table | None) -> Table | None:
@@ -355,7 +391,11 @@ def _row_update(table: WatchedTable, event: str, old: Table | None, new: Table |
     columns = [column for column in table.columns if event in column.events]
     update: dict[str, Any] = {}
     if old is not None:
-        differing = columns if new is None else [each for each in columns if getattr(old, each.attribute) != getattr(new, each.attribute)]
+        differing = (
+            columns
+            if new is None
+            else [each for each in columns if getattr(old, each.attribute) != getattr(new, each.attribute)]
+        )
         if new is not None and not differing:
             return None
         update["old"] = {column.name: column.write(getattr(old, column.attribute)) for column in differing}
@@ -365,7 +405,9 @@ def _row_update(table: WatchedTable, event: str, old: Table | None, new: Table |
 
 
 def _row_update2(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
-    """Build a <row-update2> (ovsdb-server(7) 4.1.14): a new row's non-default columns, or a modified row's differences."""
+    """Build a <row-update2> (ovsdb-server(7) 4.1.14): a new row's non-default columns, or a modified row's
+    differences.
+    """
     if event == "delete":
         return {"delete": None}
     assert new is not None
@@ -377,7 +419,11 @@ def _row_update2(table: WatchedTable, event: str, old: Table | None, new: Table 
 
 def _row2(columns: Iterable[WatchedColumn], event: str) -> Row2:
     """A function that returns the columns of a new row that `update2` sends: those without default values."""
-    how = [(column.name, attrgetter(column.attribute), column.default, column.write) for column in columns if event in column.events]
+    how = [
+        (column.name, attrgetter(column.attribute), column.default, column.write)
+        for column in columns
+        if event in column.events
+    ]
 
     def encode_row(row: Table) -> dict[str, Any]:
         update = {}

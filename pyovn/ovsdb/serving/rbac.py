@@ -1,7 +1,8 @@
-"""Role-based access control: the changes that the tables `RBAC_Role` and `RBAC_Permission` allow a client (ovsdb-server(7), ovn-sb(5)).
+"""Role-based access control: the changes that the tables `RBAC_Role` and `RBAC_Permission` allow a client
+(ovsdb-server(7), ovn-sb(5)).
 
-A role's permission for a table says whether rows may be inserted and deleted, which columns may be updated, and which column (or
-`COLUMN:KEY` of a map) must contain the client's name for the client to own a row. Reading is always allowed.
+A role's permission for a table says whether rows may be inserted and deleted, which columns may be updated, and which
+column (or `COLUMN:KEY` of a map) must contain the client's name for the client to own a row. Reading is always allowed.
 """
 
 from __future__ import annotations
@@ -31,8 +32,10 @@ OPERATIONS: dict[str, type] = {"insert": Insert, "delete": Delete, "update": Upd
 
 @dataclass(frozen=True, slots=True)
 class Actor:
-    """A client's identity for RBAC. `name` is from its certificate ("" without one). `role` is the role of its remote ("" allows
-    everything). If the role came from a row such as `Connection`, `database` names the database of that row.
+    """A client's identity for RBAC.
+
+    `name` is from its certificate ("" without one). `role` is the role of its remote ("" allows everything). If the
+    role came from a row such as `Connection`, `database` names the database of that row.
     """
 
     name: str = ""
@@ -53,7 +56,12 @@ def check_allowed(tables: Mapping[str, TableData], operation: Operation, actor: 
     assert isinstance(operation, Insert | Delete | Update | Mutate)
     data = tables[operation.table.__table__]
     permission = permission_of(tables, actor.role, data.schema.name)
-    if permission is None or not actor.name or not _may(permission, operation) or not _owns_all(permission, data, operation, actor.name):
+    if (
+        permission is None
+        or not actor.name
+        or not _may(permission, operation)
+        or not _owns_all(permission, data, operation, actor.name)
+    ):
         raise denial(actor, type(operation), data.schema.name)
 
 
@@ -90,14 +98,17 @@ def _owns_all(permission: Any, data: TableData, operation: Insert | Delete | Upd
     if isinstance(operation, Insert):
         rows: Iterable[Mapping[str, Any]] = [{**data.defaults, **operation.row}]
     else:
-        rows = [{column: getattr(row, column) for column in data.schema.columns} for row in data.matching(operation.where)]
+        rows = [
+            {column: getattr(row, column) for column in data.schema.columns} for row in data.matching(operation.where)
+        ]
     words = tuple(elements(permission.authorization))
     return all(any(_owns(word, row, name) for word in words) for row in rows)
 
 
 def _owns(word: str, row: Mapping[str, Any], name: str) -> bool:
-    """Whether the client `name` owns the row according to `word`, one entry of the permission's `authorization`. An empty entry makes
-    every client an owner.
+    """Whether the client `name` owns the row according to `word`, one entry of the permission's `authorization`.
+
+    An empty entry makes every client an owner.
     """
     if not word:
         return True

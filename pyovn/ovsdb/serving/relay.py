@@ -1,5 +1,6 @@
-"""A served database that mirrors another server's database: a relay or an active-backup copy. A `Replica` applies the updates. Each update
-becomes one commit with the other server's transaction id.
+"""A served database that mirrors another server's database: a relay or an active-backup copy.
+
+A `Replica` applies the updates. Each update becomes one commit with the other server's transaction id.
 """
 
 from __future__ import annotations
@@ -31,8 +32,10 @@ Put = tuple[TableData, str, Table | None]
 
 
 class Followed:
-    """The storage (`Copying`) through which a relay or backup writes its source's rows into a served database. `accept` returns the
-    database for the source's schema, or raises `OvsdbError`. The tables in `exclude` are not touched.
+    """The storage (`Copying`) through which a relay or backup writes its source's rows into a served database.
+
+    `accept` returns the database for the source's schema, or raises `OvsdbError`. The tables in `exclude` are not
+    touched.
     """
 
     def __init__(self, name: str, accept: Accept, exclude: frozenset[str] = frozenset()) -> None:
@@ -57,7 +60,9 @@ class Followed:
         self._copied = tuple(name for name in schema.tables if name in ours and name not in self._exclude)
         self._is_whole = len(self._copied) == len(ours)
         return {
-            name: [{"columns": [column for column in schema.tables[name].columns if column in ours[name].schema.columns]}]
+            name: [
+                {"columns": [column for column in schema.tables[name].columns if column in ours[name].schema.columns]}
+            ]
             for name in self._copied
         }
 
@@ -67,7 +72,9 @@ class Followed:
 
     def replace_all(self, updates: Updates | msgspec.Raw, *, form: str, transaction_id: str) -> list[Change]:
         """Make the database equal to a complete set of rows."""
-        tables: Mapping[str, Any] = updates if isinstance(updates, Mapping) else msgspec.json.decode(updates, type=dict[str, msgspec.Raw])
+        tables: Mapping[str, Any] = (
+            updates if isinstance(updates, Mapping) else msgspec.json.decode(updates, type=dict[str, msgspec.Raw])
+        )
         puts: list[Put] = []
         for name in self._copied:
             data = self.tables[name]
@@ -104,7 +111,10 @@ class _Initial(msgspec.Struct, gc=False):
 
 
 def _initial_rows(data: TableData, table_update: Any, version: str) -> Mapping[str, Table | None]:
-    """Decode a table's initial rows from its row updates. Updates that are still encoded are read in batches if possible."""
+    """Decode a table's initial rows from its row updates.
+
+    Updates that are still encoded are read in batches if possible.
+    """
     if isinstance(table_update, msgspec.Raw):
         with suppress(*UNUSUAL):
             updates = msgspec.json.decode(table_update, type=dict[str, _Initial])
@@ -121,7 +131,9 @@ def _row_after(data: TableData, uuid: str, old: Table | None, update: Mapping[st
             return row_from_json(data, (uuid, old), update[event], is_diff=False, version=version)
     if "modify" in update:
         if old is None:
-            raise OvsdbError("ovsdb error", f"row {uuid} of table {data.schema.name} is modified by an update, but does not exist")
+            raise OvsdbError(
+                "ovsdb error", f"row {uuid} of table {data.schema.name} is modified by an update, but does not exist"
+            )
         return row_from_json(data, (uuid, old), update["modify"], is_diff=True, version=version)
     return None
 
@@ -137,7 +149,9 @@ def check_replicable(database: str, ours: DatabaseSchema, theirs: DatabaseSchema
         log.info("Schema version mismatch, checking if %s can still be replicated or not.", database)
     for table, their_table in theirs.tables.items():
         known = {} if table not in ours.tables else ours.tables[table].columns
-        if not known or any(name not in known or known[name].type != column.type for name, column in their_table.columns.items()):
+        if not known or any(
+            name not in known or known[name].type != column.type for name, column in their_table.columns.items()
+        ):
             log.warning("%s cannot be replicated", database)
             raise OvsdbError("ovsdb error", f"table {table} of the active server does not fit the local schema")
     if is_different:

@@ -1,4 +1,6 @@
-"""The remotes that a database server listens on or connects to: given directly, or read from a database (ovsdb-server(1), --remote)."""
+"""The remotes that a database server listens on or connects to: given directly, or read from a database
+(ovsdb-server(1), --remote).
+"""
 
 from __future__ import annotations
 
@@ -14,12 +16,18 @@ from pyovn.ovsdb.protocol.reconnect import MIN_BACKOFF_S, MIN_PROBE_S
 
 
 class RemoteSpecError(Exception):
-    """A `db:DB,TABLE,COLUMN` remote is malformed or names no suitable column. The message matches upstream's ovsdb-server."""
+    """A `db:DB,TABLE,COLUMN` remote is malformed or names no suitable column.
+
+    The message matches upstream's ovsdb-server.
+    """
 
 
 @dataclass(frozen=True, slots=True)
 class RemoteOptions:
-    """The options of a remote; None means not set. If the remote has a `role`, `database` names the database that holds its row."""
+    """The options of a remote; None means not set.
+
+    If the remote has a `role`, `database` names the database that holds its row.
+    """
 
     probe_interval_ms: int | None = None
     max_backoff_ms: int | None = None
@@ -42,8 +50,10 @@ PLAIN = RemoteOptions()
 
 
 def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, Database]) -> dict[str, RemoteOptions]:
-    """Expand `specs`, the `--remote` arguments, into the current remotes and their options. An invalid `db:` argument yields no
-    remotes. The options given with an argument override the options in the database rows that it refers to.
+    """Expand `specs`, the `--remote` arguments, into the current remotes and their options.
+
+    An invalid `db:` argument yields no remotes. The options given with an argument override the options in the database
+    rows that it refers to.
     """
     wanted: dict[str, RemoteOptions] = {}
     for spec, options in specs.items():
@@ -62,8 +72,9 @@ def wanted_remotes(specs: Mapping[str, RemoteOptions], databases: Mapping[str, D
 
 
 def check_spec(spec: str, databases: Mapping[str, Database], awaited: Container[str] = ()) -> None:
-    """Raise `RemoteSpecError` for an invalid `db:` spec. Specs for `awaited` relay databases are accepted, because their schemas are not
-    known yet.
+    """Raise `RemoteSpecError` for an invalid `db:` spec.
+
+    Specs for `awaited` relay databases are accepted, because their schemas are not known yet.
     """
     if spec.startswith("db:") and not (spec.count(",") == 2 and _database_of(spec) in awaited):
         _resolve(spec, databases)
@@ -92,11 +103,14 @@ def status_updates(
 
 
 def first_text(spec: str, databases: Mapping[str, Database]) -> str:
-    """The first non-empty string in the column that `db:DB,TABLE,COLUMN` names. Raises `RemoteSpecError` if there is no such column or
-    it has the wrong type.
+    """The first non-empty string in the column that `db:DB,TABLE,COLUMN` names.
+
+    Raises `RemoteSpecError` if there is no such column or it has the wrong type.
     """
     data, column, target = _resolve(spec, databases)
-    texts = (atom for row in data.rows.values() for atom in elements(getattr(row, column.name)) if target is None and atom)
+    texts = (
+        atom for row in data.rows.values() for atom in elements(getattr(row, column.name)) if target is None and atom
+    )
     return next(texts, "")
 
 
@@ -137,7 +151,9 @@ def integer_or_none(value: object) -> int | None:
 def _from_row(row: Any) -> tuple[str, RemoteOptions]:
     target = getattr(row, "target", "")
     probe, backoff = (integer_or_none(getattr(row, column, None)) for column in ("inactivity_probe", "max_backoff"))
-    options = RemoteOptions(probe, backoff, getattr(row, "read_only", False) is True, str(getattr(row, "role", None) or ""))
+    options = RemoteOptions(
+        probe, backoff, getattr(row, "read_only", False) is True, str(getattr(row, "role", None) or "")
+    )
     return target if isinstance(target, str) else "", options
 
 

@@ -23,7 +23,15 @@ from pyovn.ovsdb.serving import watchers
 from pyovn.ovsdb.serving.clauses import EVERY_ROW
 from pyovn.ovsdb.serving.guards import Guarded
 from pyovn.ovsdb.serving.lookahead import look_ahead
-from pyovn.ovsdb.serving.monitor import Form, View, initial_rows, rows_between, sorted_json, view_of, view_with_conditions
+from pyovn.ovsdb.serving.monitor import (
+    Form,
+    View,
+    initial_rows,
+    rows_between,
+    sorted_json,
+    view_of,
+    view_with_conditions,
+)
 from pyovn.ovsdb.serving.rbac import OPERATIONS
 from pyovn.ovsdb.serving.rights import DENIALS, check_operation, is_restricted, may_convert, may_lock, sees
 from pyovn.ovsdb.serving.served import Served, ServerState
@@ -38,7 +46,9 @@ MODIFYING = set(OPERATIONS)
 LOCK_WORD = {False: "lock", True: "steal"}
 
 MAX_MISSED = 20_000
-"""A client with conditions gets all its rows again if more rows than this have changed, because that costs less than examining them."""
+"""A client with conditions gets all its rows again if more rows than this have changed, because that costs less than
+examining them.
+"""
 
 
 class Refusal(Exception):
@@ -87,7 +97,9 @@ def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any
     served = server.databases[asked.database]
     elapsed_ms = (server.now() - asked.since) * 1000
     if isinstance(asked.operations, Undecoded) and not is_restricted(served, session):
-        results = transact_in_batches(served.database, asked.operations, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
+        results = transact_in_batches(
+            served.database, asked.operations, elapsed_ms=elapsed_ms, holds_lock=server.holds(session)
+        )
         if results is not None:
             return results
     outcome = _run(server, session, served, asked.operations, elapsed_ms)
@@ -98,15 +110,24 @@ def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any
             outcome = failure
     if outcome is not None:
         return outcome_to_json(served.database, asked.operations, outcome)
-    session.parked.append(Parked(asked.ident, asked.database, asked.operations, asked.since, _next_timeout(asked, elapsed_ms)))
+    session.parked.append(
+        Parked(asked.ident, asked.database, asked.operations, asked.since, _next_timeout(asked, elapsed_ms))
+    )
     return None
 
 
 def _run(
-    server: ServerState, session: Session, served: Served, operations: Sequence[Any], elapsed_ms: float, *, is_trial: bool = False
+    server: ServerState,
+    session: Session,
+    served: Served,
+    operations: Sequence[Any],
+    elapsed_ms: float,
+    *,
+    is_trial: bool = False,
 ) -> Outcome | None:
-    """Run operations with the session's permissions. With `is_trial`, waits that could block are skipped and the transaction is rolled
-    back.
+    """Run operations with the session's permissions.
+
+    With `is_trial`, waits that could block are skipped and the transaction is rolled back.
     """
     total = len(operations)
     restricted = is_restricted(served, session)
@@ -121,9 +142,12 @@ def _run(
     return served.database.transact(run, parse=parse, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
 
 
-def _failure_of_trial(server: ServerState, session: Session, served: Served, operations: Sequence[Any]) -> Outcome | None:
-    """Run a transaction as a trial, ignoring its blocking waits. Returns the failed outcome, or None if every operation is valid and
-    allowed.
+def _failure_of_trial(
+    server: ServerState, session: Session, served: Served, operations: Sequence[Any]
+) -> Outcome | None:
+    """Run a transaction as a trial, ignoring its blocking waits.
+
+    Returns the failed outcome, or None if every operation is valid and allowed.
     """
     outcome = _run(server, session, served, operations, 0.0, is_trial=True)
     assert outcome is not None
@@ -163,13 +187,15 @@ def _set_db_change_aware(server: ServerState, session: Session, request: Request
 def _transact(server: ServerState, session: Session, request: Request) -> Any:
     own_tables, session.own_tables = session.own_tables, ()
     served = _served(server, session, request)
-    if served.forward is not None and any(type(each) is dict and str(each.get("op")) in MODIFYING for each in request.params[1:]):
+    if served.forward is not None and any(
+        type(each) is dict and str(each.get("op")) in MODIFYING for each in request.params[1:]
+    ):
         return _forward_to_source(server, session, request, served)
     position = served.history.end
     result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
     if result is not None:
-        # Omit the client's own rows from its update (see `own_rows`) only if this transaction committed. Otherwise `position` will
-        # belong to another client's commit.
+        # Omit the client's own rows from its update (see `own_rows`) only if this transaction committed. Otherwise
+        # `position` will belong to another client's commit.
         for watch in session.watches.values() if own_tables and served.history.end > position else ():
             if watch.database == served.name:
                 watch.omitted[position] = own_tables
@@ -192,7 +218,9 @@ def _look_ahead(server: ServerState, session: Session, request: Request) -> Any:
 
 
 def _forward_to_source(server: ServerState, session: Session, request: Request, served: Served) -> Any:
-    """Forward a relay client's transaction to the relay's source server, if the session has permission for every operation."""
+    """Forward a relay client's transaction to the relay's source server, if the session has permission for every
+    operation.
+    """
     operations = request.params[1:]
     failure = _failure_of_trial(server, session, served, operations) if is_restricted(served, session) else None
     if failure is not None:
@@ -209,7 +237,9 @@ def _forward_to_source(server: ServerState, session: Session, request: Request, 
 
     assert served.forward is not None
     session.forwarded.append(forwarded)
-    forwarded.cancel = served.forward(request.params if guarded is None else [served.name, *guarded.operations], answered)
+    forwarded.cancel = served.forward(
+        request.params if guarded is None else [served.name, *guarded.operations], answered
+    )
     return None
 
 
@@ -267,7 +297,9 @@ def _missed(view: View, commits: list[Committed]) -> bytes | None:
     return view.compose(net.values()) or b"{}"
 
 
-def _send_initial(server: ServerState, session: Session, request: Request, watch: Watch, transaction_id: str = "") -> None:
+def _send_initial(
+    server: ServerState, session: Session, request: Request, watch: Watch, transaction_id: str = ""
+) -> None:
     """Queue the reply with all rows of a new monitor. `monitor_cond_since` needs a `transaction_id`."""
     start = b'{"id":%b,"result":' % encode_json(request.id)
     end = b',"error":null}'
@@ -319,7 +351,8 @@ def _monitor_cond_change(server: ServerState, session: Session, request: Request
     view = view_with_conditions(watch.view, requests)
     server.flush(session)
     session.watches[new_key] = session.watches.pop(sorted_json(old_ident))
-    # Derive the view's key from the old key and the request, so that clients that make the same change keep sharing a view.
+    # Derive the view's key from the old key and the request, so that clients that make the same change keep sharing a
+    # view.
     watch.ident, watch.key = encode_json(new_ident), _digest(watch.key + sorted_json(requests))
     served = server.databases[watch.database]
     known = server.views.setdefault(watch.key, view)
@@ -355,7 +388,10 @@ def _steal(server: ServerState, session: Session, request: Request) -> Any:
 def _request_lock(server: ServerState, session: Session, request: Request, *, steal: bool) -> Any:
     name = _lock_name(request)
     if not may_lock(server, session):
-        raise OvsdbError("permission error", f'role "{session.actor.role}" may not take locks, because it cannot access all databases here')
+        raise OvsdbError(
+            "permission error",
+            f'role "{session.actor.role}" may not take locks, because it cannot access all databases here',
+        )
     if name in session.locks:
         raise syntax_error(request.params, f'must issue "unlock" before new "{LOCK_WORD[steal]}"')
     session.locks.add(name)

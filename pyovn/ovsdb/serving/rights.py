@@ -1,6 +1,7 @@
 """A session's permissions: which databases it sees, which changes it may make, and whether it may take locks.
 
-A session is restricted by its remote, which may be read-only or have a role, and by the database, which may be a read-only copy.
+A session is restricted by its remote, which may be read-only or have a role, and by the database, which may be a
+read-only copy.
 """
 
 from __future__ import annotations
@@ -21,8 +22,10 @@ DENIALS = ("not allowed", "permission error")
 
 
 def sees(server: ServerState, session: Session, name: str) -> bool:
-    """Whether the session may access a database. A session with a role sees only `_Server` and the database whose row assigned the role or,
-    for a role from a configuration file, the databases that have an `RBAC_Role` table.
+    """Whether the session may access a database.
+
+    A session with a role sees only `_Server` and the database whose row assigned the role or, for a role from a
+    configuration file, the databases that have an `RBAC_Role` table.
     """
     actor = session.actor
     if not actor.role or name == SERVER_DATABASE:
@@ -33,30 +36,41 @@ def sees(server: ServerState, session: Session, name: str) -> bool:
 
 
 def may_lock(server: ServerState, session: Session) -> bool:
-    """Whether the session may take locks. Locks are server-wide, so the session must be allowed to see every database; otherwise it
-    could lock out the clients of other databases.
+    """Whether the session may take locks.
+
+    Locks are server-wide, so the session must be allowed to see every database; otherwise it could lock out the clients
+    of other databases.
     """
     return all(sees(server, session, name) for name in (*server.databases, *server.awaited))
 
 
 def largest_request(session: Session) -> int:
-    """The maximum size of the session's next message in bytes. `ovn-northd` writes a whole database in one transaction. It is recognized
-    as a client that has asked for a lock and may write everything; such a client could fill the server's memory with rows anyway.
+    """The maximum size of the session's next message in bytes.
+
+    `ovn-northd` writes a whole database in one transaction. It is recognized as a client that has asked for a lock and
+    may write everything; such a client could fill the server's memory with rows anyway.
     """
     return LARGEST_DATABASE if session.locks and not session.read_only and not session.actor.role else LARGEST_REQUEST
 
 
 def may_convert(served: Served, session: Session) -> bool:
-    """Whether the session may convert the database to another schema. A relayed database always keeps its source's schema."""
+    """Whether the session may convert the database to another schema.
+
+    A relayed database always keeps its source's schema.
+    """
     return not is_restricted(served, session) and served.forward is None
 
 
 def is_restricted(served: Served, session: Session) -> bool:
-    """Whether the session's operations need permission checks: it has an RBAC role, or the session or the database is read-only."""
+    """Whether the session's operations need permission checks: it has an RBAC role, or the session or the database is
+    read-only.
+    """
     return served.read_only or session.read_only or bool(session.actor.role)
 
 
-def check_operation(served: Served, session: Session, tables: Mapping[str, TableData], kind: str, operation: Operation) -> None:
+def check_operation(
+    served: Served, session: Session, tables: Mapping[str, TableData], kind: str, operation: Operation
+) -> None:
     """Raise one of `DENIALS` unless the session may run this operation on the rows as they are now."""
     if kind in OPERATIONS and (served.read_only or session.read_only):
         raise OvsdbError("not allowed", f"{kind} operation not allowed when database server is in read only mode")

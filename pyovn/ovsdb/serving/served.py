@@ -1,4 +1,7 @@
-"""The server state that requests use: databases, sessions and locks. `server.py` adds the connections and the scheduling."""
+"""The server state that requests use: databases, sessions and locks.
+
+`server.py` adds the connections and the scheduling.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +25,8 @@ from pyovn.ovsdb.serving.monitor import View
 from pyovn.ovsdb.serving.session import Session, flush_watches
 
 Forward = Callable[[list[Any], Callable[[Reply], None]], Callable[[], None] | None]
-"""A function that forwards the parameters of a `transact` request to another server and calls back with the reply. It may return a
-function that cancels the request.
+"""A function that forwards the parameters of a `transact` request to another server and calls back with the reply. It
+may return a function that cancels the request.
 """
 
 
@@ -56,8 +59,8 @@ class ServerState:
         self._busy: dict[Session, None] = {}
         """Sessions that may have output, in a deterministic order."""
         self._has_output = False
-        """Whether output or a commit is pending that was not caused by client input. `due` then returns the current time, so that the
-        event loop handles it at once.
+        """Whether output or a commit is pending that was not caused by client input. `due` then returns the current
+        time, so that the event loop handles it at once.
         """
         self._effects: list[tuple[int, bytes | Close | Reading]] = []
         self._encodings = Encodings()
@@ -75,7 +78,10 @@ class ServerState:
         self._busy[session] = None
 
     def send_rows(self, session: Session, start: bytes, download: Download, end: bytes) -> None:
-        """Queue a message that has rows between `start` and `end`. If they are many, they are encoded while the client reads."""
+        """Queue a message that has rows between `start` and `end`.
+
+        If they are many, they are encoded while the client reads.
+        """
         if traffic.is_logged():
             traffic.sent_encoded(session.peer, [start, *download.parts(Encodings()), end])
         parts = chain((start,), download.parts(self._encodings), (end,))

@@ -1,14 +1,15 @@
 """The state machine of a database server, between JSON-RPC sessions and databases (RFC 7047 4, ovsdb-server(7)).
 
-The argument `port` is a session's number, not a TCP port. `receive` takes `Opened`, bytes, `Slow`, `Progress` and `Closed`; `take`
-returns `(port, effect)` with bytes, `Close` or `Reading`. A client is sent the updates of its monitors before the reply to its own
-transaction. Slow or busy clients do not delay others. All work for a client goes through `_run_for`, so an exception ends that
-session only.
+The argument `port` is a session's number, not a TCP port. `receive` takes `Opened`, bytes, `Slow`, `Progress` and
+`Closed`; `take` returns `(port, effect)` with bytes, `Close` or `Reading`. A client is sent the updates of its monitors
+before the reply to its own transaction. Slow or busy clients do not delay others. All work for a client goes through
+`_run_for`, so an exception ends that session only.
 
-No crowd of clients silences the server. In one iteration of the event loop, each of these gets one share of time (`core/budget.py`): new
-requests, each of the three queues of waiting requests, the downloads, and the updates for a commit. So do long input and the removal of
-monitors, if many clients come or go at once. Requests wait while updates are left over, so that these cannot pile up. Probes are answered
-at once where possible, and waiting clients get keep-alives. A single transaction is never divided.
+No crowd of clients silences the server. In one iteration of the event loop, each of these gets one share of time
+(`core/budget.py`): new requests, each of the three queues of waiting requests, the downloads, and the updates for a
+commit. So do long input and the removal of monitors, if many clients come or go at once. Requests wait while updates
+are left over, so that these cannot pile up. Probes are answered at once where possible, and waiting clients get
+keep-alives. A single transaction is never divided.
 """
 
 from __future__ import annotations
@@ -53,21 +54,27 @@ ENOUGH = 1024 * 1024
 """The output limit in bytes. While more than this waits to be sent to a session, its next requests are not answered."""
 
 SHARE_NS = 20_000_000
-"""Longer than the switch's share, because a round of updates to many clients costs less for each commit if it carries several."""
+"""Longer than the switch's share, because a round of updates to many clients costs less for each commit if it carries
+several.
+"""
 
 MAX_DOWNLOADS = 16
 DOWNLOAD_S = 5.0
-"""A new remote client waits while `MAX_DOWNLOADS` are in progress. A download counts only for this long, because it may be stuck."""
+"""A new remote client waits while `MAX_DOWNLOADS` are in progress. A download counts only for this long, because it may
+be stuck.
+"""
 
 MAX_READ_AHEAD = 16
 PROBE_BYTES = 200
-"""While a client waits for rows, up to `MAX_READ_AHEAD` further requests are read, and those of at most this size may be probes."""
+"""While a client waits for rows, up to `MAX_READ_AHEAD` further requests are read, and those of at most this size may
+be probes.
+"""
 SHORT_BYTES = 1024
 """Input of this size is split into messages even if the share of time is used up."""
 
 KEEPALIVE_S, KEEPALIVE = 2.0, b"\n"
-"""A waiting client's probe may be unread, or its answer may have to follow a download. But clients count any input as a sign of life, and
-JSON allows white space between messages and between the parts of a download.
+"""A waiting client's probe may be unread, or its answer may have to follow a download. But clients count any input as a
+sign of life, and JSON allows white space between messages and between the parts of a download.
 """
 
 MONITOR_METHODS = frozenset(("monitor", "monitor_cond", "monitor_cond_since", "monitor_cond_change"))
@@ -76,29 +83,34 @@ Queue = dict[Session, None]
 
 
 def default_probe_interval_s(peer: str) -> float:
-    """The default inactivity probe interval. Unix socket clients are not probed, because the kernel reports when they disconnect."""
+    """The default inactivity probe interval.
+
+    Unix socket clients are not probed, because the kernel reports when they disconnect.
+    """
     return 0.0 if is_local(peer) else PROBE_INTERVAL_S
 
 
 class Server(ServerState):
     """Serves databases to any number of sessions.
 
-    `own` is an empty `_Server` database, `new_uuid` generates uuids, and `locks` may be shared with `Local` stores. The daemon that
-    creates this object sets the callbacks `convert` (schema conversion) and `admit` (setup of new sessions). `awaited` names the
-    relayed databases whose rows have not arrived yet. Without `conditional`, only RFC 7047's monitors are supported. Clients of
-    relayed databases can always resume their monitors after a reconnection (`monitor_cond_since`); with `remembers`, clients of all
-    databases can.
+    `own` is an empty `_Server` database, `new_uuid` generates uuids, and `locks` may be shared with `Local` stores. The
+    daemon that creates this object sets the callbacks `convert` (schema conversion) and `admit` (setup of new
+    sessions). `awaited` names the relayed databases whose rows have not arrived yet. Without `conditional`, only RFC
+    7047's monitors are supported. Clients of relayed databases can always resume their monitors after a reconnection
+    (`monitor_cond_since`); with `remembers`, clients of all databases can.
     """
 
-    def __init__(self, own: Database, new_uuid: Callable[[], str], locks: Locks | None = None, *, remembers: bool = False) -> None:
+    def __init__(
+        self, own: Database, new_uuid: Callable[[], str], locks: Locks | None = None, *, remembers: bool = False
+    ) -> None:
         super().__init__(new_uuid(), locks or Locks())
         self._remembers = remembers
         self.admit: Callable[[Session], None] | None = None
         self.on_commit: Callable[[str, Committed], None] | None = None
         """A callback that gets each commit with its database's name. It stays in effect after a schema conversion."""
         self.had_bulk = False
-        """Set after a large request, which leaves much freed memory behind. The daemon resets it after returning that memory to the
-        operating system.
+        """Set after a large request, which leaves much freed memory behind. The daemon resets it after returning that
+        memory to the operating system.
         """
         self._new_commits: set[str] = set()
         self._untrimmed: set[str] = set()
@@ -111,7 +123,9 @@ class Server(ServerState):
         self._deadline: int | None = None
         """The end of the share for the requests that are being answered."""
         self._joining: Queue = {}
-        """The sessions that wait for their first monitor. Each session with unanswered requests is in one of three queues."""
+        """The sessions that wait for their first monitor. Each session with unanswered requests is in one of three
+        queues.
+        """
         self._changing: Queue = {}
         """Those that wait for a further monitor, or for other conditions."""
         self._held: Queue = {}
@@ -137,12 +151,18 @@ class Server(ServerState):
         self._serve(database, read_only=False, forward=forward)
 
     def await_database(self, name: str) -> None:
-        """List a relayed database in `_Server` as not connected. It is served as soon as its source server has sent its rows."""
+        """List a relayed database in `_Server` as not connected.
+
+        It is served as soon as its source server has sent its rows.
+        """
         self.awaited.add(name)
         record(self._own, name, None, model="relay", connected=False)
 
     def remove_database(self, name: str) -> None:
-        """Stop serving a database. Clients that monitor it are notified, or disconnected if they do not support the notification."""
+        """Stop serving a database.
+
+        Clients that monitor it are notified, or disconnected if they do not support the notification.
+        """
         forget(self._own, name)
         if name in self.awaited:
             self.awaited.discard(name)
@@ -155,12 +175,17 @@ class Server(ServerState):
         self._serve(database, read_only=served.read_only, forward=served.forward)
 
     def set_connected(self, name: str, connected: bool) -> None:
-        """Set a replicated database's `connected` column in `_Server`. While the column is false, clients use another server."""
+        """Set a replicated database's `connected` column in `_Server`.
+
+        While the column is false, clients use another server.
+        """
         set_connected(self._own, name, connected)
 
     def _withdraw(self, name: str) -> Served:
         served = self.databases.pop(name)
-        served.database.listeners[:] = [each for each in served.database.listeners if getattr(each, "served", None) is not served]
+        served.database.listeners[:] = [
+            each for each in served.database.listeners if getattr(each, "served", None) is not served
+        ]
         for session in self.sessions.values():
             self._lose_database(session, name)
         return served
@@ -226,14 +251,19 @@ class Server(ServerState):
             return self._now
         due = min(self._timers.earliest(), self._encodings.due, self._keepalive_at)
         if self._held or self._changing or self._downloads:
-            if any(map(_is_ready, self._held)) or any(map(_is_ready, self._changing)) or not all(each.slow for each in self._downloads):
+            if (
+                any(map(_is_ready, self._held))
+                or any(map(_is_ready, self._changing))
+                or not all(each.slow for each in self._downloads)
+            ):
                 return self._now
         return min(due, self._admission_time()) if self._joining and any(map(_is_ready, self._joining)) else due
 
     def is_answering(self, port: int) -> bool:
         """Whether a session is still owed output for its requests, so that it should outlast the end of its input.
 
-        A client that waits for admission does not count. In a crowd it has probably given up, and must not take another's turn.
+        A client that waits for admission does not count. In a crowd it has probably given up, and must not take
+        another's turn.
         """
         session = self.sessions.get(port)
         if session is None or session in self._joining:
@@ -247,7 +277,8 @@ class Server(ServerState):
             self._continue_downloads()
         if self._round or self._updated:
             self._continue_round()
-        # Repeat until no session has output, because ending a session passes its locks to other sessions, which must be notified.
+        # Repeat until no session has output, because ending a session passes its locks to other sessions, which must be
+        # notified.
         while self._busy:
             busy, self._busy = self._busy, {}
             for session in busy:
@@ -320,7 +351,12 @@ class Server(ServerState):
                 self._busy.pop(session, None)
             self._release(session, session.out)
         if session.closing is not None:
-            log.log(logging.INFO if session.orderly else logging.WARNING, "%s: connection dropped (%s)", session.peer, session.closing)
+            log.log(
+                logging.INFO if session.orderly else logging.WARNING,
+                "%s: connection dropped (%s)",
+                session.peer,
+                session.closing,
+            )
             self._effects.append((session.port, Close(session.closing)))
             self._end(session)
 
@@ -388,8 +424,9 @@ class Server(ServerState):
         session.replies.clear()
 
     def _trim_histories(self) -> None:
-        """Trim the commit histories. The monitors of slow sessions merge their unsent changes of the dropped commits into
-        `Watch.missed`.
+        """Trim the commit histories.
+
+        The monitors of slow sessions merge their unsent changes of the dropped commits into `Watch.missed`.
         """
         slow = [watch for session in self._slow | dict.fromkeys(self._downloads) for watch in session.watches.values()]
         for name in self._untrimmed & self.databases.keys():
@@ -452,7 +489,10 @@ class Server(ServerState):
         return self._has_time()
 
     def _has_time(self) -> bool:
-        """Whether the present share has time left. A new share always has, so that work goes on however slow the machine is."""
+        """Whether the present share has time left.
+
+        A new share always has, so that work goes on however slow the machine is.
+        """
         if self._deadline is None:
             self._deadline = self.budget.deadline()
             return True
@@ -465,7 +505,10 @@ class Server(ServerState):
         return max(self._now, list(self._downloads.values())[-MAX_DOWNLOADS] + DOWNLOAD_S)
 
     def _answer_some(self, session: Session, turn: Queue | None) -> None:
-        """Handle up to `REQUESTS_A_TURN` requests, and queue the session if more remain. `turn` is the queue that it comes from."""
+        """Handle up to `REQUESTS_A_TURN` requests, and queue the session if more remain.
+
+        `turn` is the queue that it comes from.
+        """
         self._busy[session] = None
         if self._round and _is_ready(session):
             self.flush(session)
@@ -498,15 +541,23 @@ class Server(ServerState):
             self.plan(session)
 
     def _queue_for(self, session: Session, message: Message | None) -> Queue:
-        if not isinstance(message, Request) or message.method not in MONITOR_METHODS or message.params[:1] == [self._own.schema.name]:
+        if (
+            not isinstance(message, Request)
+            or message.method not in MONITOR_METHODS
+            or message.params[:1] == [self._own.schema.name]
+        ):
             return self._held
         # An administrator's commands use the Unix socket, and must not wait behind the hosts.
         return self._changing if session.is_admitted or is_local(session.peer) else self._joining
 
     def _choose_reading(self, session: Session) -> None:
-        """A session with unanswered requests is read only if it waits for rows, which may take longer than its probe interval."""
+        """A session with unanswered requests is read only if it waits for rows, which may take longer than its probe
+        interval.
+        """
         frames = session.frames
-        is_wanted = not frames or (session not in self._held and len(frames) < MAX_READ_AHEAD and sum(map(len, frames)) <= LARGE)
+        is_wanted = not frames or (
+            session not in self._held and len(frames) < MAX_READ_AHEAD and sum(map(len, frames)) <= LARGE
+        )
         is_wanted = is_wanted and session not in self._unframed
         if is_wanted is (session in self._unread):
             (self._unread.discard if is_wanted else self._unread.add)(session)
@@ -563,7 +614,8 @@ class Server(ServerState):
                 session.parked.remove(parked)
                 self.send(session, Reply(parked.ident, None, "canceled"))
         else:
-            # Disconnect a client that has not sent `set_db_change_aware`, because reconnecting is its only way to learn of the change.
+            # Disconnect a client that has not sent `set_db_change_aware`, because reconnecting is its only way to learn
+            # of the change.
             self.disconnect(session, f"database {name} was removed or converted")
         self._busy[session] = None
 
@@ -606,7 +658,10 @@ def _is_echo(message: Message | None) -> bool:
 
 
 def _is_probe(message: Message) -> bool:
-    """Whether a message is an inactivity probe or its reply. An `echo` with another id keeps its place, because it may be a barrier."""
+    """Whether a message is an inactivity probe or its reply.
+
+    An `echo` with another id keeps its place, because it may be a barrier.
+    """
     return isinstance(message, Reply) or (isinstance(message, Request) and message.method == message.id == "echo")
 
 

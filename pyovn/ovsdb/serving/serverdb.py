@@ -9,8 +9,13 @@ from pyovn.ovsdb.operation import Condition, Delete, Insert, Operation, Update
 NAME = "_Server"
 
 
-def record(own: Database, name: str, schema: DatabaseSchema | None, *, model: str = "standalone", connected: bool = True) -> None:
-    """Insert or replace a database's row in `own`, the `_Server` database. A relay has no `schema` until its source has sent it."""
+def record(
+    own: Database, name: str, schema: DatabaseSchema | None, *, model: str = "standalone", connected: bool = True
+) -> None:
+    """Insert or replace a database's row in `own`, the `_Server` database.
+
+    A relay has no `schema` until its source has sent it.
+    """
     row = {
         "name": name,
         "model": model,

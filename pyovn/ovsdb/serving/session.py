@@ -26,7 +26,10 @@ NOTIFICATION_END = b"]}"
 
 @dataclass(slots=True, eq=False)
 class Share:
-    """The changes of one commit for one monitor. With `is_checkpoint`, the commit's id is sent even if no change is visible."""
+    """The changes of one commit for one monitor.
+
+    With `is_checkpoint`, the commit's id is sent even if no change is visible.
+    """
 
     changes: list[list[Change]]
     transaction_id: str
@@ -36,8 +39,8 @@ class Share:
 
 @dataclass(slots=True, eq=False)
 class Watch:
-    """One monitor of a session: its JSON id, its `View`, and the position in the database's `History` up to which it has been sent
-    updates.
+    """One monitor of a session: its JSON id, its `View`, and the position in the database's `History` up to which it
+    has been sent updates.
     """
 
     ident: bytes
@@ -50,8 +53,8 @@ class Watch:
     shares: dict[int, Share] = field(default_factory=dict)
     """The changes not yet sent to this monitor, keyed by the commit's position in the history."""
     omitted: dict[int, Sequence[str]] = field(default_factory=dict)
-    """For a commit of this client, the tables whose new rows are sent without contents (see `own_rows`). Keyed by the commit's position
-    in the history.
+    """For a commit of this client, the tables whose new rows are sent without contents (see `own_rows`). Keyed by the
+    commit's position in the history.
     """
 
     def sum_up(self, end: int) -> None:
@@ -61,7 +64,10 @@ class Watch:
 
 
 class Parked(NamedTuple):
-    """A transaction that is blocked by a `wait` operation. It arrived at time `since`, and its next timeout is at `due`."""
+    """A transaction that is blocked by a `wait` operation.
+
+    It arrived at time `since`, and its next timeout is at `due`.
+    """
 
     ident: Any
     database: str
@@ -80,8 +86,10 @@ class Forwarded:
 
 @dataclass(slots=True, eq=False)
 class Session:
-    """The state of one client connection. `heard` is the time of the client's last activity, and a `probe_interval_s` of 0 disables probes.
-    `orderly` means that the session is being closed without an error. `frames` queues the requests that have not been handled yet.
+    """The state of one client connection.
+
+    `heard` is the time of the client's last activity, and a `probe_interval_s` of 0 disables probes. `orderly` means
+    that the session is being closed without an error. `frames` queues the requests that have not been handled yet.
     """
 
     port: int
@@ -105,7 +113,9 @@ class Session:
     probed_again: bool = False
     forwarded: list[Forwarded] = field(default_factory=list)
     replies: list[Reply] = field(default_factory=list)
-    """A relay source's replies to forwarded transactions. They are held until the updates that preceded them have been queued."""
+    """A relay source's replies to forwarded transactions. They are held until the updates that preceded them have been
+    queued.
+    """
     own_tables: Sequence[str] = ()
     """The tables that `omit_own_rows` has named for the next transaction."""
     download: Iterator[bytes] | None = None
@@ -124,7 +134,9 @@ class Session:
 
     def probe_due(self) -> float:
         """The time to send an inactivity probe or, if one was sent, the deadline for its reply."""
-        return (self.probed_at if self.probed else self.heard) + self.probe_interval_s if self.probe_interval_s else NEVER
+        return (
+            (self.probed_at if self.probed else self.heard) + self.probe_interval_s if self.probe_interval_s else NEVER
+        )
 
     def due(self) -> float:
         """The session's next deadline: an inactivity probe or the timeout of a waiting transaction."""
@@ -138,7 +150,10 @@ def is_local(peer: str) -> bool:
 
 
 def flush_watches(session: Session, histories: dict[str, History]) -> None:
-    """Queue each monitor's pending updates. A client that has lagged beyond the history gets them merged into one update."""
+    """Queue each monitor's pending updates.
+
+    A client that has lagged beyond the history gets them merged into one update.
+    """
     for watch in session.watches.values():
         history = histories[watch.database]
         if watch.missed:

@@ -1,7 +1,8 @@
-"""The connection from a relay or backup database to its source server, as a state machine on a byte stream (ovsdb(7), service models).
+"""The connection from a relay or backup database to its source server, as a state machine on a byte stream (ovsdb(7),
+service models).
 
-The served rows are always a state that the source had. Until the first complete copy arrives, a relay's database is not available, and a
-backup's is not `connected` in `_Server`.
+The served rows are always a state that the source had. Until the first complete copy arrives, a relay's database is not
+available, and a backup's is not `connected` in `_Server`.
 """
 
 from __future__ import annotations
@@ -23,14 +24,16 @@ from pyovn.ovsdb.serving.server import Server
 PROBE_INTERVAL_S = 60.0
 
 GRACE_S = 30.0
-"""A relay that has lost its source reports that only after this time, so that its clients stay while it moves to another source."""
+"""A relay that has lost its source reports that only after this time, so that its clients stay while it moves to
+another source.
+"""
 
 CANCELED = Reply(None, None, "canceled")
 
 
 class Source:
-    """The base class of `Relay` and `Backup`: a `Replica` that writes the source server's rows into a `Followed` database.
-    `_update_server` runs after each event of the replica.
+    """The base class of `Relay` and `Backup`: a `Replica` that writes the source server's rows into a `Followed`
+    database. `_update_server` runs after each event of the replica.
     """
 
     def __init__(self, server: Server, followed: Followed, remotes: Sequence[str], not_server: str = "") -> None:
@@ -75,9 +78,14 @@ class Source:
 
 
 class Backup(Source):
-    """Replicates the active server into an existing database, which is read-only meanwhile. The tables in `exclude` are not replicated."""
+    """Replicates the active server into an existing database, which is read-only meanwhile.
 
-    def __init__(self, server: Server, name: str, remotes: Sequence[str], exclude: frozenset[str] = frozenset()) -> None:
+    The tables in `exclude` are not replicated.
+    """
+
+    def __init__(
+        self, server: Server, name: str, remotes: Sequence[str], exclude: frozenset[str] = frozenset()
+    ) -> None:
         super().__init__(server, Followed(name, self._database_for, exclude), remotes, server.server_id)
         self._served = server.databases[name]
         self._served.read_only = True
@@ -102,7 +110,10 @@ class Backup(Source):
 
 @dataclass(slots=True, eq=False)
 class _Forwarded:
-    """A relay client's transaction. `ident` is the id of the request to the source server, or None until that request is sent."""
+    """A relay client's transaction.
+
+    `ident` is the id of the request to the source server, or None until that request is sent.
+    """
 
     params: list[Any]
     then: Then
@@ -110,11 +121,14 @@ class _Forwarded:
 
 
 class Relay(Source):
-    """Replicates the source into an in-memory database, and forwards write transactions to the source. `new_database` creates that database
-    whenever the source's schema changes.
+    """Replicates the source into an in-memory database, and forwards write transactions to the source.
+
+    `new_database` creates that database whenever the source's schema changes.
     """
 
-    def __init__(self, server: Server, name: str, remotes: Sequence[str], new_database: Callable[[DatabaseSchema], Database]) -> None:
+    def __init__(
+        self, server: Server, name: str, remotes: Sequence[str], new_database: Callable[[DatabaseSchema], Database]
+    ) -> None:
         super().__init__(server, Followed(name, self._database_for), remotes)
         self._new_database = new_database
         self._unsent: dict[_Forwarded, None] = {}
@@ -161,7 +175,9 @@ class Relay(Source):
 
     def _database_for(self, schema: DatabaseSchema) -> Database:
         known = self._followed.database
-        return known if known is not None and canonical(known.schema) == canonical(schema) else self._new_database(schema)
+        return (
+            known if known is not None and canonical(known.schema) == canonical(schema) else self._new_database(schema)
+        )
 
     def _update_server(self) -> None:
         name = self._followed.name

@@ -1,9 +1,10 @@
 """The additional request `list_watched`, which tells for which rows of a table a client is connected.
 
-Each ovn-controller monitors its own row of Chassis_Private, so the answer shows the hosts that have a session. The parameters are a
-database, a table, a column, and a second table. The result has `values`, those of the column by which monitors select rows, and `complete`.
-That is false if clients may be hidden: behind the source of this server, or behind a client that copies all rows of both tables, as a
-relay does. A client with a lock, such as ovn-northd, hides none.
+Each ovn-controller monitors its own row of Chassis_Private, so the answer shows the hosts that have a session. The
+parameters are a database, a table, a column, and a second table. The result has `values`, those of the column by which
+monitors select rows, and `complete`. That is false if clients may be hidden: behind the source of this server, or
+behind a client that copies all rows of both tables, as a relay does. A client with a lock, such as ovn-northd, hides
+none.
 """
 
 from __future__ import annotations

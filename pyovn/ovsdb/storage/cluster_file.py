@@ -1,7 +1,8 @@
-"""Creates and reads the files of clustered databases for `ovsdb-tool`, and converts them to standalone files (ovsdb(5)).
+"""Creates and reads the files of clustered databases for `ovsdb-tool`, and converts them to standalone files
+(ovsdb(5)).
 
-The first record holds the server's identity and a snapshot; each later record with `data` is a transaction. pyovn does not implement
-Raft: serving these files requires upstream's `ovsdb-server`.
+The first record holds the server's identity and a snapshot; each later record with `data` is a transaction. pyovn does
+not implement Raft: serving these files requires upstream's `ovsdb-server`.
 """
 
 from __future__ import annotations
@@ -25,23 +26,36 @@ Entry = tuple[Any, Any]
 """The `data` of a Raft log entry: (schema, transaction), either of which may be None."""
 
 
-def create_cluster(world: World, path: str, data: tuple[dict[str, Any], dict[str, Any]], address: str, *, election_ms: int = 0) -> None:
-    """Create the file of a cluster's first server. `data` is the schema and a transaction that inserts every row; ephemeral columns are
-    stored too. `election_ms` is the election timer; 0 leaves the server's default."""
+def create_cluster(
+    world: World, path: str, data: tuple[dict[str, Any], dict[str, Any]], address: str, *, election_ms: int = 0
+) -> None:
+    """Create the file of a cluster's first server.
+
+    `data` is the schema and a transaction that inserts every row; ephemeral columns are stored too. `election_ms` is
+    the election timer; 0 leaves the server's default.
+    """
     server = world.new_uuid()
     schema, transaction = data
     header = {
-        "server_id": server, "local_address": address, "name": schema["name"], "cluster_id": world.new_uuid(),
-        "prev_term": 1, "prev_index": 1, "prev_eid": world.new_uuid(), "prev_servers": {server: address},
+        "server_id": server,
+        "local_address": address,
+        "name": schema["name"],
+        "cluster_id": world.new_uuid(),
+        "prev_term": 1,
+        "prev_index": 1,
+        "prev_eid": world.new_uuid(),
+        "prev_servers": {server: address},
         "prev_data": [without_ephemeral(schema), transaction],
-    }  # fmt: skip
+    }
     timer = encode({"term": 1, "index": 2, "election_timer": election_ms}, CLUSTER_MAGIC) if election_ms else b""
     write_new(world.storage, path, encode(header, CLUSTER_MAGIC) + timer)
 
 
 def without_ephemeral(schema: dict[str, Any]) -> dict[str, Any]:
-    """Remove the `ephemeral` flag from all columns. A cluster stores every column, because a new leader needs all the data of the
-    old one."""
+    """Remove the `ephemeral` flag from all columns.
+
+    A cluster stores every column, because a new leader needs all the data of the old one.
+    """
     tables = {
         name: {**table, "columns": {each: _persistent(column) for each, column in table["columns"].items()}}
         for name, table in schema["tables"].items()
@@ -65,7 +79,9 @@ def check_address(address: str) -> None:
 
 
 def join_cluster(world: World, path: str, name: str, address: str, *, remotes: list[str], cluster: str = "") -> None:
-    """Create the file of a server that joins the cluster of the servers at `remotes`; `cluster` is the expected cluster id, if known."""
+    """Create the file of a server that joins the cluster of the servers at `remotes`; `cluster` is the expected cluster
+    id, if known.
+    """
     header = {"server_id": world.new_uuid(), "local_address": address, "name": name, "remote_addresses": remotes}
     write_new(world.storage, path, encode(header | ({"cluster_id": cluster} if cluster else {}), CLUSTER_MAGIC))
 
@@ -78,7 +94,10 @@ def read_header(data: bytes, name: str) -> dict[str, Any]:
 
 
 def standalone_file(world: World, data: bytes, name: str) -> bytes:
-    """The contents of a clustered database as a standalone file. As in upstream's `ovsdb-tool`, uncommitted entries are included."""
+    """The contents of a clustered database as a standalone file.
+
+    As in upstream's `ovsdb-tool`, uncommitted entries are included.
+    """
     return file_of_entries(world, ClusterLog(data, name).entries.values(), name)
 
 
@@ -91,7 +110,8 @@ def file_of_entries(world: World, entries: Iterable[Record], name: str) -> bytes
             database = converted(database_in(world, b"".join(parts), name), schema_from_json(schema), world)
             parts = [snapshot(database, world.now_ms(), "converted")]
         elif schema is not None:
-            # An entry with a schema and rows (a snapshot or a conversion) replaces everything before it, so start the file again.
+            # An entry with a schema and rows (a snapshot or a conversion) replaces everything before it, so start the
+            # file again.
             parts = [encode(schema)]
         if transaction:
             parts.append(encode(transaction))
@@ -101,5 +121,8 @@ def file_of_entries(world: World, entries: Iterable[Record], name: str) -> bytes
 
 
 def database_in(world: World, standalone: bytes, name: str) -> Database:
-    """Load a database from the bytes of a standalone file. Raises `OvsdbError` if the records are invalid or inconsistent."""
+    """Load a database from the bytes of a standalone file.
+
+    Raises `OvsdbError` if the records are invalid or inconsistent.
+    """
     return database_of(world, decode(standalone, name, members=msgspec.Raw), name)

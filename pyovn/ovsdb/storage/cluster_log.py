@@ -1,6 +1,8 @@
-"""The Raft log in a clustered database's file (ovsdb(5), Clustered Format), and the rules that the logs of a cluster's servers obey.
+"""The Raft log in a clustered database's file (ovsdb(5), Clustered Format), and the rules that the logs of a cluster's
+servers obey.
 
-The rules are the safety properties of Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus Algorithm", figure 3).
+The rules are the safety properties of Raft (Ongaro and Ousterhout, "In Search of an Understandable Consensus
+Algorithm", figure 3).
 """
 
 from __future__ import annotations
@@ -15,17 +17,22 @@ from pyovn.ovsdb.storage.log import CLUSTER_MAGIC, records
 Record = Mapping[str, Any]
 
 TYPES = {
-    "term": int, "index": int, "commit_index": int, "prev_term": int, "prev_index": int, "vote": str, "leader": str, "eid": str,
-    "server_id": str, "cluster_id": str, "prev_eid": str, "name": str, "servers": dict, "prev_servers": dict, "data": list,
-    "prev_data": list, "remote_addresses": list,
+    "term": int, "index": int, "commit_index": int, "prev_term": int, "prev_index": int, "vote": str, "leader": str,
+    "eid": str, "server_id": str, "cluster_id": str, "prev_eid": str, "name": str, "servers": dict,
+    "prev_servers": dict, "data": list, "prev_data": list, "remote_addresses": list,
 }  # fmt: skip
 
 
 def cluster_records(data: bytes, name: str) -> Iterator[Record]:
-    """Yield the records of a clustered file. Raises `OvsdbError` if one is damaged or has a member of the wrong type."""
+    """Yield the records of a clustered file.
+
+    Raises `OvsdbError` if one is damaged or has a member of the wrong type.
+    """
     for number, (record, _) in enumerate(records(data, name, magic=CLUSTER_MAGIC)):
         for member, value in record.items():
-            if type(value) is not TYPES.get(member, type(value)) or (member in ("data", "prev_data") and not _is_pair(value)):
+            if type(value) is not TYPES.get(member, type(value)) or (
+                member in ("data", "prev_data") and not _is_pair(value)
+            ):
                 raise OvsdbError("syntax error", f"{name}: record {number} has an invalid member '{member}'")
         yield record
 
@@ -37,8 +44,8 @@ def _is_pair(data: Any) -> bool:
 class ClusterLog:
     """One server's Raft log. The constructor raises `OvsdbError` if the log is damaged or contradicts itself.
 
-    `entries` holds the entries that were not overwritten, keyed by index and starting with the snapshot. It is empty if the server has
-    not joined its cluster.
+    `entries` holds the entries that were not overwritten, keyed by index and starting with the snapshot. It is empty if
+    the server has not joined its cluster.
     """
 
     def __init__(self, data: bytes, name: str) -> None:
@@ -105,8 +112,8 @@ def _between(one: ClusterLog, other: ClusterLog) -> Iterator[str]:
         if other.leaders.get(term, leader) != leader:
             yield f"have different leaders in term {term}"
     shared = sorted(one.entries.keys() & other.entries.keys())
-    # Raft requires two logs to be identical up to the last entry with the same index and term, and in all entries that both have
-    # committed.
+    # Raft requires two logs to be identical up to the last entry with the same index and term, and in all entries that
+    # both have committed.
     matching = [index for index in shared if one.entries[index]["term"] == other.entries[index]["term"]]
     equal_until = max([min(one.commit_index, other.commit_index), *matching])
     for index in shared:
@@ -116,5 +123,8 @@ def _between(one: ClusterLog, other: ClusterLog) -> Iterator[str]:
 
 
 def _is_same(one: Record, other: Record) -> bool:
-    """Compare two log entries. A snapshot, which has no `index`, replaces all earlier entries, so only its term can be compared."""
+    """Compare two log entries.
+
+    A snapshot, which has no `index`, replaces all earlier entries, so only its term can be compared.
+    """
     return one == other if "index" in one and "index" in other else bool(one["term"] == other["term"])

@@ -1,5 +1,7 @@
-"""A database backed by a file: loading replays the file's records, and each commit appends a record. The files are interchangeable with
-Open vSwitch's. Changed sets and maps are written as differences (`_is_diff`), as Open vSwitch has done since 2.15.
+"""A database backed by a file: loading replays the file's records, and each commit appends a record.
+
+The files are interchangeable with Open vSwitch's. Changed sets and maps are written as differences (`_is_diff`), as
+Open vSwitch has done since 2.15.
 """
 
 from __future__ import annotations
@@ -38,7 +40,9 @@ BATCH = 100
 
 @dataclass(frozen=True, slots=True)
 class World:
-    """The environment that a stored database depends on: the file system, a uuid generator, a clock in milliseconds, and row classes."""
+    """The environment that a stored database depends on: the file system, a uuid generator, a clock in milliseconds,
+    and row classes.
+    """
 
     storage: Storage
     new_uuid: Callable[[], str]
@@ -50,7 +54,9 @@ class DatabaseFile:
     """A database and its locked file: commits are appended, `compact` rewrites the file."""
 
     def __init__(self, world: World, path: str, unlock: Callable[[], None]) -> None:
-        """Read the file. The caller must hold its lock; see `open_file`. The path is made absolute, so that a daemon may change its
+        """Read the file.
+
+        The caller must hold its lock; see `open_file`. The path is made absolute, so that a daemon may change its
         working directory.
         """
         self.path = world.storage.real_path(path)
@@ -74,13 +80,15 @@ class DatabaseFile:
     def _append(self, committed: Committed) -> None:
         record = record_of(self.database, committed, encoded=True)
         if record:
-            # Put `_date` first, because scripts that strip the time stamps with text tools expect them before the tables.
+            # Put `_date` first, because scripts that strip the time stamps with text tools expect them before the
+            # tables.
             stamped = {"_date": self._world.now_ms(), "_is_diff": True, **record}
             written = self.log.append(stamped, durable=committed.durable)
             if self._compaction is not None:
                 self._late.append(written)
         elif committed.durable:
-            # Sync even though nothing changed, because a durable transaction may depend on earlier commits that are not on disk yet.
+            # Sync even though nothing changed, because a durable transaction may depend on earlier commits that are not
+            # on disk yet.
             self.log.sync()
 
     def compact(self, comment: str) -> None:
@@ -89,9 +97,10 @@ class DatabaseFile:
             pass
 
     def compaction(self, comment: str) -> Iterator[None]:
-        """Compact the file in short steps, one for each `next`. Transactions may run between the steps: they are written to the old
-        file and, at the end, appended to the new file. The old file is in use until the last step, and stays in use if compaction
-        fails with `OvsdbError`.
+        """Compact the file in short steps, one for each `next`.
+
+        Transactions may run between the steps: they are written to the old file and, at the end, appended to the new
+        file. The old file is in use until the last step, and stays in use if compaction fails with `OvsdbError`.
         """
         self._check_idle()
         self._compaction = steps = self._compact(self._world.storage, comment, self._late)
@@ -126,8 +135,9 @@ class DatabaseFile:
         self._use(file, end)
 
     def convert(self, schema: DatabaseSchema) -> Database:
-        """Convert the database to another schema: a new database with the same rows replaces this one. If the rows violate the new
-        schema, `OvsdbError` is raised and nothing has changed.
+        """Convert the database to another schema: a new database with the same rows replaces this one.
+
+        If the rows violate the new schema, `OvsdbError` is raised and nothing has changed.
         """
         self._check_idle()
         database = converted(self.database, schema, self._world)
@@ -147,7 +157,8 @@ class DatabaseFile:
         try:
             self._world.storage.sync_folder(self.path)
         except OSError as error:
-            # Stop writing. Without a synced directory, a crash could undo the rename, and the old file would lack all later commits.
+            # Stop writing. Without a synced directory, a crash could undo the rename, and the old file would lack all
+            # later commits.
             self.log.distrust(error)
             raise io_error(self.path, "fsync of its directory failed", error) from None
 
@@ -253,7 +264,10 @@ def write_over(storage: Storage, path: str, data: bytes) -> None:
 
 @contextlib.contextmanager
 def _replacement(storage: Storage, path: str) -> Iterator[File]:
-    """Yield a temporary file that is renamed to `path` when the block ends, and stays open. Raises `OvsdbError` if writing fails."""
+    """Yield a temporary file that is renamed to `path` when the block ends, and stays open.
+
+    Raises `OvsdbError` if writing fails.
+    """
     temporary = f"{path}.tmp"
     try:
         storage.remove(temporary)
@@ -266,8 +280,9 @@ def _replacement(storage: Storage, path: str) -> Iterator[File]:
 
 @contextlib.contextmanager
 def _new_file(storage: Storage, path: str) -> Iterator[File]:
-    """Yield a new file, and delete it if the block fails, because a partial file would waste disk space or be mistaken for a
-    complete one."""
+    """Yield a new file, and delete it if the block fails, because a partial file would waste disk space or be mistaken
+    for a complete one.
+    """
     file = storage.create(path)
     try:
         yield file
@@ -314,7 +329,9 @@ def replayed(database: Database, found: list[dict[str, msgspec.Raw]], path: str)
     return rows
 
 
-def _replay(database: Database, rows: dict[str, dict[str, Table]], record: dict[str, msgspec.Raw], version: str) -> None:
+def _replay(
+    database: Database, rows: dict[str, dict[str, Table]], record: dict[str, msgspec.Raw], version: str
+) -> None:
     is_diff = bytes(record.get("_is_diff", b"")) == b"true"
     for name, changes in record.items():
         if name.startswith("_"):
@@ -326,7 +343,11 @@ def _replay(database: Database, rows: dict[str, dict[str, Table]], record: dict[
         data = database.tables[name]
         table = rows[name]
         texts = msgspec.json.decode(changes, type=dict[str, msgspec.Raw])
-        inserted = new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version) if len(texts) > BATCH else {}
+        inserted = (
+            new_rows(data, {uuid: text for uuid, text in texts.items() if uuid not in table}, version)
+            if len(texts) > BATCH
+            else {}
+        )
         table |= inserted
         for uuid, columns in texts.items():
             if uuid not in inserted:
@@ -353,7 +374,9 @@ def replay_row(data: TableData, table: dict[str, Table], uuid: str, columns: Any
         del table[uuid]
         return
     if type(columns) is not dict or not columns.keys() <= data.readers.keys():
-        raise OvsdbError("unknown column", f"row {uuid} of table {data.schema.name} has columns that are not in the schema")
+        raise OvsdbError(
+            "unknown column", f"row {uuid} of table {data.schema.name} has columns that are not in the schema"
+        )
     table[uuid] = row_from_json(data, (uuid, old), columns, is_diff=is_diff, version=version)
 
 
@@ -362,7 +385,9 @@ def database_of(world: World, contents: Contents, path: str) -> Database:
     return database_of_records(contents, path, world.new_uuid, world.classes)
 
 
-def database_of_records(contents: Contents, path: str, new_uuid: Callable[[], str], classes: FindClasses = tables_for) -> Database:
+def database_of_records(
+    contents: Contents, path: str, new_uuid: Callable[[], str], classes: FindClasses = tables_for
+) -> Database:
     """Like `database_of`, for callers that have no `World` because they do not access files."""
     return _filled(empty_database(contents, path, classes, new_uuid), contents, path)
 
@@ -378,8 +403,10 @@ def _filled(database: Database, contents: Contents, path: str) -> Database:
 
 
 def converted(database: Database, schema: DatabaseSchema, world: World) -> Database:
-    """Copy the rows into a new database with `schema`. Columns that it lacks are dropped, and new columns hold their defaults. Raises
-    `OvsdbError` if a value does not fit its column's new type.
+    """Copy the rows into a new database with `schema`.
+
+    Columns that it lacks are dropped, and new columns hold their defaults. Raises `OvsdbError` if a value does not fit
+    its column's new type.
     """
     return copy_rows(database, Database(schema, world.classes(schema), world.new_uuid))
 
@@ -393,7 +420,9 @@ def copy_rows(database: Database, target: Database) -> Database:
         for uuid, row in source.rows.items() if source is not None else ():
             assert source is not None
             shared = [column for column in data.readers if column in source.writers]
-            values = {column: data.readers[column](source.writers[column](getattr(row, column)), None) for column in shared}
+            values = {
+                column: data.readers[column](source.writers[column](getattr(row, column)), None) for column in shared
+            }
             rows.append((data, uuid, make(data.table, uuid, (data.defaults | values).values(), version)))
     target.apply(rows)
     return target

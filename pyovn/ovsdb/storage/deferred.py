@@ -1,4 +1,5 @@
-"""Reads a file without building the rows of one large table, to which no other table refers. A row is built when it is first read.
+"""Reads a file without building the rows of one large table, to which no other table refers. A row is built when it is
+first read.
 
 The types and references of all rows are checked at once, which takes a small part of the time and no memory.
 """
@@ -29,7 +30,10 @@ _MAP_OF_STRINGS = tuple[Literal["map"], list[tuple[str, str]]]
 
 
 def _usual_json(type_: Type) -> Any:
-    """The msgspec type of the JSON in which servers write a column. `UnsetType` admits no value, so that the row is built at once."""
+    """The msgspec type of the JSON in which servers write a column.
+
+    `UnsetType` admits no value, so that the row is built at once.
+    """
     if plain := plain_type(type_):
         return plain
     bases = [base for base in (type_.key, type_.value) if base is not None]
@@ -53,7 +57,10 @@ def _checker(data: TableData) -> Callable[[msgspec.Raw], Any]:
 
 
 class DeferredRows(Mapping[str, Table]):
-    """The rows of a table, by UUID. Reading one raises `OvsdbError` if it has a map with a repeated key, which is not checked earlier."""
+    """The rows of a table, by UUID.
+
+    Reading one raises `OvsdbError` if it has a map with a repeated key, which is not checked earlier.
+    """
 
     def __init__(self, data: TableData, version: str) -> None:
         self.data = data
@@ -132,7 +139,10 @@ def _can_be_deferred(data: TableData) -> bool:
 
 
 def database_without(world: World, contents: Contents, path: str, table: str) -> tuple[Database, DeferredRows | None]:
-    """Like `database_of`, but returns the rows of `table` separately. If the schema does not allow that, the database has them."""
+    """Like `database_of`, but returns the rows of `table` separately.
+
+    If the schema does not allow that, the database has them.
+    """
     database = empty_database(contents, path, world.classes, world.new_uuid)
     records = contents.records[1:]
     data = database.tables.get(table)

@@ -1,8 +1,8 @@
 """The file format of a standalone database: records of `OVSDB JSON <length> <sha1>` and a line of JSON (ovsdb(5)).
 
-The first record is the schema, and each further one is a transaction. A crash can leave the beginning of a record, possibly followed by
-zeros or stale blocks. Such a torn end is dropped with a warning. Any other damage is an error that names the offset, and the file is left
-unchanged.
+The first record is the schema, and each further one is a transaction. A crash can leave the beginning of a record,
+possibly followed by zeros or stale blocks. Such a torn end is dropped with a warning. Any other damage is an error that
+names the offset, and the file is left unchanged.
 """
 
 from __future__ import annotations
@@ -33,9 +33,12 @@ ZEROS = re.compile(rb"\0+")
 SECTOR = 512
 RECORD_END = re.compile(rb"[ -~]{3}\}\n")
 
-SNAPSHOT = re.compile(HEADER.pattern + rb'\{"_date":[0-9]+,"_comment":"(?:compacting |compacted |converted|created from |produced by )')
-"""The beginning of a snapshot record. Snapshots are never appended to a file in use, so a truncated one is damage, not the result of a
-crash."""
+SNAPSHOT = re.compile(
+    HEADER.pattern + rb'\{"_date":[0-9]+,"_comment":"(?:compacting |compacted |converted|created from |produced by )'
+)
+"""The beginning of a snapshot record. Snapshots are never appended to a file in use, so a truncated one is damage, not
+the result of a crash.
+"""
 
 
 class File(Protocol):
@@ -83,8 +86,9 @@ class Storage(Protocol):
 
 @dataclass(frozen=True, slots=True)
 class Contents:
-    """The records of a file. `last` and `end` are the start and end offsets of the last complete record. `warning` describes a dropped
-    tail.
+    """The records of a file.
+
+    `last` and `end` are the start and end offsets of the last complete record. `warning` describes a dropped tail.
     """
 
     records: list[dict[str, Any]]
@@ -119,8 +123,10 @@ class Total:
 
 
 def decode(data: bytes, name: str, *, members: type = object) -> Contents:
-    """The records in a file's bytes; `OvsdbError` for damage, naming the file and the offset. With `members=msgspec.Raw` the members of
-    each record stay encoded, which needs a fraction of the memory."""
+    """The records in a file's bytes; `OvsdbError` for damage, naming the file and the offset.
+
+    With `members=msgspec.Raw` the members of each record stay encoded, which needs a fraction of the memory.
+    """
     parsed = []
     last = offset = 0
     refusal = warning = None
@@ -129,20 +135,24 @@ def decode(data: bytes, name: str, *, members: type = object) -> Contents:
             parsed.append(record)
             last, offset = offset, end
     except OvsdbError as error:
-        # Tolerate a damaged tail that is stale blocks or is shorter than the shortest record: it cannot be a commit that a client saw
-        # succeed.
+        # Tolerate a damaged tail that is stale blocks or is shorter than the shortest record: it cannot be a commit
+        # that a client saw succeed.
         if offset == 0 or (len(data) - offset >= SMALLEST_RECORD and not _is_stale(data[offset:])):
             raise
         refusal = error
     if len(parsed) == 1 and SNAPSHOT.match(data, offset):
-        raise OvsdbError("ovsdb error", f"{name}: the file is cut off: the snapshot record at offset {offset} is incomplete")
+        raise OvsdbError(
+            "ovsdb error", f"{name}: the file is cut off: the snapshot record at offset {offset} is incomplete"
+        )
     if offset < len(data):
         what = str(refusal or f"{name}: the last record, at offset {offset}, was cut short")
         warning = f"{what}; dropping its {len(data) - offset} bytes"
     return Contents(parsed, offset, last, warning)
 
 
-def records(data: bytes, name: str, members: type = object, magic: bytes = MAGIC) -> Iterator[tuple[dict[str, Any], int]]:
+def records(
+    data: bytes, name: str, members: type = object, magic: bytes = MAGIC
+) -> Iterator[tuple[dict[str, Any], int]]:
     """Yield each complete record with its end offset. Raises `OvsdbError` at a damaged record."""
     if magic == MAGIC:
         check_kind(data, name)
@@ -184,22 +194,25 @@ def _body_at(data: bytes, offset: int, name: str) -> tuple[bytes, int]:
 
 
 def _is_torn(data: bytes, offset: int) -> bool:
-    """Whether the bytes from `offset` on can be a torn write: the beginning of a record, perhaps zeros up to the end of the file or of a
-    sector, and no whole record after them."""
+    """Whether the bytes from `offset` on can be a torn write: the beginning of a record, perhaps zeros up to the end of
+    the file or of a sector, and no whole record after them.
+    """
     hole = ZEROS.search(data, offset)
     if hole is None:
         return _is_cut(data[offset:])
     if not _is_cut(data[offset : hole.start()]) or (hole.end() < len(data) and hole.end() % SECTOR):
         return False
     later = HEADER.finditer(data, hole.end())
-    return not any(hashlib.sha1(data[each.end() : each.end() + int(each[1])]).hexdigest().encode() == each[2] for each in later)
+    return not any(
+        hashlib.sha1(data[each.end() : each.end() + int(each[1])]).hexdigest().encode() == each[2] for each in later
+    )
 
 
 def _is_stale(tail: bytes) -> bool:
     """Whether the tail consists of stale blocks, which a file system without ordered data can leave after a crash.
 
-    Nothing in them may look like the end or the header of a record. So a record that was written completely and damaged later is never
-    mistaken for stale blocks.
+    Nothing in them may look like the end or the header of a record. So a record that was written completely and damaged
+    later is never mistaken for stale blocks.
     """
     if RECORD_END.search(tail) or HEADER.search(tail, 1):
         return False
@@ -220,8 +233,9 @@ def _is_cut(tail: bytes) -> bool:
 
 
 def _is_whole(body: bytes, sha1: bytes) -> bool:
-    """Whether `body`, which is shorter than its header claims, has the right hash or contains later records. The header's length is
-    then damaged, and the file was not merely truncated.
+    """Whether `body`, which is shorter than its header claims, has the right hash or contains later records.
+
+    The header's length is then damaged, and the file was not merely truncated.
     """
     return hashlib.sha1(body).hexdigest().encode() == sha1 or b"\nOVSDB " in body
 
@@ -230,7 +244,8 @@ def _check_body(body: bytes, length: int, sha1: str, what: str) -> None:
     found = hashlib.sha1(body).hexdigest()
     if len(body) < length:
         raise OvsdbError(
-            "syntax error", f"{what} would go {length - len(body)} bytes past the end of the file; the record's length is damaged"
+            "syntax error",
+            f"{what} would go {length - len(body)} bytes past the end of the file; the record's length is damaged",
         )
     if found != sha1:
         raise OvsdbError("syntax error", f"{what} have SHA-1 hash {found} but should have hash {sha1}")
@@ -240,13 +255,20 @@ def _json(body: bytes, offset: int, name: str, members: type) -> dict[str, Any]:
     try:
         return msgspec.json.decode(body, type=dict[str, members])  # type: ignore[valid-type]
     except msgspec.ValidationError:
-        raise OvsdbError("syntax error", f"{name}: {len(body)} bytes starting at offset {offset} are not a JSON object") from None
+        raise OvsdbError(
+            "syntax error", f"{name}: {len(body)} bytes starting at offset {offset} are not a JSON object"
+        ) from None
     except (msgspec.DecodeError, UnicodeDecodeError, RecursionError) as error:
-        raise OvsdbError("syntax error", f"{name}: {len(body)} bytes starting at offset {offset} are not valid JSON ({error})") from None
+        raise OvsdbError(
+            "syntax error", f"{name}: {len(body)} bytes starting at offset {offset} are not valid JSON ({error})"
+        ) from None
 
 
 class Log:
-    """A file to which records are appended. A failed write leaves the file as it was; after a failed sync nothing more is written."""
+    """A file to which records are appended.
+
+    A failed write leaves the file as it was; after a failed sync nothing more is written.
+    """
 
     def __init__(self, file: File, name: str, end: int) -> None:
         self.name = name
@@ -258,10 +280,15 @@ class Log:
     @property
     def problem(self) -> str:
         """The reason why appending is disabled, or "" if the log is writable."""
-        return "" if self._broken is None else str(_io_error(f"{self.name}: an earlier write may be lost", self._broken))
+        return (
+            "" if self._broken is None else str(_io_error(f"{self.name}: an earlier write may be lost", self._broken))
+        )
 
     def append(self, record: dict[str, Any], *, durable: bool) -> bytes:
-        """Append a record and return its encoded bytes. If `durable`, sync the file before returning. Raises `OvsdbError` on failure."""
+        """Append a record and return its encoded bytes.
+
+        If `durable`, sync the file before returning. Raises `OvsdbError` on failure.
+        """
         self._check_trusted()
         data = encode(record)
         try:

@@ -1,7 +1,7 @@
 """How far a copy of a database has got, and which of several copies is the newest.
 
-Time stamps do not order the members of a cluster: one that is cut off still compacts its file, and a former leader may have logged
-entries that never commit. Raft's terms and indexes do.
+Time stamps do not order the members of a cluster: one that is cut off still compacts its file, and a former leader may
+have logged entries that never commit. Raft's terms and indexes do.
 """
 
 from __future__ import annotations
@@ -41,10 +41,11 @@ def position_in_cluster(log: ClusterLog, committed: int) -> Position:
 
 
 def newest_member(members: Mapping[int, Position]) -> tuple[int, int]:
-    """The key of the member of one cluster that has the newest log, and the highest index that any member knows to be committed.
+    """The key of the member of one cluster that has the newest log, and the highest index that any member knows to be
+    committed.
 
-    Logs that have an entry with the same index and term are equal up to it, so the chosen log has all committed entries. Of equal
-    members, the first is chosen.
+    Logs that have an entry with the same index and term are equal up to it, so the chosen log has all committed
+    entries. Of equal members, the first is chosen.
     """
     best_informed = max(members.values(), key=lambda position: position.committed)
     committed = best_informed.committed

@@ -1,5 +1,7 @@
-"""Converts commits and whole databases to records of a file (ovsdb(5)) and back. A changed set or map is written as its difference, as Open
-vSwitch does since 2.15."""
+"""Converts commits and whole databases to records of a file (ovsdb(5)) and back.
+
+A changed set or map is written as its difference, as Open vSwitch does since 2.15.
+"""
 
 from __future__ import annotations
 
@@ -26,8 +28,9 @@ WRITTEN_PIECES = 8
 
 
 def record_of(database: Database, committed: Committed, *, encoded: bool = False) -> dict[str, Any]:
-    """Convert a commit to a record without `_date`. It is empty if no stored column changed. With `encoded`, inserted rows may be
-    pre-encoded JSON.
+    """Convert a commit to a record without `_date`.
+
+    It is empty if no stored column changed. With `encoded`, inserted rows may be pre-encoded JSON.
     """
     record: dict[str, Any] = {}
     for table, run in groupby(committed.changes, itemgetter(0)):
@@ -67,9 +70,13 @@ def _written(data: TableData, old: Table | None, new: Table) -> dict[str, Any]:
     return written
 
 
-def row_from_json(data: TableData, known: tuple[str, Table | None], columns: dict[str, Any], *, is_diff: bool, version: str) -> Table:
-    """Build a row from a record's `columns`. `known` is (uuid, current row or None). For an existing row, the columns are differences if
-    `is_diff`, and new values otherwise.
+def row_from_json(
+    data: TableData, known: tuple[str, Table | None], columns: dict[str, Any], *, is_diff: bool, version: str
+) -> Table:
+    """Build a row from a record's `columns`.
+
+    `known` is (uuid, current row or None). For an existing row, the columns are differences if `is_diff`, and new
+    values otherwise.
     """
     uuid, old = known
     if old is None:
@@ -78,7 +85,10 @@ def row_from_json(data: TableData, known: tuple[str, Table | None], columns: dic
     if not is_diff:
         return replaced(old, {name: data.readers[name](value, None) for name, value in columns.items()}, version)
     types = {name: data.schema.columns[name].type for name in columns}
-    changed = {name: patched(types[name], getattr(old, name), from_json(diff_type(types[name]), columns[name])) for name in columns}
+    changed = {
+        name: patched(types[name], getattr(old, name), from_json(diff_type(types[name]), columns[name]))
+        for name in columns
+    }
     return replaced(old, changed, version)
 
 
@@ -92,8 +102,9 @@ def snapshot(database: Database, now_ms: int, comment: str) -> bytes:
 
 
 def snapshot_pieces(database: Database, now_ms: int, comment: str) -> Iterator[bytes]:
-    """Yield the JSON of a record that inserts every row, in pieces that each take a few milliseconds to encode. The record has the rows
-    that existed when the first piece was requested.
+    """Yield the JSON of a record that inserts every row, in pieces that each take a few milliseconds to encode.
+
+    The record has the rows that existed when the first piece was requested.
     """
     tables = [(data, tuple(data.rows.values())) for data in database.tables.values() if data.rows]
     yield msgspec.json.encode({"_date": now_ms, "_comment": comment})[:-1]
@@ -107,7 +118,9 @@ def snapshot_pieces(database: Database, now_ms: int, comment: str) -> Iterator[b
 
 
 def pieces_of_file(database: Database, pieces: Sequence[bytes], total: Total) -> Iterator[bytes]:
-    """Yield a snapshot file in chunks: the schema and the record header from `total`, then `WRITTEN_PIECES` pieces at a time."""
+    """Yield a snapshot file in chunks: the schema and the record header from `total`, then `WRITTEN_PIECES` pieces at a
+    time.
+    """
     yield encode(database.schema.to_json()) + total.header()
     for first in range(0, len(pieces), WRITTEN_PIECES):
         yield b"".join(pieces[first : first + WRITTEN_PIECES])

@@ -1,7 +1,7 @@
 """Reverts commits that are still in a database's file, with one new transaction.
 
-Later commits are kept: in a set or map, only the elements that the commit touched are restored. If a later commit has changed the same
-value, nothing is reverted.
+Later commits are kept: in a set or map, only the elements that the commit touched are restored. If a later commit has
+changed the same value, nothing is reverted.
 """
 
 from __future__ import annotations
@@ -27,14 +27,19 @@ class PastCommit(NamedTuple):
     """A commit that is recorded in the database file."""
 
     name: str
-    """The commit's id: a prefix of its record's hash. The position in the file would not do, because compaction changes it."""
+    """The commit's id: a prefix of its record's hash. The position in the file would not do, because compaction changes
+    it.
+    """
     date_ms: int
     comment: str
     changes: tuple[Change, ...]
 
 
 class UndoConflict(Exception):
-    """A later commit has changed a row that was to be reverted. `column` is empty if the later commit inserted or deleted the row."""
+    """A later commit has changed a row that was to be reverted.
+
+    `column` is empty if the later commit inserted or deleted the row.
+    """
 
     def __init__(self, commit: PastCommit, change: Change, column: str) -> None:
         super().__init__(commit.name)
@@ -44,8 +49,9 @@ class UndoConflict(Exception):
 
 
 def past_commits(database: Database, contents: Contents) -> list[PastCommit]:
-    """The commits in the file from which `database` was read, oldest first. The first commit is left out, because after a compaction it
-    holds all rows.
+    """The commits in the file from which `database` was read, oldest first.
+
+    The first commit is left out, because after a compaction it holds all rows.
     """
     rows: dict[tuple[str, str], Table | None] = {}
     commits = []
@@ -57,9 +63,15 @@ def past_commits(database: Database, contents: Contents) -> list[PastCommit]:
             data = database.tables[name]
             for uuid, columns in record[name].items():
                 old = rows.get((name, uuid))
-                rows[name, uuid] = new = None if columns is None else row_from_json(data, (uuid, old), columns, is_diff=is_diff, version="")
+                rows[name, uuid] = new = (
+                    None if columns is None else row_from_json(data, (uuid, old), columns, is_diff=is_diff, version="")
+                )
                 changes.append(Change(data.table, uuid, old, new))
-        commits.append(PastCommit(sha1(raw).hexdigest()[:8], record.get("_date", 0), str(record.get("_comment", "")), tuple(changes)))
+        commits.append(
+            PastCommit(
+                sha1(raw).hexdigest()[:8], record.get("_date", 0), str(record.get("_comment", "")), tuple(changes)
+            )
+        )
     return commits[1:]
 
 
@@ -74,7 +86,9 @@ def reverted(database: Database, commits: Sequence[PastCommit], status: Columns)
             key = change.table.__table__, change.uuid
             stored = database.tables[key[0]].rows.get(change.uuid)
             row = planned[key].new if key in planned else stored
-            planned[key] = Change(change.table, change.uuid, stored, _row_before(commit, change, row, status.get(key[0], ())))
+            planned[key] = Change(
+                change.table, change.uuid, stored, _row_before(commit, change, row, status.get(key[0], ()))
+            )
     return [change for change in planned.values() if change.old is not change.new and changed_columns(change)]
 
 
@@ -85,7 +99,9 @@ def configured_columns(change: Change, status: Collection[str]) -> list[str]:
         old: Any = getattr(change.old, column, None)
         new: Any = getattr(change.new, column, None)
         is_map = isinstance(old, dict) and isinstance(new, dict)
-        if column not in status and not (is_map and all(f"{column}:{key}" in status for key, _ in old.items() ^ new.items())):
+        if column not in status and not (
+            is_map and all(f"{column}:{key}" in status for key, _ in old.items() ^ new.items())
+        ):
             found.append(column)
     return found
 
@@ -116,13 +132,17 @@ def _value_before(old: Any, new: Any, now: Any) -> tuple[bool, Any]:
     if not isinstance(now, dict):
         return now == new, old
     touched = {key for key, _ in old.items() ^ new.items()}
-    pairs = [*(pair for pair in now.items() if pair[0] not in touched), *(pair for pair in old.items() if pair[0] in touched)]
+    pairs = [
+        *(pair for pair in now.items() if pair[0] not in touched),
+        *(pair for pair in old.items() if pair[0] in touched),
+    ]
     return all(now.get(key) == new.get(key) for key in touched), dict(sorted(pairs))
 
 
 def guarded_operations(changes: Sequence[Change], status: Columns) -> Iterator[Operation]:
-    """Yield operations that make these changes. Their `Wait` operations fail the transaction if the server's rows differ from the rows
-    read from the file.
+    """Yield operations that make these changes.
+
+    Their `Wait` operations fail the transaction if the server's rows differ from the rows read from the file.
     """
     for change in changes:
         table = change.table
@@ -130,7 +150,11 @@ def guarded_operations(changes: Sequence[Change], status: Columns) -> Iterator[O
         schema = table_schema(change.table)
         columns = [name for name in changed_columns(change) if not schema.columns[name].ephemeral]
         if change.old is not None:
-            seen = {name: getattr(change.old, name) for name in columns if change.new or name not in status.get(schema.name, ())}
+            seen = {
+                name: getattr(change.old, name)
+                for name in columns
+                if change.new or name not in status.get(schema.name, ())
+            }
             yield Wait(table, where, list(seen), [seen], timeout_ms=0)
         if change.new is None:
             yield Delete(table, where)

@@ -42,7 +42,10 @@ def default_target(name: str) -> str:
 
 
 def socket_of(name: str, target: str, env: Mapping[str, str]) -> str:
-    """The path of a daemon's control socket, found through its pid file. If `target` is an absolute path, it is returned unchanged."""
+    """The path of a daemon's control socket, found through its pid file.
+
+    If `target` is an absolute path, it is returned unchanged.
+    """
     if target.startswith("/"):
         return target
     from pyovn.core.paths import ovn_paths, ovs_paths

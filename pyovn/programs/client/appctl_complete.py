@@ -16,7 +16,10 @@ if TYPE_CHECKING:
 
 
 def complete(name: str, words: Sequence[str], env: Mapping[str, str]) -> str:
-    """The completions, one per line. `words` holds the line up to the cursor and, optionally, the characters at which bash breaks words."""
+    """The completions, one per line.
+
+    `words` holds the line up to the cursor and, optionally, the characters at which bash breaks words.
+    """
     given = split(words[0])[1:] or [""]
     current = given.pop()
     found = replies(current, candidates(name, given, current, env), words[1] if len(words) > 1 else "")

@@ -1,7 +1,7 @@
 """Finds OVN's databases in directories and archives, by their content.
 
-An archive is not trusted. Its databases are copied into one temporary file that has no name, so no path in the archive is ever used.
-Links and special files are skipped, and `Limits` bounds the work.
+An archive is not trusted. Its databases are copied into one temporary file that has no name, so no path in the archive
+is ever used. Links and special files are skipped, and `Limits` bounds the work.
 """
 
 from __future__ import annotations
@@ -38,7 +38,17 @@ _DATABASE_FILE = re.compile(r"(ovn[ns]b_db\.(db|db\.tailed|\d+\.backup)|_[ns]bdb
 """The names that collectors give to databases. They only serve to report a file that is no database."""
 _ARCHIVE_FILE = re.compile(r"\.(tar(\.\w+)?|t[gx]z|tbz2?|tzst|zip)$")
 _LISTING = re.compile(r"ovn-[ns]bctl_")
-_DAMAGE = (OSError, EOFError, ValueError, RuntimeError, OverflowError, zlib.error, lzma.LZMAError, tarfile.TarError, zipfile.BadZipFile)
+_DAMAGE = (
+    OSError,
+    EOFError,
+    ValueError,
+    RuntimeError,
+    OverflowError,
+    zlib.error,
+    lzma.LZMAError,
+    tarfile.TarError,
+    zipfile.BadZipFile,
+)
 COLLECT = "`ovsdb-client backup` on the database's server makes a whole copy"
 
 
@@ -119,7 +129,13 @@ class _Header(tarfile.TarInfo):
     """A member of a tar file, whose extended headers have a limit. `MAX_GAP` limits the map of a sparse file."""
 
     def _proc_member(self, archive: tarfile.TarFile) -> Any:
-        is_extension = self.type in (tarfile.GNUTYPE_LONGNAME, tarfile.GNUTYPE_LONGLINK, tarfile.XHDTYPE, tarfile.XGLTYPE, b"X")
+        is_extension = self.type in (
+            tarfile.GNUTYPE_LONGNAME,
+            tarfile.GNUTYPE_LONGLINK,
+            tarfile.XHDTYPE,
+            tarfile.XGLTYPE,
+            b"X",
+        )
         if self.size < 0 or (is_extension and self.size > MAX_HEADER) or len(archive.pax_headers) > HEAD:
             raise ValueError("a header is too large")
         return super()._proc_member(archive)  # type: ignore[misc]
@@ -130,7 +146,10 @@ class _Header(tarfile.TarInfo):
 
 
 class Search:
-    """The databases in a directory or archive. `notes` describes the files that seem to be databases, but cannot be used."""
+    """The databases in a directory or archive.
+
+    `notes` describes the files that seem to be databases, but cannot be used.
+    """
 
     def __init__(self, name: str, progress: Callable[[str], None], limits: Limits = LIMITS) -> None:
         """Raises `ArchiveError`. With PATH#TEXT, only the databases whose paths contain TEXT count."""
@@ -149,8 +168,14 @@ class Search:
         finally:
             progress("")
         if not self.found:
-            listings = [f"{self._listings} files have the output of ovn-nbctl or ovn-sbctl, which cannot be read"] if self._listings else []
-            links = [f"it has {counted(self._links, 'symbolic link')}, and links are not followed"] if self._links else []
+            listings = (
+                [f"{self._listings} files have the output of ovn-nbctl or ovn-sbctl, which cannot be read"]
+                if self._listings
+                else []
+            )
+            links = (
+                [f"it has {counted(self._links, 'symbolic link')}, and links are not followed"] if self._links else []
+            )
             reasons = "; ".join([*self.notes[:3], *listings, *links] or [f"it has {self._members:,} other files"])
             raise ArchiveError(f"{name} has no usable database of OVN: {reasons}; {COLLECT}")
         self.notes = [f"{some_of(self.notes, 3)}; {COLLECT}"] if self.notes else []
@@ -176,7 +201,9 @@ class Search:
             raise self._refuse(f"unpacks to more than {_amount(self._limits.unpacked)}")
 
     def _report(self) -> None:
-        self._progress(f"searching: {self._members:,} files, {self._unpacked >> 20:,} MiB unpacked, {len(self.found)} databases")
+        self._progress(
+            f"searching: {self._members:,} files, {self._unpacked >> 20:,} MiB unpacked, {len(self.found)} databases"
+        )
 
     def _directory(self) -> None:
         left = [self._path]
@@ -233,7 +260,9 @@ class Search:
     def _other(self, name: str, head: bytes) -> None:
         self._listings += bool(_LISTING.search(name))
         if _is_named_like_database(name) and self._wanted in name:
-            self.notes.append(f"{name} {'lacks its beginning, as in a sosreport without --all-logs' if head else 'is empty'}")
+            self.notes.append(
+                f"{name} {'lacks its beginning, as in a sosreport without --all-logs' if head else 'is empty'}"
+            )
 
     def _zstd(self, name: str, stream: Stream, depth: int) -> None:
         if can_read_zstd():
@@ -320,7 +349,9 @@ class Search:
                 target.write(data)
                 target.flush()
             except OSError as error:
-                raise ArchiveError(f"cannot write to {tempfile.gettempdir()}: {error.strerror}; TMPDIR names another directory") from None
+                raise ArchiveError(
+                    f"cannot write to {tempfile.gettempdir()}: {error.strerror}; TMPDIR names another directory"
+                ) from None
         return size
 
 

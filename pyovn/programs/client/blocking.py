@@ -1,7 +1,7 @@
 """A JSON-RPC client for command lines: one connection, one call at a time.
 
-It imports almost nothing (only the C parts of `os`, `signal` and `socket`), because it determines how fast short commands start.
-OpenFlow clients also use `dial`, so the JSON modules are imported only when needed.
+It imports almost nothing (only the C parts of `os`, `signal` and `socket`), because it determines how fast short
+commands start. OpenFlow clients also use `dial`, so the JSON modules are imported only when needed.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ if TYPE_CHECKING:
     from typing import Protocol
 
     class SocketLike(Protocol):
-        """The socket methods that a client uses. `Taped`, which records or replays a connection, implements them too."""
+        """The socket methods that a client uses.
+
+        `Taped`, which records or replays a connection, implements them too.
+        """
 
         def recv(self, size: int, /) -> bytes: ...
         def sendall(self, data: bytes, /) -> None: ...
@@ -61,7 +64,9 @@ class BlockingClient:
         self._next_id = 0
 
     def call(self, method: str, params: object, timeout_s: float | None = None) -> object:
-        """Send a request and wait for the reply; `CallError` if it is an error, `ConnectError` if the connection ends."""
+        """Send a request and wait for the reply; `CallError` if it is an error, `ConnectError` if the
+        connection ends.
+        """
         return self.answer(self.ask(method, params), timeout_s)
 
     def ask(self, method: str, params: object) -> int:
@@ -139,8 +144,10 @@ class BlockingClient:
         return None
 
     def _receive(self) -> dict[str, object]:
-        """Wait for the next message. Parsing always restarts at the beginning of the buffer, so a long message is parsed again only
-        when the buffer has doubled or no more data arrives.
+        """Wait for the next message.
+
+        Parsing always restarts at the beginning of the buffer, so a long message is parsed again only when the buffer
+        has doubled or no more data arrives.
         """
         tried = 0
         while True:
@@ -192,23 +199,33 @@ class BlockingClient:
 
 
 def _lost(error: OSError) -> ConnectError:
-    """Convert a socket error to a `ConnectError`. A TLS error has no errno, but a `reason` such as an expired certificate."""
+    """Convert a socket error to a `ConnectError`.
+
+    A TLS error has no errno, but a `reason` such as an expired certificate.
+    """
     reason = getattr(error, "reason", None)
     if not reason and type(error).__module__ == "ssl":
         return ConnectError("End of file")
-    return ConnectError(f"Protocol error: {reason.lower().replace('_', ' ')}" if reason else posix.strerror(error.errno or 0))
+    return ConnectError(
+        f"Protocol error: {reason.lower().replace('_', ' ')}" if reason else posix.strerror(error.errno or 0)
+    )
 
 
 def end_after(seconds: int, handler: Callable[[int, object], None] | None = None) -> None:
-    """End this process by SIGALRM after this many seconds, as Open vSwitch's programs do. A `handler` must end it instead."""
+    """End this process by SIGALRM after this many seconds, as Open vSwitch's programs do.
+
+    A `handler` must end it instead.
+    """
     _signal.signal(_signal.SIGALRM, _signal.SIG_DFL if handler is None else handler)
     _signal.alarm(seconds)
 
 
-def connect(remote: str, *, default_port: int = 6640, secure: Secure | None = None, timeout_s: float | None = None) -> BlockingClient:
-    """Connect to the first reachable remote in a comma-separated list of `unix:FILE`, `tcp:HOST:PORT` and, with `secure`, `ssl:HOST:PORT`.
-    For `punix:FILE` and `ptcp:PORT[:HOST]`, wait for the server to connect. `ConnectError` has the last remote's reason. `timeout_s`
-    limits the TCP and TLS handshakes.
+def connect(
+    remote: str, *, default_port: int = 6640, secure: Secure | None = None, timeout_s: float | None = None
+) -> BlockingClient:
+    """Connect to the first reachable remote in a comma-separated list of `unix:FILE`, `tcp:HOST:PORT` and, with
+    `secure`, `ssl:HOST:PORT`. For `punix:FILE` and `ptcp:PORT[:HOST]`, wait for the server to connect. `ConnectError`
+    has the last remote's reason. `timeout_s` limits the TCP and TLS handshakes.
     """
     return BlockingClient(dial(remote, default_port=default_port, secure=secure, timeout_s=timeout_s))
 
@@ -222,7 +239,11 @@ def dial(remote: str, *, default_port: int, secure: Secure | None = None, timeou
         except TimeoutError:
             reason = TIMED_OUT
         except OSError as error:
-            reason = posix.strerror(error.errno) if error.errno and not isinstance(error, gaierror) else error.strerror or str(error)
+            reason = (
+                posix.strerror(error.errno)
+                if error.errno and not isinstance(error, gaierror)
+                else error.strerror or str(error)
+            )
         except ValueError:
             reason = posix.strerror(97)
     raise ConnectError(reason)

@@ -1,4 +1,6 @@
-"""`ovn-cni reclaim`: finds the northbound databases in the runtime's configuration files, and reclaims this host's ports in each."""
+"""`ovn-cni reclaim`: finds the northbound databases in the runtime's configuration files, and reclaims this host's
+ports in each.
+"""
 
 from __future__ import annotations
 
@@ -21,8 +23,9 @@ SUFFIXES = (".conflist", ".conf", ".json")
 
 
 def run(words: Sequence[str], env: Mapping[str, str], host: Host) -> int:
-    """Run `ovn-cni reclaim`; returns the exit status. All files are read before anything is changed. If one database fails, the others are
-    still processed.
+    """Run `ovn-cni reclaim`; returns the exit status.
+
+    All files are read before anything is changed. If one database fails, the others are still processed.
     """
     try:
         requests = _requests(words, env)
@@ -48,10 +51,18 @@ def _requests(words: Sequence[str], env: Mapping[str, str]) -> list[Request]:
     command, *paths = words
     for word in words:
         if command != "reclaim" or word.startswith("-"):
-            raise CniError(INVALID_CONFIG, f"unknown {'option' if word.startswith('-') else 'command'} {word!r} (use --help for help)")
+            raise CniError(
+                INVALID_CONFIG,
+                f"unknown {'option' if word.startswith('-') else 'command'} {word!r} (use --help for help)",
+            )
     paths = paths or [CONFIGURATIONS]
     try:
-        found = {remotes: request for path in paths for file in _files(path) for remotes, request in _requests_in(file, env).items()}
+        found = {
+            remotes: request
+            for path in paths
+            for file in _files(path)
+            for remotes, request in _requests_in(file, env).items()
+        }
     except OSError as error:
         raise CniError(IO_FAILURE, f"{error.filename}: {error.strerror}") from None
     if not found:
@@ -60,7 +71,11 @@ def _requests(words: Sequence[str], env: Mapping[str, str]) -> list[Request]:
 
 
 def _files(path: str) -> list[str]:
-    return [os.path.join(path, name) for name in sorted(os.listdir(path)) if name.endswith(SUFFIXES)] if os.path.isdir(path) else [path]
+    return (
+        [os.path.join(path, name) for name in sorted(os.listdir(path)) if name.endswith(SUFFIXES)]
+        if os.path.isdir(path)
+        else [path]
+    )
 
 
 def _requests_in(file: str, env: Mapping[str, str]) -> dict[str, Request]:

@@ -11,9 +11,10 @@ PATIENCE_S = 2.0
 
 
 def ask(command: str, *arguments: str, is_long: bool = False, daemons: tuple[str, ...] = COMPILERS) -> str | None:
-    """Send a unixctl command to the first of `daemons` that answers, and return the reply. Returns None if no daemon runs, replies in
-    time and has the command (upstream's daemons lack pyovn's commands). With `is_long`, there is no time limit once `list-commands`
-    has shown that the daemon has the command.
+    """Send a unixctl command to the first of `daemons` that answers, and return the reply.
+
+    Returns None if no daemon runs, replies in time and has the command (upstream's daemons lack pyovn's commands). With
+    `is_long`, there is no time limit once `list-commands` has shown that the daemon has the command.
     """
     directory = os.environ.get("OVN_RUNDIR") or "/var/run/ovn"
     for name in daemons:

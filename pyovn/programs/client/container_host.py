@@ -19,10 +19,12 @@ if TYPE_CHECKING:
 
 
 REPLY_TIMEOUT_S = 3.0
-"""How long to wait for a daemon's reply to a management command, so that a hung daemon does not use up the time of a request."""
+"""How long to wait for a daemon's reply to a management command, so that a hung daemon does not use up the time of a
+request.
+"""
 SPARE_S = 1.0
-"""After the deadline, SIGALRM repeats at this interval. This limits waits during clean-up, such as the query for the reason of a
-failure.
+"""After the deadline, SIGALRM repeats at this interval. This limits waits during clean-up, such as the query for the
+reason of a failure.
 """
 
 

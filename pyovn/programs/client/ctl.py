@@ -54,7 +54,9 @@ def _read(target: Target) -> Client:
         store = read_for_queries(nb if target.database == nb.SCHEMA else sb, target.remotes)
     except CopyError as error:
         raise CommandError(str(error)) from None
-    return ReadOnlyClient(store.database, target.remotes, store.add_flows if isinstance(store, SouthboundFile) else None)
+    return ReadOnlyClient(
+        store.database, target.remotes, store.add_flows if isinstance(store, SouthboundFile) else None
+    )
 
 
 def open_switch(remote: str, tls: Mapping[str, str]) -> Switch:
@@ -116,9 +118,17 @@ def run_here(program: Program, words: list[str], env: Mapping[str, str]) -> int:
     from pyovn.cli.ctl.session import run
 
     return run(
-        program, words, env, out=sys.stdout, err=sys.stderr, connect=connect, open_switch=open_switch, read_file=read_file,
-        ask_compiler=ask_for_preview, ask_controller=ask_controller,
-    )  # fmt: skip
+        program,
+        words,
+        env,
+        out=sys.stdout,
+        err=sys.stderr,
+        connect=connect,
+        open_switch=open_switch,
+        read_file=read_file,
+        ask_compiler=ask_for_preview,
+        ask_controller=ask_controller,
+    )
 
 
 def complete(program: Program, words: list[str], env: Mapping[str, str]) -> int:
@@ -131,8 +141,9 @@ def complete(program: Program, words: list[str], env: Mapping[str, str]) -> int:
 
 
 def concerns(program: Program, argv: list[str], env: Mapping[str, str]) -> bool:
-    """Whether the command line may start a daemon or be sent to one. This cheap test avoids importing the daemon code for ordinary
-    command lines.
+    """Whether the command line may start a daemon or be sent to one.
+
+    This cheap test avoids importing the daemon code for ordinary command lines.
     """
     if not program.daemon_variable:
         return False

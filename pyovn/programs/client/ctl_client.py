@@ -1,4 +1,6 @@
-"""Connects command lines to databases over sockets: the `Client` of `pyovn.cli.client`, with time limits enforced by SIGALRM."""
+"""Connects command lines to databases over sockets: the `Client` of `pyovn.cli.client`, with time limits enforced by
+SIGALRM.
+"""
 
 from __future__ import annotations
 
@@ -17,11 +19,15 @@ if TYPE_CHECKING:
 
 RETRY_S = 1
 CONTACT_S, MAX_CONTACT_S = 2, 64
-"""The time in which one of several remotes must answer, before the next is tried. It doubles in each round, to allow for a busy server."""
+"""The time in which one of several remotes must answer, before the next is tried. It doubles in each round, to allow
+for a busy server.
+"""
 LEADER_WAIT_S = 20
 """The time after which a target with `must_be_current` begins no further round."""
 IDLE_S = 2
-"""The time after which a connection is tested again. A server closes it if a long computation leaves its inactivity probe unanswered."""
+"""The time after which a connection is tested again. A server closes it if a long computation leaves its inactivity
+probe unanswered.
+"""
 STATELESS = ("transact", "get_schema", "list_dbs")
 """The methods that leave no state in the session, so that a new connection can take its place."""
 FOREVER_S = 3600.0
@@ -54,7 +60,9 @@ class CtlClient:
             self._asked_at = time.monotonic()
 
     def _reopen_if_closed(self) -> None:
-        """Test the connection before a request is sent, because a transaction whose reply is lost must not be repeated."""
+        """Test the connection before a request is sent, because a transaction whose reply is lost must not
+        be repeated.
+        """
         try:
             self._connection.call("echo", [])
         except ConnectError:
@@ -62,7 +70,9 @@ class CtlClient:
             self._connection = reach(self._target)._connection
 
     def _check_server(self) -> None:
-        """Raise `ConnectError` if the server hangs or is cut off from its cluster, because it then sends no more changes."""
+        """Raise `ConnectError` if the server hangs or is cut off from its cluster, because it then sends no more
+        changes.
+        """
         try:
             rows = _status(self._connection, self._target, MAX_CONTACT_S)
         except TimeoutError:
@@ -86,7 +96,9 @@ class CtlClient:
 
 
 class DeadlineClient:
-    """A client that enforces the command's time limit without SIGALRM, for a daemon that runs several command lines concurrently."""
+    """A client that enforces the command's time limit without SIGALRM, for a daemon that runs several command lines
+    concurrently.
+    """
 
     def __init__(self, target: Target, timeout_s: int) -> None:
         self._end = time.monotonic() + timeout_s if timeout_s else NEVER
@@ -109,8 +121,10 @@ def connect_to(target: Target) -> CtlClient:
 
 
 def reach(target: Target, until: float = NEVER) -> CtlClient:
-    """Connect to one of the remotes in `target` that serves its database (and is the leader, if required). Retries if `target.retry` is
-    set or the cluster has no leader yet, and raises `TimedOut` at the monotonic time `until`.
+    """Connect to one of the remotes in `target` that serves its database (and is the leader, if required).
+
+    Retries if `target.retry` is set or the cluster has no leader yet, and raises `TimedOut` at the monotonic time
+    `until`.
     """
     secure = None
     if "ssl:" in target.remotes:
@@ -144,15 +158,16 @@ def reach(target: Target, until: float = NEVER) -> CtlClient:
 
 
 def _temporary_reasons(target: Target, patience_s: float) -> list[str]:
-    """The errors after which several remotes are tried again, the most informative first: an election may be in progress, or a server
-    may be busy.
+    """The errors after which several remotes are tried again, the most informative first: an election may be in
+    progress, or a server may be busy.
     """
     return [CUT_OFF, NOT_THE_LEADER] * target.leader_only + [TIMED_OUT] * (patience_s < MAX_CONTACT_S)
 
 
 def first_contact(target: Target, remote: str, secure: Secure | None, patience_s: float | None) -> CtlClient:
-    """Connect to one remote; `ConnectError` if that server is unsuitable, or does not answer within `patience_s`. That is None for the
-    only remote, which is checked only with `target.must_be_current`.
+    """Connect to one remote; `ConnectError` if that server is unsuitable, or does not answer within `patience_s`.
+
+    That is None for the only remote, which is checked only with `target.must_be_current`.
     """
     connection = connect(remote, secure=secure, timeout_s=patience_s)
     try:
@@ -168,8 +183,8 @@ def first_contact(target: Target, remote: str, secure: Secure | None, patience_s
 
 
 def unsuitable(connection: BlockingClient, target: Target, patience_s: float | None) -> str:
-    """The reason to try another server (this one is not the leader, or has no current copy of the database); empty if it is suitable.
-    The only remote is suitable unless it is cut off from its cluster.
+    """The reason to try another server (this one is not the leader, or has no current copy of the database); empty if
+    it is suitable. The only remote is suitable unless it is cut off from its cluster.
     """
     rows = _status(connection, target, patience_s)
     if rows is None:
@@ -184,7 +199,9 @@ def unsuitable(connection: BlockingClient, target: Target, patience_s: float | N
 
 
 def _status(connection: BlockingClient, target: Target, patience_s: float | None) -> list[Any] | None:
-    """The rows of the database `_Server` that describe the target's database; None if the server has no such database."""
+    """The rows of the database `_Server` that describe the target's database; None if the server has no
+    such database.
+    """
     select = ops.select("Database", [["name", "==", target.database]], ["leader", "connected", "model"])
     try:
         reply: Any = connection.call("transact", ["_Server", select], patience_s)

@@ -1,4 +1,6 @@
-"""Daemon mode of the ctl programs: becoming a daemon, and sending command lines to one (ovn-nbctl(8), "Daemon Mode")."""
+"""Daemon mode of the ctl programs: becoming a daemon, and sending command lines to one (ovn-nbctl(8),
+"Daemon Mode").
+"""
 
 from __future__ import annotations
 
@@ -16,8 +18,9 @@ if TYPE_CHECKING:
 
 
 def run(program: Program, argv: list[str], env: Mapping[str, str], *, out: Writer, err: Writer) -> int | None:
-    """Start a daemon, or send the command line to a running daemon; returns the exit status. Returns None if this process must run the
-    command line itself.
+    """Start a daemon, or send the command line to a running daemon; returns the exit status.
+
+    Returns None if this process must run the command line itself.
     """
     words = env.get(program.options_variable, "").split() + argv
     session = Session(program, argv, env, err)
@@ -79,7 +82,8 @@ def ask(program: Program, socket: str, words: list[str], timeout_s: int) -> str:
         client = connect(f"unix:{socket}")
     except ConnectError as error:
         raise CommandError(
-            f"{socket}: could not connect to {program.name} daemon ({error}); unset {program.daemon_variable} to avoid using daemon"
+            f"{socket}: could not connect to {program.name} daemon ({error}); "
+            f"unset {program.daemon_variable} to avoid using daemon"
         ) from None
     try:
         return str(client.call("run", without_socket(words)))

@@ -35,7 +35,9 @@ def serve(session: Session, words: list[str]) -> int:
     target.retry = True
     known = {option.name for option in (*COMMON, *DAEMON, *LOGGING, *TLS)}
     arguments: dict[bool | None, Any] = {True: "required", False: "no", None: "optional"}
-    own = [Option(name, arguments[takes]) for name, takes in global_options(session.program).items() if name not in known]
+    own = [
+        Option(name, arguments[takes]) for name, takes in global_options(session.program).items() if name not in known
+    ]
 
     def setup(process: Process) -> None:
         process.commands.register("run", lambda given: begin(process, session.program, target, given), max_args=MANY)

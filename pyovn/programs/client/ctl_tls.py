@@ -24,10 +24,14 @@ NEEDED = (("private-key", "Private key"), ("certificate", "Certificate"), ("ca-c
 
 
 def secure_with(options: Mapping[str, str]) -> Secure:
-    """A function that adds TLS to a socket, from `--private-key --certificate --ca-cert` and so on; `ConnectError` without these."""
+    """A function that adds TLS to a socket, from `--private-key --certificate --ca-cert` and so on; `ConnectError`
+    without these.
+    """
     bootstrap = options.get("bootstrap-ca-cert", "")
     given = dict(options) | ({"ca-cert": bootstrap} if bootstrap and not options.get("ca-cert") else {})
-    lacking = tuple((LOG, "ERR", f"{word} must be configured to use SSL") for name, word in NEEDED if not given.get(name))
+    lacking = tuple(
+        (LOG, "ERR", f"{word} must be configured to use SSL") for name, word in NEEDED if not given.get(name)
+    )
     if lacking:
         raise ConnectError("Protocol not available", lacking)
     tls = Tls(settings_from(Options({name: (value,) for name, value in options.items()})))
@@ -43,7 +47,8 @@ def secure_with(options: Mapping[str, str]) -> Secure:
             reasons = f"SSL_connect: {error}", *tls.expiring(time.time())
             raise ConnectError("Protocol error", tuple((LOG, "WARN", reason) for reason in reasons)) from None
         if learns:
-            # Save the peer's CA certificate and then fail, so that the connection that bootstraps the CA is not used for data.
+            # Save the peer's CA certificate and then fail, so that the connection that bootstraps the CA is not used
+            # for data.
             raise ConnectError(tls.learn(wrapped) or "Protocol error")
         return wrapped
 

@@ -43,8 +43,8 @@ def is_remote(where: str) -> bool:
 
 
 def read_database(module: ModuleType, path: str) -> Local:
-    """Read the database in a file into this release's row classes; raises `CopyError` on failure. The rows need to meet only the
-    constraints of the file's own schema. An incomplete last record is ignored with a warning.
+    """Read the database in a file into this release's row classes; raises `CopyError` on failure. The rows need to meet
+    only the constraints of the file's own schema. An incomplete last record is ignored with a warning.
 
     The flows of a southbound file are built when they are read (`SouthboundFile`).
     """
@@ -94,7 +94,9 @@ def _of_this_release(module: ModuleType, found: Database) -> Database:
     if not origin and all(classes.get(name) is data.table for name, data in found.tables.items()):
         return found
     copy = Database(schema_of(module), {**classes, **RECORD}, new_uuid)
-    fill_unchecked(copy, [*origin, *(row for row in rows_in_database(classes, found) if origin or row.table is not Misfit)])
+    fill_unchecked(
+        copy, [*origin, *(row for row in rows_in_database(classes, found) if origin or row.table is not Misfit)]
+    )
     return copy
 
 
@@ -107,7 +109,9 @@ def _origin(module: ModuleType, found: Database) -> list[Change]:
 
 
 def read_records(name: str, path: str) -> tuple[Database, Contents]:
-    """The database of this name in a standalone or clustered file, which may be gzipped, and its records; `CopyError` if there is none."""
+    """The database of this name in a standalone or clustered file, which may be gzipped, and its records; `CopyError`
+    if there is none.
+    """
     file = FileRecords(path)
     return database_in_file(name, path, file.contents), file.contents_with_warning()
 
@@ -126,7 +130,9 @@ def _require_name(database: Database, name: str, path: str) -> None:
 
 
 def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None, tls: Tls) -> Store:
-    """A copy of these tables (None: all) from a file or from the first server that answers; `CopyError` if there is none."""
+    """A copy of these tables (None: all) from a file or from the first server that answers; `CopyError` if there is
+    none.
+    """
     if not is_remote(where):
         store = read_database(module, where)
         needs_flows = tables is None or sb.LogicalFlow in tables
@@ -135,7 +141,10 @@ def fetch(module: ModuleType, where: str, tables: Mapping[type[Table], Interest]
     replica = Replica(module, remotes_of(where, new_uuid()), tables=tables)
     link = Link(Network(loop, ovs_paths(os.environ).rundir, tls), replica)
     loop.add(link)
-    loop.run(lambda: replica.synced or bool(replica.refusal) or replica.reconnect.failures >= len(replica.reconnect.remotes), PATIENCE_S)
+    loop.run(
+        lambda: replica.synced or bool(replica.refusal) or replica.reconnect.failures >= len(replica.reconnect.remotes),
+        PATIENCE_S,
+    )
     link.close()
     if not replica.synced:
         raise CopyError(replica.refusal or f"{where}: no connection to the database {replica.name}{advice_for(where)}")

@@ -1,4 +1,6 @@
-"""How every program ends: quickly, and without a message if the reader of its output has gone, as in `ovn-sbctl lflow-list | head`."""
+"""How every program ends: quickly, and without a message if the reader of its output has gone, as in
+`ovn-sbctl lflow-list | head`.
+"""
 
 from __future__ import annotations
 
@@ -14,11 +16,15 @@ if TYPE_CHECKING:
     T = TypeVar("T")
 
 PIPE_CLOSED = 141
-"""The exit status as shells show it for SIGPIPE. The signal itself stays ignored, because a closed socket raises it too."""
+"""The exit status as shells show it for SIGPIPE. The signal itself stays ignored, because a closed socket raises it
+too.
+"""
 
 
 def entry_point(main: Callable[P, T]) -> Callable[P, T]:
-    """Decorate a program's `main`, so that the process ends with `PIPE_CLOSED` when its output cannot be written to a pipe."""
+    """Decorate a program's `main`, so that the process ends with `PIPE_CLOSED` when its output cannot be written to a
+    pipe.
+    """
 
     def guarded(*arguments: P.args, **keywords: P.kwargs) -> T:
         try:
@@ -48,8 +54,9 @@ def end_if_pipe_is_closed() -> None:
 
 
 def end(status: int, *, unwritten: int = 1) -> NoReturn:
-    """Flush the output and exit without the interpreter's clean-up, which would cost time. If the output is lost, the exit status is
-    at least `unwritten`.
+    """Flush the output and exit without the interpreter's clean-up, which would cost time.
+
+    If the output is lost, the exit status is at least `unwritten`.
     """
     for stream in filter(None, (sys.stdout, sys.stderr)):
         try:

@@ -1,4 +1,6 @@
-"""The environment and the kinds of files, without `os`, whose import would add a tenth to the run time of a short command."""
+"""The environment and the kinds of files, without `os`, whose import would add a tenth to the run time of a short
+command.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,10 @@ _S_IFMT = 0o170000
 def environment() -> dict[str, str]:
     """A copy of the environment variables."""
     encoding = sys.getfilesystemencoding()
-    return {name.decode(encoding, "surrogateescape"): value.decode(encoding, "surrogateescape") for name, value in posix.environ.items()}
+    return {
+        name.decode(encoding, "surrogateescape"): value.decode(encoding, "surrogateescape")
+        for name, value in posix.environ.items()
+    }
 
 
 def file_kind(path: str) -> int | None:

@@ -25,12 +25,18 @@ GZIP_MAGIC = b"\x1f\x8b"
 GZIP_WINDOW = 16 + zlib.MAX_WBITS
 MAX_UNPACKED = 2 << 30
 OTHER_FORMATS = {
-    rb"\xfd7zXZ|BZh|\x28\xb5\x2f\xfd|PK\x03\x04|.{257}ustar": "an archive, or compressed by something other than gzip: unpack it first",
-    rb"\w+ table\r?\n|_uuid +:|\{.{0,200}\"caption\"": "a listing without the schema: `ovsdb-client backup` makes a file to read",
+    (rb"\xfd7zXZ|BZh|\x28\xb5\x2f\xfd|PK\x03\x04|.{257}ustar"): (
+        "an archive, or compressed by something other than gzip: unpack it first"
+    ),
+    rb"\w+ table\r?\n|_uuid +:|\{.{0,200}\"caption\"": (
+        "a listing without the schema: `ovsdb-client backup` makes a file to read"
+    ),
     rb"\s*\{": "JSON, such as a schema, and no database",
     rb"\Z": "empty",
 }
-"""Patterns for the first bytes of files that are not databases, each with the description that the error message gives."""
+"""Patterns for the first bytes of files that are not databases, each with the description that the error
+message gives.
+"""
 
 
 class CopyError(Exception):
@@ -51,8 +57,9 @@ class FileRecords:
     """The records of one file. The constructor, properties and methods raise `CopyError`."""
 
     def __init__(self, path: str, data: bytes | None = None, committed: int = 0) -> None:
-        """`data` is the file's content, if it has already been read. `committed` is an index of this log that another member of the
-        cluster knows to be committed.
+        """`data` is the file's content, if it has already been read.
+
+        `committed` is an index of this log that another member of the cluster knows to be committed.
         """
         self.path = path
         self._world = disk_world(tables_for)
@@ -116,8 +123,9 @@ class FileRecords:
 
     @cached_property
     def tail(self) -> list[dict[str, Any]]:
-        """The transactions after the last one that is known to be committed. A member learns of a commit later than of its entry, so
-        they may have committed too.
+        """The transactions after the last one that is known to be committed.
+
+        A member learns of a commit later than of its entry, so they may have committed too.
         """
         if self._log is None:
             return []

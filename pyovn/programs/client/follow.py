@@ -1,4 +1,6 @@
-"""Keeps `ovsdb-client` running as a process: handles notifications, signals, and commands of `ovs-appctl -t ovsdb-client`."""
+"""Keeps `ovsdb-client` running as a process: handles notifications, signals, and commands of
+`ovs-appctl -t ovsdb-client`.
+"""
 
 from __future__ import annotations
 
@@ -35,9 +37,11 @@ def pause(seconds: float) -> None:
 
 
 def follow(client: BlockingClient, program: str, notify: OnNotification, asked: Mapping[str, tuple[Ask, int]]) -> None:
-    """Call `notify` for every notification, until the server disconnects (`ConnectError`) or a signal or `exit` ends the program.
+    """Call `notify` for every notification, until the server disconnects (`ConnectError`) or a signal or `exit` ends
+    the program.
 
-    `asked` has further management commands, each with its number of arguments. Notifications that a command causes are handled at once.
+    `asked` has further management commands, each with its number of arguments. Notifications that a command causes are
+    handled at once.
     """
     loop = Loop()
     commands = Commands()

@@ -21,12 +21,18 @@ _REMOTES = {
 
 
 def installed_settings(env: Mapping[str, str], root: str = "") -> dict[str, str]:
-    """The environment variables to add for the installation under `root`. There are none if the user has chosen the databases."""
+    """The environment variables to add for the installation under `root`.
+
+    There are none if the user has chosen the databases.
+    """
     if any(env.get(name) for name in ("OVN_RUNDIR", "OVN_NB_DB", "OVN_SB_DB")):
         return {}
     settings = {}
     for directory in _RUN_DIRECTORIES:
-        if any(os.path.exists(f"{root}{directory}/{name}") for name in ("ovnnb_db.sock", "ovnsb_db.sock", "ovn-controller.pid")):
+        if any(
+            os.path.exists(f"{root}{directory}/{name}")
+            for name in ("ovnnb_db.sock", "ovnsb_db.sock", "ovn-controller.pid")
+        ):
             if directory != _USUAL:
                 settings["OVN_RUNDIR"] = root + directory
             break

@@ -19,7 +19,16 @@ from pyovn.cli.client import CommandError, ServerError, Target, Unreachable
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.paths import paths_of
 from pyovn.diagnostics.database.fetch import PlainFetch
-from pyovn.diagnostics.doctor.system import UNUSABLE_TLS_FILES, CannotCheck, Device, Exit, NoAnswer, OutOfTime, Refused, UnreadableFile
+from pyovn.diagnostics.doctor.system import (
+    UNUSABLE_TLS_FILES,
+    CannotCheck,
+    Device,
+    Exit,
+    NoAnswer,
+    OutOfTime,
+    Refused,
+    UnreadableFile,
+)
 from pyovn.programs.client import blocking, ctl
 from pyovn.programs.client.appctl import AppctlError, socket_of
 from pyovn.runtime.process.pidfile import holder_of
@@ -33,10 +42,15 @@ _FAILURES = (OSError, AppctlError, CommandError, Unreachable, blocking.ConnectEr
 
 
 def _connect_to_daemon(daemon: str) -> blocking.BlockingClient:
-    """Connect to a daemon's control socket. Its name has no process id for OVN's database servers, and with Kolla-Ansible."""
+    """Connect to a daemon's control socket.
+
+    Its name has no process id for OVN's database servers, and with Kolla-Ansible.
+    """
     plain = f"{paths_of(f'{daemon[:3]}-', os.environ).rundir}/{daemon}.ctl"
     try:
-        return blocking.connect(f"unix:{plain if daemon.endswith('_db') else socket_of(f'{daemon[:3]}-appctl', daemon, os.environ)}")
+        return blocking.connect(
+            f"unix:{plain if daemon.endswith('_db') else socket_of(f'{daemon[:3]}-appctl', daemon, os.environ)}"
+        )
     except (AppctlError, blocking.ConnectError):
         if daemon.endswith("_db") or not os.path.exists(plain):
             raise
@@ -44,7 +58,10 @@ def _connect_to_daemon(daemon: str) -> blocking.BlockingClient:
 
 
 class LocalSystem:
-    """The `System` that `pyovn doctor` uses on a real machine. From `limit_s` after its creation, calls that wait raise `OutOfTime`."""
+    """The `System` that `pyovn doctor` uses on a real machine.
+
+    From `limit_s` after its creation, calls that wait raise `OutOfTime`.
+    """
 
     def __init__(self, timeout_s: int, limit_s: float = math.inf) -> None:
         self._timeout_s = timeout_s
@@ -58,8 +75,9 @@ class LocalSystem:
         return min(left_s, self._timeout_s)
 
     def _bounded(self, peer: str, *calls: Callable[[], _Result]) -> _Result:
-        """Run `calls` in threads, and return the outcome of the first to finish. A peer that times out is not asked again. Threads that
-        still wait for it end with the process.
+        """Run `calls` in threads, and return the outcome of the first to finish.
+
+        A peer that times out is not asked again. Threads that still wait for it end with the process.
         """
         if peer in self._silent:
             raise self._silent[peer]
@@ -84,15 +102,20 @@ class LocalSystem:
             self._silent[peer] = NoAnswer(f"{peer} gave no answer within {self._timeout_s} s")
             raise self._silent[peer] from None
         except (blocking.CallError, ServerError) as error:
-            reason = error.error.get("details") or error.error.get("error") if isinstance(error.error, dict) else error.error
+            reason = (
+                error.error.get("details") or error.error.get("error") if isinstance(error.error, dict) else error.error
+            )
             raise Refused(f"{peer}: {str(reason).strip()}") from None
         except _FAILURES as error:
-            details = "; ".join(_without_codes(text) for _, _, text in error.log) if isinstance(error, Unreachable) else ""
+            details = (
+                "; ".join(_without_codes(text) for _, _, text in error.log) if isinstance(error, Unreachable) else ""
+            )
             raise CannotCheck(f"{peer}: {error}" + f": {details}" * bool(details)) from None
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> PlainFetch:
-        """Connect to a database. One attempt starts at each cluster member in parallel, so that a hung member does not use up
-        the time-out.
+        """Connect to a database.
+
+        One attempt starts at each cluster member in parallel, so that a hung member does not use up the time-out.
         """
         if ctl.is_database_file(name, remote):
             return _fetch_from_file(name, remote)
@@ -105,7 +128,9 @@ class LocalSystem:
         return lambda table, conditions, columns: self._bounded(remote, partial(fetch, table, conditions, columns))
 
     def close(self) -> None:
-        """Do nothing: a thread may still be waiting on a connection, so connections stay open until the process ends."""
+        """Do nothing: a thread may still be waiting on a connection, so connections stay open until the
+        process ends.
+        """
 
     def ask(self, daemon: str, *words: str) -> str:
         def call() -> str:
@@ -131,7 +156,9 @@ class LocalSystem:
             return [end for end, _ in threads.map(self._execute, commands)]
 
     def _execute(self, words: Sequence[str]) -> tuple[Exit, str]:
-        """Run a program; returns how it ended, and its output. pyovn's own programs are found even if they are not on PATH."""
+        """Run a program; returns how it ended, and its output. pyovn's own programs are found even if they are not on
+        PATH.
+        """
         # Imported here because `pyovn why` on a central node runs no programs, and must start quickly.
         import subprocess
 
@@ -139,7 +166,12 @@ class LocalSystem:
         wait_s = self._wait_s()
         try:
             done = subprocess.run(
-                words, env=os.environ | {"PATH": path, "LC_ALL": "C"}, capture_output=True, text=True, timeout=wait_s, check=False
+                words,
+                env=os.environ | {"PATH": path, "LC_ALL": "C"},
+                capture_output=True,
+                text=True,
+                timeout=wait_s,
+                check=False,
             )
         except (OSError, subprocess.TimeoutExpired) as error:
             if isinstance(error, subprocess.TimeoutExpired) and wait_s < self._timeout_s:
@@ -196,9 +228,13 @@ class LocalSystem:
                 far = links.get(netlink, links.by_index(near.number(links.IFLA_LINK)) + where)
                 own = [] if links.IFLA_MASTER in far.attributes else links.addresses(netlink, far.ifindex, namespace)
                 ips = frozenset(str(ip_address(packed)) for packed in own)
-                return Device(far.number(links.IFLA_MTU), int.from_bytes(far.attributes.get(links.IFLA_ADDRESS, b"")), ips)
+                return Device(
+                    far.number(links.IFLA_MTU), int.from_bytes(far.attributes.get(links.IFLA_ADDRESS, b"")), ips
+                )
         except PermissionError:
-            raise CannotCheck(f"cannot read the other end of {device} without CAP_NET_ADMIN; run pyovn doctor as root") from None
+            raise CannotCheck(
+                f"cannot read the other end of {device} without CAP_NET_ADMIN; run pyovn doctor as root"
+            ) from None
         except (OSError, KeyError):
             raise CannotCheck(f"cannot read the other end of {device}") from None
 
@@ -226,7 +262,10 @@ def _fetch_from_file(name: str, path: str) -> PlainFetch:
 
 
 def _load_tls_files(tls: Mapping[str, str]) -> None:
-    """Raise `CannotCheck` if the files are unusable. An attempt to connect would only log the reason, once for each server."""
+    """Raise `CannotCheck` if the files are unusable.
+
+    An attempt to connect would only log the reason, once for each server.
+    """
     # Imported here, because the module `ssl` loads slowly.
     from pyovn.core.tls_settings import TlsSettings
     from pyovn.runtime.io.tls import load_error

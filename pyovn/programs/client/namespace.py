@@ -1,5 +1,6 @@
-"""The Linux implementation of the `Namespace` protocol of `cli/containers/host.py`. It manages devices, addresses and routes through
-rtnetlink(7).
+"""The Linux implementation of the `Namespace` protocol of `cli/containers/host.py`.
+
+It manages devices, addresses and routes through rtnetlink(7).
 """
 
 from __future__ import annotations
@@ -56,8 +57,9 @@ _LOOPBACK = 1
 
 
 class LinuxNamespace:
-    """A network namespace, accessed through a netlink socket. `file` is the namespace's path; by default it is this process's
-    namespace.
+    """A network namespace, accessed through a netlink socket.
+
+    `file` is the namespace's path; by default it is this process's namespace.
     """
 
     def __init__(self, file: str = "") -> None:
@@ -96,9 +98,16 @@ class LinuxNamespace:
         return [f"{address}/{length}" for index, address, length in self._addresses() if index == wanted]
 
     def mtu_at(self, address: str, /) -> int | None:
-        """See `Namespace`. For an address on the loopback device the result is None, because its packets leave through other devices."""
+        """See `Namespace`.
+
+        For an address on the loopback device the result is None, because its packets leave through other devices.
+        """
         index = next((index for index, each, _ in self._addresses() if each == address), _LOOPBACK)
-        return None if index == _LOOPBACK else _link_in(self._request("find a device", _GET_LINK, _LINK.pack(0, 0, index, 0, 0))[0]).mtu
+        return (
+            None
+            if index == _LOOPBACK
+            else _link_in(self._request("find a device", _GET_LINK, _LINK.pack(0, 0, index, 0, 0))[0]).mtu
+        )
 
     def routes(self, name: str, /) -> list[Route]:
         device = attribute(_RTA_OIF, _NUMBER.pack(self._index(name)))
@@ -106,22 +115,33 @@ class LinuxNamespace:
         # Let the kernel filter the routes, because a host may have a million of them.
         with within(self._file), closing(Netlink(is_strict=True)) as netlink:
             for family, size in ((AF_INET, 4), (AF_INET6, 16)):
-                replies = netlink.request(_GET_ROUTE, _ROUTE.pack(family, 0, 0, 0, 0, 0, 0, _RTN_UNICAST, 0) + device, DUMP)
+                replies = netlink.request(
+                    _GET_ROUTE, _ROUTE.pack(family, 0, 0, 0, 0, 0, 0, _RTN_UNICAST, 0) + device, DUMP
+                )
                 routes += [_route_in(reply.body, size) for reply in replies if reply.body[0] == family]
         return routes
 
     def add_veth(self, name: str, peer: str, there: str, mtu: int, mac: str = "", /) -> None:
-        """See `Namespace`. The host's end gets no IPv6 link-local address, because with one the host could reach the container
-        directly, bypassing Open vSwitch.
+        """See `Namespace`.
+
+        The host's end gets no IPv6 link-local address, because with one the host could reach the container directly,
+        bypassing Open vSwitch.
         """
         size = attribute(_IFLA_MTU, _NUMBER.pack(mtu))
         with open(there or OWN, "rb") as namespace:
             target_namespace = attribute(_IFLA_NET_NS_FD, _NUMBER.pack(namespace.fileno()))
             other = attribute(_VETH_INFO_PEER, _named(peer) + size + _with_mac(mac) + target_namespace)
             kind = attribute(_IFLA_LINKINFO, attribute(_IFLA_INFO_KIND, b"veth") + attribute(_IFLA_INFO_DATA, other))
-            self._request(f"make the veth pair {name} and {peer}", _NEW_LINK, _named(name, _IFF_UP) + size + kind, CREATE | EXCLUSIVE)
+            self._request(
+                f"make the veth pair {name} and {peer}",
+                _NEW_LINK,
+                _named(name, _IFF_UP) + size + kind,
+                CREATE | EXCLUSIVE,
+            )
         if os.path.exists(f"/proc/sys/net/ipv6/conf/{name}"):
-            mode = attribute(_IFLA_AF_SPEC, attribute(AF_INET6, attribute(_IFLA_INET6_ADDR_GEN_MODE, _IN6_ADDR_GEN_MODE_NONE)))
+            mode = attribute(
+                _IFLA_AF_SPEC, attribute(AF_INET6, attribute(_IFLA_INET6_ADDR_GEN_MODE, _IN6_ADDR_GEN_MODE_NONE))
+            )
             self._request(f"disable IPv6 link-local addresses on {name}", _NEW_LINK, _named(name) + mode)
 
     def delete(self, name: str, /) -> None:
@@ -139,7 +159,10 @@ class LinuxNamespace:
                     file.write(b"0")
 
     def set_up(self, name: str, mac: str, /) -> None:
-        """See `Namespace`. The kernel sets the MAC address first, so the IPv6 link-local address is derived from the new one."""
+        """See `Namespace`.
+
+        The kernel sets the MAC address first, so the IPv6 link-local address is derived from the new one.
+        """
         self._request(f"set {name} up", _NEW_LINK, _named(name, _IFF_UP) + _with_mac(mac))
 
     def add_address(self, name: str, address: str, /) -> None:
@@ -149,8 +172,12 @@ class LinuxNamespace:
 
     def add_route(self, name: str, route: Route, /) -> None:
         family, destination, length = _packed(route.destination)
-        body = _ROUTE.pack(family, length, 0, 0, _RT_TABLE_MAIN, _RTPROT_BOOT, 0, _RTN_UNICAST, 0) + attribute(_RTA_DST, destination)
-        body += attribute(_RTA_GATEWAY, inet_pton(family, route.gateway)) + attribute(_RTA_OIF, _NUMBER.pack(self._index(name)))
+        body = _ROUTE.pack(family, length, 0, 0, _RT_TABLE_MAIN, _RTPROT_BOOT, 0, _RTN_UNICAST, 0) + attribute(
+            _RTA_DST, destination
+        )
+        body += attribute(_RTA_GATEWAY, inet_pton(family, route.gateway)) + attribute(
+            _RTA_OIF, _NUMBER.pack(self._index(name))
+        )
         self._request(f"add the route to {route.destination} by {route.gateway}", _NEW_ROUTE, body, CREATE | EXCLUSIVE)
 
 
@@ -165,7 +192,11 @@ def _with_mac(mac: str) -> bytes:
 
 def _link_in(body: bytes) -> Link:
     attrs = dict(attributes(body[_LINK.size :]))
-    return Link(attrs.get(_IFLA_ADDRESS, b"").hex(":"), _NUMBER.unpack(attrs[_IFLA_MTU])[0], bool(_LINK.unpack_from(body)[3] & _IFF_UP))
+    return Link(
+        attrs.get(_IFLA_ADDRESS, b"").hex(":"),
+        _NUMBER.unpack(attrs[_IFLA_MTU])[0],
+        bool(_LINK.unpack_from(body)[3] & _IFF_UP),
+    )
 
 
 def _route_in(body: bytes, address_size: int) -> Route:

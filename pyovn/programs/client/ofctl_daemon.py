@@ -47,7 +47,9 @@ class OfctlDaemon:
         """Run until the session ends or the program is told to exit."""
         sys.stdout.flush()
         gc.enable()
-        return run_program(Program(NAME, "", lambda process: _watch(process, watcher)), self._words((*DAEMON, *LOGGING)))
+        return run_program(
+            Program(NAME, "", lambda process: _watch(process, watcher)), self._words((*DAEMON, *LOGGING))
+        )
 
 
 def _watch(process: Process, watcher: SwitchWatcher) -> None:
@@ -65,7 +67,9 @@ def _watch(process: Process, watcher: SwitchWatcher) -> None:
         return ""
 
     watcher.offer(process.commands)
-    process.commands.register("ofctl/set-output-file", lambda words: _redirect(2, words[0]), usage="FILE", min_args=1, max_args=1)
+    process.commands.register(
+        "ofctl/set-output-file", lambda words: _redirect(2, words[0]), usage="FILE", min_args=1, max_args=1
+    )
     process.commands.register("ofctl/block", lambda words: reading(None))
     process.commands.register("ofctl/unblock", lambda words: reading(read))
     process.daemon.keeps_streams = True

@@ -1,4 +1,7 @@
-"""Filtered captures on Linux's network devices, for probes. The kernel passes on only the frames that have one of some patterns."""
+"""Filtered captures on Linux's network devices, for probes.
+
+The kernel passes on only the frames that have one of some patterns.
+"""
 
 from __future__ import annotations
 
@@ -84,7 +87,10 @@ def _name_in(file: str, device: Watched) -> str:
 
 
 def program_for(patterns: Collection[Pattern]) -> Program:
-    """A filter that accepts a frame with any of the patterns. The offsets ascend, because a load beyond the frame rejects it."""
+    """A filter that accepts a frame with any of the patterns.
+
+    The offsets ascend, because a load beyond the frame rejects it.
+    """
     program = []
     for offset, group in groupby(sorted(set(patterns)), key=lambda pattern: pattern.offset):
         *first, last = (pattern.value for pattern in group)

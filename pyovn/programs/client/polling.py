@@ -16,9 +16,11 @@ sleep = time.sleep
 
 
 def run_until_ended(work: Callable[[], None], clean_up: Callable[[], None]) -> None:
-    """Run `work` until SIGINT or SIGTERM arrives or the output pipe is closed, and then `clean_up`, which no signal interrupts.
+    """Run `work` until SIGINT or SIGTERM arrives or the output pipe is closed, and then `clean_up`, which no signal
+    interrupts.
 
-    The process must exit afterwards. It is ended `CLEAN_UP_S` after the first signal, in case a daemon or the output's reader hangs.
+    The process must exit afterwards. It is ended `CLEAN_UP_S` after the first signal, in case a daemon or the output's
+    reader hangs.
     """
     is_working = True
     is_signaled = False

@@ -1,4 +1,7 @@
-"""The connection to the prompt of a served lab. Requests and replies are lines of JSON; `lab_server.py` has the other end."""
+"""The connection to the prompt of a served lab.
+
+Requests and replies are lines of JSON; `lab_server.py` has the other end.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +62,9 @@ class RemotePrompt:
         return Answer(reply["out"], reply["err"], reply["status"])
 
     def ask(self, request: dict[str, str]) -> Any:
-        """Each request has its own connection, so that the reply to an interrupted one cannot be taken for that of the next."""
+        """Each request has its own connection, so that the reply to an interrupted one cannot be taken for that of the
+        next.
+        """
         with self.connect() as sock:
             return self._exchange(sock, request, self._timeout_s)
 
@@ -94,7 +99,9 @@ class RemotePrompt:
                     raise ConnectionResetError
                 received += data
         except TimeoutError:
-            raise LabGone(f"the lab in {self._directory} has not answered within {timeout_s:g} s; --timeout allows more") from None
+            raise LabGone(
+                f"the lab in {self._directory} has not answered within {timeout_s:g} s; --timeout allows more"
+            ) from None
         except OSError:
             log = os.path.join(self._directory, LOG)
             advice = f"; see {log}" if os.path.exists(log) and os.path.getsize(log) else ""
@@ -118,7 +125,9 @@ class RemotePrompt:
             deadline = time.monotonic() + self._timeout_s
             while not _is_released(directory):
                 if time.monotonic() > deadline:
-                    raise LabGone(f"the lab in {self._directory} has not ended within {self._timeout_s:g} s; its process is {pid}")
+                    raise LabGone(
+                        f"the lab in {self._directory} has not ended within {self._timeout_s:g} s; its process is {pid}"
+                    )
                 time.sleep(POLL_S)
 
 

@@ -61,7 +61,9 @@ def _moving_ports(file: FileRecords) -> frozenset[str]:
     return frozenset(moving)
 
 
-def sources_in(module: ModuleType, name: str, note: Callable[[str], None], progress: Callable[[str], None]) -> list[Source]:
+def sources_in(
+    module: ModuleType, name: str, note: Callable[[str], None], progress: Callable[[str], None]
+) -> list[Source]:
     """The databases in a directory or an archive, or the one in a file. Raises `CopyError`."""
     from pyovn.programs.client.archives import ArchiveError, Search, is_bundle
 

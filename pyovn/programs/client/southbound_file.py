@@ -1,4 +1,7 @@
-"""A southbound file whose logical flows are built when they are read. Most questions need those of a few datapaths, or none."""
+"""A southbound file whose logical flows are built when they are read.
+
+Most questions need those of a few datapaths, or none.
+"""
 
 from __future__ import annotations
 
@@ -62,7 +65,10 @@ class FileFlows(Mapping[str, Table]):
 
 
 class SouthboundFile(Local):
-    """A store that is only read. Its `database` lacks the flows, so `Local(store.database)` is a store of all other rows."""
+    """A store that is only read.
+
+    Its `database` lacks the flows, so `Local(store.database)` is a store of all other rows.
+    """
 
     def __init__(self, database: Database, flows: FileFlows) -> None:
         super().__init__(database)

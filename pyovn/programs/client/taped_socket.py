@@ -1,4 +1,7 @@
-"""Records or replays the database connection of a command-line tool (--record, --replay). Commands from `ovs-appctl` are not recorded."""
+"""Records or replays the database connection of a command-line tool (--record, --replay).
+
+Commands from `ovs-appctl` are not recorded.
+"""
 
 from __future__ import annotations
 
@@ -24,7 +27,9 @@ class Taped:
         self._ready: tuple[int, int] | None = None
 
     def recv(self, size: int) -> bytes:
-        """Received data; `TimeoutError` after the time-out, `OSError` if the connection is lost, b"" if it was closed."""
+        """Received data; `TimeoutError` after the time-out, `OSError` if the connection is lost, b"" if it
+        was closed.
+        """
         return self._play() if isinstance(self._tape, Player) else self._record(self._tape, size)
 
     def _record(self, tape: Recorder, size: int) -> bytes:

@@ -34,7 +34,11 @@ def serve(line: Options, argv: list[str], env: Mapping[str, str]) -> int:
 
     def setup(process: Process) -> None:
         process.commands.register(
-            "trace", lambda words: begin(process, line, words), usage="[OPTIONS] [DATAPATH] MICROFLOW", min_args=1, max_args=MANY
+            "trace",
+            lambda words: begin(process, line, words),
+            usage="[OPTIONS] [DATAPATH] MICROFLOW",
+            min_args=1,
+            max_args=MANY,
         )
 
     return run_program(Program(NAME, "traces packets through the logical network", setup, OWN_OPTIONS), argv, env)

@@ -1,4 +1,6 @@
-"""Reads a stream that is compressed with zstd: with Python's module from 3.14 on, and else through the program `zstd`."""
+"""Reads a stream that is compressed with zstd: with Python's module from 3.14 on, and else through the
+program `zstd`.
+"""
 
 from __future__ import annotations
 
@@ -59,7 +61,9 @@ class _ByModule:
 
 
 class _ByProgram:
-    """The program is fed only during `read`, so it unpacks no more than its pipes hold beyond the bytes that the caller counts."""
+    """The program is fed only during `read`, so it unpacks no more than its pipes hold beyond the bytes that the caller
+    counts.
+    """
 
     def __init__(self, process: subprocess.Popen[bytes], source: Stream) -> None:
         assert process.stdin
@@ -91,7 +95,9 @@ class _ByProgram:
 
     def _await_output(self) -> None:
         while True:
-            readable, writable, _ = select.select([self._output], [] if self._input.closed else [self._input], [], PATIENCE_S)
+            readable, writable, _ = select.select(
+                [self._output], [] if self._input.closed else [self._input], [], PATIENCE_S
+            )
             if readable:
                 return
             if not writable:

@@ -17,9 +17,14 @@ def page() -> Page:
     """pyovn-alerts(7)."""
     parts: list[Part] = [
         Heading("ALERTS"),
-        Paragraph("`pyovn metrics --alert-rules` prints these rules with their thresholds. See pyovn-metrics(1) and pyovn-doctor(1)."),
+        Paragraph(
+            "`pyovn metrics --alert-rules` prints these rules with their thresholds. "
+            "See pyovn-metrics(1) and pyovn-doctor(1)."
+        ),
     ]
-    for name, expression, summary in _RULE.findall(files("pyovn.diagnostics.monitoring").joinpath("alerts.yml").read_text()):
+    for name, expression, summary in _RULE.findall(
+        files("pyovn.diagnostics.monitoring").joinpath("alerts.yml").read_text()
+    ):
         metrics = ", ".join(dict.fromkeys(_METRIC.findall(expression)))
         parts.append(Entry(name, _PLACEHOLDER.sub(lambda found: found[1].upper(), summary), metrics))
     return Page("pyovn-alerts", 7, "alerts for Prometheus, and the metrics that they use", tuple(parts))

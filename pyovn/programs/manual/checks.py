@@ -18,9 +18,15 @@ def page() -> Page:
     ]
     for name, check in CHECKS.items():
         parts.append(Entry(name, " ".join((getdoc(check.test) or "").split()), check.role.value))
-    parts += Heading("COMMON FAULTS"), Paragraph("pyovn-why(1) reports these on a path. Other tools report those that they can see.")
+    parts += (
+        Heading("COMMON FAULTS"),
+        Paragraph("pyovn-why(1) reports these on a path. Other tools report those that they can see."),
+    )
     parts += (Entry(_title(kind.name), kind.value) for kind in Kind)
-    parts += Heading("UPSTREAM'S DAEMONS"), Paragraph("The tools know that upstream's daemons differ from pyovn's in these cases.")
+    parts += (
+        Heading("UPSTREAM'S DAEMONS"),
+        Paragraph("The tools know that upstream's daemons differ from pyovn's in these cases."),
+    )
     parts += (Entry(_title(difference.name), f"Unlike pyovn's, {difference.sentence}.") for difference in Difference)
     return Page("pyovn-checks", 7, "the faults that the diagnostic commands find", tuple(parts))
 

@@ -29,15 +29,17 @@ DATABASES = (
         "ovn-nb",
         "nb",
         "the northbound database: the desired logical network",
-        """Administrators and cloud systems write this database, with ovn-nbctl(8) or over OVSDB. ovn-northd(8) compiles it into the
-        southbound database, ovn-sb(5), which every host reads. `ovn-nbctl problems` lists invalid rows.""",
+        """Administrators and cloud systems write this database, with ovn-nbctl(8) or over OVSDB. ovn-northd(8)
+        compiles it into the southbound database, ovn-sb(5), which every host reads. `ovn-nbctl problems` lists invalid
+        rows.""",
     ),
     Database(
         "ovn-sb",
         "sb",
         "the southbound database: logical flows, chassis and port bindings",
-        """ovn-northd(8) writes logical flows and bindings here, ovn-controller(8) on each host reads them and binds its ports.
-        No other client needs to write. ovn-sbctl(8) shows it; ovn-logical-flows(7) describes the language of its flows.""",
+        """ovn-northd(8) writes logical flows and bindings here, ovn-controller(8) on each host reads them and binds
+        its ports. No other client needs to write. ovn-sbctl(8) shows it; ovn-logical-flows(7) describes the language
+        of its flows.""",
     ),
     Database(
         "ovs-vswitchd.conf.db",
@@ -91,13 +93,17 @@ def _table(name: str, table: type[Table], settings: dict[str, type[Settings]]) -
         if declared is not None:
             descriptions = setting_docs(declared)
             for key, setting in sorted(declared.every.items()):
-                default = f"; default `{str(setting.default).lower()}`" if setting.default not in ("", 0, -1, False) else ""
+                default = (
+                    f"; default `{str(setting.default).lower()}`" if setting.default not in ("", 0, -1, False) else ""
+                )
                 yield Entry(f"{column.name}:{key}", descriptions[key], f"{setting.kind}{default}", depth=1)
 
 
 def _options(column: str) -> Iterator[Part]:
     """The entries for the DHCP options, if `column` is `DHCP_Options.options`."""
-    for family, options in (("DHCPv4", DHCPV4_OPTIONS), ("DHCPv6", DHCPV6_OPTIONS)) if column == "DHCP_Options.options" else ():
+    for family, options in (
+        (("DHCPv4", DHCPV4_OPTIONS), ("DHCPv6", DHCPV6_OPTIONS)) if column == "DHCP_Options.options" else ()
+    ):
         for name, option in sorted(options.items()):
             yield Entry(f"options:{name}", f"{family} option {option.code}.", option.kind, depth=1)
 
@@ -113,7 +119,13 @@ def type_text(type_: Type) -> str:
         return key
     minimum = type_.min
     maximum = type_.max
-    count = f", at least {minimum}" if minimum and maximum is None else f", at most {maximum}" if maximum is not None else ""
+    count = (
+        f", at least {minimum}"
+        if minimum and maximum is None
+        else f", at most {maximum}"
+        if maximum is not None
+        else ""
+    )
     return f"set of {key}{count}"
 
 

@@ -18,7 +18,7 @@ h2 { border-bottom: 1px solid #ccc; margin-top: 2rem } nav { font-size: .9em }
 @media (prefers-color-scheme: dark) {
   body { color: #ddd; background: #181818 } pre { background: #262626 } a { color: #8ab4f8 } dt span { color: #999 }
 }
-"""
+"""  # noqa: E501
 
 
 def write(page: Page, others: Collection[str]) -> str:
@@ -81,7 +81,10 @@ def inline(text: str, others: Collection[str]) -> str:
         return f'<a href="{file}.html">{found[0]}</a>' if file in others else found[0]
 
     parts = CODE.split(" ".join(text.split()))
-    return "".join(f"<code>{escape(part)}</code>" if place % 2 else REFERENCE.sub(link, escape(part)) for place, part in enumerate(parts))
+    return "".join(
+        f"<code>{escape(part)}</code>" if place % 2 else REFERENCE.sub(link, escape(part))
+        for place, part in enumerate(parts)
+    )
 
 
 def _anchor(text: str) -> str:

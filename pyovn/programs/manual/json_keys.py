@@ -34,12 +34,19 @@ _OUTPUTS: dict[str, tuple[type, ...]] = {
 }
 """The classes that give each output its keys."""
 _NESTED: dict[type, str] = {
-    Hop: "hop", Row: "row", TrafficLine: "traffic line", CheckResult: "result", TrafficChange: "traffic change", FlowChange: "flow change",
-    NewProblem: "new problem", Dependency: "dependency", Finding: "problem", History: "history", Transaction: "transaction",
-    ProbeResult: "probe", Suggestion: "suggestion",
+    Hop: "hop", Row: "row", TrafficLine: "traffic line", CheckResult: "result", TrafficChange: "traffic change",
+    FlowChange: "flow change", NewProblem: "new problem", Dependency: "dependency", Finding: "problem",
+    History: "history", Transaction: "transaction", ProbeResult: "probe", Suggestion: "suggestion",
 }  # fmt: skip
 """The names of the objects inside the outputs."""
-_OTHER_TYPES: dict[type, str] = {str: "string", int: "number", bool: "boolean", NoneType: "null", object: "object", Answer: "answer"}
+_OTHER_TYPES: dict[type, str] = {
+    str: "string",
+    int: "number",
+    bool: "boolean",
+    NoneType: "null",
+    object: "object",
+    Answer: "answer",
+}
 
 
 def page() -> Page:
@@ -47,8 +54,8 @@ def page() -> Page:
     parts: list[Part] = [
         Heading("DESCRIPTION"),
         Paragraph(
-            "With `--json`, these commands print one object. Its keys are stable, but later releases may add keys and reword sentences. "
-            "An `answer` has the keys of `pyovn why` for two endpoints."
+            "With `--json`, these commands print one object. Its keys are stable, but later releases may add keys and "
+            "reword sentences. An `answer` has the keys of `pyovn why` for two endpoints."
         ),
         Heading("OUTPUTS"),
     ]
@@ -66,11 +73,15 @@ def _keys(declared: type) -> Iterator[Entry]:
     docs = attribute_docs(declared)
     for name, kind in get_type_hints(declared).items():
         if kind is Verdict:
-            yield from (Entry(key, _plain(getdoc(getattr(declared, key)) or ""), "boolean") for key in ("reached", "certain"))
+            yield from (
+                Entry(key, _plain(getdoc(getattr(declared, key)) or ""), "boolean") for key in ("reached", "certain")
+            )
         elif is_in_json(name):
             yield Entry(name, _plain(docs[name]), _type_name(kind))
     if declared is Answer:
-        yield from (Entry(key, _plain(getdoc(getattr(Answer, key)) or ""), "list of string") for key in ("guesses", "blanks"))
+        yield from (
+            Entry(key, _plain(getdoc(getattr(Answer, key)) or ""), "list of string") for key in ("guesses", "blanks")
+        )
 
 
 def _type_name(kind: object) -> str:

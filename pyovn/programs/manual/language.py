@@ -1,4 +1,6 @@
-"""Generates ovn-logical-flows(7), the man page for the stages, fields and actions of logical flows, ACLs and routing policies."""
+"""Generates ovn-logical-flows(7), the man page for the stages, fields and actions of logical flows, ACLs and routing
+policies.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,12 @@ from pyovn.programs.manual.page import Entry, Example, Heading, Page, Paragraph,
 _SYNTAX_AND_MEANING = re.compile(r"((?:`[^`]*`|[^:`])*): (.*)")
 """Splits an action's docstring into its syntax and its meaning, at the first colon outside backquotes."""
 
-PIPELINES = {"LS_IN": "Switch, ingress", "LS_OUT": "Switch, egress", "LR_IN": "Router, ingress", "LR_OUT": "Router, egress"}
+PIPELINES = {
+    "LS_IN": "Switch, ingress",
+    "LS_OUT": "Switch, egress",
+    "LR_IN": "Router, ingress",
+    "LR_OUT": "Router, egress",
+}
 
 
 def page() -> Page:
@@ -27,18 +34,19 @@ def page() -> Page:
 def _parts() -> Iterator[Part]:
     yield Heading("DESCRIPTION")
     yield Paragraph(
-        "A packet passes through the tables of its switch's or router's ingress pipeline, and then through those of the egress "
-        "pipeline. In "
-        "each table the matching flow with the highest priority applies. `ovn-sbctl lflow-list` shows the flows, "
-        "`ovn-trace` the path "
+        "A packet passes through the tables of its switch's or router's ingress pipeline, and then through those of "
+        "the egress pipeline. In "
+        "each table the matching flow with the highest priority applies. "
+        "`ovn-sbctl lflow-list` shows the flows, `ovn-trace` the path "
         "of one packet. ACLs, QoS rules, routing policies and `gateway_mtu_bypass` use the same matches."
     )
     yield Example('ip4.src == 10.0.0.0/24 && tcp.dst == {80, 443} && inport == "web1"')
     yield Heading("MATCHES")
     yield Paragraph(
-        "`==`, `!=`, `<`, `<=`, `>`, `>=` compare a field, or bits of it (`reg0[3]`, `reg0[0..7]`), with a constant or a set of constants. "
-        "`&&`, `||`, `!` and parentheses combine. `$NAME` stands for an address set, `@NAME` for the ports of a port group, `$NAME_ip4` "
-        "and `$NAME_ip6` for the addresses of those. A comparison with a protocol's field also matches on that protocol."
+        "`==`, `!=`, `<`, `<=`, `>`, `>=` compare a field, or bits of it (`reg0[3]`, `reg0[0..7]`), with a constant or "
+        "a set of constants. `&&`, `||`, `!` and parentheses combine. `$NAME` stands for an address set, `@NAME` for "
+        "the ports of a port group, `$NAME_ip4` and `$NAME_ip6` for the addresses of those. "
+        "A comparison with a protocol's field also matches on that protocol."
     )
     for symbol in SYMBOLS.values():
         yield Entry(symbol.name, _meaning(symbol), _size(symbol))
@@ -58,7 +66,11 @@ def _meaning(symbol: Symbol) -> str:
     if symbol.parent is not None:
         last = symbol.offset - symbol.parent.offset + symbol.bits - 1
         first = symbol.offset - symbol.parent.offset
-        return f"Bit {first} of `{symbol.parent.name}`." if first == last else f"Bits {first} to {last} of `{symbol.parent.name}`."
+        return (
+            f"Bit {first} of `{symbol.parent.name}`."
+            if first == last
+            else f"Bits {first} to {last} of `{symbol.parent.name}`."
+        )
     return f"Needs `{symbol.needs}`." if symbol.needs else ""
 
 

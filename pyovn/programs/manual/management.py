@@ -1,7 +1,7 @@
 """The help text of the daemons' management commands, for their man pages.
 
-Each key is a command with its arguments, exactly as `list-commands` prints it. A test compares these tables with the running daemons.
-Commands that are refused or have no effect are on the page of `compatibility.py` instead.
+Each key is a command with its arguments, exactly as `list-commands` prints it. A test compares these tables with the
+running daemons. Commands that are refused or have no effect are on the page of `compatibility.py` instead.
 """
 
 from __future__ import annotations
@@ -12,13 +12,17 @@ EVERY_DAEMON = {
     "exit": "End the daemon.",
     "version": "Print the daemon's version.",
     "list-commands": "List the daemon's commands with their arguments.",
-    "set-options [--format text|json]": "Set the output format of this connection. `ovs-appctl --format` sends this command.",
+    "set-options [--format text|json]": (
+        "Set the output format of this connection. `ovs-appctl --format` sends this command."
+    ),
     "memory/show": "Print the daemon's memory use, or the numbers of objects that use memory.",
     "coverage/show": "Print the event counters, with their recent rates.",
     "coverage/read-counter COUNTER": "Print the total of one event counter.",
     "vlog/list": "Print the log level of each module for each destination.",
     "vlog/list-pattern": "Print the format of log lines for each destination.",
-    "vlog/set {spec | PATTERN:destination:pattern}": "Set log levels, as in `vlog/set file:dbg`, or the format of log lines.",
+    "vlog/set {spec | PATTERN:destination:pattern}": (
+        "Set log levels, as in `vlog/set file:dbg`, or the format of log lines."
+    ),
     "vlog/reopen": "Reopen the log file, after it has been rotated.",
     "vlog/close": "Close the log file until `vlog/reopen`.",
     "vlog/enable-rate-limit [module]...": "Limit the rate of repeated log messages again.",
@@ -31,7 +35,9 @@ _STOPWATCHES = {
 }
 _WRITER = {
     "debug/left-out": "List the rows that the daemon has skipped, each with the reason.",
-    "sb-cluster-state-reset": "Accept a southbound cluster whose data is older than the daemon's copy, as after a restore.",
+    "sb-cluster-state-reset": (
+        "Accept a southbound cluster whose data is older than the daemon's copy, as after a restore."
+    ),
 }
 _SOUTHBOUND = {"sb-connection-status": "Print whether the southbound database is connected."}
 _STANDBY = {
@@ -40,7 +46,9 @@ _STANDBY = {
     "resume": "End a pause.",
     "is-paused": "Print `true` or `false`.",
     "nb-connection-status": "Print whether the northbound database is connected.",
-    "nb-cluster-state-reset": "Accept a northbound cluster whose data is older than the daemon's copy, as after a restore.",
+    "nb-cluster-state-reset": (
+        "Accept a northbound cluster whose data is older than the daemon's copy, as after a restore."
+    ),
 }
 
 _DATABASES = {
@@ -63,10 +71,14 @@ _DATABASES = {
     "ovsdb-server/connect-active-ovsdb-server": "Become a backup of the configured active server.",
     "ovsdb-server/disconnect-active-ovsdb-server": "Stop being a backup, and accept writes.",
     "ovsdb-server/get-sync-exclude-tables": "Print the tables that a backup does not copy.",
-    "ovsdb-server/set-sync-exclude-tables": "Set the tables that a backup does not copy. The argument has the form `DB:TABLE,DB:TABLE`.",
+    "ovsdb-server/set-sync-exclude-tables": (
+        "Set the tables that a backup does not copy. The argument has the form `DB:TABLE,DB:TABLE`."
+    ),
     "ovsdb-server/set-active-ovsdb-server-probe-interval": "Set a backup's inactivity probe interval, in milliseconds.",
     "ovsdb-server/set-relay-source-probe-interval": "Set a relay's inactivity probe interval, in milliseconds.",
-    "ovsdb-server/disable-monitor-cond": "Support only the monitors of RFC 7047, to test how clients work with an old server.",
+    "ovsdb-server/disable-monitor-cond": (
+        "Support only the monitors of RFC 7047, to test how clients work with an old server."
+    ),
     "ovsdb-server/perf-counters-show": "Print that performance counters are not supported.",
 }
 
@@ -83,12 +95,18 @@ _NORTHD = {
 }
 
 _CONTROLLER = {
-    "exit [--restart]": "End the daemon, and remove its chassis. With `--restart`, the chassis, tunnels and flows stay.",
+    "exit [--restart]": (
+        "End the daemon, and remove its chassis. With `--restart`, the chassis, tunnels and flows stay."
+    ),
     "connection-status": "Print whether the southbound database is connected.",
     "debug/unusable-flows": "List the logical flows that this host leaves out because they do not parse.",
-    "debug/compare-flows": "Begin to compare the flows of the integration bridge with the expected ones, in the background.",
+    "debug/compare-flows": (
+        "Begin to compare the flows of the integration bridge with the expected ones, in the background."
+    ),
     "debug/flow-differences": "Print the result of debug/compare-flows as JSON, or nothing while it runs.",
-    "debug/flow-counts": "Print each OpenFlow table with the number of flows that it needs, or nothing while flows are being installed.",
+    "debug/flow-counts": (
+        "Print each OpenFlow table with the number of flows that it needs, or nothing while flows are being installed."
+    ),
     "flows-status": "Print `installed` if the switch has confirmed all flows, or else `waiting`.",
     "chassis-status": "Print `ready` if the host is a usable chassis, or else the reason why it is not.",
     "recompute": "Send all flows and groups to the switch again.",
@@ -128,7 +146,9 @@ _INTERCONNECTION = {
 _IPSEC = {
     "exit [--no-cleanup]": "End the daemon, and remove its connections from strongSwan unless `--no-cleanup` is given.",
     "tunnels/show": "Print the settings and the state of each tunnel.",
-    "tunnels/problems": "List invalid settings of tunnels, and the error if strongSwan has not accepted the configuration.",
+    "tunnels/problems": (
+        "List invalid settings of tunnels, and the error if strongSwan has not accepted the configuration."
+    ),
     "refresh": "Load the connections into strongSwan again.",
     "ipsec/status": "List strongSwan's active connections.",
     "xfrm/policies": "List the kernel's IPsec policies.",
@@ -157,26 +177,37 @@ _MEGAFLOWS = {
     "dpif/dump-dps": "List each bridge with its datapath type.",
     "dpif/dump-flows [-m] [--names | --no-names] bridge": "List the megaflows of one bridge.",
     "dpif/show-dp-features bridge": "List the features of a bridge's datapath.",
-    "dpif/set-dp-features [--force] bridge [feature [value]]": "Print a feature. Only `tnl_push_pop` of dummy devices can be changed.",
+    ("dpif/set-dp-features [--force] bridge [feature [value]]"): (
+        "Print a feature. Only `tnl_push_pop` of dummy devices can be changed."
+    ),
     "dpctl/dump-dps": "List the datapaths.",
     "dpctl/show [-s] [dp...]": "Print a datapath's hits, misses and ports. `-s` adds the ports' counters.",
-    "dpctl/dump-flows [-m] [--names] [dp] [filter=...] [type=...]": "List the megaflows. `-m` adds their ids and all fields.",
+    ("dpctl/dump-flows [-m] [--names] [dp] [filter=...] [type=...]"): (
+        "List the megaflows. `-m` adds their ids and all fields."
+    ),
     "dpctl/get-flow [dp] ufid": "Print one megaflow.",
     "dpctl/del-flow [dp] flow": "Delete one megaflow. Its next packet is translated again.",
     "dpctl/del-flows [dp]": "Delete all megaflows.",
     "revalidator/purge": "Delete all megaflows.",
     "revalidator/wait": "Bring all megaflows up to date.",
     "upcall/show": "Print the number of megaflows, their limit, and the duration of the revalidator's last round.",
-    "upcall/disable-megaflows": "Cache exact matches only, so that dumps show every field of every packet. This is slow.",
-    "upcall/enable-megaflows": "Cache flows with wildcards again.",
-    "dpif-netdev/pmd-rxq-show [-pmd core] [-secs secs] [dp] (there are no PMD threads)": "Print an empty list, for exporters.",
-    "dpif-netdev/pmd-sleep-show [dp] (there are no PMD threads)": "Print an empty list, for exporters.",
-    "dpif-netdev/pmd-perf-show [-nh] [-it iter-history-len] [-ms ms-history-len] [-pmd core] [dp] (there are no PMD threads)": (
-        "Print an empty list, for exporters."
+    "upcall/disable-megaflows": (
+        "Cache exact matches only, so that dumps show every field of every packet. This is slow."
     ),
+    "upcall/enable-megaflows": "Cache flows with wildcards again.",
+    (
+        "dpif-netdev/pmd-rxq-show [-pmd core] [-secs secs] [dp] (there are no PMD threads)"
+    ): "Print an empty list, for exporters.",
+    "dpif-netdev/pmd-sleep-show [dp] (there are no PMD threads)": "Print an empty list, for exporters.",
+    (
+        "dpif-netdev/pmd-perf-show [-nh] [-it iter-history-len] [-ms ms-history-len] [-pmd core] [dp] (there are "
+        "no PMD threads)"
+    ): ("Print an empty list, for exporters."),
 }
 _CONNTRACK = {
-    "dpctl/dump-conntrack [-m] [-s] [dp] [zone=N]": "List the tracked connections. `-m` adds details, and `-s` time-outs.",
+    "dpctl/dump-conntrack [-m] [-s] [dp] [zone=N]": (
+        "List the tracked connections. `-m` adds details, and `-s` time-outs."
+    ),
     "dpctl/flush-conntrack [dp] [zone=N] [mark=X[/M]] [labels=Y[/N]] [ct-orig-tuple [ct-reply-tuple]]": (
         "Delete the connections that match every argument."
     ),
@@ -185,12 +216,16 @@ _CONNTRACK = {
     "dpctl/ct-get-maxconns [dp]": "Print the maximum number of connections.",
     "dpctl/ct-set-maxconns [dp] maxconns": "Set the maximum number of connections.",
     "dpctl/ct-get-limits [dp] [zone=N1[,N2]...]": "Print the limits and the connection counts of zones.",
-    "dpctl/ct-set-limits [dp] [default=L] [zone=N,limit=L]...": "Limit the number of connections in zones. 0 means no limit.",
+    ("dpctl/ct-set-limits [dp] [default=L] [zone=N,limit=L]..."): (
+        "Limit the number of connections in zones. 0 means no limit."
+    ),
     "dpctl/ct-del-limits [dp] [default] [zone=N1[,N2]...]": "Remove the limits of zones.",
     "dpctl/ct-get-sweep-interval [dp]": "Print the interval at which expired connections are removed.",
     "dpctl/ct-set-sweep-interval [dp] ms": "Set the interval at which expired connections are removed.",
     "dpctl/ct-get-tcp-seq-chk [dp]": "Print whether TCP sequence numbers are checked strictly.",
-    "dpctl/ct-enable-tcp-seq-chk [dp]": "Check the sequence numbers of new TCP connections strictly, also when they are established.",
+    "dpctl/ct-enable-tcp-seq-chk [dp]": (
+        "Check the sequence numbers of new TCP connections strictly, also when they are established."
+    ),
     "dpctl/ct-disable-tcp-seq-chk [dp]": "Accept segments outside the window of established connections.",
     "dpctl/ipf-get-status [dp] [-m | --more]": "Print the settings and counters of fragment reassembly.",
     "dpctl/ipf-set-enabled [dp] v4 | v6": "Reassemble the fragments of an address family before conntrack.",
@@ -229,8 +264,9 @@ _LAYER_2 = {
 _TUNNELS = {
     "bfd/show [interface]": "Print the state of BFD sessions.",
     "bfd/standby [seconds [interface...]]": (
-        "Report BFD as down on OVN's tunnels for at most this time, so that the gateways behind the interfaces take over. This ends when "
-        "one of them fails. Without interfaces, change the time; 0 ends standby. Print the time that is left."
+        "Report BFD as down on OVN's tunnels for at most this time, so that the gateways behind the interfaces take "
+        "over. This ends when one of them fails. Without interfaces, change the time; 0 ends standby. "
+        "Print the time that is left."
     ),
     "bfd/set-forwarding [interface] normal|false|true": "Override the result of BFD, or with `normal` use it again.",
     "ofproto/list-tunnels": "List the tunnel ports with the packets that each receives.",
@@ -250,7 +286,9 @@ _TUNNELS = {
     "ovs/route/del ip/plen [pkt_mark=mark]": "Delete a route.",
 }
 _DUMMY = {
-    "netdev-dummy/receive name [--qid queue_id] packet|flow [--len packet_len]": "Make a dummy device receive a packet.",
+    (
+        "netdev-dummy/receive name [--qid queue_id] packet|flow [--len packet_len]"
+    ): "Make a dummy device receive a packet.",
     "netdev-dummy/set-admin-state [netdev] up|down": "Set one dummy device, or all, up or down.",
     "netdev-dummy/conn-state [netdev]": "Print whether a dummy device's stream is connected.",
     "netdev-dummy/ip4addr [netdev] ipaddr/mask-prefix-len": "Add an IPv4 address to a dummy device.",
@@ -260,7 +298,9 @@ _DUMMY = {
     "time/warp [large_msecs] msecs": "Advance the clock by `msecs`, or by `large_msecs` in steps of `msecs`.",
 }
 
-_REVOCATION = {"ovsdb-server/get-revocation-file": "Print the file that lists the revoked certificates, which the server refuses."}
+_REVOCATION = {
+    "ovsdb-server/get-revocation-file": "Print the file that lists the revoked certificates, which the server refuses."
+}
 _OWN = "Commands of this daemon"
 
 COMMANDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
@@ -268,7 +308,9 @@ COMMANDS: Mapping[str, Mapping[str, Mapping[str, str]]] = {
     "ovn-northd": {_OWN: _STANDBY | _SOUTHBOUND | _WRITER | _NORTHD | _CERTIFICATES | _STOPWATCHES},
     "ovn-central": {"Databases": _DATABASES, "Compilation": _STANDBY | _SOUTHBOUND | _WRITER | _NORTHD | _STOPWATCHES},
     "ovn-controller": {_OWN: _CONTROLLER | _WRITER | _CERTIFICATES | _STOPWATCHES},
-    "ovn-controller-vtep": {_OWN: {"vtep-connection-status": "Print whether the VTEP's database is connected."} | _SOUTHBOUND | _WRITER},
+    "ovn-controller-vtep": {
+        _OWN: {"vtep-connection-status": "Print whether the VTEP's database is connected."} | _SOUTHBOUND | _WRITER
+    },
     "ovn-ic": {_OWN: _STANDBY | _SOUTHBOUND | _WRITER | _INTERCONNECTION | _STOPWATCHES},
     "ovs-monitor-ipsec": {_OWN: _IPSEC},
     "ovs-vswitchd": {

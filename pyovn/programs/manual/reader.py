@@ -16,7 +16,7 @@ usage: pyovn help TOPIC
 
 Print a man page as text. TOPIC is the name of a page, such as ovn-nb, or the end of one that begins with pyovn-, such as checks.
 `pyovn help topics` lists them. For a command of pyovn, `pyovn help COMMAND` prints its options.
-"""
+"""  # noqa: E501
 _LIKENESS = 0.75
 """How similar a topic must be to an unknown word to be suggested."""
 _WIDTH = 100
@@ -83,4 +83,11 @@ def _lines(part: Part) -> Iterator[str]:
 def _filled(text: str, depth: int) -> str:
     margin = _STEP * depth
     one_line = " ".join(text.split())
-    return fill(one_line, _WIDTH, initial_indent=margin, subsequent_indent=margin, break_long_words=False, break_on_hyphens=False)
+    return fill(
+        one_line,
+        _WIDTH,
+        initial_indent=margin,
+        subsequent_indent=margin,
+        break_long_words=False,
+        break_on_hyphens=False,
+    )

@@ -1,4 +1,6 @@
-"""The central node's two certificate authorities (CAs), the host certificates that they have issued, and the revocation list."""
+"""The central node's two certificate authorities (CAs), the host certificates that they have issued, and the revocation
+list.
+"""
 
 from __future__ import annotations
 
@@ -14,10 +16,19 @@ from pyovn.cli.services.settings import Folders
 from pyovn.core.tls_settings import revocation_file, revocation_marker
 from pyovn.programs.services.commands import ServiceError
 from pyovn.runtime import pki
-from pyovn.runtime.certificates import Certificate, Revocation, format_revocations, is_revoked, read_certificate, read_revocations
+from pyovn.runtime.certificates import (
+    Certificate,
+    Revocation,
+    format_revocations,
+    is_revoked,
+    read_certificate,
+    read_revocations,
+)
 
 HOSTS, CENTRAL = "switch", "controller"
-"""The kinds of CA as ovs-pki names them: "switch" signs the hosts' certificates, and "controller" the central node's."""
+"""The kinds of CA as ovs-pki names them: "switch" signs the hosts' certificates, and "controller" the
+central node's.
+"""
 
 
 @dataclass(frozen=True, slots=True)
@@ -58,7 +69,10 @@ class Authorities:
             raise ServiceError(str(error)) from None
 
     def issued(self) -> list[Certificate]:
-        """The certificates issued to hosts, sorted by expiry. Those issued by releases before 26.3.6 were not recorded, and are missing."""
+        """The certificates issued to hosts, sorted by expiry.
+
+        Those issued by releases before 26.3.6 were not recorded, and are missing.
+        """
         found = []
         for file in self.ca_cert(HOSTS).with_name("newcerts").glob("*.pem"):
             with suppress(OSError):
@@ -72,7 +86,9 @@ class Authorities:
         return {each.name for each in self.issued() if each.ends > now and not is_revoked(each, revocations)}
 
     def _entry_for_all(self, name: str, revocations: dict[str, Revocation]) -> Revocation:
-        """The entry that revokes all certificates of a host name, even if the clock has been set back since they were issued."""
+        """The entry that revokes all certificates of a host name, even if the clock has been set back since they were
+        issued.
+        """
         begins = [each.begins for each in self.issued() if each.name == name]
         return Revocation(max(int(time.time()), revocations.get(name, Revocation(0)).until, *begins))
 
@@ -96,7 +112,9 @@ class Authorities:
         # Write the marker after the list, because a server that finds only the marker refuses all hosts.
         pki.write(Path(self.revocation_file), format_revocations(revocations), is_private=False)
         pki.write(Path(revocation_marker(self.revocation_file)), "", is_private=False)
-        pki.record_revoked(self.ca_cert(HOSTS).parent, {each.serial for each in self.issued() if is_revoked(each, revocations)})
+        pki.record_revoked(
+            self.ca_cert(HOSTS).parent, {each.serial for each in self.issued() if is_revoked(each, revocations)}
+        )
 
     @contextmanager
     def locked(self) -> Iterator[None]:

@@ -42,7 +42,10 @@ def start(daemon: Daemon, settings: Settings, place: Folders, preloaded: service
 
 
 def stop(daemon: Daemon, settings: Settings, *words: str, is_hung: bool = False) -> None:
-    """Stop a daemon, with `words` as arguments of its `exit` command. If it runs in a systemd unit, stop the unit too."""
+    """Stop a daemon, with `words` as arguments of its `exit` command.
+
+    If it runs in a systemd unit, stop the unit too.
+    """
     unit = systemd.supervising_unit(daemon, settings)
     service.stop(daemon, say, *words, is_hung=is_hung)
     if unit:
@@ -50,7 +53,9 @@ def stop(daemon: Daemon, settings: Settings, *words: str, is_hung: bool = False)
 
 
 def check_restart(daemons: Sequence[Daemon], settings: Settings, *, keeps_files: bool = True) -> None:
-    """Refuse a restart before anything is stopped, if a daemon could not start again with its options, database file and code."""
+    """Refuse a restart before anything is stopped, if a daemon could not start again with its options, database file
+    and code.
+    """
     systemd.check_restart(daemons, settings)
     check_start(daemons, settings, keeps_files=keeps_files)
     successors.check_code(daemons)
@@ -79,13 +84,14 @@ def _check_options(daemon: Daemon, settings: Settings) -> None:
         elif word.startswith("relay:") and word.endswith(":"):
             raise ServiceError("a relay needs its source: add --db-sb-relay-remote=REMOTES, and its other options")
     if settings.extra or any(name.endswith(("-options", "-log")) for name in settings.given):
-        # Check the extra options by running the daemon with --version: it parses all options before it prints its version.
+        # Check the extra options by running the daemon with --version: it parses all options before it prints its
+        # version.
         commands.run(*daemon.command, "--version")
 
 
 def own_files(daemon: Daemon, place: Folders) -> None:
-    """Make the daemon's user the owner of the standard run, log and database directories, of the switch's lock file, and of the key from
-    an invitation. The operator must prepare any other directories and keys that options name.
+    """Make the daemon's user the owner of the standard run, log and database directories, of the switch's lock file,
+    and of the key from an invitation. The operator must prepare any other directories and keys that options name.
     """
     if daemon.user:
         owned = (place.run, place.logs, *([place.databases] if daemon.file else []))
@@ -101,11 +107,17 @@ def unknown_command(word: str, known: Iterable[str]) -> ServiceError:
     from difflib import get_close_matches
 
     near = get_close_matches(word, list(known), 1, 0.7)
-    return ServiceError(f'unknown command "{word}"' + (f"; did you mean {near[0]}?" if near else " (use --help for help)"))
+    return ServiceError(
+        f'unknown command "{word}"' + (f"; did you mean {near[0]}?" if near else " (use --help for help)")
+    )
 
 
 def run_command(
-    name: str, help_text: str, arguments: Sequence[str], defaults: Mapping[str, str], carry_out: Callable[[Settings], int]
+    name: str,
+    help_text: str,
+    arguments: Sequence[str],
+    defaults: Mapping[str, str],
+    carry_out: Callable[[Settings], int],
 ) -> int:
     """Parse a command line of ovn-ctl or ovs-ctl and carry it out; returns the exit status."""
     if {"-h", "--help", "help"} & set(arguments):
@@ -115,7 +127,9 @@ def run_command(
         sys.stdout.write(version_text(name))
         return 0
     idle = without_effect.options(name)
-    settings = parse(arguments, {**defaults, **{option.name: "no" if option.argument == "no" else "" for option in idle}})
+    settings = parse(
+        arguments, {**defaults, **{option.name: "no" if option.argument == "no" else "" for option in idle}}
+    )
     for option in idle:
         if option.name in settings.given:
             sys.stderr.write(f"{name}: --{option.name} {option.help}\n")

@@ -28,8 +28,10 @@ def warn(text: str) -> None:
 
 
 def _print(text: str, stream: TextIO) -> None:
-    """Print a line. If that fails, redirect the stream to /dev/null, so that a closed terminal or pipe does not leave a command
-    half done.
+    """Print a line.
+
+    If that fails, redirect the stream to /dev/null, so that a closed terminal or pipe does not leave a command half
+    done.
     """
     try:
         print(text, file=stream, flush=True)
@@ -52,13 +54,15 @@ def is_ours(name: str) -> bool:
 def run(*command: str, umask: int = -1, detaches: bool = False) -> str:
     """Run a command and return its output. If it fails, raises `ServiceError` with the last line that it wrote.
 
-    A command that `detaches` outlives this process, so it must not inherit the ignored SIGHUP and SIGINT of a restart (see
-    `uninterrupted`). It gets its own session instead, where the terminal cannot signal it.
+    A command that `detaches` outlives this process, so it must not inherit the ignored SIGHUP and SIGINT of a restart
+    (see `uninterrupted`). It gets its own session instead, where the terminal cannot signal it.
     """
     return output_of(spawn(*command, umask=umask, detaches=detaches), command[0])
 
 
-def spawn(*command: str, umask: int, detaches: bool, descriptors: Mapping[str, int] | None = None) -> subprocess.Popen[str]:
+def spawn(
+    *command: str, umask: int, detaches: bool, descriptors: Mapping[str, int] | None = None
+) -> subprocess.Popen[str]:
     """The first half of `run`. The command inherits `descriptors`, each with its number in an environment variable."""
     try:
         return subprocess.Popen(
@@ -95,7 +99,10 @@ def _reset_terminal_signals() -> None:
 
 
 def run_in_foreground(*command: str) -> int:
-    """Run a command on this process's streams; returns its exit status. Signals that would end this process end the command instead."""
+    """Run a command on this process's streams; returns its exit status.
+
+    Signals that would end this process end the command instead.
+    """
     try:
         child = subprocess.Popen(command)
     except OSError as error:

@@ -1,4 +1,6 @@
-"""Prepares the file of a database server: creates it, converts it to the current schema, or converts it to a clustered database."""
+"""Prepares the file of a database server: creates it, converts it to the current schema, or converts it to a clustered
+database.
+"""
 
 from __future__ import annotations
 
@@ -23,7 +25,10 @@ CLUSTER_S = 30.0
 
 
 def prepare_file(file: File, say: Callable[[str], object]) -> None:
-    """Create or convert a file so that its server can start. Before a conversion, a copy of the old file is kept beside it."""
+    """Create or convert a file so that its server can start.
+
+    Before a conversion, a copy of the old file is kept beside it.
+    """
     make_folders(os.path.dirname(file.path))
     if not _is_clustered(file.path):
         refuse_second_cluster(file, say)
@@ -45,8 +50,9 @@ def need_folder(path: str) -> None:
 
 
 def check_file(file: File, server: str) -> None:
-    """Raise `ServiceError` if the database server would not start with this file or schema. Call this before stopping `server`, whose
-    memory may hold the only intact copy of the rows.
+    """Raise `ServiceError` if the database server would not start with this file or schema.
+
+    Call this before stopping `server`, whose memory may hold the only intact copy of the rows.
     """
     need_folder(file.path)
     if not file.cluster:
@@ -57,14 +63,18 @@ def check_file(file: File, server: str) -> None:
     try:
         run("ovsdb-tool", "show-log", file.path)
     except ServiceError as error:
-        raise ServiceError(f"{error}; if its server still runs, `ovs-appctl -t {server} ovsdb-server/compact` rewrites the file") from None
+        raise ServiceError(
+            f"{error}; if its server still runs, `ovs-appctl -t {server} ovsdb-server/compact` rewrites the file"
+        ) from None
     _check_schema(file)
 
 
 def _refuse_clustered(file: File) -> None:
     """Raise if the file belongs to a cluster member, because pyovn's own server cannot open it."""
     if _is_clustered(file.path):
-        raise ServiceError(f"{file.path} belongs to a cluster; give ovn-ctl this member's options, such as --db-...-cluster-local-addr")
+        raise ServiceError(
+            f"{file.path} belongs to a cluster; give ovn-ctl this member's options, such as --db-...-cluster-local-addr"
+        )
 
 
 def _check_schema(file: File) -> None:
@@ -83,8 +93,8 @@ def check_backup(file: File, backup: str) -> None:
     name = run("ovsdb-tool", "db-name", backup).strip()
     if name != wanted or _is_clustered(backup):
         raise ServiceError(f"{backup} is not a standalone backup of {wanted}")
-    # Verify each record's checksum. ovsdb-server would silently drop a truncated last record, and in a backup that record holds all
-    # rows.
+    # Verify each record's checksum. ovsdb-server would silently drop a truncated last record, and in a backup that
+    # record holds all rows.
     records = 0
     with open(backup, "rb") as stream:
         for header in iter(stream.readline, b""):
@@ -126,7 +136,10 @@ def _copy(source: str, target: str) -> None:
 
 
 def _is_clustered(path: str) -> bool:
-    """Whether the file belongs to a cluster member. An unreadable file counts as standalone; a later step reports the error."""
+    """Whether the file belongs to a cluster member.
+
+    An unreadable file counts as standalone; a later step reports the error.
+    """
     try:
         with open(path, "rb") as stream:
             return stream.read(len(CLUSTER_HEADER)) == CLUSTER_HEADER
@@ -167,7 +180,10 @@ def _unused(path: str) -> str:
 
 
 def _make_clustered(file: File, say: Callable[[str], object]) -> None:
-    """Convert a standalone file to a clustered one. A cluster's first member keeps its rows; a joining member gets the cluster's."""
+    """Convert a standalone file to a clustered one.
+
+    A cluster's first member keeps its rows; a joining member gets the cluster's.
+    """
     backup = _unused(f"{file.path}.standalone")
     made = _unused(f"{file.path}.clustered")
     names = {file.path: made, file.schema: file.path}
@@ -195,7 +211,10 @@ def upgrade_cluster(file: File, say: Callable[[str], object]) -> None:
     try:
         client("wait", name, "connected")
     except ServiceError:
-        say(f"This server has not reached its cluster in {CLUSTER_S:.0f} s. It keeps trying; the schema of {name} was not upgraded.")
+        say(
+            f"This server has not reached its cluster in {CLUSTER_S:.0f} s. It keeps trying; "
+            f"the schema of {name} was not upgraded."
+        )
         return
     if is_earlier():
         say(f"Converting the cluster's {name} to schema {new}.")

@@ -24,8 +24,9 @@ STEP_S = 0.05
 def exclusive(daemons: Iterable[Daemon], settings: Settings) -> Iterator[None]:
     """Lock these daemons against other commands that start or stop them, waiting if necessary.
 
-    The daemons must be listed in start order, so that two commands cannot deadlock. Commands run by systemd units (--supervised)
-    take no locks: systemd already orders them, and a command that holds the locks may be waiting for the unit.
+    The daemons must be listed in start order, so that two commands cannot deadlock. Commands run by systemd units
+    (--supervised) take no locks: systemd already orders them, and a command that holds the locks may be waiting for the
+    unit.
     """
     with ExitStack() as locks:
         for daemon in () if settings["supervised"] else daemons:
@@ -62,8 +63,8 @@ def _try_lock(lock: int) -> bool:
 
 @contextmanager
 def uninterrupted() -> Iterator[None]:
-    """Ignore SIGHUP and Ctrl-C, also in child processes, so that a restart completes even if the operator's SSH connection drops while
-    the daemon is stopped.
+    """Ignore SIGHUP and Ctrl-C, also in child processes, so that a restart completes even if the operator's SSH
+    connection drops while the daemon is stopped.
     """
     before = {number: signal.signal(number, signal.SIG_IGN) for number in TERMINAL_SIGNALS}
     try:

@@ -20,14 +20,20 @@ TIMEOUT_S = 5
 
 
 class Gateways:
-    """This host's view of its HA chassis groups. The methods raise `CannotCheck` if a database does not answer in time."""
+    """This host's view of its HA chassis groups.
+
+    The methods raise `CannotCheck` if a database does not answer in time.
+    """
 
     def __init__(self, db_sock: str) -> None:
         self._node = Node(LocalSystem(TIMEOUT_S), os.environ, {})
         self._node.remotes[SWITCH] = f"unix:{db_sock}"
 
     def tunnels_to_standbys(self) -> list[str]:
-        """The interfaces that lead to the gateways which would take over. Empty if any of this host's groups has no healthy standby."""
+        """The interfaces that lead to the gateways which would take over.
+
+        Empty if any of this host's groups has no healthy standby.
+        """
         if not self._live_tunnels:
             return []
         node = self._node
@@ -41,7 +47,11 @@ class Gateways:
             # A group with one member does not depend on BFD.
             if node.chassis.uuid not in priorities or len(rows) < 2:
                 continue
-            standbys = [Member(priority, names[chassis], chassis) for chassis, priority in priorities.items() if chassis in tunnels]
+            standbys = [
+                Member(priority, names[chassis], chassis)
+                for chassis, priority in priorities.items()
+                if chassis in tunnels
+            ]
             # A gateway without any BFD session considers itself isolated, so the standby needs a third host.
             if not standbys or len(tunnels.keys() & {*priorities, *group.ref_chassis}) < 2:
                 return []

@@ -1,4 +1,6 @@
-"""The values with which `ovs-ctl start` identifies a host in its database: the chassis name, the hostname and the operating system."""
+"""The values with which `ovs-ctl start` identifies a host in its database: the chassis name, the hostname and the
+operating system.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,9 @@ def _text_of(file: Path) -> str:
 
 
 class SystemId:
-    """The chassis name. The operator can set it in the database or in system-id.conf. To tell which of them has changed, a copy of that
+    """The chassis name.
+
+    The operator can set it in the database or in system-id.conf. To tell which of them has changed, a copy of that
     file, as it was at the last start, is kept beside the database.
     """
 
@@ -52,9 +56,14 @@ def hostname(settings: Settings) -> str:
 
 
 def operating_system(place: Folders) -> dict[str, str]:
-    """The default values of --system-type and --system-version: those in the files of the same names, or else those of os-release(5)."""
+    """The default values of --system-type and --system-version: those in the files of the same names, or else those of
+    os-release(5).
+    """
     release = {}
     with suppress(OSError):
         release = platform.freedesktop_os_release()
     keys = {"system-type": "ID", "system-version": "VERSION_ID"}
-    return {option: _text_of(Path(place.settings, f"{option}.conf")) or release.get(key, "unknown") for option, key in keys.items()}
+    return {
+        option: _text_of(Path(place.settings, f"{option}.conf")) or release.get(key, "unknown")
+        for option, key in keys.items()
+    }

@@ -1,7 +1,9 @@
-"""Invitations: the token that `ovn-ctl invite` prints, and the two messages by which a host exchanges it for a certificate.
+"""Invitations: the token that `ovn-ctl invite` prints, and the two messages by which a host exchanges it for a
+certificate.
 
-The host connects by TLS, and checks the central node's certificate against the token's fingerprint before it sends anything. Then it
-sends the token's secret with a certificate request, and gets a `Welcome` or a `Refusal`. Each message is a JSON array on one line.
+The host connects by TLS, and checks the central node's certificate against the token's fingerprint before it sends
+anything. Then it sends the token's secret with a certificate request, and gets a `Welcome` or a `Refusal`. Each message
+is a JSON array on one line.
 
 To renew its certificate, a host sends an empty secret. Both ends then verify each other's certificates by their CAs.
 """
@@ -33,7 +35,9 @@ T = TypeVar("T", bound=tuple[object, ...])
 
 
 class Token(NamedTuple):
-    """The contents of an invitation token: everything that a host needs to request its certificate from the central node."""
+    """The contents of an invitation token: everything that a host needs to request its certificate from the central
+    node.
+    """
 
     host: str
     address: str
@@ -87,8 +91,18 @@ def format_token(token: Token) -> str:
 def parse_token(text: str) -> Token:
     """Decode and validate a token; raises `ServiceError` if it is invalid."""
     with suppress(ValueError):
-        token = decode(base64.urlsafe_b64decode(text.removeprefix(_PREFIX) + "=="), Token) if len(text) <= MAX_TOKEN else None
-        if token and HOST_NAME.match(token.host) and _ADDRESS.match(token.address) and 0 < token.port <= 0xFFFF and token.secret:
+        token = (
+            decode(base64.urlsafe_b64decode(text.removeprefix(_PREFIX) + "=="), Token)
+            if len(text) <= MAX_TOKEN
+            else None
+        )
+        if (
+            token
+            and HOST_NAME.match(token.host)
+            and _ADDRESS.match(token.address)
+            and 0 < token.port <= 0xFFFF
+            and token.secret
+        ):
             ip_address(token.address)
             return token
     raise ServiceError("this is neither a remote such as tcp:IP:6642, nor a complete token from `ovn-ctl invite`")

@@ -1,8 +1,9 @@
-"""The central node's server for invitations and certificate renewals. It listens as long as any invitation or renewal is pending.
+"""The central node's server for invitations and certificate renewals. It listens as long as any invitation or renewal
+is pending.
 
-Each address and port at which hosts have been invited has a file `server-ADDRESS-PORT` in the directory of invitations. The server
-for that address holds a lock on the file. The file outlives the server, so that ovn-ctl can restart the server together with the
-southbound database, for example after a reboot.
+Each address and port at which hosts have been invited has a file `server-ADDRESS-PORT` in the directory of invitations.
+The server for that address holds a lock on the file. The file outlives the server, so that ovn-ctl can restart the
+server together with the southbound database, for example after a reboot.
 """
 
 from __future__ import annotations
@@ -51,7 +52,10 @@ class Record(NamedTuple):
 
 
 def listen(address: str, port: int, *, may_be_absent: bool = False) -> socket.socket:
-    """A listening socket. With `may_be_absent`, binding succeeds even if the address is not configured yet, as happens at boot."""
+    """A listening socket.
+
+    With `may_be_absent`, binding succeeds even if the address is not configured yet, as happens at boot.
+    """
     listener = socket.socket(socket.AF_INET6 if ":" in address else socket.AF_INET)
     try:
         listener.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
@@ -66,7 +70,10 @@ def listen(address: str, port: int, *, may_be_absent: bool = False) -> socket.so
 
 def known_ends(invitations: Invitations) -> dict[tuple[str, int], Path]:
     """The addresses and ports at which hosts have been invited, with their servers' files."""
-    named = ((file.name.removeprefix("server-").rpartition("-"), file) for file in sorted(invitations.folder.glob("server-*")))
+    named = (
+        (file.name.removeprefix("server-").rpartition("-"), file)
+        for file in sorted(invitations.folder.glob("server-*"))
+    )
     return {(address, whole_number(port)): file for (address, _, port), file in named}
 
 
@@ -87,8 +94,9 @@ def _is_served(file: Path) -> bool:
 
 
 def _end_server(file: Path) -> None:
-    """Kill the server that holds the file's lock. The caller must hold the CAs' lock, so that the server is not killed while it writes a
-    file.
+    """Kill the server that holds the file's lock.
+
+    The caller must hold the CAs' lock, so that the server is not killed while it writes a file.
     """
     name = str(file.resolve())
     for link in glob.glob("/proc/[0-9]*/fd/*"):
@@ -108,9 +116,12 @@ def check_available(invitations: Invitations, end: tuple[str, int]) -> None:
         listen(*end).close()
 
 
-def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: str, *, is_resumed: bool = False) -> None:
-    """Start an invitation server at the address and port `end`, unless one of this release already runs there. The caller must hold the
-    CAs' lock.
+def start(
+    invitations: Invitations, end: tuple[str, int], record: Record, logs: str, *, is_resumed: bool = False
+) -> None:
+    """Start an invitation server at the address and port `end`, unless one of this release already runs there.
+
+    The caller must hold the CAs' lock.
     """
     invitations.folder.mkdir(mode=0o700, exist_ok=True)
     file = _file_of(invitations, end)
@@ -137,8 +148,8 @@ def start(invitations: Invitations, end: tuple[str, int], record: Record, logs: 
 
 
 def resume(folders: Folders) -> None:
-    """Restart the invitation servers if any invitations are pending, and mark the revocation list of an earlier release. A failure is
-    only a warning, so that it does not keep the southbound database from starting.
+    """Restart the invitation servers if any invitations are pending, and mark the revocation list of an earlier
+    release. A failure is only a warning, so that it does not keep the southbound database from starting.
     """
     invitations = Invitations(Authorities.of(folders))
     mark_revocations(invitations.authorities.revocation_file)
@@ -168,7 +179,9 @@ def stop(folders: Folders) -> None:
 
 
 def _detach(log_file: str, kept: tuple[int, int]) -> None:
-    """Detach from the terminal, and close the inherited descriptors except `kept`, so that the server does not keep the command's locks."""
+    """Detach from the terminal, and close the inherited descriptors except `kept`, so that the server does not keep the
+    command's locks.
+    """
     nothing = os.open(os.devnull, os.O_RDWR)
     for number in range(3):
         os.dup2(nothing, number)
@@ -177,7 +190,9 @@ def _detach(log_file: str, kept: tuple[int, int]) -> None:
             os.close(number)
     # The server has no control socket through which logrotate could make it reopen the file.
     handler = logging.handlers.WatchedFileHandler(log_file)
-    logging.basicConfig(handlers=[handler], level=logging.INFO, format="%(asctime)s|%(levelname)s|%(message)s", force=True)
+    logging.basicConfig(
+        handlers=[handler], level=logging.INFO, format="%(asctime)s|%(levelname)s|%(message)s", force=True
+    )
 
 
 def _serve(invitations: Invitations, listener: socket.socket, record: Record, running: int) -> None:
@@ -220,7 +235,11 @@ def _attend(invitations: Invitations, record: Record, connection: socket.socket,
     try:
         with connection, _context(invitations, record).wrap_socket(connection, server_side=True) as stream:
             answer = _answer(invitations, stream)
-            message = answer.reason if isinstance(answer, Refusal) else f"{pki.name_in(answer.certificate)} has received its certificate"
+            message = (
+                answer.reason
+                if isinstance(answer, Refusal)
+                else f"{pki.name_in(answer.certificate)} has received its certificate"
+            )
             log.info("%s: %s", peer[0], message)
             send(stream, answer)
     except OSError as error:

@@ -1,5 +1,5 @@
-"""`ovn-ctl invite HOST`: enables TLS and RBAC on the southbound database, and creates a one-time token with which HOST gets a
-certificate. Also `list-invitations` and `cancel-invitation`.
+"""`ovn-ctl invite HOST`: enables TLS and RBAC on the southbound database, and creates a one-time token with which HOST
+gets a certificate. Also `list-invitations` and `cancel-invitation`.
 """
 
 from __future__ import annotations
@@ -64,7 +64,10 @@ def invite(settings: Settings, folders: Folders) -> None:
         listening_port = southbound.listening_port(listeners, address)
         sb_port = listening_port or southbound.free_port(address, listeners)
         if port == sb_port:
-            raise ServiceError(f"the ports of the database (--db-sb-port) and of invitations (--invite-port) must differ; both are {port}")
+            raise ServiceError(
+                "the ports of the database (--db-sb-port) and of invitations (--invite-port) must differ; "
+                f"both are {port}"
+            )
         invitation_server.check_available(invitations, (address, port))
         replaces_ca = authorities.ca_cert(CENTRAL).exists() and not authorities.ca_cert(HOSTS).exists()
         key, certificate = southbound.enable_tls(authorities)
@@ -81,36 +84,52 @@ def invite(settings: Settings, folders: Folders) -> None:
         warn(f"Warning: {target} has no RBAC role, so a host that connects there can write every row.")
     if len(members) > len(servers) and not settings["invite-remote"]:
         warn(
-            f"Warning: {host} will use only this member, because the cluster knows the others' addresses only on another network. "
-            "For failover, invite it again with all members in --invite-remote."
+            f"Warning: {host} will use only this member, because the cluster knows the others' addresses only on "
+            "another network. For failover, invite it again with all members in --invite-remote."
         )
     _warn_of_unserved(southbound, host, remote, address)
     for line in (*ovn_listener_warnings(settings), *switch_listener_warnings(settings)):
         warn(line)
     if replaces_ca:
-        warn("Warning: the hosts' CA was missing, so a new one was created. It refuses earlier certificates, so invite all hosts again.")
+        warn(
+            "Warning: the hosts' CA was missing, so a new one was created. "
+            "It refuses earlier certificates, so invite all hosts again."
+        )
     if use and not settings.is_on("replace"):
-        warn(f"Warning: the name is in use: {use}. Its certificates stay valid. To revoke them, invite it with --replace instead.")
+        warn(
+            f"Warning: the name is in use: {use}. Its certificates stay valid. "
+            "To revoke them, invite it with --replace instead."
+        )
     if settings.is_on("replace") and (gap := southbound.revocation_gap(authorities)):
         warn(f"Warning: earlier certificates of {host} remain valid: {gap}.")
-    warn(f"Within {seconds} s, run `ovn-ctl join TOKEN` on {host}. It connects to port {port} of {address}, and then to {remote}.")
+    warn(
+        f"Within {seconds} s, run `ovn-ctl join TOKEN` on {host}. "
+        f"It connects to port {port} of {address}, and then to {remote}."
+    )
     say(format_token(Token(host, address, port, fingerprint, secret)))
 
 
 def _warn_of_unserved(southbound: Southbound, host: str, remote: str, address: str) -> None:
     if unserved := southbound.unserved(remote, address):
         warn(
-            f"Warning: the southbound database does not listen for hosts at {', '.join(unserved)}. Unless relays or proxies do, "
-            f"{host} cannot connect there. The database listens at {', '.join(southbound.tls_listeners(ROLE))}; "
+            f"Warning: the southbound database does not listen for hosts at {', '.join(unserved)}. Unless relays or "
+            f"proxies do, {host} cannot connect there. "
+            f"The database listens at {', '.join(southbound.tls_listeners(ROLE))}; "
             'see "Invitations for a cluster" in the guide to TLS.'
         )
 
 
 def _names(host: str, hostnames: dict[str, str]) -> list[str]:
-    """The names for which the token's holder may get a certificate. These are `host` and, if exactly one chassis has `host` as its
-    hostname, that chassis's name, because an existing host keeps its chassis name.
+    """The names for which the token's holder may get a certificate.
+
+    These are `host` and, if exactly one chassis has `host` as its hostname, that chassis's name, because an existing
+    host keeps its chassis name.
     """
-    named = [] if host in hostnames else [name for name, hostname in hostnames.items() if hostname == host and HOST_NAME.match(name)]
+    named = (
+        []
+        if host in hostnames
+        else [name for name, hostname in hostnames.items() if hostname == host and HOST_NAME.match(name)]
+    )
     return [host, *named[: len(named) == 1]]
 
 
@@ -133,8 +152,8 @@ def given_address(settings: Settings) -> str:
 
 
 def address_for_hosts(listeners: list[str], servers: Sequence[str] = ()) -> str:
-    """The address at which hosts reach the central node: the address that the first TLS listener is bound to, or else the source
-    address of the default route, or else this node's address among `servers`.
+    """The address at which hosts reach the central node: the address that the first TLS listener is bound to, or else
+    the source address of the default route, or else this node's address among `servers`.
     """
     if listeners and not ip_address(bound := bound_address(listeners[0])).is_unspecified:
         return bound
@@ -169,7 +188,10 @@ def cancel_invitation(settings: Settings, folders: Folders) -> None:
 
 
 def _readable(folders: Folders) -> Invitations:
-    """The invitations. Raises `PermissionError` if their directory is unreadable, where a glob would silently find nothing."""
+    """The invitations.
+
+    Raises `PermissionError` if their directory is unreadable, where a glob would silently find nothing.
+    """
     invitations = Invitations(Authorities.of(folders))
     with suppress(FileNotFoundError):
         os.listdir(invitations.folder)

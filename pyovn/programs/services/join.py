@@ -1,4 +1,7 @@
-"""`ovn-ctl join TOKEN`: exchanges a token for a certificate. The private key is generated on the host and never leaves it."""
+"""`ovn-ctl join TOKEN`: exchanges a token for a certificate.
+
+The private key is generated on the host and never leaves it.
+"""
 
 from __future__ import annotations
 
@@ -14,12 +17,24 @@ from typing import NamedTuple
 from pyovn.cli.services.settings import Settings
 from pyovn.programs.services import commands, keys
 from pyovn.programs.services.commands import ServiceError
-from pyovn.programs.services.invitation import TIMEOUT_S, Application, Refusal, Token, Welcome, decode, fingerprint_of, receive, send
+from pyovn.programs.services.invitation import (
+    TIMEOUT_S,
+    Application,
+    Refusal,
+    Token,
+    Welcome,
+    decode,
+    fingerprint_of,
+    receive,
+    send,
+)
 from pyovn.runtime import pki
 from pyovn.runtime.io.folders import make_folders
 
 CENTRAL_ADDRESS = "central-address"
-"""The file with the address from which the host got its certificate. Renewals need it if the host's southbound servers are relays."""
+"""The file with the address from which the host got its certificate. Renewals need it if the host's southbound servers
+are relays.
+"""
 SPARE_FILES, SPARE_BYTES = 8, 1 << 15
 """The number and the size of the files for which `join` needs space."""
 
@@ -43,7 +58,9 @@ def external_id(settings: Settings, key: str) -> str:
 
 
 def tls_files(folder: Path) -> list[Path]:
-    """The paths of an invited host's private key, its certificate, the central node's CA certificate and the hosts' CA certificate."""
+    """The paths of an invited host's private key, its certificate, the central node's CA certificate and the hosts' CA
+    certificate.
+    """
     return [folder / f"{name}.pem" for name in ("host-privkey", "host-cert", "central-cacert", "host-cacert")]
 
 
@@ -68,8 +85,8 @@ def need_space(*folders: Path) -> None:
 
 
 def redeem(token: Token, folder: Path, name: str = "", owner: tuple[int, int] = keys.SAME_OWNER) -> Membership:
-    """Get a certificate for `name` (default: the token's host), and write it to a directory with its key and both CA certificates. If the
-    request is refused, nothing is written. `owner` has the user and group ids for the key.
+    """Get a certificate for `name` (default: the token's host), and write it to a directory with its key and both CA
+    certificates. If the request is refused, nothing is written. `owner` has the user and group ids for the key.
     """
     if not os.access(_nearest_existing(folder), os.W_OK):
         raise ServiceError(f"{folder}: Permission denied")
@@ -86,16 +103,25 @@ def redeem(token: Token, folder: Path, name: str = "", owner: tuple[int, int] = 
 
 
 def apply(token: Token, request: str) -> Welcome:
-    """Send a certificate request to the central node, after checking the node's certificate against the token's fingerprint."""
+    """Send a certificate request to the central node, after checking the node's certificate against the token's
+    fingerprint.
+    """
     try:
-        return exchange((token.address, token.port), client_context(), Application(token.secret, request), token.fingerprint)
+        return exchange(
+            (token.address, token.port), client_context(), Application(token.secret, request), token.fingerprint
+        )
     except ConnectionRefusedError:
         reasons = "the token has been used, has been cancelled or has expired, or the southbound database does not run"
-        raise ServiceError(f"there is no unused invitation at port {token.port} of {token.address}: {reasons}") from None
+        raise ServiceError(
+            f"there is no unused invitation at port {token.port} of {token.address}: {reasons}"
+        ) from None
 
 
 def client_context() -> ssl.SSLContext:
-    """A TLS context that does not verify the server. A new host knows no CA yet, and checks the token's fingerprint instead."""
+    """A TLS context that does not verify the server.
+
+    A new host knows no CA yet, and checks the token's fingerprint instead.
+    """
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_CLIENT)
     context.check_hostname = False
     context.verify_mode = ssl.CERT_NONE
@@ -104,14 +130,18 @@ def client_context() -> ssl.SSLContext:
 
 
 def exchange(end: tuple[str, int], context: ssl.SSLContext, application: Application, fingerprint: str = "") -> Welcome:
-    """Send a certificate request to the invitation server at `end`, and return its reply. The server is verified by `context` or, if
-    that does not verify, by `fingerprint`. Raises `ConnectionRefusedError` if no server listens, and `ServiceError` for other
-    failures.
+    """Send a certificate request to the invitation server at `end`, and return its reply.
+
+    The server is verified by `context` or, if that does not verify, by `fingerprint`. Raises `ConnectionRefusedError`
+    if no server listens, and `ServiceError` for other failures.
     """
     where = f"port {end[1]} of {end[0]}"
     try:
         with socket.create_connection(end, TIMEOUT_S) as connection, context.wrap_socket(connection) as stream:
-            if context.verify_mode is ssl.CERT_NONE and fingerprint_of(stream.getpeercert(binary_form=True) or b"") != fingerprint:
+            if (
+                context.verify_mode is ssl.CERT_NONE
+                and fingerprint_of(stream.getpeercert(binary_form=True) or b"") != fingerprint
+            ):
                 raise ServiceError(f"{where} is not the central node that issued this token")
             send(stream, application)
             answer = receive(stream)

@@ -1,4 +1,5 @@
-"""Lets daemons that run as another user (`--ovn-user`) read the files of `ovn-ctl invite` and `ovn-ctl join TOKEN`, and reach the switch.
+"""Lets daemons that run as another user (`--ovn-user`) read the files of `ovn-ctl invite` and `ovn-ctl join TOKEN`, and
+reach the switch.
 
 That user becomes the owner of the private key. The CAs' keys are never handed over, because no daemon needs them.
 """
@@ -24,8 +25,8 @@ SAME_OWNER = (-1, -1)
 
 
 def hand_over(daemon: Daemon, folders: Folders) -> None:
-    """Give the daemon's user the keys of `invite` and `join` that the daemon may use, unless the user can read them already. Keys at
-    other paths belong to the operator and may be shared with other programs, so they are left alone.
+    """Give the daemon's user the keys of `invite` and `join` that the daemon may use, unless the user can read them
+    already. Keys at other paths belong to the operator and may be shared with other programs, so they are left alone.
     """
     by_default = {CENTRAL_KEY: daemon.name.startswith("ovsdb-server-"), HOST_KEY: daemon.name == "ovn-controller"}
     for name, is_used in by_default.items():
@@ -40,11 +41,14 @@ def hand_over(daemon: Daemon, folders: Folders) -> None:
 
 
 def need_switch_access(daemon: Daemon, socket: str) -> None:
-    """Raise `ServiceError` if the daemon's user cannot use the socket of the switch's database, because the switch has another user."""
+    """Raise `ServiceError` if the daemon's user cannot use the socket of the switch's database, because the switch has
+    another user.
+    """
     if daemon.user and os.path.exists(socket) and not _can_read(daemon.user, Path(socket)):
         raise ServiceError(
-            f"{daemon.user} cannot use {socket}. First restart the switch with --ovs-user={daemon.user}; under systemd, add that to "
-            "OVS_CTL_OPTS in /etc/default/openvswitch-switch, and run `systemctl reload openvswitch-switch`"
+            f"{daemon.user} cannot use {socket}. First restart the switch with --ovs-user={daemon.user}; "
+            "under systemd, add that to OVS_CTL_OPTS in /etc/default/openvswitch-switch, and run "
+            "`systemctl reload openvswitch-switch`"
         )
 
 
@@ -56,7 +60,10 @@ def _can_read(user: str, file: Path) -> bool:
 
 
 def owner_for(daemon: Daemon) -> tuple[int, int]:
-    """The user and group ids for a daemon's new key: those with which it runs. A daemon that is stopped gets the key when it starts."""
+    """The user and group ids for a daemon's new key: those with which it runs.
+
+    A daemon that is stopped gets the key when it starts.
+    """
     if not os.geteuid() and (pid := service.pid_of(daemon)):
         with suppress(FileNotFoundError, ProcessLookupError):
             uid, gid = re.findall(r"^[UG]id:\s+(\d+)", Path(f"/proc/{pid}/status").read_text(), re.M)
@@ -66,7 +73,10 @@ def owner_for(daemon: Daemon) -> tuple[int, int]:
 
 @contextmanager
 def readable_by_all() -> Iterator[None]:
-    """Ignore a strict umask, which would hide new directories and certificates from the daemons. Keys get their own permissions."""
+    """Ignore a strict umask, which would hide new directories and certificates from the daemons.
+
+    Keys get their own permissions.
+    """
     before = os.umask(0o022)
     try:
         yield

@@ -1,8 +1,8 @@
 """The invitations that have not been used yet, and the answers to hosts' certificate requests.
 
-An invitation is a file named after the digest of its secret. Using the invitation deletes the file, so it works only once. The file
-`renewal` has the same format. Until it expires, hosts can renew their certificates, and authenticate with their current certificate
-instead of a secret.
+An invitation is a file named after the digest of its secret. Using the invitation deletes the file, so it works only
+once. The file `renewal` has the same format. Until it expires, hosts can renew their certificates, and authenticate
+with their current certificate instead of a secret.
 """
 
 from __future__ import annotations
@@ -26,7 +26,9 @@ NO_RENEWAL = "the central node accepts no renewals now; run `ovn-ctl renew-centr
 
 class Invitation(NamedTuple):
     host: str
-    """The host name in the token. If that is the hostname of an existing chassis, a space and the chassis name follow."""
+    """The host name in the token. If that is the hostname of an existing chassis, a space and the chassis
+    name follow.
+    """
     remote: str
     expires: float
     replaces: bool = False
@@ -39,7 +41,10 @@ class Invitation(NamedTuple):
 
 
 class _EarlierInvitation(NamedTuple):
-    """The format of earlier releases. Their invitations always replace, because those for a name in use needed --replace."""
+    """The format of earlier releases.
+
+    Their invitations always replace, because those for a name in use needed --replace.
+    """
 
     host: str
     remote: str
@@ -95,8 +100,9 @@ class Invitations:
         return files != expired
 
     def answer(self, application: Application, shown: Certificate | None = None) -> Welcome | Refusal:
-        """Sign a request that has a valid secret, or that comes from a host whose TLS certificate (`shown`) is valid. A refusal changes
-        nothing.
+        """Sign a request that has a valid secret, or that comes from a host whose TLS certificate (`shown`) is valid.
+
+        A refusal changes nothing.
         """
         try:
             return self._admit(application) if application.secret else self._renew(application.request, shown)

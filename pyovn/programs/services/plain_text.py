@@ -1,4 +1,6 @@
-"""Warnings about this machine's database servers that listen without TLS, each with instructions for closing the port."""
+"""Warnings about this machine's database servers that listen without TLS, each with instructions for
+closing the port.
+"""
 
 from __future__ import annotations
 
@@ -60,6 +62,8 @@ def _switch_listeners(settings: Settings, server: Daemon) -> Listeners:
     for remote in remotes:
         yield remote, f"run: ovs-appctl -t ovsdb-server ovsdb-server/remove-remote {remote}"
     if any(remote.startswith("db:") for remote in remotes):
-        managers = vsctl(settings, f"--timeout={TIMEOUT_S:.0f}", "--format=json", "--columns=_uuid,target", "list", "Manager")
+        managers = vsctl(
+            settings, f"--timeout={TIMEOUT_S:.0f}", "--format=json", "--columns=_uuid,target", "list", "Manager"
+        )
         for (_, uuid), target in json.loads(managers)["data"]:
             yield target, f"run: ovs-vsctl --no-wait remove Open_vSwitch . manager_options {uuid}"

@@ -13,7 +13,9 @@ from pyovn.programs.services.southbound import Southbound
 
 
 def remove_host(settings: Settings, folders: Folders) -> None:
-    """Remove a host. Its certificates are revoked before its chassis is deleted, so that the host cannot register again. An interrupted
+    """Remove a host.
+
+    Its certificates are revoked before its chassis is deleted, so that the host cannot register again. An interrupted
     command can be repeated.
     """
     host = named_host(settings)
@@ -23,8 +25,8 @@ def remove_host(settings: Settings, folders: Folders) -> None:
     chassis = [host] if host in hostnames else sorted(name for name, hostname in hostnames.items() if hostname == host)
     if len(chassis) > 1:
         raise ServiceError(f"several chassis have the hostname {host}; name one of them: {', '.join(chassis)}")
-    # A real host can be unknown here: a stopped host has no chassis, and earlier releases did not record certificates. --force revokes
-    # such a host anyway.
+    # A real host can be unknown here: a stopped host has no chassis, and earlier releases did not record certificates.
+    # --force revokes such a host anyway.
     is_known = chassis or host in {each.name for each in authorities.issued()} or host in authorities.revocations()
     if not is_known and not settings.is_on("force"):
         raise ServiceError(f"there is no chassis or recorded certificate for {host}; --force revokes the name anyway")
@@ -33,7 +35,11 @@ def remove_host(settings: Settings, folders: Folders) -> None:
     name = "".join(chassis) or host
     if not HOST_NAME.match(name):
         raise ServiceError(f"no invitation can have the chassis name {name!r}; use `ovn-sbctl chassis-del`")
-    gap = southbound.revocation_gap(authorities) if authorities.can_sign else f"{authorities.folder} has no CAs, so nothing is revoked"
+    gap = (
+        southbound.revocation_gap(authorities)
+        if authorities.can_sign
+        else f"{authorities.folder} has no CAs, so nothing is revoked"
+    )
     if authorities.can_sign:
         with authorities.locked():
             authorities.revoke(name)

@@ -1,7 +1,7 @@
 """Renewal of certificates: `ovn-ctl renew-central`, `renew-host` and `list-certificates`.
 
-A renewed certificate has the same key and name as the old one. So a CA's old and new certificates verify the same peers, machines
-can renew in any order, and each file can be replaced on its own.
+A renewed certificate has the same key and name as the old one. So a CA's old and new certificates verify the same
+peers, machines can renew in any order, and each file can be replaced on its own.
 """
 
 from __future__ import annotations
@@ -28,7 +28,9 @@ from pyovn.runtime.io.folders import make_folders
 
 
 def renew_central(settings: Settings, folders: Folders) -> None:
-    """Renew the certificates of both CAs and of the central node, and let hosts renew theirs for `--valid-for` seconds."""
+    """Renew the certificates of both CAs and of the central node, and let hosts renew theirs for
+    `--valid-for` seconds.
+    """
     seconds = number_of(settings, "valid-for", MAX_VALID_S)
     port = number_of(settings, "invite-port", 65535)
     address = given_address(settings)
@@ -38,18 +40,22 @@ def renew_central(settings: Settings, folders: Folders) -> None:
     authorities.need_keys()
     with authorities.locked():
         if names := sorted({invitation.names[0] for invitation in invitations.unused().values()}):
-            raise ServiceError(f"the tokens for {', '.join(names)} need the current certificate; use or cancel them first")
+            raise ServiceError(
+                f"the tokens for {', '.join(names)} need the current certificate; use or cancel them first"
+            )
         if not (files := southbound.tls_files(authorities)):
             raise ServiceError("the southbound database does not use TLS; `ovn-ctl invite` enables it")
         key, certificate, trusted = files
-        # Listen at the addresses of earlier invitations, because hosts look for the renewal server at the address of their southbound
-        # remote. If this node has none of them any more, hosts use its new address.
+        # Listen at the addresses of earlier invitations, because hosts look for the renewal server at the address of
+        # their southbound remote. If this node has none of them any more, hosts use its new address.
         known = sorted({known for known, _ in invitation_server.known_ends(invitations)})
         if not address and not any(map(is_own, known)):
             known.append(address_for_hosts(southbound.tls_listeners(ROLE)))
         make_folders(folders.logs)
         for each in [address] if address else known:
-            invitation_server.start(invitations, (each, port), Record(key, certificate), folders.logs, is_resumed=not address)
+            invitation_server.start(
+                invitations, (each, port), Record(key, certificate), folders.logs, is_resumed=not address
+            )
         before = authorities.ca_cert(HOSTS).read_text()
         for kind in (CENTRAL, HOSTS):
             _replace(authorities.ca_cert(kind), pki.renewed_authority(authorities.folder, kind))
@@ -61,8 +67,9 @@ def renew_central(settings: Settings, folders: Folders) -> None:
 
 
 def renew_host(settings: Settings, folders: Folders) -> None:
-    """Renew this host's certificate and fetch the current CA certificates, from the central node that has the CAs' keys. That is the node
-    in `--db-sb-addr`, or else one of the host's southbound servers or the node that issued its last certificate.
+    """Renew this host's certificate and fetch the current CA certificates, from the central node that has the CAs'
+    keys. That is the node in `--db-sb-addr`, or else one of the host's southbound servers or the node that issued its
+    last certificate.
     """
     port = number_of(settings, "invite-port", 65535)
     given = given_address(settings)
@@ -75,12 +82,16 @@ def renew_host(settings: Settings, folders: Folders) -> None:
         raise ServiceError(f"{certificate.parent}: Permission denied")
     own = read_certificate(certificate)
     if min(own.ends, read_certificate(central_ca).ends) < time.time():
-        raise ServiceError(f"the certificates have expired; run `ovn-ctl invite --replace {own.name}` on the central node")
+        raise ServiceError(
+            f"the certificates have expired; run `ovn-ctl invite --replace {own.name}` on the central node"
+        )
     context = join.client_context()
     context.verify_mode = ssl.CERT_REQUIRED
     context.load_verify_locations(central_ca)
     context.load_cert_chain(certificate, key)
-    server, welcome = _ask_any(list(dict.fromkeys(servers)), port, context, Application("", pki.request_for(key, own.name)))
+    server, welcome = _ask_any(
+        list(dict.fromkeys(servers)), port, context, Application("", pki.request_for(key, own.name))
+    )
     _replace(central_ca, welcome.central_authority)
     _replace(host_ca, welcome.host_authority)
     _replace(certificate, welcome.certificate, key)
@@ -93,7 +104,9 @@ def _southbound_servers(settings: Settings) -> list[str]:
 
 
 def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application: Application) -> tuple[str, Welcome]:
-    """Try each server until one renews the certificate, because only one has the CAs; returns that server and its answer."""
+    """Try each server until one renews the certificate, because only one has the CAs; returns that server and its
+    answer.
+    """
     failures = []
     for server in servers:
         try:
@@ -102,12 +115,16 @@ def _ask_any(servers: list[str], port: int, context: ssl.SSLContext, application
             continue
         except ServiceError as error:
             failures.append(str(error))
-    hint = f"This host asked {', '.join(servers)}; if the CAs are on another node, give its address with --db-sb-addr=IP"
+    hint = (
+        f"This host asked {', '.join(servers)}; if the CAs are on another node, give its address with --db-sb-addr=IP"
+    )
     raise ServiceError("; ".join(failures) or f"{NO_RENEWAL}. {hint}")
 
 
 def _replace(file: Path, certificate: str, key: str | Path = "") -> None:
-    """Write a renewed certificate, and touch its key, because upstream's daemons reload a certificate only when the key has changed too."""
+    """Write a renewed certificate, and touch its key, because upstream's daemons reload a certificate only when the key
+    has changed too.
+    """
     pki.write(file.resolve(), certificate, is_private=False)
     if key:
         os.utime(key)
@@ -115,7 +132,9 @@ def _replace(file: Path, certificate: str, key: str | Path = "") -> None:
 
 
 def list_certificates(settings: Settings, folders: Folders) -> None:
-    """Print when the certificates expire: those of the CAs and the central node, and the latest certificate of each host."""
+    """Print when the certificates expire: those of the CAs and the central node, and the latest certificate of each
+    host.
+    """
     authorities = Authorities.of(folders)
     authorities.need_keys()
     southbound = Southbound(settings)

@@ -1,8 +1,9 @@
-"""Saves the flows, groups, meters and TLV tables of bridges in a directory, and restores them. It also works with upstream's
-ovs-vswitchd.
+"""Saves the flows, groups, meters and TLV tables of bridges in a directory, and restores them. It also works with
+upstream's ovs-vswitchd.
 
 The files use the syntax of `ovs-ofctl`. A shell script next to them can restore them after pyovn has been uninstalled.
-For speed, the flows are also saved as OpenFlow messages. These are used if the text is unchanged and the OpenFlow version is the same.
+For speed, the flows are also saved as OpenFlow messages. These are used if the text is unchanged and the OpenFlow
+version is the same.
 """
 
 from __future__ import annotations
@@ -39,13 +40,17 @@ PATIENCE_S = 60.0
 BATCH = 100
 _ADD_OR_MODIFY = "add_or_mod "
 _FLOWS, _FLOWS_10 = "flows", "flows10"
-"""The file suffixes for the flows that are restored in the bridge's highest OpenFlow version, and for those restored in OpenFlow 1.0."""
+"""The file suffixes for the flows that are restored in the bridge's highest OpenFlow version, and for those restored in
+OpenFlow 1.0.
+"""
 _MESSAGES = "messages"
 """The suffix of the file that has a checksum, and then a flow_mod for each line of `_FLOWS`."""
 _FIRST_XID = 1 << 31
 """The transaction id of the first of these messages. The client's own requests have lower ids."""
 _ADDED_MEANWHILE = "NXTTMFC_ALREADY_MAPPED", "OFPMMFC_METER_EXISTS"
-"""The OpenFlow errors that are ignored, because they only mean that a controller has already added the entry during the restore."""
+"""The OpenFlow errors that are ignored, because they only mean that a controller has already added the entry during the
+restore.
+"""
 _FAILURES = Unreachable, Refusal, OpenFlowError, OSError
 _BAD_LINE = ValueError, OpenFlowError, CommandError
 
@@ -81,7 +86,8 @@ vsctl remove Open_vSwitch . other_config flow-restore-wait && exit $status
 
 
 def save(rundir: str, directory: Path, describe: Callable[[str], str]) -> None:
-    """Save the tables of all bridges that have a socket in `rundir`, replacing `directory`. `ServiceError` if that fails.
+    """Save the tables of all bridges that have a socket in `rundir`, replacing `directory`. `ServiceError` if that
+    fails.
 
     `describe` returns the output of `bridge/dump-flows` for a bridge.
     """
@@ -96,7 +102,9 @@ def save(rundir: str, directory: Path, describe: Callable[[str], str]) -> None:
 
 
 def _save_bridge(rundir: str, bridge: str, directory: Path, describe: Callable[[str], str]) -> str:
-    """Write a bridge's files; returns its line of the restore script, or "" if nothing listens on the bridge's management socket."""
+    """Write a bridge's files; returns its line of the restore script, or "" if nothing listens on the bridge's
+    management socket.
+    """
     try:
         if (client := _connect(rundir, bridge)) is None:
             return ""
@@ -104,12 +112,19 @@ def _save_bridge(rundir: str, bridge: str, directory: Path, describe: Callable[[
             files = {suffix: list(dump(client)) for suffix, (dump, _) in _PARTS.items()}
             replies = list(_flow_replies(client))
         files[_FLOWS] = list(_flow_lines(replies, client.version))
-        entries = dict(zip(files[_FLOWS], (entry for data in replies for entry in flow_entries(data)))) if client.version >= OF13 else {}
+        entries = (
+            dict(zip(files[_FLOWS], (entry for data in replies for entry in flow_entries(data))))
+            if client.version >= OF13
+            else {}
+        )
         originals = _originals(rundir, bridge, files[_FLOWS], client.version)
         if any("push_vlan" in line for line in originals):
             pushing = set(_pushing_vlans(describe(bridge)))
             originals = {line: original for line, original in originals.items() if _identity(original) not in pushing}
-        files[_FLOWS], files[_FLOWS_10] = [line for line in files[_FLOWS] if line not in originals], list(originals.values())
+        files[_FLOWS], files[_FLOWS_10] = (
+            [line for line in files[_FLOWS] if line not in originals],
+            list(originals.values()),
+        )
         for suffix, lines in files.items():
             (directory / f"{bridge}.{suffix}").write_text("".join(f"{line}\n" for line in lines))
         if entries:
@@ -130,10 +145,11 @@ def _checksum(lines: list[str], messages: bytes, version: int) -> bytes:
 
 
 def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict[str, str]:
-    """Map each flow line to its OpenFlow 1.0 form, if the flow was added in OpenFlow 1.0 and has different actions there.
+    """Map each flow line to its OpenFlow 1.0 form, if the flow was added in OpenFlow 1.0 and has different actions
+    there.
 
-    Later versions cannot express some 1.0 actions exactly. For example, `mod_vlan_vid` adds a tag only to a frame that has none.
-    ovs-vswitchd gives flows that were added in OpenFlow 1.0 the flag `reset_counts`.
+    Later versions cannot express some 1.0 actions exactly. For example, `mod_vlan_vid` adds a tag only to a frame that
+    has none. ovs-vswitchd gives flows that were added in OpenFlow 1.0 the flag `reset_counts`.
     """
     candidates = {line for line in lines if "reset_counts" in line} if version > OF10 else set()
     try:
@@ -152,9 +168,11 @@ def _originals(rundir: str, bridge: str, lines: list[str], version: int) -> dict
 
 
 def _pushing_vlans(dump: str) -> Iterator[object]:
-    """The (table, priority, match) of each flow in the output of `bridge/dump-flows` that really has a `push_vlan` action.
+    """The (table, priority, match) of each flow in the output of `bridge/dump-flows` that really has a `push_vlan`
+    action.
 
-    An OpenFlow dump cannot tell: it shows `push_vlan,mod_vlan_vid` of version 1.1 exactly like `mod_vlan_vid` of version 1.0.
+    An OpenFlow dump cannot tell: it shows `push_vlan,mod_vlan_vid` of version 1.1 exactly like `mod_vlan_vid` of
+    version 1.0.
     """
     for line in dump.splitlines():
         head, _, actions = line.partition("actions=")
@@ -169,20 +187,24 @@ def _identity(line: str) -> object:
 
 
 def _converted(original: str, printer: FlowPrinter, version: int) -> Iterator[tuple[str, str]]:
-    """Yield pairs of (how OpenFlow `version` would dump this flow, its OpenFlow 1.0 line). A 1.0 dump shows no flags, so there is one
-    pair with `send_flow_rem` and one without.
+    """Yield pairs of (how OpenFlow `version` would dump this flow, its OpenFlow 1.0 line).
+
+    A 1.0 dump shows no flags, so there is one pair with `send_flow_rem` and one without.
     """
     with suppress(*_BAD_LINE):
         mod = _parse_flow(original)
-        flow = of.FlowStats(mod.match, mod.actions, mod.table, mod.priority, mod.cookie, 0, 0, mod.idle_timeout, mod.hard_timeout)
+        flow = of.FlowStats(
+            mod.match, mod.actions, mod.table, mod.priority, mod.cookie, 0, 0, mod.idle_timeout, mod.hard_timeout
+        )
         for flag, word in ((0, ""), (of.FlowFlag.SEND_FLOW_REM, "send_flow_rem ")):
             reply = of.FlowStatsReply((replace(flow, flags=of.FlowFlag.RESET_COUNTS | flag),))
             yield printer.lines(encode(reply, version, 0)).strip(), word + original
 
 
 def restore(rundir: str, directory: Path) -> list[str]:
-    """Replace the flows, groups, meters and TLV tables of the saved bridges that still exist. Returns a line for each entry that could
-    not be restored.
+    """Replace the flows, groups, meters and TLV tables of the saved bridges that still exist.
+
+    Returns a line for each entry that could not be restored.
     """
     bridges = sorted(path.stem for path in directory.glob("*.flows"))
     return [f"{bridge}: {problem}" for bridge in bridges for problem in _restore_bridge(rundir, bridge, directory)]
@@ -211,7 +233,9 @@ def _lines(file: Path) -> list[str]:
 
 
 def _connect(rundir: str, bridge: str, versions: Sequence[int] = VERSIONS) -> OpenFlowClient | None:
-    """An OpenFlow session in the highest of these versions that the bridge supports; None if nothing listens on its management socket."""
+    """An OpenFlow session in the highest of these versions that the bridge supports; None if nothing listens on its
+    management socket.
+    """
     try:
         stream = dial(f"unix:{os.path.join(rundir, bridge)}.mgmt", default_port=0)
     except ConnectError:
@@ -231,8 +255,9 @@ def _clear(client: OpenFlowClient) -> None:
 
 
 def _send_messages(client: OpenFlowClient, file: Path, lines: list[str]) -> list[str]:
-    """Send the flows from their saved messages. Returns the lines that must be sent as text: the refused ones, or all if the file is
-    missing or does not fit.
+    """Send the flows from their saved messages.
+
+    Returns the lines that must be sent as text: the refused ones, or all if the file is missing or does not fit.
     """
     try:
         content = file.read_bytes()
@@ -253,7 +278,10 @@ def _send_messages(client: OpenFlowClient, file: Path, lines: list[str]) -> list
 
 
 def _send(client: OpenFlowClient, lines: list[str], parse: Callable[[str], Message]) -> Iterator[str]:
-    """Send each line as its own message, so that a refused line does not affect the others. Yields the refused lines with the reasons."""
+    """Send each line as its own message, so that a refused line does not affect the others.
+
+    Yields the refused lines with the reasons.
+    """
     for start in range(0, len(lines), BATCH):
         sent = {}
         messages = []
@@ -281,7 +309,10 @@ def _dump_meters(client: OpenFlowClient) -> Iterator[str]:
 
 
 def _dump_groups(client: OpenFlowClient) -> Iterator[str]:
-    """The lines that restore the groups. All groups are first added without buckets, because they may refer to each other."""
+    """The lines that restore the groups.
+
+    All groups are first added without buckets, because they may refer to each other.
+    """
     groups = [group for reply in client.ask(of.GroupDescRequest(), of.GroupDescReply) for group in reply.groups]
     yield from (f"{_ADD_OR_MODIFY}group_id={group.group_id},type=all" for group in groups)
     yield from (_ADD_OR_MODIFY + _text(client, of.GroupDescReply((group,))) for group in groups)
@@ -297,8 +328,8 @@ def _flow_replies(client: OpenFlowClient) -> Iterator[bytes]:
 def _flow_lines(replies: Iterable[bytes], version: int) -> Iterator[str]:
     printer = FlowPrinter(version, None, stats=False)
     for data in replies:
-        # Drop `check_overlap`. On restore, it would make ovs-vswitchd refuse this flow if an overlapping flow, originally added later,
-        # is restored first.
+        # Drop `check_overlap`. On restore, it would make ovs-vswitchd refuse this flow if an overlapping flow,
+        # originally added later, is restored first.
         yield from map(str.strip, printer.lines(data).replace(" check_overlap ", " ").splitlines())
 
 
@@ -315,8 +346,11 @@ def _text(client: OpenFlowClient, reply: Message) -> str:
 _PARTS: dict[str, tuple[Callable[[OpenFlowClient], Iterator[str]], Callable[[str], Message]]] = {
     "tlv": (_dump_tlv, lambda line: of.TlvTableMod(of.TlvCommand.ADD, parse_mappings(line))),
     "meters": (_dump_meters, parse_meter),
-    "groups": (_dump_groups, lambda line: parse_group(line.removeprefix(_ADD_OR_MODIFY), of.GroupCommand.ADD_OR_MODIFY)[0]),
+    "groups": (
+        _dump_groups,
+        lambda line: parse_group(line.removeprefix(_ADD_OR_MODIFY), of.GroupCommand.ADD_OR_MODIFY)[0],
+    ),
 }
-"""For each file suffix, the functions that dump and parse its lines, in restore order. The flows come last, because they
-refer to these entries.
+"""For each file suffix, the functions that dump and parse its lines, in restore order. The flows come last, because
+they refer to these entries.
 """

@@ -13,7 +13,15 @@ from collections.abc import Callable, Container, Iterable, Iterator
 
 from pyovn.cli.services.daemon import Daemon
 from pyovn.cli.services.units import WATCHDOG_S
-from pyovn.core.management import CHASSIS_FAILED, CHASSIS_READY, CHASSIS_STATUS, EXPIRING, LEFT_OUT, REMOTE_ERRORS, REVOCATION_FILE
+from pyovn.core.management import (
+    CHASSIS_FAILED,
+    CHASSIS_READY,
+    CHASSIS_STATUS,
+    EXPIRING,
+    LEFT_OUT,
+    REMOTE_ERRORS,
+    REVOCATION_FILE,
+)
 from pyovn.core.paths import lock_file_of
 from pyovn.programs.client.blocking import CallError, ConnectError, connect
 from pyovn.programs.services.commands import ServiceError, output_of, program, run, spawn
@@ -48,7 +56,10 @@ def pid_of(daemon: Daemon) -> int:
 
 
 def hand_over(user: str, *paths: str) -> None:
-    """Make `user` the owner of those `paths` that exist. Symbolic links are not followed, because that user may have created them."""
+    """Make `user` the owner of those `paths` that exist.
+
+    Symbolic links are not followed, because that user may have created them.
+    """
     if not user:
         return
     try:
@@ -99,7 +110,9 @@ class Preloaded:
 
 
 def _pass_on_watchdog() -> None:
-    """Let the daemon, not this process, own the watchdog. systemd does not pass the watchdog's interval to a reload, so supply it."""
+    """Let the daemon, not this process, own the watchdog. systemd does not pass the watchdog's interval to a reload, so
+    supply it.
+    """
     os.environ.pop("WATCHDOG_PID", None)
     os.environ.setdefault("WATCHDOG_USEC", str(WATCHDOG_S * 1_000_000))
 
@@ -141,7 +154,9 @@ def _umask(text: str) -> int:
 
 
 def _complete(daemon: Daemon, say: Callable[[str], object]) -> None:
-    """Run the start-up steps that need a running daemon: upgrading a cluster's schema, and initializing the database."""
+    """Run the start-up steps that need a running daemon: upgrading a cluster's schema, and initializing the
+    database.
+    """
     if daemon.file and daemon.file.upgrade_at:
         upgrade_cluster(daemon.file, say)
     if daemon.init:
@@ -201,7 +216,10 @@ def _priority(nice: str) -> Iterator[None]:
 
 
 def answers(daemon: Daemon, *words: str) -> bool:
-    """Send a unixctl command to a daemon; returns False only if it times out. Other failures do not indicate a hang, and are ignored."""
+    """Send a unixctl command to a daemon; returns False only if it times out.
+
+    Other failures do not indicate a hang, and are ignored.
+    """
     try:
         ask(daemon, *words, patience_s=LISTEN_S)
     except ServiceError as error:
@@ -210,7 +228,10 @@ def answers(daemon: Daemon, *words: str) -> bool:
 
 
 def stop(daemon: Daemon, say: Callable[[str], object], *words: str, is_hung: bool = False) -> None:
-    """Stop a daemon with its `exit` command, with `words` as arguments. If it hangs or does not exit, send SIGTERM and then SIGKILL."""
+    """Stop a daemon with its `exit` command, with `words` as arguments.
+
+    If it hangs or does not exit, send SIGTERM and then SIGKILL.
+    """
     pid = pid_of(daemon)
     if not pid:
         return
@@ -239,7 +260,9 @@ def has_ended(pid: int, patience_s: float) -> bool:
 
 
 def status(daemon: Daemon) -> tuple[bool, str]:
-    """Whether a daemon runs, and lines about it: its current problems or, if it does not run, the last error in its log."""
+    """Whether a daemon runs, and lines about it: its current problems or, if it does not run, the last error in its
+    log.
+    """
     if pid := pid_of(daemon):
         return True, "\n  ".join((f"{daemon.name} is running with pid {pid}", *_troubles(daemon)))
     stale = f"; its pid file {daemon.pidfile} is left over" if os.path.exists(daemon.pidfile) else ""
@@ -291,11 +314,18 @@ def revocation_faults(server: Daemon) -> list[str]:
 
 def _unreached(daemon: Daemon, known: Container[str]) -> list[str]:
     """The databases that a daemon is not connected to; `known` has the management commands that it supports."""
-    return [database for database, command in daemon.peers if command in known and ask(daemon, command).strip() != "connected"]
+    return [
+        database
+        for database, command in daemon.peers
+        if command in known and ask(daemon, command).strip() != "connected"
+    ]
 
 
 def await_connections(daemons: Iterable[Daemon]) -> None:
-    """Give daemons time to connect to their databases. `status` reports those that have not connected, or do not answer."""
+    """Give daemons time to connect to their databases.
+
+    `status` reports those that have not connected, or do not answer.
+    """
     ends = time.monotonic() + CONNECT_S
     for daemon in daemons:
         with contextlib.suppress(ServiceError):

@@ -1,4 +1,6 @@
-"""Queries and configures the central node's running database servers, for the `ovn-ctl` commands about certificates and hosts."""
+"""Queries and configures the central node's running database servers, for the `ovn-ctl` commands about certificates and
+hosts.
+"""
 
 from __future__ import annotations
 
@@ -72,7 +74,9 @@ class Database:
 
     @cached_property
     def members(self) -> list[str]:
-        """The Raft addresses of the cluster's members, such as `tcp:192.0.2.1:6644`, with this server's first; empty without a cluster."""
+        """The Raft addresses of the cluster's members, such as `tcp:192.0.2.1:6644`, with this server's first; empty
+        without a cluster.
+        """
         try:
             status = parse_cluster_status(service.ask(self.server, "cluster/status", self.schema))
         except service.NoAnswer:
@@ -92,18 +96,24 @@ class Southbound(Database):
 
     def tls_listeners(self, role: str) -> list[str]:
         """The targets with TLS and this RBAC role."""
-        return sorted(target for target, its in self.rows("Connection", "target,role") if target.startswith("pssl:") and its == role)
+        return sorted(
+            target
+            for target, its in self.rows("Connection", "target,role")
+            if target.startswith("pssl:") and its == role
+        )
 
     def listening_port(self, listeners: list[str], address: str) -> int:
-        """The port of the first of `listeners` that accepts connections to `address`, and to `--db-sb-port` if that is given; 0 if none
-        does.
+        """The port of the first of `listeners` that accepts connections to `address`, and to `--db-sb-port` if that is
+        given; 0 if none does.
         """
         wanted = number_of(self.settings, "db-sb-port", 65535) if "db-sb-port" in self.settings.given else 0
         return next((port for port in _ports_at(address, listeners) if wanted in (0, port)), 0)
 
     def unserved(self, remotes: str, address: str) -> list[str]:
-        """The TLS remotes among `remotes` that should lead to this database, but that none of its listeners accepts. A cluster's members
-        share the listeners, so there any remote should. Otherwise only one with this node's `address` should; others may be relays.
+        """The TLS remotes among `remotes` that should lead to this database, but that none of its listeners accepts.
+
+        A cluster's members share the listeners, so there any remote should. Otherwise only one with this node's
+        `address` should; others may be relays.
         """
         listeners = [*self.tls_listeners(ROLE), *self.tls_listeners("")]
         unserved = []
@@ -116,8 +126,10 @@ class Southbound(Database):
         return unserved
 
     def _address_to_bind(self, address: str, listeners: list[str]) -> str:
-        """The address of a new listener for connections to `address`. It is `address` itself if that was given, or if one of the existing
-        `listeners` is restricted to it. Otherwise it is the wildcard address of its IP version.
+        """The address of a new listener for connections to `address`.
+
+        It is `address` itself if that was given, or if one of the existing `listeners` is restricted to it. Otherwise
+        it is the wildcard address of its IP version.
         """
         if "db-sb-addr" in self.settings.given or address in map(bound_address, listeners):
             return address
@@ -137,8 +149,9 @@ class Southbound(Database):
         raise ServiceError(f"{failure}; hosts need a port with TLS and RBAC, so choose another by --db-sb-port")
 
     def tls_files(self, authorities: Authorities) -> list[str]:
-        """The paths of the server's key, certificate and CA certificate; empty without TLS. Raises if they belong to other CAs than
-        `authorities`.
+        """The paths of the server's key, certificate and CA certificate; empty without TLS.
+
+        Raises if they belong to other CAs than `authorities`.
         """
         for files in self.rows("SSL", "private_key,certificate,ca_cert"):
             own = authorities.ca_cert(HOSTS)
@@ -153,8 +166,9 @@ class Southbound(Database):
 
     @keys.readable_by_all()
     def enable_tls(self, authorities: Authorities) -> tuple[str, str]:
-        """Enable TLS on the server, creating the CAs, key and certificate if they are missing. Returns the paths of the key and
-        certificate.
+        """Enable TLS on the server, creating the CAs, key and certificate if they are missing.
+
+        Returns the paths of the key and certificate.
         """
         files = self.tls_files(authorities)
         for kind in (CENTRAL, HOSTS):
@@ -185,16 +199,23 @@ class Southbound(Database):
                 return socket.create_connection((address, port), TIMEOUT_S).close()
             except ConnectionError:
                 time.sleep(service.STEP_S)
-        raise ServiceError(f"the southbound database does not listen at {target}; `ovn-ctl status_sb_ovsdb` may say why")
+        raise ServiceError(
+            f"the southbound database does not listen at {target}; `ovn-ctl status_sb_ovsdb` may say why"
+        )
 
     def revocation_gap(self, authorities: Authorities) -> str:
         """The reason why the server would still accept a revoked certificate; empty if it rejects them."""
         if REVOCATION_FILE not in service.ask(self.server, "list-commands").split():
             return (
-                "this southbound server ignores revocations, because it is Open vSwitch's or that of an earlier release."
-                ' To exclude a host, replace the hosts\' CA: see "Excluding a host from the upstream server" in the guide to TLS'
+                "this southbound server ignores revocations, because it is Open vSwitch's or that of an "
+                "earlier release."
+                ' To exclude a host, replace the hosts\' CA: see "Excluding a host from the upstream server" in '
+                "the guide to TLS"
             )
         file = service.ask(self.server, REVOCATION_FILE).strip()
         if file and os.path.realpath(file) != os.path.realpath(authorities.revocation_file):
-            return f"the southbound server reads revocations from {file}; make that a link to {authorities.revocation_file}"
+            return (
+                f"the southbound server reads revocations from {file}; "
+                f"make that a link to {authorities.revocation_file}"
+            )
         return ""

@@ -1,8 +1,9 @@
 """Keeps a gateway on standby from the restart of its ovs-vswitchd until a new ovn-controller has installed its flows.
 
-Otherwise it would take its routers back between the two restarts of an upgrade, and then serve them without a controller.
-The switch carries out the standby (`bfd/standby`). It ends it by itself after a time limit, or when another gateway fails, so no
-command here has to complete. Nothing depends on the release of the old daemons, or on the daemons of other hosts.
+Otherwise it would take its routers back between the two restarts of an upgrade, and then serve them without a
+controller. The switch carries out the standby (`bfd/standby`). It ends it by itself after a time limit, or when another
+gateway fails, so no command here has to complete. Nothing depends on the release of the old daemons, or on the daemons
+of other hosts.
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ class Handover(NamedTuple):
 
 
 def plan(db_sock: str) -> Handover | None:
-    """The handover, if this host is a gateway and each of its HA chassis groups has a healthy standby. Call it while the switch runs."""
+    """The handover, if this host is a gateway and each of its HA chassis groups has a healthy standby.
+
+    Call it while the switch runs.
+    """
     reach_packages()
     from pyovn.programs.services.gateways import CannotCheck, Gateways
 
@@ -68,19 +72,26 @@ def load(directory: Path) -> Handover | None:
 
 
 def begin(switch: Daemon, handover: Handover | None) -> Handover | None:
-    """Put the switch on standby, if there is a handover. Returns it, unless the switch refuses: it may be upstream's, or lack a tunnel."""
+    """Put the switch on standby, if there is a handover.
+
+    Returns it, unless the switch refuses: it may be upstream's, or lack a tunnel.
+    """
     return handover if handover and _ask(switch, str(UNTIL_RESTART_S), *handover.interfaces) else None
 
 
 def confirm(switch: Daemon, handover: Handover, db_sock: str) -> None:
-    """End the standby unless other gateways really claim the ports. BFD does not show whether their ovn-controller works."""
+    """End the standby unless other gateways really claim the ports.
+
+    BFD does not show whether their ovn-controller works.
+    """
     reach_packages()
     from pyovn.programs.services.gateways import CannotCheck, Gateways
 
     with suppress(CannotCheck):
         gateways = Gateways(db_sock)
         if _await(lambda: gateways.are_bound_elsewhere(handover.ports), TAKEOVER_S):
-            # If the old ovn-controller were stopped now, two gateways would have the routers' flows until the new one has started.
+            # If the old ovn-controller were stopped now, two gateways would have the routers' flows until the new one
+            # has started.
             with suppress(CannotCheck):
                 _await(lambda: _has_followed(gateways.ask_controller), RELEASE_S)
             say(f"This gateway stays on standby until ovn-controller has restarted, or for {UNTIL_RESTART_S} s.")
@@ -99,7 +110,9 @@ def _has_followed(ask: Callable[[str], str]) -> bool:
 
 @contextmanager
 def until_ready(switch: Daemon, controller: Daemon) -> Iterator[None]:
-    """If the gateway is on standby, keep it so while the block starts ovn-controller, and then until that has installed its flows."""
+    """If the gateway is on standby, keep it so while the block starts ovn-controller, and then until that has installed
+    its flows.
+    """
     is_on_standby = _ask(switch, str(UNTIL_READY_S))
     yield
     if not is_on_standby or not _ask(switch):
@@ -114,7 +127,8 @@ def until_ready(switch: Daemon, controller: Daemon) -> Iterator[None]:
         except service.NoAnswer:
             return False
 
-    # Upstream's ovn-controller lacks the command, and one that has crashed does not answer. The time limit then ends the standby.
+    # Upstream's ovn-controller lacks the command, and one that has crashed does not answer. The time limit then ends
+    # the standby.
     with suppress(ServiceError):
         if _await(is_ready, UNTIL_READY_S):
             _ask(switch, "0")

@@ -32,7 +32,9 @@ def _problem_of(program: str) -> str:
     """The reason why a program's code cannot be loaded; empty if it can."""
     command = [sys.executable, "-P", "-m", __name__, program]
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=LOAD_LIMIT_S, check=False)
+        done = subprocess.run(
+            command, stdin=subprocess.DEVNULL, capture_output=True, text=True, timeout=LOAD_LIMIT_S, check=False
+        )
     except subprocess.TimeoutExpired:
         return f"its code did not load within {LOAD_LIMIT_S:.0f} s"
     except OSError as error:

@@ -1,4 +1,6 @@
-"""Keeps a daemon under one supervisor: where systemd runs pyovn's units, ovn-ctl and ovs-ctl start and stop daemons through them."""
+"""Keeps a daemon under one supervisor: where systemd runs pyovn's units, ovn-ctl and ovs-ctl start and stop daemons
+through them.
+"""
 
 from __future__ import annotations
 
@@ -21,25 +23,39 @@ from pyovn.runtime import pki
 UNIT_FOLDER = "/etc/systemd/system"
 PACKAGED_UNITS = "/lib/systemd/system"
 ALONE = "--job-mode=ignore-dependencies"
-"""The systemctl option that starts or stops only the named unit. Without it, systemd would also start the wanted units, and so take
-over daemons that the command does not name. And if the command itself runs in another unit, an ordering between the two units would
-deadlock.
+"""The systemctl option that starts or stops only the named unit. Without it, systemd would also start the wanted units,
+and so take over daemons that the command does not name. And if the command itself runs in another unit, an ordering
+between the two units would deadlock.
 """
 NOT_FOR_DAEMONS = frozenset((
-    "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "monitor", "enable", "encap-ip", "encap-type", "timeout", "system-id",
-    "system-type", "system-version", "external-id", "record-hostname", "full-hostname", "delete-bridges", "delete-transient-ports",
+    "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "monitor", "enable", "encap-ip", "encap-type", "timeout",
+    "system-id", "system-type", "system-version", "external-id", "record-hostname", "full-hostname", "delete-bridges",
+    "delete-transient-ports",
 ))  # fmt: skip
-"""Options that select daemons, or that ovn-ctl and ovs-ctl act on themselves. They are not passed to the daemon, so a unit's options
-file need not have them.
+"""Options that select daemons, or that ovn-ctl and ovs-ctl act on themselves. They are not passed to the daemon, so a
+unit's options file need not have them.
 """
-ONLY_FOR_THE_UNIT = frozenset((
-    "ovn-manage-ovsdb", "ovsdb-server", "ovs-vswitchd", "supervised", "enable", "external-id", "delete-bridges", "delete-transient-ports",
-))  # fmt: skip
-"""Options that a command does not take from a unit's options file, because they select daemons or change the switch's database."""
+ONLY_FOR_THE_UNIT = frozenset(
+    (
+        "ovn-manage-ovsdb",
+        "ovsdb-server",
+        "ovs-vswitchd",
+        "supervised",
+        "enable",
+        "external-id",
+        "delete-bridges",
+        "delete-transient-ports",
+    )
+)
+"""Options that a command does not take from a unit's options file, because they select daemons or change the switch's
+database.
+"""
 DATABASE_PATH = re.compile(r"db-(file|sock|[ns]b-(file|sock|ctrl-sock|pidfile))")
 """The options that say where a database and its server are."""
 FILE_OPTION = re.compile(r".*-(file|schema|logfile|ssl-(key|cert|ca-cert|bootstrap-ca-cert))")
-"""The options that name a file, relative to the working directory. Sockets and pid files are relative to the run directory instead."""
+"""The options that name a file, relative to the working directory. Sockets and pid files are relative to the run
+directory instead.
+"""
 
 
 def is_running() -> bool:
@@ -70,15 +86,19 @@ def _is_ours(unit: Path) -> bool:
 
 
 def _unit_for(daemon: Daemon, settings: Settings) -> str:
-    """The name of pyovn's systemd unit for a daemon. Empty if no such unit is installed, if the daemon has a pid file of its own
-    outside the default run directory, or if a unit itself runs this command.
+    """The name of pyovn's systemd unit for a daemon.
+
+    Empty if no such unit is installed, if the daemon has a pid file of its own outside the default run directory, or if
+    a unit itself runs this command.
     """
     unit = next((name for name, member in MEMBERS.items() if member.daemon == daemon.name), "")
     if not unit or settings["supervised"] or not is_running():
         return ""
     rundirs = {os.path.realpath(paths({}).rundir) for paths in (ovn_paths, ovs_paths)}
     is_standard = os.path.realpath(os.path.dirname(daemon.pidfile)) in rundirs
-    is_of_unit = is_standard or any(word.endswith(f"-pidfile={daemon.pidfile}") for word in _options_of(MEMBERS[unit].group))
+    is_of_unit = is_standard or any(
+        word.endswith(f"-pidfile={daemon.pidfile}") for word in _options_of(MEMBERS[unit].group)
+    )
     return unit if is_of_unit and _is_ours(Path(_show(unit, "FragmentPath"))) else ""
 
 
@@ -90,17 +110,26 @@ def supervising_unit(daemon: Daemon, settings: Settings) -> str:
 
 
 def with_unit_options(daemon: Daemon, settings: Settings, *, only_paths: bool = False) -> Settings:
-    """A command line, completed by the options of the daemon's unit, unless the unit's group is both disabled and inactive. With
-    `only_paths`, the unit only supplies the defaults for the paths of databases.
+    """A command line, completed by the options of the daemon's unit, unless the unit's group is both disabled and
+    inactive. With `only_paths`, the unit only supplies the defaults for the paths of databases.
     """
     if not (unit := _unit_for(daemon, settings)):
         return settings
     group = MEMBERS[unit].group
-    if not _options_of(group) or (_show(group, "UnitFileState") == "disabled" and _show(group, "ActiveState") != "active"):
+    if not _options_of(group) or (
+        _show(group, "UnitFileState") == "disabled" and _show(group, "ActiveState") != "active"
+    ):
         return settings
     own = _unit_settings(unit, settings)
-    added = {name: values for name, values in own.given.items() if name not in settings.given and name not in ONLY_FOR_THE_UNIT}
-    options = {**settings.options, **{name: own[name] for name in added if not only_paths or DATABASE_PATH.fullmatch(name)}}
+    added = {
+        name: values
+        for name, values in own.given.items()
+        if name not in settings.given and name not in ONLY_FOR_THE_UNIT
+    }
+    options = {
+        **settings.options,
+        **{name: own[name] for name in added if not only_paths or DATABASE_PATH.fullmatch(name)},
+    }
     if only_paths:
         return replace(settings, options=options)
     return replace(settings, options=options, given={**added, **settings.given}, extra=settings.extra or own.extra)
@@ -120,13 +149,21 @@ def _options_of(group: str) -> list[str]:
 
 
 def _check_options_file(group: str) -> None:
-    """Refuse an options file that systemd would misread. With a comment appended to its path, a database would start empty."""
+    """Refuse an options file that systemd would misread.
+
+    With a comment appended to its path, a database would start empty.
+    """
     if has_appended_comment(_options_text(group), group):
-        raise ServiceError(f"{options_file(group)}: move the comment to a line of its own, or systemd appends it to the last option")
+        raise ServiceError(
+            f"{options_file(group)}: move the comment to a line of its own, or systemd appends it to the last option"
+        )
 
 
 def checked_for_unit(settings: Settings) -> Settings:
-    """Check a command line that a unit has built from its options file. Returns it without the words that are not options."""
+    """Check a command line that a unit has built from its options file.
+
+    Returns it without the words that are not options.
+    """
     group = next((member.group for member in MEMBERS.values() if member.daemon == settings["supervised"]), "")
     if not group or not settings.words:
         return settings
@@ -151,13 +188,22 @@ def _unit_settings(unit: str, settings: Settings) -> Settings:
 def _lacking_options(unit: str, settings: Settings) -> list[str]:
     """The command line's options that affect the daemon but are missing from its unit's options file."""
     own = _unit_settings(unit, settings)
-    differing = (name for name in settings.given if name not in NOT_FOR_DAEMONS and settings[name] not in own.given.get(name, ())[-1:])
-    return [*(f"--{name}={settings[name]}" for name in differing), *(word for word in settings.extra if word not in own.extra)]
+    differing = (
+        name
+        for name in settings.given
+        if name not in NOT_FOR_DAEMONS and settings[name] not in own.given.get(name, ())[-1:]
+    )
+    return [
+        *(f"--{name}={settings[name]}" for name in differing),
+        *(word for word in settings.extra if word not in own.extra),
+    ]
 
 
 def replace_options(daemon: Daemon, settings: Settings, values: Mapping[str, str]) -> bool:
-    """Set options in the options file of a daemon's unit, and remove those whose value is empty. This is done if the unit's group is
-    active or enabled, or the file already has one of the options. Returns whether it was done.
+    """Set options in the options file of a daemon's unit, and remove those whose value is empty.
+
+    This is done if the unit's group is active or enabled, or the file already has one of the options. Returns whether
+    it was done.
     """
     if not (unit := _unit_for(daemon, settings)):
         return False
@@ -172,7 +218,10 @@ def replace_options(daemon: Daemon, settings: Settings, values: Mapping[str, str
 
 
 def _write_options(group: str, options: Sequence[str]) -> None:
-    """Replace the options in a group's options file. A full disk or a power failure leaves either the old or the new file."""
+    """Replace the options in a group's options file.
+
+    A full disk or a power failure leaves either the old or the new file.
+    """
     file = Path(options_file(group))
     text = file.read_text() if file.exists() else ""
     is_private = file.exists() and not file.stat().st_mode & stat.S_IROTH
@@ -188,18 +237,24 @@ def check_restart(daemons: Iterable[Daemon], settings: Settings) -> None:
         _check_options_file(MEMBERS[unit].group)
         if lacking := _lacking_options(unit, settings):
             file = options_file(MEMBERS[unit].group)
-            raise ServiceError(f"systemd runs {daemon.name} with the options in {file}; add {' '.join(lacking)} there, and restart again")
+            raise ServiceError(
+                f"systemd runs {daemon.name} with the options in {file}; "
+                f"add {' '.join(lacking)} there, and restart again"
+            )
 
 
 def start_unit(daemon: Daemon, settings: Settings) -> bool:
-    """Start a stopped daemon through its systemd unit, if the unit's group is active and its options file has the command line's
-    options. Returns whether the daemon now runs in the unit.
+    """Start a stopped daemon through its systemd unit, if the unit's group is active and its options file has the
+    command line's options. Returns whether the daemon now runs in the unit.
     """
     unit = "" if service.pid_of(daemon) else _unit_for(daemon, settings)
     if not unit or _show(MEMBERS[unit].group, "ActiveState") != "active":
         return False
     if lacking := _lacking_options(unit, settings):
-        warn(f"{daemon.name} starts outside systemd, because {options_file(MEMBERS[unit].group)} lacks {' '.join(lacking)}.")
+        warn(
+            f"{daemon.name} starts outside systemd, because {options_file(MEMBERS[unit].group)} lacks "
+            f"{' '.join(lacking)}."
+        )
         # Stop the unit, which would otherwise restart the daemon after a failure.
         stop_unit(unit)
         return False
@@ -213,17 +268,23 @@ def start_unit(daemon: Daemon, settings: Settings) -> bool:
 
 
 def stop_unit(unit: str) -> None:
-    """Stop a unit, and wait for its stop command to end. Otherwise that command could stop a daemon that is started next."""
+    """Stop a unit, and wait for its stop command to end.
+
+    Otherwise that command could stop a daemon that is started next.
+    """
     _systemctl("stop", ALONE, unit)
 
 
 def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> None:
-    """Let systemd start a group's daemons, now and at boot. Daemons that run outside systemd are restarted in their units. If `options` is
-    empty, the group keeps its current options. Otherwise they are replaced, except for `_lasting_options`.
+    """Let systemd start a group's daemons, now and at boot.
+
+    Daemons that run outside systemd are restarted in their units. If `options` is empty, the group keeps its current
+    options. Otherwise they are replaced, except for `_lasting_options`.
     """
     need_systemd()
     folder = Path(UNIT_FOLDER)
-    # Do not write units if the Debian package provides them, because copies in this directory would hide its later versions.
+    # Do not write units if the Debian package provides them, because copies in this directory would hide its later
+    # versions.
     if (folder / f"{group}.service").exists() or not _is_ours(Path(PACKAGED_UNITS, f"{group}.service")):
         install_units(folder)
     if options:
@@ -240,8 +301,10 @@ def enable(group: str, options: Sequence[str], daemons: Sequence[Daemon]) -> Non
 
 
 def _lasting_options(group: str, new: Sequence[str]) -> list[str]:
-    """The options of a group that stay unless `new` sets them. Without its path, a server would start with an empty database. The
-    switch keeps all its options, because ovn-ctl cannot repeat those of ovs-ctl.
+    """The options of a group that stay unless `new` sets them.
+
+    Without its path, a server would start with an empty database. The switch keeps all its options, because ovn-ctl
+    cannot repeat those of ovs-ctl.
     """
 
     def name_of(word: str) -> str:
@@ -254,7 +317,11 @@ def _lasting_options(group: str, new: Sequence[str]) -> list[str]:
 def _arguments(daemon: Daemon) -> set[str]:
     """The options with values that a running daemon was started with."""
     try:
-        return {word for word in Path(f"/proc/{service.pid_of(daemon)}/cmdline").read_text().replace("\0", " ").split() if "=" in word}
+        return {
+            word
+            for word in Path(f"/proc/{service.pid_of(daemon)}/cmdline").read_text().replace("\0", " ").split()
+            if "=" in word
+        }
     except OSError:
         return set()
 

@@ -10,14 +10,18 @@ from pyovn.programs.services.commands import ServiceError
 
 LOOPBACK = "127.0.0.1"
 ANY_OTHER_HOSTS = ("198.51.100.1", "2001:db8::1")
-"""Addresses reserved for documentation. No specific route matches them, so a route look-up finds the default route of each IP version."""
+"""Addresses reserved for documentation. No specific route matches them, so a route look-up finds the default route of
+each IP version.
+"""
 
 
 def check_options(remotes: str, addresses: str, types: str) -> None:
     """Refuse values with which the host could not join. Each is a list separated by commas, and may be empty."""
     for remote in _listed(remotes):
         if not _is_remote(remote):
-            raise ServiceError(f"{remote} is not a remote such as tcp:IP:PORT, ssl:IP:PORT, ssl:[IPV6]:PORT or unix:FILE")
+            raise ServiceError(
+                f"{remote} is not a remote such as tcp:IP:PORT, ssl:IP:PORT, ssl:[IPV6]:PORT or unix:FILE"
+            )
     for address in _listed(addresses):
         if "/" in address or parse_ip(address) is None:
             raise ServiceError(f"--encap-ip: {address} is not an IP address")
@@ -85,10 +89,10 @@ def default_address() -> str:
 def choose_endpoint(remotes: str, stored_remotes: str = "", stored_endpoint: str = "") -> str:
     """Choose the tunnel endpoint.
 
-    The stored endpoint stays, because tunnels may have a network of their own. It is replaced only if the host moves to other remotes, and
-    the endpoint is the loopback address or no longer one of the host's. A new endpoint is the source address with which this host reaches
-    the southbound database. If the database is on this machine, it is the source address of the default route or, without one, the
-    loopback address.
+    The stored endpoint stays, because tunnels may have a network of their own. It is replaced only if the host moves to
+    other remotes, and the endpoint is the loopback address or no longer one of the host's. A new endpoint is the source
+    address with which this host reaches the southbound database. If the database is on this machine, it is the source
+    address of the default route or, without one, the loopback address.
     """
     is_usable = stored_endpoint != LOOPBACK and all(map(is_own, _listed(stored_endpoint)))
     if stored_endpoint and (is_usable or stored_remotes in ("", remotes)):

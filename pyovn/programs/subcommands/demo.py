@@ -1,4 +1,6 @@
-"""`pyovn demo`: checks the bundled tutorials on hosts that are simulated in this process, and then shows a network at work."""
+"""`pyovn demo`: checks the bundled tutorials on hosts that are simulated in this process, and then shows a network at
+work.
+"""
 
 from __future__ import annotations
 

@@ -22,7 +22,16 @@ from pyovn.schemas import nb, sb
 
 def usage() -> str:
     lines = [f"  {shown(option):28}{option.help}" for option in (*OPTIONS, *TLS, *COMMON[:1])]
-    return "\n".join([f"usage: {NAME} [OPTIONS] [{'|'.join(PARTS)}]", "", "Draws the logical network, the hosts, or both.", "", *lines, ""])
+    return "\n".join(
+        [
+            f"usage: {NAME} [OPTIONS] [{'|'.join(PARTS)}]",
+            "",
+            "Draws the logical network, the hosts, or both.",
+            "",
+            *lines,
+            "",
+        ]
+    )
 
 
 def main(words: Sequence[str]) -> int:

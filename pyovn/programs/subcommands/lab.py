@@ -1,5 +1,6 @@
-"""`pyovn lab`: opens an interactive prompt, or runs the commands of tutorial pages. The network is simulated in this process, or built
-from real daemons in Linux namespaces.
+"""`pyovn lab`: opens an interactive prompt, or runs the commands of tutorial pages.
+
+The network is simulated in this process, or built from real daemons in Linux namespaces.
 """
 
 from __future__ import annotations
@@ -19,7 +20,8 @@ OPTIONS = (
     Option("quiet", short="q"), Option("json"), Option("command", "required", "c"), Option("example", "optional"),
     Option("real", "optional"), Option("yes", short="y"), Option("help", short="h"),
     *(Option(name, "required") for name in ("nb", "sb", "outside", "private-key", "certificate", "ca-cert")),
-    *(Option(name, "required") for name in ("serve", "at", "timeout", "srcdir")), Option("detach"), Option("tcp"), Option("stop"),
+    *(Option(name, "required") for name in ("serve", "at", "timeout", "srcdir")), Option("detach"), Option("tcp"),
+    Option("stop"),
 )  # fmt: skip
 NEEDS = {"sb": "nb", "outside": "nb", "detach": "serve", "tcp": "serve", "stop": "at", "timeout": "at"}
 """The options that have no meaning without another one."""
@@ -58,11 +60,14 @@ usage: pyovn lab [OPTION...]                      a prompt on a small network in
 
 The exit status is that of the last line. With pages, it is 0 if every command ran
 and printed the page's output. Additional columns in the output are allowed.
-"""
+"""  # noqa: E501
 
 
 def main(words: Sequence[str], pages: Sequence[str] = ()) -> int:
-    """Run the command line `pyovn lab WORDS…`; returns the exit status. If it names no file, the tutorial `pages` are run."""
+    """Run the command line `pyovn lab WORDS…`; returns the exit status.
+
+    If it names no file, the tutorial `pages` are run.
+    """
     prepare()
     try:
         options = parse_options(words, OPTIONS)
@@ -73,7 +78,8 @@ def main(words: Sequence[str], pages: Sequence[str] = ()) -> int:
         return refuse("interrupted", 130)
 
 
-# The functions below import their modules late, because `--at` would otherwise spend most of its time on loading the lab.
+# The functions below import their modules late, because `--at` would otherwise spend most of its time on loading the
+# lab.
 
 
 def _run(options: Options, files: Sequence[str]) -> int:

@@ -1,4 +1,7 @@
-"""`pyovn lab --at=DIR`: the prompt of a lab that another process serves. It does not import the lab, so that it starts quickly."""
+"""`pyovn lab --at=DIR`: the prompt of a lab that another process serves.
+
+It does not import the lab, so that it starts quickly.
+"""
 
 from __future__ import annotations
 

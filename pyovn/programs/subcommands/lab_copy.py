@@ -52,9 +52,15 @@ def _copy(call: QuestionRun) -> CloudCopy:
     found = catalog.load_southbound(zone)
     southbound = None if found is None else rows_without_flows(found[0])
     if southbound is None:
-        call.note("without a southbound database, the VMs' hosts come from requested-chassis or are invented; add --sb for the real ones")
+        call.note(
+            "without a southbound database, the VMs' hosts come from requested-chassis or are invented; "
+            "add --sb for the real ones"
+        )
     if release := newer_release_in([fetch_in(northbound)]):
         call.note(f"the databases are of {release}, and the copy lacks the features that OVN 26.03 does not have")
     if fork := fork_of(northbound):
-        call.note(f"{fork} patches ovn-northd, and the copy compiles the flows by upstream's rules, so packets may fare differently")
+        call.note(
+            f"{fork} patches ovn-northd, and the copy compiles the flows by upstream's rules, so packets may "
+            "fare differently"
+        )
     return copy_cloud(rows_without_flows(northbound), southbound, call.outside(), progress)

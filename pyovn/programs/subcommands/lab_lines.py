@@ -1,5 +1,6 @@
-"""Reads the lines of a lab's prompt from a terminal, `-c` or the standard input, and prints their results. The lab may be in this process
-or in another one.
+"""Reads the lines of a lab's prompt from a terminal, `-c` or the standard input, and prints their results.
+
+The lab may be in this process or in another one.
 """
 
 from __future__ import annotations

@@ -1,5 +1,6 @@
-"""The `map` command of the lab's prompt. A web server in its own thread shows copies of the lab's databases, which are refreshed after
-each command line.
+"""The `map` command of the lab's prompt.
+
+A web server in its own thread shows copies of the lab's databases, which are refreshed after each command line.
 """
 
 from __future__ import annotations
@@ -24,7 +25,10 @@ from pyovn.schemas import nb, sb
 
 
 class LabMap:
-    """A web server for the map of a lab, on a free loopback port. The constructor raises `Failed` if the lab's databases do not answer."""
+    """A web server for the map of a lab, on a free loopback port.
+
+    The constructor raises `Failed` if the lab's databases do not answer.
+    """
 
     def __init__(self, cloud: Cloud) -> None:
         self._cloud = cloud
@@ -46,7 +50,9 @@ class LabMap:
         return self._copy(nb, "ovnnb_db"), self._copy(sb, "ovnsb_db")
 
     def _copy(self, module: ModuleType, name: str) -> Store:
-        backup = self._cloud.must(self._cloud.hosts()[0], f"ovsdb-client backup unix:/var/run/ovn/{name}.sock {module.SCHEMA}")
+        backup = self._cloud.must(
+            self._cloud.hosts()[0], f"ovsdb-client backup unix:/var/run/ovn/{name}.sock {module.SCHEMA}"
+        )
         return database_from(module, backup.encode(), name)
 
     def follow(self) -> None:

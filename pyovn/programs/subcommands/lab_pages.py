@@ -1,4 +1,6 @@
-"""`pyovn lab PAGE…`: runs the commands in tutorial pages, and compares their output with the output shown in the page."""
+"""`pyovn lab PAGE…`: runs the commands in tutorial pages, and compares their output with the output shown
+in the page.
+"""
 
 from __future__ import annotations
 
@@ -64,8 +66,9 @@ def play_pages(names: Sequence[str], options: Options) -> int:
 
 
 def play(report: Report, sites: PageSites) -> Iterator[Played]:
-    """Run a page's commands and add their results to the report. If a command exceeds `LIMITS`, the rest of the page is skipped,
-    because the command's work is left half done.
+    """Run a page's commands and add their results to the report.
+
+    If a command exceeds `LIMITS`, the rest of the page is skipped, because the command's work is left half done.
     """
     for steps in report.page.examples:
         if not report.stopped:

@@ -1,4 +1,6 @@
-"""`pyovn lab [TOPOLOGY]`: builds a network, and runs the lines of its prompt from a terminal, `-c` or the standard input."""
+"""`pyovn lab [TOPOLOGY]`: builds a network, and runs the lines of its prompt from a terminal, `-c` or the standard
+input.
+"""
 
 from __future__ import annotations
 
@@ -40,7 +42,9 @@ def open_prompt(file: str, options: Options, use: Use) -> int:
     except (OSError, PageError, Mistake, Exhausted) as error:
         return refuse(f"{file}: {error.strerror if isinstance(error, OSError) else error}")
     if not topology.content:
-        sys.stderr.write(f"pyovn lab: {printable(file)} is empty, so the network has only two hosts; see `pyovn lab --example`\n")
+        sys.stderr.write(
+            f"pyovn lab: {printable(file)} is empty, so the network has only two hosts; see `pyovn lab --example`\n"
+        )
     try:
         if "real" in options:
             return _use_real(topology, options)
@@ -81,7 +85,9 @@ def _use_real(topology: Topology, options: Options) -> int:
     uses_own = not options.last("real", "")
     build(topology, dry_run)
     also = "The hosts see the files of this machine." + "".join(
-        f"\n{container_engine()} runs {name} from {vm.image}, and fetches that if needed." for name, vm in topology.vms.items() if vm.image
+        f"\n{container_engine()} runs {name} from {vm.image}, and fetches that if needed."
+        for name, vm in topology.vms.items()
+        if vm.image
     )
     if "yes" not in options and not agrees(dry_run.lines, dry_run.shells(), uses_own=uses_own, also=also):
         return 1

@@ -1,4 +1,6 @@
-"""`pyovn lab --serve=DIR`: offers a lab's sockets and its prompt to other processes, in the foreground or in the background."""
+"""`pyovn lab --serve=DIR`: offers a lab's sockets and its prompt to other processes, in the foreground or in the
+background.
+"""
 
 from __future__ import annotations
 
@@ -169,7 +171,9 @@ def _serve(start: Start, options: Options, on_ready: Callable[[Path], None]) -> 
         return 0
 
 
-def _offer(directory: LabDirectory, on_ready: Callable[[Path], None], cloud: Cloud, topology: Topology | None, options: Options) -> int:
+def _offer(
+    directory: LabDirectory, on_ready: Callable[[Path], None], cloud: Cloud, topology: Topology | None, options: Options
+) -> int:
     assert isinstance(cloud, Network)
     progress()
     with closing(MappedPrompt(cloud, topology, write_file)) as prompt:
@@ -188,7 +192,10 @@ def _offer(directory: LabDirectory, on_ready: Callable[[Path], None], cloud: Clo
 def _announce(served: LabSockets, options: Options) -> None:
     sockets = served.sockets
     if served.longest_path > MAX_NAME:
-        warning = f"some sockets have paths of more than {MAX_NAME} bytes, which not every program can use; choose a shorter directory"
+        warning = (
+            f"some sockets have paths of more than {MAX_NAME} bytes, which not every program can use; "
+            "choose a shorter directory"
+        )
         sys.stderr.write(f"pyovn lab: warning: {warning}\n")
     if "json" in options:
         described = {

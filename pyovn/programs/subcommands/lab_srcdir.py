@@ -1,4 +1,6 @@
-"""`pyovn lab --srcdir=DIR`: writes a directory that looks like a build tree of Open vSwitch and OVN to the fixtures of other projects."""
+"""`pyovn lab --srcdir=DIR`: writes a directory that looks like a build tree of Open vSwitch and OVN to the fixtures of
+other projects.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,10 @@ VARIABLES = ("OVS_SRCDIR", "OVN_SRCDIR", "VTEP_SRCDIR")
 
 
 def write_srcdir(name: str) -> int:
-    """Write the schemas and links to the programs, and print the variables that name the directory. Returns the exit status."""
+    """Write the schemas and links to the programs, and print the variables that name the directory.
+
+    Returns the exit status.
+    """
     directory = Path(name).absolute()
     programs = _directory_of_programs()
     if programs is None:

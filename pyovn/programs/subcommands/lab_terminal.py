@@ -1,5 +1,6 @@
-"""The terminal output of the lab's commands besides their results: progress, color, errors, and the confirmation before using a real
-network."""
+"""The terminal output of the lab's commands besides their results: progress, color, errors, and the confirmation before
+using a real network.
+"""
 
 from __future__ import annotations
 
@@ -21,9 +22,11 @@ def _harmless(text: str) -> str:
 
 
 def prepare() -> None:
-    """Hide the logs of simulated daemons, except for reports of bugs, and escape output that the locale cannot encode."""
-    # Raise the garbage collection threshold. A simulated network has many long-lived objects, and with the default threshold
-    # collections would take an eighth of the run time.
+    """Hide the logs of simulated daemons, except for reports of bugs, and escape output that the locale
+    cannot encode.
+    """
+    # Raise the garbage collection threshold. A simulated network has many long-lived objects, and with the default
+    # threshold collections would take an eighth of the run time.
     gc.set_threshold(200_000)
     logging.getLogger().addHandler(logging.NullHandler())
     if logging.lastResort:
@@ -62,9 +65,10 @@ def refuse(text: str, status: int = 2) -> int:
 def agrees(commands: Iterable[tuple[str, str]], hosts: Iterable[str], *, uses_own: bool, also: str) -> bool:
     """List the commands and the hosts that they will run on, and ask for confirmation."""
     text = "".join(f"  {host}# {command}\n" for host, command in commands) + (
-        f"\nThe commands above run as root, in new network, mount and process namespaces for each of: {', '.join(hosts)}.\n"
-        f"Before them, the daemons {'of pyovn' if uses_own else 'found on PATH'} start there. The namespaces are not connected to this "
-        f"machine's network,\nand are removed at the end. {also}\n"
+        "\nThe commands above run as root, in new network, mount and process namespaces for each of: "
+        f"{', '.join(hosts)}.\n"
+        f"Before them, the daemons {'of pyovn' if uses_own else 'found on PATH'} start there. "
+        f"The namespaces are not connected to this machine's network,\nand are removed at the end. {also}\n"
     )
     sys.stderr.write(_harmless(text))
     if not sys.stdin.isatty():

@@ -61,15 +61,26 @@ NAME = "pyovn map"
 PORT = "8642"
 LOOPBACK = "127.0.0.1"
 OPTIONS = (
-    Option("nb", "required", metavar="REMOTE|FILE", help="remotes of the northbound database, its file, a directory or an archive"),
+    Option(
+        "nb",
+        "required",
+        metavar="REMOTE|FILE",
+        help="remotes of the northbound database, its file, a directory or an archive",
+    ),
     Option("sb", "required", metavar="REMOTE|FILE", help="remotes of the southbound database, or its file"),
     Option("ovs", "required", metavar="REMOTE", help="the host's database, for its traffic in /metrics"),
     Option("port", "required", metavar="PORT", help=f"the TCP port to listen on (default: {PORT})"),
     Option(
-        "listen", "required", metavar="ADDRESS", help=f"the address to listen on (default: {LOOPBACK}, for browsers on this machine only)"
+        "listen",
+        "required",
+        metavar="ADDRESS",
+        help=f"the address to listen on (default: {LOOPBACK}, for browsers on this machine only)",
     ),
     Option(
-        "name", "required", metavar="NAME", help="a host name in the page's address, such as ovn.example.org; can be given several times"
+        "name",
+        "required",
+        metavar="NAME",
+        help="a host name in the page's address, such as ovn.example.org; can be given several times",
     ),
 )
 QUIET_S = 2.0
@@ -87,17 +98,23 @@ def usage() -> str:
 class Questions:
     """Answers the map's `pyovn why` questions in a worker thread, so that they do not block the event loop."""
 
-    def __init__(self, loop: Loop, view: View, remotes: Sequence[str], tls: dict[str, str], provenance: Provenance | None = None) -> None:
+    def __init__(
+        self, loop: Loop, view: View, remotes: Sequence[str], tls: dict[str, str], provenance: Provenance | None = None
+    ) -> None:
         self._provenance = provenance
         self._loop = loop
         self._view = view
         self._remotes = remotes
-        """The remotes of the northbound and the southbound database; empty if only the in-memory databases of `view` are available."""
+        """The remotes of the northbound and the southbound database; empty if only the in-memory databases of `view`
+        are available.
+        """
         self._tls = tls
         self._threads = ThreadPoolExecutor(1)
         self._waiting = 0
         self._latest: tuple[list[Change], Preview] | None = None
-        """A cache: the northbound rows at the time of the latest question, and the `Preview` (logical flows) computed from them."""
+        """A cache: the northbound rows at the time of the latest question, and the `Preview` (logical flows) computed
+        from them.
+        """
 
     def ask(self, source: str, destination: str, traffic: str, then: Then, *, tests_fix: bool = True) -> bool:
         if self._waiting >= MAX_QUESTIONS:
@@ -128,7 +145,10 @@ class Questions:
             self._loop.post(partial(self._finish, then, answer))
 
     def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer:
-        """Answer as `pyovn why` does. It opens its own connections to the servers, because the map's replicas have no logical flows."""
+        """Answer as `pyovn why` does.
+
+        It opens its own connections to the servers, because the map's replicas have no logical flows.
+        """
         with ExitStack() as clients:
             has_hosts = self._view.southbound is not None
             fetches = list[Fetch]()
@@ -145,7 +165,9 @@ class Questions:
         # Drop the cached copy, because testing a fix changes it.
         copy = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows)
         self._latest = None
-        result = tried(result, copy, lambda on_hosts: answer(*copy.fetches, *words, on_hosts=on_hosts), on_hosts=has_hosts)
+        result = tried(
+            result, copy, lambda on_hosts: answer(*copy.fetches, *words, on_hosts=on_hosts), on_hosts=has_hosts
+        )
         return readable_answer(ReadNetwork(*copy.fetches), result, everything=True)
 
     def _compiled(self, rows: list[Change]) -> Preview:
@@ -171,7 +193,10 @@ class ZoneQuestions(Questions):
         found = answer_across(self._network, words, options)
         if found is None:
             raise Unclear("name two ports, VMs or addresses that exist, and one protocol and port")
-        way, back = (tuple(replace(hop, uuid=self._boxes.get(hop.uuid, hop.uuid)) for hop in hops) for hops in (found.way, found.back))
+        way, back = (
+            tuple(replace(hop, uuid=self._boxes.get(hop.uuid, hop.uuid)) for hop in hops)
+            for hops in (found.way, found.back)
+        )
         return readable_answer(self._network, replace(found, way=way, back=back), everything=True)
 
     def _finish(self, then: Then, found: bytes) -> None:
@@ -191,7 +216,9 @@ def main(words: Sequence[str]) -> int:
     except (OptionError, CopyError) as error:
         sys.stderr.write(f"{NAME}: {error}\n")
     except RemoteError as error:
-        sys.stderr.write(f"{NAME}: cannot listen on port {options.last('port', PORT)}: {error}; choose another one with --port\n")
+        sys.stderr.write(
+            f"{NAME}: cannot listen on port {options.last('port', PORT)}: {error}; choose another one with --port\n"
+        )
     return 1
 
 
@@ -203,30 +230,41 @@ def _serve(options: Options) -> int:
     southbound = options.last("sb", default_sb_db(os.environ) if is_remote(northbound) else "")
     if zones := all_zones(question_run(), options):
         if any(map(is_remote, (*options.all("nb"), *options.all("sb")))):
-            sys.stderr.write(f"{NAME}: note: with several zones, the servers are read only once; the map does not follow their changes\n")
+            sys.stderr.write(
+                f"{NAME}: note: with several zones, the servers are read only once; "
+                "the map does not follow their changes\n"
+            )
         drawn, boxes = zones.drawn()
         view = View(zones.stores[0], zones.stores[1] if zones.on_hosts else None, is_live=False, drawn=drawn)
         questions: Questions = ZoneQuestions(loop, view, zones, boxes)
     else:
         northbound_store, northbound_copy = _opened(network, nb, northbound)
-        southbound_store, southbound_copy = _opened(network, sb, southbound, only(*SB_TABLES)) if southbound else (None, None)
+        southbound_store, southbound_copy = (
+            _opened(network, sb, southbound, only(*SB_TABLES)) if southbound else (None, None)
+        )
         view = View(northbound_store, southbound_store, is_live=is_remote(northbound))
         tls = {name: options.last(name, "") for name in ("private-key", "certificate", "ca-cert") if name in options}
         questions = Questions(loop, view, (northbound, southbound), tls, Provenance(northbound_copy, southbound_copy))
     stores = view.stores
     host, _ = _opened(network, vswitch, options.last("ovs", default_ovs_db(os.environ)), only(vswitch.Interface))
     databases = dict(zip((nb.SCHEMA, sb.SCHEMA), stores)) | {vswitch.SCHEMA: host}
-    site = Site(view, questions.ask, lambda: metrics(databases, view.seen()), options.all("name"), questions.ask_briefly)
+    site = Site(
+        view, questions.ask, lambda: metrics(databases, view.seen()), options.all("name"), questions.ask_briefly
+    )
     service = Service(network, site)
     address = options.last("listen", LOOPBACK)
-    listener = listen_on(network, f"ptcp:{options.last('port', PORT)}:{f'[{address}]' if ':' in address else address}", service.accept)
+    listener = listen_on(
+        network, f"ptcp:{options.last('port', PORT)}:{f'[{address}]' if ':' in address else address}", service.accept
+    )
     loop.add(service)
     loop.catch_signals()
     sys.stdout.write(f"http://{format_address(address, listener.port)}/\n")
     sys.stdout.flush()
     # Draw the first picture before a browser asks for it, because that takes seconds for a large network.
     if not loop.run(until=view.is_connected, timeout_s=QUIET_S):
-        remote = next((remote for remote, store in zip((northbound, southbound), stores) if not store.connected), northbound)
+        remote = next(
+            (remote for remote, store in zip((northbound, southbound), stores) if not store.connected), northbound
+        )
         sys.stderr.write(f"{NAME}: waiting for the database at {remote}{advice_for(remote)}\n")
         loop.run(until=view.is_connected)
     if loop.stopped_by is None:
@@ -236,7 +274,9 @@ def _serve(options: Options) -> int:
     return 0
 
 
-def _opened(network: Network, module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None = None) -> tuple[Store, Copy]:
+def _opened(
+    network: Network, module: ModuleType, where: str, tables: Mapping[type[Table], Interest] | None = None
+) -> tuple[Store, Copy]:
     """The database in a file, or a live replica of the database at a remote."""
     if not is_remote(where):
         return open_file(module, FileRecords(where))

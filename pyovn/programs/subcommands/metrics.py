@@ -64,8 +64,9 @@ def _collect(options: Options) -> str:
 
 
 def _find_hung_daemons(node: Node) -> None:
-    """Ask all daemons at once, so that their time-outs overlap. The outcomes do not matter here: `LocalSystem` remembers which peers are
-    silent, and does not wait for them again.
+    """Ask all daemons at once, so that their time-outs overlap.
+
+    The outcomes do not matter here: `LocalSystem` remembers which peers are silent, and does not wait for them again.
     """
     requests = node.first_requests()
     with ThreadPoolExecutor(len(requests)) as threads:
@@ -74,8 +75,10 @@ def _find_hung_daemons(node: Node) -> None:
 
 
 def _collect_in_fork(loop: Loop, options: Options) -> Later:
-    """Collect the metrics in a forked process. Threads and connections that wait for a hung daemon end with that process, so they
-    cannot pile up in the metrics server.
+    """Collect the metrics in a forked process.
+
+    Threads and connections that wait for a hung daemon end with that process, so they cannot pile up in the metrics
+    server.
     """
     try:
         return Forked(loop, "pyovn-metrics", partial(_collect, options)).later

@@ -42,8 +42,9 @@ def _watch(observation: Observation) -> None:
 
 
 class _Daemons:
-    """Sends unixctl commands to the local daemons. After a time-out, further commands to that daemon fail at once, until it has
-    answered the earlier command or exited.
+    """Sends unixctl commands to the local daemons.
+
+    After a time-out, further commands to that daemon fail at once, until it has answered the earlier command or exited.
     """
 
     def __init__(self) -> None:

@@ -38,6 +38,8 @@ def main(words: Sequence[str]) -> int:
 def _carry_out(options: Options) -> list[str]:
     file = options.last("file", f"{ovn_paths(os.environ).dbdir}/ovnnb_db.db")
     if not os.path.exists(file):
-        raise CommandError(f"{file} is missing: run this on a central node, and name the northbound database's file by --file")
+        raise CommandError(
+            f"{file} is missing: run this on a central node, and name the northbound database's file by --file"
+        )
     copy, contents = read_records(nb.SCHEMA, file)
     return carry_out(options, copy, contents, connect, default_nb_db(os.environ))

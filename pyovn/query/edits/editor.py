@@ -1,7 +1,8 @@
 """A state machine that reads the changes of several databases, and writes the edits that queries derive from them.
 
-It keeps no state besides the databases, so an instance that takes over from another has nothing to write. It writes only while it is
-connected to all of them and holds their locks. An edit that a database refuses is left out, and delays no other edit (`writer.py`).
+It keeps no state besides the databases, so an instance that takes over from another has nothing to write. It writes
+only while it is connected to all of them and holds their locks. An edit that a database refuses is left out, and delays
+no other edit (`writer.py`).
 """
 
 from __future__ import annotations
@@ -30,31 +31,38 @@ class Fed(NamedTuple):
 
 
 def key_of(edit: Edit) -> Key:
-    """The `Key` by which the `Writer` tracks an edit. It describes the edit's last operation, since earlier ones only insert rows that it
-    refers to.
+    """The `Key` by which the `Writer` tracks an edit.
+
+    It describes the edit's last operation, since earlier ones only insert rows that it refers to.
     """
     *_, own = operations([edit if isinstance(edit, New) else Remove(edit.table, edit.row)])
     return Key(subject([own]), edit)
 
 
 class Editor:
-    """Reads the `tables` of `stores`, and writes the edits in the collection `edits`. Both mappings are keyed by the name of the schema
-    module.
+    """Reads the `tables` of `stores`, and writes the edits in the collection `edits`. Both mappings are keyed by the
+    name of the schema module.
 
     Once `edits` is empty, the edits of the first non-empty collection in `later` are written.
     """
 
     def __init__(
-        self, stores: Mapping[str, Store], tables: Mapping[str, tuple[type, ...]], edits: Each[Edit], *later: Each[Edit],
+        self,
+        stores: Mapping[str, Store],
+        tables: Mapping[str, tuple[type, ...]],
+        edits: Each[Edit],
+        *later: Each[Edit],
         log: logging.Logger,
-    ) -> None:  # fmt: skip
+    ) -> None:
         self.stores = stores
         self.paused = False
         self.db = Engine()
         self._tables = tables
         self._edits = (edits, *later)
         units = Units[Edit](operations, key_of, lambda edit: edit in self._wanted)
-        self._writers = {module: Writer(module.rpartition(".")[2].upper(), store, units, log) for module, store in stores.items()}
+        self._writers = {
+            module: Writer(module.rpartition(".")[2].upper(), store, units, log) for module, store in stores.items()
+        }
         self._wanted: dict[Edit, None] = {}
         self._has_changes = True
         """A database has changed since the edits were read."""
@@ -119,7 +127,9 @@ class Editor:
         return next((found for found in map(self.db.items, self._edits) if found), ())
 
     def _write(self, now: float) -> None:
-        """Write the pending edits once all databases have replied, because an edit of one database may depend on a change in another."""
+        """Write the pending edits once all databases have replied, because an edit of one database may depend on a
+        change in another.
+        """
         if any(writer.is_waiting for writer in self._writers.values()):
             return
         if self._has_changes:

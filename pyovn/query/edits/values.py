@@ -1,7 +1,7 @@
 """Edits: the changes that a database still needs, as values.
 
-A query compares a row's current columns with the desired ones, and yields the difference. Edits must be hashable, so maps are sorted
-pairs and sets are tuples. A `New` used as a column value is a reference to the row that it inserts.
+A query compares a row's current columns with the desired ones, and yields the difference. Edits must be hashable, so
+maps are sorted pairs and sets are tuples. A `New` used as a column value is a reference to the row that it inserts.
 """
 
 from __future__ import annotations
@@ -17,8 +17,8 @@ from pyovn.ovsdb.row import Table, table_schema
 
 @dataclass(frozen=True, slots=True)
 class New:
-    """An edit that inserts a row. The insert fails if another client has inserted a row with the same value in one of the columns in
-    `alone`.
+    """An edit that inserts a row. The insert fails if another client has inserted a row with the same value in one of
+    the columns in `alone`.
 
     With `shared`, equal `New` values in one transaction become one row.
     """

@@ -1,8 +1,9 @@
 """Sends changes to a database, and keeps rows that it refuses from delaying the others.
 
-New changes go in one transaction, after all earlier ones have been answered. A refused transaction is split again and again until the
-invalid rows are found. All parts are sent at once, so the search takes only a few round trips, however many rows are invalid. Valid rows
-may then be committed out of order. Each invalid row is retried in its own transaction, less and less often.
+New changes go in one transaction, after all earlier ones have been answered. A refused transaction is split again and
+again until the invalid rows are found. All parts are sent at once, so the search takes only a few round trips, however
+many rows are invalid. Valid rows may then be committed out of order. Each invalid row is retried in its own
+transaction, less and less often.
 """
 
 from __future__ import annotations
@@ -34,14 +35,18 @@ Unit = Sequence[Operation]
 
 
 class Key(NamedTuple):
-    """Identifies one indivisible change (a *unit*): a description of its row, and a `part` that distinguishes changes of the same row."""
+    """Identifies one indivisible change (a *unit*): a description of its row, and a `part` that distinguishes changes
+    of the same row.
+    """
 
     row: str
     part: Hashable
 
 
 class Units(NamedTuple, Generic[U]):
-    """The functions by which a `Writer` handles its type of *unit*: a change that is written completely or not at all."""
+    """The functions by which a `Writer` handles its type of *unit*: a change that is written completely or
+    not at all.
+    """
 
     operations: Callable[[Sequence[U]], Iterable[Operation]]
     """The operations of a transaction with these units."""
@@ -78,7 +83,9 @@ class Writer(Generic[U]):
         """Whether the server was connected at the last check."""
         self._is_lost = False
         self._awaits_server = False
-        """Whether to retry as soon as the server reconnects. False after a transaction that may itself have caused the disconnection."""
+        """Whether to retry as soon as the server reconnects. False after a transaction that may itself have caused the
+        disconnection.
+        """
 
     @property
     def answered(self) -> bool:
@@ -97,7 +104,9 @@ class Writer(Generic[U]):
 
     @property
     def has_failed(self) -> bool:
-        """Whether a change waits for its retry, or a transaction has ended with an error that `ready` has yet to handle."""
+        """Whether a change waits for its retry, or a transaction has ended with an error that `ready` has yet to
+        handle.
+        """
         return bool(self._refused or (self._sent and any(pending.error for pending, _ in self._sent)))
 
     @property
@@ -129,8 +138,10 @@ class Writer(Generic[U]):
         return is_lost
 
     def send(self, units: Iterable[U], now: float) -> bool:
-        """Send the changes in `units` as one transaction. A change that was refused before goes in a separate transaction once its retry is
-        due. Returns whether anything was sent.
+        """Send the changes in `units` as one transaction.
+
+        A change that was refused before goes in a separate transaction once its retry is due. Returns whether anything
+        was sent.
         """
         wanted = [unit for unit in units if unit]
         retried: list[U] = []
@@ -157,7 +168,10 @@ class Writer(Generic[U]):
             self.count += 1
 
     def _read_results(self, now: float) -> list[Sequence[U]]:
-        """Process the replies. A refused transaction with several changes is split, and its parts are returned for resending."""
+        """Process the replies.
+
+        A refused transaction with several changes is split, and its parts are returned for resending.
+        """
         sent, self._sent = self._sent, []
         parts: list[Sequence[U]] = []
         for pending, units in sent:
@@ -196,7 +210,9 @@ class Writer(Generic[U]):
 
 
 def key_of(unit: Unit) -> Key:
-    """The `Key` for a list of operations: the row of the first operation, and the columns that this operation writes."""
+    """The `Key` for a list of operations: the row of the first operation, and the columns that this
+    operation writes.
+    """
     first = unit[0]
     if isinstance(first, Mutate):
         return Key(subject(unit), tuple(mutation.column for mutation in first.mutations))
@@ -204,7 +220,9 @@ def key_of(unit: Unit) -> Key:
 
 
 def subject(unit: Unit) -> str:
-    """Describe the row of the first operation, for messages: a new row by its unique columns, an existing row by its UUID."""
+    """Describe the row of the first operation, for messages: a new row by its unique columns, an existing row by its
+    UUID.
+    """
     first = unit[0]
     if isinstance(first, Insert):
         keys = first.table.__indexes__[0] if first.table.__indexes__ else tuple(first.row)

@@ -19,13 +19,15 @@ from pyovn.runtime.io.unixsocket import connect_unix
 _TCP_NOTSENT_LOWAT = 25
 """Portable builds of Python, such as conda-forge's, lack this constant."""
 MAX_UNSENT = 256 * 1024
-"""The bytes that may wait in the kernel for a TCP peer, also on accepted sockets. With Linux's 4 MB, a peer on a slow link would seem
-silent while it reads, and an inactivity probe would reach it too late.
+"""The bytes that may wait in the kernel for a TCP peer, also on accepted sockets. With Linux's 4 MB, a peer on a slow
+link would seem silent while it reads, and an inactivity probe would reach it too late.
 """
 
 _silences = count(1)
 _silent: dict[str, int] = {}
-"""Addresses whose connection attempts have timed out, each with a sequence number that is higher for more recent time-outs."""
+"""Addresses whose connection attempts have timed out, each with a sequence number that is higher for more recent
+time-outs.
+"""
 
 
 def dial(remote: Remote) -> socket.socket:
@@ -49,7 +51,9 @@ def look_up(loop: Loop, host: str, on_result: Callable[[Sequence[str], str], Non
         addresses: list[str] = []
         problem = ""
         try:
-            addresses += dict.fromkeys(str(entry[4][0]) for entry in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM))
+            addresses += dict.fromkeys(
+                str(entry[4][0]) for entry in socket.getaddrinfo(host, None, type=socket.SOCK_STREAM)
+            )
         except (OSError, UnicodeError) as error:
             problem = reason_of(error)
         # Addresses that did not answer last time are tried last.
@@ -98,5 +102,7 @@ def closed_on_failure(sock: socket.socket) -> Iterator[None]:
 
 def reason_of(error: Exception) -> str:
     """The message for an error: `strerror` for a system error, or else the exception's text."""
-    number = error.errno if isinstance(error, OSError) and not isinstance(error, (ssl.SSLError, socket.gaierror)) else None
+    number = (
+        error.errno if isinstance(error, OSError) and not isinstance(error, (ssl.SSLError, socket.gaierror)) else None
+    )
     return os.strerror(number) if number else str(error)

@@ -1,10 +1,10 @@
 """The event loop of a process: waits for file descriptors, timers and signals in one thread.
 
-After each wait, the loop calls every task's `turn` method, which does all work that needs no waiting. So a change that one task
-makes reaches the other tasks before the process sleeps again.
+After each wait, the loop calls every task's `turn` method, which does all work that needs no waiting. So a change that
+one task makes reaches the other tasks before the process sleeps again.
 
-Most packets concern no task but the one that reads them. So their descriptor can have a *shortcut*, which runs instead of the tasks
-while nothing else happens.
+Most packets concern no task but the one that reads them. So their descriptor can have a *shortcut*, which runs instead
+of the tasks while nothing else happens.
 """
 
 from __future__ import annotations
@@ -46,8 +46,8 @@ class Loop:
         self.is_busy = False
         """Whether this iteration began without sleeping, because a task had work left or was already due."""
         self.buffer = memoryview(bytearray(READ_SIZE))
-        """The buffer that all streams read into. Allocating a buffer for each read would map and unmap memory, which costs five times
-        as much as the read.
+        """The buffer that all streams read into. Allocating a buffer for each read would map and unmap memory, which
+        costs five times as much as the read.
         """
         self.on_long_iteration: Callable[[float, float, float], None] | None = None
         """Called with the duration of a long iteration, and with its CPU time in user mode and in the kernel."""
@@ -81,8 +81,9 @@ class Loop:
         self._register(fd)
 
     def add_shortcut(self, fd: int, serve: Callable[[float], float]) -> None:
-        """If the loop sleeps and only the watched `fd` wakes it, call `serve` instead of its callback and the tasks. `serve` takes the
-        time, and returns the time at which the tasks have to run because of its work.
+        """If the loop sleeps and only the watched `fd` wakes it, call `serve` instead of its callback and the tasks.
+
+        `serve` takes the time, and returns the time at which the tasks have to run because of its work.
         """
         if self._tape is None:
             self._shortcuts[fd] = serve

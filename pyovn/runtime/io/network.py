@@ -14,8 +14,9 @@ from pyovn.runtime.io.tls import Tls
 
 @dataclass(frozen=True, slots=True)
 class Network:
-    """The `Transport` on real sockets. It holds the loop, the directory for relative socket names, the TLS identity and the
-    default port.
+    """The `Transport` on real sockets.
+
+    It holds the loop, the directory for relative socket names, the TLS identity and the default port.
     """
 
     loop: Loop

@@ -1,8 +1,9 @@
 """Records everything that a process receives, and replays it without a network (`--record`, `--replay`).
 
-The same input at the same times leads to the same behavior. So a recording is one sequence of entries, each written where input
-enters the program and read back at the same point. Times are recorded too, so probes and time-outs are replayed. Random numbers
-follow from the recorded seed. Files are not recorded, so the database files must be as they were when the recording began.
+The same input at the same times leads to the same behavior. So a recording is one sequence of entries, each written
+where input enters the program and read back at the same point. Times are recorded too, so probes and time-outs are
+replayed. Random numbers follow from the recorded seed. Files are not recorded, so the database files must be as they
+were when the recording began.
 
 An entry is a line of JSON, followed by its data.
 """
@@ -21,7 +22,9 @@ FILE = "tape"
 
 
 class TapeError(Exception):
-    """A recording cannot be written or read, or belongs to a program that behaved differently; the text is the message for the user."""
+    """A recording cannot be written or read, or belongs to a program that behaved differently; the text is the message
+    for the user.
+    """
 
 
 class Replayed(Protocol):
@@ -78,7 +81,9 @@ class Recorder:
 
     @contextlib.contextmanager
     def asking(self, kind: str, errors: type[Exception]) -> Iterator[None]:
-        """Record whether the block raises one of `errors`, and with which text, so that `Player.asked` can replay it."""
+        """Record whether the block raises one of `errors`, and with which text, so that `Player.asked` can
+        replay it.
+        """
         try:
             yield
         except errors as error:
@@ -141,7 +146,10 @@ class Player:
         return self._take(kind)
 
     def play_until_turn(self) -> bool:
-        """Replay the input of one loop iteration, up to the point where the tasks ran. Returns False at the end of the recording."""
+        """Replay the input of one loop iteration, up to the point where the tasks ran.
+
+        Returns False at the end of the recording.
+        """
         while self._next is not None:
             kind, data, *words = self._next
             if kind == "turn":
@@ -166,20 +174,28 @@ class Player:
         elif kind == "closed":
             self._streams[number].fail(words[1])
         else:
-            raise TapeError(f"replay diverged: the recording has '{kind}' for stream {number}, which the program does not expect here")
+            raise TapeError(
+                f"replay diverged: the recording has '{kind}' for stream {number}, which the program does "
+                "not expect here"
+            )
 
     def close(self) -> None:
         self._file.close()
 
     def _take(self, kind: str) -> list[Any]:
         if self._next is None or self._next[0] != kind:
-            raise TapeError(f"replay diverged: the recording has '{self._next and self._next[0]}', but the program expects '{kind}'")
+            raise TapeError(
+                f"replay diverged: the recording has '{self._next and self._next[0]}', but the program expects '{kind}'"
+            )
         _, _, *words = self._next
         self._next = self._read()
         return words
 
     def _read(self) -> list[Any] | None:
-        """The next entry with its data. Returns None at the end, or at a truncated entry, which a killed process leaves."""
+        """The next entry with its data.
+
+        Returns None at the end, or at a truncated entry, which a killed process leaves.
+        """
         line = self._file.readline()
         if not line.endswith(b"\n"):
             return None

@@ -1,7 +1,7 @@
 """The real file system for database files (`pyovn.ovsdb.storage.log.Storage`).
 
-Files are locked as Open vSwitch locks them, with a POSIX lock on `.NAME.~lock~` in the same directory. So pyovn and Open vSwitch
-respect each other's locks.
+Files are locked as Open vSwitch locks them, with a POSIX lock on `.NAME.~lock~` in the same directory. So pyovn and
+Open vSwitch respect each other's locks.
 """
 
 from __future__ import annotations
@@ -36,8 +36,8 @@ _VERSION_4 = 0x4000_8000_0000_0000_0000
 """The fixed bits of a random uuid: version and variant."""
 
 _held: set[tuple[int, int]] = set()
-"""The (device, inode) of each lock file that this process holds. They are tracked here because a POSIX lock does not exclude the
-process that holds it.
+"""The (device, inode) of each lock file that this process holds. They are tracked here because a POSIX lock does not
+exclude the process that holds it.
 """
 
 
@@ -86,8 +86,8 @@ class Disk:
     def lock(self, path: str) -> Callable[[], None]:
         """Lock a file against other writers; returns a function that unlocks it."""
         lock_path = lock_file_of(path)
-        # Do not open a lock file that this process already holds: closing any descriptor of a file releases all of the process's POSIX
-        # locks on it.
+        # Do not open a lock file that this process already holds: closing any descriptor of a file releases all of the
+        # process's POSIX locks on it.
         if os.path.exists(lock_path) and _identity(os.stat(lock_path)) in _held:
             raise BlockingIOError(errno.EAGAIN, os.strerror(errno.EAGAIN))
         descriptor = os.open(lock_path, os.O_RDWR | os.O_CREAT | os.O_CLOEXEC, LOCK_MODE)
@@ -106,8 +106,9 @@ class Disk:
         return unlock
 
     def read(self, path: str) -> bytes:
-        """The bytes of a database, which may be gzipped, or of a schema. Any other file or pipe may be huge, so only its beginning is
-        returned, by which the caller refuses it.
+        """The bytes of a database, which may be gzipped, or of a schema.
+
+        Any other file or pipe may be huge, so only its beginning is returned, by which the caller refuses it.
         """
         with open(path, "rb") as file:
             head = file.read(HEAD_BYTES)
@@ -163,7 +164,9 @@ def seed_uuids(seed: int) -> None:
 
 
 _random = random.Random(os.urandom(32))
-"""The generator of uuids, seeded by the system. Calling `os.urandom` for every uuid would take longer than storing the row."""
+"""The generator of uuids, seeded by the system. Calling `os.urandom` for every uuid would take longer than storing the
+row.
+"""
 _random_bits = _random.getrandbits
 
 # Reseed after a fork, so that a process restarted by its monitor does not repeat the uuids of the previous one.

@@ -1,4 +1,7 @@
-"""Non-blocking byte streams: outgoing and incoming connections with output buffers. A slow peer only fills its own buffer."""
+"""Non-blocking byte streams: outgoing and incoming connections with output buffers.
+
+A slow peer only fills its own buffer.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +44,9 @@ BACKLOG_LIMIT = 1024 * 1024
 TLS_RECORD = 16384
 WRITE_PARTS = 64
 ACCEPT_BATCH, TLS_ACCEPT_BATCH = 16, 4
-"""The number of connections accepted in one loop iteration. A TLS handshake takes up to 8 ms, during which no probe is answered."""
+"""The number of connections accepted in one loop iteration. A TLS handshake takes up to 8 ms, during which no probe is
+answered.
+"""
 LISTEN_BACKLOG = 1024
 TCP_ESTABLISHED = 1
 ACCEPT_AGAIN_S = 1.0
@@ -50,8 +55,9 @@ WORD_OF_NO_TLS = os.strerror(errno.ENOPROTOOPT)
 
 
 class Stream:
-    """A connection, possibly not yet established. Events are reported to `user`, a `StreamUser`. `backlog` is the number of buffered
-    output bytes.
+    """A connection, possibly not yet established.
+
+    Events are reported to `user`, a `StreamUser`. `backlog` is the number of buffered output bytes.
     """
 
     def __init__(self, loop: Loop, sock: socket.socket | None, name: str, user: StreamUser | None = None) -> None:
@@ -71,8 +77,8 @@ class Stream:
         self._others: deque[Remote] = deque()
         """The remaining addresses of a host name, to try if this connection attempt fails."""
         self._dialed = ""
-        """The address being tried, if the host was given by name. If the stream is closed during the attempt, the address is recorded
-        as timed out.
+        """The address being tried, if the host was given by name. If the stream is closed during the attempt, the
+        address is recorded as timed out.
         """
         self.on_handshake: Callable[[ssl.SSLSocket], str] | None = None
         """Called after the TLS handshake. A non-empty result is the reason for ending the connection."""
@@ -84,11 +90,17 @@ class Stream:
         self.certified_name = ""
         """The common name on the peer's verified certificate, "" without one."""
         self._refusal: Callable[[int | None], str] | None = None
-        """Returns the reason why a client must no longer be served, or "". It is called before each read and write, so a revocation takes
-        effect at once.
+        """Returns the reason why a client must no longer be served, or "". It is called before each read and write, so
+        a revocation takes effect at once.
         """
         self._recorder = loop.recorder
-        self._number = loop.recorder.number() if loop.recorder is not None else loop.player.add(self) if loop.player is not None else 0
+        self._number = (
+            loop.recorder.number()
+            if loop.recorder is not None
+            else loop.player.add(self)
+            if loop.player is not None
+            else 0
+        )
 
     def _name_shown(self) -> str:
         shown = self._sock.getpeercert() if isinstance(self._sock, ssl.SSLSocket) else None
@@ -96,7 +108,9 @@ class Stream:
         return next((str(pair[1]) for part in fields for pair in part if pair[0] == "commonName"), "")
 
     def check_client(self, tls: Tls, sock: ssl.SSLSocket) -> str:
-        """The `on_handshake` of an accepted stream: check the client's certificate for revocation, now and on later reads and writes."""
+        """The `on_handshake` of an accepted stream: check the client's certificate for revocation, now and on later
+        reads and writes.
+        """
         if shown := sock.getpeercert():
             self._refusal = partial(tls.refusal, certificate_of(shown))
         return self._refused()
@@ -145,7 +159,10 @@ class Stream:
             self.on_progress()
 
     def is_slow(self, *, was_slow: bool) -> bool:
-        """Whether the peer is slow. It becomes slow when the backlog exceeds the limit, and stays so until the backlog is empty."""
+        """Whether the peer is slow.
+
+        It becomes slow when the backlog exceeds the limit, and stays so until the backlog is empty.
+        """
         if self._loop.player is not None:
             slow = was_slow is not bool(self._loop.player.happened("slow", self._number))
             self.backlog = int(slow)
@@ -156,7 +173,10 @@ class Stream:
         return slow
 
     def unread(self) -> int:
-        """An estimate of the bytes that the peer has not read yet. Bytes in the kernel are counted only for a Unix socket."""
+        """An estimate of the bytes that the peer has not read yet.
+
+        Bytes in the kernel are counted only for a Unix socket.
+        """
         in_kernel = array("i", [0])
         if self._sock is not None and self._sock.family == socket.AF_UNIX:
             fcntl.ioctl(self._sock, termios.TIOCOUTQ, in_kernel)
@@ -232,8 +252,9 @@ class Stream:
         self._loop.watch_write(self._sock.fileno(), self._connected)
 
     def connect_to_any(self, remotes: Sequence[Remote], problem: str) -> None:
-        """Connect to the first reachable address in `remotes`. If none is reachable, the stream fails with the last error, or with
-        `problem` if there was no address to try.
+        """Connect to the first reachable address in `remotes`.
+
+        If none is reachable, the stream fails with the last error, or with `problem` if there was no address to try.
         """
         self._others.extend(remotes)
         while self._others and self.user is not None:
@@ -310,7 +331,10 @@ class Stream:
             self._read_decrypted()
 
     def _end_input(self) -> None:
-        """The peer has stopped sending. If it is still owed output, the stream becomes a task of the loop that waits for the last of it."""
+        """The peer has stopped sending.
+
+        If it is still owed output, the stream becomes a task of the loop that waits for the last of it.
+        """
         assert self._sock is not None
         if not self._owes_output():
             self.fail("")
@@ -333,8 +357,10 @@ class Stream:
         return NEVER
 
     def _read_records(self, size: int) -> int:
-        """TLS returns one record at a time. Add the following ones to the `size` bytes in the buffer, and return the new size. An error or
-        the end of the stream shows again at the next read.
+        """TLS returns one record at a time.
+
+        Add the following ones to the `size` bytes in the buffer, and return the new size. An error or the end of the
+        stream shows again at the next read.
         """
         with contextlib.suppress(OSError):
             while isinstance(self._sock, ssl.SSLSocket) and size + TLS_RECORD <= self.read_size:
@@ -371,8 +397,8 @@ class Stream:
 
     def _drop(self) -> None:
         if self.open and isinstance(self._sock, ssl.SSLSocket):
-            # Send a close_notify alert, so that the peer can tell a clean close from a truncation (RFC 8446 6.1). Do not wait for the
-            # peer's alert.
+            # Send a close_notify alert, so that the peer can tell a clean close from a truncation (RFC 8446 6.1). Do
+            # not wait for the peer's alert.
             with contextlib.suppress(OSError, ValueError):
                 self._sock.unwrap()
         self.open = False
@@ -431,8 +457,9 @@ class Listener:
         return self._again_at
 
     def _pause(self, error: OSError) -> None:
-        """Stop accepting for a while after an error. Clients wait in the listen queue; retrying at once would only slow down existing
-        sessions.
+        """Stop accepting for a while after an error.
+
+        Clients wait in the listen queue; retrying at once would only slow down existing sessions.
         """
         assert self._sock is not None
         log.warning("%s: accept: %s", self.name, reason_of(error))
@@ -441,8 +468,10 @@ class Listener:
         self._loop.add(self)
 
     def _next_connection(self, listener: socket.socket) -> tuple[socket.socket, Any]:
-        """Skip TLS clients that have given up while they were queued. Their handshakes would delay those behind them until these
-        give up too, so that a busy server would admit nobody.
+        """Skip TLS clients that have given up while they were queued.
+
+        Their handshakes would delay those behind them until these give up too, so that a busy server would admit
+        nobody.
         """
         for _ in range(LISTEN_BACKLOG):
             sock, address = listener.accept()
@@ -487,8 +516,8 @@ def open_stream(loop: Loop, remote: Remote, name: str, user: StreamUser, *, tls:
     """Connect to `remote`; `RemoteError` if it fails immediately, otherwise `user` is notified."""
     stream = Stream(loop, None, name, user)
     if tls is not None and remote.scheme == "ssl" and tls.bootstrapping:
-        # The connection that bootstraps the CA certificate is not verified, so end it after saving the certificate. The next
-        # connection is verified.
+        # The connection that bootstraps the CA certificate is not verified, so end it after saving the certificate. The
+        # next connection is verified.
         stream.on_handshake = lambda sock: tls.learn(sock) or "saved the CA certificate; reconnecting"
     STREAMS.count += 1
     if loop.player is not None:
@@ -500,7 +529,11 @@ def open_stream(loop: Loop, remote: Remote, name: str, user: StreamUser, *, tls:
         if remote.scheme == "unix" or is_numeric(remote.host):
             stream.connect(remote)
         else:
-            look_up(loop, remote.host, lambda found, why: stream.connect_to_any([replace(remote, host=address) for address in found], why))
+            look_up(
+                loop,
+                remote.host,
+                lambda found, why: stream.connect_to_any([replace(remote, host=address) for address in found], why),
+            )
     return stream
 
 
@@ -513,7 +546,11 @@ def _client_side(remote: Remote, tls: Tls | None) -> Callable[[socket.socket], s
 
 def listen(loop: Loop, remote: Remote, accept: Callable[[Stream], object], *, tls: Tls | None = None) -> Listener:
     """Listen on `remote`; `RemoteError` if that fails."""
-    name = f"punix:{remote.file}" if remote.file else f"{remote.scheme}:{remote.port}" + (f":{remote.host}" if remote.host else "")
+    name = (
+        f"punix:{remote.file}"
+        if remote.file
+        else f"{remote.scheme}:{remote.port}" + (f":{remote.host}" if remote.host else "")
+    )
     LISTENERS.count += 1
     if loop.player is not None:
         loop.player.asked("listen", RemoteError)

@@ -1,7 +1,7 @@
 """TLS settings of a process (`--private-key`, `--certificate`, `--ca-cert` and others) as SSL contexts.
 
-Files are read again when they change, so a renewed certificate needs no restart. While a file is missing or cannot be read, as in the
-middle of a renewal, the previous contexts stay in use.
+Files are read again when they change, so a renewed certificate needs no restart. While a file is missing or cannot be
+read, as in the middle of a renewal, the previous contexts stay in use.
 """
 
 from __future__ import annotations
@@ -15,7 +15,14 @@ from pathlib import Path
 from typing import Any
 
 from pyovn.core.tls_settings import Identity, TlsSettings, revocation_file, revocation_marker
-from pyovn.runtime.certificates import Certificate, Revocation, is_revoked, mark_revocations, read_certificate, read_revocations
+from pyovn.runtime.certificates import (
+    Certificate,
+    Revocation,
+    is_revoked,
+    mark_revocations,
+    read_certificate,
+    read_revocations,
+)
 from pyovn.runtime.process.descriptors import memfd_create
 
 log = logging.getLogger("stream_ssl")
@@ -24,7 +31,9 @@ VERSIONS = {"TLSv1.2": ssl.TLSVersion.TLSv1_2, "TLSv1.3": ssl.TLSVersion.TLSv1_3
 DER = 2
 """The binary encoding of certificates (ssl's private ENCODING_DER)."""
 RENEWAL_S = 5.0
-"""The time for which a deleted key or certificate stays in use, because a renewal may delete the file before it writes the new one."""
+"""The time for which a deleted key or certificate stays in use, because a renewal may delete the file before it writes
+the new one.
+"""
 
 Range = tuple[ssl.TLSVersion, ssl.TLSVersion]
 EVERY_VERSION: Range = (ssl.TLSVersion.TLSv1_2, ssl.TLSVersion.MAXIMUM_SUPPORTED)
@@ -51,10 +60,12 @@ class Tls(Identity):
         return "" if self.settings.authority in ("", "none") else revocation_file(self.settings.authority)
 
     def refusal(self, client: Certificate, iteration: int | None = None) -> str:
-        """The reason to refuse a verified client; "" if it may be served. While the revocation list is unreadable or missing, its last
-        contents stay in use. If it has never been read, or has been written since, all clients are refused.
+        """The reason to refuse a verified client; "" if it may be served. While the revocation list is unreadable or
+        missing, its last contents stay in use. If it has never been read, or has been written since, all clients are
+        refused.
 
-        Calls with the same `iteration` of the event loop look at the list's files only once, because a commit may go to all clients.
+        Calls with the same `iteration` of the event loop look at the list's files only once, because a commit may go to
+        all clients.
         """
         file = self.revocation_file
         is_checked = iteration is not None and iteration == self._checked_in
@@ -75,7 +86,11 @@ class Tls(Identity):
         except (OSError, ValueError) as error:
             if file != self._last_read_file or marker not in (None, self._marker_at_last_read):
                 self._revocations = None
-            log.error("%s (%s)", error, "refusing all TLS clients" if self._revocations is None else "its last contents stay in use")
+            log.error(
+                "%s (%s)",
+                error,
+                "refusing all TLS clients" if self._revocations is None else "its last contents stay in use",
+            )
         else:
             self._last_read_file = file
             self._marker_at_last_read = marker
@@ -104,7 +119,9 @@ class Tls(Identity):
     def bootstrapping(self) -> bool:
         """Whether the CA certificate of the first server is to be accepted and stored (--bootstrap-ca-cert)."""
         settings = self.settings
-        return bool(settings.bootstrap_ca_cert) and not settings.ca_cert and not os.path.exists(settings.bootstrap_ca_cert)
+        return (
+            bool(settings.bootstrap_ca_cert) and not settings.ca_cert and not os.path.exists(settings.bootstrap_ca_cert)
+        )
 
     def client(self) -> ssl.SSLContext | None:
         """The context for outgoing connections; None without a certificate."""
@@ -119,7 +136,9 @@ class Tls(Identity):
         return self.settings.ssl_server_name or host or None
 
     def learn(self, sock: ssl.SSLSocket) -> str:
-        """Save the CA certificate that the server has sent, for --bootstrap-ca-cert; returns an error message, or ""."""
+        """Save the CA certificate that the server has sent, for --bootstrap-ca-cert; returns an error
+        message, or "".
+        """
         shown: Any = sock
         chain = shown._sslobj.get_unverified_chain()  # Public as SSLSocket.get_unverified_chain from Python 3.13 on.
         if not chain:
@@ -146,7 +165,9 @@ class Tls(Identity):
 
 
 def protocol_range(text: str) -> Range:
-    """The versions that `--ssl-protocols` allows: a list, `A-B`, or `A+` for A and later; ValueError for other values."""
+    """The versions that `--ssl-protocols` allows: a list, `A-B`, or `A+` for A and later; ValueError for
+    other values.
+    """
     if text.endswith("+"):
         return _version(text[:-1], text), EVERY_VERSION[1]
     words = text.split("-") if text.count("-") == 1 else text.replace(",", " ").split()
@@ -221,7 +242,9 @@ def _allow(context: ssl.SSLContext, settings: TlsSettings) -> None:
         if settings.ssl_protocols:
             oldest, newest = context.minimum_version, context.maximum_version = protocol_range(settings.ssl_protocols)
             names = {version: name for name, version in VERSIONS.items()}
-            log.debug("Enabled protocol range: %s%s", names[oldest], f" - {names[newest]}" if newest in names else " or later")
+            log.debug(
+                "Enabled protocol range: %s%s", names[oldest], f" - {names[newest]}" if newest in names else " or later"
+            )
     except ValueError as error:
         log.error("%s", error)
     try:
@@ -234,7 +257,10 @@ def _allow(context: ssl.SSLContext, settings: TlsSettings) -> None:
 
 
 def set_ciphersuites(context: ssl.SSLContext, suites: str) -> None:
-    """Set the cipher suites of TLS 1.3; raises `ssl.SSLError` if none is valid. Python has a function for this from 3.15 on."""
+    """Set the cipher suites of TLS 1.3; raises `ssl.SSLError` if none is valid.
+
+    Python has a function for this from 3.15 on.
+    """
     own: Any = getattr(context, "set_ciphersuites", None)
     if own is not None:
         own(suites)

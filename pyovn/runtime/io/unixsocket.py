@@ -17,8 +17,9 @@ def connect_unix(sock: socket.socket, file: str) -> None:
 
 
 def bind_unix(sock: socket.socket, file: str) -> None:
-    """Bind to `file`, replacing an existing socket; only the owner and group can connect. Any other file stays and makes this
-    fail, because a database can name the path.
+    """Bind to `file`, replacing an existing socket; only the owner and group can connect.
+
+    Any other file stays and makes this fail, because a database can name the path.
     """
     with contextlib.suppress(FileNotFoundError):
         if stat.S_ISSOCK(os.lstat(file).st_mode):
@@ -28,7 +29,9 @@ def bind_unix(sock: socket.socket, file: str) -> None:
 
 
 def _through_directory(file: str, call: Callable[[str], None]) -> None:
-    """Call `call` with the path or, if that is too long, with a short alias through the open directory in /proc/self/fd."""
+    """Call `call` with the path or, if that is too long, with a short alias through the open directory in
+    /proc/self/fd.
+    """
     if len(os.fsencode(file)) <= MAX_NAME:
         call(file)
         return

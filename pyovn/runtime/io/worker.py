@@ -1,7 +1,8 @@
 """A thread for the system calls that can wait for a kernel lock or a disk, so that the event loop never does.
 
-A *job* is a coroutine. It runs in the loop's thread, and hands each such call to the worker with `await in_worker(function, …)`. Only
-one job runs at a time. So `function` may use any state that only jobs use, but must not change what the rest of the loop reads.
+A *job* is a coroutine. It runs in the loop's thread, and hands each such call to the worker with
+`await in_worker(function, …)`. Only one job runs at a time. So `function` may use any state that only jobs use, but
+must not change what the rest of the loop reads.
 """
 
 from __future__ import annotations
@@ -45,7 +46,8 @@ def _hand_over(call: _Call) -> Generator[_Call, Any, Any]:
 
 
 async def together(parts: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
-    """The results of several coroutines that advance in step. Their calls are handed over together, which saves most thread switches.
+    """The results of several coroutines that advance in step. Their calls are handed over together, which saves most
+    thread switches.
 
     If one raises an exception, the others are still completed.
     """
@@ -67,7 +69,10 @@ async def together(parts: Iterable[Coroutine[Any, Any, T]]) -> list[T]:
 
 
 def run_blocking(job: Job, outcome: _Outcome = (None, None)) -> None:
-    """Run a job to its end in this thread. Only for times when the loop has nothing else to do, and no other job is waiting for a call."""
+    """Run a job to its end in this thread.
+
+    Only for times when the loop has nothing else to do, and no other job is waiting for a call.
+    """
     while (call := _resume(job, outcome)) is not None:
         outcome = _outcome_of(call)
 
@@ -90,12 +95,16 @@ def _outcome_of(call: _Call) -> _Outcome:
 
 
 class Worker:
-    """Runs jobs. *Changes* run once and in order. A `Chore` follows the host's state, and runs between changes. An exception
-    ends only its job, and is logged.
+    """Runs jobs. *Changes* run once and in order.
+
+    A `Chore` follows the host's state, and runs between changes. An exception ends only its job, and is logged.
     """
 
     def __init__(self, loop: Loop, on_changes_done: Callable[[], None], *, has_thread: bool = True) -> None:
-        """Without `has_thread`, the calls block the loop. A recording needs that, because it cannot replay the timing of a thread."""
+        """Without `has_thread`, the calls block the loop.
+
+        A recording needs that, because it cannot replay the timing of a thread.
+        """
         self.loop = loop
         self._on_changes_done = on_changes_done
         self._has_thread = has_thread
@@ -121,7 +130,10 @@ class Worker:
         self.changes.append(change)
 
     def turn(self, now: float) -> bool:
-        """Start the next job, unless one is running. Returns whether a job has ended, because it may have left work for other tasks."""
+        """Start the next job, unless one is running.
+
+        Returns whether a job has ended, because it may have left work for other tasks.
+        """
         if self._job is not None:
             return False
         if now >= self.chores_at and not self._due_chores and (now >= self._pause_ends or not self.changes):
@@ -187,11 +199,14 @@ class Worker:
 
 
 class Chore:
-    """A job that runs on request, whenever one of `descriptors` is readable, and every `interval_s`. Requests that arrive before it starts
-    cause only one run. After an exception, it runs again in `RETRY_S`.
+    """A job that runs on request, whenever one of `descriptors` is readable, and every `interval_s`.
+
+    Requests that arrive before it starts cause only one run. After an exception, it runs again in `RETRY_S`.
     """
 
-    def __init__(self, worker: Worker, job: Callable[[], Job], descriptors: Sequence[int] = (), interval_s: float = NEVER) -> None:
+    def __init__(
+        self, worker: Worker, job: Callable[[], Job], descriptors: Sequence[int] = (), interval_s: float = NEVER
+    ) -> None:
         self._worker = worker
         self._job = job
         self._descriptors = descriptors
@@ -221,7 +236,10 @@ class Chore:
         self._await_cause()
 
     def cancel(self) -> None:
-        """Never run the job again. Call this from a change, or after `Worker.close`, and before closing the descriptors."""
+        """Never run the job again.
+
+        Call this from a change, or after `Worker.close`, and before closing the descriptors.
+        """
         self._worker.chores.remove(self)
         self._watch(None)
 

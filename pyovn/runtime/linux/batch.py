@@ -1,4 +1,6 @@
-"""Receives or sends many messages on a socket with one system call (`recvmmsg`, `sendmmsg`), which Python's sockets do not offer."""
+"""Receives or sends many messages on a socket with one system call (`recvmmsg`, `sendmmsg`), which Python's sockets do
+not offer.
+"""
 
 from __future__ import annotations
 
@@ -51,7 +53,9 @@ class Batch:
         self._receive = libc().recvmmsg
         self._room, self._beside = (mmap.mmap(-1, NUMBER * size, mmap.MAP_PRIVATE) for size in (MAX_FRAME, _BESIDE))
         at = [ctypes.addressof(ctypes.c_char.from_buffer(each)) for each in (self._room, self._beside)]
-        self._pieces = (ctypes.c_size_t * (2 * NUMBER))(*(word for n in range(NUMBER) for word in (at[0] + n * MAX_FRAME, MAX_FRAME)))
+        self._pieces = (ctypes.c_size_t * (2 * NUMBER))(
+            *(word for n in range(NUMBER) for word in (at[0] + n * MAX_FRAME, MAX_FRAME))
+        )
         piece = 2 * _WORD
         pieces = ctypes.addressof(self._pieces)
         heads = (_Head(None, 0, pieces + n * piece, 1, at[1] + n * _BESIDE, _BESIDE, 0) for n in range(NUMBER))
@@ -63,7 +67,10 @@ class Batch:
         self._beside_sizes = self._messages.cast("P")[_BESIDE_SIZE_AT // _WORD :: _STEP // _WORD]
 
     def receive(self, descriptor: int, head: int) -> list[tuple[bytes, bytes, bytes]]:
-        """Receive up to `NUMBER` waiting messages. Each is returned as (its first `head` bytes, the rest, raw control messages)."""
+        """Receive up to `NUMBER` waiting messages.
+
+        Each is returned as (its first `head` bytes, the rest, raw control messages).
+        """
         count = self._receive(descriptor, self._at, NUMBER, socket.MSG_DONTWAIT, None)
         if count <= 0:
             return []
@@ -94,7 +101,9 @@ class SendBatch:
         self._messages = (_Message * NUMBER)(*(_Message(head, 0) for head in heads))
 
     def send(self, descriptor: int, messages: Sequence[bytes]) -> int:
-        """Send up to `NUMBER` messages, not all of them empty; returns how many the kernel took before it refused one."""
+        """Send up to `NUMBER` messages, not all of them empty; returns how many the kernel took before it
+        refused one.
+        """
         room = bytearray().join(messages)
         sizes = array("L", map(len, messages))
         start = ctypes.addressof(ctypes.c_char.from_buffer(room))

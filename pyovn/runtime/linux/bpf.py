@@ -1,5 +1,5 @@
-"""Wrappers of bpf(2): loading and test-running eBPF programs, accessing maps, and attaching programs to network devices. Attached
-programs stay when the process ends.
+"""Wrappers of bpf(2): loading and test-running eBPF programs, accessing maps, and attaching programs to network
+devices. Attached programs stay when the process ends.
 """
 
 from __future__ import annotations
@@ -19,7 +19,9 @@ Buffer: TypeAlias = "ctypes.Array[ctypes.c_char]"
 
 _SYSCALL = {"x86_64": 321, "aarch64": 280, "ppc64le": 361, "s390x": 351, "riscv64": 280}.get(platform.machine())
 _ATTRIBUTES_SIZE = 144
-_MAP_CREATE, _MAP_LOOKUP, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(11)
+_MAP_CREATE, _MAP_LOOKUP, _MAP_UPDATE, _MAP_DELETE, _, _PROG_LOAD, _, _, _PROG_ATTACH, _PROG_DETACH, _TEST_RUN = range(
+    11
+)
 _PROG_BY_ID = 13
 _MAP_BY_ID = 14
 _OBJ_INFO = 15
@@ -43,12 +45,15 @@ class BpfError(OSError):
 
 
 def _call(command: int, layout: str, *values: int | bytes | Buffer | None) -> tuple[int, bytes]:
-    """Call bpf(2) with `values` packed by the `struct` format `layout`; buffers are passed by address, and None as null. Returns the
-    result (a negative errno on failure) and the `bpf_attr` union, which the kernel may have changed.
+    """Call bpf(2) with `values` packed by the `struct` format `layout`; buffers are passed by address, and None as
+    null. Returns the result (a negative errno on failure) and the `bpf_attr` union, which the kernel may have changed.
     """
     if _SYSCALL is None:
         return -errno.ENOSYS, b""
-    plain = [ctypes.addressof(value) if isinstance(value, ctypes.Array) else 0 if value is None else value for value in values]
+    plain = [
+        ctypes.addressof(value) if isinstance(value, ctypes.Array) else 0 if value is None else value
+        for value in values
+    ]
     attributes = ctypes.create_string_buffer(struct.pack("=" + layout, *plain), _ATTRIBUTES_SIZE)
     result: int = libc().syscall(_SYSCALL, command, attributes, _ATTRIBUTES_SIZE)
     return (result if result >= 0 else -ctypes.get_errno()), attributes.raw
@@ -71,8 +76,10 @@ def _buffer(content: bytes) -> Buffer:
 
 
 def load_program(code: bytes, name: str, btf: bytes = b"", functions: bytes = b"") -> int:
-    """Load a program, with the signatures of its `functions` in `btf`; returns its descriptor. The verifier's log is slow, so it is
-    requested only after a failure."""
+    """Load a program, with the signatures of its `functions` in `btf`; returns its descriptor.
+
+    The verifier's log is slow, so it is requested only after a failure.
+    """
     layout = "IIQQIIQII16sIIIIQI"
     given = _SCHED_CLS, len(code) // 8, _buffer(code), _buffer(b"Apache-2.0\0")
     types = _must(_BTF_LOAD, "QQI", _buffer(btf), None, len(btf)) if btf else 0
@@ -104,7 +111,9 @@ def test_run(program: int, frame: bytes, repeat: int = 1) -> Run:
     """Run a program on a frame that appears to come from the loopback device."""
     back = _buffer(bytes(len(frame) + 256))
     sizes = len(frame), len(back)
-    result, attributes = _call(_TEST_RUN, "IIIIQQIIIIQQ", program, 0, *sizes, _buffer(frame), back, repeat, 0, 0, 0, None, None)
+    result, attributes = _call(
+        _TEST_RUN, "IIIIQQIIIIQQ", program, 0, *sizes, _buffer(frame), back, repeat, 0, 0, 0, None, None
+    )
     if result < 0:
         raise _failure(_TEST_RUN, result)
     _, verdict, _, size, _, _, _, nanoseconds = struct.unpack_from("=IIIIQQII", attributes)
@@ -140,8 +149,9 @@ class Map:
         return None if result else value.raw
 
     def _portions(self) -> Iterator[tuple[bytes, bytes]]:
-        """Yield all entries in batches, as (concatenated keys, concatenated values). The kernel iterates by hash bucket, so an entry
-        that exists throughout is returned exactly once.
+        """Yield all entries in batches, as (concatenated keys, concatenated values).
+
+        The kernel iterates by hash bucket, so an entry that exists throughout is returned exactly once.
         """
         keys = _buffer(bytes(self.key_size * _PORTION))
         values = _buffer(bytes(self.value_size * _PORTION))
@@ -149,7 +159,9 @@ class Map:
         result = 0
         while result == 0:
             after = _buffer(bytes(max(4, self.key_size)))
-            result, attributes = _call(_LOOKUP_BATCH, "QQQQIIQQ", here, after, keys, values, _PORTION, self.descriptor, 0, 0)
+            result, attributes = _call(
+                _LOOKUP_BATCH, "QQQQIIQQ", here, after, keys, values, _PORTION, self.descriptor, 0, 0
+            )
             if result not in (0, -errno.ENOENT):
                 raise _failure(_LOOKUP_BATCH, result)
             (count,) = struct.unpack_from("=I", attributes, 32)
@@ -165,13 +177,17 @@ class Map:
 def create_map(kind: int, key_size: int, value_size: int, entries: int, name: str) -> Map:
     """Create a map. Arrays get all their memory at once, and hash tables with each entry."""
     flags = {ARRAY: _MAPPABLE, HASH: _NOT_PREALLOCATED}.get(kind, 0)
-    descriptor = _must(_MAP_CREATE, "IIIIIII16s", kind, key_size, value_size, entries, flags, 0, 0, name.encode()[:MAX_NAME])
+    descriptor = _must(
+        _MAP_CREATE, "IIIIIII16s", kind, key_size, value_size, entries, flags, 0, 0, name.encode()[:MAX_NAME]
+    )
     return Map(descriptor, key_size, value_size, entries)
 
 
 def attach(program: int, ifindex: int, hook: int = INGRESS) -> None:
-    """Attach a program to a device in this network namespace, before all others (Linux 6.6). It stays attached, with its maps, until it
-    is detached or the device is deleted."""
+    """Attach a program to a device in this network namespace, before all others (Linux 6.6).
+
+    It stays attached, with its maps, until it is detached or the device is deleted.
+    """
     result, _ = _call(_PROG_ATTACH, _ATTACHING, ifindex, program, hook, _BEFORE, 0, 0, 0)
     if result not in (0, -errno.EEXIST):
         raise _failure(_PROG_ATTACH, result)
@@ -221,7 +237,9 @@ def maps_of(program: int) -> dict[str, Map]:
     found = {}
     for number in map_ids(program):
         descriptor = _must(_MAP_BY_ID, "III", number, 0, 0)
-        _, _, key_size, value_size, entries, _, name = struct.unpack_from("=IIIIII16s", _info(descriptor, bytes(_INFO_SIZE)))
+        _, _, key_size, value_size, entries, _, name = struct.unpack_from(
+            "=IIIIII16s", _info(descriptor, bytes(_INFO_SIZE))
+        )
         found[name.rstrip(b"\0").decode()] = Map(descriptor, key_size, value_size, entries)
     return found
 

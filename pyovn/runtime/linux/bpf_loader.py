@@ -17,10 +17,11 @@ _LOCK = threading.Lock()
 
 
 def fence() -> None:
-    """A memory barrier: eBPF programs see this process's earlier writes to shared arrays no later than its following writes.
+    """A memory barrier: eBPF programs see this process's earlier writes to shared arrays no later than its following
+    writes.
 
-    Python has no barrier, but releasing a lock and acquiring it again acts as one. On Arm, earlier accesses stay before the release,
-    later accesses stay after the acquisition, and the release stays before the acquisition.
+    Python has no barrier, but releasing a lock and acquiring it again acts as one. On Arm, earlier accesses stay before
+    the release, later accesses stay after the acquisition, and the release stays before the acquisition.
     """
     for _ in range(2):
         with _LOCK:
@@ -76,9 +77,13 @@ class SharedHash(Generic[Key, Value]):
 class Maps:
     """The kernel's eBPF maps for a set of programs: one for each declared map, created on first use."""
 
-    def __init__(self, prefix: str, inherited: Mapping[str, bpf.Map] = {}, lengths: Mapping[Map[Any], int] = {}) -> None:
-        """A map's name in the kernel is `prefix` plus its declared name. A map in `inherited` with that name is reused instead of
-        created, and `close` closes it too. `lengths` overrides the declared sizes.
+    def __init__(
+        self, prefix: str, inherited: Mapping[str, bpf.Map] = {}, lengths: Mapping[Map[Any], int] = {}
+    ) -> None:
+        """A map's name in the kernel is `prefix` plus its declared name.
+
+        A map in `inherited` with that name is reused instead of created, and `close` closes it too. `lengths` overrides
+        the declared sizes.
         """
         self._prefix = prefix
         self._lengths = dict(lengths)
@@ -88,7 +93,10 @@ class Maps:
         return (self._prefix + declared.name)[: bpf.MAX_NAME]
 
     def replace(self, lengths: Mapping[Map[Any], int]) -> None:
-        """Use new, empty maps of these lengths from now on. Loaded programs and existing `SharedArray`s keep the old ones."""
+        """Use new, empty maps of these lengths from now on.
+
+        Loaded programs and existing `SharedArray`s keep the old ones.
+        """
         self._lengths |= lengths
         for declared in lengths:
             if (old := self._open.pop(self._name_of(declared), None)) is not None:
@@ -97,9 +105,17 @@ class Maps:
     def _kernel_map(self, declared: Map[Any]) -> bpf.Map:
         name = self._name_of(declared)
         if name not in self._open:
-            kind = bpf.HASH if isinstance(declared, Hash) else bpf.PER_CPU_ARRAY if isinstance(declared, PerCpu) else bpf.ARRAY
+            kind = (
+                bpf.HASH
+                if isinstance(declared, Hash)
+                else bpf.PER_CPU_ARRAY
+                if isinstance(declared, PerCpu)
+                else bpf.ARRAY
+            )
             key_size = sizeof(declared.key) if isinstance(declared, Hash) else 4
-            self._open[name] = bpf.create_map(kind, key_size, sizeof(declared.value), self._lengths.get(declared, declared.length), name)
+            self._open[name] = bpf.create_map(
+                kind, key_size, sizeof(declared.value), self._lengths.get(declared, declared.length), name
+            )
         return self._open[name]
 
     def array(self, declared: Array[Value]) -> SharedArray[Value]:
@@ -111,8 +127,9 @@ class Maps:
         return SharedHash(self._kernel_map(declared), declared)
 
     def load(self, image: Image) -> int:
-        """Load a tc program that uses these maps; returns its descriptor. If the verifier rejects it, the error begins with the source
-        line.
+        """Load a tc program that uses these maps; returns its descriptor.
+
+        If the verifier rejects it, the error begins with the source line.
         """
         code = image.relocated(lambda declared: self._kernel_map(declared).descriptor)
         try:

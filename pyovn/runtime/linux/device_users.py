@@ -1,7 +1,9 @@
-"""Finds the upper devices, such as VLAN and macvlan devices, of the host's devices, and reports changes of them and of tc filters.
+"""Finds the upper devices, such as VLAN and macvlan devices, of the host's devices, and reports changes of them and of
+tc filters.
 
-An upper device is often in a container's namespace. The host then gets no notification about it, but only one about the lower device,
-which does not say what has changed. So any notification about a link starts a new search of all namespaces.
+An upper device is often in a container's namespace. The host then gets no notification about it, but only one about the
+lower device, which does not say what has changed. So any notification about a link starts a new search of all
+namespaces.
 """
 
 from __future__ import annotations
@@ -23,7 +25,9 @@ from pyovn.runtime.linux.netlink import DUMP, LINKS, TRAFFIC_CONTROL, Netlink, W
 TYPE_AND_VLAN_ID = 0xFFFF0FFF
 """The bits of a VLAN tag that select the VLAN device: the Ethernet type and the VLAN id, without the priority."""
 PAUSE_FACTOR = 20
-"""After a search, the next one waits this many times as long as it took. That bounds the cost on a host with many containers."""
+"""After a search, the next one waits this many times as long as it took. That bounds the cost on a host with many
+containers.
+"""
 
 _DELETE_QDISC = 37
 _NEW_FILTER = 44
@@ -36,19 +40,27 @@ _NETNSA_FD = 3
 
 
 class Sharing(IntEnum):
-    """What Linux must still get of a device's frames, besides those of its VLAN devices. A higher value includes the lower ones."""
+    """What Linux must still get of a device's frames, besides those of its VLAN devices.
+
+    A higher value includes the lower ones.
+    """
 
     NONE = 0
     FOR_OTHER_HOSTS = 1
-    """All frames, marked as `PACKET_OTHERHOST`. macvlan devices accept them, and the host's own network stack does not."""
+    """All frames, marked as `PACKET_OTHERHOST`. macvlan devices accept them, and the host's own network
+    stack does not.
+    """
     UNCHANGED = 2
     """All frames, unchanged. The host's own network stack then receives them too."""
 
 
 _SHARING = {
-    b"macvlan\0": Sharing.FOR_OTHER_HOSTS, b"macvtap\0": Sharing.FOR_OTHER_HOSTS,
-    b"ipvlan\0": Sharing.UNCHANGED, b"ipvtap\0": Sharing.UNCHANGED, b"macsec\0": Sharing.UNCHANGED,
-}  # fmt: skip
+    b"macvlan\0": Sharing.FOR_OTHER_HOSTS,
+    b"macvtap\0": Sharing.FOR_OTHER_HOSTS,
+    b"ipvlan\0": Sharing.UNCHANGED,
+    b"ipvtap\0": Sharing.UNCHANGED,
+    b"macsec\0": Sharing.UNCHANGED,
+}
 
 
 class Uppers(NamedTuple):
@@ -81,7 +93,9 @@ class DeviceUsers:
         return self._paused_until if self._is_outdated else NEVER
 
     def changed(self) -> set[int] | None:
-        """The indexes of the devices whose upper devices or tc filters may have changed since the last call; None if any may have."""
+        """The indexes of the devices whose upper devices or tc filters may have changed since the last call; None if
+        any may have.
+        """
         news = self._watch.news()
         changed = set()
         for reply in news or ():
@@ -156,4 +170,6 @@ def _id_of_own_namespace(netlink: Netlink) -> bytes:
 
 def _tag_of(vlan: links.Link) -> int:
     data = dict(attributes(vlan.info[links.IFLA_INFO_DATA]))
-    return int.from_bytes(data.get(_VLAN_PROTOCOL, ETH_VLAN.to_bytes(2))) << 16 | int.from_bytes(data[_VLAN_ID], sys.byteorder)
+    return int.from_bytes(data.get(_VLAN_PROTOCOL, ETH_VLAN.to_bytes(2))) << 16 | int.from_bytes(
+        data[_VLAN_ID], sys.byteorder
+    )

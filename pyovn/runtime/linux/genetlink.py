@@ -1,7 +1,8 @@
-"""Netlink for the openvswitch kernel module and for conntrack: batches of requests, and long dumps that do not block the caller.
+"""Netlink for the openvswitch kernel module and for conntrack: batches of requests, and long dumps that do not block
+the caller.
 
-Messages are built and parsed by `netlink.py`. The `Netlink` class there waits for each reply. That is enough for devices and routes,
-and that module imports quickly enough for the CNI plugin.
+Messages are built and parsed by `netlink.py`. The `Netlink` class there waits for each reply. That is enough for
+devices and routes, and that module imports quickly enough for the CNI plugin.
 """
 
 from __future__ import annotations
@@ -36,7 +37,9 @@ _CTRL_GETFAMILY = 3
 _CTRL_FAMILY_ID = 1
 _CTRL_FAMILY_NAME = 2
 BUFFER, BATCH = 1 << 21, 1 << 15
-"""The size of the socket buffers, and the number of request bytes sent at once, chosen so that the replies fit into the buffer."""
+"""The size of the socket buffers, and the number of request bytes sent at once, chosen so that the replies fit into the
+buffer.
+"""
 PATIENCE_S = 0.002
 
 Request: TypeAlias = tuple[int, int, bytes]
@@ -54,7 +57,10 @@ def open_socket(protocol: int = NETLINK_GENERIC) -> socket.socket:
 
 
 class Channel:
-    """A netlink socket for requests. The kernel processes requests during the send call, so the replies are ready without waiting."""
+    """A netlink socket for requests.
+
+    The kernel processes requests during the send call, so the replies are ready without waiting.
+    """
 
     def __init__(self, protocol: int = NETLINK_GENERIC) -> None:
         self._protocol = protocol
@@ -65,7 +71,9 @@ class Channel:
 
     def family(self, name: str) -> int:
         """The number of a family. The kernel loads its module if it can; `OSError` otherwise."""
-        reply = self.request(_CTRL, 0, bytes((_CTRL_GETFAMILY, 1, 0, 0)) + attribute(_CTRL_FAMILY_NAME, name.encode() + b"\0"))
+        reply = self.request(
+            _CTRL, 0, bytes((_CTRL_GETFAMILY, 1, 0, 0)) + attribute(_CTRL_FAMILY_NAME, name.encode() + b"\0")
+        )
         return int(struct.unpack("=H", dict(attributes(reply[4:]))[_CTRL_FAMILY_ID])[0])
 
     def request(self, family: int, flags: int, body: bytes) -> bytes:
@@ -76,7 +84,10 @@ class Channel:
         return reply
 
     def send(self, requests: Sequence[Request]) -> dict[int, bytes | OSError]:
-        """Replies and errors, by the index of their request. If the socket fails, each request without a reply gets that error."""
+        """Replies and errors, by the index of their request.
+
+        If the socket fails, each request without a reply gets that error.
+        """
         replies: dict[int, bytes | OSError] = {}
         parts: list[bytes] = []
         size = 0
@@ -126,8 +137,9 @@ class Channel:
                     return
 
     def dump_in_background(self, family: int, body: bytes, needle: bytes = b"") -> Iterator[list[bytes]]:
-        """Yield batches of the dump's replies that contain `needle`, or an empty batch if nothing arrives within `PATIENCE_S`. A thread
-        makes the system calls, because with a filter the kernel may walk a whole table in one call.
+        """Yield batches of the dump's replies that contain `needle`, or an empty batch if nothing arrives within
+        `PATIENCE_S`. A thread makes the system calls, because with a filter the kernel may walk a whole table in one
+        call.
         """
         with open_socket(self._protocol) as sock, ThreadPoolExecutor(1) as thread:
             request = message(family, REQUEST | DUMP, 0, body)

@@ -1,7 +1,8 @@
 """Keeps packets that arrive on an Open vSwitch port's device away from the host's own network stack.
 
-A packet socket receives only copies, so without this a VM could reach the host's services and bypass all OpenFlow flows. An nftables
-chain at the device's ingress drops the original packets. Like the attached eBPF programs, the chain stays when the process ends.
+A packet socket receives only copies, so without this a VM could reach the host's services and bypass all OpenFlow
+flows. An nftables chain at the device's ingress drops the original packets. Like the attached eBPF programs, the chain
+stays when the process ends.
 """
 
 from __future__ import annotations
@@ -26,7 +27,9 @@ _NFTABLES = 10
 _NETDEV = 5
 _BATCH_BEGIN = 0x10
 _BATCH_END = 0x11
-_NEW_TABLE, _DELETE_TABLE, _NEW_CHAIN, _GET_CHAIN, _DELETE_CHAIN = (_NFTABLES << 8 | number for number in (0, 2, 3, 4, 5))
+_NEW_TABLE, _DELETE_TABLE, _NEW_CHAIN, _GET_CHAIN, _DELETE_CHAIN = (
+    _NFTABLES << 8 | number for number in (0, 2, 3, 4, 5)
+)
 _NEW_RULE = _NFTABLES << 8 | 6
 _DELETE_RULES = _NFTABLES << 8 | 8
 _APPEND = 0x800
@@ -52,19 +55,25 @@ class Barrier:
         self._is_refused = self._lasts = False
 
     def close_at(self, name: str, uppers: Uppers) -> None:
-        """Drop a device's packets before the host's stack, except those that its upper devices need. If the kernel does not support
-        this, log one warning.
+        """Drop a device's packets before the host's stack, except those that its upper devices need.
+
+        If the kernel does not support this, log one warning.
         """
         try:
             self._set(name, [*map(_accept_tag, uppers.tags), *_share(uppers.sharing)])
         except OSError as error:
             if not self._is_refused:
                 reason = os.strerror(error.errno or errno.EIO)
-                log.warning("cannot set up nftables (%s), so the host's network stack also receives the ports' frames", reason)
+                log.warning(
+                    "cannot set up nftables (%s), so the host's network stack also receives the ports' frames", reason
+                )
             self._is_refused = True
 
     def forward(self, name: str, uppers: Uppers, ifindex: int) -> bool:
-        """Like `close_at`, but forward the packets to another device. Returns False if the rule would not outlast the process."""
+        """Like `close_at`, but forward the packets to another device.
+
+        Returns False if the rule would not outlast the process.
+        """
         register = _number(1, _REGISTER)
         rule = _expression(b"immediate", register, _value(2, struct.pack("=I", ifindex)))
         rule += _expression(b"dup", _number(2, _REGISTER)) if uppers.sharing else _expression(b"fwd", register)
@@ -77,7 +86,11 @@ class Barrier:
     def _set(self, name: str, rules: list[bytes]) -> None:
         """Create a device's chain, whose policy is to drop, or replace its rules."""
         hook = _number(1, 0) + _number(2, 0) + attribute(3, os.fsencode(name) + b"\0")
-        chain = _NEW_CHAIN, CREATE, _chain(name) + attribute(4 | _NESTED, hook) + _number(5, 0) + attribute(7, b"filter\0")
+        chain = (
+            _NEW_CHAIN,
+            CREATE,
+            _chain(name) + attribute(4 | _NESTED, hook) + _number(5, 0) + attribute(7, b"filter\0"),
+        )
         of_chain = _OURS + attribute(2, CHAIN + os.fsencode(name) + b"\0")
         added = [(_NEW_RULE, CREATE | _APPEND, of_chain + attribute(4 | _NESTED, rule)) for rule in rules]
         self._session().exchange(*_batch(chain, (_DELETE_RULES, 0, of_chain), *added))
@@ -90,8 +103,10 @@ class Barrier:
             self._remove(name)
 
     def open_others(self) -> bool:
-        """Remove the drop chains of devices that were ports only of a previous ovs-vswitchd process. Returns False if the nftables
-        table is not available, for example because another ovs-vswitchd runs in this network namespace.
+        """Remove the drop chains of devices that were ports only of a previous ovs-vswitchd process.
+
+        Returns False if the nftables table is not available, for example because another ovs-vswitchd runs in this
+        network namespace.
         """
         try:
             for name in _stopped(self._session()) - self._closed:
@@ -101,8 +116,9 @@ class Barrier:
         return True
 
     def end(self, *, is_final: bool) -> None:
-        """Close the netlink session. With `is_final`, the table is deleted; otherwise it keeps dropping packets until the next process
-        takes over.
+        """Close the netlink session.
+
+        With `is_final`, the table is deleted; otherwise it keeps dropping packets until the next process takes over.
         """
         if self._netlink is not None:
             if is_final:
@@ -116,7 +132,10 @@ class Barrier:
             self._session().exchange(*_batch((_DELETE_CHAIN, 0, _chain(name))))
 
     def _session(self) -> Netlink:
-        """The netlink socket that owns the nftables table. An owned table is not removed when the host flushes its ruleset."""
+        """The netlink socket that owns the nftables table.
+
+        An owned table is not removed when the host flushes its ruleset.
+        """
         if self._netlink is None:
             netlink = Netlink(_NETFILTER)
             try:
@@ -129,8 +148,9 @@ class Barrier:
 
 
 def _own(netlink: Netlink) -> bool:
-    """Create the nftables table or take it over. Returns whether the table both has an owner (needs Linux 5.12) and outlives that owner
-    (needs Linux 6.9).
+    """Create the nftables table or take it over.
+
+    Returns whether the table both has an owner (needs Linux 5.12) and outlives that owner (needs Linux 6.9).
     """
     for flags in (_OWNED | _LASTING, _OWNED, 0):
         try:
@@ -155,7 +175,9 @@ def _chain(name: str) -> bytes:
 
 
 def _accept_tag(tag: int) -> bytes:
-    """The expressions of a rule that accepts frames with this outer VLAN tag: load the tag, mask it, compare it, accept."""
+    """The expressions of a rule that accepts frames with this outer VLAN tag: load the tag, mask it, compare it,
+    accept.
+    """
     register = _number(1, _REGISTER)
     mask = TYPE_AND_VLAN_ID.to_bytes(4)
     return (
@@ -192,6 +214,12 @@ def _value(kind: int, data: bytes) -> bytes:
 
 
 def _batch(*commands: tuple[int, int, bytes]) -> list[tuple[int, int, bytes]]:
-    """Wrap commands (type, flags, body) in a batch, which nftables applies atomically. Only the last command is acknowledged."""
-    messages = [(kind, REQUEST | flags | ACK * (at == len(commands)), _FAMILY + body) for at, (kind, flags, body) in enumerate(commands, 1)]
+    """Wrap commands (type, flags, body) in a batch, which nftables applies atomically.
+
+    Only the last command is acknowledged.
+    """
+    messages = [
+        (kind, REQUEST | flags | ACK * (at == len(commands)), _FAMILY + body)
+        for at, (kind, flags, body) in enumerate(commands, 1)
+    ]
     return [(_BATCH_BEGIN, REQUEST, _EDGE), *messages, (_BATCH_END, REQUEST, _EDGE)]

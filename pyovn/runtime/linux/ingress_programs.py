@@ -1,5 +1,6 @@
-"""Attaches the eBPF programs of ovs-vswitchd to network devices, with tcx or, before Linux 6.6, as tc filters. The programs stay
-attached when the process ends.
+"""Attaches the eBPF programs of ovs-vswitchd to network devices, with tcx or, before Linux 6.6, as tc filters.
+
+The programs stay attached when the process ends.
 """
 
 from __future__ import annotations
@@ -40,8 +41,9 @@ _DIRECT_ACTION = 1
 
 
 def attach(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
-    """Attach an eBPF program ahead of other tools' programs, and detach ovs-vswitchd's earlier ones. Does nothing if it is already
-    attached.
+    """Attach an eBPF program ahead of other tools' programs, and detach ovs-vswitchd's earlier ones.
+
+    Does nothing if it is already attached.
     """
     with _programs(ifindex, hook) as (former, _):
         if [*map(bpf.id_of, former)] == [bpf.id_of(program)]:
@@ -65,8 +67,8 @@ def exchange(program: int, ifindex: int, hook: int = bpf.INGRESS) -> None:
 
 
 def detach(ifindex: int, but: int = -1) -> bool:
-    """Detach ovs-vswitchd's eBPF programs from a device's ingress, except the program with descriptor `but`; returns whether any was
-    detached.
+    """Detach ovs-vswitchd's eBPF programs from a device's ingress, except the program with descriptor `but`; returns
+    whether any was detached.
     """
     with _programs(ifindex) as (ours, _):
         doomed = [each for each in ours if but < 0 or bpf.id_of(each) != bpf.id_of(but)]
@@ -78,8 +80,8 @@ def detach(ifindex: int, but: int = -1) -> bool:
 
 
 def detach_elsewhere(program: int) -> None:
-    """Detach an eBPF program, and earlier programs that share its maps, from devices that were moved to other network namespaces. Only
-    tcx attachments survive such a move, so tc filters are not checked.
+    """Detach an eBPF program, and earlier programs that share its maps, from devices that were moved to other network
+    namespaces. Only tcx attachments survive such a move, so tc filters are not checked.
     """
     maps = set(bpf.map_ids(program))
     for namespace in other_namespaces():
@@ -110,7 +112,9 @@ def has_others(ifindex: int) -> bool:
 
 @contextmanager
 def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int], int]]:
-    """Yield the descriptors of ovs-vswitchd's eBPF programs on a device, and the number of other tools' programs and filters."""
+    """Yield the descriptors of ovs-vswitchd's eBPF programs on a device, and the number of other tools' programs and
+    filters.
+    """
     filters = _filters(ifindex, hook)
     ours = []
     every = [*bpf.attached(ifindex, hook), *filters]

@@ -1,8 +1,8 @@
 """Implements Open vSwitch ports of type `internal` as veth pairs.
 
-The far end has the port's name and belongs to the user, who can give it addresses and move it to another network namespace. The near
-end stays in the namespace of ovs-vswitchd, which handles it like any other device. Both ends stay when the daemon exits, so that the
-next process takes them over.
+The far end has the port's name and belongs to the user, who can give it addresses and move it to another network
+namespace. The near end stays in the namespace of ovs-vswitchd, which handles it like any other device. Both ends stay
+when the daemon exits, so that the next process takes them over.
 """
 
 from __future__ import annotations
@@ -43,10 +43,14 @@ class InternalPorts:
             return
         near = near_end(name)
         peer = by_index() + attribute(links.IFLA_IFNAME, name_field(name) + b"\0")
-        settings = attribute(links.IFLA_MTU, _NUMBER.pack(_LONGEST)) + links.link_info(b"veth", attribute(_VETH_INFO_PEER, peer))
+        settings = attribute(links.IFLA_MTU, _NUMBER.pack(_LONGEST)) + links.link_info(
+            b"veth", attribute(_VETH_INFO_PEER, peer)
+        )
         try:
             self._netlink.request(links.RTM_NEWLINK, by_name(near) + settings, CREATE | EXCLUSIVE)
-            self._netlink.request(links.RTM_NEWLINK, by_name(near) + attribute(links.IFLA_IFALIAS, _PURPOSE + os.fsencode(name)))
+            self._netlink.request(
+                links.RTM_NEWLINK, by_name(near) + attribute(links.IFLA_IFALIAS, _PURPOSE + os.fsencode(name))
+            )
         except OSError as error:
             raise refusal(error) from None
         silence(near)
@@ -70,7 +74,9 @@ class InternalPorts:
             return None
         mac = far.attributes.get(links.IFLA_ADDRESS, b"").hex(":")
         mtu = far.number(links.IFLA_MTU)
-        return LinkState(name, far.ifindex, mac, mtu, bool(far.flags & links.IFF_UP), bool(far.flags & links.IFF_RUNNING))
+        return LinkState(
+            name, far.ifindex, mac, mtu, bool(far.flags & links.IFF_UP), bool(far.flags & links.IFF_RUNNING)
+        )
 
     def remove(self, name: str) -> None:
         """Delete a port's pair, if it has one."""

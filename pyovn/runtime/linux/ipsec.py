@@ -26,8 +26,9 @@ _POLICY = struct.Struct("@16s16s2s2s4xHBBBiI12Q8xBB0Q")
 
 
 class Traffic(NamedTuple):
-    """The UDP datagrams of a tunnel in one direction. `ends` is the source address followed by the destination address, and `port` is
-    the destination port.
+    """The UDP datagrams of a tunnel in one direction.
+
+    `ends` is the source address followed by the destination address, and `port` is the destination port.
     """
 
     direction: int
@@ -36,8 +37,9 @@ class Traffic(NamedTuple):
 
 
 class Selector(NamedTuple):
-    """The traffic that a policy selects, as a value and mask over addresses and port combined into one number. `size` is the length of
-    `Traffic.ends`, or 0 for any address family.
+    """The traffic that a policy selects, as a value and mask over addresses and port combined into one number.
+
+    `size` is the length of `Traffic.ends`, or 0 for any address family.
     """
 
     direction: int
@@ -47,11 +49,17 @@ class Selector(NamedTuple):
 
     def matches(self, flow: Traffic) -> bool:
         number = int.from_bytes(flow.ends) << 16 | flow.port
-        return flow.direction == self.direction and self.size in (0, len(flow.ends)) and not (number ^ self.value) & self.mask
+        return (
+            flow.direction == self.direction
+            and self.size in (0, len(flow.ends))
+            and not (number ^ self.value) & self.mask
+        )
 
 
 class Policies:
-    """Finds the tunnel traffic that an IPsec policy may encrypt or block, and caches the results until the kernel reports a change."""
+    """Finds the tunnel traffic that an IPsec policy may encrypt or block, and caches the results until the kernel
+    reports a change.
+    """
 
     def __init__(self) -> None:
         self._watch: Watch | None = None
@@ -70,8 +78,9 @@ class Policies:
         return [] if self._watch is None else [self._watch.fileno()]
 
     def cover(self, flow: Traffic) -> bool:
-        """Whether a policy may apply to this tunnel traffic. Priorities, marks, devices and source ports are ignored, so the result may
-        be True although no policy applies.
+        """Whether a policy may apply to this tunnel traffic.
+
+        Priorities, marks, devices and source ports are ignored, so the result may be True although no policy applies.
         """
         if flow not in self._known:
             if self._selectors is None:
@@ -92,7 +101,10 @@ class Policies:
 
 
 def _read_selectors() -> list[Selector]:
-    """The selectors of all policies that encrypt or block UDP. If the kernel does not report its policies, one selector for everything."""
+    """The selectors of all policies that encrypt or block UDP.
+
+    If the kernel does not report its policies, one selector for everything.
+    """
     try:
         with closing(Netlink(socket.NETLINK_XFRM)) as netlink:
             policies = netlink.request(_GET_POLICY, b"", DUMP)
@@ -108,11 +120,23 @@ def _blocked_by_default(netlink: Netlink) -> Iterator[Selector]:
 
 
 def _selector(policy: bytes) -> Selector | None:
-    target, source, port, port_mask, family, target_bits, source_bits, protocol, *_, direction, action = _POLICY.unpack_from(policy)
+    target, source, port, port_mask, family, target_bits, source_bits, protocol, *_, direction, action = (
+        _POLICY.unpack_from(policy)
+    )
     attrs = dict(attributes(policy[_POLICY.size :]))
-    # Skip policies for other protocols, those that allow cleartext, and those of an XFRM interface, which apply only within that device.
-    if protocol not in (0, socket.IPPROTO_UDP) or _INTERFACE_ID in attrs or (action != _BLOCK and _TEMPLATES not in attrs):
+    # Skip policies for other protocols, those that allow cleartext, and those of an XFRM interface, which apply only
+    # within that device.
+    if (
+        protocol not in (0, socket.IPPROTO_UDP)
+        or _INTERFACE_ID in attrs
+        or (action != _BLOCK and _TEMPLATES not in attrs)
+    ):
         return None
     size = 4 if family == socket.AF_INET else 16
     masks = (((1 << bits) - 1 << 8 * size - bits).to_bytes(size) for bits in (source_bits, target_bits))
-    return Selector(direction, 2 * size, int.from_bytes(source[:size] + target[:size] + port), int.from_bytes(b"".join(masks) + port_mask))
+    return Selector(
+        direction,
+        2 * size,
+        int.from_bytes(source[:size] + target[:size] + port),
+        int.from_bytes(b"".join(masks) + port_mask),
+    )

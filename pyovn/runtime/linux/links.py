@@ -56,13 +56,19 @@ class Link(NamedTuple):
 
 
 def parse(body: bytes) -> Link:
-    """Parse the body of a link message. This also works for the family and index of a tc message, which are at the same offsets."""
+    """Parse the body of a link message.
+
+    This also works for the family and index of a tc message, which are at the same offsets.
+    """
     family, _, ifindex, flags, _ = _IFINFOMSG.unpack_from(body)
     return Link(family, ifindex, flags, dict(attributes(body[_IFINFOMSG.size :])))
 
 
 def by_index(ifindex: int = 0, flags: int = 0) -> bytes:
-    """The start of a request about the device with this index, or about all for 0. The request sets the interface flags `flags`."""
+    """The start of a request about the device with this index, or about all for 0.
+
+    The request sets the interface flags `flags`.
+    """
     return _IFINFOMSG.pack(0, 0, ifindex, flags, flags)
 
 
@@ -83,7 +89,10 @@ def get(netlink: Netlink, request: bytes) -> Link:
 
 
 def addresses(netlink: Netlink, ifindex: int, namespace: bytes = b"") -> list[bytes]:
-    """The packed IP addresses of a device, through a strict socket. `namespace` is an IFLA_LINK_NETNSID, or empty for the socket's own."""
+    """The packed IP addresses of a device, through a strict socket.
+
+    `namespace` is an IFLA_LINK_NETNSID, or empty for the socket's own.
+    """
     request = _IFADDRMSG.pack(0) + (namespace and attribute(_IFA_TARGET_NETNSID, namespace))
     bodies = (reply.body for reply in netlink.request(_RTM_GETADDR, request, DUMP))
     own = (body for body in bodies if body[0] in (AF_INET, AF_INET6) and _IFADDRMSG.unpack_from(body) == (ifindex,))

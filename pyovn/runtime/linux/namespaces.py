@@ -37,8 +37,8 @@ def within(file: str) -> Iterator[None]:
 def other_namespaces() -> Iterator[str]:
     """Yield a path for each other network namespace that is mounted or has a process.
 
-    The path names an open descriptor, and is valid until the next one is yielded. A process's path in /proc would not do: the process
-    may end or change its namespace at any moment.
+    The path names an open descriptor, and is valid until the next one is yielded. A process's path in /proc would not
+    do: the process may end or change its namespace at any moment.
     """
     with open("/proc/self/mounts", errors="surrogateescape") as mounts:
         files = [words[1].replace("\\040", " ") for words in map(str.split, mounts) if words[2] == "nsfs"]

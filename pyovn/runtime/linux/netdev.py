@@ -59,7 +59,10 @@ class LinkState:
 
 @contextmanager
 def unless_missing(*also: int) -> Iterator[None]:
-    """Suppress ENODEV, and the error numbers in `also`. Any other `OSError` becomes a `NetdevError`: the device may well exist."""
+    """Suppress ENODEV, and the error numbers in `also`.
+
+    Any other `OSError` becomes a `NetdevError`: the device may well exist.
+    """
     try:
         yield
     except OSError as error:
@@ -68,12 +71,20 @@ def unless_missing(*also: int) -> Iterator[None]:
 
 
 def is_shortage(reason: str) -> bool:
-    """Whether an error's text says that descriptors or memory are lacking. No notification announces the end of that."""
-    return any(os.strerror(number) in reason for number in (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN))
+    """Whether an error's text says that descriptors or memory are lacking.
+
+    No notification announces the end of that.
+    """
+    return any(
+        os.strerror(number) in reason
+        for number in (errno.EMFILE, errno.ENFILE, errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN)
+    )
 
 
 def read_link(name: str) -> LinkState | None:
-    """The state of the device `name`; None if it does not exist in this namespace, and `NetdevError` if it cannot be read."""
+    """The state of the device `name`; None if it does not exist in this namespace, and `NetdevError` if it cannot be
+    read.
+    """
     LINKS_READ.count += 1
     with unless_missing():
         request = struct.pack("40s", name_field(name))
@@ -121,13 +132,17 @@ def owner_of(name: str) -> str:
 def is_tap(name: str) -> bool:
     """Whether a TAP device with this name exists."""
     with unless_missing(), closing(Netlink()) as netlink:
-        return dict(attributes(read_attributes(netlink, name).get(links.IFLA_LINKINFO, b""))).get(links.IFLA_INFO_KIND) == b"tun\0"
+        return (
+            dict(attributes(read_attributes(netlink, name).get(links.IFLA_LINKINFO, b""))).get(links.IFLA_INFO_KIND)
+            == b"tun\0"
+        )
     return False
 
 
 def is_unused_tap(name: str) -> bool:
-    """Whether a TAP device with this name exists and no process has it open. Only an open TAP device has a carrier, so this needs no
-    access to /dev/net/tun.
+    """Whether a TAP device with this name exists and no process has it open.
+
+    Only an open TAP device has a carrier, so this needs no access to /dev/net/tun.
     """
     with suppress(OSError, NetdevError), closing(Netlink()) as netlink:
         return is_tap(name) and read_attributes(netlink, name).get(links.IFLA_CARRIER) == b"\0"
@@ -135,7 +150,9 @@ def is_unused_tap(name: str) -> bool:
 
 
 def hardware_type(name: str) -> int:
-    """The device's ARPHRD type, which identifies its link-layer header; raises `OSError` if the device does not exist."""
+    """The device's ARPHRD type, which identifies its link-layer header; raises `OSError` if the device does
+    not exist.
+    """
     return int(struct.unpack_from("H", _ioctl(_SIOCGIFHWADDR, name), 16)[0])
 
 
@@ -152,8 +169,9 @@ def socket_drops(sock: socket.socket) -> int:
 
 
 def packet_age(descriptor: int) -> float:
-    """The seconds since the packet that was last read from a socket arrived; 0 if unknown, as for a TAP device. The kernel records
-    arrival times only after the first call.
+    """The seconds since the packet that was last read from a socket arrived; 0 if unknown, as for a TAP device.
+
+    The kernel records arrival times only after the first call.
     """
     try:
         seconds, microseconds = _TIMEVAL.unpack(fcntl.ioctl(descriptor, _SIOCGSTAMP, bytes(_TIMEVAL.size)))
@@ -195,7 +213,10 @@ def set_queue_length(name: str, frames: int) -> None:
 
 
 def disable_lro(name: str) -> None:
-    """Turn off large receive offload (LRO), if the device has it. LRO merges frames in a way that cannot be undone for forwarding."""
+    """Turn off large receive offload (LRO), if the device has it.
+
+    LRO merges frames in a way that cannot be undone for forwarding.
+    """
     request = array("I", (_ETHTOOL_GFLAGS, 0))
     pointer = struct.pack("P", request.buffer_info()[0])
     with suppress(OSError):
@@ -206,7 +227,10 @@ def disable_lro(name: str) -> None:
 
 
 def wait_for_rtnl() -> None:
-    """Return when the RTNL lock is free. This asks to change a device that cannot exist, which the kernel checks under that lock."""
+    """Return when the RTNL lock is free.
+
+    This asks to change a device that cannot exist, which the kernel checks under that lock.
+    """
     with suppress(OSError), closing(Netlink()) as netlink:
         netlink.request(links.RTM_SETLINK, links.by_name("/"))
 
@@ -228,7 +252,8 @@ def name_field(name: str) -> bytes:
     if not 0 < len(encoded) < 16:
         raise NetdevError(os.strerror(errno.ENAMETOOLONG if encoded else errno.EINVAL))
     if "/" in name:
-        # Only an alternative name can have a slash. Refuse it, because device names become part of paths in /sys and /proc.
+        # Only an alternative name can have a slash. Refuse it, because device names become part of paths in /sys and
+        # /proc.
         raise NetdevError(os.strerror(errno.EINVAL))
     return encoded
 

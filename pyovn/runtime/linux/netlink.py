@@ -97,7 +97,10 @@ def error_in(body: bytes) -> OSError | None:
 
 
 def replies_in(data: bytes, number: int) -> tuple[list[Reply], bool]:
-    """The replies to request `number` in one datagram, and whether they are its last. Raises the `OSError` that the kernel reports."""
+    """The replies to request `number` in one datagram, and whether they are its last.
+
+    Raises the `OSError` that the kernel reports.
+    """
     replies: list[Reply] = []
     for own_number, reply in messages_in(data):
         if own_number != number:
@@ -126,7 +129,9 @@ class Netlink:
         return self.exchange((kind, flags | (REQUEST if flags & DUMP == DUMP else REQUEST | ACK), body))
 
     def exchange(self, *messages: tuple[int, int, bytes]) -> list[Reply]:
-        """Send several messages (type, flags, body) in one datagram; exactly one of them must produce a reply, which is returned."""
+        """Send several messages (type, flags, body) in one datagram; exactly one of them must produce a reply, which is
+        returned.
+        """
         self._number = self._number % 0xFFFFFFFF + 1
         self._sock.send(b"".join(message(kind, flags, self._number, body) for kind, flags, body in messages))
         replies: list[Reply] = []
@@ -144,7 +149,9 @@ class Watch:
     """Receives the notifications of some multicast groups in this network namespace."""
 
     def __init__(self, groups: int, family: int = socket.NETLINK_ROUTE) -> None:
-        self._sock = socket.socket(socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC, family)
+        self._sock = socket.socket(
+            socket.AF_NETLINK, socket.SOCK_RAW | socket.SOCK_NONBLOCK | socket.SOCK_CLOEXEC, family
+        )
         self._sock.bind((0, groups))
 
     def fileno(self) -> int:

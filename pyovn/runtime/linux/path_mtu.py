@@ -1,7 +1,8 @@
 """Path MTU discovery (RFC 1191, RFC 8201) for the tunnel datagrams that the eBPF datapath sends.
 
-The kernel learns a path MTU only from ICMP errors about a socket's packets, and these datagrams have no socket. So this module opens
-a raw UDP socket, which the kernel treats as the sender of every UDP datagram. A filter keeps that socket from receiving data.
+The kernel learns a path MTU only from ICMP errors about a socket's packets, and these datagrams have no socket. So this
+module opens a raw UDP socket, which the kernel treats as the sender of every UDP datagram. A filter keeps that socket
+from receiving data.
 """
 
 from __future__ import annotations

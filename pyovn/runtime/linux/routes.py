@@ -43,7 +43,9 @@ class Route(NamedTuple):
     mtu: int
     source: bytes
     is_narrow: bool = False
-    """Whether the path MTU is less than the device's. A learned path MTU expires without a notification, so such routes must be polled."""
+    """Whether the path MTU is less than the device's. A learned path MTU expires without a notification, so such routes
+    must be polled.
+    """
 
 
 class Routes:
@@ -51,7 +53,9 @@ class Routes:
 
     def __init__(self) -> None:
         self._netlink = Netlink()
-        self._watch = Watch(LINKS | IPV4_ADDRESSES | IPV4_ROUTES | IPV4_RULES | IPV6_ADDRESSES | IPV6_ROUTES | IPV6_RULES | NEXTHOPS)
+        self._watch = Watch(
+            LINKS | IPV4_ADDRESSES | IPV4_ROUTES | IPV4_RULES | IPV6_ADDRESSES | IPV6_ROUTES | IPV6_RULES | NEXTHOPS
+        )
         self._paths = PathMtuWatch()
         self._known: dict[tuple[bytes, bytes], Route | None] = {}
 
@@ -60,7 +64,9 @@ class Routes:
         return [self._watch.fileno(), *self._paths.filenos()]
 
     def find(self, remote: bytes, local: bytes = b"") -> Route | None:
-        """The route to `remote`, from address `local` if that is given; None if there is none, or if it is a local address."""
+        """The route to `remote`, from address `local` if that is given; None if there is none, or if it is a local
+        address.
+        """
         key = remote, local
         if key not in self._known:
             self._known[key] = self._ask(remote, local)
@@ -73,7 +79,9 @@ class Routes:
         return self._differ([key for key in self._known if is_news or key[0] in narrowed])
 
     def widened(self) -> bool:
-        """Look up the routes with a reduced MTU again; returns whether any has changed, as happens when a learned path MTU expires."""
+        """Look up the routes with a reduced MTU again; returns whether any has changed, as happens when a learned path
+        MTU expires.
+        """
         return self._differ([key for key, route in self._known.items() if route is not None and route.is_narrow])
 
     def close(self) -> None:

@@ -9,8 +9,11 @@ _FORCED = {socket.SO_SNDBUF: 32, socket.SO_RCVBUF: 33}
 
 
 def set_buffer_size(sock: socket.socket, option: int, size: int) -> None:
-    """Set `SO_SNDBUF` or `SO_RCVBUF`. Beyond net.core.wmem_max or rmem_max that needs CAP_NET_ADMIN in the initial user namespace;
-    without it, as in a rootless container, the buffer gets that maximum."""
+    """Set `SO_SNDBUF` or `SO_RCVBUF`.
+
+    Beyond net.core.wmem_max or rmem_max that needs CAP_NET_ADMIN in the initial user namespace; without it, as in a
+    rootless container, the buffer gets that maximum.
+    """
     try:
         sock.setsockopt(socket.SOL_SOCKET, _FORCED[option], size)
     except PermissionError:

@@ -25,8 +25,8 @@ MAX_DATAGRAM = 65535
 BUFFER_SIZE = 4 * 1024 * 1024
 MAX_QUEUES = 100
 SENDERS = 32
-"""The number of sending sockets, each with its own UDP source port. Routers hash the source port to spread tunnel traffic over several
-paths (RFC 8926, 3.3).
+"""The number of sending sockets, each with its own UDP source port. Routers hash the source port to spread tunnel
+traffic over several paths (RFC 8926, 3.3).
 """
 
 _IP = socket.IPPROTO_IP
@@ -63,8 +63,9 @@ class UdpError(Exception):
 
 
 class Datagram(NamedTuple):
-    """A received datagram with its source, destination and IP header fields. If `size` is not 0, the kernel has merged several
-    datagrams of that length (GRO); the last one may be shorter.
+    """A received datagram with its source, destination and IP header fields.
+
+    If `size` is not 0, the kernel has merged several datagrams of that length (GRO); the last one may be shorter.
     """
 
     payload: bytes
@@ -128,7 +129,11 @@ class UdpPort:
             for _ in range(BATCH):
                 payload, ancillary, _, address = receive(MAX_DATAGRAM, 256)
                 destination, tos, ttl, size, device = _parse_control_messages(tuple(ancillary))
-                datagrams.append(Datagram(payload, address[0], address[1], destination, tos, ttl, size * (size < len(payload)), device))
+                datagrams.append(
+                    Datagram(
+                        payload, address[0], address[1], destination, tos, ttl, size * (size < len(payload)), device
+                    )
+                )
                 if not self._poll.poll(0):
                     break
         except OSError:
@@ -136,8 +141,10 @@ class UdpPort:
         return datagrams
 
     def split(self, count: int, selector: Program) -> list[UdpPort]:
-        """Open `count` more sockets on this UDP port (SO_REUSEPORT); raises `UdpError`. The classic BPF program `selector` picks the
-        socket for each datagram, and 0 means this socket. The port was first bound exclusively, so no other process shares it.
+        """Open `count` more sockets on this UDP port (SO_REUSEPORT); raises `UdpError`.
+
+        The classic BPF program `selector` picks the socket for each datagram, and 0 means this socket. The port was
+        first bound exclusively, so no other process shares it.
         """
         others: list[UdpPort] = []
         try:
@@ -154,9 +161,19 @@ class UdpPort:
         """How many datagrams the kernel has dropped so far instead of queueing them for `read`."""
         return socket_drops(self._sock)
 
-    def send(self, payload: bytes, to: tuple[str, int], options: SendOptions = DEFAULT_OPTIONS, *, flow: int = 0, size: int = 0) -> None:
-        """Send a datagram, or with `size` segments of that length; `OSError` if the kernel does not accept all of it. Datagrams of one
-        `flow` have the same source port, which keeps their order."""
+    def send(
+        self,
+        payload: bytes,
+        to: tuple[str, int],
+        options: SendOptions = DEFAULT_OPTIONS,
+        *,
+        flow: int = 0,
+        size: int = 0,
+    ) -> None:
+        """Send a datagram, or with `size` segments of that length; `OSError` if the kernel does not accept all of it.
+
+        Datagrams of one `flow` have the same source port, which keeps their order.
+        """
         if options.priority:
             sender = self._queue(options)
             ancillary = _control_messages(self._version, options.source, None, options.ttl)
@@ -186,8 +203,10 @@ class UdpPort:
         return sender
 
     def _queue(self, options: SendOptions) -> socket.socket:
-        """The socket for a priority. The type of service is set on the socket, because as a control message it would change the
-        priority."""
+        """The socket for a priority.
+
+        The type of service is set on the socket, because as a control message it would change the priority.
+        """
         sender = self._queues.pop(options.priority, None)
         if sender is None:
             if len(self._queues) >= MAX_QUEUES:
@@ -208,8 +227,9 @@ class UdpPort:
 
 
 def path(version: int, to: tuple[str, int], source: str) -> tuple[int, str]:
-    """The path MTU to `to`, less the overhead of the host's IPsec, and the source address that datagrams would have. Raises `OSError`
-    if there is no route.
+    """The path MTU to `to`, less the overhead of the host's IPsec, and the source address that datagrams would have.
+
+    Raises `OSError` if there is no route.
     """
     with socket.socket(_FAMILIES[version], socket.SOCK_DGRAM) as probe:
         probe.bind((source, 0))
@@ -231,7 +251,8 @@ def open_udp(port: int, *, version: int = 4, is_shared: bool = False) -> UdpPort
     """Open `port` on all addresses of IP `version`; `UdpError` if it is in use."""
     sock = bound_socket(socket.SOCK_DGRAM, 0, port, version, is_shared=is_shared)
     if version == 6:
-        # Accept a zero UDP checksum. Tunnels may omit it (RFC 6935, RFC 7348), but Linux drops such IPv6 datagrams by default.
+        # Accept a zero UDP checksum. Tunnels may omit it (RFC 6935, RFC 7348), but Linux drops such IPv6 datagrams by
+        # default.
         sock.setsockopt(_UDP, _NO_CHECK6_RX, 1)
     opened = UdpPort(sock, version)
     opened.join_datagrams(True)
@@ -311,7 +332,11 @@ class GreSocket(UdpPort):
     def read(self) -> list[Datagram]:
         """The received GRE packets. The kernel includes the IPv4 header, which is removed here."""
         packets = super().read()
-        return packets if self._version == 6 else [one._replace(payload=one.payload[4 * (one.payload[0] & 0xF) :]) for one in packets]
+        return (
+            packets
+            if self._version == 6
+            else [one._replace(payload=one.payload[4 * (one.payload[0] & 0xF) :]) for one in packets]
+        )
 
 
 def open_gre(*, version: int = 4) -> GreSocket:

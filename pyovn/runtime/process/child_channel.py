@@ -1,4 +1,7 @@
-"""Passes Python objects and descriptors between a daemon and a child process that it trusts. Neither end ever blocks."""
+"""Passes Python objects and descriptors between a daemon and a child process that it trusts.
+
+Neither end ever blocks.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +17,10 @@ _READ_SIZE = 65536
 
 
 class ChildChannel:
-    """One end of a pair of Unix stream sockets. `flush` and `receive` raise `OSError` once the other process has ended."""
+    """One end of a pair of Unix stream sockets.
+
+    `flush` and `receive` raise `OSError` once the other process has ended.
+    """
 
     def __init__(self, sock: socket.socket) -> None:
         sock.setblocking(False)
@@ -55,7 +61,9 @@ class ChildChannel:
     def receive(self) -> list[object]:
         """Read once, and return the messages that are now complete."""
         try:
-            data, ancillary, flags, _ = self._sock.recvmsg(_READ_SIZE, socket.CMSG_SPACE(_LENGTH.size), socket.MSG_CMSG_CLOEXEC)
+            data, ancillary, flags, _ = self._sock.recvmsg(
+                _READ_SIZE, socket.CMSG_SPACE(_LENGTH.size), socket.MSG_CMSG_CLOEXEC
+            )
         except BlockingIOError:
             return []
         for _, _, rights in ancillary:

@@ -1,5 +1,6 @@
-"""Daemonizing: fork, new session, pid file and monitor process. The parent exits with status 0 when its child calls `complete`, or with
-the child's status if the child exits first.
+"""Daemonizing: fork, new session, pid file and monitor process.
+
+The parent exits with status 0 when its child calls `complete`, or with the child's status if the child exits first.
 """
 
 from __future__ import annotations
@@ -19,10 +20,20 @@ from pyovn.runtime.process.privileges import become, raise_open_files_limit
 from pyovn.runtime.process.restart_state import keep_files, lasting_file
 from pyovn.runtime.process.title import title
 
-RESTARTING_SIGNALS = {signal.SIGABRT, signal.SIGALRM, signal.SIGBUS, signal.SIGFPE, signal.SIGILL, signal.SIGPIPE, signal.SIGSEGV}
+RESTARTING_SIGNALS = {
+    signal.SIGABRT,
+    signal.SIGALRM,
+    signal.SIGBUS,
+    signal.SIGFPE,
+    signal.SIGILL,
+    signal.SIGPIPE,
+    signal.SIGSEGV,
+}
 RESTARTING_SIGNALS |= {signal.SIGXCPU, signal.SIGXFSZ}
 CRASHED = os.EX_SOFTWARE
-"""The exit status of a daemon that an unhandled exception has ended after start-up. The monitor restarts the daemon on this status."""
+"""The exit status of a daemon that an unhandled exception has ended after start-up. The monitor restarts the daemon on
+this status.
+"""
 MIN_LIFE_S = 10.0
 """The minimum number of seconds between restarts of a crashing daemon. The first restart is immediate."""
 
@@ -44,13 +55,18 @@ class Daemon:
     """The capabilities that the daemon keeps when it changes to `user`."""
     keeps_streams: bool = False
     reopen_log: Callable[[], None] | None = None
-    """Called by the monitor process before it restarts the daemon, because the log may have been rotated during its wait."""
+    """Called by the monitor process before it restarts the daemon, because the log may have been rotated during its
+    wait.
+    """
     startup_fd: int = -1
     pidfile_fd: int = -1
 
 
 def start(daemon: Daemon) -> None:
-    """Fork as requested and lock the pid file. Returns only in the process that will run the daemon, which must then call `complete`."""
+    """Fork as requested and lock the pid file.
+
+    Returns only in the process that will run the daemon, which must then call `complete`.
+    """
     if daemon.monitor and (report := os.environ.pop(monitor.VARIABLE, "")):
         _resume_monitoring(daemon, report)
     else:
@@ -94,7 +110,11 @@ def finish(daemon: Daemon) -> None:
 
 
 def _fork_and_wait() -> int:
-    """Fork. The child gets the write end of a pipe, on which it reports that it is ready. The parent waits for that report and exits."""
+    """Fork.
+
+    The child gets the write end of a pipe, on which it reports that it is ready. The parent waits for that report and
+    exits.
+    """
     reading, writing = os.pipe()
     pid = os.fork()
     if pid == 0:
@@ -110,7 +130,10 @@ def _status_of(pid: int) -> int:
 
 
 def _fork_monitored(daemon: Daemon, trace: int, crashes: int = 0) -> None:
-    """Fork, and return in the child. The parent becomes the monitor process. The child writes its stack trace to `trace` if it crashes."""
+    """Fork, and return in the child.
+
+    The parent becomes the monitor process. The child writes its stack trace to `trace` if it crashes.
+    """
     started = time.monotonic() if crashes else -MIN_LIFE_S
     pid = os.fork()
     if pid == 0:
@@ -124,13 +147,16 @@ def _fork_monitored(daemon: Daemon, trace: int, crashes: int = 0) -> None:
 
 
 def _resume_monitoring(daemon: Daemon, report: str) -> None:
-    """Log the end of the daemon that the monitor process reports. Restart it after a crash, by a signal or an exception, and return in
-    the child. Otherwise exit.
+    """Log the end of the daemon that the monitor process reports.
+
+    Restart it after a crash, by a signal or an exception, and return in the child. Otherwise exit.
     """
     *numbers, started = report.split()
     pid, status, crashes = map(int, numbers)
     number = os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0
-    died = f"pid {pid} died, " + (f"killed ({signal.strsignal(number)})" if number else f"exit status {os.WEXITSTATUS(status)}")
+    died = f"pid {pid} died, " + (
+        f"killed ({signal.strsignal(number)})" if number else f"exit status {os.WEXITSTATUS(status)}"
+    )
     if number not in RESTARTING_SIGNALS and os.waitstatus_to_exitcode(status) != CRASHED:
         log.info("%s, exiting", died)
         os._exit(1 if number else os.WEXITSTATUS(status))

@@ -9,7 +9,9 @@ from pyovn.runtime.libc import libc
 
 _MFD_CLOEXEC = 1
 _SYS_PIDFD_OPEN = 434
-"""The system call number, which is the same on all Debian architectures except MIPS. glibc has a wrapper only since 2.36."""
+"""The system call number, which is the same on all Debian architectures except MIPS. glibc has a wrapper only since
+2.36.
+"""
 
 
 def memfd_create(name: str) -> int:

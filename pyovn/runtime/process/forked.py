@@ -1,4 +1,6 @@
-"""Runs work in a fork of this process, which has a copy of the daemon's memory and may change it while the daemon continues."""
+"""Runs work in a fork of this process, which has a copy of the daemon's memory and may change it while the daemon
+continues.
+"""
 
 from __future__ import annotations
 
@@ -20,8 +22,10 @@ FIRST_TO_BE_KILLED = "1000"
 
 
 class Forked:
-    """A task that runs `work` in a fork, and lasts until the fork has ended. `later` receives the text that `work` returns; if `later` is
-    abandoned, the fork is killed. The constructor raises `OSError`.
+    """A task that runs `work` in a fork, and lasts until the fork has ended.
+
+    `later` receives the text that `work` returns; if `later` is abandoned, the fork is killed. The constructor raises
+    `OSError`.
     """
 
     def __init__(self, loop: Loop, title: str, work: Callable[[], str]) -> None:
@@ -53,8 +57,8 @@ class Forked:
         if data := os.read(self._pipe, READ_SIZE):
             self._output += data
             return
-        # The pipe is closed, so `waitpid` does not block for long: the kernel closes a process's descriptors after it has released the
-        # process's memory.
+        # The pipe is closed, so `waitpid` does not block for long: the kernel closes a process's descriptors after it
+        # has released the process's memory.
         status = os.waitstatus_to_exitcode(os.waitpid(self._pid, 0)[1])
         self._loop.remove(self)
         self._loop.forget(self._pipe)
@@ -64,7 +68,10 @@ class Forked:
 
 
 def result_of(title: str, work: Callable[[], str]) -> str:
-    """Run `work` in a fork and wait for its text, so that its garbage does not stay in this process. Raises `OSError` if it fails."""
+    """Run `work` in a fork and wait for its text, so that its garbage does not stay in this process.
+
+    Raises `OSError` if it fails.
+    """
     reading, writing = os.pipe()
     with open(reading, encoding="utf-8") as output:
         try:
@@ -80,8 +87,9 @@ def result_of(title: str, work: Callable[[], str]) -> str:
 
 
 def _work(title: str, work: Callable[[], str], output: int) -> NoReturn:
-    """The main function of the forked process. It first closes the inherited sockets and files, so that it does not keep the daemon's
-    connections and locks open.
+    """The main function of the forked process.
+
+    It first closes the inherited sockets and files, so that it does not keep the daemon's connections and locks open.
     """
     status = 1
     try:

@@ -1,8 +1,8 @@
-"""The monitor process of `--monitor` while it waits. It is a new interpreter with few modules, because a fork of the daemon would keep its
-own copy of every page that the daemon changes.
+"""The monitor process of `--monitor` while it waits. It is a new interpreter with few modules, because a fork of the
+daemon would keep its own copy of every page that the daemon changes.
 
-If the daemon ends in an unusual way, the monitor executes the daemon's command line again. `daemonize.start` then finds the variable
-`VARIABLE`, logs the cause, and restarts the daemon if it has crashed.
+If the daemon ends in an unusual way, the monitor executes the daemon's command line again. `daemonize.start` then finds
+the variable `VARIABLE`, logs the cause, and restarts the daemon if it has crashed.
 """
 
 import os
@@ -11,8 +11,12 @@ import sys
 from pyovn.runtime.process.title import set_title
 
 VARIABLE = "PYOVN_MONITOR"
-"""The environment variable with the daemon's process id, its wait status, and the state that was passed to `replace_process`."""
-_PROGRAM = "import sys; sys.path.append(sys.argv[1]); from pyovn.runtime.process.monitor import watch; watch(*sys.argv[2:])"
+"""The environment variable with the daemon's process id, its wait status, and the state that was passed to
+`replace_process`.
+"""
+_PROGRAM = (
+    "import sys; sys.path.append(sys.argv[1]); from pyovn.runtime.process.monitor import watch; watch(*sys.argv[2:])"
+)
 _SIGTERM = 15
 
 

@@ -1,4 +1,6 @@
-"""Notifies systemd that a daemon is ready, and that its loop is still running (sd_notify(3), sd_watchdog_enabled(3))."""
+"""Notifies systemd that a daemon is ready, and that its loop is still running (sd_notify(3),
+sd_watchdog_enabled(3)).
+"""
 
 from __future__ import annotations
 
@@ -21,7 +23,9 @@ def notify(env: Mapping[str, str], state: str) -> None:
 
 
 def watchdog_s(env: Mapping[str, str]) -> float:
-    """The watchdog time-out in seconds, after which systemd kills a process that sends no keep-alive; 0 if there is no watchdog."""
+    """The watchdog time-out in seconds, after which systemd kills a process that sends no keep-alive; 0 if there is no
+    watchdog.
+    """
     is_meant = env.get("WATCHDOG_PID", str(os.getpid())) == str(os.getpid())
     return whole_number(env.get("WATCHDOG_USEC", "")) / 1e6 if is_meant else 0.0
 

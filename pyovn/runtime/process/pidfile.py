@@ -1,4 +1,7 @@
-"""Pid files. A daemon keeps its pid file locked while it runs, so command lines can tell a live daemon from a stale file."""
+"""Pid files.
+
+A daemon keeps its pid file locked while it runs, so command lines can tell a live daemon from a stale file.
+"""
 
 from __future__ import annotations
 
@@ -30,7 +33,8 @@ def make_pidfile(name: str) -> int:
 def read_pidfile(name: str, *, in_any_namespace: bool = False) -> int:
     """The id in the pid file `name`; raises `DaemonError` with the reason if no process has locked the file.
 
-    With `in_any_namespace`, the process may be invisible here, as from a container. Its id is then only good for naming its files.
+    With `in_any_namespace`, the process may be invisible here, as from a container. Its id is then only good for naming
+    its files.
     """
     try:
         with open(name) as file:

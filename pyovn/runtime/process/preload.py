@@ -13,7 +13,10 @@ SIGNAL = b"\n"
 
 
 def await_start(load: Callable[[], object]) -> bool:
-    """If the starter has asked for it, call `load` and wait. Returns False if the starter has given up, or has ended."""
+    """If the starter has asked for it, call `load` and wait.
+
+    Returns False if the starter has given up, or has ended.
+    """
     if not (text := os.environ.pop(VARIABLE, "")):
         return True
     with open(int(text), "r+b", buffering=0) as starter:

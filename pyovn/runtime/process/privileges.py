@@ -44,7 +44,8 @@ def become(user: str, capabilities: Iterable[int] = ()) -> None:
             raise OSError(ctypes.get_errno(), os.strerror(ctypes.get_errno()))
 
     uid, gid = ids_of(user)
-    # The data are the effective, permitted and inheritable sets of capabilities 0 to 31, and then of 32 to 63 (capget(2)).
+    # The data are the effective, permitted and inheritable sets of capabilities 0 to 31, and then of 32 to 63
+    # (capget(2)).
     header = ctypes.create_string_buffer(struct.pack("=Ii", LINUX_CAPABILITY_VERSION_3, 0))
     data = ctypes.create_string_buffer(24)
     try:
@@ -61,7 +62,10 @@ def become(user: str, capabilities: Iterable[int] = ()) -> None:
     # Check that the new user can read Python and pyovn, because modules are still imported later.
     for file in (os.__file__, __file__):
         if not os.access(file, os.R_OK):
-            raise DaemonError(f"user {user} cannot read {os.path.dirname(file)}; install pyovn and Python where it can, such as in /opt")
+            raise DaemonError(
+                f"user {user} cannot read {os.path.dirname(file)}; "
+                "install pyovn and Python where it can, such as in /opt"
+            )
 
 
 def end_with_parent() -> None:
@@ -72,8 +76,8 @@ def end_with_parent() -> None:
 
 
 def raise_open_files_limit() -> None:
-    """Raise the soft limit on open files, usually 1,024, to the hard limit. ovs-vswitchd needs a descriptor for each port, and
-    ovsdb-server one for each client.
+    """Raise the soft limit on open files, usually 1,024, to the hard limit. ovs-vswitchd needs a descriptor for each
+    port, and ovsdb-server one for each client.
     """
     soft, hard = resource.getrlimit(resource.RLIMIT_NOFILE)
     with contextlib.suppress(OSError, ValueError):

@@ -1,4 +1,6 @@
-"""Files in memory that outlast a crash of a daemon with a monitor, such as the settings that the restarted daemon must restore."""
+"""Files in memory that outlast a crash of a daemon with a monitor, such as the settings that the restarted daemon must
+restore.
+"""
 
 from __future__ import annotations
 
@@ -11,7 +13,10 @@ _descriptors: dict[str, int] = {}
 
 
 def lasting_file(name: str) -> int:
-    """The descriptor of the file that the monitor process has kept under this name, or of a new one. Call this before daemonizing."""
+    """The descriptor of the file that the monitor process has kept under this name, or of a new one.
+
+    Call this before daemonizing.
+    """
     kept = os.environ.pop(_PREFIX + name, "")
     descriptor = _descriptors[name] = int(kept) if kept else memfd_create(name)
     os.set_inheritable(descriptor, False)

@@ -1,4 +1,7 @@
-"""The name and command line by which ps(1), pgrep(1) and pidof(8) know a process. Without them, every daemon would be `python`."""
+"""The name and command line by which ps(1), pgrep(1) and pidof(8) know a process.
+
+Without them, every daemon would be `python`.
+"""
 
 from __future__ import annotations
 
@@ -19,8 +22,9 @@ def title() -> list[str]:
 
 
 def set_title(name: str, *arguments: str, command: str = "") -> None:
-    """Overwrite the process's command line in memory, truncated to its original size; `sys.argv` is a separate copy. `command` is the
-    kernel's process name (default: `name`).
+    """Overwrite the process's command line in memory, truncated to its original size; `sys.argv` is a separate copy.
+
+    `command` is the kernel's process name (default: `name`).
     """
     try:  # `contextlib` would add a megabyte to each monitor process.
         with open("/proc/self/comm", "wb") as file:

@@ -52,7 +52,10 @@ def _members(bond: Bond, now: float) -> Iterator[str]:
         if member.port is bond.active:
             yield "  active member"
         if member.turns_at != NEVER:
-            yield f"  {'downdelay' if member.enabled else 'updelay'} expires in {round((member.turns_at - now) * 1000)} ms"
+            yield (
+                f"  {'downdelay' if member.enabled else 'updelay'} expires in "
+                f"{round((member.turns_at - now) * 1000)} ms"
+            )
         yield f"  may_enable: {'true' if member.link else 'false'}"
 
 

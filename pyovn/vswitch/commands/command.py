@@ -10,8 +10,9 @@ from pyovn.vswitch.model.bridge import Bridge
 from pyovn.vswitch.switch import Switch
 
 Answer: TypeAlias = Callable[[Switch, list[str], float], str | Iterator[str]]
-"""Takes the switch, the arguments and the time; returns the output or raises `CommandRefused`. A long command returns its output in parts,
-which may be empty. Each part is a step in the sense of `core/budget.py`."""
+"""Takes the switch, the arguments and the time; returns the output or raises `CommandRefused`. A long command returns
+its output in parts, which may be empty. Each part is a step in the sense of `core/budget.py`.
+"""
 
 
 class CommandRefused(ValueError):

@@ -25,8 +25,9 @@ INVALID = "(Invalid argument)"
 
 
 def _without_datapath(switch: Switch, words: Sequence[str]) -> list[str]:
-    """The arguments without options and without the name of a datapath; all datapaths share one connection table. An unknown name stays,
-    so the caller refuses it as an invalid argument.
+    """The arguments without options and without the name of a datapath; all datapaths share one connection table.
+
+    An unknown name stays, so the caller refuses it as an invalid argument.
     """
     known = {name for each in datapaths(switch) for name in (each, each.partition("@")[2])}
     return [word for word in words if word not in known and not word.startswith("-")]
@@ -37,7 +38,10 @@ def dump_connections(switch: Switch, words: list[str], now: float) -> Iterator[s
     zone = _zone(_without_datapath(switch, words))
     more = "-m" in words or "--more" in words
     counted = "-s" in words or "--statistics" in words
-    return ("".join(f"{_connection(each, more=more, counted=counted)}\n" for each in some) for some in _slices(switch, zone, now))
+    return (
+        "".join(f"{_connection(each, more=more, counted=counted)}\n" for each in some)
+        for some in _slices(switch, zone, now)
+    )
 
 
 def _slices(switch: Switch, zone: int | None, now: float) -> Iterator[list[Connection]]:
@@ -63,14 +67,20 @@ def _zone(words: Sequence[str]) -> int | None:
 def _connection(connection: Connection, *, more: bool, counted: bool) -> str:
     key = connection.original
     states = connection.tcp_states
-    parts = [_PROTOCOLS.get(key.protocol, str(key.protocol)), f"orig=({_tuple(key)})", f"reply=({_tuple(connection.reply)})"]
+    parts = [
+        _PROTOCOLS.get(key.protocol, str(key.protocol)),
+        f"orig=({_tuple(key)})",
+        f"reply=({_tuple(connection.reply)})",
+    ]
     parts += [f"zone={key.zone}"] if key.zone else []
     parts += ["status=" + "|".join(str(each.name) for each in connection.status)] if more else []
     parts += [f"timeout={max(0, int(connection.timeout_s))}"] if counted else []
     parts += [f"mark={connection.mark}"] if connection.mark else []
     parts += [f"labels={connection.label:#x}"] if connection.label else []
     if states:
-        parts.append(f"protoinfo=(state_orig={states[1]},state_reply={states[2]})" if more else f"protoinfo=(state={states[0]})")
+        parts.append(
+            f"protoinfo=(state_orig={states[1]},state_reply={states[2]})" if more else f"protoinfo=(state={states[0]})"
+        )
     parts += [f"helper={connection.helper}"] if connection.helper else []
     return ",".join(parts)
 
@@ -84,8 +94,9 @@ def _tuple(key: Key) -> str:
 
 
 def flush_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`dpctl/flush-conntrack [DATAPATH] [zone=N] [mark=X[/M]] [labels=X[/M]] [TUPLE [TUPLE]]`: deletes connections that match every
-    argument."""
+    """`dpctl/flush-conntrack [DATAPATH] [zone=N] [mark=X[/M]] [labels=X[/M]] [TUPLE [TUPLE]]`: deletes connections that
+    match every argument.
+    """
     try:
         wanted = parse_flush(_without_datapath(switch, words))
     except ValueError as error:
@@ -106,7 +117,10 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[st
     for name in ("TCP", "UDP", "SCTP", "ICMP", "ICMPV6", "OTHER"):
         lines += [f"  {name}: {counts[name]}"] if counts[name] else []
         if name == "TCP" and phases and "-m" in words:
-            lines += ["    Conn per TCP states:", *(f"\t  [{phase}]={phases[phase]}" for phase in _TCP_STATES if phases[phase])]
+            lines += [
+                "    Conn per TCP states:",
+                *(f"\t  [{phase}]={phases[phase]}" for phase in _TCP_STATES if phases[phase]),
+            ]
     yield "\n".join(lines) + "\n"
 
 
@@ -114,8 +128,9 @@ def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[st
 
 
 def python_conntrack(switch: Switch) -> Conntrack:
-    """The Python connection tracker, which holds the conntrack settings of the Python and eBPF datapaths. Raises `CommandRefused` if
-    the datapath is the openvswitch kernel module, which lacks these settings.
+    """The Python connection tracker, which holds the conntrack settings of the Python and eBPF datapaths.
+
+    Raises `CommandRefused` if the datapath is the openvswitch kernel module, which lacks these settings.
     """
     if not switch.ofproto.datapath.follows_tracker:
         raise CommandRefused("the openvswitch module does not have this setting (Operation not supported)")
@@ -145,7 +160,9 @@ def count_connections(switch: Switch, words: list[str], now: float) -> Iterator[
 
 
 def show_interval(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-get-sweep-interval [DATAPATH]`: print the interval between sweeps for expired connections, in milliseconds."""
+    """`dpctl/ct-get-sweep-interval [DATAPATH]`: print the interval between sweeps for expired connections, in
+    milliseconds.
+    """
     return f"{int(python_conntrack(switch).sweep_s * 1000)}\n"
 
 
@@ -160,7 +177,9 @@ def set_interval(switch: Switch, words: list[str], now: float) -> str:
 def show_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-limits [DATAPATH] [zone=N[,N]…]`: print the connection limit and count of zones."""
     default, limits = switch.ofproto.datapath.connections.limits(_zones(_without_datapath(switch, words)))
-    return f"default limit={default}\n" + "".join(f"zone={zone},limit={limit},count={count}\n" for zone, limit, count in limits)
+    return f"default limit={default}\n" + "".join(
+        f"zone={zone},limit={limit},count={count}\n" for zone, limit, count in limits
+    )
 
 
 def _is_zone(text: str) -> bool:
@@ -201,7 +220,9 @@ def _change_limits(switch: Switch, limits: Mapping[int | None, int | None]) -> N
     for zone in limits:
         if zone in switch.applied.ct_limits:
             which = "the default limit" if zone is None else f"the limit of zone {zone}"
-            raise CommandRefused(f"the database sets {which}; use ovs-vsctl set-zone-limit or del-zone-limit (Operation not permitted)")
+            raise CommandRefused(
+                f"the database sets {which}; use ovs-vsctl set-zone-limit or del-zone-limit (Operation not permitted)"
+            )
     for zone, limit in limits.items():
         switch.ofproto.datapath.connections.set_limit(zone, limit)
 
@@ -212,7 +233,9 @@ def show_sequence_check(switch: Switch, words: list[str], now: float) -> str:
 
 
 def check_sequence(switch: Switch, words: list[str], now: float) -> str:
-    """`dpctl/ct-enable-tcp-seq-chk [DATAPATH]`: keep checking the TCP sequence numbers of new connections after they are established."""
+    """`dpctl/ct-enable-tcp-seq-chk [DATAPATH]`: keep checking the TCP sequence numbers of new connections after they
+    are established.
+    """
     python_conntrack(switch).checks_sequence = True
     return "enabling TCP sequence checking successful\n"
 
@@ -225,7 +248,13 @@ def trust_sequence(switch: Switch, words: list[str], now: float) -> str:
 
 COMMANDS = (
     Command("dpctl/dump-conntrack", "[-m] [-s] [dp] [zone=N]", 0, 4, dump_connections),
-    Command("dpctl/flush-conntrack", "[dp] [zone=N] [mark=X[/M]] [labels=Y[/N]] [ct-orig-tuple [ct-reply-tuple]]", 0, 6, flush_connections),
+    Command(
+        "dpctl/flush-conntrack",
+        "[dp] [zone=N] [mark=X[/M]] [labels=Y[/N]] [ct-orig-tuple [ct-reply-tuple]]",
+        0,
+        6,
+        flush_connections,
+    ),
     Command("dpctl/ct-stats-show", "[-m] [dp] [zone=N]", 0, 3, show_statistics),
     datapath_command("dpctl/ct-get-maxconns", "[dp]", 0, 1, show_max_connections),
     datapath_command("dpctl/ct-set-maxconns", "[dp] maxconns", 1, 2, set_max_connections),

@@ -28,7 +28,10 @@ def datapaths(switch: Switch) -> list[str]:
 
 
 def asked_datapath(switch: Switch, words: Sequence[str]) -> str:
-    """The datapath named by the arguments. Without arguments, the only datapath; raises `CommandRefused` unless there is exactly one."""
+    """The datapath named by the arguments.
+
+    Without arguments, the only datapath; raises `CommandRefused` unless there is exactly one.
+    """
     known = datapaths(switch)
     if not words:
         if len(known) != 1:
@@ -41,7 +44,10 @@ def asked_datapath(switch: Switch, words: Sequence[str]) -> str:
 
 
 def datapath_command(name: str, usage: str, min_args: int, max_args: int, answer: Answer) -> Command:
-    """A command that takes an optional datapath before `min_args` operands. It refuses a datapath that does not exist."""
+    """A command that takes an optional datapath before `min_args` operands.
+
+    It refuses a datapath that does not exist.
+    """
 
     def checked(switch: Switch, words: list[str], now: float) -> str | Iterator[str]:
         operands = [word for word in words if not word.startswith(("-", "pmd="))]
@@ -69,14 +75,18 @@ def show_dpif(switch: Switch, words: list[str], now: float) -> str:
         for bridge in sorted(ofproto.bridges.values(), key=lambda bridge: bridge.name):
             if datapath_of(bridge) == name:
                 lines.append(f"  {bridge.name}:")
-                lines += (f"    {_port(switch, bridge, port)}" for port in sorted(bridge.ports.values(), key=lambda port: port.name))
+                lines += (
+                    f"    {_port(switch, bridge, port)}"
+                    for port in sorted(bridge.ports.values(), key=lambda port: port.name)
+                )
     return "".join(f"{line}\n" for line in lines)
 
 
 def _port(switch: Switch, bridge: Bridge, port: BridgePort) -> str:
     described = ", ".join(f"{name}={value}" for name, value in _options(switch, bridge, port).items())
     return (
-        f"{port.name} {port.number}/{_dp_port_number(switch, port)}: ({_type(switch.ofproto, port)}{': ' if described else ''}{described})"
+        f"{port.name} {port.number}/{_dp_port_number(switch, port)}: "
+        f"({_type(switch.ofproto, port)}{': ' if described else ''}{described})"
     )
 
 
@@ -85,7 +95,10 @@ def _dp_port_number(switch: Switch, port: BridgePort) -> str:
 
 
 def _options(switch: Switch, bridge: Bridge, port: BridgePort) -> dict[str, str]:
-    """The options to print for a patch port or tunnel port. A standard UDP port and the default packet type are left out."""
+    """The options to print for a patch port or tunnel port.
+
+    A standard UDP port and the default packet type are left out.
+    """
     options = {} if port.kind.is_device else {**switch.applied.bridges[bridge.name].ports[port.name].wanted.row.options}
     if port.tunnel is not None:
         if (port.kind, port.tunnel.port) in ((Kind.GENEVE, GENEVE_PORT), (Kind.VXLAN, VXLAN_PORT)):
@@ -150,8 +163,14 @@ def show_datapath(switch: Switch, words: list[str], now: float) -> Iterator[str]
     held = yield from megaflows_by_datapath(ofproto, now)
     ofproto.datapath.count_ports()
     for name in [asked_datapath(switch, [word]) for word in words if not word.startswith("-")] or datapaths(switch):
-        lines += [f"{name}:", f"  lookups: hit:{ofproto.hits} missed:{ofproto.misses} lost:{ofproto.lost}", f"  flows: {held[name]}"]
-        lines.append(f"  port 0: {name.partition('@')[2]} ({'dummy-internal' if ofproto.underlay is not None else 'internal'})")
+        lines += [
+            f"{name}:",
+            f"  lookups: hit:{ofproto.hits} missed:{ofproto.misses} lost:{ofproto.lost}",
+            f"  flows: {held[name]}",
+        ]
+        lines.append(
+            f"  port 0: {name.partition('@')[2]} ({'dummy-internal' if ofproto.underlay is not None else 'internal'})"
+        )
         sharing: dict[int, list[BridgePort]] = {}
         for ingress in ofproto.ingress_ports.values():
             if datapath_of(ingress.bridge) == name and not ingress.port.peer:
@@ -167,7 +186,10 @@ def _counters(ports: Sequence[BridgePort]) -> Iterator[str]:
     def total(name: str) -> int:
         return sum(getattr(port, name) for port in ports)
 
-    yield f"    RX packets:{total('rx_packets')} errors:{total('rx_errors')} dropped:{total('rx_dropped')} overruns:? frame:?"
+    yield (
+        f"    RX packets:{total('rx_packets')} errors:{total('rx_errors')} dropped:{total('rx_dropped')} "
+        "overruns:? frame:?"
+    )
     yield f"    TX packets:{total('tx_packets')} errors:? dropped:{total('tx_dropped')} aborted:? carrier:?"
     yield "    collisions:?"
     yield f"    RX bytes:{total('rx_bytes')}  TX bytes:{total('tx_bytes')}"

@@ -7,17 +7,34 @@ from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.xlate.native_tunnels import is_native
 
 FEATURES: dict[str, tuple[str, bool | int]] = {
-    "masked_set_action": ("Masked set action", True), "tnl_push_pop": ("Tunnel push pop", False), "ufid": ("Ufid", True),
-    "trunc": ("Truncate action", True), "clone": ("Clone action", True), "sample_nesting": ("Sample nesting", 0),
-    "ct_eventmask": ("Conntrack eventmask", False), "ct_clear": ("Conntrack clear", True),
-    "max_hash_alg": ("Max dp_hash algorithm", 0), "check_pkt_len": ("Check pkt length action", True),
-    "ct_timeout": ("Conntrack timeout policy", True), "explicit_drop_action": ("Explicit Drop action", False),
-    "lb_output_action": ("Optimized Balance TCP mode", False), "ct_zero_snat": ("Conntrack all-zero IP SNAT", True),
-    "add_mpls": ("MPLS Label add", True), "psample": ("psample action", False), "max_vlan_headers": ("Max VLAN headers", 1),
-    "max_mpls_depth": ("Max MPLS depth", 3), "recirc": ("Recirc", True), "ct_state": ("CT state", True), "ct_zone": ("CT zone", True),
-    "ct_mark": ("CT mark", True), "ct_label": ("CT label", True), "ct_state_nat": ("CT state NAT", True),
-    "ct_orig_tuple": ("CT orig tuple", True), "ct_orig_tuple6": ("CT orig tuple for IPv6", True), "nd_ext": ("IPv6 ND Extension", True),
-}  # fmt: skip
+    "masked_set_action": ("Masked set action", True),
+    "tnl_push_pop": ("Tunnel push pop", False),
+    "ufid": ("Ufid", True),
+    "trunc": ("Truncate action", True),
+    "clone": ("Clone action", True),
+    "sample_nesting": ("Sample nesting", 0),
+    "ct_eventmask": ("Conntrack eventmask", False),
+    "ct_clear": ("Conntrack clear", True),
+    "max_hash_alg": ("Max dp_hash algorithm", 0),
+    "check_pkt_len": ("Check pkt length action", True),
+    "ct_timeout": ("Conntrack timeout policy", True),
+    "explicit_drop_action": ("Explicit Drop action", False),
+    "lb_output_action": ("Optimized Balance TCP mode", False),
+    "ct_zero_snat": ("Conntrack all-zero IP SNAT", True),
+    "add_mpls": ("MPLS Label add", True),
+    "psample": ("psample action", False),
+    "max_vlan_headers": ("Max VLAN headers", 1),
+    "max_mpls_depth": ("Max MPLS depth", 3),
+    "recirc": ("Recirc", True),
+    "ct_state": ("CT state", True),
+    "ct_zone": ("CT zone", True),
+    "ct_mark": ("CT mark", True),
+    "ct_label": ("CT label", True),
+    "ct_state_nat": ("CT state NAT", True),
+    "ct_orig_tuple": ("CT orig tuple", True),
+    "ct_orig_tuple6": ("CT orig tuple for IPv6", True),
+    "nd_ext": ("IPv6 ND Extension", True),
+}
 """The description and value of each feature, keyed by its name in `dpif/set-dp-features`."""
 
 
@@ -37,8 +54,9 @@ def _yes(value: bool | int) -> str:
 
 
 def set_feature(switch: Switch, words: list[str], now: float) -> str:
-    """`dpif/set-dp-features BRIDGE [FEATURE [VALUE]]`: print or set features. Only `tnl_push_pop` can be changed, and only with dummy
-    devices.
+    """`dpif/set-dp-features BRIDGE [FEATURE [VALUE]]`: print or set features.
+
+    Only `tnl_push_pop` can be changed, and only with dummy devices.
     """
     rest = [word for word in words if word != "--force"]
     bridge_of(switch, rest[0])
@@ -48,7 +66,9 @@ def set_feature(switch: Switch, words: list[str], now: float) -> str:
     values = {name: str(value).lower() for name, (_, value) in _features(switch).items()}
     underlay = switch.ofproto.underlay
     if len(rest) < 3:
-        return "".join(f"{name} ({FEATURES[name][0]}) : [run time]:{values[name]}, [boot time]:{values[name]}\n" for name in names)
+        return "".join(
+            f"{name} ({FEATURES[name][0]}) : [run time]:{values[name]}, [boot time]:{values[name]}\n" for name in names
+        )
     if names[0] == "tnl_push_pop" and underlay is not None and rest[2] in ("true", "false"):
         underlay.carries_tunnels = rest[2] == "true"
     elif rest[2].lower() != values[names[0]]:

@@ -90,11 +90,14 @@ _OFFLOADED_TYPES = {"tc", "dpdk", "offloaded", "partially-offloaded"}
 
 
 def _filter(ofproto: Ofproto, text: str) -> Callable[[Megaflow], bool]:
-    """A test of whether a megaflow matches a filter in OpenFlow syntax, judged by the packet that created the megaflow. The filter uses
-    the datapath's port numbers.
+    """A test of whether a megaflow matches a filter in OpenFlow syntax, judged by the packet that created the megaflow.
+
+    The filter uses the datapath's port numbers.
     """
     try:
-        match = parse_match(re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in ofproto.dp_ports.numbers.items()})
+        match = parse_match(
+            re.sub(r"\((.*?)\)", r"=\1", text), {number: name for name, number in ofproto.dp_ports.numbers.items()}
+        )
     except ValueError as error:
         raise CommandRefused(f"Failed to parse filter ({error}) (Invalid argument)") from None
 
@@ -110,7 +113,10 @@ def _printer(switch: Switch, options: Sequence[str], now: float, separator: str)
     words = Words(switch.ofproto, "--names" in options or (more and "--no-names" not in options))
 
     def line(each: Megaflow) -> str:
-        return f"{f'ufid:{ufid(each)}{separator}' if more else ''}{megaflow_text(each, words, max(now, each.used), whole=more)}\n"
+        return (
+            f"{f'ufid:{ufid(each)}{separator}' if more else ''}"
+            f"{megaflow_text(each, words, max(now, each.used), whole=more)}\n"
+        )
 
     return line
 
@@ -120,7 +126,9 @@ def _named(switch: Switch, words: Sequence[str], now: float) -> Generator[str, N
     asked = next((word for word in reversed(words) if not word.startswith(("-", "pmd="))), "").split(", packets:")[0]
     spellings = [Words(switch.ofproto, names) for names in (False, True) if "(" in asked]
     for each in in_effect(switch.ofproto, now):
-        if each is not None and (str(ufid(each)) in asked or asked in (match_text(each, spelling) for spelling in spellings)):
+        if each is not None and (
+            str(ufid(each)) in asked or asked in (match_text(each, spelling) for spelling in spellings)
+        ):
             return each
         yield ""
     raise CommandRefused(f"no megaflow {asked} (No such file or directory)")
@@ -144,7 +152,10 @@ def detrace(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     megaflow = yield from _named(switch, words, now)
     lines = []
     for rule in megaflow.rules:
-        head = f"cookie={rule.cookie:#x}, duration={int(now - rule.created)}s, table={rule.table}, n_packets={rule.packets}"
+        head = (
+            f"cookie={rule.cookie:#x}, duration={int(now - rule.created)}s, table={rule.table}, "
+            f"n_packets={rule.packets}"
+        )
         match = format_match(rule.match, rule.priority)
         lines.append(f"{head}, n_bytes={rule.bytes}, {match and f'{match} '}actions={format_actions(rule.actions)}")
     yield "".join(f"{line}\n" for line in lines)
@@ -154,7 +165,8 @@ def purge(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/del-flows` and `revalidator/purge`: deletes all megaflows."""
     FLUSHED.count += 1
     invalidate_all(switch.ofproto.changes, removes=True)
-    # Packets paused for a controller can still resume after this, because they look up their recirculation points in `by_id`.
+    # Packets paused for a controller can still resume after this, because they look up their recirculation points in
+    # `by_id`.
     switch.ofproto.recirc_points.clear()
     while revalidator.remove_obsolete(switch.ofproto):
         yield ""

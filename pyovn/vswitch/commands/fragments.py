@@ -31,7 +31,10 @@ def show(switch: Switch, words: list[str], now: float) -> str:
     fragments = _fragments(switch)
     lines = ["Fragmentation Module Status", "-" * 27]
     lines += [f"{name} enabled: {fragments.enabled[version]:d}" for name, version in VERSIONS.items()]
-    lines += [f"max num frags (v4/v6): {fragments.max_waiting}", f"num frag: {sum(fragments.counts.values()) + fragments.in_kernel}"]
+    lines += [
+        f"max num frags (v4/v6): {fragments.max_waiting}",
+        f"num frag: {sum(fragments.counts.values()) + fragments.in_kernel}",
+    ]
     for name, version in VERSIONS.items():
         lines.append(f"min {name} frag size: {fragments.min_size[version]}")
         lines += [f"{name} frags {kind}: {fragments.seen[version, kind]}" for kind in KINDS]

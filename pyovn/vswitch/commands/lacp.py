@@ -11,13 +11,29 @@ from pyovn.vswitch.lacp.aggregator import Aggregator
 from pyovn.vswitch.lacp.port import Receive
 from pyovn.vswitch.switch import Switch
 
-STATE_BITS = ("activity", "timeout", "aggregation", "synchronized", "collecting", "distributing", "defaulted", "expired")
-STATUS = {Receive.CURRENT: "current", Receive.EXPIRED: "expired", Receive.DEFAULTED: "defaulted", Receive.PORT_DISABLED: "defaulted"}
+STATE_BITS = (
+    "activity",
+    "timeout",
+    "aggregation",
+    "synchronized",
+    "collecting",
+    "distributing",
+    "defaulted",
+    "expired",
+)
+STATUS = {
+    Receive.CURRENT: "current",
+    Receive.EXPIRED: "expired",
+    Receive.DEFAULTED: "defaulted",
+    Receive.PORT_DISABLED: "defaulted",
+}
 
 
 def show(switch: Switch, words: list[str], now: float) -> str:
     """`lacp/show [PORT]`: print the LACP state of a port, or of all ports."""
-    return "".join(f"{line}\n" for name, aggregator in _asked(switch, words).items() for line in _details(name, aggregator))
+    return "".join(
+        f"{line}\n" for name, aggregator in _asked(switch, words).items() for line in _details(name, aggregator)
+    )
 
 
 def _details(name: str, aggregator: Aggregator) -> Iterator[str]:
@@ -49,7 +65,9 @@ def _end(who: str, info: PortInfo) -> Iterator[str]:
 
 def show_statistics(switch: Switch, words: list[str], now: float) -> str:
     """`lacp/show-stats [PORT]`: print the LACP counters of a port, or of all ports."""
-    return "".join(f"{line}\n" for name, aggregator in _asked(switch, words).items() for line in _statistics(name, aggregator))
+    return "".join(
+        f"{line}\n" for name, aggregator in _asked(switch, words).items() for line in _statistics(name, aggregator)
+    )
 
 
 def _statistics(name: str, aggregator: Aggregator) -> Iterator[str]:

@@ -26,7 +26,12 @@ def show_fdb(switch: Switch, words: list[str], now: float) -> str:
 def fdb_as_json(switch: Switch, words: list[str], now: float) -> object:
     """`fdb/show BRIDGE` with `--format json`."""
     return [
-        {"port": port, "vlan": vlan, "mac": format_mac(address), **({"static": True} if is_static else {"age": int(now - seen_at)})}
+        {
+            "port": port,
+            "vlan": vlan,
+            "mac": format_mac(address),
+            **({"static": True} if is_static else {"age": int(now - seen_at)}),
+        }
         for (vlan, address), (port, seen_at, is_static) in bridge_of(switch, words[0]).macs.learned.items()
     ]
 
@@ -78,8 +83,13 @@ def remove_address(switch: Switch, words: list[str], now: float) -> str:
 def show_statistics(switch: Switch, words: list[str], now: float) -> str:
     """`fdb/stats-show BRIDGE`: print the counters of the MAC learning table."""
     macs = bridge_of(switch, words[0]).macs
-    lines = [f'Statistics for bridge "{words[0]}":', f"  Current/maximum MAC entries in the table: {len(macs.learned)}/{macs.limit}"]
-    lines.append(f"  Current static MAC entries in the table : {sum(learned.is_static for learned in macs.learned.values())}")
+    lines = [
+        f'Statistics for bridge "{words[0]}":',
+        f"  Current/maximum MAC entries in the table: {len(macs.learned)}/{macs.limit}",
+    ]
+    lines.append(
+        f"  Current static MAC entries in the table : {sum(learned.is_static for learned in macs.learned.values())}"
+    )
     counts = (("learned", macs.counts.learned), ("expired", macs.counts.expired), ("evicted", macs.counts.evicted))
     lines += (f"  Total number of {name} MAC entries     : {count}" for name, count in counts)
     return "\n".join([*lines, f"  Total number of port moved MAC entries  : {macs.counts.moved}"]) + "\n"

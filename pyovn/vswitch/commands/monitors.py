@@ -20,7 +20,9 @@ def show_bfd(switch: Switch, words: list[str], now: float) -> str:
     switch.ofproto.liveness.refresh()
     if words:
         return _shown(_port(switch, words[0]), now)
-    return "".join(f"---- {name} ----\n{_shown(port, now)}" for name, port in sorted(switch.ofproto.liveness.ports.items()))
+    return "".join(
+        f"---- {name} ----\n{_shown(port, now)}" for name, port in sorted(switch.ofproto.liveness.ports.items())
+    )
 
 
 def _shown(port: BridgePort, now: float) -> str:
@@ -40,7 +42,10 @@ def set_forwarding(switch: Switch, words: list[str], now: float) -> str:
 
 
 def standby(switch: Switch, words: list[str], now: float) -> str:
-    """`bfd/standby [SECONDS [INTERFACE...]]`: begin standby, or without interfaces change its time limit. Prints the time that is left."""
+    """`bfd/standby [SECONDS [INTERFACE...]]`: begin standby, or without interfaces change its time limit.
+
+    Prints the time that is left.
+    """
     monitors = switch.ofproto.liveness
     if words:
         if (seconds := whole_number(words[0], -1)) not in range(MAX_STANDBY_S + 1):

@@ -20,8 +20,9 @@ from pyovn.vswitch.switch import Switch
 
 
 def read(switch: Switch, words: list[str], now: float) -> str:
-    """`observe/read NAME`: print, as JSON, the packet events since the last call by the observer NAME. The first call starts the
-    sampling.
+    """`observe/read NAME`: print, as JSON, the packet events since the last call by the observer NAME.
+
+    The first call starts the sampling.
     """
     ofproto = switch.ofproto
     observers = switch.ofproto.observers
@@ -38,10 +39,15 @@ def read(switch: Switch, words: list[str], now: float) -> str:
     last = observers.by_name.get(words[0], Observer(now, left_out))
     observers.by_name[words[0]] = Observer(now + LEASE_S, left_out)
     full = _full_zones(connections, {zone for _, observed, _ in last.waiting for zone in observed.zones})
-    timed_events = ((at, _event(observed, frame, full, partial(connections.has, now=now))) for at, observed, frame in last.waiting)
+    timed_events = (
+        (at, _event(observed, frame, full, partial(connections.has, now=now))) for at, observed, frame in last.waiting
+    )
     epoch_s = ofproto.read_epoch_s()
     events = [{"time": epoch_s + at, **event} for at, event in timed_events if event]
-    return json.dumps({"began": is_first, "events": events, "left_out": left_out - last.left_out_before + last.overflow}) + "\n"
+    return (
+        json.dumps({"began": is_first, "events": events, "left_out": left_out - last.left_out_before + last.overflow})
+        + "\n"
+    )
 
 
 def stop(switch: Switch, words: list[str], now: float) -> str:
@@ -56,7 +62,9 @@ def _full_zones(connections: Connections, zones: Iterable[int]) -> dict[int, int
     return {zone: limit for zone, limit, count in connections.limits(asked)[1] if 0 < limit <= count} if asked else {}
 
 
-def _event(observed: Observed, frame: bytes, full: dict[int, int], is_tracked: Callable[[Key], bool]) -> dict[str, Any] | None:
+def _event(
+    observed: Observed, frame: bytes, full: dict[int, int], is_tracked: Callable[[Key], bool]
+) -> dict[str, Any] | None:
     flow = empty_flow()
     layers = dissect(frame, flow)
     key = key_of(flow, frame, layers, 0)
@@ -66,11 +74,27 @@ def _event(observed: Observed, frame: bytes, full: dict[int, int], is_tracked: C
         "out_port": observed.out_port,
         "trail": observed.trail,
     }
-    event |= {"eth_src": format_mac(flow[slot.ETH_SRC]), "eth_dst": format_mac(flow[slot.ETH_DST]), "eth_type": flow[slot.ETH_TYPE]}
+    event |= {
+        "eth_src": format_mac(flow[slot.ETH_SRC]),
+        "eth_dst": format_mac(flow[slot.ETH_DST]),
+        "eth_type": flow[slot.ETH_TYPE],
+    }
     if flow[slot.ETH_TYPE] == ETH_IPV6:
-        event |= _ends(Key(0, 6, flow[slot.NW_PROTO], flow[slot.IPV6_SRC], flow[slot.IPV6_DST], flow[slot.TP_SRC], flow[slot.TP_DST]))
+        event |= _ends(
+            Key(
+                0,
+                6,
+                flow[slot.NW_PROTO],
+                flow[slot.IPV6_SRC],
+                flow[slot.IPV6_DST],
+                flow[slot.TP_SRC],
+                flow[slot.TP_DST],
+            )
+        )
     elif flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_ARP):
-        event |= _ends(Key(0, 4, flow[slot.NW_PROTO], flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.TP_SRC], flow[slot.TP_DST]))
+        event |= _ends(
+            Key(0, 4, flow[slot.NW_PROTO], flow[slot.NW_SRC], flow[slot.NW_DST], flow[slot.TP_SRC], flow[slot.TP_DST])
+        )
     event["icmp_id"] = key.sport if key is not None and key.protocol in (ICMP, ICMPV6) else 0
     for zone in observed.zones:
         if key is not None and zone in full and not is_tracked(key._replace(zone=zone)):
@@ -87,7 +111,13 @@ def _event(observed: Observed, frame: bytes, full: dict[int, int], is_tracked: C
 def _ends(key: Key) -> dict[str, Any]:
     """The address, protocol and port fields of an event. For ICMP, the ports hold the type and code."""
     text = format_ipv4 if key.family == 4 else format_ipv6
-    return {"src": text(key.src), "dst": text(key.dst), "protocol": key.protocol, "src_port": key.sport, "dst_port": key.dport}
+    return {
+        "src": text(key.src),
+        "dst": text(key.dst),
+        "protocol": key.protocol,
+        "src_port": key.sport,
+        "dst_port": key.dport,
+    }
 
 
 COMMANDS = (Command("observe/read", "name", 1, 1, read), Command("observe/stop", "name", 1, 1, stop))

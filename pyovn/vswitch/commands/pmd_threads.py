@@ -1,5 +1,6 @@
-"""The `dpif-netdev/pmd-…` commands. This ovs-vswitchd has no PMD threads, so they answer like Open vSwitch's userspace datapath without
-DPDK.
+"""The `dpif-netdev/pmd-…` commands.
+
+This ovs-vswitchd has no PMD threads, so they answer like Open vSwitch's userspace datapath without DPDK.
 """
 
 from __future__ import annotations

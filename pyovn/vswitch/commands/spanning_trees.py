@@ -16,7 +16,9 @@ UNKNOWN = {"STP": "no such stp object", "RSTP": "No such RSTP object"}
 
 def show(protocol: str, switch: Switch, words: list[str], now: float) -> str:
     """`stp/show [BRIDGE]` and `rstp/show [BRIDGE]`."""
-    return "".join(f"{line}\n" for name, tree in _asked(protocol, switch, words).items() for line in _details(protocol, name, tree))
+    return "".join(
+        f"{line}\n" for name, tree in _asked(protocol, switch, words).items() for line in _details(protocol, name, tree)
+    )
 
 
 def _details(protocol: str, name: str, tree: SpanningTree) -> Iterator[str]:
@@ -36,7 +38,10 @@ def _details(protocol: str, name: str, tree: SpanningTree) -> Iterator[str]:
             role = word_for(protocol, tree.role(member))
             state = word_for(protocol, port.state)
             number = port.settings.port_id & number_mask
-            yield f"  {member:10.10} {role:10} {state:10} {port.settings.path_cost:<{width}} {port.settings.port_id - number >> 8}.{number}"
+            yield (
+                f"  {member:10.10} {role:10} {state:10} {port.settings.path_cost:<{width}} "
+                f"{port.settings.port_id - number >> 8}.{number}"
+            )
     yield ""
 
 
@@ -57,7 +62,11 @@ def change_topology(protocol: str, switch: Switch, words: list[str], now: float)
 
 
 def _asked(protocol: str, switch: Switch, words: list[str]) -> dict[str, SpanningTree]:
-    every = {name: state.tree for name, state in switch.applied.bridges.items() if state.tree and state.bridge.spanning_tree == protocol}
+    every = {
+        name: state.tree
+        for name, state in switch.applied.bridges.items()
+        if state.tree and state.bridge.spanning_tree == protocol
+    }
     if words and words[0] not in every:
         raise CommandRefused(UNKNOWN[protocol])
     return {name: every[name] for name in words or sorted(every)}

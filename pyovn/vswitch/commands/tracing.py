@@ -54,8 +54,8 @@ class Question:
 
 
 def trace(switch: Switch, arguments: list[str], now: float, actions: str | None = None) -> str:
-    """`ofproto/trace {[DATAPATH] KEY | BRIDGE FLOW} [--names] [--ct-next STATES]… [--generate [--l7 BYTES | --l7-len N] | FRAME]`:
-    trace a packet through the flow tables.
+    """`ofproto/trace {[DATAPATH] KEY | BRIDGE FLOW} [--names] [--ct-next STATES]… [--generate [--l7 BYTES | --l7-len N]
+    | FRAME]`: trace a packet through the flow tables.
     """
     ofproto = switch.ofproto
     try:
@@ -63,7 +63,9 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
         is_match = len(request.where) > 1 and not re.match(r"\s*(\w+\(|(mega_)?ufid:)", request.where[1])
         state, flow = _by_match(switch, *request.where) if is_match else _by_key(switch, request.where)
         if actions is not None:
-            state = state._replace(todo=by_packet_out(parse_actions(actions, Words(ofproto, names=True).names_on(state.bridge))))
+            state = state._replace(
+                todo=by_packet_out(parse_actions(actions, Words(ofproto, names=True).names_on(state.bridge)))
+            )
     except ValueError as error:
         raise CommandRefused(str(error)) from None
     packet = Packet(request.frame or compose(flow, request.payload), vlan_limit=ofproto.vlan_limit)
@@ -80,8 +82,13 @@ def trace(switch: Switch, arguments: list[str], now: float, actions: str | None 
     return text
 
 
-def _apply_side_effects(ofproto: Ofproto, first: FrozenState, packet: Packet, ct_states: Iterator[int], now: float) -> None:
-    """Learn from a traced packet and send it to controllers, in each of its passes. It is not forwarded, and creates no connection."""
+def _apply_side_effects(
+    ofproto: Ofproto, first: FrozenState, packet: Packet, ct_states: Iterator[int], now: float
+) -> None:
+    """Learn from a traced packet and send it to controllers, in each of its passes.
+
+    It is not forwarded, and creates no connection.
+    """
     waiting = [(first, packet)]
 
     def recirculate(current: Packet, actions: Sequence[DpAction]) -> bool:
@@ -192,10 +199,14 @@ def _first_state(bridge: Bridge, flow: PacketFields) -> FrozenState:
     """The initial state of a packet that enters a bridge with these header and pipeline fields."""
     flow[slot.ACTSET_OUTPUT] = ports.UNSET
     return FrozenState(
-        bridge.name, tuple(flow[:PIPELINE_END]), tuple(flow[slot.REG0 : REGISTERS_END]), FROM_THE_START,
-        tracked=bool(flow[slot.CT_STATE]), tunnelled=any(flow[slot.TUN_ID : slot.CT_STATE]) or any(flow[slot.TUN_METADATA0 :]),
+        bridge.name,
+        tuple(flow[:PIPELINE_END]),
+        tuple(flow[slot.REG0 : REGISTERS_END]),
+        FROM_THE_START,
+        tracked=bool(flow[slot.CT_STATE]),
+        tunnelled=any(flow[slot.TUN_ID : slot.CT_STATE]) or any(flow[slot.TUN_METADATA0 :]),
         hashed=bool(flow[slot.DP_HASH]),
-    )  # fmt: skip
+    )
 
 
 def _resumed(switch: Switch, flow: PacketFields) -> FrozenState | None:
@@ -233,6 +244,12 @@ def list_bridges(switch: Switch, words: list[str], now: float) -> str:
 
 COMMANDS = (
     Command("ofproto/trace", "{[dp_name] odp_flow | bridge br_flow} [OPTIONS...] [-generate|packet]", 1, 100, trace),
-    Command("ofproto/trace-packet-out", "{[dp_name] odp_flow | bridge br_flow} [OPTIONS...] [packet] actions", 2, 100, trace_actions),
+    Command(
+        "ofproto/trace-packet-out",
+        "{[dp_name] odp_flow | bridge br_flow} [OPTIONS...] [packet] actions",
+        2,
+        100,
+        trace_actions,
+    ),
     Command("ofproto/list", "", 0, 0, list_bridges),
 )

@@ -1,4 +1,5 @@
-"""The commands `ovs/route/…` and `tnl/…`, which manage the routes and neighbors that ovs-vswitchd itself keeps for tunnels.
+"""The commands `ovs/route/…` and `tnl/…`, which manage the routes and neighbors that ovs-vswitchd itself keeps for
+tunnels.
 
 The route and neighbor commands fail if tunnels use the kernel's routing and neighbor tables.
 """
@@ -15,7 +16,16 @@ from pyovn.packet.ethernet import mac_from_text
 from pyovn.vswitch.commands.command import Command, CommandRefused
 from pyovn.vswitch.model.dp_ports import datapath_name
 from pyovn.vswitch.model.ofproto import every_tunnel
-from pyovn.vswitch.model.underlay import Address, Route, Underlay, add_route, address_of, find_route, learn_neighbor, source_for
+from pyovn.vswitch.model.underlay import (
+    Address,
+    Route,
+    Underlay,
+    add_route,
+    address_of,
+    find_route,
+    learn_neighbor,
+    source_for,
+)
 from pyovn.vswitch.switch import Switch
 from pyovn.vswitch.tunnel.encap import FIRST_SOURCE, SOURCES
 
@@ -75,7 +85,9 @@ def delete(switch: Switch, words: list[str], now: float) -> str:
     except ValueError:
         raise CommandRefused("Invalid 'ip/plen' parameter") from None
     mark = _marks(words[1:])[0]
-    kept = [route for route in underlay.routes if not (route.by_user and (route.network, route.mark) == (network, mark))]
+    kept = [
+        route for route in underlay.routes if not (route.by_user and (route.network, route.mark) == (network, mark))
+    ]
     if len(kept) == len(underlay.routes):
         raise CommandRefused("Not found")
     underlay.routes = kept
@@ -103,7 +115,10 @@ def lookup(switch: Switch, words: list[str], now: float) -> str:
     route = find_route(_underlay(switch), target, mark, source)
     if route is None:
         raise CommandRefused("Not found")
-    return f"src {route.source}\ngateway {route.gateway or ('::' if target.version == 6 else '0.0.0.0')}\ndev {route.device}\n"
+    return (
+        f"src {route.source}\ngateway {route.gateway or ('::' if target.version == 6 else '0.0.0.0')}\n"
+        f"dev {route.device}\n"
+    )
 
 
 def set_neighbor(switch: Switch, words: list[str], now: float) -> str:
@@ -121,7 +136,9 @@ def show_neighbors(switch: Switch, words: list[str], now: float) -> str:
     """`tnl/neigh/show`: print the ARP and ND cache for tunnels."""
     lines = [f"{'IP':<46}{'MAC':<20}Bridge", "=" * 74]
     for (device, address), neighbor in _underlay(switch).neighbors.items():
-        lines.append(f"{address!s:<46}{format_mac(neighbor.mac)}   {device}{'' if now < neighbor.expires else ' STALE'}")
+        lines.append(
+            f"{address!s:<46}{format_mac(neighbor.mac)}   {device}{'' if now < neighbor.expires else ' STALE'}"
+        )
     return "\n".join(lines) + "\n"
 
 
@@ -145,7 +162,9 @@ def age_neighbors(switch: Switch, words: list[str], now: float) -> str:
 
 
 def show_ports(switch: Switch, words: list[str], now: float) -> str:
-    """`tnl/ports/show [-v]`: print the datapath's tunnel ports, each with the number of OpenFlow ports that share it."""
+    """`tnl/ports/show [-v]`: print the datapath's tunnel ports, each with the number of OpenFlow ports that
+    share it.
+    """
     users = Counter(datapath_name(port) for port in every_tunnel(switch.ofproto))
     return "Listening ports:\n" + "".join(
         f"{name} ({switch.ofproto.dp_ports.numbers[name]}) ref_cnt={users[name]}\n" for name in sorted(users)
@@ -159,9 +178,15 @@ def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
         config = port.tunnel
         dp_port = switch.ofproto.dp_ports.numbers[datapath_name(port)]
         assert config is not None
-        ends = ("flow" if end is None else str(address_of(end, config.family if end else 6)) for end in (config.local, config.remote))
+        ends = (
+            "flow" if end is None else str(address_of(end, config.family if end else 6))
+            for end in (config.local, config.remote)
+        )
         key = "flow" if config.in_key is None else hexadecimal(config.in_key)
-        lines.append(f"port {dp_port}: {port.name} ({port.kind.value}: {'->'.join(ends)}, key={key}, legacy_l2, dp port={dp_port})\n")
+        lines.append(
+            f"port {dp_port}: {port.name} ({port.kind.value}: {'->'.join(ends)}, key={key}, legacy_l2, dp "
+            f"port={dp_port})\n"
+        )
     return "".join(lines)
 
 

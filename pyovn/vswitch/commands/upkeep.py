@@ -26,7 +26,9 @@ def revalidate(switch: Switch, words: list[str], now: float) -> Iterator[str]:
 
 
 def show_upcalls(switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`upcall/show`: print the megaflow count of each datapath, and the revalidator statistics, which all datapaths share."""
+    """`upcall/show`: print the megaflow count of each datapath, and the revalidator statistics, which all datapaths
+    share.
+    """
     held = yield from megaflows_by_datapath(switch.ofproto, now)
     rounds = switch.ofproto.rounds
     yield "".join(
@@ -44,7 +46,9 @@ def show_memory(switch: Switch, words: list[str], now: float) -> str:
 
 
 def set_wildcards(enabled: bool, switch: Switch, words: list[str], now: float) -> Iterator[str]:
-    """`upcall/enable-megaflows` and `upcall/disable-megaflows`: without wildcards, dumps show every field of every packet."""
+    """`upcall/enable-megaflows` and `upcall/disable-megaflows`: without wildcards, dumps show every field of every
+    packet.
+    """
     switch.ofproto.has_wildcards = enabled
     yield from purge(switch, words, now)
     yield f"megaflows {'enabled' if enabled else 'disabled'}"

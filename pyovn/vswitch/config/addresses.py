@@ -1,4 +1,7 @@
-"""Chooses datapath ids and the MAC addresses of bridges and internal ports. Open vSwitch chooses the same values for the same database."""
+"""Chooses datapath ids and the MAC addresses of bridges and internal ports.
+
+Open vSwitch chooses the same values for the same database.
+"""
 
 from __future__ import annotations
 
@@ -14,30 +17,38 @@ log = logging.getLogger("bridge")
 
 
 def follow(applied: AppliedConfig) -> None:
-    """Update the MAC addresses and datapath ids of changed bridges. A bridge is skipped until all its devices are open, so that it
-    chooses the same address after a restart.
+    """Update the MAC addresses and datapath ids of changed bridges.
+
+    A bridge is skipped until all its devices are open, so that it chooses the same address after a restart.
     """
     for state in applied.bridges.values():
         if state.has_new_macs and applied.steps is None and not state.opening:
             state.has_new_macs, mac = False, bridge_mac(state)
             _set_datapath_id(applied, state, state.wanted.datapath_id or mac)
             for name, entry in state.addressed.items():
-                wanted = mac if name == state.bridge.name else entry.wanted.mac or _lowest_mac(state, entry.wanted.owner.tag)
+                wanted = (
+                    mac if name == state.bridge.name else entry.wanted.mac or _lowest_mac(state, entry.wanted.owner.tag)
+                )
                 applied.ofproto.effects.extend(_set_mac(entry, wanted))
             note_links(applied, state)
 
 
 def bridge_mac(state: BridgeState) -> int:
-    """The MAC address of a bridge: `other_config:hwaddr`, else the lowest vendor-assigned address of its ports, else an address derived
-    from the bridge's uuid.
+    """The MAC address of a bridge: `other_config:hwaddr`, else the lowest vendor-assigned address of its ports, else an
+    address derived from the bridge's uuid.
     """
     return state.wanted.hwaddr or _lowest_mac(state, None)
 
 
 def _lowest_mac(state: BridgeState, tag: int | None) -> int:
-    """The lowest vendor-assigned MAC address of the bridge's ports, else `default_mac`. With `tag`, only that fake bridge's ports count."""
+    """The lowest vendor-assigned MAC address of the bridge's ports, else `default_mac`.
+
+    With `tag`, only that fake bridge's ports count.
+    """
     outputs = {ref for mirror in state.wanted.mirrors for ref in _owner_of(state, mirror.output)}
-    macs = (_port_mac(state, entry, tag) for entry in state.candidates.values() if entry.wanted.owner.uuid not in outputs)
+    macs = (
+        _port_mac(state, entry, tag) for entry in state.candidates.values() if entry.wanted.owner.uuid not in outputs
+    )
     return min(filter(is_universal, macs), default=0) or default_mac(state.wanted.row.uuid)
 
 
@@ -47,7 +58,9 @@ def _owner_of(state: BridgeState, interface: str) -> Iterator[str]:
 
 
 def _port_mac(state: BridgeState, entry: PortState, tag: int | None) -> int:
-    """The MAC address of a `Port` row: its column `mac`, else the address of its first existing interface in alphabetical order."""
+    """The MAC address of a `Port` row: its column `mac`, else the address of its first existing interface in
+    alphabetical order.
+    """
     owner = entry.wanted.owner
     if configured := mac_number(owner.mac or ""):
         return configured
@@ -57,7 +70,9 @@ def _port_mac(state: BridgeState, entry: PortState, tag: int | None) -> int:
 
 
 def default_mac(uuid: str) -> int:
-    """A locally administered unicast address, derived from the first six bytes of the uuid read as little-endian 32-bit words."""
+    """A locally administered unicast address, derived from the first six bytes of the uuid read as little-endian 32-bit
+    words.
+    """
     data = UUID(uuid).bytes
     return int.from_bytes(data[3::-1] + data[7:5:-1]) & ~(1 << 40) | 2 << 40
 
@@ -70,7 +85,8 @@ def _set_mac(entry: PortState, mac: int) -> Iterator[SetDevice]:
     assert entry.port is not None
     before, entry.mac_change = entry.mac_change, (entry.port.mac, mac)
     if entry.port.mac != mac and entry.mac_change != before:
-        # The result of this request overwrites `Interface.error`, so set the MTU too: otherwise an MTU error would be lost.
+        # The result of this request overwrites `Interface.error`, so set the MTU too: otherwise an MTU error would be
+        # lost.
         yield SetDevice(entry.wanted.name, mac, entry.wanted.row.mtu_request or 0, may_fail=mac == before[1])
 
 

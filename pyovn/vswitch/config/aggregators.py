@@ -19,8 +19,9 @@ log = logging.getLogger("lacp")
 
 
 def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
-    """Create or update the LACP aggregator of each `Port` row that has LACP enabled. The members are the interfaces whose devices
-    exist.
+    """Create or update the LACP aggregator of each `Port` row that has LACP enabled.
+
+    The members are the interfaces whose devices exist.
     """
     members: dict[str, list[PortState]] = {}
     for entry in state.with_lacp.values():
@@ -29,7 +30,8 @@ def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
     liveness = applied.ofproto.liveness
     for name, entries in members.items():
         config = _config(state, entries[0].wanted.owner)
-        # An interface whose device is gone keeps its port number, so the aggregation key of the other members does not change.
+        # An interface whose device is gone keeps its port number, so the aggregation key of the other members does not
+        # change.
         key = min((entry.number for entry in entries if entry.number), default=0)
         links = {entry.port.name: _link(entry.wanted.row, entry.port, key) for entry in entries if entry.port}
         macs = {entry.port.name: entry.port.mac for entry in entries if entry.port}
@@ -47,7 +49,9 @@ def _config(state: BridgeState, row: db.Port) -> LacpConfig:
     system = mac_number(PortConfig.lacp_system_id(other)) or bridge_mac(state)
     priority = PortConfig.lacp_system_priority(other) or (0xFFFF if is_individual else 0xFFFE)
     is_fast = PortConfig.lacp_time(other).lower() == "fast"
-    return LacpConfig(system, priority, row.lacp == "active", is_fast, is_individual, PortConfig.lacp_fallback_ab(other))
+    return LacpConfig(
+        system, priority, row.lacp == "active", is_fast, is_individual, PortConfig.lacp_fallback_ab(other)
+    )
 
 
 def _link(row: db.Interface, port: BridgePort, key: int) -> LinkConfig:
@@ -72,14 +76,22 @@ def follow(applied: AppliedConfig) -> None:
         state = applied.bridges[bridge]
         aggregator = session.aggregator
         for member, link in aggregator.ports.items():
-            _set(applied, state, state.ports[member], may_enable=aggregator.may_enable(member), is_current=link.is_current)
+            _set(
+                applied,
+                state,
+                state.ports[member],
+                may_enable=aggregator.may_enable(member),
+                is_current=link.is_current,
+            )
         bond = applied.ofproto.bonds.every.get(name)
         if bond is not None and bond.has_partner != aggregator.is_negotiated:
             bond.has_partner = aggregator.is_negotiated
             applied.ofproto.bonds.at = 0.0
 
 
-def _set(applied: AppliedConfig, state: BridgeState, entry: PortState, *, may_enable: bool | None, is_current: bool | None) -> None:
+def _set(
+    applied: AppliedConfig, state: BridgeState, entry: PortState, *, may_enable: bool | None, is_current: bool | None
+) -> None:
     if entry.lacp_current is not is_current:
         entry.lacp_current = is_current
         applied.unreported[entry.wanted.name] = None

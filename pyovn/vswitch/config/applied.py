@@ -1,5 +1,5 @@
-"""The runtime state of the configured bridges and interfaces, with indexes that keep the cost of a change independent of the number of
-ports.
+"""The runtime state of the configured bridges and interfaces, with indexes that keep the cost of a change independent
+of the number of ports.
 """
 
 from __future__ import annotations
@@ -50,7 +50,10 @@ class PortState:
 
     @property
     def awaits_reply(self) -> bool:
-        """Whether an `OpenDevice` request is unanswered. A tunnel that is `opening` gets no reply, and is simply added again."""
+        """Whether an `OpenDevice` request is unanswered.
+
+        A tunnel that is `opening` gets no reply, and is simply added again.
+        """
         return self.opening and self.wanted.kind.is_device
 
 
@@ -158,8 +161,9 @@ class AppliedConfig:
         return not (self.is_outdated or self.steps or self.is_opening)
 
     def entries(self, interface: str) -> list[tuple[BridgeState, PortState]]:
-        """The bridges that have an interface with this name, each with the interface's state. Several results indicate a
-        misconfiguration.
+        """The bridges that have an interface with this name, each with the interface's state.
+
+        Several results indicate a misconfiguration.
         """
         return [(state, state.ports[interface]) for state in self.bridges.values() if interface in state.ports]
 
@@ -210,7 +214,12 @@ def is_in_tree(state: BridgeState, entry: PortState) -> bool:
     """Whether an interface takes part in a spanning tree. Bonds, internal ports and the outputs of mirrors do not."""
     protocol = state.wanted.spanning_tree
     wanted = entry.wanted
-    if not protocol or wanted.bond or wanted.kind is Kind.INTERNAL or any(mirror.output == wanted.name for mirror in state.wanted.mirrors):
+    if (
+        not protocol
+        or wanted.bond
+        or wanted.kind is Kind.INTERNAL
+        or any(mirror.output == wanted.name for mirror in state.wanted.mirrors)
+    ):
         return False
     return (PortConfig.rstp_enable if protocol == "RSTP" else PortConfig.stp_enable)(wanted.owner.other_config)
 

@@ -24,14 +24,20 @@ def read_config(bfd_column: Mapping[str, str]) -> Config | None:
     decay = 1000 * whole_number(bfd_column.get(BFDConfig.decay_min_rx, ""), 0)
     multiplier = whole_number(bfd_column.get("mult", ""), 3)
     return Config(
-        milliseconds(BFDConfig.min_tx, 100), min_rx, decay if decay >= min_rx else 0,
+        milliseconds(BFDConfig.min_tx, 100),
+        min_rx,
+        decay if decay >= min_rx else 0,
         multiplier if 0 < multiplier <= MAX_MULTIPLIER else 3,
-        BFDConfig.cpath_down(bfd_column), BFDConfig.forwarding_if_rx(bfd_column), BFDConfig.check_tnl_key(bfd_column),
-        _mac(bfd_column, BFDConfig.bfd_local_src_mac, 0), _mac(bfd_column, BFDConfig.bfd_local_dst_mac, DESTINATION_MAC),
+        BFDConfig.cpath_down(bfd_column),
+        BFDConfig.forwarding_if_rx(bfd_column),
+        BFDConfig.check_tnl_key(bfd_column),
+        _mac(bfd_column, BFDConfig.bfd_local_src_mac, 0),
+        _mac(bfd_column, BFDConfig.bfd_local_dst_mac, DESTINATION_MAC),
         _mac(bfd_column, BFDConfig.bfd_remote_dst_mac, 0),
-        _ip(bfd_column, BFDConfig.bfd_src_ip, SOURCE_IP), _ip(bfd_column, BFDConfig.bfd_dst_ip, DESTINATION_IP),
+        _ip(bfd_column, BFDConfig.bfd_src_ip, SOURCE_IP),
+        _ip(bfd_column, BFDConfig.bfd_dst_ip, DESTINATION_IP),
         bfd_column.get("oam") == "true",
-    )  # fmt: skip
+    )
 
 
 def _mac(column: Mapping[str, str], key: str, default: int) -> int:

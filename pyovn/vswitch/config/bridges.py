@@ -13,7 +13,17 @@ from pyovn.core.budget import Steps
 from pyovn.core.coverage import counter
 from pyovn.openflow import ports as of
 from pyovn.openflow.action import Output
-from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, ALL_TABLES, FlowCommand, FlowMod, GroupCommand, GroupMod, MeterCommand, MeterMod
+from pyovn.openflow.message import (
+    ALL_GROUPS,
+    ALL_METERS,
+    ALL_TABLES,
+    FlowCommand,
+    FlowMod,
+    GroupCommand,
+    GroupMod,
+    MeterCommand,
+    MeterMod,
+)
 from pyovn.ovsdb.store import Store
 from pyovn.schemas import vswitch as db
 from pyovn.schemas.vswitch_settings import BridgeConfig, SwitchSettings
@@ -45,9 +55,14 @@ def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
     """Apply `Open_vSwitch.other_config`."""
     ofproto = applied.ofproto
     vlan_limit = 1 if SwitchSettings.vlan_limit(config) == 1 else 2
-    ofproto.rounds.max_idle_s, ofproto.rounds.flow_limit = SwitchSettings.max_idle(config) / 1000, SwitchSettings.flow_limit(config)
+    ofproto.rounds.max_idle_s, ofproto.rounds.flow_limit = (
+        SwitchSettings.max_idle(config) / 1000,
+        SwitchSettings.flow_limit(config),
+    )
     ofproto.rounds.is_max_idle_set = SwitchSettings.max_idle in config
-    applied.agent.bundle_idle_s = SwitchSettings.bundle_idle_timeout(config) or SwitchSettings.bundle_idle_timeout.default
+    applied.agent.bundle_idle_s = (
+        SwitchSettings.bundle_idle_timeout(config) or SwitchSettings.bundle_idle_timeout.default
+    )
     ofproto.liveness.stall_limit_s = SwitchSettings.stall_limit(config)
     applied.host_statistics = (applied.host_statistics or {}) if SwitchSettings.enable_statistics(config) else None
     if vlan_limit != ofproto.vlan_limit:
@@ -55,7 +70,11 @@ def apply_settings(applied: AppliedConfig, config: Mapping[str, str]) -> None:
         invalidate_all(ofproto.changes, removes=True)
     awaits_flows = ofproto.awaits_flows is not False and SwitchSettings.flow_restore_wait(config)
     if awaits_flows != bool(ofproto.awaits_flows):
-        log.info("handling no packets until other_config:flow-restore-wait is removed" if awaits_flows else "flows have been restored")
+        log.info(
+            "handling no packets until other_config:flow-restore-wait is removed"
+            if awaits_flows
+            else "flows have been restored"
+        )
     ofproto.awaits_flows = awaits_flows
     ofproto.has_awaited_flows |= awaits_flows
 
@@ -84,7 +103,10 @@ def begin(applied: AppliedConfig, store: Store, *, leads: bool) -> None:
 
 
 def go_on(applied: AppliedConfig) -> None:
-    """Continue the reconfiguration for one share of time. Requests to open devices and sockets are queued in `Ofproto.effects`."""
+    """Continue the reconfiguration for one share of time.
+
+    Requests to open devices and sockets are queued in `Ofproto.effects`.
+    """
     budget = applied.ofproto.budget
     deadline = budget.deadline()
     for ends_share in applied.steps or ():
@@ -93,7 +115,9 @@ def go_on(applied: AppliedConfig) -> None:
     applied.steps = None
 
 
-def _configure(applied: AppliedConfig, store: Store, wanted: dict[str, WantedBridge], outdated: set[str]) -> ConfigSteps:
+def _configure(
+    applied: AppliedConfig, store: Store, wanted: dict[str, WantedBridge], outdated: set[str]
+) -> ConfigSteps:
     cfg = next((top.next_cfg for top in store.rows(db.OpenvSwitch).values()), None)
     for state in [state for name, state in applied.bridges.items() if name not in wanted]:
         yield from _close_all(applied, state, list(state.ports))
@@ -138,7 +162,10 @@ def _add_bridge(applied: AppliedConfig, wanted: WantedBridge, now: float) -> Non
 
 
 def _default_flow(applied: AppliedConfig, bridge: Bridge, wanted: WantedBridge, now: float) -> None:
-    """Add or remove the default NORMAL flow. A bridge has this flow if it has no controller and its fail mode is not `secure`."""
+    """Add or remove the default NORMAL flow.
+
+    A bridge has this flow if it has no controller and its fail mode is not `secure`.
+    """
     alone = bridge.has_default_flow = not wanted.secure and not wanted.is_controlled
     command = FlowCommand.ADD if alone else FlowCommand.DELETE_STRICT
     if alone or not wanted.secure:
@@ -164,14 +191,20 @@ def _remove_bridge(applied: AppliedConfig, state: BridgeState) -> ConfigSteps:
 
 
 def _is_slow(port: WantedPort) -> bool:
-    """Whether opening or closing the port takes milliseconds. The budget cannot measure that, because the host does it later."""
+    """Whether opening or closing the port takes milliseconds.
+
+    The budget cannot measure that, because the host does it later.
+    """
     return port.kind.is_device and not port.error
 
 
 def _read_ports(
     applied: AppliedConfig, store: Store, row: db.Bridge, outdated: set[str], wanted_ports: dict[str, WantedPort]
 ) -> ConfigSteps:
-    """Read a bridge's new and changed ports into `wanted_ports`. Close the ports that were removed or whose type has changed."""
+    """Read a bridge's new and changed ports into `wanted_ports`.
+
+    Close the ports that were removed or whose type has changed.
+    """
     state = applied.bridges[row.name]
     members = set[str](row.ports)
     before = list[str]()
@@ -188,7 +221,8 @@ def _read_ports(
         if name in state.ports and not _is_same(state.ports[name].wanted, wanted_ports.get(name))
     ]
     if any(name not in wanted_ports and state.ports[name].wanted.row.uuid in store.rows(db.Interface) for name in gone):
-        # Another `Port` row of the bridge may list the removed interface, so read all of the bridge's `Port` rows again.
+        # Another `Port` row of the bridge may list the removed interface, so read all of the bridge's `Port` rows
+        # again.
         applied.outdated_ports = applied.outdated_ports | members
         applied.is_outdated = True
     yield from _close_all(applied, state, gone)
@@ -212,7 +246,11 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
             if entry is None or sentence not in entry.wanted.refusals:
                 log.warning("interface %s: %s", port.name, sentence)
         if port.row.mac and not port.mac and (entry is None or entry.wanted.row.mac != port.row.mac):
-            log.info("interface %s: ignoring mac; it must be unicast, and is only for internal ports other than the bridge's", port.name)
+            log.info(
+                "interface %s: ignoring mac; it must be unicast, and is only for internal ports other "
+                "than the bridge's",
+                port.name,
+            )
         if entry is None:
             state.ports[port.name] = PortState(port)
             note(applied, state, state.ports[port.name])
@@ -222,7 +260,9 @@ def _configure_ports(applied: AppliedConfig, state: BridgeState, ports: Iterable
         yield None
     renumber(applied, state, fresh)
     # Open the bridge's internal device before other devices, because the host may need it to reach the controllers.
-    missing = sorted(state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name))
+    missing = sorted(
+        state.missing.values(), key=lambda entry: (entry.wanted.kind.is_device, entry.wanted.name != state.bridge.name)
+    )
     # Open all members of a bond in one iteration, so that the bond chooses its active member from all of them.
     for _, members in groupby(missing, key=lambda entry: entry.wanted.owner.uuid):
         yield from _await_obsolete(applied.ofproto)
@@ -257,8 +297,8 @@ def _configure_bridge(applied: AppliedConfig, state: BridgeState, wanted: Wanted
 
 
 def _loses_flows(old: WantedBridge, new: WantedBridge) -> bool:
-    """Whether a bridge is flushed: when it gets its first primary controller or loses its last, and when the fail mode of a bridge
-    without a primary controller changes (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode).
+    """Whether a bridge is flushed: when it gets its first primary controller or loses its last, and when the fail mode
+    of a bridge without a primary controller changes (ovs-vswitchd.conf.db(5), Bridge controller and fail_mode).
     """
     return new.is_controlled != old.is_controlled or (new.secure != old.secure and not new.is_controlled)
 

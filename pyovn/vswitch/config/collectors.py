@@ -39,7 +39,10 @@ def configure(ofproto: Ofproto, store: Store, now: float) -> None:
     """Create and remove IPFIX exporters and sFlow agents. Each sends its pending records before it is removed."""
     exporters = dict(_wanted_exporters(store))
     agents = dict(_wanted_agents(store))
-    before = {key: each.settings for key, each in ofproto.exporters.items()}, {name: each.settings for name, each in ofproto.agents.items()}
+    before = (
+        {key: each.settings for key, each in ofproto.exporters.items()},
+        {name: each.settings for name, each in ofproto.agents.items()},
+    )
     if (exporters, agents) == before:
         return
     invalidate_all(ofproto.changes)
@@ -71,7 +74,9 @@ def pending_exports(ofproto: Ofproto, now: float) -> Iterator[Export]:
 def ipfix_rows(store: Store, bridge: db.Bridge) -> Iterator[tuple[int, db.IPFIX]]:
     """The `IPFIX` rows of a bridge, each with its collector set or `ipfix.WHOLE_BRIDGE`."""
     rows = store.rows(db.IPFIX)
-    users = [(each.id, each.ipfix) for each in store.rows(db.FlowSampleCollectorSet).values() if each.bridge == bridge.uuid]
+    users = [
+        (each.id, each.ipfix) for each in store.rows(db.FlowSampleCollectorSet).values() if each.bridge == bridge.uuid
+    ]
     for number, uuid in (*users, (ipfix.WHOLE_BRIDGE, bridge.ipfix)):
         if uuid is not None and uuid in rows:
             yield number, rows[uuid]
@@ -86,8 +91,13 @@ def _wanted_exporters(store: Store) -> Iterator[tuple[tuple[str, int], ipfix.Set
         for number, row in ipfix_rows(store, bridge):
             if targets := _targets(row.targets, IPFIX_PORT):
                 cache = row.cache_active_timeout or 0, row.cache_max_flows or 0
-                directions = IPFIXConfig.enable_input_sampling(row.other_config), IPFIXConfig.enable_output_sampling(row.other_config)
-                whole = ipfix.BridgeSampling(row.sampling or DEFAULT_SAMPLING, row.obs_domain_id or 0, row.obs_point_id or 0, *directions)
+                directions = (
+                    IPFIXConfig.enable_input_sampling(row.other_config),
+                    IPFIXConfig.enable_output_sampling(row.other_config),
+                )
+                whole = ipfix.BridgeSampling(
+                    row.sampling or DEFAULT_SAMPLING, row.obs_domain_id or 0, row.obs_point_id or 0, *directions
+                )
                 yield (bridge.name, number), ipfix.Settings(targets, *cache, row.template_interval or 600, whole)
 
 

@@ -10,11 +10,16 @@ from pyovn.vswitch.model.changes import invalidate_all
 
 
 def configure(applied: AppliedConfig, store: Store) -> None:
-    """Apply the conntrack limits and timeout policies that have changed. Limits set with ovs-appctl in other zones are kept."""
+    """Apply the conntrack limits and timeout policies that have changed.
+
+    Limits set with ovs-appctl in other zones are kept.
+    """
     rows = store.rows(DatapathRow)
     zones = store.rows(CTZone)
     policy_rows = store.rows(CTTimeoutPolicy)
-    datapaths = [rows[uuid] for top in store.rows(OpenvSwitch).values() for uuid in top.datapaths.values() if uuid in rows]
+    datapaths = [
+        rows[uuid] for top in store.rows(OpenvSwitch).values() for uuid in top.datapaths.values() if uuid in rows
+    ]
     wanted = {number: zones[uuid] for row in datapaths for number, uuid in row.ct_zones.items() if uuid in zones}
     limits: dict[int | None, int] = {number: zone.limit for number, zone in wanted.items() if zone.limit is not None}
     limits.update((None, row.ct_zone_default_limit) for row in datapaths if row.ct_zone_default_limit is not None)

@@ -1,7 +1,8 @@
-"""Fail mode `standalone`: if a bridge's controllers do not answer, the bridge deletes its flows and forwards like an ordinary switch.
+"""Fail mode `standalone`: if a bridge's controllers do not answer, the bridge deletes its flows and forwards like an
+ordinary switch.
 
-This happens after three inactivity probe intervals: one to detect the idle connection, one to wait for the echo reply, and one to
-reconnect (ovs-vswitchd.conf.db(5), Bridge fail_mode).
+This happens after three inactivity probe intervals: one to detect the idle connection, one to wait for the echo reply,
+and one to reconnect (ovs-vswitchd.conf.db(5), Bridge fail_mode).
 """
 
 from __future__ import annotations
@@ -30,12 +31,19 @@ class Silence:
 
 
 def tick(silence: Silence, applied: AppliedConfig, now: float) -> None:
-    """Start standalone forwarding on bridges whose controllers have timed out, and stop it when a controller connects."""
+    """Start standalone forwarding on bridges whose controllers have timed out, and stop it when a
+    controller connects.
+    """
     silence.at = NEVER
     for name in [name for name in silence.since if name not in applied.bridges]:
         del silence.since[name]
     for name, state in applied.bridges.items():
-        if state.wanted.secure or not state.controllers or not state.wanted.is_controlled or _has_controller(applied, state):
+        if (
+            state.wanted.secure
+            or not state.controllers
+            or not state.wanted.is_controlled
+            or _has_controller(applied, state)
+        ):
             silence.since.pop(name, None)
             _leave(applied, state)
             continue
@@ -50,7 +58,10 @@ def tick(silence: Silence, applied: AppliedConfig, now: float) -> None:
 
 
 def _has_controller(applied: AppliedConfig, state: BridgeState) -> bool:
-    return any(session.bridge == state.bridge.name and session.target and session.channel.connected for session in applied.agent.sessions)
+    return any(
+        session.bridge == state.bridge.name and session.target and session.channel.connected
+        for session in applied.agent.sessions
+    )
 
 
 def _enter(applied: AppliedConfig, state: BridgeState, silent_s: float, now: float) -> None:

@@ -121,7 +121,10 @@ def failed(applied: AppliedConfig, interface: str, reason: str) -> None:
 
 
 def was_set(applied: AppliedConfig, interface: str, error: str) -> None:
-    """Record the result of changing a device's MAC address or MTU. The port stays in its bridge even if there is an error."""
+    """Record the result of changing a device's MAC address or MTU.
+
+    The port stays in its bridge even if there is an error.
+    """
     for _, entry in applied.entries(interface):
         if entry.port is not None:
             entry.error = error
@@ -168,10 +171,15 @@ def changed(applied: AppliedConfig, interface: str, device: DeviceChanged, now: 
 
 
 def _correct_device(entry: PortState, port: BridgePort, device: DeviceChanged) -> Iterator[SetDevice | ShapeDevice]:
-    """Restore an MTU that was changed externally, and recompute the queues, which depend on the MTU and the link's speed."""
+    """Restore an MTU that was changed externally, and recompute the queues, which depend on the MTU and the link's
+    speed.
+    """
     requested = entry.wanted.row.mtu_request
     qos = entry.wanted.service.qos
-    if device.mtu != port.mtu and (limit := requested or (entry.mtu if device.mtu > entry.mtu else 0)) not in (0, device.mtu):
+    if device.mtu != port.mtu and (limit := requested or (entry.mtu if device.mtu > entry.mtu else 0)) not in (
+        0,
+        device.mtu,
+    ):
         yield SetDevice(port.name, mtu=limit, may_fail=True)
     if qos is not None and (device.mtu != port.mtu or (device.link_up and not port.up)):
         yield ShapeDevice(port.name, qos)
@@ -193,10 +201,21 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
         entry.error = f"could not add network device {wanted.name} to ofproto (No space left on device)"
         return
     port = BridgePort(
-        number, wanted.name, wanted.kind, device.mac, wanted.peer, wanted.tunnel, wanted.vlan,
-        up=device.up, admin_up=device.up, mtu=device.mtu, ifindex=device.ifindex, created=now,
-        lacp_enabled=False if wanted.has_lacp else None, stp_state=State.DISABLED if is_in_tree(state, entry) else None,
-    )  # fmt: skip
+        number,
+        wanted.name,
+        wanted.kind,
+        device.mac,
+        wanted.peer,
+        wanted.tunnel,
+        wanted.vlan,
+        up=device.up,
+        admin_up=device.up,
+        mtu=device.mtu,
+        ifindex=device.ifindex,
+        created=now,
+        lacp_enabled=False if wanted.has_lacp else None,
+        stp_state=State.DISABLED if is_in_tree(state, entry) else None,
+    )
     entry.number = number
     if not _add(applied, state, entry, port):
         return
@@ -212,7 +231,10 @@ def _join(applied: AppliedConfig, state: BridgeState, entry: PortState, now: flo
 
 
 def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: BridgePort) -> bool:
-    """Add a port to its bridge and the datapath, and return success. A failed port is tried again when the host's devices change."""
+    """Add a port to its bridge and the datapath, and return success.
+
+    A failed port is tried again when the host's devices change.
+    """
     try:
         add_port(applied.ofproto, state.bridge, port)
     except PortPending:
@@ -225,29 +247,37 @@ def _add(applied: AppliedConfig, state: BridgeState, entry: PortState, port: Bri
 
 
 def port_state_changed(applied: AppliedConfig, bridge: Bridge, port: BridgePort, cause: Counter = PORT_TOGGLED) -> None:
-    """BFD, LACP or a spanning tree has changed a port's state. Update megaflows, groups and bonds, and notify the controllers."""
+    """BFD, LACP or a spanning tree has changed a port's state.
+
+    Update megaflows, groups and bonds, and notify the controllers.
+    """
     for dependency in (ports_of(bridge), port_of(bridge, port.number), received_by(port)):
         invalidate(applied.ofproto.changes, dependency, cause)
     applied.ofproto.bonds.at = 0.0
     port_changed(applied.agent, bridge, port, PortReason.MODIFY)
 
 
-def _configure_monitor(applied: AppliedConfig, bridge: Bridge, port: BridgePort, wanted: WantedPort, now: float) -> None:
+def _configure_monitor(
+    applied: AppliedConfig, bridge: Bridge, port: BridgePort, wanted: WantedPort, now: float
+) -> None:
     def turned() -> None:
         port_state_changed(applied, bridge, port)
         note_links(applied, applied.bridges[bridge.name])
 
-    # Hold BFD down while the bridge has no flows: other hosts send traffic to an OVN gateway as soon as BFD is up, and the bridge would
-    # drop it.
+    # Hold BFD down while the bridge has no flows: other hosts send traffic to an OVN gateway as soon as BFD is up, and
+    # the bridge would drop it.
     gate = bridge if PortIds.ovn_chassis_id in wanted.owner.external_ids else None
     liveness.configure(applied.ofproto.liveness, port, read_config(wanted.row.bfd), turned, now, gate=gate)
     invalidate(applied.ofproto.changes, received_by(port))
     invalidate(applied.ofproto.changes, port_of(bridge, port.number))
 
 
-def _serve(applied: AppliedConfig, bridge: Bridge, port: BridgePort, old: Service | None, wanted: Service, *, now: float) -> None:
-    """Apply a port's QoS queues, marks and ingress policing. A new system device is always configured, because it may still have queues
-    from a previous ovs-vswitchd.
+def _serve(
+    applied: AppliedConfig, bridge: Bridge, port: BridgePort, old: Service | None, wanted: Service, *, now: float
+) -> None:
+    """Apply a port's QoS queues, marks and ingress policing.
+
+    A new system device is always configured, because it may still have queues from a previous ovs-vswitchd.
     """
     if port.kind.is_device and (wanted.qos != old.qos if old else wanted.qos or port.kind is Kind.SYSTEM):
         applied.ofproto.effects.append(ShapeDevice(port.name, wanted.qos))
@@ -260,7 +290,9 @@ def _serve(applied: AppliedConfig, bridge: Bridge, port: BridgePort, old: Servic
 
 
 def _choose_number(state: BridgeState, wanted: WantedPort, before: int) -> int | None:
-    """Choose an OpenFlow port number: `ofport_request`, else the previous number if no other interface requests it, else a free one."""
+    """Choose an OpenFlow port number: `ofport_request`, else the previous number if no other interface requests it,
+    else a free one.
+    """
     taken = state.bridge.ports
     requested = {*state.requested.values()}
     if wanted.name == state.bridge.name:
@@ -302,7 +334,9 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
     if old.row.bfd != wanted.row.bfd:
         _configure_monitor(applied, state.bridge, port, wanted, now)
     if wanted.kind.is_device and wanted.row.options != old.row.options:
-        applied.ofproto.effects.append(OpenDevice(wanted.name, wanted.kind.value, wanted.mac, options=wanted.row.options))
+        applied.ofproto.effects.append(
+            OpenDevice(wanted.name, wanted.kind.value, wanted.mac, options=wanted.row.options)
+        )
     _serve(applied, state.bridge, port, old.service, wanted.service, now=now)
     if wanted.row.mtu_request != old.row.mtu_request:
         entry.mtu = 0
@@ -313,7 +347,12 @@ def update(applied: AppliedConfig, state: BridgeState, wanted: WantedPort, now: 
 
 def move_ports(applied: AppliedConfig, datapath: Datapath) -> None:
     """Move all ports to another datapath. The ports keep their OpenFlow numbers."""
-    every = [(state, entry, entry.port) for state in applied.bridges.values() for entry in state.ports.values() if entry.port is not None]
+    every = [
+        (state, entry, entry.port)
+        for state in applied.bridges.values()
+        for entry in state.ports.values()
+        if entry.port is not None
+    ]
     for state, _, port in every:
         remove_port(applied.ofproto, state.bridge, port)
     applied.ofproto.datapath = datapath
@@ -323,7 +362,10 @@ def move_ports(applied: AppliedConfig, datapath: Datapath) -> None:
 
 
 def renumber(applied: AppliedConfig, state: BridgeState, fresh: Container[int | None]) -> None:
-    """Give ports their requested numbers. A port that occupies a newly requested number (`fresh`) is moved to another one."""
+    """Give ports their requested numbers.
+
+    A port that occupies a newly requested number (`fresh`) is moved to another one.
+    """
     requests = {name: number for name, number in state.requested.items() if name != state.bridge.name}
     unmet = {*requests.values()} - {number for name, number in requests.items() if state.ports[name].number == number}
     unmet = {number for number in unmet if number in fresh or number not in state.bridge.ports}
@@ -343,8 +385,10 @@ def renumber(applied: AppliedConfig, state: BridgeState, fresh: Container[int | 
 
 
 def close(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None:
-    """Close an interface that was removed from the database. Request the close even if its device is gone, because the device provider
-    may still hold a port number or a veth pair for it.
+    """Close an interface that was removed from the database.
+
+    Request the close even if its device is gone, because the device provider may still hold a port number or a veth
+    pair for it.
     """
     wanted = entry.wanted
     del state.ports[wanted.name]
@@ -369,7 +413,9 @@ def _leave(applied: AppliedConfig, state: BridgeState, entry: PortState) -> None
     if applied.ofproto.underlay is not None:
         forget_device(applied.ofproto.underlay, port.name)
     # The port's VMs may have moved to another host, so the other bridges forget their addresses too.
-    for key, bridge in product(mac_learning.forget_port(state.bridge.macs, port.number), applied.ofproto.bridges.values()):
+    for key, bridge in product(
+        mac_learning.forget_port(state.bridge.macs, port.number), applied.ofproto.bridges.values()
+    ):
         if key in bridge.macs.learned and not bridge.macs.learned[key].is_static:
             mac_learning.forget(bridge.macs, key)
             invalidate(applied.ofproto.changes, mac_of(bridge, *key), MAC_LEARNED)

@@ -1,4 +1,7 @@
-"""Runs the protocols that decide which links carry traffic: BFD, LACP, STP and RSTP. A bridge without these protocols needs no timer."""
+"""Runs the protocols that decide which links carry traffic: BFD, LACP, STP and RSTP.
+
+A bridge without these protocols needs no timer.
+"""
 
 from __future__ import annotations
 

@@ -44,7 +44,9 @@ def configure(applied: AppliedConfig, state: BridgeState, now: float) -> None:
     if protocol != bridge.spanning_tree:
         state.tree = None
         state.tree_members = {}
-    entries = {name: entry for name, entry in state.ports.items() if entry.port is not None and is_in_tree(state, entry)}
+    entries = {
+        name: entry for name, entry in state.ports.items() if entry.port is not None and is_in_tree(state, entry)
+    }
     if protocol:
         bridge.spanning_tree = protocol
         _configure_tree(state, entries, now)
@@ -60,8 +62,12 @@ def _configure_tree(state: BridgeState, entries: Mapping[str, PortState], now: f
     settings = (_rstp_bridge if is_rapid else _stp_bridge)(state)
     tree = state.tree = state.tree or (Rstp(settings, now) if is_rapid else Stp(settings, now))
     # Restart a port whose link has changed, even if it went down and up between two iterations.
-    kept = {name: each for name, each in state.tree_members.items() if name in entries and each.port is entries[name].port}
-    steady = {name: tree.ports[name].settings for name, each in kept.items() if each.link_resets == each.port.link_resets}
+    kept = {
+        name: each for name, each in state.tree_members.items() if name in entries and each.port is entries[name].port
+    }
+    steady = {
+        name: tree.ports[name].settings for name, each in kept.items() if each.link_resets == each.port.link_resets
+    }
     if len(steady) < len(tree.ports):
         tree.configure(settings, steady, now)
     state.tree_members = {}
@@ -77,8 +83,8 @@ def _configure_tree(state: BridgeState, entries: Mapping[str, PortState], now: f
 
 
 def _numbers(state: BridgeState, entries: Mapping[str, PortState], kept: Mapping[str, TreeMember]) -> dict[str, int]:
-    """Each port's number in the spanning tree: the configured number, else its current number, else its OpenFlow number, else the
-    lowest free number.
+    """Each port's number in the spanning tree: the configured number, else its current number, else its OpenFlow
+    number, else the lowest free number.
     """
     protocol = state.wanted.spanning_tree
     setting = PortConfig.rstp_port_num if protocol == "RSTP" else PortConfig.stp_port_num
@@ -93,20 +99,30 @@ def _numbers(state: BridgeState, entries: Mapping[str, PortState], kept: Mapping
             del free[number]
     numbers.update(zip([name for name in entries if name not in numbers], free))
     if blocked := sorted(entries.keys() - numbers.keys()):
-        log.warning("bridge %s: %s has %d ports at most; blocking %s", state.bridge.name, protocol, len(numbers), ", ".join(blocked))
+        log.warning(
+            "bridge %s: %s has %d ports at most; blocking %s",
+            state.bridge.name,
+            protocol,
+            len(numbers),
+            ", ".join(blocked),
+        )
     return numbers
 
 
 def _stp_bridge(state: BridgeState) -> BridgeSettings:
     other = state.wanted.row.other_config
     address = mac_number(BridgeConfig.stp_system_id(other)) or bridge_mac(state)
-    times = _times(BridgeConfig.stp_max_age(other), BridgeConfig.stp_hello_time(other), BridgeConfig.stp_forward_delay(other))
+    times = _times(
+        BridgeConfig.stp_max_age(other), BridgeConfig.stp_hello_time(other), BridgeConfig.stp_forward_delay(other)
+    )
     return BridgeSettings(BridgeConfig.stp_priority(other) << 48 | address, times)
 
 
 def _rstp_bridge(state: BridgeState) -> BridgeSettings:
     other = state.wanted.row.other_config
-    bridge_id = (BridgeConfig.rstp_priority(other) & 0xF000) << 48 | (mac_number(BridgeConfig.rstp_address(other)) or bridge_mac(state))
+    bridge_id = (BridgeConfig.rstp_priority(other) & 0xF000) << 48 | (
+        mac_number(BridgeConfig.rstp_address(other)) or bridge_mac(state)
+    )
     times = _times(BridgeConfig.rstp_max_age(other), Times().hello_time, BridgeConfig.rstp_forward_delay(other))
     is_rapid = BridgeConfig.rstp_force_protocol_version(other) >= 2
     return BridgeSettings(bridge_id, times, is_rapid, BridgeConfig.rstp_transmit_hold_count(other))

@@ -1,4 +1,7 @@
-"""The status columns in which bridges and ports report their spanning tree state. They are empty if the bridge runs no spanning tree."""
+"""The status columns in which bridges and ports report their spanning tree state.
+
+They are empty if the bridge runs no spanning tree.
+"""
 
 from __future__ import annotations
 
@@ -17,7 +20,11 @@ def of_bridge(state: BridgeState) -> dict[str, Any]:
     own = tree.settings.bridge_id
     root = tree.root_priority
     if state.bridge.spanning_tree == "STP":
-        status = {"stp_bridge_id": _stp_id(own), "stp_designated_root": _stp_id(root.root), "stp_root_path_cost": str(root.cost)}
+        status = {
+            "stp_bridge_id": _stp_id(own),
+            "stp_designated_root": _stp_id(root.root),
+            "stp_root_path_cost": str(root.cost),
+        }
         return empty | {"status": status}
     status = {
         "rstp_bridge_id": _rstp_id(own),
@@ -61,11 +68,18 @@ def _of_rstp_port(tree: SpanningTree, member: TreeMember, now: float) -> dict[st
         "rstp_port_role": word_for("RSTP", tree.role(member.port.name)),
         "rstp_port_state": word_for("RSTP", port.state),
     }
-    return {"rstp_status": status, "rstp_statistics": _counts("rstp", member) | {"rstp_uptime": int(max(now - member.created, 0))}}
+    return {
+        "rstp_status": status,
+        "rstp_statistics": _counts("rstp", member) | {"rstp_uptime": int(max(now - member.created, 0))},
+    }
 
 
 def _counts(prefix: str, member: TreeMember) -> dict[str, int]:
-    return {f"{prefix}_error_count": member.error_count, f"{prefix}_rx_count": member.rx_count, f"{prefix}_tx_count": member.tx_count}
+    return {
+        f"{prefix}_error_count": member.error_count,
+        f"{prefix}_rx_count": member.rx_count,
+        f"{prefix}_tx_count": member.tx_count,
+    }
 
 
 def _stp_id(identifier: int) -> str:

@@ -1,6 +1,7 @@
 """Features of Open vSwitch that OVN does not use and this implementation lacks.
 
-Each is reported in the log and in `Interface.error`, which `ovs-vsctl show` prints. The rest of the configuration is applied.
+Each is reported in the log and in `Interface.error`, which `ovs-vsctl show` prints. The rest of the configuration is
+applied.
 """
 
 from __future__ import annotations
@@ -22,9 +23,17 @@ def refused_on_bridge(store: Store, bridge: db.Bridge) -> list[str]:
     return _sentences(
         (bridge.netflow, "NetFlow", "no records are sent"),
         (any(row.local_group_id is not None for row in collectors), "psample", "local_group_id has no effect"),
-        (any(IPFIXConfig.virtual_obs_id(row.other_config) for row in exporters), IPFIXConfig.virtual_obs_id, "IPFIX records omit it"),
+        (
+            any(IPFIXConfig.virtual_obs_id(row.other_config) for row in exporters),
+            IPFIXConfig.virtual_obs_id,
+            "IPFIX records omit it",
+        ),
         *((True, target, "it must be IP:PORT") for target in targets[:1]),
-        (any(SwitchSettings.dpdk_init(config) in ("true", "try") for config in configs), "DPDK", "dpdk-init has no effect"),
+        (
+            any(SwitchSettings.dpdk_init(config) in ("true", "try") for config in configs),
+            "DPDK",
+            "dpdk-init has no effect",
+        ),
         (any(map(SwitchSettings.hw_offload, configs)), "hardware offload", "hw-offload has no effect"),
     )
 
@@ -41,7 +50,11 @@ def refused_on_interface(port: db.Port, interface: db.Interface) -> list[str]:
         (interface.cfm_mpid is not None, "CFM", "use BFD to monitor the link"),
         (interface.lldp.get("enable") == "true", "LLDP", "no LLDP frames are sent"),
         (interface.type.startswith("dpdk"), "DPDK", "use a network device of the kernel"),
-        (interface.type == "vxlan" and interface.options.get(InterfaceOptions.exts), "options:exts", "the tunnel is plain VXLAN"),
+        (
+            interface.type == "vxlan" and interface.options.get(InterfaceOptions.exts),
+            "options:exts",
+            "the tunnel is plain VXLAN",
+        ),
         (
             interface.options.get(InterfaceOptions.packet_type, "legacy_l2") != "legacy_l2",
             "options:packet_type",

@@ -28,9 +28,10 @@ from pyovn.vswitch.tunnel.options import parse_tunnel
 log = logging.getLogger("bridge")
 
 KINDS = {
-    "": Kind.SYSTEM, "system": Kind.SYSTEM, "internal": Kind.INTERNAL, "tap": Kind.TAP, "patch": Kind.PATCH, "geneve": Kind.GENEVE,
-    "vxlan": Kind.VXLAN, "gre": Kind.GRE, "ip6gre": Kind.IP6GRE, "erspan": Kind.ERSPAN, "ip6erspan": Kind.IP6ERSPAN,
-    "dummy": Kind.DUMMY, "dummy-internal": Kind.DUMMY, "dummy-pmd": Kind.DUMMY, "null": Kind.DUMMY,
+    "": Kind.SYSTEM, "system": Kind.SYSTEM, "internal": Kind.INTERNAL, "tap": Kind.TAP, "patch": Kind.PATCH,
+    "geneve": Kind.GENEVE, "vxlan": Kind.VXLAN, "gre": Kind.GRE, "ip6gre": Kind.IP6GRE, "erspan": Kind.ERSPAN,
+    "ip6erspan": Kind.IP6ERSPAN, "dummy": Kind.DUMMY, "dummy-internal": Kind.DUMMY, "dummy-pmd": Kind.DUMMY,
+    "null": Kind.DUMMY,
 }  # fmt: skip
 """The supported values of `Interface.type`."""
 
@@ -93,10 +94,14 @@ class WantedBridge(NamedTuple):
 
     @property
     def is_controlled(self) -> bool:
-        """Whether the bridge has a primary controller. A passive target (`ptcp:` and the like) is a service controller unless its
-        `type` says otherwise.
+        """Whether the bridge has a primary controller.
+
+        A passive target (`ptcp:` and the like) is a service controller unless its `type` says otherwise.
         """
-        return any(each.row.type == "primary" if each.row.type else not each.target.startswith("p") for each in self.controllers)
+        return any(
+            each.row.type == "primary" if each.row.type else not each.target.startswith("p")
+            for each in self.controllers
+        )
 
 
 def wanted_datapath(store: Store) -> UseDatapath:
@@ -107,8 +112,12 @@ def wanted_datapath(store: Store) -> UseDatapath:
         if not SwitchSettings.fast_path(top.other_config):
             return UseDatapath("python", "other_config:fast-path=false", names)
         if (provider := SwitchSettings.datapath_provider(top.other_config)) != "auto":
-            return UseDatapath(provider, "" if provider == "module" else f"other_config:datapath-provider={provider}", names)
-    return UseDatapath("auto", "datapath_type=netdev" if all(row.datapath_type == "netdev" for row in rows) else "", names)
+            return UseDatapath(
+                provider, "" if provider == "module" else f"other_config:datapath-provider={provider}", names
+            )
+    return UseDatapath(
+        "auto", "datapath_type=netdev" if all(row.datapath_type == "netdev" for row in rows) else "", names
+    )
 
 
 def wanted_bridges(store: Store) -> dict[str, WantedBridge]:
@@ -145,7 +154,10 @@ def _bridge(store: Store, row: Bridge) -> WantedBridge:
         _hexadecimal(BridgeConfig.datapath_id(other)),
         _unicast_mac(other.get(BridgeConfig.hwaddr, "")),
         tuple(_controller(controllers[uuid]) for uuid in row.controller if uuid in controllers),
-        float((row.rstp_enable and BridgeConfig.rstp_ageing_time(other)) or _decimal(other.get(BridgeConfig.mac_aging_time, ""), 300)),
+        float(
+            (row.rstp_enable and BridgeConfig.rstp_ageing_time(other))
+            or _decimal(other.get(BridgeConfig.mac_aging_time, ""), 300)
+        ),
         _decimal(other.get(BridgeConfig.mac_table_size, ""), 8192),
         tuple(found for uuid in row.mirrors if uuid in mirrors and (found := _mirror(store, mirrors[uuid]))),
         tuple(refused_on_bridge(store, row)),
@@ -217,10 +229,18 @@ def _bond(port: Port) -> BondConfig | None:
         return None
     other = port.other_config
     return BondConfig(
-        port.name, port.uuid, Mode(port.bond_mode or "active-backup"), _decimal(other.get(PortConfig.bond_hash_basis, ""), 0),
-        max(port.bond_updelay, 0) / 1000, max(port.bond_downdelay, 0) / 1000, PortConfig.bond_primary(other),
-        PortConfig.all_members_active(other), mac_number(port.bond_active_slave or ""), has_lacp(port), PortConfig.lacp_fallback_ab(other),
-    )  # fmt: skip
+        port.name,
+        port.uuid,
+        Mode(port.bond_mode or "active-backup"),
+        _decimal(other.get(PortConfig.bond_hash_basis, ""), 0),
+        max(port.bond_updelay, 0) / 1000,
+        max(port.bond_downdelay, 0) / 1000,
+        PortConfig.bond_primary(other),
+        PortConfig.all_members_active(other),
+        mac_number(port.bond_active_slave or ""),
+        has_lacp(port),
+        PortConfig.lacp_fallback_ab(other),
+    )
 
 
 def _vlan(port: Port) -> VlanConfig:
@@ -228,10 +248,16 @@ def _vlan(port: Port) -> VlanConfig:
     is_provider = mode == "dot1q-tunnel" and PortConfig.qinq_ethtype(port.other_config) != "802.1q"
     priority_tags = PortConfig.priority_tags(port.other_config)
     return VlanConfig(
-        mode, port.tag or 0, frozenset(port.trunks), priority_tags if priority_tags in ("if-nonzero", "always") else "never",
-        frozenset(port.cvlans), ETH_QINQ if is_provider else ETH_VLAN, port.protected,
-        PortConfig.mcast_snooping_flood(port.other_config), PortConfig.mcast_snooping_flood_reports(port.other_config),
-    )  # fmt: skip
+        mode,
+        port.tag or 0,
+        frozenset(port.trunks),
+        priority_tags if priority_tags in ("if-nonzero", "always") else "never",
+        frozenset(port.cvlans),
+        ETH_QINQ if is_provider else ETH_VLAN,
+        port.protected,
+        PortConfig.mcast_snooping_flood(port.other_config),
+        PortConfig.mcast_snooping_flood_reports(port.other_config),
+    )
 
 
 def _decimal(text: str, default: int) -> int:
@@ -263,5 +289,10 @@ def _unicast_mac(text: str) -> int:
 
 
 def is_universal(mac: int) -> bool:
-    """Whether a MAC address is vendor-assigned. Nicira's random addresses and Extreme's protocol addresses do not count."""
-    return bool(mac) and not mac >> 40 & 3 and mac >> 23 != 0x002320800000 >> 23 and mac - 0x00E02B000000 not in (0, 4, 6)
+    """Whether a MAC address is vendor-assigned.
+
+    Nicira's random addresses and Extreme's protocol addresses do not count.
+    """
+    return (
+        bool(mac) and not mac >> 40 & 3 and mac >> 23 != 0x002320800000 >> 23 and mac - 0x00E02B000000 not in (0, 4, 6)
+    )

@@ -1,7 +1,7 @@
 """The lifecycle of tracked connections: creation, state changes, eviction, and expiry.
 
-A connection's *stage* is its protocol state, such as TCP SYN_SENT, and selects its idle timeout. The stages and the eviction policy
-are shared with the eBPF datapath: see `pyovn.vswitch.datapath.ebpf.program.connections`.
+A connection's *stage* is its protocol state, such as TCP SYN_SENT, and selects its idle timeout. The stages and the
+eviction policy are shared with the eBPF datapath: see `pyovn.vswitch.datapath.ebpf.program.connections`.
 """
 
 from __future__ import annotations
@@ -48,12 +48,14 @@ TIMEOUTS = stages.timeouts_of({})
 """The idle timeout in seconds for each stage, in zones without a timeout policy."""
 
 SWEEP_S, SWEPT_AT_ONCE = 5.0, 5000
-"""The interval between sweeps for expired connections, and the number of connections examined per event loop iteration."""
+"""The interval between sweeps for expired connections, and the number of connections examined per event
+loop iteration.
+"""
 MAX_CONNECTIONS = 3_000_000
 
 SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
-"""After NAT has exhausted a range, it tries only `SHORT_SEARCH` tuples per packet for `SHORT_SEARCH_S` seconds. This bounds the cost of
-a flood.
+"""After NAT has exhausted a range, it tries only `SHORT_SEARCH` tuples per packet for `SHORT_SEARCH_S` seconds. This
+bounds the cost of a flood.
 """
 
 VICTIM_TRIES = 64
@@ -63,10 +65,15 @@ FULL = counter("conntrack_full")
 ZONE_FULL = counter("conntrack_zone_full")
 NAT_EXHAUSTED = counter("conntrack_nat_exhausted")
 EVICTED = counter("conntrack_evicted")
-FIRST_EVICTION = "the conntrack table is nearly full, so connections that are not assured are evicted; dpctl/ct-set-maxconns enlarges it"
+FIRST_EVICTION = (
+    "the conntrack table is nearly full, so connections that are not assured are evicted; "
+    "dpctl/ct-set-maxconns enlarges it"
+)
 
 PLAIN = None, Nat(""), Nat("src")
-"""The NAT settings that translate a new connection only if its tuple clashes with another. OVN's ACLs commit with `Nat("src")`."""
+"""The NAT settings that translate a new connection only if its tuple clashes with another. OVN's ACLs commit with
+`Nat("src")`.
+"""
 
 _Conversation = as_dataclass(Conversation)
 _Side = as_dataclass(Side)
@@ -80,20 +87,26 @@ def new_conversation() -> Conversation:
 
 
 def copy_conversation(source: Any) -> Conversation:
-    """Copy the TCP state of a connection. `source` may be in the eBPF datapath's map, where `sides` is a ctypes array and not a list."""
+    """Copy the TCP state of a connection.
+
+    `source` may be in the eBPF datapath's map, where `sides` is a ctypes array and not a list.
+    """
     return _Conversation([_Side(*_read_side(side)) for side in source.sides], *_read_conversation(source))
 
 
 class CommitError(Exception):
-    """A connection cannot be created. The packet must be dropped, because it was not translated and its replies would not be recognized."""
+    """A connection cannot be created.
+
+    The packet must be dropped, because it was not translated and its replies would not be recognized.
+    """
 
 
 class CtEntry:
     """A committed connection, with its tuples in both directions."""
 
     __slots__ = (
-        "assured", "began", "expires", "is_spared", "label", "mark", "original", "replied", "reply", "state", "tcp", "translated", "twin",
-        "version",
+        "assured", "began", "expires", "is_spared", "label", "mark", "original", "replied", "reply", "state", "tcp",
+        "translated", "twin", "version",
     )  # fmt: skip
 
     def __init__(self, original: Key, reply: Key, state: int, began: float, expires: float) -> None:
@@ -108,18 +121,20 @@ class CtEntry:
         self.mark = self.label = 0
         self.tcp: Conversation | None = None
         self.version = 0
-        """A counter that invalidates cached results for the connection. Incremented on the first reply, a new mark or label, and
-        removal.
+        """A counter that invalidates cached results for the connection. Incremented on the first reply, a new mark or
+        label, and removal.
         """
         self.twin: CtEntry | None = None
         """The entry of the same TCP connection in another zone, as long as both entries have seen the same segments.
 
-        Twins share one `tcp` state, which halves the tracking work. They are separated as soon as a segment passes through only one
-        of them or misses the packet cache. If the first zone rejects a cached segment, both entries record the segment, although it
-        never reaches the second zone.
+        Twins share one `tcp` state, which halves the tracking work. They are separated as soon as a segment passes
+        through only one of them or misses the packet cache. If the first zone rejects a cached segment, both entries
+        record the segment, although it never reaches the second zone.
         """
         _, _, protocol, src, dst, sport, dport = original
-        self.translated = reply[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(reply) != original
+        self.translated = (
+            reply[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(reply) != original
+        )
 
 
 @dataclass(slots=True, eq=False)
@@ -136,7 +151,9 @@ class Conntrack:
     by_source: dict[tuple[int, ...], dict[CtEntry, None]] = field(default_factory=dict)
     """The connections for which SNAT chose an address or port, keyed by `nat.source_of`."""
     advanced: dict[tuple[CtEntry, bool], int] = field(default_factory=dict)
-    """The TCP tracking outcomes that `advance_all` has already computed for the current segment, keyed by connection and direction."""
+    """The TCP tracking outcomes that `advance_all` has already computed for the current segment, keyed by connection
+    and direction.
+    """
     limits: dict[int, int] = field(default_factory=dict)
     """The maximum number of connections by zone; 0 for no limit."""
     default_limit: int = 0
@@ -177,10 +194,14 @@ def has_share(tracker: Conntrack, key: Key) -> bool:
     return _load_of(tracker, key) < SHARE * (tracker.max_connections - len(tracker.by_key) // 2)
 
 
-def begin(tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, now: float, is_admitted: bool) -> CtEntry:
-    """Create a connection from its first packet. Raises `CommitError` if the table or the zone is full, or if no tuple is free.
+def begin(
+    tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, now: float, is_admitted: bool
+) -> CtEntry:
+    """Create a connection from its first packet. Raises `CommitError` if the table or the zone is full, or if no tuple
+    is free.
 
-    `is_admitted` says that the packet passed the fair-share check (`has_share`) in this zone or in a zone that it traversed before.
+    `is_admitted` says that the packet passed the fair-share check (`has_share`) in this zone or in a zone that it
+    traversed before.
     """
     limit = tracker.limits.get(key.zone, tracker.default_limit)
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
@@ -219,7 +240,10 @@ def _first_stage(protocol: int, icmp_type: int) -> int:
 
 
 def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
-    """Create the twin of `first` in another zone, from the same first packet. Both zones must have the same timeouts."""
+    """Create the twin of `first` in another zone, from the same first packet.
+
+    Both zones must have the same timeouts.
+    """
     second = first.twin = CtEntry(key, answer, first.state, first.began, first.expires)
     second.tcp = first.tcp
     second.twin = first
@@ -230,7 +254,12 @@ def join(first: CtEntry, second: CtEntry) -> None:
     """Let two entries of a TCP connection share their TCP state (see `CtEntry.twin`), if their states are equal."""
     if first.tcp is None or first is second or first.twin or second.twin or first.assured != second.assured:
         return
-    if (first.state, first.expires, first.replied, first.tcp) == (second.state, second.expires, second.replied, second.tcp):
+    if (first.state, first.expires, first.replied, first.tcp) == (
+        second.state,
+        second.expires,
+        second.replied,
+        second.tcp,
+    ):
         first.twin, second.twin, second.tcp = second, first, first.tcp
 
 
@@ -241,8 +270,9 @@ def _separate(connection: CtEntry, twin: CtEntry) -> None:
 
 
 def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
-    """Evict one connection to make room for `key`, and return success. The largest zone is tried first if it is much larger than the
-    zone of `key`.
+    """Evict one connection to make room for `key`, and return success.
+
+    The largest zone is tried first if it is much larger than the zone of `key`.
     """
     largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=key.zone)
     is_larger = len(tracker.zones.get(largest, ())) >= LARGER * len(tracker.zones.get(key.zone, ()))
@@ -257,7 +287,10 @@ def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
 
 
 def _victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | None:
-    """The oldest connection of `zone` that may be evicted for `key`. Skipped connections move to the end of the queue."""
+    """The oldest connection of `zone` that may be evicted for `key`.
+
+    Skipped connections move to the end of the queue.
+    """
     unassured = tracker.unassured.get(zone)
     load = _load_of(tracker, key)
     if unassured is None:
@@ -282,7 +315,11 @@ def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> 
             return answer
     is_short = now < tracker.short_search_until
     tries = 0
-    for wire in (key,) if want is None or not want.kind else islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None):
+    for wire in (
+        (key,)
+        if want is None or not want.kind
+        else islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None)
+    ):
         if find(tracker, answer := reversed_key(wire), now) is None:
             return answer
         tries += 1
@@ -322,8 +359,9 @@ def find(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
 
 
 def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
-    """Update a connection's state and timeout for a packet. Returns the new stage combined with outcome flags of `tcp`, such as
-    `RENEWS`.
+    """Update a connection's state and timeout for a packet.
+
+    Returns the new stage combined with outcome flags of `tcp`, such as `RENEWS`.
     """
     if connection.tcp is None:
         advance_datagram(tracker, connection, is_reply, now)
@@ -337,7 +375,9 @@ def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Se
 
 def advance_datagram(tracker: Conntrack, connection: CtEntry, is_reply: bool, now: float) -> None:
     """Update a non-TCP connection for a packet. Such packets are never rejected."""
-    stage, is_lasting = _next_datagram_stage(connection.state, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S)
+    stage, is_lasting = _next_datagram_stage(
+        connection.state, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S
+    )
     seconds = tracker.policies.get(connection.original[0], TIMEOUTS) if tracker.policies else TIMEOUTS
     connection.state, connection.expires = stage, now + seconds[stage]
     if is_lasting and not connection.assured:
@@ -365,7 +405,11 @@ def _advance_tcp(tracker: Conntrack, connection: CtEntry, is_reply: bool, segmen
     assert conversation is not None
     status = (REPLIED if connection.replied else 0) + (ASSURED if connection.assured else 0)
     outcome = tcp.advance(
-        conversation, segment, connection.state, 1 if is_reply else 0, status + STRICT if tracker.checks_sequence else status
+        conversation,
+        segment,
+        connection.state,
+        1 if is_reply else 0,
+        status + STRICT if tracker.checks_sequence else status,
     )
     seconds = tracker.policies.get(connection.original[0], TIMEOUTS) if tracker.policies else TIMEOUTS
     stage, limit, renews, ends = _parts_of(outcome)
@@ -396,10 +440,11 @@ def _parts_of(outcome: int) -> tuple[int, int, bool, bool]:
 
 
 def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
-    """Apply a TCP segment from the packet cache to each connection in `passes` (at least one), and return whether all accepted it.
+    """Apply a TCP segment from the packet cache to each connection in `passes` (at least one), and return whether all
+    accepted it.
 
-    If not, the segment must go through the megaflows. `Conntrack.advanced` then keeps the outcomes so far, so that no connection
-    sees the segment twice; the caller clears it afterwards.
+    If not, the segment must go through the megaflows. `Conntrack.advanced` then keeps the outcomes so far, so that no
+    connection sees the segment twice; the caller clears it afterwards.
     """
     first, is_reply, _ = passes[0]
     twin = first.twin
@@ -486,4 +531,6 @@ def tick(tracker: Conntrack, now: float) -> None:
             remove(tracker, connection)
     del unswept[-SWEPT_AT_ONCE:]
     if not unswept:
-        tracker.sweep_at = min(now + tracker.sweep_s if tracker.by_key else NEVER, fragments.expire(tracker.fragments, now))
+        tracker.sweep_at = min(
+            now + tracker.sweep_s if tracker.by_key else NEVER, fragments.expire(tracker.fragments, now)
+        )

@@ -1,7 +1,8 @@
 """Fragment reassembly for connection tracking.
 
-Only the first fragment has ports, so fragments are held until their datagram is complete, which then continues as one packet.
-Overlapping fragments are dropped (RFC 5722). Malformed fragments are treated as in Linux, where the IP versions differ:
+Only the first fragment has ports, so fragments are held until their datagram is complete, which then continues as one
+packet. Overlapping fragments are dropped (RFC 5722). Malformed fragments are treated as in Linux, where the IP versions
+differ:
 
 | Fragment | IPv4 | IPv6 |
 | --- | --- | --- |
@@ -28,7 +29,9 @@ LIFE_S = 30.0
 """The time in seconds within which all fragments of a datagram must arrive (RFC 8200, 4.5, allows twice that)."""
 
 MAX_WAITING = 1000
-"""The maximum number of waiting fragments. Beyond it, the oldest datagram of the zone with the most fragments is dropped."""
+"""The maximum number of waiting fragments. Beyond it, the oldest datagram of the zone with the most fragments is
+dropped.
+"""
 
 MAX_DATAGRAM_BYTES = 0xFFFF
 """Maximum length of an IP packet."""
@@ -86,8 +89,8 @@ class Fragments:
     min_size: dict[int, int] = field(default_factory=lambda: {4: 0, 6: 0})
     """The minimum size of a fragment that is not the last, by IP version."""
     enabled: dict[int, bool] = field(default_factory=lambda: {4: True, 6: True})
-    """Whether fragments are reassembled, by IP version. If not, each fragment is tracked separately, and fragments without ports are
-    invalid.
+    """Whether fragments are reassembled, by IP version. If not, each fragment is tracked separately, and fragments
+    without ports are invalid.
     """
     seen: Counter[tuple[int, str]] = field(default_factory=Counter)
     """Counters by IP version and kind (see `KINDS`)."""
@@ -99,8 +102,9 @@ def version_of(packet: Packet) -> int:
 
 
 def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole | None:
-    """Add a fragment, and return the reassembled datagram if it is now complete. The caller must not change the fragment while it
-    waits.
+    """Add a fragment, and return the reassembled datagram if it is now complete.
+
+    The caller must not change the fragment while it waits.
     """
     datagram, part = _read_fragment(packet, zone)
     parts = _add(fragments, datagram, part, now)
@@ -110,7 +114,10 @@ def gather(fragments: Fragments, packet: Packet, zone: int, now: float) -> Whole
 
 
 def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> list[Part]:
-    """Store a fragment. Returns all fragments of the datagram if it is now complete, else an empty list. Invalid fragments are dropped."""
+    """Store a fragment.
+
+    Returns all fragments of the datagram if it is now complete, else an empty list. Invalid fragments are dropped.
+    """
     size = part.end - part.start
     version = part.version
     if version == 6 and (size <= 0 or part.end > MAX_DATAGRAM_BYTES):
@@ -152,7 +159,9 @@ def _add(fragments: Fragments, datagram: Datagram, part: Part, now: float) -> li
 
 
 def _contradicts_end(gathering: Gathering, part: Part) -> bool:
-    """Whether the fragment lies beyond the last one, or is a last fragment that ends before data which has already arrived."""
+    """Whether the fragment lies beyond the last one, or is a last fragment that ends before data which has already
+    arrived.
+    """
     if gathering.size and part.end > gathering.size:
         return True
     return part.is_last and bool(gathering.parts) and part.end < gathering.parts[-1].end

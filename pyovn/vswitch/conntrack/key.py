@@ -5,7 +5,19 @@ from __future__ import annotations
 from typing import NamedTuple
 
 from pyovn.packet import slot
-from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ICMP, ICMPV6, SCTP, TCP, UDP, Layers, PacketFields, dissect, empty_flow
+from pyovn.packet.flow import (
+    ETH_IPV4,
+    ETH_IPV6,
+    ICMP,
+    ICMPV6,
+    SCTP,
+    TCP,
+    UDP,
+    Layers,
+    PacketFields,
+    dissect,
+    empty_flow,
+)
 from pyovn.vswitch.model.tuples import maker
 
 _ECHO = {
@@ -24,7 +36,8 @@ WITH_PORTS = {TCP: 20, UDP: 8, SCTP: 12}
 class Key(NamedTuple):
     """One direction of a connection.
 
-    For ICMP, `sport` holds the identifier and `dport` the type. For protocols without ports, such as GRE, ESP and VRRP, both are 0.
+    For ICMP, `sport` holds the identifier and `dport` the type. For protocols without ports, such as GRE, ESP and VRRP,
+    both are 0.
     """
 
     zone: int
@@ -40,8 +53,9 @@ make_key = maker(Key)
 
 
 def key_of(flow: PacketFields, frame: bytes, layers: Layers, zone: int) -> Key | None:
-    """The key of a packet; None if it cannot be tracked: not IP, truncated, a later fragment, or an ICMP message that is neither request
-    nor reply."""
+    """The key of a packet; None if it cannot be tracked: not IP, truncated, a later fragment, or an ICMP message that
+    is neither request nor reply.
+    """
     eth_type = flow[slot.ETH_TYPE]
     protocol = flow[slot.NW_PROTO]
     if layers.l4 < 0 or flow[slot.NW_FRAG] & slot.FRAG_LATER:
@@ -59,7 +73,11 @@ def key_of(flow: PacketFields, frame: bytes, layers: Layers, zone: int) -> Key |
     if protocol in WITH_PORTS:
         sport = flow[slot.TP_SRC]
         dport = flow[slot.TP_DST]
-        return make_key((zone, family, protocol, src, dst, sport, dport)) if layers.end - layers.l4 >= WITH_PORTS[protocol] else None
+        return (
+            make_key((zone, family, protocol, src, dst, sport, dport))
+            if layers.end - layers.l4 >= WITH_PORTS[protocol]
+            else None
+        )
     if protocol not in _ECHO:
         return Key(zone, family, protocol, src, dst, 0, 0)
     if flow[slot.TP_SRC] in _ECHO[protocol] and layers.end - layers.l4 >= 8:
@@ -77,7 +95,9 @@ def reversed_key(key: Key) -> Key:
 
 
 class Inner(NamedTuple):
-    """The packet quoted by an ICMP error: its key, and the offsets of its network and transport headers in the frame."""
+    """The packet quoted by an ICMP error: its key, and the offsets of its network and transport headers in
+    the frame.
+    """
 
     key: Key
     l3: int
@@ -85,8 +105,9 @@ class Inner(NamedTuple):
 
 
 def quoted(flow: PacketFields, frame: bytes, layers: Layers, zone: int) -> Inner | None:
-    """The packet quoted by an ICMP error. None if the frame is not an ICMP error, or quotes less than 8 bytes of the transport header
-    (RFC 1122, 3.2.2).
+    """The packet quoted by an ICMP error.
+
+    None if the frame is not an ICMP error, or quotes less than 8 bytes of the transport header (RFC 1122, 3.2.2).
     """
     protocol = flow[slot.NW_PROTO]
     if layers.l4 < 0 or protocol not in _ERRORS or flow[slot.TP_SRC] not in _ERRORS[protocol]:
@@ -104,7 +125,10 @@ def quoted(flow: PacketFields, frame: bytes, layers: Layers, zone: int) -> Inner
 
 
 def _make_whole(quote: bytearray, eth_type: int) -> bytes | None:
-    """Pad the quoted packet to its full length so that the parser accepts it. Returns None if the quote is too short."""
+    """Pad the quoted packet to its full length so that the parser accepts it.
+
+    Returns None if the quote is too short.
+    """
     if eth_type == ETH_IPV4:
         if len(quote) < 28 or len(quote) < (quote[0] & 0xF) * 4 + 8:
             return None

@@ -14,14 +14,16 @@ from pyovn.vswitch.conntrack.key import WITH_PORTS, Inner, Key, make_key
 from pyovn.vswitch.datapath.actions import Nat
 
 _EPHEMERAL = ((512, 1, 511), (1024, 600, 1023), (65536, 1024, 65535))
-"""Tuples of (limit, first, last): a source port below `limit` is remapped into `first`..`last`, so privileged ports stay privileged."""
+"""Tuples of (limit, first, last): a source port below `limit` is remapped into `first`..`last`, so privileged ports
+stay privileged.
+"""
 
 
 def candidates(key: Key, want: Nat) -> Iterator[Key]:
     """Every translated key that a new connection may get, in order of preference.
 
-    As in Linux, DNAT also changes the source port if nothing else makes the key unique, and an SNAT port range also applies to ICMP
-    identifiers.
+    As in Linux, DNAT also changes the source port if nothing else makes the key unique, and an SNAT port range also
+    applies to ICMP identifiers.
     """
     zone, family, protocol, src, dst, _, dport = key
     has_range = want.first_port and (protocol in WITH_PORTS or (want.kind == "src" and protocol in (ICMP, ICMPV6)))
@@ -56,7 +58,9 @@ def _allows(want: Nat, key: Key) -> bool:
 
 
 def _addresses(key: Key, want: Nat) -> Iterator[int]:
-    """The addresses of the NAT range, in an order that is stable for a pair of hosts. 0.0.0.0 and :: keep the original address."""
+    """The addresses of the NAT range, in an order that is stable for a pair of hosts. 0.0.0.0 and :: keep the original
+    address.
+    """
     if want.last <= want.first:
         yield want.first or (key.src if want.kind == "src" else key.dst)
     else:
@@ -64,7 +68,10 @@ def _addresses(key: Key, want: Nat) -> Iterator[int]:
 
 
 def _ports(key: Key, own: int, want: Nat) -> Iterator[int]:
-    """The ports of the NAT range, in order of preference. The original port comes first if it is in the range, unless `random` is set."""
+    """The ports of the NAT range, in order of preference.
+
+    The original port comes first if it is in the range, unless `random` is set.
+    """
     first = want.first_port
     last = max(want.first_port, want.last_port)
     if first < last and not want.random:
@@ -86,7 +93,9 @@ def _source_ports(key: Key) -> Iterator[int]:
 
 
 def _scattered(first: int, last: int, seed: bytes) -> Iterator[int]:
-    """Every number from `first` to `last`, with a start and step derived from `seed`, to avoid long runs of used numbers."""
+    """Every number from `first` to `last`, with a start and step derived from `seed`, to avoid long runs of used
+    numbers.
+    """
     size = last - first + 1
     hashed = crc32(seed)
     step = next(step for step in count(hashed >> 16) if gcd(step, size) == 1)
@@ -134,7 +143,8 @@ def rewrite_quote(frame: bytes, layers: Layers, inner: Inner, new: Key) -> bytes
     elif new.protocol in (ICMP, ICMPV6) and new.sport != inner.key.sport:
         _set_identifier(out, inner.l4, new.sport)
     checksum_at = inner.l4 + _CHECKSUMS.get(new.protocol, len(out))
-    # Adjust the quoted packet's checksum only if it has one: the quote may end before the checksum, and UDP may have none.
+    # Adjust the quoted packet's checksum only if it has one: the quote may end before the checksum, and UDP may have
+    # none.
     if checksum_at + 2 <= layers.end and (new.protocol != UDP or any(out[checksum_at : checksum_at + 2])):
         _adjust(out, checksum_at, before[0], int.from_bytes(out[at : at + 2 * size], "big"))
         if new.protocol != ICMPV6:

@@ -1,7 +1,9 @@
-"""TCP header prediction: a shortcut through `tcp.advance` for the usual segment, which takes less than half of the time.
+"""TCP header prediction: a shortcut through `tcp.advance` for the usual segment, which takes less than half of the
+time.
 
-The usual segment belongs to an assured connection, has the next sequence number, fits into the window, and has no options other
-than timestamps. The shortcut leaves exactly the state that `tcp.advance` would leave, and declines every other segment.
+The usual segment belongs to an assured connection, has the next sequence number, fits into the window, and has no
+options other than timestamps. The shortcut leaves exactly the state that `tcp.advance` would leave, and declines every
+other segment.
 
 The range checks use no modular arithmetic, so segments near a wrap-around of the sequence numbers are declined too.
 """
@@ -33,7 +35,9 @@ class TcpLayout:
     """The positions of the TCP fields in the frames of one connection."""
 
     read: Callable[[bytes], tuple[int, int, int, int, int]]
-    """Returns the IP length, the sequence and acknowledgment numbers, the 16 bits of data offset and flags, and the window."""
+    """Returns the IP length, the sequence and acknowledgment numbers, the 16 bits of data offset and flags, and the
+    window.
+    """
     ip_header: int
     """The bytes of IP header that the IP length includes."""
     l4: int
@@ -49,7 +53,9 @@ def tcp_layout(l3: int, is_ipv4: bool) -> TcpLayout:
 
 
 def _transitions(stage: int) -> dict[int, tuple[int, int, int]]:
-    """The next stage, the kind and the header size of each usual segment in `stage`, keyed by its data offset and flags."""
+    """The next stage, the kind and the header size of each usual segment in `stage`, keyed by its data offset and
+    flags.
+    """
     found = {}
     segment = new_segment()
     conversation = new_conversation()
@@ -65,8 +71,13 @@ def _transitions(stage: int) -> dict[int, tuple[int, int, int]]:
 _TRANSITIONS: Final = [_transitions(stage) for stage in range(max(Stage) + 1)]
 
 
-def advance_usual(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], layout: TcpLayout, frame: bytes, now: float) -> bool:
-    """Like `advance_all` for a usual segment that passes one connection, or two twins. Otherwise change nothing and return False."""
+def advance_usual(
+    tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], layout: TcpLayout, frame: bytes, now: float
+) -> bool:
+    """Like `advance_all` for a usual segment that passes one connection, or two twins.
+
+    Otherwise change nothing and return False.
+    """
     connection, is_reply, _ = passes[0]
     twin = connection.twin
     conversation = connection.tcp
@@ -76,7 +87,12 @@ def advance_usual(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], l
         twin = connection
     elif len(passes) != 2 or passes[1][0] is not twin or passes[1][1] is not is_reply or tracker.policies:
         return False
-    if conversation is None or not (connection.assured and connection.replied) or conversation.expects_challenge or tracker.advanced:
+    if (
+        conversation is None
+        or not (connection.assured and connection.replied)
+        or conversation.expects_challenge
+        or tracker.advanced
+    ):
         return False
     stage = _advance_conversation(conversation, connection.state, is_reply, layout, frame)
     if stage == INVALID:
@@ -93,8 +109,12 @@ def advance_usual(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], l
     return True
 
 
-def _advance_conversation(conversation: Conversation, before: int, is_reply: bool, layout: TcpLayout, frame: bytes) -> int:
-    """Update the windows for a usual segment in stage `before`, and return the next stage; INVALID for any other segment."""
+def _advance_conversation(
+    conversation: Conversation, before: int, is_reply: bool, layout: TcpLayout, frame: bytes
+) -> int:
+    """Update the windows for a usual segment in stage `before`, and return the next stage; INVALID for any other
+    segment.
+    """
     length, sequence, acknowledgment, control, window = layout.read(frame)
     transition = _TRANSITIONS[before].get(control)
     if transition is None or not window:
@@ -123,7 +143,11 @@ def _advance_conversation(conversation: Conversation, before: int, is_reply: boo
             return INVALID
         if stage == _FIN_WAIT:
             conversation.is_closing = True
-    elif end == conversation.last_end and sequence == conversation.last_sequence and acknowledgment == conversation.last_acknowledgment:
+    elif (
+        end == conversation.last_end
+        and sequence == conversation.last_sequence
+        and acknowledgment == conversation.last_acknowledgment
+    ):
         return INVALID
     else:
         conversation.last_sequence = sequence
@@ -142,7 +166,9 @@ def _advance_conversation(conversation: Conversation, before: int, is_reply: boo
     window <<= sender.options & SCALE
     if window > sender.window:
         sender.window = window
-    if not sender.has_acknowledged or (acknowledgment != sender.acknowledged and sender.acknowledged - acknowledgment & _BEFORE):
+    if not sender.has_acknowledged or (
+        acknowledgment != sender.acknowledged and sender.acknowledged - acknowledgment & _BEFORE
+    ):
         sender.acknowledged = acknowledgment
         sender.has_acknowledged = True
     limit = acknowledgment + window

@@ -1,4 +1,6 @@
-"""Decodes the established connections that the eBPF fast path of pyovn 26.3.0 has left in a BPF map, so that they survive an upgrade."""
+"""Decodes the established connections that the eBPF fast path of pyovn 26.3.0 has left in a BPF map, so that they
+survive an upgrade.
+"""
 
 from __future__ import annotations
 

@@ -1,8 +1,9 @@
-"""Records the conntrack lookups of a packet, so that they can be repeated for another connection between the same two hosts.
+"""Records the conntrack lookups of a packet, so that they can be repeated for another connection between the same two
+hosts.
 
-As long as NAT changes only addresses, the lookup in each zone uses the packet's own L4 ports. A packet with other ports therefore
-gets the same result, if each of its lookups finds an equivalent entry, or likewise no entry. The source and destination ports must
-differ, or one tuple could be the reverse of another.
+As long as NAT changes only addresses, the lookup in each zone uses the packet's own L4 ports. A packet with other ports
+therefore gets the same result, if each of its lookups finds an equivalent entry, or likewise no entry. The source and
+destination ports must differ, or one tuple could be the reverse of another.
 """
 
 from __future__ import annotations
@@ -45,8 +46,8 @@ class Made(NamedTuple):
 
 
 class Repetition(NamedTuple):
-    """The conntrack lookups and commits of a packet (`Visits`) without L4 ports, so that they apply to any connection between the same
-    hosts.
+    """The conntrack lookups and commits of a packet (`Visits`) without L4 ports, so that they apply to any connection
+    between the same hosts.
     """
 
     found: tuple[Found, ...]
@@ -55,14 +56,19 @@ class Repetition(NamedTuple):
 
 
 def has_one_choice(want: Nat | None) -> bool:
-    """Whether the NAT action has at most one address and one destination port, so that all connections get the same translation."""
+    """Whether the NAT action has at most one address and one destination port, so that all connections get the same
+    translation.
+    """
     if want is None:
         return True
-    return want.last <= want.first and (not want.first_port or (want.kind == "dst" and want.last_port <= want.first_port))
+    return want.last <= want.first and (
+        not want.first_port or (want.kind == "dst" and want.last_port <= want.first_port)
+    )
 
 
 def repetition_of(visits: Visits) -> Repetition | None:
-    """Generalize the conntrack lookups and commits of a TCP or UDP packet to any ports. Returns None if that is impossible.
+    """Generalize the conntrack lookups and commits of a TCP or UDP packet to any ports. Returns None if that is
+    impossible.
 
     `visits` must be reusable (not `is_unique`), and the NAT of each new connection must satisfy `has_one_choice`.
     """
@@ -72,11 +78,21 @@ def repetition_of(visits: Visits) -> Repetition | None:
             return None
         own, opposite = (connection.reply, connection.original) if is_reply else (connection.original, connection.reply)
         lookups.append(
-            Found(own[:5], opposite[:5] if connection.translated else None, is_reply, connection.replied, connection.mark, connection.label)
+            Found(
+                own[:5],
+                opposite[:5] if connection.translated else None,
+                is_reply,
+                connection.replied,
+                connection.mark,
+                connection.label,
+            )
         )
     if any(map(_changes_ports, visits.made)):
         return None
-    made = (Made(connection.original[:5], connection.reply[:5], connection.mark, connection.label) for connection in visits.made)
+    made = (
+        Made(connection.original[:5], connection.reply[:5], connection.mark, connection.label)
+        for connection in visits.made
+    )
     return Repetition(tuple(lookups), tuple({key[:5] for key in visits.absent}), tuple(made))
 
 
@@ -87,8 +103,8 @@ def _changes_ports(connection: CtEntry) -> bool:
 def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], now: float) -> list[Visit] | None:
     """Repeat the recorded lookups with other ports, without changing the table, and return the connections found.
 
-    Returns None if the result might differ from the recorded one. The caller must still check that the packet is valid for these
-    connections, and that it may create the new ones.
+    Returns None if the result might differ from the recorded one. The caller must still check that the packet is valid
+    for these connections, and that it may create the new ones.
     """
     # Look up plain tuples, without building a `Key`: a tuple is equal to the `Key` with the same fields.
     by_key: dict[Any, CtEntry] = tracker.by_key
@@ -99,7 +115,11 @@ def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], now:
             return None
         if (connection.replied or is_reply) != replied or connection.mark != mark or connection.label != label:
             return None
-        if connection.translated if opposite is None else (connection.original if is_reply else connection.reply) != opposite + ports[::-1]:
+        if (
+            connection.translated
+            if opposite is None
+            else (connection.original if is_reply else connection.reply) != opposite + ports[::-1]
+        ):
             return None
         passes.append((connection, is_reply, connection.version))
     for hosts in how.absent:
@@ -112,14 +132,19 @@ def _has_room(tracker: Conntrack, how: Repetition, ports: tuple[int, ...]) -> bo
     if tracker.limits or tracker.default_limit:
         return False
     for hosts, answer, _, _ in how.made:
-        if answer + ports[::-1] in tracker.by_key or (tracker.by_source and source_of(make_key(hosts + ports)) in tracker.by_source):
+        if answer + ports[::-1] in tracker.by_key or (
+            tracker.by_source and source_of(make_key(hosts + ports)) in tracker.by_source
+        ):
             return False
     used = len(tracker.by_key) // 2 + len(how.made)
     return (1 + CLIENT_WEIGHT) * used < SHARE * (tracker.max_connections - used)
 
 
 def repeat(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], segment: Segment, *, now: float) -> None:
-    """Commit the connections in `how.made` for these ports. The caller has already advanced the existing connections."""
+    """Commit the connections in `how.made` for these ports.
+
+    The caller has already advanced the existing connections.
+    """
     reverse = ports[::-1]
     first = None
     for hosts, answer, mark, label in how.made:

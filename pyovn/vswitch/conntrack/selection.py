@@ -11,12 +11,19 @@ _UNSET_ICMP = CtTuple(icmp_id=0, icmp_type=0, icmp_code=0)
 
 
 def directed(command: CtFlush) -> tuple[CtFlush, ...]:
-    """The requests that carry out `command`. A complete tuple without other filters names its connection in either direction."""
+    """The requests that carry out `command`.
+
+    A complete tuple without other filters names its connection in either direction.
+    """
     if command.reply == _UNSET_ICMP:
-        command = CtFlush(command.family, command.protocol, command.zone, command.original, mark=command.mark, labels=command.labels)
+        command = CtFlush(
+            command.family, command.protocol, command.zone, command.original, mark=command.mark, labels=command.labels
+        )
     wanted = command.original
     rest = (
-        (wanted.icmp_id, wanted.icmp_type, wanted.icmp_code) if command.protocol in (ICMP, ICMPV6) else (wanted.src_port, wanted.dst_port)
+        (wanted.icmp_id, wanted.icmp_type, wanted.icmp_code)
+        if command.protocol in (ICMP, ICMPV6)
+        else (wanted.src_port, wanted.dst_port)
     )
     is_alone = command == CtFlush(command.family, command.protocol, command.zone, wanted)
     if command.protocol and is_alone and None not in (wanted.src, wanted.dst, *rest):

@@ -1,8 +1,8 @@
 """Tracks a packet: finds its connection, sets its ct_state, commits new connections and translates addresses.
 
-The ct_state bits are those of Open vSwitch. A packet may pass `ct` several times in one zone. Only the first pass advances its
-connection; later passes recognize this from the packet's ct fields. If actions have changed the addresses or ports in between, these
-fields describe another connection or direction, and the packet is tracked again.
+The ct_state bits are those of Open vSwitch. A packet may pass `ct` several times in one zone. Only the first pass
+advances its connection; later passes recognize this from the packet's ct fields. If actions have changed the addresses
+or ports in between, these fields describe another connection or direction, and the packet is tracked again.
 """
 
 from __future__ import annotations
@@ -47,8 +47,8 @@ class Visits:
     is_unique: bool = False
     """Whether the results also depended on state that is not recorded here, so that they cannot be reused."""
     has_share: bool = False
-    """Whether the packet passed the fair-share check (`entry.has_share`) in some zone. Later zones then skip the check, because a
-    router's zone is shared by all its VMs.
+    """Whether the packet passed the fair-share check (`entry.has_share`) in some zone. Later zones then skip the check,
+    because a router's zone is shared by all its VMs.
     """
     segment: Segment | None = None
     """The packet's TCP segment, once a `ct` action has validated it."""
@@ -67,7 +67,9 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
             return
         earlier = 0
     key = key_of(flow, *packet.as_written, how.zone)
-    segment = visits.segment = None if key is None else visits.segment or _validated(packet, key.protocol, is_known=bool(earlier))
+    segment = visits.segment = (
+        None if key is None else visits.segment or _validated(packet, key.protocol, is_known=bool(earlier))
+    )
     if key is None or segment is None:
         visits.is_unique = True
         _set_invalid(flow, how.zone)
@@ -93,7 +95,9 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
             return
         if not outcome & REOPENS:
             _set_ct_state(packet, key, connection, how, ESTABLISHED | REPLY * is_reply if connection.replied else NEW)
-            visits.has_share = visits.has_share or (how.commit and not connection.replied and has_share(tracker, connection.original))
+            visits.has_share = visits.has_share or (
+                how.commit and not connection.replied and has_share(tracker, connection.original)
+            )
             if earlier:
                 _visit_again(visits, connection)
             else:
@@ -104,16 +108,21 @@ def track(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visit
 
 
 def _advance_usual(tracker: Conntrack, packet: Packet, connection: CtEntry, is_reply: bool, now: float) -> bool:
-    """Try header prediction for a valid TCP segment. It does not apply if the packet has IP options or extension headers."""
+    """Try header prediction for a valid TCP segment.
+
+    It does not apply if the packet has IP options or extension headers.
+    """
     frame, (l3, l4, _) = packet.as_written
     layout = tcp_layout(l3, packet.flow[slot.ETH_TYPE] == ETH_IPV4)
     return l4 == layout.l4 and advance_usual(tracker, [(connection, is_reply, 0)], layout, frame, now)
 
 
 def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | None:
-    """Validate a packet whose transport header is complete, and return its TCP segment (`NO_SEGMENT` for other protocols).
+    """Validate a packet whose transport header is complete, and return its TCP segment (`NO_SEGMENT` for other
+    protocols).
 
-    Returns None if the packet is invalid. `is_known` skips the checksum, because an earlier `ct` action has verified it.
+    Returns None if the packet is invalid. `is_known` skips the checksum, because an earlier `ct` action has verified
+    it.
     """
     frame, layers = packet.as_written
     if protocol == TCP and not 20 <= frame[layers.l4 + 12] >> 4 << 2 <= layers.end - layers.l4:
@@ -130,23 +139,29 @@ def _validated(packet: Packet, protocol: int, *, is_known: bool) -> Segment | No
 
 
 def _find_again(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
-    """Like `find`, but also return a connection that this packet's RST has just closed, because the packet's later `ct` actions still
-    need it.
+    """Like `find`, but also return a connection that this packet's RST has just closed, because the packet's later `ct`
+    actions still need it.
     """
     connection = tracker.by_key.get(key)
-    return connection if connection is not None and connection.state == stages.Stage.TCP_CLOSE else find(tracker, key, now)
+    return (
+        connection if connection is not None and connection.state == stages.Stage.TCP_CLOSE else find(tracker, key, now)
+    )
 
 
 def _has_ct_state(flow: PacketFields, connection: CtEntry, *, is_reply: bool) -> bool:
     """Whether the ct fields are those of this connection and direction."""
-    return is_reply == bool(flow[slot.CT_STATE] & REPLY) and tuple(flow[_ORIGINAL_SLOTS]) == _fields_of(connection.original)
+    return is_reply == bool(flow[slot.CT_STATE] & REPLY) and tuple(flow[_ORIGINAL_SLOTS]) == _fields_of(
+        connection.original
+    )
 
 
 def _visit_again(visits: Visits, connection: CtEntry) -> None:
     visits.is_unique |= connection not in visits.made and all(connection is not each for each, _, _ in visits.found)
 
 
-def _track_new(tracker: Conntrack, packet: Packet, key: Key, segment: Segment, how: Ct, *, now: float, visits: Visits) -> None:
+def _track_new(
+    tracker: Conntrack, packet: Packet, key: Key, segment: Segment, how: Ct, *, now: float, visits: Visits
+) -> None:
     visits.absent.append(key)
     if stages.first_stage(key.protocol, segment.kind, key.dport) == stages.INVALID:
         visits.is_unique |= key.protocol == TCP
@@ -171,8 +186,8 @@ def _set_ct_state(packet: Packet, key: Key, connection: CtEntry, how: Ct, state:
     if how.commit:
         write_marks(connection, how)
     _describe(packet.flow, TRACKED | state, connection.original, connection.mark, connection.label)
-    # As in Linux, only a commit translates a new packet. Load balancers with affinity drop the first packet, and need its retransmission
-    # untranslated.
+    # As in Linux, only a commit translates a new packet. Load balancers with affinity drop the first packet, and need
+    # its retransmission untranslated.
     if connection.translated and how.nat is not None and (how.commit or state != NEW):
         _translate(packet, key, connection)
 
@@ -180,8 +195,8 @@ def _set_ct_state(packet: Packet, key: Key, connection: CtEntry, how: Ct, state:
 def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, visits: Visits) -> bool:
     """Track a packet that NAT in this zone has already translated, so that it matches neither key of its connection.
 
-    Returns False if the packet must instead be tracked by its current headers. A connection gets its translation when it is
-    committed; later NAT requests have no effect.
+    Returns False if the packet must instead be tracked by its current headers. A connection gets its translation when
+    it is committed; later NAT requests have no effect.
     """
     flow = packet.flow
     # Look up the reversed tuple: after NAT, a packet's tuple is the reverse of the other direction's key.
@@ -208,7 +223,8 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
 
 def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, now: float) -> None:
     """Track an ICMP error as part of the connection of the packet that it contains, if there is one."""
-    # Look up the reversed tuple: the quoted packet left this host after NAT, so its tuple is the reverse of the other direction's key.
+    # Look up the reversed tuple: the quoted packet left this host after NAT, so its tuple is the reverse of the other
+    # direction's key.
     connection = find(tracker, reversed_key(inner.key), now)
     target = packet.flow[slot.NW_DST if inner.key.family == 4 else slot.IPV6_DST]
     # An ICMP error must be sent to the sender of the packet that it contains. Others are forged.
@@ -222,7 +238,8 @@ def _track_error(tracker: Conntrack, packet: Packet, inner: Inner, *, how: Ct, n
         flow = packet.flow
         source_at, target_at = (slot.NW_SRC, slot.NW_DST) if inner.key.family == 4 else (slot.IPV6_SRC, slot.IPV6_DST)
         if _nat_bits(connection, reply=reply) & SNAT:
-            # The quoted packet's sender knows only the address before DNAT, so the error must appear to come from that address.
+            # The quoted packet's sender knows only the address before DNAT, so the error must appear to come from that
+            # address.
             flow[source_at] = original.dst
         flow[target_at] = original.src
         frame = packet.frame

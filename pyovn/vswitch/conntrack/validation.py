@@ -12,7 +12,16 @@ from pyovn.packet.checksum import ones_sum
 from pyovn.packet.flow import ICMP, ICMPV6, TCP, UDP
 from pyovn.vswitch.datapath.ebpf.program import key, stages, tcp
 from pyovn.vswitch.datapath.ebpf.program.stages import FIN, SYN
-from pyovn.vswitch.datapath.ebpf.program.tcp import HAS_OPTIONS, HEADER, MAX_SCALE, NUMBERS, SCALES, SELECTS, TIMESTAMPS, WITH_TIMESTAMPS
+from pyovn.vswitch.datapath.ebpf.program.tcp import (
+    HAS_OPTIONS,
+    HEADER,
+    MAX_SCALE,
+    NUMBERS,
+    SCALES,
+    SELECTS,
+    TIMESTAMPS,
+    WITH_TIMESTAMPS,
+)
 
 Segment: TypeAlias = key.Segment
 new_segment = as_dataclass(Segment)
@@ -34,7 +43,10 @@ _read_header: Callable[[bytes, int], tuple[int, int, int, int, int]] = Struct(">
 
 
 def read_segment(segment: Segment, frame: bytes, l4: int, end: int) -> Segment | None:
-    """Fill `segment` from a complete TCP header, and return it; None if the flags are invalid. `end` is the end offset of the IP packet."""
+    """Fill `segment` from a complete TCP header, and return it; None if the flags are invalid.
+
+    `end` is the end offset of the IP packet.
+    """
     sequence, acknowledgment, offset, flags, segment.window = _read_header(frame, l4)
     segment.flags = flags
     segment.sequence = sequence
@@ -63,7 +75,10 @@ def _read_options(segment: Segment, header: bytes, size: int) -> None:
 
 
 def is_intact(frame: bytes, addresses: slice, l4: int, end: int, protocol: int) -> bool:
-    """Whether the L4 checksum, and for UDP the length, is correct. The packet must be unfragmented and have no pending offloads."""
+    """Whether the L4 checksum, and for UDP the length, is correct.
+
+    The packet must be unfragmented and have no pending offloads.
+    """
     if protocol not in CHECKSUM_AT:
         return True
     at = l4 + CHECKSUM_AT[protocol]
@@ -74,8 +89,11 @@ def is_intact(frame: bytes, addresses: slice, l4: int, end: int, protocol: int) 
         if not checksum:
             return True
     pseudo_header = 0 if protocol == ICMP else int.from_bytes(frame[addresses]) + protocol + end - l4
-    # Also accept the sum of the pseudo-header alone, which a sender with checksum offload writes into the checksum field.
-    return (pseudo_header != 0 and not (pseudo_header - checksum) % 0xFFFF) or not (pseudo_header + ones_sum(frame[l4:end])) % 0xFFFF
+    # Also accept the sum of the pseudo-header alone, which a sender with checksum offload writes into the checksum
+    # field.
+    return (pseudo_header != 0 and not (pseudo_header - checksum) % 0xFFFF) or not (
+        pseudo_header + ones_sum(frame[l4:end])
+    ) % 0xFFFF
 
 
 def addresses_at(l3: int, *, is_ipv4: bool) -> slice:

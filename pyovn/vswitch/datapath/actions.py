@@ -1,4 +1,7 @@
-"""Datapath actions, modeled on those of Linux's openvswitch module. They contain only constants, computed during translation."""
+"""Datapath actions, modeled on those of Linux's openvswitch module.
+
+They contain only constants, computed during translation.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,8 @@ from pyovn.vswitch.model.port import BridgePort
 
 
 class SetFields(NamedTuple):
-    """Write header fields or `pkt_mark`. Each item is (index in `PacketFields`, mask of the bits to keep, new value of the other bits).
+    """Write header fields or `pkt_mark`. Each item is (index in `PacketFields`, mask of the bits to keep, new value of
+    the other bits).
 
     Writing VLAN_TCI adds, changes or removes an 802.1Q tag.
     """
@@ -70,7 +74,9 @@ class Clone(NamedTuple):
 
 
 class Nat(NamedTuple):
-    """NAT in `Ct`: address and port ranges, zero for any; `kind` is src, dst, or "" to apply the connection's translation."""
+    """NAT in `Ct`: address and port ranges, zero for any; `kind` is src, dst, or "" to apply the connection's
+    translation.
+    """
 
     kind: str
     first: int = 0
@@ -104,7 +110,9 @@ class CtClear(NamedTuple):
 
 
 class CheckPktLen(NamedTuple):
-    """Recirculate a copy at one of two points, depending on whether the frame, or each of its segments, is longer than `length` bytes."""
+    """Recirculate a copy at one of two points, depending on whether the frame, or each of its segments, is longer than
+    `length` bytes.
+    """
 
     length: int
     longer: RecircPoint
@@ -134,8 +142,9 @@ class Reshape(NamedTuple):
 
 
 class Choice(NamedTuple):
-    """The choice of a select group's bucket, among buckets of equal weight, by a hash of the packet fields in `slots`. The result is
-    the same as in `xlate.selection`.
+    """The choice of a select group's bucket, among buckets of equal weight, by a hash of the packet fields in `slots`.
+
+    The result is the same as in `xlate.selection`.
     """
 
     seed: int
@@ -160,13 +169,15 @@ class Meter(NamedTuple):
 
 
 EXPLICIT_MISS, IMPLICIT_MISS = 6, 7
-"""Internal packet-in reasons for a table-miss flow (priority 0, no match) and for no flow at all. Their encoding depends on the OpenFlow
-version.
+"""Internal packet-in reasons for a table-miss flow (priority 0, no match) and for no flow at all. Their encoding
+depends on the OpenFlow version.
 """
 
 
 class Controller(NamedTuple):
-    """Send the packet to the OpenFlow controllers through an upcall identified by `userdata`, unless it exceeds `meter`."""
+    """Send the packet to the OpenFlow controllers through an upcall identified by `userdata`, unless it exceeds
+    `meter`.
+    """
 
     bridge: Bridge
     state: FrozenState
@@ -184,7 +195,9 @@ class Controller(NamedTuple):
 
 
 class SlowPath(NamedTuple):
-    """Pass the packet to the port's BFD, LACP or STP state machine in ovs-vswitchd, through an upcall identified by `userdata`."""
+    """Pass the packet to the port's BFD, LACP or STP state machine in ovs-vswitchd, through an upcall identified by
+    `userdata`.
+    """
 
     port: BridgePort
     protocol: str
@@ -257,7 +270,9 @@ class Sample(NamedTuple):
 
 
 Userspace: TypeAlias = Controller | SlowPath | Sample | Snoop
-DpAction: TypeAlias = SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
+DpAction: TypeAlias = (
+    SetFields | Output | TunnelOutput | Clone | Ct | CtClear | CheckPktLen | Reshape | Recirc | Meter | Userspace
+)
 
 _CHANGES = frozenset((SetFields, Ct, CtClear, Meter, Reshape))
 
@@ -273,7 +288,9 @@ def without_final_copy(actions: Iterable[DpAction]) -> tuple[DpAction, ...]:
     while result and type(result[-1]) is Clone:
         result[-1:] = result[-1].actions
     if result and type(last := result[-1]) is Ct:
-        result[-1] = Ct(last.zone, last.commit, last.force, last.mark, last.label, last.nat, last.then, True, last.helper)
+        result[-1] = Ct(
+            last.zone, last.commit, last.force, last.mark, last.label, last.nat, last.then, True, last.helper
+        )
     return tuple(result)
 
 

@@ -1,8 +1,8 @@
-"""Packet counters. A packet updates its megaflow's counters immediately. The counters of ports, groups and mirrors are updated in
-batches (`settle`), and the counters of OpenFlow flows only on demand (`credit_flows`).
+"""Packet counters. A packet updates its megaflow's counters immediately. The counters of ports, groups and mirrors are
+updated in batches (`settle`), and the counters of OpenFlow flows only on demand (`credit_flows`).
 
-With OVN, a megaflow is translated from about a hundred OpenFlow flows, so updating their counters is the most expensive part of a
-revalidator round.
+With OVN, a megaflow is translated from about a hundred OpenFlow flows, so updating their counters is the most expensive
+part of a revalidator round.
 """
 
 from __future__ import annotations
@@ -51,8 +51,9 @@ def settle(ofproto: Ofproto) -> None:
 
 
 def credit_flows(ofproto: Ofproto, megaflows: Iterable[Megaflow]) -> None:
-    """Add the hits of these megaflows to the counters of their OpenFlow flows and tables. Only hits that `settle` has processed are
-    added.
+    """Add the hits of these megaflows to the counters of their OpenFlow flows and tables.
+
+    Only hits that `settle` has processed are added.
     """
     by_route: dict[tuple[Partition, ...], int] = {}
     for megaflow in megaflows:

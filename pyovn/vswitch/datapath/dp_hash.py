@@ -9,7 +9,10 @@ from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, SCTP, TCP, UDP, PacketFields
 
 
 def dp_hash(flow: PacketFields, basis: int) -> int:
-    """A nonzero hash that is equal for all packets of a connection, in both directions. Fragments are hashed without L4 ports."""
+    """A nonzero hash that is equal for all packets of a connection, in both directions.
+
+    Fragments are hashed without L4 ports.
+    """
     if flow[slot.ETH_TYPE] in (ETH_IPV4, ETH_IPV6):
         ports = flow[slot.NW_PROTO] in (TCP, UDP, SCTP) and not flow[slot.NW_FRAG]
         source = flow[slot.NW_SRC] | flow[slot.IPV6_SRC], flow[slot.TP_SRC] * ports

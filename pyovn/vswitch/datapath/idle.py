@@ -1,8 +1,8 @@
 """Decides how long megaflows stay without packets.
 
-A megaflow is *idle* after `max-idle`, and Open vSwitch then removes it. But health checks, metrics scrapes and cron jobs repeat their
-connections later, and would miss each time. So unless `max-idle` is set, some datapaths keep a bounded number of idle megaflows. A
-change deletes those that it affects, without translating them (`revalidator.py`).
+A megaflow is *idle* after `max-idle`, and Open vSwitch then removes it. But health checks, metrics scrapes and cron
+jobs repeat their connections later, and would miss each time. So unless `max-idle` is set, some datapaths keep a
+bounded number of idle megaflows. A change deletes those that it affects, without translating them (`revalidator.py`).
 """
 
 from __future__ import annotations
@@ -17,11 +17,13 @@ from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.port import BridgePort
 
 KEPT_S, MAX_KEPT = 600.0, 12_000
-"""Idle megaflows stay until they are unused for `KEPT_S`. `MAX_KEPT` of them take about 75 MB. A connection between two VMs needs
-five, so they hold 2,400 such pairs. Beyond 16,384 megaflows, the eBPF table would become four times as large.
+"""Idle megaflows stay until they are unused for `KEPT_S`. `MAX_KEPT` of them take about 75 MB. A connection between two
+VMs needs five, so they hold 2,400 such pairs. Beyond 16,384 megaflows, the eBPF table would become four times as large.
 """
 CROWDED_S = 1.0
-"""When the table is nearly full, the ports that hold at least an average share of it lose the megaflows that are unused for this long."""
+"""When the table is nearly full, the ports that hold at least an average share of it lose the megaflows that are unused
+for this long.
+"""
 _SCANNED_AT_ONCE: Final = 256
 
 EXPIRED = counter("megaflow_expired")
@@ -33,13 +35,19 @@ def is_expired(ofproto: Ofproto, megaflow: Megaflow, now: float) -> bool:
     rounds = ofproto.rounds
     if megaflow.used >= now - rounds.max_idle_s:
         return False
-    return rounds.is_max_idle_set or not ofproto.datapath.keeps_idle_megaflows or megaflow.used < now - KEPT_S or not _may_wait(megaflow)
+    return (
+        rounds.is_max_idle_set
+        or not ofproto.datapath.keeps_idle_megaflows
+        or megaflow.used < now - KEPT_S
+        or not _may_wait(megaflow)
+    )
 
 
 def _may_wait(megaflow: Megaflow) -> bool:
     """Whether it does no harm if the next packet of an idle megaflow causes no miss.
 
-    The datapath's packets repeat their learning only at the next round. So the megaflow may stay only while that would change nothing.
+    The datapath's packets repeat their learning only at the next round. So the megaflow may stay only while that would
+    change nothing.
     """
     for learning in megaflow.learning:
         if not _changes_nothing(learning):
@@ -50,8 +58,8 @@ def _may_wait(megaflow: Megaflow) -> bool:
 def _changes_nothing(learning: Learning) -> bool:
     """Whether the tables are as this side effect would leave them.
 
-    Only the entry of an Ethernet address qualifies, because a change to it deletes the idle megaflows that learn it. A learned flow or
-    a multicast group can end unnoticed, and the lock after a gratuitous ARP is shorter than `max-idle`.
+    Only the entry of an Ethernet address qualifies, because a change to it deletes the idle megaflows that learn it. A
+    learned flow or a multicast group can end unnoticed, and the lock after a gratuitous ARP is shorter than `max-idle`.
     """
     if not isinstance(learning, LearnAddress) or learning.hold:
         return False
@@ -96,8 +104,10 @@ def _remove_if_present(ofproto: Ofproto, megaflows: list[Megaflow]) -> int:
 
 
 def _excess(idle: list[Megaflow], limit: int) -> list[Megaflow]:
-    """The oldest megaflows of the ports that have more than their share of the limit. The shares are equal, and a port passes on the
-    part that it does not need. So one guest's scan cannot evict the megaflows of the others.
+    """The oldest megaflows of the ports that have more than their share of the limit.
+
+    The shares are equal, and a port passes on the part that it does not need. So one guest's scan cannot evict the
+    megaflows of the others.
     """
     if len(idle) <= limit:
         return []

@@ -1,11 +1,13 @@
-"""Turns the datapath flows of a previous process into megaflows of this one, so that their packets do not miss after a restart.
+"""Turns the datapath flows of a previous process into megaflows of this one, so that their packets do not miss after a
+restart.
 
-An inherited flow cannot be kept as it is, because its recirculation ids refer to state of the previous process. But its key describes
-packets that were flowing. So the key of each first-pass flow is translated like a miss. The new actions recirculate in the same order as
-the old ones, so each old recirculation id maps to a new recirculation point. The keys of the later passes are translated there.
+An inherited flow cannot be kept as it is, because its recirculation ids refer to state of the previous process. But its
+key describes packets that were flowing. So the key of each first-pass flow is translated like a miss. The new actions
+recirculate in the same order as the old ones, so each old recirculation id maps to a new recirculation point. The keys
+of the later passes are translated there.
 
-Every new megaflow is a fresh translation. If the tables have changed and a key is translated at the wrong point, its megaflow is merely
-unused.
+Every new megaflow is a fresh translation. If the tables have changed and a key is translated at the wrong point, its
+megaflow is merely unused.
 """
 
 from __future__ import annotations
@@ -59,8 +61,13 @@ def inherit(ofproto: Ofproto, flows: Iterable[InheritedFlow], now: float) -> Ste
         yield
 
 
-def _renew(ofproto: Ofproto, point: RecircPoint | None, flow: InheritedFlow, now: float) -> Iterator[tuple[int, RecircPoint]]:
-    """Install the replacement for one flow. Yields each old recirculation id in its actions with the corresponding new point."""
+def _renew(
+    ofproto: Ofproto, point: RecircPoint | None, flow: InheritedFlow, now: float
+) -> Iterator[tuple[int, RecircPoint]]:
+    """Install the replacement for one flow.
+
+    Yields each old recirculation id in its actions with the corresponding new point.
+    """
     packet = flow.packet()
     ingress = ingress_of(ofproto, packet)
     point = point or (ingress.point if ingress else None)
@@ -82,9 +89,11 @@ def _renew(ofproto: Ofproto, point: RecircPoint | None, flow: InheritedFlow, now
 def _can_be_put(megaflow: Megaflow, packet: DpPacket) -> bool:
     """Whether a megaflow can be installed from an inherited flow's key, without a real packet.
 
-    Learning needs a real packet. A masked key can also lack the tunnel fields or conntrack's original tuple, and then the datapath
-    could not match on them.
+    Learning needs a real packet. A masked key can also lack the tunnel fields or conntrack's original tuple, and then
+    the datapath could not match on them.
     """
-    lacks_tuple = not packet.flow[slot.CT_NW_PROTO] and any(slot.CT_NW_PROTO <= at <= slot.CT_TP_DST for at, _ in megaflow.mask)
+    lacks_tuple = not packet.flow[slot.CT_NW_PROTO] and any(
+        slot.CT_NW_PROTO <= at <= slot.CT_TP_DST for at, _ in megaflow.mask
+    )
     lacks_tunnel = packet.tunnel is None and any(is_tunnel(at) for at, _ in megaflow.mask)
     return not (megaflow.learning or megaflow.is_slow or lacks_tuple or lacks_tunnel)

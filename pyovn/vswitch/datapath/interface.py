@@ -1,8 +1,8 @@
-"""The interface between the slow path (`Switch`) and a datapath. There are three providers: Linux's openvswitch module, eBPF, and
-Python.
+"""The interface between the slow path (`Switch`) and a datapath. There are three providers: Linux's openvswitch module,
+eBPF, and Python.
 
-A provider passes misses, and the packets of `Userspace` actions, to `Switch.receive` as `DpPacket`s. It opens and closes devices as
-the requests in `Ofproto.effects` ask. It may delay `put` and `execute` until these effects are taken.
+A provider passes misses, and the packets of `Userspace` actions, to `Switch.receive` as `DpPacket`s. It opens and
+closes devices as the requests in `Ofproto.effects` ask. It may delay `put` and `execute` until these effects are taken.
 """
 
 from __future__ import annotations
@@ -45,8 +45,8 @@ class DpPacket(NamedTuple):
 
     frame: bytes
     flow: PacketFields
-    """The packet's headers, `pkt_mark`, `dp_hash` and conntrack fields, as the datapath matches on them. The slow path adds the tunnel
-    fields.
+    """The packet's headers, `pkt_mark`, `dp_hash` and conntrack fields, as the datapath matches on them. The slow path
+    adds the tunnel fields.
     """
     port: str = ""
     """The datapath port that received the packet (`dp_ports.datapath_name`). Empty if ovs-vswitchd generated it."""
@@ -104,7 +104,10 @@ class ZoneLimit(NamedTuple):
 
 
 class Connections(Protocol):
-    """A datapath's connection tracking. Walks over the table are generators, which pause after at most a few milliseconds of work."""
+    """A datapath's connection tracking.
+
+    Walks over the table are generators, which pause after at most a few milliseconds of work.
+    """
 
     def dump(self, zone: int | None, now: float) -> Iterator[Connection | None]:
         """The connections of a zone, or of all. The caller may pause at each None."""
@@ -119,7 +122,10 @@ class Connections(Protocol):
         """Delete the connections that match (`conntrack.selection.matches`). The caller may pause at each None."""
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
-        """The default limit, and the limits of `zones`. If `zones` is empty, list the zones that have their own limit."""
+        """The default limit, and the limits of `zones`.
+
+        If `zones` is empty, list the zones that have their own limit.
+        """
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
         """Set a zone's limit. `zone=None` addresses the default limit, and `limit=None` removes the limit."""
@@ -140,7 +146,9 @@ class Datapath(Protocol):
 
     @property
     def follows_tracker(self) -> bool:
-        """Whether the datapath uses the settings of the Python datapath's `Conntrack`: table size, sweep interval, checks and fragments."""
+        """Whether the datapath uses the settings of the Python datapath's `Conntrack`: table size, sweep interval,
+        checks and fragments.
+        """
 
     @property
     def chooses_buckets(self) -> bool:
@@ -171,13 +179,16 @@ class Datapath(Protocol):
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
         """Install a megaflow. `packet` is the miss that needs it.
 
-        A provider may install a flow for only some of the megaflow's packets, including the miss, so one megaflow can be put several
-        times. Before recirculation, that flow matches only the port and tunnel of the miss. If the installation fails, the packets
-        keep missing.
+        A provider may install a flow for only some of the megaflow's packets, including the miss, so one megaflow can
+        be put several times. Before recirculation, that flow matches only the port and tunnel of the miss. If the
+        installation fails, the packets keep missing.
         """
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
-        """Replace megaflows by ones with the same key and mask, or delete them if that fails. Returns the final usage of the old ones."""
+        """Replace megaflows by ones with the same key and mask, or delete them if that fails.
+
+        Returns the final usage of the old ones.
+        """
 
     def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
         """Delete megaflows, and return their final usage. No packet uses them after this returns."""

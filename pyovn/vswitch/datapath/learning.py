@@ -1,4 +1,6 @@
-"""Applies the side effects of a megaflow's packets: MAC learning, multicast snooping, `learn` actions and shortened timeouts."""
+"""Applies the side effects of a megaflow's packets: MAC learning, multicast snooping, `learn` actions and shortened
+timeouts.
+"""
 
 from __future__ import annotations
 
@@ -19,7 +21,9 @@ def learn(ofproto: Ofproto, megaflow: Megaflow, now: float) -> None:
             learn_rule(ofproto, learning.bridge, learning.rule, limit=learning.limit, now=now)
         elif isinstance(learning, LearnGroups):
             if (snooping := learning.bridge.snooping) is not None:
-                groups_changed(ofproto, learning.bridge, snooping.learn(learning.vlan, learning.port, learning.message, now))
+                groups_changed(
+                    ofproto, learning.bridge, snooping.learn(learning.vlan, learning.port, learning.message, now)
+                )
         else:
             shorten_timeouts(ofproto, learning)
 

@@ -50,7 +50,10 @@ class LearnGroups(NamedTuple):
 
 
 class ShortenTimeouts(NamedTuple):
-    """Reduce the timeouts of a flow whose TCP connection ends (`fin_timeout`). A value of 0 leaves that timeout unchanged."""
+    """Reduce the timeouts of a flow whose TCP connection ends (`fin_timeout`).
+
+    A value of 0 leaves that timeout unchanged.
+    """
 
     bridge: Bridge
     rule: Rule
@@ -59,17 +62,18 @@ class ShortenTimeouts(NamedTuple):
 
 
 Learning: TypeAlias = LearnRule | LearnAddress | LearnGroups | ShortenTimeouts
-"""A side effect of a megaflow's packets. The datapath does not apply it, so ovs-vswitchd repeats it whenever the megaflow has counted
-packets.
+"""A side effect of a megaflow's packets. The datapath does not apply it, so ovs-vswitchd repeats it whenever the
+megaflow has counted packets.
 """
 
 
 RECORDED_SLOTS = frozenset((
-    slot.IN_PORT, slot.METADATA, *range(slot.REG0, REGISTERS_END), slot.CT_STATE, slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, slot.NW_SRC,
-    slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST, slot.ND_TARGET,
+    slot.IN_PORT, slot.METADATA, *range(slot.REG0, REGISTERS_END), slot.CT_STATE, slot.ETH_SRC, slot.ETH_DST,
+    slot.ETH_TYPE, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.NW_PROTO, slot.TP_SRC, slot.TP_DST,
+    slot.ND_TARGET,
 ))  # fmt: skip
-"""The packet fields for which `Megaflow.writes` records every change. Translation may change them in no other way, except to clear
-them.
+"""The packet fields for which `Megaflow.writes` records every change. Translation may change them in no other way,
+except to clear them.
 """
 UNKNOWN: Final = -1
 """The value in `Megaflow.writes` for a field whose new value is not known."""
@@ -89,11 +93,15 @@ class Megaflow:
         self.policers: tuple[MeterState, ...] = ()
         """The meters of the input port, which apply before the actions."""
         self.is_slow = False
-        """Whether every packet takes the slow path, because an OpenFlow flow requires it or the datapath has refused the megaflow."""
+        """Whether every packet takes the slow path, because an OpenFlow flow requires it or the datapath has refused
+        the megaflow.
+        """
         self.learning: Sequence[Learning] = ()
         self.dependencies: tuple[Dependency, ...] = ()
         self.rules: tuple[Rule, ...] = ()
-        """The OpenFlow flows that translation matched, for their counters. A flow that was matched twice is listed twice."""
+        """The OpenFlow flows that translation matched, for their counters. A flow that was matched twice is listed
+        twice.
+        """
         self.tallies: Sequence[Tally | Mirror] = ()
         """The counters of the groups, buckets and mirrors that its packets pass."""
         self.patches: Sequence[tuple[BridgePort, BridgePort]] = ()
@@ -103,7 +111,9 @@ class Megaflow:
         self.missed: tuple[Classifier, ...] = ()
         """The tables in which translation matched no flow."""
         self.writes: tuple[int, ...] = ()
-        """The values that translation has written to fields, as one sequence: a field's index, its value, the next index, and so on."""
+        """The values that translation has written to fields, as one sequence: a field's index, its value, the next
+        index, and so on.
+        """
         self.version = 0
         """The latest `Changes.version` for which the megaflow is known to be correct."""
         self.drops: Counter | None = None

@@ -1,7 +1,7 @@
 """The megaflow cache: the results of earlier translations, for all packets to which they apply.
 
-A result is stored under exactly the packet bits that its translation read, so the cache always agrees with the OpenFlow tables. Each
-recirculation point has its own cache, because the pipeline's state is constant there.
+A result is stored under exactly the packet bits that its translation read, so the cache always agrees with the OpenFlow
+tables. Each recirculation point has its own cache, because the pipeline's state is constant there.
 """
 
 from __future__ import annotations
@@ -43,7 +43,10 @@ def find(cache: Cache[Result], flow: PacketFields) -> Result | None:
 
 
 def keep(cache: Cache[Result], flow: PacketFields, terms: Terms, megaflow: Result) -> Terms:
-    """Store the result for `flow`, which depends on the bits in `terms`. Returns a shared copy of `terms`, to save memory."""
+    """Store the result for `flow`, which depends on the bits in `terms`.
+
+    Returns a shared copy of `terms`, to save memory.
+    """
     group = cache.groups.get(terms)
     if group is None:
         group = cache.groups[terms] = MegaflowTable(terms)

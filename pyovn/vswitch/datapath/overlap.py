@@ -1,12 +1,12 @@
 """Decides, without a translation, that changed OpenFlow flows cannot affect a megaflow.
 
-A flow affects a megaflow only if some packet of the megaflow matches the flow when its table is searched. Translation changes fields
-between lookups, so the test uses all values that a field has had: its initial value, the values in `Megaflow.writes`, and 0, in case
-it was cleared. If none of these values satisfies the flow's match on that field, no packet matches the flow. The test errs only
-towards "affected", which costs a translation.
+A flow affects a megaflow only if some packet of the megaflow matches the flow when its table is searched. Translation
+changes fields between lookups, so the test uses all values that a field has had: its initial value, the values in
+`Megaflow.writes`, and 0, in case it was cleared. If none of these values satisfies the flow's match on that field, no
+packet matches the flow. The test errs only towards "affected", which costs a translation.
 
-The changed flows of each table and `metadata` value are indexed once, a few at a time, by the checks that need them. So one check never
-takes much longer than a translation, and flows that no megaflow can reach are not indexed at all.
+The changed flows of each table and `metadata` value are indexed once, a few at a time, by the checks that need them. So
+one check never takes much longer than a translation, and flows that no megaflow can reach are not indexed at all.
 """
 
 from __future__ import annotations
@@ -52,12 +52,16 @@ class _OnRoute:
         """Keeps the tuple alive, because its id is the key in `FlowChanges.by_route`."""
         self.changed: list[ChangedMatches] = []
         self.by_metadata: list[dict[int | None, ChangedMatches]] = []
-        """For each lookup in a common partition, whose value of `metadata` the route does not tell: all changed flows of the table."""
+        """For each lookup in a common partition, whose value of `metadata` the route does not tell: all changed flows
+        of the table.
+        """
         for partition in dict.fromkeys(megaflow.partitions):
             by_metadata = flows.matches.get(partition.table)
             if by_metadata is None:
                 continue
-            self.changed += [by_metadata[each] for each in dict.fromkeys((None, partition.metadata)) if each in by_metadata]
+            self.changed += [
+                by_metadata[each] for each in dict.fromkeys((None, partition.metadata)) if each in by_metadata
+            ]
             if partition.metadata is None and by_metadata.keys() != {None}:
                 self.by_metadata.append(by_metadata)
 
@@ -71,7 +75,10 @@ def may_affect(flows: FlowChanges, megaflow: Megaflow) -> bool:
 
 
 def prepare(flows: FlowChanges, megaflow: Megaflow) -> bool:
-    """Index more changed flows, if `may_affect` needs that for an exact answer. Returns whether it may need even more."""
+    """Index more changed flows, if `may_affect` needs that for an exact answer.
+
+    Returns whether it may need even more.
+    """
     reachable = _reachable(flows, megaflow)
     if not reachable or not any(changed.unindexed for changed in reachable):
         return False
@@ -108,7 +115,10 @@ def _index_more(reachable: list[ChangedMatches]) -> bool:
 
 
 def _insert(index: _Index, terms: _Terms, depth: int) -> _Index:
-    """Add a match to an index whose matches all begin with the same `depth` terms as this one. Returns the new index."""
+    """Add a match to an index whose matches all begin with the same `depth` terms as this one.
+
+    Returns the new index.
+    """
     if len(terms) == depth or index == terms:
         # A match without further terms covers all others here.
         return terms
@@ -163,7 +173,13 @@ class _History:
     def _read_values(self, at: int) -> list[int] | None:
         megaflow = self._megaflow
         state = self._megaflow.point.state
-        first = megaflow.key[at] if at not in _PIPELINE else state.head[at] if at < PIPELINE_END else state.registers[at - slot.REG0]
+        first = (
+            megaflow.key[at]
+            if at not in _PIPELINE
+            else state.head[at]
+            if at < PIPELINE_END
+            else state.registers[at - slot.REG0]
+        )
         if at not in self._slots:
             return [first, 0]
         written = [value for where, value in zip(self._slots, megaflow.writes[1::2]) if where == at]

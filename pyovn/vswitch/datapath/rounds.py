@@ -1,7 +1,8 @@
-"""The revalidator's rounds: they read the datapath's statistics, which feed counters and learning, and remove idle megaflows.
+"""The revalidator's rounds: they read the datapath's statistics, which feed counters and learning, and remove idle
+megaflows.
 
-A round begins about once a second, less often with many megaflows, and works for one share of each event loop iteration. Code that
-needs current counters asks for a round with `request`, and waits for it.
+A round begins about once a second, less often with many megaflows, and works for one share of each event loop
+iteration. Code that needs current counters asks for a round with `request`, and waits for it.
 """
 
 from __future__ import annotations
@@ -23,10 +24,13 @@ from pyovn.vswitch.model.ofproto import Ofproto, forget_id, has_few_megaflows
 ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
 """The interval between rounds is `ROUND_S`, plus one second for every `MEGAFLOWS_PER_S` megaflows that are not idle."""
 MAX_ROUND_S, MIN_LIMIT = 5.0, 10_000
-"""If a round takes longer than `MAX_ROUND_S`, the megaflow limit is lowered, but not below `MIN_LIMIT`. It rises again after shorter
-rounds."""
+"""If a round takes longer than `MAX_ROUND_S`, the megaflow limit is lowered, but not below `MIN_LIMIT`. It rises again
+after shorter rounds.
+"""
 UNUSED_ID_S = 60.0
-"""A recirculation or userdata id that no megaflow uses is kept for about this long. Its packets may be in flight, or paused."""
+"""A recirculation or userdata id that no megaflow uses is kept for about this long. Its packets may be in flight, or
+paused.
+"""
 SPARE_IDS = 10_000
 """If there are far more unused ids than this, only the newest are kept."""
 FEW_IDS = 100
@@ -55,8 +59,8 @@ def _advance(ofproto: Ofproto, now: float) -> None:
 def request(ofproto: Ofproto, now: float, *, pause_s: float = 0.0) -> int:
     """Ask for a new revalidator round. Counters are up to date once `Rounds.counted` has reached the returned number.
 
-    The round waits at least as long as the previous round took, so that requests cannot use more than half of the time of
-    ovs-vswitchd.
+    The round waits at least as long as the previous round took, so that requests cannot use more than half of the time
+    of ovs-vswitchd.
     """
     rounds = ofproto.rounds
     rounds.requested = rounds.number + 1
@@ -74,7 +78,10 @@ def refresh(ofproto: Ofproto, now: float) -> None:
 
 
 def refresh_if_cheap(ofproto: Ofproto, now: float) -> None:
-    """Like `refresh`, but only if there are few megaflows. Otherwise the counters keep their values from the last round."""
+    """Like `refresh`, but only if there are few megaflows.
+
+    Otherwise the counters keep their values from the last round.
+    """
     if has_few_megaflows(ofproto):
         refresh(ofproto, now)
 
@@ -97,7 +104,9 @@ def in_effect(ofproto: Ofproto, now: float) -> Iterator[Megaflow | None]:
     every = ofproto.changes.every
     is_counted = has_few_megaflows(ofproto)
     for megaflow in taken(list(every)):
-        is_omitted = megaflow not in every or megaflow.point.is_packet_out or (is_counted and is_expired(ofproto, megaflow, now))
+        is_omitted = (
+            megaflow not in every or megaflow.point.is_packet_out or (is_counted and is_expired(ofproto, megaflow, now))
+        )
         yield None if is_omitted else megaflow
 
 
@@ -150,7 +159,8 @@ def _end_round(ofproto: Ofproto, now: float) -> None:
 
 
 def _forget_ids(ofproto: Ofproto, now: float) -> Steps:
-    """Drop the recirculation and userdata ids that two searches in a row find unused, or the oldest unused ones if there are too many.
+    """Drop the recirculation and userdata ids that two searches in a row find unused, or the oldest unused ones if
+    there are too many.
 
     Megaflows that are created during this work may reuse any id, so they are tracked in `Rounds.new_megaflows`.
     """

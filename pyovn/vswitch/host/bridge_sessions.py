@@ -25,8 +25,8 @@ log = logging.getLogger("bridge")
 SNOOP = "snoop"
 """The suffix of a bridge's socket for `ovs-ofctl snoop`, and the pseudo-target under which its listener is stored."""
 WINDOW = 8192
-"""While a controller's socket has this many unread bytes, packet-ins wait in a queue of ovs-vswitchd, which unlike a socket buffer is
-fair between VMs.
+"""While a controller's socket has this many unread bytes, packet-ins wait in a queue of ovs-vswitchd, which unlike a
+socket buffer is fair between VMs.
 """
 POLL_S = 0.002
 """The interval at which a congested controller's unread bytes are checked again."""
@@ -62,7 +62,11 @@ class Sessions:
 
     def due(self) -> float:
         """When to check again whether controllers can take the waiting packet-ins."""
-        return self._process.loop.now() + POLL_S if any(session.packet_ins for session in self._switch.agent.sessions) else NEVER
+        return (
+            self._process.loop.now() + POLL_S
+            if any(session.packet_ins for session in self._switch.agent.sessions)
+            else NEVER
+        )
 
     def offer(self, bridge: str) -> None:
         self._listen(bridge, "", f"punix:{self._process.paths.rundir}/{bridge}.mgmt")
@@ -114,8 +118,8 @@ class Sessions:
         self._serve(bridge, Link(self._process.network, connection), stream, end)
 
     def _copy(self, bridge: str, data: bytes, *, of_controller: bool) -> None:
-        """Copy OpenFlow messages to `ovs-ofctl snoop`: the messages of the bridge's controllers or, if it has none, of its other
-        sessions.
+        """Copy OpenFlow messages to `ovs-ofctl snoop`: the messages of the bridge's controllers or, if it has none, of
+        its other sessions.
         """
         for snooper in self._snoopers.get(bridge, ()):
             if of_controller or all(name != bridge for name, _ in self._sessions):
@@ -157,12 +161,19 @@ class Sessions:
             return
         if not self._is_allowed(wanted.bridge, remote):
             start = f"{self._process.paths.rundir}/{f'{wanted.bridge}.' * is_passive(remote)}"
-            log.error("bridge %s: ignoring controller %s, whose real path does not begin with %s", wanted.bridge, wanted.target, start)
+            log.error(
+                "bridge %s: ignoring controller %s, whose real path does not begin with %s",
+                wanted.bridge,
+                wanted.target,
+                start,
+            )
             return
         if is_passive(remote):
             self._listen(wanted.bridge, wanted.target, remote)
             return
-        connection = Connection.dialling(remote, wanted.inactivity_probe_ms / 1000, self._switch.versions(wanted.bridge))
+        connection = Connection.dialling(
+            remote, wanted.inactivity_probe_ms / 1000, self._switch.versions(wanted.bridge)
+        )
         connection.read_runs()
         connection.tap = lambda data: self._copy(wanted.bridge, data, of_controller=True)
         link = self._process.link(connection)
@@ -171,8 +182,8 @@ class Sessions:
         self._sessions[wanted.bridge, wanted.target] = (link, connection, session)
 
     def _is_allowed(self, bridge: str, remote: str) -> bool:
-        """Whether a controller's Unix socket is under the run directory and, if the switch creates it, its path there begins with the
-        bridge's name. Otherwise a client of the database could use or replace any socket of the host.
+        """Whether a controller's Unix socket is under the run directory and, if the switch creates it, its path there
+        begins with the bridge's name. Otherwise a client of the database could use or replace any socket of the host.
         """
         scheme, _, file = remote.partition(":")
         if scheme not in ("unix", "punix") or "no-self-confinement" in self._process.options:

@@ -20,11 +20,13 @@ from pyovn.vswitch.host.userspace import UserspaceProvider
 log = logging.getLogger("bridge")
 
 
-def open_provider(wanted: UseDatapath, context: ProviderContext, present: Provider | None, end: Callable[[bool], None]) -> Provider:
+def open_provider(
+    wanted: UseDatapath, context: ProviderContext, present: Provider | None, end: Callable[[bool], None]
+) -> Provider:
     """Open the best provider that the settings and the host allow. Its description says why it was chosen.
 
-    If the best provider is `present`, it is returned unchanged. Otherwise `end(is_final)` is called to close `present`. The eBPF and
-    Python datapaths take over each other's devices and connections.
+    If the best provider is `present`, it is returned unchanged. Otherwise `end(is_final)` is called to close `present`.
+    The eBPF and Python datapaths take over each other's devices and connections.
     """
     module = _module(wanted, context, present)
     if not isinstance(module, str):
@@ -41,7 +43,9 @@ def open_provider(wanted: UseDatapath, context: ProviderContext, present: Provid
         end(isinstance(present, ModuleProvider))
         present, refusal = _open_own(context, refusal)
     assert isinstance(present, UserspaceProvider | EbpfProvider)
-    present.datapath.description = f"Python ({'; '.join(dict.fromkeys((module, refusal)))})" if refusal else f"eBPF ({module})"
+    present.datapath.description = (
+        f"Python ({'; '.join(dict.fromkeys((module, refusal)))})" if refusal else f"eBPF ({module})"
+    )
     return present
 
 
@@ -53,8 +57,9 @@ def has_leftovers(now: float) -> bool:
 
 
 def _open_own(context: ProviderContext, refusal: str) -> tuple[Provider, str]:
-    """Open the eBPF datapath or, if that is refused or fails, the Python datapath. Returns the provider, and the reason why eBPF is not
-    used.
+    """Open the eBPF datapath or, if that is refused or fails, the Python datapath.
+
+    Returns the provider, and the reason why eBPF is not used.
     """
     leftovers = Leftovers(context.loop.now())
     if not refusal:
@@ -66,7 +71,10 @@ def _open_own(context: ProviderContext, refusal: str) -> tuple[Provider, str]:
 
 
 def ebpf_refusal(error: Exception, release: list[int]) -> str:
-    """The reason why eBPF has failed. An older kernel is tried all the same, because distributions backport features."""
+    """The reason why eBPF has failed.
+
+    An older kernel is tried all the same, because distributions backport features.
+    """
     if release < [6, 1]:
         return f"eBPF needs Linux 6.1 or later, and this is {release[0]}.{release[1]} ({error})"
     return f"the kernel does not accept the eBPF programs ({error})"
@@ -99,7 +107,8 @@ def _against(wanted: UseDatapath, families: Families) -> str:
         return wanted.reason
     if ports:
         return "the module's datapath has the bridges of another switch"
-    # Stay with the eBPF or Python datapath, because the module would recreate the devices of internal ports and lose their addresses.
+    # Stay with the eBPF or Python datapath, because the module would recreate the devices of internal ports and lose
+    # their addresses.
     if any(map(netdev.read_link, (*UPCALL_TAP_NAMES, *wanted.bridges))):
         return "the host has run without the openvswitch module since it was booted"
     return ""

@@ -1,4 +1,7 @@
-"""Sends IPFIX and sFlow datagrams. The sockets stay open, because a collector associates an exporter's templates with its source port."""
+"""Sends IPFIX and sFlow datagrams.
+
+The sockets stay open, because a collector associates an exporter's templates with its source port.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +42,9 @@ class Collectors:
             (IPFIX_UNSENT if export.agent is None else SFLOW_UNSENT).count += 1
 
     def _address_of(self, agent: AgentAddress) -> str:
-        """The configured address, an address of the configured device, or else the source address for the first collector."""
+        """The configured address, an address of the configured device, or else the source address for the first
+        collector.
+        """
         with suppress(ValueError):
             return str(ip_address(agent.configured))
         if agent.configured:
@@ -47,7 +52,11 @@ class Collectors:
                 return _source_for(_ANY_IPV4_PEER if ":" in agent.collector else agent.collector, agent.configured)
             except OSError as error:
                 if agent != self._unknown_agent:
-                    log.warning("agent %s has no IPv4 address (%s); using the route to the collector", agent.configured, error.strerror)
+                    log.warning(
+                        "agent %s has no IPv4 address (%s); using the route to the collector",
+                        agent.configured,
+                        error.strerror,
+                    )
                 self._unknown_agent = agent
         return _source_for(agent.collector)
 
@@ -61,7 +70,10 @@ def _family_of(address: str) -> int:
 
 
 def _source_for(peer: str, device: str = "") -> str:
-    """The source address of packets to a peer. Connecting a UDP socket sends nothing and, unlike listing addresses, waits for no lock."""
+    """The source address of packets to a peer.
+
+    Connecting a UDP socket sends nothing and, unlike listing addresses, waits for no lock.
+    """
     with socket.socket(_family_of(peer), socket.SOCK_DGRAM) as sock:
         if device:
             sock.setsockopt(socket.SOL_SOCKET, socket.SO_BINDTODEVICE, os.fsencode(device))

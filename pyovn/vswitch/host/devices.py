@@ -1,6 +1,7 @@
 """Network devices of ports: TAP devices that ovs-vswitchd creates, and AF_PACKET sockets on existing devices.
 
-A TAP device that is not persistent exists as long as its file descriptor is open, even after `ip link set … netns` has moved it.
+A TAP device that is not persistent exists as long as its file descriptor is open, even after `ip link set … netns` has
+moved it.
 """
 
 from __future__ import annotations
@@ -20,7 +21,16 @@ from pyovn.packet import offload as offloads
 from pyovn.packet.offload import HEADER_SIZE, Offload
 from pyovn.runtime.linux.batch import NUMBER, shared, shared_sender
 from pyovn.runtime.linux.device_users import TYPE_AND_VLAN_ID
-from pyovn.runtime.linux.netdev import NetdevError, disable_lro, must_read_link, name_field, owner_of, refusal, socket_drops, tx_dropped
+from pyovn.runtime.linux.netdev import (
+    NetdevError,
+    disable_lro,
+    must_read_link,
+    name_field,
+    owner_of,
+    refusal,
+    socket_drops,
+    tx_dropped,
+)
 from pyovn.runtime.linux.socket_buffers import set_buffer_size
 from pyovn.runtime.linux.socket_filter import Program, attach_filter
 from pyovn.vswitch.effects import OffloadedFrame, Transmit, make_offloaded_frame
@@ -80,7 +90,10 @@ class Device(Protocol):
         """How many frames the kernel has dropped so far instead of queueing them for `read`."""
 
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
-        """Send a frame, possibly with offloads. Returns False if the kernel refused it. `priority` selects a queue; see `shaping`."""
+        """Send a frame, possibly with offloads.
+
+        Returns False if the kernel refused it. `priority` selects a queue; see `shaping`.
+        """
 
     def close(self) -> None:
         """Release the device's descriptors."""
@@ -93,7 +106,9 @@ class Tap:
         self.name = name
         self._fd = fd
         self._file = FileIO(fd, closefd=False)
-        """Used for reading because, unlike `os.read`, it returns None instead of raising an exception if no frame is waiting."""
+        """Used for reading because, unlike `os.read`, it returns None instead of raising an exception if no frame is
+        waiting.
+        """
         self._dropped = 0
 
     def fileno(self) -> int:
@@ -123,7 +138,10 @@ class Tap:
         self._dropped = tx_dropped(self.name)
 
     def write(self, frame: bytes, offload: Offload | None = None, priority: int = 0) -> bool:
-        """Send a frame. `priority` is ignored, because the frame is received by the device's owner without passing a queue."""
+        """Send a frame.
+
+        `priority` is ignored, because the frame is received by the device's owner without passing a queue.
+        """
         return _write(self._fd, frame, offload)
 
     def identity(self) -> tuple[str, str] | None:
@@ -147,7 +165,10 @@ class Tap:
 
 
 class PacketPort:
-    """An existing device, with an AF_PACKET socket in promiscuous mode. GSO frames and incomplete checksums are passed on unchanged."""
+    """An existing device, with an AF_PACKET socket in promiscuous mode.
+
+    GSO frames and incomplete checksums are passed on unchanged.
+    """
 
     def __init__(self, name: str, sock: socket.socket) -> None:
         self.name = name
@@ -161,7 +182,10 @@ class PacketPort:
 
     @property
     def is_bound(self) -> bool:
-        """Whether the device still exists under its name. The kernel unbinds the socket permanently when the device is deleted or moved."""
+        """Whether the device still exists under its name.
+
+        The kernel unbinds the socket permanently when the device is deleted or moved.
+        """
         return bool(self._sock.getsockname()[0] == self.name)
 
     def read(self) -> list[bytes | OffloadedFrame]:
@@ -197,8 +221,8 @@ class PacketPort:
         return _write((self._queue(priority) if priority else self._sock).fileno(), frame, offload)
 
     def split(self, mine: Program, others: Program) -> PacketPort:
-        """Open a second socket on the device with the socket filter `others`, and attach the filter `mine` to the existing socket.
-        Raises `OSError`.
+        """Open a second socket on the device with the socket filter `others`, and attach the filter `mine` to the
+        existing socket. Raises `OSError`.
         """
         sock = _bound_socket(self.name, 0)
         try:
@@ -246,7 +270,9 @@ def transmit(device: Device, frames: Sequence[Transmit]) -> list[Transmit]:
     count = len(frames)
     refused = []
     while at < count:
-        sent = device.write_many(frames[at : at + NUMBER]) if count - at >= FEW and isinstance(device, PacketPort) else 0
+        sent = (
+            device.write_many(frames[at : at + NUMBER]) if count - at >= FEW and isinstance(device, PacketPort) else 0
+        )
         if not sent:
             _, frame, offload, queue = frames[at]
             if not device.write(frame, offload, queue and priority_of(queue)):

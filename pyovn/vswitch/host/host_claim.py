@@ -1,6 +1,7 @@
 """Lets only one ovs-vswitchd at a time use a host's devices and sockets.
 
-The OVSDB lock is not enough: after a database restart, a second ovs-vswitchd can acquire it before the first notices the loss.
+The OVSDB lock is not enough: after a database restart, a second ovs-vswitchd can acquire it before the first notices
+the loss.
 """
 
 from __future__ import annotations
@@ -22,7 +23,10 @@ class HostClaim:
         self.is_held = False
 
     def take(self, database: str) -> bool:
-        """Try to lock the host for the ovs-vswitchd of this database. Returns False if another process holds the lock."""
+        """Try to lock the host for the ovs-vswitchd of this database.
+
+        Returns False if another process holds the lock.
+        """
         try:
             if self._descriptor is None:
                 self._descriptor = os.open(switch_lock_file(self._rundir, database), os.O_RDWR | os.O_CREAT, 0o600)

@@ -1,4 +1,7 @@
-"""The devices of ports for the eBPF and Python datapaths. Both use the same devices, so each can take over from the other."""
+"""The devices of ports for the eBPF and Python datapaths.
+
+Both use the same devices, so each can take over from the other.
+"""
 
 from __future__ import annotations
 
@@ -26,7 +29,9 @@ class HostDevice(NamedTuple):
 
 
 class HostDevices:
-    """The open devices by port name, and the nftables rules (`Barrier`) that keep their frames from the host's network stack."""
+    """The open devices by port name, and the nftables rules (`Barrier`) that keep their frames from the host's network
+    stack.
+    """
 
     def __init__(self, context: ProviderContext, follow: Callable[[str], None]) -> None:
         """The worker calls `follow` with a port's name when upper devices or tc filters of its device have changed."""
@@ -43,8 +48,8 @@ class HostDevices:
     async def add(self, name: str, kind: str, *, send_only: bool) -> HostDevice:
         """Open or create a device. Raises `NetdevError` if that fails.
 
-        An internal port is a veth pair, unless Open vSwitch's userspace datapath has left a TAP device. With `send_only`, the packet
-        socket receives nothing, but keeps its device in promiscuous mode.
+        An internal port is a veth pair, unless Open vSwitch's userspace datapath has left a TAP device. With
+        `send_only`, the packet socket receives nothing, but keeps its device in promiscuous mode.
         """
         try:
             device = self.open[name] = await in_worker(self._open, name, kind, send_only=send_only)
@@ -80,8 +85,8 @@ class HostDevices:
         await in_worker(self._close, name, self.open.pop(name, None), delete=delete)
 
     def _close(self, name: str, device: HostDevice | None, *, delete: bool) -> None:
-        # Remove the device's ingress filter. Otherwise the filter would stay on a renamed device, and the next device with this name
-        # could not get a filter.
+        # Remove the device's ingress filter. Otherwise the filter would stay on a renamed device, and the next device
+        # with this name could not get a filter.
         if delete or (device is not None and isinstance(device.io, PacketPort) and not device.io.is_bound):
             self.barrier.open_at(name if device is None else device.io.name)
         if device is not None:
@@ -102,7 +107,9 @@ class HostDevices:
         return link if io.is_bound else None
 
     async def _count_drops(self) -> None:
-        """Count the frames that TAP devices have dropped. Unlike that of a socket, their counter is read under the RTNL lock."""
+        """Count the frames that TAP devices have dropped. Unlike that of a socket, their counter is read under the RTNL
+        lock.
+        """
         taps = [io for io, _ in self.open.values() if isinstance(io, Tap)]
         if taps:
             await in_worker(_read_drops, taps)
@@ -123,8 +130,8 @@ class HostDevices:
     def release_stale_ports(self, *, has_upcall_tap: bool) -> None:
         """Delete the veth pairs that only a previous process used. For the worker.
 
-        This is done only by the ovs-vswitchd that holds the namespace's `Barrier` or its upcall TAP device (`has_upcall_tap`), so that a
-        second ovs-vswitchd does not delete the pairs of the first.
+        This is done only by the ovs-vswitchd that holds the namespace's `Barrier` or its upcall TAP device
+        (`has_upcall_tap`), so that a second ovs-vswitchd does not delete the pairs of the first.
         """
         if self.barrier.open_others() or has_upcall_tap:
             for name in set(self._internal.names()) - set(self.open):
@@ -145,7 +152,10 @@ def _read_drops(taps: list[Tap]) -> None:
 
 
 def _link_of_tap(tap: Tap, first: LinkState) -> LinkState | None:
-    """The state of a TAP device. If it was moved to another namespace, it is reported as down, although its frames still arrive."""
+    """The state of a TAP device.
+
+    If it was moved to another namespace, it is reported as down, although its frames still arrive.
+    """
     if (identity := tap.identity()) is None:
         return None
     name, mac = identity

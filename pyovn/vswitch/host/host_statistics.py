@@ -1,4 +1,6 @@
-"""Reads the host's CPU count, load and memory use for the column `Open_vSwitch.statistics` (ovs-vswitchd.conf.db(5))."""
+"""Reads the host's CPU count, load and memory use for the column `Open_vSwitch.statistics`
+(ovs-vswitchd.conf.db(5)).
+"""
 
 from __future__ import annotations
 
@@ -15,5 +17,7 @@ def host_statistics(meminfo: Path = Path("/proc/meminfo")) -> dict[str, str]:
     with suppress(OSError, KeyError):
         kb = {name.rstrip(":"): int(value) for name, value, *_ in map(str.split, meminfo.read_text().splitlines())}
         total, swap = kb["MemTotal"], kb["SwapTotal"]
-        statistics["memory"] = f"{total},{total - kb['MemFree']},{kb['Buffers'] + kb['Cached']},{swap},{swap - kb['SwapFree']}"
+        statistics["memory"] = (
+            f"{total},{total - kb['MemFree']},{kb['Buffers'] + kb['Cached']},{swap},{swap - kb['SwapFree']}"
+        )
     return statistics

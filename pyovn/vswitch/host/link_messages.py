@@ -86,7 +86,9 @@ class Crashed(NamedTuple):
 
 
 class Stray(NamedTuple):
-    """A packet that the link process leaves to the main loop, because it does not know its origin, or has no session for it."""
+    """A packet that the link process leaves to the main loop, because it does not know its origin, or has no session
+    for it.
+    """
 
     inlet: int
     origin: Hashable

@@ -1,6 +1,7 @@
 """The link process, which runs BFD and LACP for ovs-vswitchd. `link_worker.py` starts it, and explains the design.
 
-It needs no privileges, because it is given its sockets. It runs without `site`, so it can import only the standard library and pyovn.
+It needs no privileges, because it is given its sockets. It runs without `site`, so it can import only the standard
+library and pyovn.
 """
 
 from __future__ import annotations
@@ -67,7 +68,9 @@ def main(channel: int, parent_stat: int) -> None:
 
 
 class _Heard(NamedTuple):
-    """All frames that arrived before `until` are known, as soon as a report from `report_at` or later has been answered."""
+    """All frames that arrived before `until` are known, as soon as a report from `report_at` or later has been
+    answered.
+    """
 
     until: float
     report_at: float
@@ -123,7 +126,10 @@ class LinkProcess:
             self._channel.flush()
 
     def _rest(self, poll: select.poll) -> None:
-        """Ignore frames and timers for a moment, because a wakeup costs more than a packet. A message from ovs-vswitchd ends the rest."""
+        """Ignore frames and timers for a moment, because a wakeup costs more than a packet.
+
+        A message from ovs-vswitchd ends the rest.
+        """
         if (now := time.monotonic()) >= self._slack_until:
             self._slack_s = self._sessions.slack_s()
             self._slack_until = now + REPORT_INTERVAL_S
@@ -133,7 +139,10 @@ class LinkProcess:
             poll.poll(int(1000 * self._slack_s))
 
     def _is_switch_down(self, now: float) -> bool:
-        """Whether ovs-vswitchd is stopped, or has stalled for too long. The sessions then stand still, as they would inside it."""
+        """Whether ovs-vswitchd is stopped, or has stalled for too long.
+
+        The sessions then stand still, as they would inside it.
+        """
         if not self._is_answered and now >= self._reported_at + self._stall_limit_s:
             return True
         state = os.pread(self._parent_stat, 64, 0).rpartition(b")")[2][1:2]
@@ -181,7 +190,8 @@ class LinkProcess:
     def _follow_progress(self, now: float) -> None:
         """Let the timeouts take effect that no waiting frame can prevent any more.
 
-        The frames that the main loop has passed on may still be in the inlets. Those of unknown origins must also go there and back.
+        The frames that the main loop has passed on may still be in the inlets. Those of unknown origins must also go
+        there and back.
         """
         if self._heard is None and self._progress.passed_until > self._sessions.heard_until:
             self._drain_inlets(now)
@@ -223,15 +233,32 @@ class LinkProcess:
         sessions = self._sessions
         if not self._is_answered:
             return NEVER
-        has_news = sessions.changed_bfd or sessions.changed_lacp or sessions.has_overdue_timeouts or self._strays or self._unsent
+        has_news = (
+            sessions.changed_bfd
+            or sessions.changed_lacp
+            or sessions.has_overdue_timeouts
+            or self._strays
+            or self._unsent
+        )
         return 0.0 if has_news else self._reported_at + REPORT_INTERVAL_S
 
     def _report(self, now: float, *, is_complete: bool) -> None:
         sessions = self._sessions
         states: list[State] = [sessions.bfd[name] for name in (sessions.bfd if is_complete else sessions.changed_bfd)]
         states += [sessions.lacp[key] for key in (sessions.lacp if is_complete else sessions.changed_lacp)]
-        self._channel.send(Report(now, is_complete, states, sessions.transitions, dict(self._traffic), [*self._strays], [*self._unsent]))
-        for reported in (sessions.changed_bfd, sessions.changed_lacp, sessions.transitions, self._traffic, self._strays, self._unsent):
+        self._channel.send(
+            Report(
+                now, is_complete, states, sessions.transitions, dict(self._traffic), [*self._strays], [*self._unsent]
+            )
+        )
+        for reported in (
+            sessions.changed_bfd,
+            sessions.changed_lacp,
+            sessions.transitions,
+            self._traffic,
+            self._strays,
+            self._unsent,
+        ):
             reported.clear()
         self._reported_at = now
         self._is_answered = False

@@ -16,7 +16,10 @@ from pyovn.vswitch.tunnel.encap import header_of, outer_of
 
 
 class SentRoutes:
-    """The routes that one link process has. System devices and UDP tunnels get one; the main loop sends for all other ports."""
+    """The routes that one link process has.
+
+    System devices and UDP tunnels get one; the main loop sends for all other ports.
+    """
 
     def __init__(self, channel: ChildChannel) -> None:
         self._channel = channel

@@ -31,7 +31,9 @@ class Inlet:
         self.number = number
         self._format = kind
         self.sock = socket.socket(fileno=descriptor)
-        self._udp = UdpPort(self.sock, 6 if self.sock.family == socket.AF_INET6 else 4) if kind is Format.TUNNEL else None
+        self._udp = (
+            UdpPort(self.sock, 6 if self.sock.family == socket.AF_INET6 else 4) if kind is Format.TUNNEL else None
+        )
 
     def read(self, buffer: memoryview) -> Iterator[Stray]:
         """Read a batch of packets. The origin is None if only the main loop can interpret a packet."""
@@ -39,7 +41,9 @@ class Inlet:
             for datagram in self._udp.read():
                 payload = datagram.payload
                 length = _TUNNEL_HEADER + (4 * (payload[0] & 0x3F) if payload[2:4] == _BRIDGED_ETHERNET else 0)
-                origin = None if datagram.size else (self.number, datagram.source, datagram.destination, payload[:length])
+                origin = (
+                    None if datagram.size else (self.number, datagram.source, datagram.destination, payload[:length])
+                )
                 yield Stray(self.number, origin, payload[length:], datagram)
             return
         for _ in range(BATCH):
@@ -87,8 +91,8 @@ class Routes:
     def send(self, name: str, frame: bytes, *, is_heard: bool) -> bool:
         """Send a frame out of an interface that has a route. Returns False if the kernel refuses it.
 
-        If the peer hears a tunnel's frames, the kernel is told so. It would otherwise probe the next hop from time to time, and those
-        ARP packets may need the main loop.
+        If the peer hears a tunnel's frames, the kernel is told so. It would otherwise probe the next hop from time to
+        time, and those ARP packets may need the main loop.
         """
         route = self._routes[name]
         with suppress(OSError, UdpError):

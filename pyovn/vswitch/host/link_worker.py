@@ -1,12 +1,14 @@
-"""Moves BFD and LACP into a process of their own, the *link process*, so that a stall of the main loop does not end their sessions. A
-thread would not do, because compiled code holds the GIL.
+"""Moves BFD and LACP into a process of their own, the *link process*, so that a stall of the main loop does not end
+their sessions. A thread would not do, because compiled code holds the GIL.
 
-- The sessions run inside the `Switch` until the process is ready, and return there if it ends or hangs. The `Switch` keeps a copy.
-- The datapath lends the process the sockets on which the frames arrive (`Inlet`). The process passes the first packet of each origin to
-  the main loop, which names its port.
-- Some frames still arrive by the main loop, such as a miss. So a session times out only after the main loop has served the packets that
-  arrived before the deadline (`Intake.catch_up`). A stalled switch could not react earlier anyway.
-- The process stands still while ovs-vswitchd is stopped, or has not answered for `other_config:stall-limit`. The peers then time out.
+- The sessions run inside the `Switch` until the process is ready, and return there if it ends or hangs. The `Switch`
+  keeps a copy.
+- The datapath lends the process the sockets on which the frames arrive (`Inlet`). The process passes the first packet
+  of each origin to the main loop, which names its port.
+- Some frames still arrive by the main loop, such as a miss. So a session times out only after the main loop has served
+  the packets that arrived before the deadline (`Intake.catch_up`). A stalled switch could not react earlier anyway.
+- The process stands still while ovs-vswitchd is stopped, or has not answered for `other_config:stall-limit`. The peers
+  then time out.
 """
 
 from __future__ import annotations
@@ -33,7 +35,17 @@ from pyovn.runtime.process.child_channel import ChildChannel
 from pyovn.vswitch.config.link_protocols import send_frame
 from pyovn.vswitch.datapath.actions import SlowPath
 from pyovn.vswitch.datapath.upcalls import to_userspace
-from pyovn.vswitch.host.link_messages import CloseInlet, Crashed, Format, Identified, OpenInlet, Progress, Refresh, Report, Stray
+from pyovn.vswitch.host.link_messages import (
+    CloseInlet,
+    Crashed,
+    Format,
+    Identified,
+    OpenInlet,
+    Progress,
+    Refresh,
+    Report,
+    Stray,
+)
 from pyovn.vswitch.host.link_routes import SentRoutes
 from pyovn.vswitch.host.rx import Intake
 from pyovn.vswitch.model import liveness
@@ -50,7 +62,10 @@ REFRESH_LIMIT_S, EXIT_LIMIT_S = 0.2, 1.0
 """How long the main loop waits for current counters, and for the release of a UDP port."""
 MAX_BACKLOG = 4096
 """The number of waiting messages above which frames for the process are dropped."""
-_PROGRAM = "import sys; sys.path.append(sys.argv[1]); from pyovn.vswitch.host.link_process import main; main(*map(int, sys.argv[2:]))"
+_PROGRAM = (
+    "import sys; sys.path.append(sys.argv[1]); from pyovn.vswitch.host.link_process import main; "
+    "main(*map(int, sys.argv[2:]))"
+)
 
 
 class Inlet(NamedTuple):
@@ -61,7 +76,9 @@ class Inlet(NamedTuple):
     """Stops reading the frames in the main loop, and returns a new descriptor for them. May raise `OSError`."""
     take_back: Callable[[], None]
     serve: Callable[[Stray, float], str | None]
-    """Handles a packet in the main loop. Returns the port to which all packets of its origin belong, if there is one."""
+    """Handles a packet in the main loop. Returns the port to which all packets of its origin belong, if
+    there is one.
+    """
 
 
 @dataclass(slots=True, eq=False)
@@ -130,7 +147,11 @@ class LinkWorker:
             return None
         to_userspace(ofproto, action, empty_flow(), [stray.frame], now)
         ingress = ofproto.ingress_ports.get(action.port.name)
-        return action.port.name if action.protocol != "stp" and ingress is not None and ingress.port is action.port else None
+        return (
+            action.port.name
+            if action.protocol != "stp" and ingress is not None and ingress.port is action.port
+            else None
+        )
 
     def turn(self, now: float) -> None:
         if self._killed:
@@ -246,7 +267,11 @@ class LinkWorker:
         self._retry(f"(pid {child.process.pid}) {what}")
 
     def _retry(self, what: str) -> None:
-        log.warning("the process for BFD and LACP %s; they run in the main loop until the next attempt in %d s", what, self._retry_s)
+        log.warning(
+            "the process for BFD and LACP %s; they run in the main loop until the next attempt in %d s",
+            what,
+            self._retry_s,
+        )
         self._start_at, self._retry_s = self._loop.now() + self._retry_s, min(2 * self._retry_s, MAX_RETRY_S)
 
     # Messages

@@ -39,7 +39,18 @@ _GET_DRIVER = 0x03
 _UNKNOWN_SPEED = (0, 0xFFFF, 0xFFFFFFFF)
 _DUPLEX = {0: "half", 1: "full"}
 
-_RATES = ((10, 0), (10, 1), (100, 0), (100, 1), (1000, 0), (1000, 1), (10_000, 1), (40_000, 1), (100_000, 1), (1_000_000, 1))
+_RATES = (
+    (10, 0),
+    (10, 1),
+    (100, 0),
+    (100, 1),
+    (1000, 0),
+    (1000, 1),
+    (10_000, 1),
+    (40_000, 1),
+    (100_000, 1),
+    (1_000_000, 1),
+)
 """The speed in Mbit/s and the duplex mode that each of the first bits of OpenFlow's port features stands for."""
 _OTHER, _COPPER, _FIBER, _AUTO_NEG, _PAUSE, _PAUSE_ASYM = (1 << bit for bit in range(10, 16))
 _CONNECTORS = {0: _COPPER, 3: _FIBER}
@@ -50,15 +61,21 @@ _FEATURES = {
 """For each OpenFlow port feature, the corresponding bits of ethtool's link modes."""
 
 _COUNTERS = {
-    "rx_errors": 4, "tx_errors": 5, "rx_multicast_packets": 8, "collisions": 9, "rx_over_err": 11, "rx_crc_err": 12, "rx_frame_err": 13,
+    "rx_errors": 4,
+    "tx_errors": 5,
+    "rx_multicast_packets": 8,
+    "collisions": 9,
+    "rx_over_err": 11,
+    "rx_crc_err": 12,
+    "rx_frame_err": 13,
     "rx_missed_errors": 15,
-}  # fmt: skip
+}
 """The position in struct rtnl_link_stats64 of each statistic that ovs-vswitchd does not count itself."""
 
 
 INTERVAL_S, IN_A_ROUND, AT_ONCE = 5.0, 50, 10
-"""The polling of device status: the seconds between rounds, the number of known ports that a round queries again, and the number of
-queries in one call to the worker.
+"""The polling of device status: the seconds between rounds, the number of known ports that a round queries again, and
+the number of queries in one call to the worker.
 """
 
 
@@ -90,7 +107,11 @@ class Survey:
                 statistics = await in_worker(host_statistics)
                 self._switch.receive(None, HostExamined(statistics), self._now())
         ports = self._switch.ofproto.ingress_ports
-        queries = {ports[name]: query for name in self._left[-AT_ONCE:] if name in ports and (query := self._query(ports[name].port))}
+        queries = {
+            ports[name]: query
+            for name in self._left[-AT_ONCE:]
+            if name in ports and (query := self._query(ports[name].port))
+        }
         del self._left[-AT_ONCE:]
         self._polling.request(0.0 if self._left else self._round_at)
         answers = await in_worker(lambda: [query() for query in queries.values()])
@@ -127,8 +148,9 @@ class Examiner:
         self._netlink = Netlink()
 
     def device(self, name: str, kind: Kind, datapath: str = "") -> Examined | None:
-        """Information about a device; None if it does not exist. `datapath` names the master device that all ports are expected to
-        have, if any.
+        """Information about a device; None if it does not exist.
+
+        `datapath` names the master device that all ports are expected to have, if any.
         """
         try:
             attrs = read_attributes(self._netlink, name)
@@ -137,7 +159,11 @@ class Examiner:
             return None
         STATISTICS_READ.count += 1
         counted = attrs.get(IFLA_STATS64, b"")
-        counters = {key: struct.unpack_from("=Q", counted, 8 * at)[0] for key, at in _COUNTERS.items() if len(counted) >= 8 * at + 8}
+        counters = {
+            key: struct.unpack_from("=Q", counted, 8 * at)[0]
+            for key, at in _COUNTERS.items()
+            if len(counted) >= 8 * at + 8
+        }
         speed, duplex, modes = _link(name)
         error = f"network device {name} is part of {owner}, too" if owner not in ("", datapath) else ""
         return Examined(_driver(name), speed, duplex, counters, error, modes)
@@ -176,13 +202,19 @@ def _link(name: str) -> tuple[int | None, str | None, LinkModes]:
     answer = _ethtool(name, _GET_SETTINGS, 44)
     if not answer:
         return None, None, LinkModes()
-    supported, advertised, low, duplex, connector, negotiates, high, peer = struct.unpack_from("=4xIIHBB2xB9xH2xI", answer)
+    supported, advertised, low, duplex, connector, negotiates, high, peer = struct.unpack_from(
+        "=4xIIHBB2xB9xH2xI", answer
+    )
     mbps = 0 if (high << 16 | low) in _UNKNOWN_SPEED else high << 16 | low
     current = 1 << _RATES.index((mbps, duplex)) if (mbps, duplex) in _RATES else _OTHER * bool(mbps)
     current |= _CONNECTORS.get(connector, 0) | _AUTO_NEG * bool(negotiates)
     fastest = max((rate for bit, (rate, _) in enumerate(_RATES) if _features(supported) >> bit & 1), default=0)
     speeds = (min(1000 * each, 0xFFFFFFFF) for each in (mbps, fastest and max(fastest, mbps)))
-    return mbps * 1_000_000 or None, _DUPLEX.get(duplex), LinkModes(current, *map(_features, (advertised, supported, peer)), *speeds)
+    return (
+        mbps * 1_000_000 or None,
+        _DUPLEX.get(duplex),
+        LinkModes(current, *map(_features, (advertised, supported, peer)), *speeds),
+    )
 
 
 def _features(modes: int) -> int:

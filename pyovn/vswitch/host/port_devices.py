@@ -1,4 +1,6 @@
-"""Opens, changes and monitors the devices of ports, in jobs of the worker, and reports the results to the `Switch` as events."""
+"""Opens, changes and monitors the devices of ports, in jobs of the worker, and reports the results to the `Switch` as
+events.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +44,9 @@ ALL_PORTS_CHECKED = counter("ofproto_reinit_ports")
 log = logging.getLogger("bridge")
 
 AT_ONCE = 32
-"""The number of devices that are opened, shaped or checked in one batch. The results of a batch are processed in one iteration."""
+"""The number of devices that are opened, shaped or checked in one batch. The results of a batch are processed in one
+iteration.
+"""
 
 Request: TypeAlias = OpenDevice | SetDevice | ShapeDevice | CloseDevice
 
@@ -106,13 +110,20 @@ class PortDevices:
                 self._worker.submit(partial(self._close, name))
 
     def end_group(self) -> None:
-        """Allow a batch to end here. The members of a bond are requested in one group, and must join their bridge together."""
+        """Allow a batch to end here.
+
+        The members of a bond are requested in one group, and must join their bridge together.
+        """
         if len(self._batch) >= AT_ONCE:
             self._batch = {}
 
     def _add_to_batch(self, request: OpenDevice | ShapeDevice, carry: Callable[[list[Any]], Job]) -> None:
         is_last = bool(self._batch) and self._worker.changes[-1] is self._batch_change
-        if not is_last or request.interface in self._batch or type(next(iter(self._batch.values()))) is not type(request):
+        if (
+            not is_last
+            or request.interface in self._batch
+            or type(next(iter(self._batch.values()))) is not type(request)
+        ):
             self._batch = {}
             self._batch_change = partial(self._carry_batch, self._batch, carry)
             self._worker.submit(self._batch_change)
@@ -132,8 +143,8 @@ class PortDevices:
         self._worker.submit(partial(self._lose_if_open, name, self.open.get(name), reason))
 
     async def move_to(self, provider: Provider) -> None:
-        """Open the devices in a new provider. A move to or from the kernel module recreates an internal device, without its IP
-        addresses.
+        """Open the devices in a new provider. A move to or from the kernel module recreates an internal device, without
+        its IP addresses.
         """
         devices, self.open, self.provider = self.open, {}, provider
         for name, device in devices.items():
@@ -149,7 +160,10 @@ class PortDevices:
         self._survey.close()
 
     def _tell(self, name: str, event: object) -> None:
-        """Pass an event about a device to the `Switch`, unless that has closed the device. A new port may have its name by now."""
+        """Pass an event about a device to the `Switch`, unless that has closed the device.
+
+        A new port may have its name by now.
+        """
         if name not in self._closing:
             self._switch.receive(name, event, self._now())
 
@@ -181,7 +195,10 @@ class PortDevices:
             self._tell(name, DeviceSet(refused))
 
     def _fail(self, name: str, reason: str) -> None:
-        """Report to the `Switch` that a device cannot be opened. Repeated failures with the same reason are logged only once."""
+        """Report to the `Switch` that a device cannot be opened.
+
+        Repeated failures with the same reason are logged only once.
+        """
         if self._refusals.get(name) != reason:
             log.warning("could not open network device %s (%s)", name, reason)
         self._refusals[name] = reason
@@ -252,7 +269,9 @@ class PortDevices:
             await self._lose(name, reason)
 
     async def _lose(self, name: str, reason: str) -> None:
-        """Handle the disappearance of a device, and schedule a retry, because a device with its name may exist again."""
+        """Handle the disappearance of a device, and schedule a retry, because a device with its name may
+        exist again.
+        """
         self._refusals.pop(name, None)
         self._fail(name, reason)
         await self._release(name, delete=False)
@@ -266,17 +285,22 @@ class PortDevices:
     async def _links_changed(self, failed: Collection[str] = ()) -> None:
         """Check the changed devices, and retry the ports whose device is not open.
 
-        An attempt to open a device changes it, for example to promiscuous mode and back. So right after failed attempts for the
-        ports in `failed`, only changes to another port's device cause a retry. Otherwise each failure would cause the next, without end.
+        An attempt to open a device changes it, for example to promiscuous mode and back. So right after failed attempts
+        for the ports in `failed`, only changes to another port's device cause a retry. Otherwise each failure would
+        cause the next, without end.
         """
         messages = self._watch.news()
         if messages == [] or self.provider is None:
             return
         ALL_PORTS_CHECKED.count += messages is None
-        # Use names and ifindexes only to select the ports to check. Both can be reused, so the provider decides whether a device is
-        # still the same.
+        # Use names and ifindexes only to select the ports to check. Both can be reused, so the provider decides whether
+        # a device is still the same.
         keys = {key for reply in messages or () for key in netdev.index_and_name(reply.body)}
-        names = [name for name, device in self.open.items() if messages is None or keys & {name, device.queued, device.link.ifindex}]
+        names = [
+            name
+            for name, device in self.open.items()
+            if messages is None or keys & {name, device.queued, device.link.ifindex}
+        ]
         for at in range(0, len(names), AT_ONCE):
             await self._check(names[at : at + AT_ONCE])
         if not failed or messages is None or not self._refusals.keys().isdisjoint(keys.difference(failed)):
@@ -297,7 +321,9 @@ class PortDevices:
         await together(map(self._examine, changed))
 
     async def _link(self, name: str) -> LinkState | None:
-        """The state of an open device, or None if it is gone. If it cannot be read, it keeps its last state until a later attempt."""
+        """The state of an open device, or None if it is gone. If it cannot be read, it keeps its last state until a
+        later attempt.
+        """
         assert self.provider is not None
         device = self.open[name]
         try:
@@ -316,7 +342,9 @@ class PortDevices:
 
     async def _examine(self, name: str) -> None:
         assert self.provider is not None
-        if (examined := await self._survey.examine(name, Kind(self.open[name].kind), self.provider.datapath)) is not None:
+        if (
+            examined := await self._survey.examine(name, Kind(self.open[name].kind), self.provider.datapath)
+        ) is not None:
             self._tell(name, examined)
 
 
@@ -353,8 +381,9 @@ def _sets_link(effect: object) -> bool:
 
 
 def _missing(state: LinkState, wanted: OpenDevice) -> SetDevice:
-    """The requested settings that a device does not have yet. Settings that already hold are omitted, because a device in another
-    namespace cannot be changed.
+    """The requested settings that a device does not have yet.
+
+    Settings that already hold are omitted, because a device in another namespace cannot be changed.
     """
     mac = wanted.mac if wanted.mac != mac_number(state.mac) else 0
     return SetDevice(wanted.interface, mac, wanted.mtu if wanted.mtu != state.mtu else 0)

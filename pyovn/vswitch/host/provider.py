@@ -1,4 +1,7 @@
-"""The interface between `SwitchTask` and a datapath provider. The `Switch` itself uses only the provider's `Datapath`."""
+"""The interface between `SwitchTask` and a datapath provider.
+
+The `Switch` itself uses only the provider's `Datapath`.
+"""
 
 from __future__ import annotations
 
@@ -22,11 +25,15 @@ class ProviderContext(NamedTuple):
     loop: Loop
     switch: Switch
     intake: Intake
-    """The scheduler that reads the provider's devices and sockets fairly, and passes their frames or upcalls to the `Switch`."""
+    """The scheduler that reads the provider's devices and sockets fairly, and passes their frames or upcalls to the
+    `Switch`.
+    """
     lose: Callable[[str, str], None]
     """Call this with a port's name and the reason when its device has disappeared."""
     renew: Callable[[], None]
-    """Call this when the datapath was damaged externally. The provider is then closed, and a new one takes over its kernel state."""
+    """Call this when the datapath was damaged externally. The provider is then closed, and a new one takes over its
+    kernel state.
+    """
     links: LinkWorker
     """Offer this the sockets on which frames of BFD and LACP arrive."""
     worker: Worker
@@ -42,7 +49,8 @@ def tunnel_name(ofproto: Ofproto, remote: int) -> str | None:
 class Provider(Protocol):
     """The devices and descriptors of a datapath.
 
-    The coroutines are parts of the worker's jobs. Only the constructor and `close` may block, since no upcalls can be handled then anyway.
+    The coroutines are parts of the worker's jobs. Only the constructor and `close` may block, since no upcalls can be
+    handled then anyway.
     """
 
     @property
@@ -56,19 +64,21 @@ class Provider(Protocol):
         """
 
     async def close_device(self, name: str, *, delete: bool) -> None:
-        """Stop using a device. With `delete`, the device is detached, or deleted if ovs-vswitchd created it. Without, another process
-        may take it over.
+        """Stop using a device. With `delete`, the device is detached, or deleted if ovs-vswitchd created it. Without,
+        another process may take it over.
         """
 
     async def link(self, name: str) -> LinkState | None:
         """The link state of the device that was opened for a port.
 
-        None if the device was deleted, renamed or moved, even if another device now has its name and ifindex. An internal port or a
-        TAP device remains a port when it moves to another network namespace.
+        None if the device was deleted, renamed or moved, even if another device now has its name and ifindex. An
+        internal port or a TAP device remains a port when it moves to another network namespace.
         """
 
     async def open_tunnels(self) -> None:
-        """Prepare a new provider for the tunnels that the switch already has, so that none raises `PortPending` when it moves here."""
+        """Prepare a new provider for the tunnels that the switch already has, so that none raises `PortPending` when it
+        moves here.
+        """
 
     def carry_out(self, effects: list[Effect]) -> list[Effect]:
         """Send the waiting packets, and carry out the provider's own effects; returns the other effects."""

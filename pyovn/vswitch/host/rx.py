@@ -1,12 +1,15 @@
-"""The scheduler of the slow path: reads packets from devices, tunnels and the kernel's datapaths, and passes them to `Switch`.
+"""The scheduler of the slow path: reads packets from devices, tunnels and the kernel's datapaths, and passes them to
+`Switch`.
 
 - BFD, LACP and the spanning trees have a separate queue, which is served first in each round.
 - While OpenFlow sessions, the configuration or the revalidator have work, packets get half of the time.
-- Ports share that time by fair queueing: among the ports with waiting packets, the one that has used the least time is served next. So a
-  scan or a flood gets all idle time, but no more than any other busy port.
-- The upcalls of one port are served round-robin by destination, which separates the VMs behind a physical NIC or a tunnel.
-- A socket of the Python datapath has room for a burst of bulk TCP, and so for thousands of short frames. If these are expensive,
-  ovs-vswitchd would lag by many seconds, even long after a flood. So the scheduler drops a backlog that has waited too long.
+- Ports share that time by fair queueing: among the ports with waiting packets, the one that has used the least time is
+  served next. So a scan or a flood gets all idle time, but no more than any other busy port.
+- The upcalls of one port are served round-robin by destination, which separates the VMs behind a physical NIC or a
+  tunnel.
+- A socket of the Python datapath has room for a burst of bulk TCP, and so for thousands of short frames. If these are
+  expensive, ovs-vswitchd would lag by many seconds, even long after a flood. So the scheduler drops a backlog that has
+  waited too long.
 """
 
 from __future__ import annotations
@@ -32,28 +35,36 @@ from pyovn.vswitch.switch import Switch
 BATCHES = counter("netdev_received")
 
 STAY_S = 0.01
-"""Under continuous traffic, other event loop tasks run only at this interval, because an iteration costs as much as several packets."""
+"""Under continuous traffic, other event loop tasks run only at this interval, because an iteration costs as much as
+several packets.
+"""
 SLICE_S, BULK_SLICE_S = 0.001, 0.004
-"""The time slices for a port's upcalls and for a source's frames. The latter is longer, because bulk TCP is cheaper in bursts."""
+"""The time slices for a port's upcalls and for a source's frames. The latter is longer, because bulk TCP is cheaper in
+bursts.
+"""
 
 MANY = 8
 """A batch of at least this many frames may be a burst of one connection, so batch forwarding is tried."""
 COUNT_S = 1.0
 """The interval at which the kernel's drop counters are read."""
 HOLD_S = 0.25
-"""How long an upcall still counts as waiting after the slow path had to drop its packet. The kernel then drops the following upcalls
-itself, which is cheaper.
+"""How long an upcall still counts as waiting after the slow path had to drop its packet. The kernel then drops the
+following upcalls itself, which is cheaper.
 """
 LATE_S, MAX_LATE = 0.5, 512
-"""A packet is late after waiting `LATE_S` in its socket. `MAX_LATE` late packets in a row are still served, so that a brief stall of the
-daemon loses little.
+"""A packet is late after waiting `LATE_S` in its socket. `MAX_LATE` late packets in a row are still served, so that a
+brief stall of the daemon loses little.
 """
 MAX_LATE_S = 0.75
-"""Late packets in a row are served for at most this long, because `MAX_LATE` expensive packets can take many seconds."""
+"""Late packets in a row are served for at most this long, because `MAX_LATE` expensive packets can take
+many seconds.
+"""
 TIDY_S = 5.0
 """The interval at which empty upcall queues are freed, such as those of deleted ports."""
 MAX_CATCH_UP_READS = 32
-"""`Intake.catch_up` waits for at most this many batches of one descriptor, because a flooded one may never become empty."""
+"""`Intake.catch_up` waits for at most this many batches of one descriptor, because a flooded one may never become
+empty.
+"""
 URGENT = -1
 """The pseudo port number of the queue for BFD, LACP and the spanning trees."""
 
@@ -101,7 +112,10 @@ _SERVED = attrgetter("served_s")
 
 
 class Intake:
-    """Reads all packet sources and serves them fairly. `carry_out` is called to send the resulting output of the `Switch`."""
+    """Reads all packet sources and serves them fairly.
+
+    `carry_out` is called to send the resulting output of the `Switch`.
+    """
 
     def __init__(self, loop: Loop, switch: Switch, carry_out: Callable[[], object]) -> None:
         self._loop = loop
@@ -114,9 +128,13 @@ class Intake:
         """The upcall queue of each datapath port, with its packets."""
         self._waiting: set[Queue] = set()
         self._min_served_s = 0.0
-        """The lowest `served_s` of the last round. A queue that was empty continues from this value, so it cannot save up time."""
+        """The lowest `served_s` of the last round. A queue that was empty continues from this value, so it cannot save
+        up time.
+        """
         self._credit_s = STAY_S
-        """The time left for packets before the other work of the `Switch` runs; negative if packets have used more than their half."""
+        """The time left for packets before the other work of the `Switch` runs; negative if packets have used more than
+        their half.
+        """
         self._is_contested = False
         """Whether the `Switch` had work other than packets when the last call of `turn` ended."""
         self._is_readable = False
@@ -174,7 +192,10 @@ class Intake:
         self._held.append((self._loop.now() + HOLD_S, release))
 
     def drop_waiting(self, port: int | None = None) -> None:
-        """Drop the queued upcalls of a port. Without a port, drop all upcalls, and the callbacks that wait in `hold`."""
+        """Drop the queued upcalls of a port.
+
+        Without a port, drop all upcalls, and the callbacks that wait in `hold`.
+        """
         if port is None:
             self._held.clear()
         for number in list(self._upcalls) if port is None else self._upcalls.keys() & {port}:
@@ -202,28 +223,38 @@ class Intake:
             self._epoll.unregister(descriptor)
 
     def catch_up(self) -> Steps:
-        """Wait until the packets that have arrived by now are served. Packets that arrive later do not prolong the wait without bound.
+        """Wait until the packets that have arrived by now are served. Packets that arrive later do not prolong the wait
+        without bound.
 
-        This serves nothing itself: the caller takes one step in each iteration of the event loop. Only one wait can be in progress.
+        This serves nothing itself: the caller takes one step in each iteration of the event loop. Only one wait can be
+        in progress.
         """
         yield from self._await_arrived(only_urgent=False)
         # After its miss, a frame of BFD or LACP may come up from the kernel once more.
         yield from self._await_arrived(only_urgent=True)
 
     def _await_arrived(self, *, only_urgent: bool) -> Steps:
-        """Follow the present packets through their stages: the kernel, the queues of sources, and the queues of upcalls."""
+        """Follow the present packets through their stages: the kernel, the queues of sources, and the queues of
+        upcalls.
+        """
         readable = self._epoll.poll(0, len(self._readers) + 1)
         self._reads_left = {descriptor: MAX_CATCH_UP_READS for descriptor, _ in readable}
         while self._reads_left:
             yield None
             # A descriptor can also become empty without a read here, for example when its device goes away.
             still_readable = dict(self._epoll.poll(0, len(self._readers) + 1))
-            self._reads_left = {descriptor: left for descriptor, left in self._reads_left.items() if descriptor in still_readable}
+            self._reads_left = {
+                descriptor: left for descriptor, left in self._reads_left.items() if descriptor in still_readable
+            }
         # Each read of a source makes a new deque, so these only shrink.
         batches = [queue.packets for queue in self._awaited_queues(only_urgent) if isinstance(queue.packets, deque)]
         while any(batches):
             yield None
-        arrived = [(queue, list(queue.packets)) for queue in self._awaited_queues(only_urgent) if isinstance(queue.packets, RoundRobin)]
+        arrived = [
+            (queue, list(queue.packets))
+            for queue in self._awaited_queues(only_urgent)
+            if isinstance(queue.packets, RoundRobin)
+        ]
         for queue, upcalls in arrived:
             identities = set(map(id, upcalls))
             while not identities.isdisjoint(map(id, queue.packets)):
@@ -269,7 +300,10 @@ class Intake:
             self._upcalls = {port: entry for port, entry in self._upcalls.items() if entry[1]}
 
     def serve_without_tasks(self, due: Callable[[], float]) -> None:
-        """Let packets be served without a turn of the loop's tasks. `due` gives the time at which those must run after the packets."""
+        """Let packets be served without a turn of the loop's tasks.
+
+        `due` gives the time at which those must run after the packets.
+        """
 
         def serve(now: float) -> float:
             packet_ins = self._switch.packet_ins
@@ -289,7 +323,9 @@ class Intake:
         self._is_readable = True
 
     def _take_turn(self) -> None:
-        """Serve packets. If the `Switch` has other work, packets get only as much time as that work has used since packets were last
+        """Serve packets.
+
+        If the `Switch` has other work, packets get only as much time as that work has used since packets were last
         served.
         """
         began = self._loop.now()
@@ -301,8 +337,8 @@ class Intake:
         self._credit_s = max(self._credit_s - (self._left_at - began), -STAY_S)
 
     def _serve_until(self, now: float, end: float) -> None:
-        """Read and serve packets until time `end`: as long as some are waiting, or while traffic is continuous and the event loop has
-        no other work.
+        """Read and serve packets until time `end`: as long as some are waiting, or while traffic is continuous and the
+        event loop has no other work.
         """
         switch = self._switch
         packet_ins = switch.packet_ins
@@ -365,7 +401,10 @@ class Intake:
         return packets
 
     def _serve_round(self, *, only_urgent: bool) -> float:
-        """Serve the urgent queues, and then for about one slice the queues that have used the least time. Returns the current time."""
+        """Serve the urgent queues, and then for about one slice the queues that have used the least time.
+
+        Returns the current time.
+        """
         now = self._loop.now()
         queues = sorted(self._waiting, key=_SERVED)
         end = now + BULK_SLICE_S

@@ -1,6 +1,7 @@
 """Queues of network devices by Linux's HTB (tc-htb(8)), configured as `Port.qos` says.
 
-Queue N is class 1:N+1 (hexadecimal), below class 1:fffe, which has the device's rate. A packet's priority selects its class.
+Queue N is class 1:N+1 (hexadecimal), below class 1:fffe, which has the device's rate. A packet's priority selects its
+class.
 """
 
 from __future__ import annotations
@@ -110,7 +111,9 @@ def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:
         return
     if root is None:
         # Interface version 3, divisor 10 for quanta, default class 1.
-        options = attribute(_KIND, b"htb\0") + attribute(_OPTIONS, attribute(_GLOBAL, Struct("=IIIII").pack(3, 10, 1, 0, 0)))
+        options = attribute(_KIND, b"htb\0") + attribute(
+            _OPTIONS, attribute(_GLOBAL, Struct("=IIIII").pack(3, 10, 1, 0, 0))
+        )
         kernel.request(_NEW_QDISC, _HEADER.pack(0, link.ifindex, _HANDLE, _ROOT, 0) + options, CREATE | EXCLUSIVE)
     max_rate = qos.max_rate // 8 or _speed(link.name) // 8
     _set_class(kernel, link.ifindex, _TOP, _HANDLE, Class(max_rate, max_rate, mtu))
@@ -122,7 +125,10 @@ def _shape(kernel: Netlink, link: LinkState, qos: Qos | None, mtu: int) -> None:
 
 
 def remove_policer(name: str) -> None:
-    """Remove the tc filter by which Open vSwitch applies `ingress_policing_rate`, since pyovn uses meters instead. Other filters stay."""
+    """Remove the tc filter by which Open vSwitch applies `ingress_policing_rate`, since pyovn uses meters instead.
+
+    Other filters stay.
+    """
     if (link := read_link(name)) is None:
         return
     with suppress(OSError), closing(Netlink()) as kernel:
@@ -140,7 +146,10 @@ def _is_policer(message: bytes) -> bool:
 
 
 def class_of(queue: Queue, link_rate: int, mtu: int) -> Class:
-    """The class for a queue on a device with `link_rate` bytes per second. A queue with rate 0 can still send a packet now and then."""
+    """The class for a queue on a device with `link_rate` bytes per second.
+
+    A queue with rate 0 can still send a packet now and then.
+    """
     min_rate = min(max(queue.min_rate // 8, mtu), link_rate)
     max_rate = min(max(queue.max_rate // 8 or link_rate, min_rate), link_rate)
     return Class(min_rate, max_rate, max(queue.burst // 8, mtu + _MTU_MARGIN), queue.priority)
@@ -151,7 +160,9 @@ def _root_of(kernel: Netlink, device: int) -> tuple[str, int] | None:
     for reply in kernel.request(_GET_QDISC, _HEADER.pack(0, device, 0, _ROOT, 0), ECHO):
         handle = _HEADER.unpack_from(reply.body)[2]
         if handle:
-            return dict(attributes(reply.body[_HEADER.size :])).get(_KIND, b"").rstrip(b"\0").decode("ascii", "replace"), handle
+            return dict(attributes(reply.body[_HEADER.size :])).get(_KIND, b"").rstrip(b"\0").decode(
+                "ascii", "replace"
+            ), handle
     return None
 
 
@@ -193,8 +204,9 @@ def _classes(kernel: Netlink, device: int) -> Iterator[tuple[int, dict[int, byte
 
 
 def queues_of(name: str) -> tuple[int, dict[int, tuple[Class, Usage]]] | None:
-    """The total rate of a device's queues in bytes per second, and each queue by number. None if ovs-vswitchd has not configured queues
-    on the device.
+    """The total rate of a device's queues in bytes per second, and each queue by number.
+
+    None if ovs-vswitchd has not configured queues on the device.
     """
     link = read_link(name)
     if link is None:
@@ -222,4 +234,6 @@ def _read_class(attrs: dict[int, bytes]) -> tuple[Class, Usage]:
     )
     sent, packets = _WORDS.unpack_from(counters.get(_BASIC, bytes(16)))
     _, _, drops = Struct("=III").unpack_from(counters.get(_QUEUE, bytes(20)))
-    return Class(min_rate, max_rate, round(buffer * TICK_NS * min_rate / 1_000_000_000), priority), Usage(packets, sent, drops)
+    return Class(min_rate, max_rate, round(buffer * TICK_NS * min_rate / 1_000_000_000), priority), Usage(
+        packets, sent, drops
+    )

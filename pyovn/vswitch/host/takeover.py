@@ -1,9 +1,10 @@
 """Decides how long the datapath flows of a previous process stay.
 
-Inherited flows keep forwarding packets while the bridges wait for their controllers. But they are not revalidated, so they must be
-deleted as soon as the OpenFlow tables are filled again. `flow-restore-wait` signals that moment. Without it, the wait ends when the
-first bridge gets a flow in table 0, since some bridges may never get any. Standalone bridges do not count. Then replacement megaflows
-are translated (`vswitch/datapath/inheritance.py`) for a limited time, during which barriers wait.
+Inherited flows keep forwarding packets while the bridges wait for their controllers. But they are not revalidated, so
+they must be deleted as soon as the OpenFlow tables are filled again. `flow-restore-wait` signals that moment. Without
+it, the wait ends when the first bridge gets a flow in table 0, since some bridges may never get any. Standalone bridges
+do not count. Then replacement megaflows are translated (`vswitch/datapath/inheritance.py`) for a limited time, during
+which barriers wait.
 """
 
 from __future__ import annotations
@@ -39,11 +40,16 @@ class Takeover:
         self._is_configured = True
 
     def is_renewing(self) -> bool:
-        """Whether the wait for OpenFlow flows is over, but the previous process's datapath flows have not been deleted yet."""
+        """Whether the wait for OpenFlow flows is over, but the previous process's datapath flows have not been deleted
+        yet.
+        """
         return self._flows is not None and (self._steps is not None or self._has_waited(self._now))
 
     def turn(self, now: float) -> bool:
-        """Translate some replacement megaflows if the wait is over. Returns True once, when the inherited flows must be deleted."""
+        """Translate some replacement megaflows if the wait is over.
+
+        Returns True once, when the inherited flows must be deleted.
+        """
         self._now = now
         if self._flows is None or not self.is_renewing():
             return False
@@ -62,5 +68,9 @@ class Takeover:
     def _has_waited(self, now: float) -> bool:
         if self._ofproto.has_awaited_flows:
             return not self._ofproto.awaits_flows
-        filled = [bridge.is_alone or has_rules(bridge) for bridge in self._ofproto.bridges.values() if not bridge.has_default_flow]
+        filled = [
+            bridge.is_alone or has_rules(bridge)
+            for bridge in self._ofproto.bridges.values()
+            if not bridge.has_default_flow
+        ]
         return now >= self._until or any(filled) or (self._is_configured and not filled)

@@ -1,5 +1,5 @@
-"""Carries out the effects (I/O requests) of a `Switch`: moves frames and datagrams, maintains OpenFlow sessions, and queues
-the changes to devices for the worker.
+"""Carries out the effects (I/O requests) of a `Switch`: moves frames and datagrams, maintains OpenFlow sessions, and
+queues the changes to devices for the worker.
 """
 
 from __future__ import annotations
@@ -68,7 +68,14 @@ class SwitchTask:
         self._links = LinkWorker(self.worker, switch, self._intake, is_enabled=is_real)
         self._devices = PortDevices(switch, self.worker)
         self._around = ProviderContext(
-            process.loop, switch, self._intake, self._devices.lose, self._ask_to_renew, self._links, self.worker, process.paths.rundir
+            process.loop,
+            switch,
+            self._intake,
+            self._devices.lose,
+            self._ask_to_renew,
+            self._links,
+            self.worker,
+            process.paths.rundir,
         )
         self._provider: Provider | None = None
         self._chosen = UseDatapath("")
@@ -94,7 +101,9 @@ class SwitchTask:
     def turn(self, now: float) -> bool:
         store = self.switch.store
         if self._dummies is None and not self.switch.leads:
-            self.switch.may_lead = not (store.synced and store.has_lock) or self._claim.take("".join(store.rows(OpenvSwitch)))
+            self.switch.may_lead = not (store.synced and store.has_lock) or self._claim.take(
+                "".join(store.rows(OpenvSwitch))
+            )
         self._intake.turn(now)
         self.switch.tick(now)
         self._links.turn(now)
@@ -116,10 +125,20 @@ class SwitchTask:
         if not self.switch.may_lead:
             return min(self._now() + RETRY_S, self.worker.due())
         provider_due = NEVER if self._provider is None else self._provider.due()
-        return min(self.switch.due(), self._intake.due(), self._sessions.due(), self._links.due(), self.worker.due(), provider_due)
+        return min(
+            self.switch.due(),
+            self._intake.due(),
+            self._sessions.due(),
+            self._links.due(),
+            self.worker.due(),
+            provider_due,
+        )
 
     def close(self) -> None:
-        """Close the provider and all sockets. Unless the exit is final, created devices and their addresses stay for the next process."""
+        """Close the provider and all sockets.
+
+        Unless the exit is final, created devices and their addresses stay for the next process.
+        """
         self._held.clear()
         self.worker.close()
         self._links.close()
@@ -134,7 +153,9 @@ class SwitchTask:
         self._claim.release()
 
     def _is_busy(self) -> bool:
-        return bool(self.worker.changes) or any(type(effect) in _ABOUT_DEVICES for effect in self.switch.ofproto.effects)
+        return bool(self.worker.changes) or any(
+            type(effect) in _ABOUT_DEVICES for effect in self.switch.ofproto.effects
+        )
 
     def _on_changes_done(self) -> None:
         self.switch.receive(None, HostSettled(), self._now())
@@ -175,7 +196,8 @@ class SwitchTask:
             case DisconnectClients(bridge):
                 self._sessions.disconnect_clients(bridge)
 
-    # Choosing and replacing the datapath provider. These changes block the loop, which has no datapath to serve until they end.
+    # Choosing and replacing the datapath provider. These changes block the loop, which has no datapath to serve until
+    # they end.
 
     async def _use_datapath(self, wanted: UseDatapath) -> None:
         """Choose a provider when the first bridge appears, and again when `datapath-provider` changes.

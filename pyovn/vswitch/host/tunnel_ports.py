@@ -1,4 +1,7 @@
-"""The tunnel ports of a kernel datapath. Tunnels of one type and UDP port share a port, whose device the worker creates and deletes."""
+"""The tunnel ports of a kernel datapath.
+
+Tunnels of one type and UDP port share a port, whose device the worker creates and deletes.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +21,9 @@ from pyovn.vswitch.model.port import BridgePort, Kind
 class TunnelPorts:
     """Opens a datapath port for the first tunnel that needs it, and closes it after the last."""
 
-    def __init__(self, context: ProviderContext, open_port: Callable[[str, Kind, int], Job], close_port: Callable[[str], Job]) -> None:
+    def __init__(
+        self, context: ProviderContext, open_port: Callable[[str, Kind, int], Job], close_port: Callable[[str], Job]
+    ) -> None:
         """`open_port` takes the port's name, kind and UDP port, and may raise `DatapathError`."""
         self._loop = context.loop
         self._switch = context.switch
@@ -29,7 +34,9 @@ class TunnelPorts:
         """The number of OpenFlow tunnel ports that use each open datapath port, by its name."""
         self._queued: set[str] = set()
         self._results: dict[str, str] = {}
-        """The error of each port that was opened for the current configuration, or "". Such a port stays open even without users."""
+        """The error of each port that was opened for the current configuration, or "". Such a port stays open even
+        without users.
+        """
         self._is_closed = False
         self._retrying = Chore(self._worker, self._retry)
 
@@ -48,21 +55,28 @@ class TunnelPorts:
         raise PortPending
 
     def remove(self, port: BridgePort) -> None:
-        """Like `Datapath.remove_port`. The datapath port stays if the tunnel is added again at once, with other options."""
+        """Like `Datapath.remove_port`.
+
+        The datapath port stays if the tunnel is added again at once, with other options.
+        """
         name = datapath_name(port)
         self.users[name] -= 1
         if not self.users[name]:
             self._worker.submit(self._close_unused)
 
     async def open_existing(self) -> None:
-        """Open the ports for the tunnels that the switch has in another datapath, so that they can move without leaving their bridges."""
+        """Open the ports for the tunnels that the switch has in another datapath, so that they can move without leaving
+        their bridges.
+        """
         for ingress in list(self._switch.ofproto.ingress_ports.values()):
             port = ingress.port
             if port.tunnel is not None and datapath_name(port) not in self._results:
                 await self._open(datapath_name(port), port.kind, port.tunnel.port)
 
     def turn(self) -> None:
-        """Once the switch has used the results, allow new attempts, and close the ports that it has not used after all."""
+        """Once the switch has used the results, allow new attempts, and close the ports that it has not
+        used after all.
+        """
         if self._results and self._switch.is_settled:
             self._results.clear()
             if not all(self.users.values()):

@@ -115,14 +115,18 @@ class TunnelSockets:
 
 def joined(datagrams: Sequence[Udp]) -> Iterator[Udp]:
     """Join successive datagrams with the same headers and length, which the kernel then segments."""
-    for (_, _, _, size), group in groupby(datagrams, lambda each: (each[:4], each[5:], each.payload[:PREFIX_SIZE], len(each.payload))):
+    for (_, _, _, size), group in groupby(
+        datagrams, lambda each: (each[:4], each[5:], each.payload[:PREFIX_SIZE], len(each.payload))
+    ):
         alike = list(group)
         max_segments = min(MAX_SEGMENTS, MAX_BYTES // size)
         if len(alike) == 1 or max_segments < 2 or alike[0].size or not alike[0].port:
             yield from alike
             continue
         for at in range(0, len(alike), max_segments):
-            yield alike[0]._replace(payload=b"".join([each.payload for each in alike[at : at + max_segments]]), size=size)
+            yield alike[0]._replace(
+                payload=b"".join([each.payload for each in alike[at : at + max_segments]]), size=size
+            )
 
 
 def _too_long(datagram: Udp, to: tuple[str, int], way: SendOptions) -> Unsent:

@@ -37,8 +37,8 @@ log = logging.getLogger("bridge")
 RETRY_S = 1.0
 """The retry interval for opening a tunnel's UDP port that is in use."""
 CHECK_S = 1.0
-"""The interval for checking which ports run BFD, LACP or a spanning tree. The check needs no timer, because those protocols' timers
-wake the event loop.
+"""The interval for checking which ports run BFD, LACP or a spanning tree. The check needs no timer, because those
+protocols' timers wake the event loop.
 """
 
 
@@ -164,11 +164,15 @@ class UserspaceProvider:
     async def _add_urgent_sockets(self) -> None:
         for name, io in self._without_urgent_socket().items():
             with suppress(OSError):
-                urgent = self._urgent[name] = await in_worker(io.split, link_protocols(are_wanted=False), link_protocols(are_wanted=True))
+                urgent = self._urgent[name] = await in_worker(
+                    io.split, link_protocols(are_wanted=False), link_protocols(are_wanted=True)
+                )
                 urgent.ignored_tags = io.ignored_tags
                 self._read_urgently(urgent, name, Format.DEVICE, partial(self._serve_frame, urgent, name))
 
-    def _read_urgently(self, source: Source, name: str | None, kind: Format, serve: Callable[[Stray, float], str | None]) -> None:
+    def _read_urgently(
+        self, source: Source, name: str | None, kind: Format, serve: Callable[[Stray, float], str | None]
+    ) -> None:
         def lend() -> int:
             descriptor = os.dup(source.fileno())
             self._intake.remove(source)
@@ -196,7 +200,9 @@ class UserspaceProvider:
         arrival = arrival_of(self.datapath.tunnels_from, self.datapath.arrivals, datagram)
         if arrival is None or arrival.port.monitor is None:
             return None
-        return arrival.port.name if is_control_frame(arrival.port.monitor.config, stray.frame, arrival.got.key) else None
+        return (
+            arrival.port.name if is_control_frame(arrival.port.monitor.config, stray.frame, arrival.got.key) else None
+        )
 
     def due(self) -> float:
         return self._retry_at

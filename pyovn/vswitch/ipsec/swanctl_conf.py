@@ -1,4 +1,7 @@
-"""The files for strongSwan's swanctl (swanctl.conf(5)). Algorithms and selectors are those of Open vSwitch's monitor."""
+"""The files for strongSwan's swanctl (swanctl.conf(5)).
+
+Algorithms and selectors are those of Open vSwitch's monitor.
+"""
 
 from __future__ import annotations
 
@@ -36,12 +39,15 @@ def configuration(tunnels: Iterable[Tunnel], skb_mark: str = "") -> Configuratio
     connections = dict[str, "str | Section"]()
     secrets = dict[str, "str | Section"]()
     for tunnel in (tunnel for tunnel in tunnels if tunnel.remote_ip):
-        # The name appears in logs, so hash the row's uuid into it: otherwise it could be used to test guesses of a pre-shared key.
+        # The name appears in logs, so hash the row's uuid into it: otherwise it could be used to test guesses of a
+        # pre-shared key.
         name = config.connections[tunnel.row.name] = PREFIX + _digest(repr((tunnel.row.uuid, *tunnel[1:-1])))
         if tunnel.credentials is None:
             connections[name] = _blocked(name, tunnel)
             continue
-        connections[name] = _encrypted(name, tunnel) | _authentication(tunnel.credentials, tunnel.remote_ip, config.files)
+        connections[name] = _encrypted(name, tunnel) | _authentication(
+            tunnel.credentials, tunnel.remote_ip, config.files
+        )
         if tunnel.credentials.psk:
             secrets[f"ike-{name}"] = {"id": tunnel.remote_ip, "secret": f"0x{tunnel.credentials.psk.encode().hex()}"}
     if is_mark(skb_mark):
@@ -58,7 +64,9 @@ def is_mark(text: str) -> bool:
 
 def _selectors(udp_port: int) -> dict[str, tuple[str, str]]:
     """The local and remote traffic selectors (protocol and port) for incoming and outgoing tunnel packets."""
-    return {"in": (f"udp/{udp_port}", "udp"), "out": ("udp", f"udp/{udp_port}")} if udp_port else {"gre": ("gre", "gre")}
+    return (
+        {"in": (f"udp/{udp_port}", "udp"), "out": ("udp", f"udp/{udp_port}")} if udp_port else {"gre": ("gre", "gre")}
+    )
 
 
 def _encrypted(name: str, tunnel: Tunnel) -> Section:
@@ -68,32 +76,46 @@ def _encrypted(name: str, tunnel: Tunnel) -> Section:
         for way, (near, far) in _selectors(tunnel.udp_port).items()
     }
     return {
-        "version": "2", "local_addrs": tunnel.local_ip or "%any", "remote_addrs": tunnel.remote_ip, "proposals": IKE_PROPOSAL,
-        "keyingtries": "0", "encap": "yes" if tunnel.in_udp else "no", "children": children,
-    }  # fmt: skip
+        "version": "2",
+        "local_addrs": tunnel.local_ip or "%any",
+        "remote_addrs": tunnel.remote_ip,
+        "proposals": IKE_PROPOSAL,
+        "keyingtries": "0",
+        "encap": "yes" if tunnel.in_udp else "no",
+        "children": children,
+    }
 
 
 def _blocked(name: str, tunnel: Tunnel) -> Section:
     here = tunnel.local_ip or ("::/0" if ":" in tunnel.remote_ip else "0.0.0.0/0")
     ways = _selectors(tunnel.udp_port).items()
     there = tunnel.remote_ip
-    return _dropped({f"{name}-{way}": {"local_ts": f"{here}[{near}]", "remote_ts": f"{there}[{far}]"} for way, (near, far) in ways})
+    return _dropped(
+        {f"{name}-{way}": {"local_ts": f"{here}[{near}]", "remote_ts": f"{there}[{far}]"} for way, (near, far) in ways}
+    )
 
 
 def _marked(mark: str) -> Section:
-    """Policies that drop unencrypted tunnel packets with this mark. The policies of encrypted tunnels are narrower, and so take
-    precedence.
+    """Policies that drop unencrypted tunnel packets with this mark.
+
+    The policies of encrypted tunnels are narrower, and so take precedence.
     """
     kinds = {"gre": ("gre", "gre")} | {kind: _selectors(port)["out"] for kind, port in UDP_PORTS.items()}
     selectors: dict[str, Section] = {
-        f"{PREFIX}marked-{kind}": {"local_ts": f"0.0.0.0/0[{near}],::/0[{near}]", "remote_ts": f"0.0.0.0/0[{far}],::/0[{far}]"}
+        f"{PREFIX}marked-{kind}": {
+            "local_ts": f"0.0.0.0/0[{near}],::/0[{near}]",
+            "remote_ts": f"0.0.0.0/0[{far}],::/0[{far}]",
+        }
         for kind, (near, far) in kinds.items()
     }
     return _dropped({name: child | {"mark_in": mark, "mark_out": mark} for name, child in selectors.items()})
 
 
 def _dropped(children: Mapping[str, Section]) -> Section:
-    """A connection that only installs drop policies. Its loopback remote address prevents it from being selected for a real peer."""
+    """A connection that only installs drop policies.
+
+    Its loopback remote address prevents it from being selected for a real peer.
+    """
     drop: Section = {"mode": "drop", "start_action": "trap"}
     return {"remote_addrs": "127.0.0.1", "children": {name: child | drop for name, child in children.items()}}
 
@@ -109,7 +131,11 @@ def _authentication(credentials: Credentials, remote_ip: str, files: dict[str, s
     if credentials.certificate is None:
         return {"local": {"auth": "psk"}, "remote": {"auth": "psk", "id": remote_ip}}
     copy("private", credentials.private_key)
-    local: Section = {"auth": "pubkey", "id": f"@{credentials.certificate.name}", "certs": copy("x509", credentials.certificate)}
+    local: Section = {
+        "auth": "pubkey",
+        "id": f"@{credentials.certificate.name}",
+        "certs": copy("x509", credentials.certificate),
+    }
     remote: Section = {"auth": "pubkey", "id": f"@{credentials.remote_name}"}
     if credentials.remote_cert is not None:
         remote["certs"] = copy("x509", credentials.remote_cert)

@@ -26,7 +26,9 @@ class Pem(NamedTuple):
 
 
 class Credentials(NamedTuple):
-    """A pre-shared key; or this host's key and certificate, the peer's name, and its certificate or that of its authority."""
+    """A pre-shared key; or this host's key and certificate, the peer's name, and its certificate or that of its
+    authority.
+    """
 
     psk: str = ""
     private_key: Pem | None = None
@@ -51,14 +53,23 @@ class Tunnel(NamedTuple):
 
 
 def tunnel_of(row: Interface, other_config: Mapping[str, str], read: Callable[[str], Pem]) -> Tunnel | None:
-    """Parse an interface's IPsec settings; None if it does not request IPsec. `read` loads a PEM file, or raises `ValueError`."""
+    """Parse an interface's IPsec settings; None if it does not request IPsec.
+
+    `read` loads a PEM file, or raises `ValueError`.
+    """
     options = row.options
     if row.type not in (*UDP_PORTS, *GRE_TYPES) or options.keys().isdisjoint(_KEYS):
         return None
     port = 0 if row.type in GRE_TYPES else InterfaceOptions.dst_port(options) or UDP_PORTS[row.type]
     local = _address(InterfaceOptions.local_ip(options))
     remote = _address(InterfaceOptions.remote_ip(options))
-    tunnel = Tunnel(row, local if (":" in local) == (":" in remote) else "", remote, port, any(options.get(key) == "yes" for key in IN_UDP))
+    tunnel = Tunnel(
+        row,
+        local if (":" in local) == (":" in remote) else "",
+        remote,
+        port,
+        any(options.get(key) == "yes" for key in IN_UDP),
+    )
     if not remote:
         return tunnel._replace(problem="'remote_ip' is not an address")
     try:
@@ -75,7 +86,9 @@ def _address(text: str) -> str:
     return "" if address.is_unspecified else str(address)
 
 
-def _credentials(options: Mapping[str, str], other_config: Mapping[str, str], read: Callable[[str], Pem]) -> Credentials:
+def _credentials(
+    options: Mapping[str, str], other_config: Mapping[str, str], read: Callable[[str], Pem]
+) -> Credentials:
     psk, remote_cert, remote_name = (key(options) for key in _KEYS)
     if bool(psk) == bool(remote_cert or remote_name):
         raise ValueError("it needs either 'psk', or 'remote_cert' or 'remote_name'")
@@ -95,5 +108,10 @@ def _credentials(options: Mapping[str, str], other_config: Mapping[str, str], re
         if not _HOST_NAME.fullmatch(name):
             raise ValueError(f"{what}, {name!r}, is not a host name")
     return Credentials(
-        "", own(SwitchSettings.private_key), certificate, remote_name, theirs, None if theirs else own(SwitchSettings.ca_cert)
+        "",
+        own(SwitchSettings.private_key),
+        certificate,
+        remote_name,
+        theirs,
+        None if theirs else own(SwitchSettings.ca_cert),
     )

@@ -1,4 +1,6 @@
-"""An LACP aggregator: the links of one `Port` row, and the selection among them (IEEE 802.1AX-2014, 6.4.14 and 6.7.1)."""
+"""An LACP aggregator: the links of one `Port` row, and the selection among them (IEEE 802.1AX-2014, 6.4.14
+and 6.7.1).
+"""
 
 from __future__ import annotations
 
@@ -55,7 +57,10 @@ class Aggregator:
         self.ports[port].receive(data, now)
 
     def tick(self, now: float, heard_until: float = NEVER) -> None:
-        """Run the timers. A partner does not time out after `heard_until`, because later frames may not have been passed on yet."""
+        """Run the timers.
+
+        A partner does not time out after `heard_until`, because later frames may not have been passed on yet.
+        """
         for port in self.ports.values():
             if port.current_while <= heard_until:
                 port.tick(now)
@@ -75,8 +80,10 @@ class Aggregator:
         return not all(port.defaulted for port in self.ports.values())
 
     def may_enable(self, name: str) -> bool:
-        """Whether a link may carry traffic. This requires the partner's COLLECTING bit, because a partner that no longer receives from
-        this end is still in sync.
+        """Whether a link may carry traffic.
+
+        This requires the partner's COLLECTING bit, because a partner that no longer receives from this end is still in
+        sync.
         """
         port = self.ports[name]
         if self.is_negotiated:
@@ -97,7 +104,10 @@ def _is_looped_back(port: AggregationPort) -> bool:
 
 
 def _rank(port: AggregationPort) -> tuple[bool, tuple[int, ...]]:
-    """A link's rank for selection. It uses the priorities of the system with the lower id, so that both ends choose the same links."""
+    """A link's rank for selection.
+
+    It uses the priorities of the system with the lower id, so that both ends choose the same links.
+    """
     ends = ((end.system_priority, end.system, end.port_priority, end.port) for end in (port.admin, port.partner))
     return not port.is_current, min(ends)
 

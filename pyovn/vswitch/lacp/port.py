@@ -8,7 +8,17 @@ from enum import Enum, auto
 
 from pyovn.core.machine import NEVER
 from pyovn.packet import lacp
-from pyovn.packet.lacp import ACTIVITY, AGGREGATION, COLLECTING, DISTRIBUTING, SYNCHRONIZATION, TIMEOUT, Lacpdu, Marker, PortInfo
+from pyovn.packet.lacp import (
+    ACTIVITY,
+    AGGREGATION,
+    COLLECTING,
+    DISTRIBUTING,
+    SYNCHRONIZATION,
+    TIMEOUT,
+    Lacpdu,
+    Marker,
+    PortInfo,
+)
 from pyovn.packet.malformed import Malformed
 
 FAST_PERIODIC_TIME = 1.0
@@ -66,8 +76,13 @@ class AggregationPort:
 
     @property
     def actor(self) -> PortInfo:
-        """The actor's operational values. The Mux machine has no state of its own: it follows from `selected` and the partner's state."""
-        state = self.admin.state | lacp.DEFAULTED * self.defaulted | lacp.EXPIRED * (self.receive_state is Receive.EXPIRED)
+        """The actor's operational values.
+
+        The Mux machine has no state of its own: it follows from `selected` and the partner's state.
+        """
+        state = (
+            self.admin.state | lacp.DEFAULTED * self.defaulted | lacp.EXPIRED * (self.receive_state is Receive.EXPIRED)
+        )
         if self.selected:
             state |= SYNCHRONIZATION
             if self.partner.state & SYNCHRONIZATION:
@@ -141,12 +156,16 @@ class AggregationPort:
 
     @property
     def transmit_at(self) -> float:
-        """The next transmission time, from the Periodic Transmission machine and the Transmit machine's rate limit. An unknown partner is
-        polled at the actor's own rate."""
+        """The next transmission time, from the Periodic Transmission machine and the Transmit machine's rate limit.
+
+        An unknown partner is polled at the actor's own rate.
+        """
         if self.receive_state is Receive.PORT_DISABLED or not (self.admin.state | self.partner.state) & ACTIVITY:
             return NEVER
         is_fast = (self.partner.state | (self.admin.state if self.defaulted else 0)) & TIMEOUT
-        pause = 0.0 if self.ntt or self.actor != self.last_sent else FAST_PERIODIC_TIME if is_fast else SLOW_PERIODIC_TIME
+        pause = (
+            0.0 if self.ntt or self.actor != self.last_sent else FAST_PERIODIC_TIME if is_fast else SLOW_PERIODIC_TIME
+        )
         return max(self.sent_at[-1] + pause, self.sent_at[0] + FAST_PERIODIC_TIME, 0.0)
 
     @property
@@ -165,7 +184,10 @@ class AggregationPort:
         self.current_while = NEVER
 
     def _record_pdu(self, pdu: Lacpdu) -> None:
-        """Record a LACPDU. The partner is in sync if it says so for this port or for an individual link, and one end is active."""
+        """Record a LACPDU.
+
+        The partner is in sync if it says so for this port or for an individual link, and one end is active.
+        """
         self.partner = pdu.actor
         self.defaulted = False
         is_matched = _is_same_port(pdu.partner, self.admin) or not pdu.actor.state & AGGREGATION
@@ -174,7 +196,9 @@ class AggregationPort:
 
     def _update_ntt(self, pdu: Lacpdu) -> None:
         actor = self.actor
-        if not _is_same_port(pdu.partner, actor) or (pdu.partner.state ^ actor.state) & (ACTIVITY | TIMEOUT | SYNCHRONIZATION):
+        if not _is_same_port(pdu.partner, actor) or (pdu.partner.state ^ actor.state) & (
+            ACTIVITY | TIMEOUT | SYNCHRONIZATION
+        ):
             self.ntt = True
 
     def _set_partner_state(self, *, clear: int, add: int = 0) -> None:

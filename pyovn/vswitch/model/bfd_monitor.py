@@ -26,7 +26,9 @@ SOURCE_PORTS = 16384
 CONTROL_AT_LEAST = 100
 """With `forwarding_if_rx`, the number of receive intervals that may pass without a control packet."""
 MIN_SILENCE_S = 2.0
-"""The minimum time without data before `decay_min_rx` slows a session down, or `forwarding_if_rx` stops counting the data."""
+"""The minimum time without data before `decay_min_rx` slows a session down, or `forwarding_if_rx` stops counting the
+data.
+"""
 
 
 class Config(NamedTuple):
@@ -60,8 +62,10 @@ class InterfaceSession:
     override: bool | None = None
     """An operator's setting of `forwarding`, which overrides the session."""
     is_on_standby: bool = False
-    """Whether the session claims to be down, to the peer and in `bfd_status`. It still learns whether the peer is alive, because the
-    peer answers in the state Init. So the port keeps forwarding, and one packet brings the peer's end up again."""
+    """Whether the session claims to be down, to the peer and in `bfd_status`. It still learns whether the peer is
+    alive, because the peer answers in the state Init. So the port keeps forwarding, and one packet brings the peer's
+    end up again.
+    """
     version: int = 0
     """The version of the settings above."""
     forwarding: bool = False
@@ -94,7 +98,9 @@ class InterfaceSession:
 
     def accepts(self, frame: bytes) -> bool:
         """Whether an untagged frame without a tunnel key belongs to this session."""
-        return (self.last_received is not None and self.last_received[0] == frame) or is_control_frame(self.config, frame, 0)
+        return (self.last_received is not None and self.last_received[0] == frame) or is_control_frame(
+            self.config, frame, 0
+        )
 
     def receive(self, frame: bytes, now: float) -> None:
         """Handle a frame for which `is_control_frame` holds."""
@@ -124,13 +130,17 @@ class InterfaceSession:
     def _offer(self, now: float) -> None:
         config = self.config
         min_rx = config.decay_min_rx_us if self.idle and config.decay_min_rx_us else config.min_rx_us
-        self.session.offer(Terms(config.min_tx_us, min_rx, config.multiplier, CONCATENATED if config.path_down else NO_DIAGNOSTIC), now)
+        self.session.offer(
+            Terms(config.min_tx_us, min_rx, config.multiplier, CONCATENATED if config.path_down else NO_DIAGNOSTIC), now
+        )
 
     def update_forwarding(self, now: float) -> None:
         """Recompute `forwarding`, and count a flap if it changes."""
         session = self.session
         alive = session.forwarding or (
-            self.config.data_is_life and now < min(self.data_until, self.control_until) and session.remote.diagnostic not in PATH_IS_DOWN
+            self.config.data_is_life
+            and now < min(self.data_until, self.control_until)
+            and session.remote.diagnostic not in PATH_IS_DOWN
         )
         alive = alive if self.override is None else self.override
         self.flaps += alive is not self.forwarding
@@ -163,7 +173,9 @@ class InterfaceSession:
         source = FIRST_SOURCE_PORT + self.session.discriminator % SOURCE_PORTS
         datagram = udp.build(Udp(source, bfd.PORT, bfd.build(packet)), config.src_ip, config.dst_ip)
         inner = Ipv4(config.src_ip, config.dst_ip, ipv4.UDP, datagram, HOPS, INTERNETWORK_CONTROL)
-        return ethernet.build(Ethernet(config.local_dst_mac, config.local_src_mac or self.mac, ethernet.TYPE_IPV4, ipv4.build(inner)))
+        return ethernet.build(
+            Ethernet(config.local_dst_mac, config.local_src_mac or self.mac, ethernet.TYPE_IPV4, ipv4.build(inner))
+        )
 
 
 @dataclass(slots=True, eq=False)
@@ -198,8 +210,9 @@ def is_control_frame(config: Config, frame: bytes, tunnel_key: int) -> bool:
 
 
 def is_control(config: Config, read: Callable[[int], int]) -> bool:
-    """Whether a packet is a BFD packet for the session of its input port, rather than data. `read` returns a field of the packet by its
-    index.
+    """Whether a packet is a BFD packet for the session of its input port, rather than data.
+
+    `read` returns a field of the packet by its index.
     """
     if read(slot.ETH_TYPE) != ETH_IPV4 or read(slot.NW_PROTO) != UDP or read(slot.TP_DST) != bfd.PORT:
         return False

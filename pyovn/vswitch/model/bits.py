@@ -1,8 +1,8 @@
 """Sets of a packet's bits. They record the bits that a lookup has read, which a megaflow must match.
 
-A *slot* is the index of a field in `PacketFields`. A set has three forms. `Masks` is a list with a mask for each slot. `Terms` lists
-only the slots with a nonzero mask. The classifier uses one integer, in which each slot has a fixed bit position, because it joins
-many sets for each packet.
+A *slot* is the index of a field in `PacketFields`. A set has three forms. `Masks` is a list with a mask for each slot.
+`Terms` lists only the slots with a nonzero mask. The classifier uses one integer, in which each slot has a fixed bit
+position, because it joins many sets for each packet.
 """
 
 from __future__ import annotations
@@ -22,8 +22,8 @@ Terms: TypeAlias = tuple[tuple[int, int], ...]
 """A set of a packet's bits, as (index in `PacketFields`, mask) pairs."""
 
 PIPELINE_END: Final = slot.TUN_ID
-"""The fields below this index are OpenFlow pipeline state, as are the registers, so the datapath does not see them. `pkt_mark` and
-`dp_hash` are exceptions.
+"""The fields below this index are OpenFlow pipeline state, as are the registers, so the datapath does not see them.
+`pkt_mark` and `dp_hash` are exceptions.
 """
 
 REGISTERS_END: Final = slot.REG0 + slot.REGISTERS
@@ -51,9 +51,22 @@ def _widths() -> list[int]:
 WIDTHS: Final = _widths()
 """For each slot, all bits that belong to a field."""
 
-# Put the most often read fields first, which keeps the integers short. Pipeline state is omitted, because megaflows do not match it.
-_FIRST = (slot.ETH_TYPE, slot.CT_STATE, slot.NW_PROTO, slot.ETH_SRC, slot.ETH_DST, slot.NW_SRC, slot.NW_DST, slot.TP_SRC, slot.TP_DST)
-_PACKED = [at for at in dict.fromkeys((*_FIRST, *range(slot.CT_STATE, slot.REG0), *range(slot.SLOTS))) if not is_pipeline(at)]
+# Put the most often read fields first, which keeps the integers short. Pipeline state is omitted, because megaflows do
+# not match it.
+_FIRST = (
+    slot.ETH_TYPE,
+    slot.CT_STATE,
+    slot.NW_PROTO,
+    slot.ETH_SRC,
+    slot.ETH_DST,
+    slot.NW_SRC,
+    slot.NW_DST,
+    slot.TP_SRC,
+    slot.TP_DST,
+)
+_PACKED = [
+    at for at in dict.fromkeys((*_FIRST, *range(slot.CT_STATE, slot.REG0), *range(slot.SLOTS))) if not is_pipeline(at)
+]
 SHIFTS = dict(zip(_PACKED, accumulate((WIDTHS[at].bit_length() for at in _PACKED), initial=0)))
 """The bit position of each slot in the integer form."""
 

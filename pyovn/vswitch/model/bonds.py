@@ -1,8 +1,8 @@
 """Bonds: several interfaces that form one port. If a member fails, the others take over its traffic.
 
-The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. Without LACP, the physical switch at the other end does not
-know about the bond. So after a failover, the bond sends RARP packets with the VMs' source addresses, from which that switch learns
-the new path.
+The modes are described in ovs-vswitchd.conf.db(5), `Port.bond_mode`. Without LACP, the physical switch at the other end
+does not know about the bond. So after a failover, the bond sends RARP packets with the VMs' source addresses, from
+which that switch learns the new path.
 """
 
 from __future__ import annotations
@@ -52,7 +52,9 @@ class BondConfig(NamedTuple):
     all_active: bool = False
     """Whether balance-slb accepts broadcasts from every member."""
     last_active: int = 0
-    """The MAC address in `Port.bond_active_slave`. A new process prefers this member, so that a restart causes no failover."""
+    """The MAC address in `Port.bond_active_slave`. A new process prefers this member, so that a restart causes no
+    failover.
+    """
     has_lacp: bool = False
     lacp_fallback_ab: bool = False
 
@@ -66,7 +68,9 @@ class Member:
     link: bool = False
     """The link's state at the last check."""
     override: bool | None = None
-    """The state that an operator has forced with `bond/enable-member` or `bond/disable-member`. It lasts until the link changes."""
+    """The state that an operator has forced with `bond/enable-member` or `bond/disable-member`. It lasts until the link
+    changes.
+    """
     turns_at: float = NEVER
     """The time when the updelay or downdelay ends, and the member follows its link state."""
 
@@ -118,7 +122,9 @@ class Bonds:
 Changed: TypeAlias = Callable[[Bond], None]
 
 
-def configure(bonds: Bonds, bridge: str, macs: MacTable, wanted: Mapping[BondConfig, Iterable[BridgePort]]) -> dict[BridgePort, Bond]:
+def configure(
+    bonds: Bonds, bridge: str, macs: MacTable, wanted: Mapping[BondConfig, Iterable[BridgePort]]
+) -> dict[BridgePort, Bond]:
     """Update a bridge's bonds to the configuration and the existing ports; returns them by member."""
     names = {config.name for config in wanted}
     for name in [name for name, bond in bonds.every.items() if bond.bridge == bridge and name not in names]:
@@ -147,8 +153,10 @@ def _gather(bond: Bond, ports: list[BridgePort]) -> None:
 
 
 def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool], None], now: float) -> None:
-    """Apply link changes. If traffic moves to another member, call `changed`, and `send` RARP packets so that the physical switch
-    learns the new path.
+    """Apply link changes.
+
+    If traffic moves to another member, call `changed`, and `send` RARP packets so that the physical switch learns the
+    new path.
     """
     if now < bonds.at:
         return
@@ -157,14 +165,27 @@ def tick(bonds: Bonds, changed: Changed, send: Callable[[BridgePort, bytes, bool
         turned = [member.port for member in bond.members.values() if _follow(bond, member, now)]
         turned += _skip_updelay(bond, now)
         bond.active = _best(bond, turned)
-        assignment = (bond.active, bond.spreads, bond.config.basis, bond.is_negotiated, *enabled_ports(bond), *bond.moved.items())
+        assignment = (
+            bond.active,
+            bond.spreads,
+            bond.config.basis,
+            bond.is_negotiated,
+            *enabled_ports(bond),
+            *bond.moved.items(),
+        )
         if assignment != bond.assignment:
             before = bond.assignment[0]
             bond.assignment = assignment
             if bond.active is not before:
-                log.info("bond %s: active member is now %s", bond.config.name, bond.active.name if bond.active else "none")
+                log.info(
+                    "bond %s: active member is now %s", bond.config.name, bond.active.name if bond.active else "none"
+                )
             changed(bond)
-            if before is not None and not bond.is_negotiated and (bond.active is not before or bond.spreads is Mode.BALANCE_SLB):
+            if (
+                before is not None
+                and not bond.is_negotiated
+                and (bond.active is not before or bond.spreads is Mode.BALANCE_SLB)
+            ):
                 _introduce(bond, send)
         bonds.at = min([bonds.at, *(member.turns_at for member in bond.members.values())])
 
@@ -190,8 +211,9 @@ def _follow(bond: Bond, member: Member, now: float) -> bool:
 
 
 def _skip_updelay(bond: Bond, now: float) -> list[BridgePort]:
-    """If no member is enabled, skip the updelay of the member whose link has been up for longest. Returns a list with its port, or an
-    empty list.
+    """If no member is enabled, skip the updelay of the member whose link has been up for longest.
+
+    Returns a list with its port, or an empty list.
     """
     waiting = [member for member in bond.members.values() if member.turns_at != NEVER]
     if not waiting or enabled_ports(bond):
@@ -208,8 +230,10 @@ def enabled_ports(bond: Bond) -> list[BridgePort]:
 
 
 def _best(bond: Bond, turned: list[BridgePort]) -> BridgePort | None:
-    """Choose the active member. The order of preference is: a primary that has just come up, the current active member, the primary,
-    the member in `last_active`, and the first enabled member.
+    """Choose the active member.
+
+    The order of preference is: a primary that has just come up, the current active member, the primary, the member in
+    `last_active`, and the first enabled member.
     """
     usable = enabled_ports(bond)
     primary = [port for port in usable if port.name == bond.config.primary]
@@ -219,7 +243,10 @@ def _best(bond: Bond, turned: list[BridgePort]) -> BridgePort | None:
 
 
 def member_for(bond: Bond, number: int) -> BridgePort | None:
-    """The member for a hash value. Rendezvous hashing ensures that only a member's own traffic moves when it fails or returns."""
+    """The member for a hash value.
+
+    Rendezvous hashing ensures that only a member's own traffic moves when it fails or returns.
+    """
     bucket = number % HASHES
     usable = enabled_ports(bond)
     given = [port for port in usable if port.name == bond.moved.get(bucket)]

@@ -1,11 +1,13 @@
 """Records the dependencies of megaflows, and the changes that the revalidator has not processed yet.
 
-There are two kinds of dependency. Ports, groups, meters and learned addresses have keys, and a change *invalidates* all megaflows
-that depend on the key (its `followers`). OpenFlow flows are too many for that. Instead, a megaflow depends on its *route*: the table
-partitions (see `classifier.py`) that its translation searched. Many megaflows share a route. A change of flows records their
-matches, so that the revalidator can skip the megaflows whose packets cannot match the changed flows (`datapath/overlap.py`).
+There are two kinds of dependency. Ports, groups, meters and learned addresses have keys, and a change *invalidates* all
+megaflows that depend on the key (its `followers`). OpenFlow flows are too many for that. Instead, a megaflow depends on
+its *route*: the table partitions (see `classifier.py`) that its translation searched. Many megaflows share a route. A
+change of flows records their matches, so that the revalidator can skip the megaflows whose packets cannot match the
+changed flows (`datapath/overlap.py`).
 
-Recording a change visits no megaflow. The change gets a version, and concerns only the megaflows with a lower `Megaflow.version`.
+Recording a change visits no megaflow. The change gets a version, and concerns only the megaflows with a lower
+`Megaflow.version`.
 """
 
 from __future__ import annotations
@@ -38,15 +40,17 @@ EVERYTHING: Final = ("", "everything")
 """The dependency key that stands for all megaflows."""
 
 MAX_MATCHES: Final = 10_000
-"""If more flows than this change for one table and `metadata` value, every megaflow whose translation searched there counts as
-affected.
+"""If more flows than this change for one table and `metadata` value, every megaflow whose translation searched there
+counts as affected.
 """
 FEW_FLOWS: Final = 100
 """A change of at most this many flows joins the latest batch of changes. A larger one becomes a batch itself."""
 
 
 class Route(Generic[Follower]):
-    """A sequence of table partitions, with the megaflows whose translation searched exactly these partitions in this order."""
+    """A sequence of table partitions, with the megaflows whose translation searched exactly these partitions in this
+    order.
+    """
 
     def __init__(self, partitions: tuple[Partition, ...]) -> None:
         self.partitions = partitions
@@ -117,9 +121,13 @@ class Changes(Generic[Follower]):
         self.invalidated: dict[Dependency, int] = {}
         """The dependencies whose megaflows must be translated again, each with the version of its last change."""
         self.obsolete: dict[Dependency, int] = {}
-        """Likewise for the megaflows that must be deleted, because their key or a port number in them may now have another meaning."""
+        """Likewise for the megaflows that must be deleted, because their key or a port number in them may now have
+        another meaning.
+        """
         self.flows = [FlowChanges()]
-        """Batches of flow changes. The last batch collects new changes; the revalidator works on preceding batches, if any."""
+        """Batches of flow changes. The last batch collects new changes; the revalidator works on preceding batches, if
+        any.
+        """
         self.version = 0
         """Incremented for each change that may affect a megaflow."""
         self.revalidated = 0
@@ -128,7 +136,9 @@ class Changes(Generic[Follower]):
         """The counters to increment when the next sweep starts, one for each cause."""
 
 
-def invalidate(changes: Changes[Follower], what: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False) -> None:
+def invalidate(
+    changes: Changes[Follower], what: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False
+) -> None:
     """Record a change of one dependency. With `removes`, its megaflows are deleted instead of translated again."""
     if _followers_of(changes, what):
         changes.causes.add(cause)
@@ -146,7 +156,9 @@ def _followers_of(changes: Changes[Follower], what: Dependency) -> dict[Follower
 
 
 def has_changed(changed: dict[Dependency, int], dependencies: tuple[Dependency, ...], since: int) -> bool:
-    """Whether `changed`, which is `Changes.invalidated` or `Changes.obsolete`, has one of these dependencies with a later version."""
+    """Whether `changed`, which is `Changes.invalidated` or `Changes.obsolete`, has one of these dependencies with a
+    later version.
+    """
     if not changed:
         return False
     for dependency in dependencies:
@@ -183,8 +195,8 @@ def _is_searched(changes: Changes[Follower], flows: FlowChanges) -> bool:
 def followers_of_keys(changes: Changes[Follower], changed: dict[Dependency, int]) -> Iterator[Follower | None]:
     """The megaflows of the dependencies in `changed`, which is `Changes.invalidated` or `Changes.obsolete`.
 
-    The caller must deal with each, and may pause after each item. A dependency leaves `changed` after its last megaflow, unless it has
-    changed again.
+    The caller must deal with each, and may pause after each item. A dependency leaves `changed` after its last
+    megaflow, unless it has changed again.
     """
     for what in list(changed):
         version = changed[what]
@@ -197,8 +209,8 @@ def followers_of_keys(changes: Changes[Follower], changed: dict[Dependency, int]
 def followers_of_flows(changes: Changes[Follower], flows: FlowChanges) -> Iterator[Follower | None]:
     """The megaflows whose lookups could find these changed flows. The caller may pause after each item.
 
-    Routes through a table's common partition count too, because a value of `metadata` may have had no partition at the time of the
-    lookup.
+    Routes through a table's common partition count too, because a value of `metadata` may have had no partition at the
+    time of the lookup.
     """
     visited: set[Route[Follower]] = set()
     for table, matches in flows.matches.items():
@@ -218,9 +230,15 @@ def _followers_of_routes(routes: list[Route[Follower]], visited: set[Route[Follo
 
 
 def follow(
-    changes: Changes[Follower], follower: Follower, dependencies: Iterable[Dependency], partitions: tuple[Partition, ...]
+    changes: Changes[Follower],
+    follower: Follower,
+    dependencies: Iterable[Dependency],
+    partitions: tuple[Partition, ...],
 ) -> Route[Follower]:
-    """Register a megaflow with its dependency keys and the table partitions that its translation searched. Returns its `Route`."""
+    """Register a megaflow with its dependency keys and the table partitions that its translation searched.
+
+    Returns its `Route`.
+    """
     changes.every[follower] = None
     for dependency in dependencies:
         _inner(changes.followers, dependency)[follower] = None
@@ -243,7 +261,12 @@ def _inner(index: dict[Any, Any], key: object) -> dict[Any, Any]:
     return found
 
 
-def unfollow(changes: Changes[Follower], follower: Follower, dependencies: Iterable[Dependency], partitions: tuple[Partition, ...]) -> None:
+def unfollow(
+    changes: Changes[Follower],
+    follower: Follower,
+    dependencies: Iterable[Dependency],
+    partitions: tuple[Partition, ...],
+) -> None:
     """Remove a megaflow from all indexes. This reverses `follow`."""
     del changes.every[follower]
     for dependency in dependencies:

@@ -1,7 +1,7 @@
 """Datapath port numbers, which are common to all bridges; OpenFlow port numbers belong to one bridge.
 
-As in Open vSwitch, tunnels of one type with the same UDP port share a datapath port, and a number in a dummy port's name becomes its
-port number.
+As in Open vSwitch, tunnels of one type with the same UDP port share a datapath port, and a number in a dummy port's
+name becomes its port number.
 """
 
 from __future__ import annotations
@@ -49,7 +49,9 @@ class DatapathPorts:
             ADDED.count += 1
             taken = set(self.numbers.values())
             wanted = _number_in(name) if dummy else 0
-            self.numbers[name] = wanted if wanted and wanted not in taken else next(filterfalse(taken.__contains__, count(1)))
+            self.numbers[name] = (
+                wanted if wanted and wanted not in taken else next(filterfalse(taken.__contains__, count(1)))
+            )
 
     def release(self, port: BridgePort) -> None:
         """Release a port's datapath number, unless another tunnel port still shares it."""

@@ -35,8 +35,8 @@ class OpenFlowTable(Classifier):
     """The number of visible flows."""
     settings: TableSettings = NO_SETTINGS
     miss: TableMiss | None = None
-    """The configured table-miss behavior. If None, the packet goes to controllers with OpenFlow 1.2 or older, and is dropped if there
-    are none.
+    """The configured table-miss behavior. If None, the packet goes to controllers with OpenFlow 1.2 or older, and is
+    dropped if there are none.
     """
     given_name: str = ""
     may_evict: bool = False
@@ -57,10 +57,15 @@ class OpenFlowTable(Classifier):
 
 
 def to_evict(table: OpenFlowTable, may_go: Callable[[Rule], bool]) -> Rule | None:
-    """The flow to evict: in the largest group, the least important flow that expires first. Flows without a timeout are never evicted."""
+    """The flow to evict: in the largest group, the least important flow that expires first.
+
+    Flows without a timeout are never evicted.
+    """
     groups: dict[tuple[int, ...], list[Rule]] = {}
     for rule in filter(None, within(table, Match())) if table.may_evict or table.settings.evicts else ():
         if rule.expires != NEVER and may_go(rule):
-            groups.setdefault(tuple(rule.match.get(bits.field)[0] & bits.mask for bits in table.settings.groups), []).append(rule)
+            groups.setdefault(
+                tuple(rule.match.get(bits.field)[0] & bits.mask for bits in table.settings.groups), []
+            ).append(rule)
     largest = max(groups.values(), key=len, default=[])
     return min(largest, key=lambda rule: (rule.importance, rule.expires), default=None)

@@ -1,4 +1,6 @@
-"""The state of the OpenFlow pipeline that is saved across a recirculation: registers, stack, action set and the remaining actions."""
+"""The state of the OpenFlow pipeline that is saved across a recirculation: registers, stack, action set and the
+remaining actions.
+"""
 
 from __future__ import annotations
 
@@ -53,8 +55,8 @@ class FrozenState(NamedTuple):
     mirrored: frozenset[str] = frozenset()
     """The uuids of the mirrors that have already received the packet."""
     tunnel: tuple[tuple[int, int, int], ...] = ()
-    """The tunnel fields that flows have written, as (field index, value, mask). The datapath itself keeps the tunnel fields that the
-    packet arrived with.
+    """The tunnel fields that flows have written, as (field index, value, mask). The datapath itself keeps the tunnel
+    fields that the packet arrived with.
     """
     hashed: bool = False
     """Whether `dp_hash` has been computed for the select group that comes next."""
@@ -116,7 +118,9 @@ def from_table(table: int) -> tuple[Todo, ...]:
     return _FROM_TABLES[table]
 
 
-_FROM_TABLES: Final[list[tuple[Todo, ...]]] = [(Todo((GotoTable(table),), table, depth=NO_FLOW),) for table in range(256)]
+_FROM_TABLES: Final[list[tuple[Todo, ...]]] = [
+    (Todo((GotoTable(table),), table, depth=NO_FLOW),) for table in range(256)
+]
 
 
 def by_packet_out(actions: Actions) -> tuple[Todo, ...]:

@@ -1,7 +1,7 @@
 """The BFD sessions and LACP aggregators of a switch, as one state machine that knows neither bridges nor datapaths.
 
-It takes `Message`s, and produces frames and changed states. So it can run inside the `Switch`, or in a process of its own
-(`host/link_worker.py`). That process stays small only if this module imports little.
+It takes `Message`s, and produces frames and changed states. So it can run inside the `Switch`, or in a process of its
+own (`host/link_worker.py`). That process stays small only if this module imports little.
 """
 
 from __future__ import annotations
@@ -117,7 +117,9 @@ class LinkSessions:
     changed_lacp: dict[BondKey, None] = field(default_factory=dict)
     transitions: list[Transition] = field(default_factory=list)
     heard_until: float = NEVER
-    """All frames that arrived until this time have been received. A timeout with a later deadline waits for `note_heard`."""
+    """All frames that arrived until this time have been received. A timeout with a later deadline waits for
+    `note_heard`.
+    """
     _overdue_bfd: set[str] = field(default_factory=set)
     _has_overdue_lacp: bool = False
     _summaries: dict[str | BondKey, object] = field(default_factory=dict)
@@ -164,7 +166,10 @@ class LinkSessions:
         return "bfd" if name in self.bfd and self.bfd[name].accepts(frame) else ""
 
     def adopt(self, state: State, *, is_copy: bool = False) -> None:
-        """Add or replace a session, for example with its state from another process. A copy is not scheduled until `resume`."""
+        """Add or replace a session, for example with its state from another process.
+
+        A copy is not scheduled until `resume`.
+        """
         if isinstance(state, InterfaceSession):
             self.bfd[state.name] = state
             self.changed_bfd[state.name] = None
@@ -183,7 +188,10 @@ class LinkSessions:
         return bond is not None and bond.settings.version == state.settings.version
 
     def resume(self, now: float) -> None:
-        """Continue after another process has run the sessions. Timeouts begin anew, because it reported only changes."""
+        """Continue after another process has run the sessions.
+
+        Timeouts begin anew, because it reported only changes.
+        """
         self._summaries.clear()
         for state in self.bfd.values():
             session = state.session
@@ -191,7 +199,9 @@ class LinkSessions:
             self._plan(state.name, now)
         for bond in self.lacp.values():
             for port in bond.aggregator.ports.values():
-                port.current_while = max(port.current_while, now + (port.timeout_time if port.is_current else SHORT_TIMEOUT_TIME))
+                port.current_while = max(
+                    port.current_while, now + (port.timeout_time if port.is_current else SHORT_TIMEOUT_TIME)
+                )
             self._lacp_at = 0.0
 
     @property
@@ -223,7 +233,10 @@ class LinkSessions:
         return min(self._queue[0][0], self._lacp_at) if self._queue else self._lacp_at
 
     def slack_s(self) -> float:
-        """How long frames and timers may wait, so that one wakeup serves many sessions. It is a small share of the shortest interval."""
+        """How long frames and timers may wait, so that one wakeup serves many sessions.
+
+        It is a small share of the shortest interval.
+        """
         slack_s = min(len(self.bfd) * SLACK_PER_SESSION_S, MAX_SLACK_S)
         for state in self.bfd.values():
             session = state.session
@@ -250,7 +263,12 @@ class LinkSessions:
         if state is None:
             session = Session(crc32(wanted.name.encode(), wanted.mac & 0xFFFFFFFF) | 1, next_at=now)
             state = InterfaceSession(wanted.name, wanted.config, session, busy_at=now, seen=wanted.rx_packets)
-        state.version, state.mac, state.bridge, state.override = wanted.version, wanted.mac, wanted.bridge, wanted.override
+        state.version, state.mac, state.bridge, state.override = (
+            wanted.version,
+            wanted.mac,
+            wanted.bridge,
+            wanted.override,
+        )
         if state.is_on_standby != wanted.is_on_standby:
             state.is_on_standby = wanted.is_on_standby
             state.session.next_at = now

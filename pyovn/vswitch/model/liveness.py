@@ -1,7 +1,8 @@
-"""The switch's side of BFD and LACP: it configures `LinkSessions`, passes frames to them, and applies the state of BFD to the ports.
+"""The switch's side of BFD and LACP: it configures `LinkSessions`, passes frames to them, and applies the state of BFD
+to the ports.
 
-`Interface.bfd` configures a session, and `Interface.bfd_status` reports its state (ovs-vswitchd.conf.db(5)). Only the packets of
-configured sessions are intercepted; all others go through the tables.
+`Interface.bfd` configures a session, and `Interface.bfd_status` reports its state (ovs-vswitchd.conf.db(5)). Only the
+packets of configured sessions are intercepted; all others go through the tables.
 """
 
 from __future__ import annotations
@@ -16,14 +17,26 @@ from pyovn.packet import bfd
 from pyovn.packet.bfd_session import DIAGNOSTICS, STATES
 from pyovn.vswitch.model.bfd_monitor import Config, Monitor, is_control_frame
 from pyovn.vswitch.model.bridge import Bridge, has_rules
-from pyovn.vswitch.model.link_sessions import Counted, EndBfd, Hold, LinkSessions, Message, Received, SetBfd, State, Transition
+from pyovn.vswitch.model.link_sessions import (
+    Counted,
+    EndBfd,
+    Hold,
+    LinkSessions,
+    Message,
+    Received,
+    SetBfd,
+    State,
+    Transition,
+)
 from pyovn.vswitch.model.port import BridgePort
 
 log = logging.getLogger("bfd")
 
 LOOK_INTERVAL_S = 0.1
 GREETING_S = 4.0
-"""The time in which the other gateways must answer when standby begins. Until a session is up, each end sends one packet a second."""
+"""The time in which the other gateways must answer when standby begins. Until a session is up, each end sends one
+packet a second.
+"""
 
 
 @dataclass(slots=True, eq=False)
@@ -34,7 +47,9 @@ class Standby:
     peers: tuple[str, ...]
     """The interfaces that lead to those gateways. Standby ends if one of them fails."""
     check_at: float = NEVER
-    """The time of the next check of `peers`. It is set by the first `tick`, because none runs while flows are being restored."""
+    """The time of the next check of `peers`. It is set by the first `tick`, because none runs while flows are being
+    restored.
+    """
 
 
 @dataclass(slots=True, eq=False)
@@ -42,7 +57,9 @@ class Liveness:
     """The BFD sessions and LACP aggregators of all bridges."""
 
     sessions: LinkSessions = field(default_factory=LinkSessions)
-    """While another process runs the sessions, this is a copy: it has the same settings and the reported states, but runs no timers."""
+    """While another process runs the sessions, this is a copy: it has the same settings and the reported states, but
+    runs no timers.
+    """
     outbox: list[Message] | None = None
     """The messages for that process; None while the sessions run here."""
     refresh: Callable[[], None] = lambda: None
@@ -65,7 +82,10 @@ class Liveness:
     @property
     def at(self) -> float:
         """The time at which `tick` must run next."""
-        at = min(self.sessions.due() if self.outbox is None else NEVER, self.looked_at + LOOK_INTERVAL_S if self.looking else NEVER)
+        at = min(
+            self.sessions.due() if self.outbox is None else NEVER,
+            self.looked_at + LOOK_INTERVAL_S if self.looking else NEVER,
+        )
         return at if self.standby is None else min(at, self.standby.check_at, self.standby.until)
 
     def looks_for_data(self, now: float) -> bool:
@@ -83,7 +103,10 @@ def tell(liveness: Liveness, message: Message, now: float) -> None:
 
 
 def take_report(liveness: Liveness, states: Iterable[State], transitions: Iterable[Transition]) -> None:
-    """Apply what the other process has reported. A state with outdated settings is ignored, because a newer one follows."""
+    """Apply what the other process has reported.
+
+    A state with outdated settings is ignored, because a newer one follows.
+    """
     _log(transitions)
     for state in states:
         if liveness.sessions.is_current(state):
@@ -121,7 +144,13 @@ def _described(state: int, diagnostic: int) -> str:
 
 
 def configure(
-    liveness: Liveness, port: BridgePort, config: Config | None, on_turn: Callable[[], None], now: float, *, gate: Bridge | None
+    liveness: Liveness,
+    port: BridgePort,
+    config: Config | None,
+    on_turn: Callable[[], None],
+    now: float,
+    *,
+    gate: Bridge | None,
 ) -> None:
     """Start, change or end the BFD session of a port. The session is held down while the bridge `gate` has no flows."""
     if config is None:
@@ -156,14 +185,22 @@ def set_override(liveness: Liveness, port: BridgePort, override: bool | None, no
     _set_session(liveness, port, state.config, now, gate=state.bridge, override=override)
 
 
-def _set_session(liveness: Liveness, port: BridgePort, config: Config, now: float, *, gate: str, override: bool | None) -> None:
+def _set_session(
+    liveness: Liveness, port: BridgePort, config: Config, now: float, *, gate: str, override: bool | None
+) -> None:
     liveness.version += 1
     is_on_standby = bool(gate) and liveness.standby is not None
-    tell(liveness, SetBfd(port.name, liveness.version, config, port.mac, gate, override, port.rx_packets, is_on_standby), now)
+    tell(
+        liveness,
+        SetBfd(port.name, liveness.version, config, port.mac, gate, override, port.rx_packets, is_on_standby),
+        now,
+    )
 
 
 def begin_standby(liveness: Liveness, peers: Iterable[str], seconds: float, now: float) -> None:
-    """Let the sessions of OVN's tunnels claim to be down for at most `seconds`, while those on the interfaces `peers` work."""
+    """Let the sessions of OVN's tunnels claim to be down for at most `seconds`, while those on the interfaces `peers`
+    work.
+    """
     liveness.standby = Standby(now + seconds, tuple(peers))
     log.info("on standby for at most %g s", seconds)
     for port in liveness.ports.values():
@@ -171,8 +208,9 @@ def begin_standby(liveness: Liveness, peers: Iterable[str], seconds: float, now:
 
 
 def end_standby(liveness: Liveness, reason: str, now: float) -> None:
-    """Announce the real state of all sessions at once. If they came up one by one, this gateway would take the routers of a preferred
-    gateway that it does not see yet.
+    """Announce the real state of all sessions at once.
+
+    If they came up one by one, this gateway would take the routers of a preferred gateway that it does not see yet.
     """
     liveness.standby = None
     log.info("standby has ended: %s", reason)
@@ -213,7 +251,10 @@ def follow_flows(liveness: Liveness, now: float) -> None:
 
 
 def receive_frame(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key: int, now: float) -> bool:
-    """Handle a frame that arrives on a port with a BFD session. Returns whether the frame was a BFD packet for that session."""
+    """Handle a frame that arrives on a port with a BFD session.
+
+    Returns whether the frame was a BFD packet for that session.
+    """
     if not is_control_frame(monitor.config, frame, tunnel_key):
         return False
     follow_flows(liveness, now)
@@ -222,7 +263,10 @@ def receive_frame(liveness: Liveness, monitor: Monitor, frame: bytes, tunnel_key
 
 
 def tick(liveness: Liveness, now: float) -> list[tuple[str, bytes]]:
-    """Run the sessions that are due, if they run here. Returns the frames to send, each with the name of its interface."""
+    """Run the sessions that are due, if they run here.
+
+    Returns the frames to send, each with the name of its interface.
+    """
     if now < liveness.at:
         return []
     if liveness.standby is not None:
@@ -298,9 +342,13 @@ def show(monitor: Monitor, now: float) -> str:
 
 
 _FLAG_NAMES = (
-    (bfd.MULTIPOINT, "multipoint"), (bfd.DEMAND, "demand"), (bfd.AUTHENTICATED, "auth"),
-    (bfd.INDEPENDENT, "ctl"), (bfd.FINAL, "final"), (bfd.POLL, "poll"),
-)  # fmt: skip
+    (bfd.MULTIPOINT, "multipoint"),
+    (bfd.DEMAND, "demand"),
+    (bfd.AUTHENTICATED, "auth"),
+    (bfd.INDEPENDENT, "ctl"),
+    (bfd.FINAL, "final"),
+    (bfd.POLL, "poll"),
+)
 
 
 def _flags(flags: int) -> str:

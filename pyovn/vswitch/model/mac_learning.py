@@ -12,13 +12,13 @@ IDLE_S = 300.0
 """Seconds after which an idle address is removed (IEEE 802.1D 7.9.2)."""
 
 MAX_ADDRESSES = 8192
-"""The default table size. When the table is full, the port with the most addresses loses its oldest address, so that no port crowds out
-others.
+"""The default table size. When the table is full, the port with the most addresses loses its oldest address, so that no
+port crowds out others.
 """
 
 HOLD_S = 5.0
-"""For this many seconds after a gratuitous ARP, an address is not relearned on a bond, because the physical switch may reflect the
-packet.
+"""For this many seconds after a gratuitous ARP, an address is not relearned on a bond, because the physical switch may
+reflect the packet.
 """
 
 LEARNED = counter("mac_learning_learned")
@@ -157,7 +157,9 @@ def expire(table: MacTable, now: float) -> list[Key]:
 
 def next_expiry(table: MacTable) -> float:
     """The time at which the next address or gratuitous ARP lock expires."""
-    silent = next((learned.seen_at + table.idle_s for learned in table.learned.values() if not learned.is_static), NEVER)
+    silent = next(
+        (learned.seen_at + table.idle_s for learned in table.learned.values() if not learned.is_static), NEVER
+    )
     return min(silent, min(table.held.values(), default=NEVER))
 
 

@@ -38,7 +38,9 @@ class MeterState:
     flags: int
     buckets: list[Bucket] = field(default_factory=list)
     drop_buckets: list[Bucket] = field(default_factory=list)
-    """The buckets of the drop bands, by descending rate. The datapaths apply only these, so a `dscp_remark` band has no effect."""
+    """The buckets of the drop bands, by descending rate. The datapaths apply only these, so a `dscp_remark` band has no
+    effect.
+    """
     filled: float = 0.0
     """When tokens were last added, in seconds."""
     created: float = 0.0
@@ -54,7 +56,9 @@ def make(meter_id: int, flags: int, bands: tuple[Band, ...], now: float) -> Mete
     for band in bands:
         capacity = float(band.burst if flags & MeterFlag.BURST and band.burst else band.rate * DEFAULT_BURST_S)
         buckets.append(Bucket(band, capacity, capacity))
-    drop_buckets = sorted((bucket for bucket in buckets if bucket.band.kind == DROP_BAND), key=lambda bucket: -bucket.band.rate)
+    drop_buckets = sorted(
+        (bucket for bucket in buckets if bucket.band.kind == DROP_BAND), key=lambda bucket: -bucket.band.rate
+    )
     return MeterState(meter_id, flags, buckets, drop_buckets, filled=now, created=now)
 
 
@@ -66,7 +70,8 @@ def has_tokens(meter: MeterState, length: int, now: float) -> bool:
     """Whether `admits` would let this packet pass. It changes nothing."""
     elapsed = max(0.0, now - meter.filled)
     cost = _cost(meter, length)
-    for bucket in meter.drop_buckets:  # noqa: SIM110 (a generator is slower)
+    # A generator would be slower.
+    for bucket in meter.drop_buckets:
         if bucket.capacity < cost or bucket.tokens + elapsed * bucket.band.rate < cost:
             return False
     return True

@@ -1,4 +1,6 @@
-"""The state of ovs-vswitchd above its datapath: the bridges with their ports and flow tables, and the recirculation points."""
+"""The state of ovs-vswitchd above its datapath: the bridges with their ports and flow tables, and the recirculation
+points.
+"""
 
 from __future__ import annotations
 
@@ -27,7 +29,9 @@ from pyovn.vswitch.sampling.observers import Observers
 from pyovn.vswitch.sampling.sflow import Agent
 
 MAX_ID = (1 << 23) - 1
-"""The highest recirculation id. Userdata values lie above it, so that recirculation ids count 1, 2, 3 as in Open vSwitch."""
+"""The highest recirculation id. Userdata values lie above it, so that recirculation ids count 1, 2, 3 as in Open
+vSwitch.
+"""
 FEW_MEGAFLOWS = 256
 """With at most this many megaflows, counters are refreshed immediately on demand instead of by a round."""
 
@@ -43,7 +47,9 @@ class IngressPort:
 
 @dataclass(eq=False)
 class Rounds:
-    """The state of the revalidator: its rounds (`datapath/rounds.py`), its sweep after changes, and the limit of megaflows."""
+    """The state of the revalidator: its rounds (`datapath/rounds.py`), its sweep after changes, and the limit of
+    megaflows.
+    """
 
     at: float = NEVER
     """When the next round begins, or the current one continues."""
@@ -111,8 +117,8 @@ class Ofproto:
     is_setting_links: Callable[[], bool] = bool
     """Whether the host has yet to set a device up or down for a port modification. Barriers wait for that."""
     is_taking_over: Callable[[], bool] = bool
-    """Returns whether the datapath still has flows of a previous process that are about to be deleted. These may contradict the
-    OpenFlow tables.
+    """Returns whether the datapath still has flows of a previous process that are about to be deleted. These may
+    contradict the OpenFlow tables.
     """
     segments: SegmentCache = field(default_factory=SegmentCache)
     budget: Budget = field(default_factory=Budget)
@@ -120,7 +126,9 @@ class Ofproto:
     unsettled: list[Megaflow] = field(default_factory=list)
     """The megaflows whose recent hits have not been added to port, group and mirror counters yet."""
     uncredited: dict[Megaflow, tuple[int, int]] = field(default_factory=dict)
-    """The megaflows whose hits have not been credited to their OpenFlow flows yet, each with the packets and bytes already credited."""
+    """The megaflows whose hits have not been credited to their OpenFlow flows yet, each with the packets and bytes
+    already credited.
+    """
     recirc_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     packet_out_points: dict[FrozenState, RecircPoint] = field(default_factory=dict)
     userspace_actions: dict[Userspace, Userspace] = field(default_factory=dict)
@@ -148,7 +156,9 @@ class Ofproto:
     chance: int = 0
     """The state of the random number generator for samples that ovs-vswitchd takes itself."""
     read_epoch_s: Callable[[], float] = float
-    """Returns the wall-clock time, in seconds since 1970, at which the event loop's clock was 0. It changes when the clock is set."""
+    """Returns the wall-clock time, in seconds since 1970, at which the event loop's clock was 0. It changes when the
+    clock is set.
+    """
     hits: int = 0
     misses: int = 0
     lost: int = 0
@@ -225,7 +235,9 @@ def tunnels_from(ofproto: Ofproto, remote: int) -> list[IngressPort]:
 
 
 def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
-    """Count packets that were lost before they reached the slow path, also in their port's `rx_dropped` if the port is known."""
+    """Count packets that were lost before they reached the slow path, also in their port's `rx_dropped` if the port is
+    known.
+    """
     ofproto.lost += packets
     if port in ofproto.ingress_ports:
         ofproto.ingress_ports[port].port.rx_dropped += packets
@@ -234,8 +246,8 @@ def count_lost(ofproto: Ofproto, port: str | None, packets: int) -> None:
 def add_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None:
     """Add a port to a bridge and to the datapath. Raises `DatapathError` if the datapath refuses it."""
     state = fresh_state(bridge, port.number, FROM_THE_START, tunnelled=port.kind.is_tunnel)
-    # Keep the conntrack state of received packets only for an internal port of the kernel module, which shares Linux's connection
-    # tracking with the host.
+    # Keep the conntrack state of received packets only for an internal port of the kernel module, which shares Linux's
+    # connection tracking with the host.
     state = state._replace(from_host=port.kind is Kind.INTERNAL and not ofproto.datapath.follows_tracker)
     ingress = ofproto.ingress_ports[port.name] = IngressPort(bridge, port, RecircPoint(state, 0, port))
     try:
@@ -296,9 +308,14 @@ def _invalidate_port(ofproto: Ofproto, bridge: Bridge, port: BridgePort) -> None
     if port.kind is Kind.PATCH:
         invalidate(ofproto.changes, PATCHES)
     if port.tunnel is not None:
-        # Delete the megaflows of the other tunnel ports, because this port may take over packets that they have received so far.
+        # Delete the megaflows of the other tunnel ports, because this port may take over packets that they have
+        # received so far.
         remote = port.tunnel.remote
-        for other in tunnels_from(ofproto, remote) if remote else (ingress for some in ofproto.tunnels.values() for ingress in some):
+        for other in (
+            tunnels_from(ofproto, remote)
+            if remote
+            else (ingress for some in ofproto.tunnels.values() for ingress in some)
+        ):
             invalidate(ofproto.changes, received_by(other.port), removes=True)
         invalidate(ofproto.changes, TUNNELS, removes=True)
 

@@ -51,7 +51,10 @@ class Kind(StrEnum):
 
 
 class TunnelConfig(NamedTuple):
-    """The configuration of a tunnel port. None means `flow` or `inherit`: the value is set per packet. Addresses are numbers, 0 for any."""
+    """The configuration of a tunnel port.
+
+    None means `flow` or `inherit`: the value is set per packet. Addresses are numbers, 0 for any.
+    """
 
     remote: int | None = 0
     local: int | None = 0
@@ -81,7 +84,9 @@ class TunnelConfig(NamedTuple):
 
 
 class VlanConfig(NamedTuple):
-    """The settings by which NORMAL forwards to and from a port, above all its VLANs (`Port.tag`, `trunks`, `vlan_mode`)."""
+    """The settings by which NORMAL forwards to and from a port, above all its VLANs (`Port.tag`, `trunks`,
+    `vlan_mode`).
+    """
 
     mode: str = "trunk"
     tag: int = 0
@@ -95,7 +100,9 @@ class VlanConfig(NamedTuple):
     """Whether the port is protected. Protected ports cannot forward to each other."""
     floods_multicast: bool = False
     floods_reports: bool = False
-    """Whether the port gets all IGMP and MLD reports despite snooping. `floods_multicast` is for all other multicast."""
+    """Whether the port gets all IGMP and MLD reports despite snooping. `floods_multicast` is for all other
+    multicast.
+    """
 
     @property
     def membership(self) -> tuple[object, ...]:

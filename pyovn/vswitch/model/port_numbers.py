@@ -1,5 +1,6 @@
-"""Assigns OpenFlow port numbers. The number of a deleted port is reused only if no other number is free, because flows may still refer
-to it.
+"""Assigns OpenFlow port numbers.
+
+The number of a deleted port is reused only if no other number is free, because flows may still refer to it.
 """
 
 from __future__ import annotations

@@ -8,7 +8,10 @@ from typing import final
 
 @final
 class Prefixes:
-    """The values that a subtable's flows match in one field, kept sorted for prefix lookups. A prefix grows by `step` bits."""
+    """The values that a subtable's flows match in one field, kept sorted for prefix lookups.
+
+    A prefix grows by `step` bits.
+    """
 
     __slots__ = ("_sorted", "_step", "at", "counts", "mask")
 

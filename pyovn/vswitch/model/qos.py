@@ -63,14 +63,18 @@ class Service(NamedTuple):
 def wanted_service(store: Store, port: db.Port, interface: db.Interface) -> Service:
     """Read an interface's QoS and policing settings from the database. A bond's queues apply to each of its devices."""
     policing = Policing(
-        interface.ingress_policing_rate, interface.ingress_policing_burst,
-        interface.ingress_policing_kpkts_rate, interface.ingress_policing_kpkts_burst,
-    )  # fmt: skip
+        interface.ingress_policing_rate,
+        interface.ingress_policing_burst,
+        interface.ingress_policing_kpkts_rate,
+        interface.ingress_policing_kpkts_burst,
+    )
     row = store.rows(db.QoS).get(port.qos) if port.qos is not None else None
     if row is None or not row.type:
         return Service(policing=policing)
     rows = {number: store.rows(db.Queue)[uuid] for number, uuid in row.queues.items() if uuid in store.rows(db.Queue)}
-    queues = {0: Queue()} | {number: _queue(queue.other_config) for number, queue in rows.items() if number < MAX_QUEUES}
+    queues = {0: Queue()} | {
+        number: _queue(queue.other_config) for number, queue in rows.items() if number < MAX_QUEUES
+    }
     marks = {number: queue.dscp for number, queue in rows.items() if queue.dscp is not None}
     qos = Qos(row.type, QoSConfig.max_rate(row.other_config), tuple(sorted(queues.items())))
     return Service(qos, marks, policing)

@@ -36,8 +36,9 @@ class Tally:
 
 
 class LearnedFlows(NamedTuple):
-    """The learned flows with one table and cookie. They are deleted when the last `learn(delete_learned)` action for this table and
-    cookie is removed.
+    """The learned flows with one table and cookie.
+
+    They are deleted when the last `learn(delete_learned)` action for this table and cookie is removed.
     """
 
     table: int
@@ -50,7 +51,9 @@ Use: TypeAlias = Group | Meter | LearnedFlows
 
 @dataclass(eq=False)
 class Visibility:
-    """Whether lookups see a set of flows now (`is_visible`), and whether they will after the current transaction commits (`stays`)."""
+    """Whether lookups see a set of flows now (`is_visible`), and whether they will after the current transaction
+    commits (`stays`).
+    """
 
     is_visible: bool
     stays: bool
@@ -64,7 +67,9 @@ GONE = Visibility(is_visible=False, stays=False)
 class Rule:
     """An OpenFlow flow. Times are seconds on the event loop's clock; timeouts are in seconds, with 0 for none."""
 
-    def __init__(self, table: int, match: Match, priority: int, actions: Actions, cookie: int = 0, *, now: float = 0.0) -> None:
+    def __init__(
+        self, table: int, match: Match, priority: int, actions: Actions, cookie: int = 0, *, now: float = 0.0
+    ) -> None:
         self.table = table
         self.match = match
         self.priority = priority
@@ -81,13 +86,17 @@ class Rule:
         self.bytes = 0
         self.visibility = IN_EFFECT
         self.replacement: Rule | None = None
-        """The flow that has replaced this one. It takes over the counters, including the packets that the kernel reports later."""
+        """The flow that has replaced this one. It takes over the counters, including the packets that the kernel
+        reports later.
+        """
         self.conjunctions = conjunctions_of(actions)
         """The conjunctive matches of which the flow is a clause. Such a flow never matches by itself."""
         self.uses: tuple[Use, ...] = ()
         self.link: Any = None
         self.steps: Any = None
-        """With `link`, the prepared forms of the actions (`xlate/loads.py`, `xlate/steps.py`), from the flow's first hit on."""
+        """With `link`, the prepared forms of the actions (`xlate/loads.py`, `xlate/steps.py`), from the flow's first
+        hit on.
+        """
 
     @property
     def removed(self) -> bool:

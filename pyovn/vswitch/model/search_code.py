@@ -1,8 +1,8 @@
 """Generates the code that searches a list of subtables, for table partitions with many lookups.
 
-The generated code does the same as `classifier.lookup` and `Subtable.probe`, with the loops over subtables, stages and terms
-unrolled. It takes less than half of the time. The source text depends only on masks and priorities, so logical datapaths with
-similar flows share it.
+The generated code does the same as `classifier.lookup` and `Subtable.probe`, with the loops over subtables, stages and
+terms unrolled. It takes less than half of the time. The source text depends only on masks and priorities, so logical
+datapaths with similar flows share it.
 """
 
 from __future__ import annotations
@@ -27,7 +27,10 @@ for rule in found:
 
 
 def search_function(subtables: Sequence[Subtable], with_conjunctions: Callable[..., Any]) -> Any:
-    """Generate a function that searches these subtables for a packet. It is valid until their order or highest priorities change."""
+    """Generate a function that searches these subtables for a packet.
+
+    It is valid until their order or highest priorities change.
+    """
     names: dict[str, Any] = {"with_conjunctions": with_conjunctions}
     for number, subtable in enumerate(subtables):
         names[f"rules{number}"] = subtable.rules
@@ -59,7 +62,10 @@ def _code(subtables: tuple[tuple[tuple[Stage, ...], int], ...]) -> CodeType:
 
 
 def _probe(number: int, stages: Sequence[Stage]) -> Iterator[str]:
-    """Generate one `if`/`elif` chain for a subtable. Each condition rules the packet out, and `else` handles the matching flows."""
+    """Generate one `if`/`elif` chain for a subtable.
+
+    Each condition rules the packet out, and `else` handles the matching flows.
+    """
     keyword = "if"
     bits = 0
     terms: Terms = ()
@@ -72,7 +78,11 @@ def _probe(number: int, stages: Sequence[Stage]) -> Iterator[str]:
         bits = stage.bits
         key = f"({''.join(_value(at, mask) + ', ' for at, mask in terms)})"
         is_last = place == len(stages) - 1
-        yield f"{keyword} (found := rules{number}.get({key})) is None:" if is_last else f"{keyword} {key} not in stage{number}_{place}:"
+        yield (
+            f"{keyword} (found := rules{number}.get({key})) is None:"
+            if is_last
+            else f"{keyword} {key} not in stage{number}_{place}:"
+        )
         yield f"    bits |= {bits:#x}" if bits else "    pass"
         keyword = "elif"
     yield "else:"

@@ -1,10 +1,13 @@
-"""A cache of *segments*: runs of lookups in consecutive tables, whose flows only load registers and resubmit to the next table.
+"""A cache of *segments*: runs of lookups in consecutive tables, whose flows only load registers and resubmit to the
+next table.
 
-Most of the hundred lookups of an OVN packet depend only on registers, the connection's state, the protocol and the MAC destination.
-Packets that agree in these fields have the same segment, even if their IP addresses and ports give them different megaflows. So a
-translation replaces several lookups by one. `xlate/shortcuts.py` records and replays segments.
+Most of the hundred lookups of an OVN packet depend only on registers, the connection's state, the protocol and the MAC
+destination. Packets that agree in these fields have the same segment, even if their IP addresses and ports give them
+different megaflows. So a translation replaces several lookups by one. `xlate/shortcuts.py` records and replays
+segments.
 
-A segment stays within one value of `metadata`. It is dropped as soon as a flow for that value changes in one of its tables.
+A segment stays within one value of `metadata`. It is dropped as soon as a flow for that value changes in one of its
+tables.
 """
 
 from __future__ import annotations
@@ -44,7 +47,14 @@ class SegmentCache:
     """The segments, keyed by each table that they pass, and by `metadata`."""
     count: int = 0
 
-    def add(self, partition: Partition, flow: PacketFields, read: Mapping[int, int], tables: Iterable[Classifier], segment: object) -> None:
+    def add(
+        self,
+        partition: Partition,
+        flow: PacketFields,
+        read: Mapping[int, int],
+        tables: Iterable[Classifier],
+        segment: object,
+    ) -> None:
         """Cache a packet's segment, which depends on the bits in `read` and on the flows of `tables`."""
         if self.count >= MAX_SEGMENTS:
             self.clear()
@@ -69,7 +79,11 @@ class SegmentCache:
         """Drop the cached segments that these flow changes may affect."""
         for table, matches in changed.matches.items():
             by_metadata = self.by_table.get(table, {})
-            for segments in [each for metadata in (by_metadata if None in matches else matches) for each in by_metadata.get(metadata, ())]:
+            for segments in [
+                each
+                for metadata in (by_metadata if None in matches else matches)
+                for each in by_metadata.get(metadata, ())
+            ]:
                 self._forget(segments)
 
     def _forget(self, segments: Segments) -> None:

@@ -1,4 +1,6 @@
-"""The results of a bridge's multicast snooping: the ports with listeners of each group, and the ports with multicast routers."""
+"""The results of a bridge's multicast snooping: the ports with listeners of each group, and the ports with multicast
+routers.
+"""
 
 from __future__ import annotations
 
@@ -46,7 +48,10 @@ class GroupTable:
         """The groups of each port, the most recently seen last."""
 
     def add(self, group: Group, port: BridgePort, seen: Seen, limit: int) -> list[Group]:
-        """Add or refresh an entry. A port with more than `limit` groups loses its oldest, so that it cannot displace other ports'."""
+        """Add or refresh an entry.
+
+        A port with more than `limit` groups loses its oldest, so that it cannot displace other ports'.
+        """
         is_new = self.seen.pop((group, port), None) is None
         self.seen[group, port] = seen
         self.ports.setdefault(group, {})[port] = None

@@ -2,9 +2,10 @@
 
 A probe reads as few bits of the packet as it can, because the megaflow must match each bit that was read:
 
-- It has four stages: metadata; layer 2 and connection tracking; layer 3; layer 4. It ends after the first stage that excludes all flows.
-- Before it reads a whole IP address or transport port, it checks whether any flow has that value. If none has, it reads only the
-  leading bits that show this. So a few megaflows cover all addresses of the internet, and a scan of all ports.
+- It has four stages: metadata; layer 2 and connection tracking; layer 3; layer 4. It ends after the first stage that
+  excludes all flows.
+- Before it reads a whole IP address or transport port, it checks whether any flow has that value. If none has, it reads
+  only the leading bits that show this. So a few megaflows cover all addresses of the internet, and a scan of all ports.
 """
 
 from __future__ import annotations
@@ -34,9 +35,11 @@ _LAYER3 = frozenset((*range(slot.NW_SRC, slot.TP_SRC), slot.ND_TARGET))
 _LAYER4 = frozenset(range(slot.TP_SRC, slot.REG0)) - _LAYER3
 
 _PREFIX_STEPS = {slot.NW_DST: 1, slot.IPV6_DST: 1, slot.NW_SRC: 1, slot.IPV6_SRC: 1, slot.TP_DST: 4, slot.TP_SRC: 4}
-"""The fields whose prefixes are tracked, in the order of the checks, each with the number of bits by which a prefix grows.
+"""The fields whose prefixes are tracked, in the order of the checks, each with the number of bits by which a prefix
+grows.
 
-L4 ports get few prefix lengths, because each combination with the prefix lengths of the addresses is one more mask in the datapath.
+L4 ports get few prefix lengths, because each combination with the prefix lengths of the addresses is one more mask in
+the datapath.
 """
 
 
@@ -56,19 +59,32 @@ class Stage(NamedTuple):
 class Subtable:
     """The flows with the same masks."""
 
-    __slots__ = ("_places", "_word_index", "key_of", "max_priority", "prefixes", "priorities", "rules", "stage_keys", "stages")
+    __slots__ = (
+        "_places",
+        "_word_index",
+        "key_of",
+        "max_priority",
+        "prefixes",
+        "priorities",
+        "rules",
+        "stage_keys",
+        "stages",
+    )
 
     def __init__(self, shape: Shape) -> None:
         self.stages, self.key_of, self._places = _layout_of(shape)
         self.rules: dict[Key, list[Rule]] = {}
-        """The flows, keyed by their masked values. Each list is sorted by descending priority, with at most one visible flow per priority.
+        """The flows, keyed by their masked values. Each list is sorted by descending priority, with at most one visible
+        flow per priority.
         """
         self.priorities: dict[int, int] = {}
         """The number of flows by priority."""
         self.max_priority = -1
         self.stage_keys: list[dict[Key, int]] = [{} for _ in self.stages[:-1]]
         """For each stage but the last, the number of keys that begin with these values."""
-        self.prefixes = {at: Prefixes(at, mask, _PREFIX_STEPS[at]) for stage in self.stages for at, mask in stage.tracked}
+        self.prefixes = {
+            at: Prefixes(at, mask, _PREFIX_STEPS[at]) for stage in self.stages for at, mask in stage.tracked
+        }
         self._word_index: WordIndex | None = None
         if IS_COMPILED:
             # Let the index grow with the flows, so that no packet has to wait until a large one is built.
@@ -79,7 +95,9 @@ class Subtable:
         if self._word_index is None:
             from pyovn.vswitch.words.index import WordIndex
 
-            self._word_index = WordIndex(tuple([(stage.terms, stage.tracked) for stage in self.stages]), list(self.prefixes.values()))
+            self._word_index = WordIndex(
+                tuple([(stage.terms, stage.tracked) for stage in self.stages]), list(self.prefixes.values())
+            )
             for key, rules in self.rules.items():
                 self._word_index.count(key, rules, 1)
         return self._word_index
@@ -143,8 +161,8 @@ def _descending(rule: Rule) -> int:
 
 @lru_cache(maxsize=4096)
 def _layout_of(shape: Shape) -> tuple[tuple[Stage, ...], Callable[[Key], Key], dict[int, int]]:
-    """The lookup stages for a set of masks, a function that reorders a match's values by stage, and each field's position in that
-    order.
+    """The lookup stages for a set of masks, a function that reorders a match's values by stage, and each field's
+    position in that order.
     """
     by_stage: tuple[dict[int, int], ...] = ({}, {}, {}, {})
     for at, mask in zip(*shape):
@@ -156,4 +174,8 @@ def _layout_of(shape: Shape) -> tuple[tuple[Stage, ...], Callable[[Key], Key], d
         tracked = tuple((at, masks[at]) for at in _PREFIX_STEPS if at in masks)
         stages.append(Stage(tuple(masks.items()), tracked, packed(read.items()), len(read)))
     places = [shape[0].index(at) for at in read]
-    return tuple(stages), tuple if places == sorted(places) else itemgetter(*places), {at: place for place, at in enumerate(read)}
+    return (
+        tuple(stages),
+        tuple if places == sorted(places) else itemgetter(*places),
+        {at: place for place, at in enumerate(read)},
+    )

@@ -1,7 +1,8 @@
 """The underlay network for dummy devices: addresses, routes and neighbors, without a kernel.
 
-A tunnel datagram becomes a frame that enters the bridge of the route's output device. When a bridge sends a frame to a device with
-an address, this module acts as the host's IP stack: it learns neighbors, answers ARP and ND, and receives tunnel packets.
+A tunnel datagram becomes a frame that enters the bridge of the route's output device. When a bridge sends a frame to a
+device with an address, this module acts as the host's IP stack: it learns neighbors, answers ARP and ND, and receives
+tunnel packets.
 """
 
 from __future__ import annotations
@@ -87,7 +88,9 @@ def find_route(underlay: Underlay, destination: Address, mark: int = 0, source: 
     """The route to an address; one with a mark applies only to packets with that mark, and is preferred for them."""
     for wanted in (mark, 0) if mark else (0,):
         for route in underlay.routes:
-            fits = route.mark == wanted and route.network.version == destination.version and destination in route.network
+            fits = (
+                route.mark == wanted and route.network.version == destination.version and destination in route.network
+            )
             if fits and source in (None, route.source):
                 return route
     return None
@@ -95,7 +98,11 @@ def find_route(underlay: Underlay, destination: Address, mark: int = 0, source: 
 
 def source_for(underlay: Underlay, device: str, towards: Address) -> Address | None:
     """The device's own address that shares the longest prefix with `towards`, or None."""
-    own = [route.source for route in underlay.routes if route.is_local and route.device == device and route.source is not None]
+    own = [
+        route.source
+        for route in underlay.routes
+        if route.is_local and route.device == device and route.source is not None
+    ]
     same = [address for address in own if address.version == towards.version]
     return max(same, key=lambda address: -(int(address) ^ int(towards)), default=None)
 
@@ -133,15 +140,18 @@ def send(underlay: Underlay, datagram: Udp, now: float) -> tuple[str, bytes] | N
         protocol = ipv4.UDP
         payload = payload if datagram.checksum else payload[:6] + bytes(2) + payload[8:]
     if datagram.family == 4:
-        packet = ipv4.Ipv4(int(local), int(remote), protocol, payload, datagram.ttl, datagram.tos, fragment=DO_NOT_FRAGMENT)
+        packet = ipv4.Ipv4(
+            int(local), int(remote), protocol, payload, datagram.ttl, datagram.tos, fragment=DO_NOT_FRAGMENT
+        )
         return route.device, ethernet.build(Ethernet(mac, own, TYPE_IPV4, ipv4.build(packet)))
     packet6 = ipv6.Ipv6(int(local), int(remote), protocol, payload, datagram.ttl, datagram.tos)
     return route.device, ethernet.build(Ethernet(mac, own, TYPE_IPV6, ipv6.build(packet6)))
 
 
 def receive_frame(underlay: Underlay, device: str, frame: bytes, now: float) -> Datagram | bytes | None:
-    """Process a frame that a bridge has sent to a device. Returns the tunnel datagram in the frame, an ARP or ND reply to send, or
-    None.
+    """Process a frame that a bridge has sent to a device.
+
+    Returns the tunnel datagram in the frame, an ARP or ND reply to send, or None.
     """
     if not has_address(underlay, device):
         return None
@@ -160,8 +170,13 @@ def receive_frame(underlay: Underlay, device: str, frame: bytes, now: float) -> 
     return None
 
 
-def _snoop_tunnel(underlay: Underlay, protocol: int, data: bytes, ends: tuple[int, int, int], rest: tuple[int, int]) -> Datagram | None:
-    """Return the tunnel datagram in a UDP or GRE packet for a local endpoint. `rest` is the type of service and the TTL."""
+def _snoop_tunnel(
+    underlay: Underlay, protocol: int, data: bytes, ends: tuple[int, int, int], rest: tuple[int, int]
+) -> Datagram | None:
+    """Return the tunnel datagram in a UDP or GRE packet for a local endpoint.
+
+    `rest` is the type of service and the TTL.
+    """
     if protocol not in (ipv4.UDP, GRE):
         return None
     remote, local, family = ends
@@ -202,7 +217,9 @@ def _snoop_ipv6(underlay: Underlay, device: str, packet: ipv6.Ipv6, now: float) 
     if not asker or not is_own(underlay, target, device):
         return None
     own = underlay.macs.get(device, 0)
-    advertisement = icmp6.build_neighbor(icmp6.Neighbor(solicitation.target, ((icmp6.TARGET_LINK, own.to_bytes(6, "big")),)))
+    advertisement = icmp6.build_neighbor(
+        icmp6.Neighbor(solicitation.target, ((icmp6.TARGET_LINK, own.to_bytes(6, "big")),))
+    )
     answer = icmp6.Icmp6(icmp6.NEIGHBOR_ADVERT, 0, icmp6.SOLICITED | icmp6.OVERRIDE, advertisement)
     return _icmp6_frame((own, asker), solicitation.target, packet.src, answer)
 
@@ -215,7 +232,9 @@ def _neighbor_request(own: int, local: Address, hop: Address) -> bytes:
     low = int(hop) & 0xFFFFFF
     asked = icmp6.build_neighbor(icmp6.Neighbor(int(hop), ((icmp6.SOURCE_LINK, own.to_bytes(6, "big")),)))
     group = _SOLICITED_NODE | low
-    return _icmp6_frame((own, 0x3333FF000000 | low), int(local), group, icmp6.Icmp6(icmp6.NEIGHBOR_SOLICIT, 0, 0, asked))
+    return _icmp6_frame(
+        (own, 0x3333FF000000 | low), int(local), group, icmp6.Icmp6(icmp6.NEIGHBOR_SOLICIT, 0, 0, asked)
+    )
 
 
 _SOLICITED_NODE = 0xFF02 << 112 | 0x1FF << 24

@@ -1,5 +1,5 @@
 """The consumers of sampled packets: IPFIX exporters and `pyovn observe`.
 
-Translation adds `Sample` actions (`xlate/sampling.py`). The datapath sends their packets to ovs-vswitchd as upcalls, and
-`datapath/upcalls.py` passes them here.
+Translation adds `Sample` actions (`xlate/sampling.py`). The datapath sends their packets to ovs-vswitchd as upcalls,
+and `datapath/upcalls.py` passes them here.
 """

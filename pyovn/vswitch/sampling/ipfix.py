@@ -21,8 +21,8 @@ WHOLE_BRIDGE = -1
 ACTIVE_TIMEOUT, FORCED_END, LACK_OF_RESOURCES = 2, 4, 5
 """Values of flowEndReason."""
 MAX_DOMAINS = 1 << 16
-"""The maximum number of observation domains. It is needed because flows can take the domain id from any field. Beyond it, all sequence
-numbers restart.
+"""The maximum number of observation domains. It is needed because flows can take the domain id from any field. Beyond
+it, all sequence numbers restart.
 """
 
 Element: TypeAlias = tuple[int, int]
@@ -83,7 +83,10 @@ class Domain:
 
 
 class Exporter:
-    """The IPFIX exporter of a collector set or a bridge. `read_epoch_s` returns the time of day when the event loop's clock was 0."""
+    """The IPFIX exporter of a collector set or a bridge.
+
+    `read_epoch_s` returns the time of day when the event loop's clock was 0.
+    """
 
     def __init__(self, settings: Settings, read_epoch_s: Callable[[], float]) -> None:
         self.settings = settings
@@ -102,7 +105,9 @@ class Exporter:
         layers = dissect(frame, flow)
         fields = [*_fields(sample, flow)]
         key = Key(
-            sample.domain, tuple(element for element, _ in fields), b"".join(value.to_bytes(size, "big") for (_, size), value in fields)
+            sample.domain,
+            tuple(element for element, _ in fields),
+            b"".join(value.to_bytes(size, "big") for (_, size), value in fields),
         )
         if key not in self.records:
             self.records[key] = Record(now, now)
@@ -121,7 +126,10 @@ class Exporter:
         return next(iter(self.records.values())).first + self.settings.active_timeout_s if self.records else NEVER
 
     def expire(self, now: float, *, is_final: bool = False) -> list[Export]:
-        """Export the records that have timed out or exceed `max_flows`; with `is_final`, export all. Returns the datagrams to send."""
+        """Export the records that have timed out or exceed `max_flows`; with `is_final`, export all.
+
+        Returns the datagrams to send.
+        """
         sent: list[Export] = []
         while self.records and (is_final or self.due() <= now or len(self.records) > self.settings.max_flows):
             reason = FORCED_END if is_final else ACTIVE_TIMEOUT if self.due() <= now else LACK_OF_RESOURCES
@@ -146,8 +154,12 @@ class Exporter:
         if domain.templates_at.get(number, now) <= now:
             domain.templates_at[number] = now + self.settings.template_interval_s
             sets = _set(TEMPLATE_SET, b"".join(_SET.pack(*pair) for pair in ((number, len(elements)), *elements)))
-        sets += _set(number, key.values + b"".join(value.to_bytes(size, "big") for (_, size), value in counters.items()))
-        header = _HEADER.pack(VERSION, _HEADER.size + len(sets), export_time & 0xFFFFFFFF, domain.sequence & 0xFFFFFFFF, key.domain)
+        sets += _set(
+            number, key.values + b"".join(value.to_bytes(size, "big") for (_, size), value in counters.items())
+        )
+        header = _HEADER.pack(
+            VERSION, _HEADER.size + len(sets), export_time & 0xFFFFFFFF, domain.sequence & 0xFFFFFFFF, key.domain
+        )
         domain.sequence += 1
         return header + sets
 

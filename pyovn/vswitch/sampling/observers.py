@@ -1,9 +1,9 @@
 """The clients of `pyovn observe`, and the sampled packets that wait for them.
 
-Meters in the datapath bound the cost. Each port has one meter for drops and one for new connections, so a flood hides only events of
-its own kind and port. Behind a tunnel, each logical port has its own meters. Many senders may share a port, such as a physical NIC
-or a router port, so drops first pass a meter for their source address. The port's meter then allows a higher rate, but leaves half
-of the host's rate to the other ports.
+Meters in the datapath bound the cost. Each port has one meter for drops and one for new connections, so a flood hides
+only events of its own kind and port. Behind a tunnel, each logical port has its own meters. Many senders may share a
+port, such as a physical NIC or a router port, so drops first pass a meter for their source address. The port's meter
+then allows a higher rate, but leaves half of the host's rate to the other ports.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ from pyovn.vswitch.model.meters import MeterState
 PORT_RATE, SHARED_RATE, HOST_RATE = 50, 100, 200
 """The limits in samples per second: for one sender, for all source addresses on a port, and for the host."""
 BURST_EVERY_S = 0.5
-"""The refill interval of a sender's meter. It is refilled in bursts, because waking ovs-vswitchd costs several times as much as a
-sample. The host's meter fills steadily, so that quiet ports find tokens between the bursts.
+"""The refill interval of a sender's meter. It is refilled in bursts, because waking ovs-vswitchd costs several times as
+much as a sample. The host's meter fills steadily, so that quiet ports find tokens between the bursts.
 """
 MAX_OBSERVERS = 16
 MAX_WAITING = 2000
@@ -52,9 +52,12 @@ class Observers:
     has_zone_limits: bool = False
     _meters: dict[tuple[object, ...], MeterState] = field(default_factory=dict)
 
-    def limits(self, port: str, sender: tuple[int, ...] = (), source: int | None = None, *, is_drop: bool) -> tuple[Meter, ...]:
-        """The meter actions that keep samples within their rates. `sender` identifies a logical port behind a tunnel, and `source` is a
-        part of the packet's source address.
+    def limits(
+        self, port: str, sender: tuple[int, ...] = (), source: int | None = None, *, is_drop: bool
+    ) -> tuple[Meter, ...]:
+        """The meter actions that keep samples within their rates.
+
+        `sender` identifies a logical port behind a tunnel, and `source` is a part of the packet's source address.
         """
         own: tuple[object, ...] = (port, is_drop, sender, source)
         if own not in self._meters and len(self._meters) >= MAX_METERS:

@@ -1,4 +1,5 @@
-"""An sFlow agent for one bridge: packet samples and interface counters in version 5 datagrams (sflow.org/sflow_version_5.txt).
+"""An sFlow agent for one bridge: packet samples and interface counters in version 5 datagrams
+(sflow.org/sflow_version_5.txt).
 
 The other records are from sflow.org's "sFlow Tunnel Structures" and "sFlow OpenFlow Structures".
 """
@@ -59,7 +60,10 @@ class Settings(NamedTuple):
 
 
 class Agent:
-    """The agent of one bridge. `number` tells the bridges of a host apart. `lost` is the datapath's count of lost upcalls."""
+    """The agent of one bridge.
+
+    `number` tells the bridges of a host apart. `lost` is the datapath's count of lost upcalls.
+    """
 
     def __init__(self, settings: Settings, number: int, now: float, lost: int) -> None:
         self.settings = settings
@@ -95,7 +99,9 @@ class Agent:
         ]
         came_by = 0 if sample.in_port is None else sample.in_port.ifindex
         drops = lost - self._lost_before
-        start = _words(self._packets, _PHYSICAL_ENTITY | self.number, rate, self._packets * rate, drops, came_by, output_of(sample))
+        start = _words(
+            self._packets, _PHYSICAL_ENTITY | self.number, rate, self._packets * rate, drops, came_by, output_of(sample)
+        )
         return self._add(_record(_FLOW_SAMPLE, start + _list(records)), now)
 
     def tick(self, ports: Iterable[BridgePort], datapath_id: int, now: float) -> list[Export]:
@@ -109,7 +115,12 @@ class Agent:
         self._unpolled = self._unpolled[POLLED_AT_ONCE:]
         for port in some:
             self._polls[port.ifindex] += 1
-            sent += self._add(_record(_COUNTER_SAMPLE, _words(self._polls[port.ifindex], port.ifindex) + _counters(port, datapath_id)), now)
+            sent += self._add(
+                _record(
+                    _COUNTER_SAMPLE, _words(self._polls[port.ifindex], port.ifindex) + _counters(port, datapath_id)
+                ),
+                now,
+            )
         return sent + self.flush(now) if now >= self._send_at else sent
 
     def _add(self, sample: bytes, now: float) -> list[Export]:
@@ -123,7 +134,9 @@ class Agent:
         if not self._samples:
             return []
         self._datagrams += 1
-        rest = _words(self.number - FIRST_SUB_AGENT, self._datagrams, int(1000 * (now - self._began))) + _list(self._samples)
+        rest = _words(self.number - FIRST_SUB_AGENT, self._datagrams, int(1000 * (now - self._began))) + _list(
+            self._samples
+        )
         self._samples = []
         self._send_at = NEVER
         agent = AgentAddress(self.settings.agent, self.settings.targets[0][0])
@@ -179,7 +192,9 @@ def _tunnel(port: BridgePort, ends: tuple[int, int, int], key: int, *, is_ingres
     size = 4 if version == 4 else 16
     udp_port = 0 if port.tunnel is None else port.tunnel.port
     addresses = source.to_bytes(size) + destination.to_bytes(size)
-    yield _record(_TUNNEL_ENDS[version] + is_ingress, _words(0, UDP if udp_port else _GRE) + addresses + _words(0, udp_port, 0, 0))
+    yield _record(
+        _TUNNEL_ENDS[version] + is_ingress, _words(0, UDP if udp_port else _GRE) + addresses + _words(0, udp_port, 0, 0)
+    )
     yield _record(_TUNNEL_KEY + is_ingress, _words(key))
 
 
@@ -189,7 +204,15 @@ def _counters(port: BridgePort, datapath_id: int) -> bytes:
     direction = _FULL_DUPLEX if speed else 0
     status = port.admin_up | port.up << 1
     interface = _words(port.ifindex, _ETHERNET_CSMACD) + pack(">Q", speed) + _words(direction, status)
-    interface += pack(">Q", port.rx_bytes) + _words(port.rx_packets, _UNKNOWN, _UNKNOWN, port.rx_dropped, port.rx_errors, _UNKNOWN)
+    interface += pack(">Q", port.rx_bytes) + _words(
+        port.rx_packets, _UNKNOWN, _UNKNOWN, port.rx_dropped, port.rx_errors, _UNKNOWN
+    )
     interface += pack(">Q", port.tx_bytes) + _words(port.tx_packets, _UNKNOWN, _UNKNOWN, port.tx_dropped, _UNKNOWN, 0)
     openflow = pack(">Q", datapath_id) + _words(of.to_wide(port.number))
-    return _list([_record(_INTERFACE, interface), _record(_OPENFLOW_PORT, openflow), _record(_PORT_NAME, _opaque(port.name.encode()))])
+    return _list(
+        [
+            _record(_INTERFACE, interface),
+            _record(_OPENFLOW_PORT, openflow),
+            _record(_PORT_NAME, _opaque(port.name.encode())),
+        ]
+    )

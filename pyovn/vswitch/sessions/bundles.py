@@ -28,7 +28,10 @@ from pyovn.vswitch.tables.transaction import Transaction
 
 
 class Committed(Message, frozen=True):
-    """A marker at the head of a session's queue. It makes the reply to a commit wait for the revalidator, like a barrier."""
+    """A marker at the head of a session's queue.
+
+    It makes the reply to a commit wait for the revalidator, like a barrier.
+    """
 
     bundle_id: int
 
@@ -50,7 +53,8 @@ def _apply(call: Call, transaction: Transaction, message: Any) -> Iterable[None]
     if isinstance(message, FlowMod):
         version = call.session.channel.version
         if version < OF12:
-            # Resolve the actions against the match, which determines the protocol whose field an action such as `mod_tp_src` writes.
+            # Resolve the actions against the match, which determines the protocol whose field an action such as
+            # `mod_tp_src` writes.
             message = replace(message, actions=check_actions(message.match, message.actions, version, message.table))
         for option in options_of(message.match, message.actions):
             check_option(call.bridge.tlv, *option)
@@ -87,12 +91,16 @@ def _complete(call: Call, message: Any) -> None:
 
 
 def _configure_port(call: Call, port: BridgePort, message: of.PortMod) -> None:
-    """Change a port's flags. PORT_DOWN is the administrative state of its device, so it has no effect on a patch or tunnel port."""
+    """Change a port's flags.
+
+    PORT_DOWN is the administrative state of its device, so it has no effect on a patch or tunnel port.
+    """
     mask = int(message.mask) & ~int(of.PortConfig.DOWN)
     port.config = port.config & ~mask | int(message.config) & mask
     invalidate_all(call.ofproto.changes)
     if message.mask & of.PortConfig.DOWN and port.kind.is_device:
-        # Assume success, so that the next reply already shows the new state. The host corrects it if the device refuses.
+        # Assume success, so that the next reply already shows the new state. The host corrects it if the device
+        # refuses.
         port.admin_up = not message.config & of.PortConfig.DOWN
         call.ofproto.effects.append(SetDevice(port.name, up=port.admin_up, may_fail=True))
     port_changed(call.agent, call.bridge, port, of.PortReason.MODIFY)
@@ -104,7 +112,9 @@ def _control(call: Call, message: of.BundleControl) -> Steps:
     number = message.bundle_id
     kind = message.kind
     if kind % 2:
-        raise OpenFlowError(Fault.OFPBFC_BAD_TYPE, "the bundle control type is a reply, but a switch accepts only requests")
+        raise OpenFlowError(
+            Fault.OFPBFC_BAD_TYPE, "the bundle control type is a reply, but a switch accepts only requests"
+        )
     bundle = call.session.bundles.pop(number, None)
     if (bundle is None) != (kind is of.BundleKind.OPEN_REQUEST):
         raise OpenFlowError(Fault.OFPBFC_BAD_ID, f"bundle {number} {'is already open' if bundle else 'does not exist'}")
@@ -170,7 +180,8 @@ def _commit(call: Call, bundle: OpenBundle) -> Steps:
     while bundle.messages:
         _, message = bundle.messages.popleft()
         if bundle.has_packets:
-            # A packet-out must see the tables as the bundle's earlier messages left them. Other packets must not, so do not pause here.
+            # A packet-out must see the tables as the bundle's earlier messages left them. Other packets must not, so do
+            # not pause here.
             finish(_transact(call, message))
         else:
             yield

@@ -1,4 +1,7 @@
-"""The ovs-vswitchd side of OpenFlow sessions. Serves the sessions in rotation, and passes each request to its handler."""
+"""The ovs-vswitchd side of OpenFlow sessions.
+
+Serves the sessions in rotation, and passes each request to its handler.
+"""
 
 from __future__ import annotations
 
@@ -23,19 +26,35 @@ log = logging.getLogger("connmgr")
 RECEIVED = counter("ofproto_recv_openflow")
 
 MAX_PACKETS = 4
-"""The maximum number of a session's packet-outs per event loop iteration. A controller that answers a flood must not crowd out ports."""
+"""The maximum number of a session's packet-outs per event loop iteration. A controller that answers a flood must not
+crowd out ports.
+"""
 READ_COUNTERS = frozenset(
-    (of.FlowStatsRequest, of.AggregateRequest, of.PortStatsRequest, of.TableStatsRequest, of.GroupStatsRequest, of.MeterStatsRequest)
+    (
+        of.FlowStatsRequest,
+        of.AggregateRequest,
+        of.PortStatsRequest,
+        of.TableStatsRequest,
+        of.GroupStatsRequest,
+        of.MeterStatsRequest,
+    )
 )
 
 HANDLERS: Handlers = {
-    **settings.HANDLERS, **bundles.HANDLERS, **packets.HANDLERS, **statistics.HANDLERS, **tables.HANDLERS, **monitors.HANDLERS,
+    **settings.HANDLERS,
+    **bundles.HANDLERS,
+    **packets.HANDLERS,
+    **statistics.HANDLERS,
+    **tables.HANDLERS,
+    **monitors.HANDLERS,
     **option_table.HANDLERS,
-}  # fmt: skip
+}
 
 
 def serve(agent: Agent, now: float) -> bool:
-    """Process the messages of all sessions, each for one share of time; returns whether anything was received or sent."""
+    """Process the messages of all sessions, each for one share of time; returns whether anything was
+    received or sent.
+    """
     busy = agent.is_behind
     agent.now = now
     long_request = agent.request
@@ -76,12 +95,17 @@ def _attend(agent: Agent, session: Session, now: float) -> bool:
 
 
 def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
-    """Whether a message may overtake a long or blocked request. Packet-outs and resumed packets may, unless the request could change
-    their path.
+    """Whether a message may overtake a long or blocked request.
+
+    Packet-outs and resumed packets may, unless the request could change their path.
     """
     if kind is of.Resume:
         return bool(agent.request or session.is_blocked)
-    return kind is of.PacketOut and session.is_blocked is not None and all(type(each) in READ_COUNTERS for _, each in session.waiting)
+    return (
+        kind is of.PacketOut
+        and session.is_blocked is not None
+        and all(type(each) in READ_COUNTERS for _, each in session.waiting)
+    )
 
 
 def _take_turn(agent: Agent, session: Session) -> None:
@@ -113,8 +137,8 @@ def _take_turn(agent: Agent, session: Session) -> None:
 def _must_wait(agent: Agent, session: Session) -> bool:
     """Whether the session's next message must wait for the revalidator. Other sessions continue meanwhile.
 
-    A barrier or commit reply waits until the megaflows and devices reflect the session's changes. A statistics request waits until the
-    counters are read.
+    A barrier or commit reply waits until the megaflows and devices reflect the session's changes. A statistics request
+    waits until the counters are read.
     """
     ofproto = agent.ofproto
     kind = type(session.waiting[0][1])
@@ -139,7 +163,9 @@ def _handle(call: Call, message: Message) -> Steps:
     before = changes.version
     try:
         if type(message) not in HANDLERS:
-            raise OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"{type(message).__name__} is not a request that a switch handles")
+            raise OpenFlowError(
+                Fault.OFPBRC_BAD_TYPE, f"{type(message).__name__} is not a request that a switch handles"
+            )
         reply = HANDLERS[type(message)](call, message)
         if isinstance(reply, Message):
             call.reply(reply)

@@ -28,7 +28,11 @@ RESUMED = counter("ofmonitor_resume")
 UPDATES_AT_ONCE = 100
 """The maximum number of flow updates in one message."""
 
-_FLAGS = {of.FlowEvent.ADDED: of.MonitorFlag.ADD, of.FlowEvent.DELETED: of.MonitorFlag.DELETE, of.FlowEvent.MODIFIED: of.MonitorFlag.MODIFY}
+_FLAGS = {
+    of.FlowEvent.ADDED: of.MonitorFlag.ADD,
+    of.FlowEvent.DELETED: of.MonitorFlag.DELETE,
+    of.FlowEvent.MODIFIED: of.MonitorFlag.MODIFY,
+}
 
 
 def _request(call: Call, message: of.FlowMonitorRequest) -> Steps:
@@ -65,20 +69,34 @@ def _remove(monitors: dict[int, of.FlowMonitor], number: int) -> None:
 def _update(change: FlowChange, flags: int) -> of.FlowUpdate:
     rule = change.rule
     return of.FlowUpdate(
-        change.event, rule.match, rule.actions if flags & of.MonitorFlag.ACTIONS else (), rule.table, rule.priority, rule.cookie,
-        rule.idle_timeout, rule.hard_timeout, change.reason,
-    )  # fmt: skip
+        change.event,
+        rule.match,
+        rule.actions if flags & of.MonitorFlag.ACTIONS else (),
+        rule.table,
+        rule.priority,
+        rule.cookie,
+        rule.idle_timeout,
+        rule.hard_timeout,
+        change.reason,
+    )
 
 
 def _sees(monitor: of.FlowMonitor, change: FlowChange) -> bool:
     rule = change.rule
-    is_asked = monitor.flags & _FLAGS[change.event] and monitor.table in (ALL_TABLES, rule.table) and is_within(rule.match, monitor.match)
+    is_asked = (
+        monitor.flags & _FLAGS[change.event]
+        and monitor.table in (ALL_TABLES, rule.table)
+        and is_within(rule.match, monitor.match)
+    )
     has_port = leads_to(rule.actions + change.old_actions, monitor.out_port, ANY_GROUP)
     return bool(is_asked) and has_port and leads_to(rule.actions, ports.NONE, monitor.out_group)
 
 
 def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None) -> None:
-    """Report the changes that match the session's monitors. `own_xid` is the xid of the session's own request, if that caused them."""
+    """Report the changes that match the session's monitors.
+
+    `own_xid` is the xid of the session's own request, if that caused them.
+    """
     updates = []
     abbreviation = []
     for change in changes if session.monitors else ():
@@ -94,8 +112,9 @@ def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None)
 
 
 def _hold(held: dict[Hashable, of.FlowUpdate], update: of.FlowUpdate) -> list[of.FlowUpdate]:
-    """Keep a flow update until the paused monitors resume. If it deletes a flow that the controller already knows, return it instead,
-    to be sent now.
+    """Keep a flow update until the paused monitors resume.
+
+    If it deletes a flow that the controller already knows, return it instead, to be sent now.
     """
     flow = update.table, update.priority, update.match
     before = held.pop(flow, None)

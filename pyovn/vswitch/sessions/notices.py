@@ -25,7 +25,9 @@ from pyovn.vswitch.tables.transaction import Transaction
 from pyovn.vswitch.xlate.packet_ins import Punt, packet_in
 
 MAX_WAITING = 16
-"""While this many messages from a controller are queued, packet-ins for it are held back, because its replies would only queue up too."""
+"""While this many messages from a controller are queued, packet-ins for it are held back, because its replies would
+only queue up too.
+"""
 MAX_RELEASED, MAX_FLUSHED = 8, 200
 """The maximum number of held packet-ins that are sent in one iteration, and before the reply to a barrier."""
 
@@ -55,7 +57,9 @@ def follow_listeners(agent: Agent) -> None:
     for bridge in agent.ofproto.bridges.values():
         sessions = agent.sessions_of(bridge)
         bridge.is_monitored = any(session.monitors for session in sessions)
-        wants_misses = any(not session.controller_id and _reason_for(session, IMPLICIT_MISS) is not None for session in sessions)
+        wants_misses = any(
+            not session.controller_id and _reason_for(session, IMPLICIT_MISS) is not None for session in sessions
+        )
         if wants_misses != bridge.wants_misses:
             bridge.wants_misses = wants_misses
             invalidate_all(agent.ofproto.changes)
@@ -64,8 +68,8 @@ def follow_listeners(agent: Agent) -> None:
 def send_packet_ins(agent: Agent, port: str | None = None) -> None:
     """Send the pending packet-ins of a port to their sessions.
 
-    Packet-ins for a controller that is behind wait in a fair queue. If that queue overflows, the drop is charged to the port with
-    the most entries.
+    Packet-ins for a controller that is behind wait in a fair queue. If that queue overflows, the drop is charged to the
+    port with the most entries.
     """
     punts, agent.ofproto.packet_ins = agent.ofproto.packet_ins, []
     for punt in punts:
@@ -78,20 +82,28 @@ def send_packet_ins(agent: Agent, port: str | None = None) -> None:
             is_wanted = True
             if not session.packet_ins and _has_room(agent, session):
                 session.notify(packet_in(punt, reason))
-            elif dropped := session.packet_ins.append(port, (punt.action.state.head, destination_of(punt.frame)), (port, punt, reason)):
+            elif dropped := session.packet_ins.append(
+                port, (punt.action.state.head, destination_of(punt.frame)), (port, punt, reason)
+            ):
                 OVERFLOW.count += 1
                 count_lost(agent.ofproto, _sender_of(agent, *dropped[:2]), 1)
         UNSENT.count += not is_wanted
 
 
 def _sender_of(agent: Agent, port: str | None, punt: Punt) -> str | None:
-    """The port to charge for a packet-in. Tunnels share a datapath port, so they are told apart by the pipeline's input port."""
+    """The port to charge for a packet-in.
+
+    Tunnels share a datapath port, so they are told apart by the pipeline's input port.
+    """
     in_pipeline = punt.action.bridge.ports.get(punt.action.state.head[slot.IN_PORT])
     return port if port in agent.ofproto.ingress_ports or in_pipeline is None else in_pipeline.name
 
 
 def release_packet_ins(agent: Agent, session: Session) -> bool:
-    """Send some of the held packet-ins of a session. Returns False, without sending, if the controller is still behind."""
+    """Send some of the held packet-ins of a session.
+
+    Returns False, without sending, if the controller is still behind.
+    """
     if not session.channel.connected:
         session.packet_ins.clear()
     if not _has_room(agent, session):
@@ -113,11 +125,17 @@ def _release(session: Session, count: int) -> None:
 
 
 def _has_room(agent: Agent, session: Session) -> bool:
-    return len(session.resumed if agent.request or session.is_blocked else session.waiting) < MAX_WAITING and not session.is_congested()
+    return (
+        len(session.resumed if agent.request or session.is_blocked else session.waiting) < MAX_WAITING
+        and not session.is_congested()
+    )
 
 
 def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.PortReason) -> None:
-    """Report that a port was added, removed or changed. As in Open vSwitch, a new port becomes live in a second message."""
+    """Report that a port was added, removed or changed.
+
+    As in Open vSwitch, a new port becomes live in a second message.
+    """
     old = port.announced
     new = describe_port(port)
     if reason is of.PortReason.MODIFY and old in (None, new):
@@ -125,7 +143,9 @@ def port_changed(agent: Agent, bridge: Bridge, port: BridgePort, reason: of.Port
     PORT_UPDATES.count += 1
     port.announced = _without_liveness(new) if reason is of.PortReason.ADD else new
     # Do not report a pure liveness change to OpenFlow 1.0 sessions, which have no such flag.
-    min_version = OF11 if reason is of.PortReason.MODIFY and old and _without_liveness(old) == _without_liveness(new) else OF10
+    min_version = (
+        OF11 if reason is of.PortReason.MODIFY and old and _without_liveness(old) == _without_liveness(new) else OF10
+    )
     for session in agent.sessions_of(bridge):
         if session.channel.version >= min_version and _is_subscribed(session, session.async_config.port_status, reason):
             session.notify(of.PortStatus(reason, port.announced))
@@ -140,12 +160,16 @@ def _without_liveness(port: of.PortDesc) -> of.PortDesc:
 def forward_request(call: Call, message: of.GroupMod | of.MeterMod) -> None:
     """Forward a group or meter change to the other controllers that asked for such requests."""
     for session in call.agent.sessions_of(call.bridge):
-        if session is not call.session and _is_subscribed(session, session.async_config.request_forward, isinstance(message, of.MeterMod)):
+        if session is not call.session and _is_subscribed(
+            session, session.async_config.request_forward, isinstance(message, of.MeterMod)
+        ):
             session.notify(of.RequestForward(message), call.xid)
 
 
 def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> Steps:
-    """Finish a flow change: delete orphaned learned flows, and send vacancy events, monitor updates and flow-removed messages."""
+    """Finish a flow change: delete orphaned learned flows, and send vacancy events, monitor updates and flow-removed
+    messages.
+    """
     while bridge.unused:
         transaction = Transaction(agent.ofproto, bridge, agent.now)
         yield from transaction.run(delete_learned(transaction))
@@ -157,7 +181,9 @@ def flows_changed(agent: Agent, bridge: Bridge, cause: Call | None = None) -> St
 
 
 def _send_changes(agent: Agent, bridge: Bridge, changes: list[FlowChange], cause: Call | None) -> None:
-    removed = [each for each in changes if each.event is of.FlowEvent.DELETED and each.rule.flags & of.FlowFlag.SEND_FLOW_REM]
+    removed = [
+        each for each in changes if each.event is of.FlowEvent.DELETED and each.rule.flags & of.FlowFlag.SEND_FLOW_REM
+    ]
     if removed:
         refresh_if_cheap(agent.ofproto, agent.now)
     for session in agent.sessions_of(bridge):
@@ -172,7 +198,9 @@ def _send_removed(session: Session, rule: Rule, reason: of.RemovedReason, now: f
         reason = of.RemovedReason.DELETE
     if _is_subscribed(session, session.async_config.flow_removed, reason):
         times = *lasted(now - rule.created), rule.idle_timeout, rule.hard_timeout
-        session.notify(of.FlowRemoved(rule.match, rule.priority, reason, rule.table, rule.cookie, *times, rule.packets, rule.bytes))
+        session.notify(
+            of.FlowRemoved(rule.match, rule.priority, reason, rule.table, rule.cookie, *times, rule.packets, rule.bytes)
+        )
 
 
 def _send_vacancy_event(agent: Agent, bridge: Bridge, number: int) -> None:

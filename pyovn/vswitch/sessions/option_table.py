@@ -27,7 +27,9 @@ def _change(call: Call, message: of.TlvTableMod) -> Steps:
     removed = bridge.tlv.keys() - table.keys()
     for rule in select(bridge, Match(), of.ALL_TABLES) if removed else ():
         if rule is not None and any(index in removed for index, _ in options_of(rule.match, rule.actions)):
-            raise OpenFlowError(Fault.NXTTMFC_INVALID_TLV_DEL, "the Geneve option cannot be unmapped, because a flow uses it")
+            raise OpenFlowError(
+                Fault.NXTTMFC_INVALID_TLV_DEL, "the Geneve option cannot be unmapped, because a flow uses it"
+            )
         yield
     bridge.tlv = dict(sorted(table.items()))
     invalidate_all(call.ofproto.changes, removes=True)
@@ -35,7 +37,9 @@ def _change(call: Call, message: of.TlvTableMod) -> Steps:
 
 def _add(table: dict[int, of.TlvMapping], new: of.TlvMapping) -> None:
     if new.index in table:
-        raise OpenFlowError(Fault.NXTTMFC_ALREADY_MAPPED, f"tun_metadata{new.index} is already mapped to a Geneve option")
+        raise OpenFlowError(
+            Fault.NXTTMFC_ALREADY_MAPPED, f"tun_metadata{new.index} is already mapped to a Geneve option"
+        )
     if any((old.option_class, old.option_type) == (new.option_class, new.option_type) for old in table.values()):
         raise OpenFlowError(Fault.NXTTMFC_DUP_ENTRY, "the Geneve option is already mapped to a tun_metadata field")
     table[new.index] = new

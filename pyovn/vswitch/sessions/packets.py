@@ -22,7 +22,9 @@ PACKET_OUTS = counter("ofproto_packet_out")
 def check_packet(transaction: Transaction, message: of.PacketOut) -> None:
     """Raise `OpenFlowError` if a packet-out refers to a buffer, or to a group or meter that does not exist."""
     if message.buffer_id is not None:
-        raise OpenFlowError(Fault.OFPBRC_BUFFER_UNKNOWN, "the switch does not buffer packets, so a buffer id is invalid")
+        raise OpenFlowError(
+            Fault.OFPBRC_BUFFER_UNKNOWN, "the switch does not buffer packets, so a buffer id is invalid"
+        )
     checked_uses(transaction, message.actions)
 
 
@@ -44,7 +46,9 @@ def _packet_out(call: Call, message: of.PacketOut) -> None:
 def _resume(call: Call, message: of.Resume) -> None:
     found = resumed(call.ofproto, message.packet)
     if found is None:
-        raise OpenFlowError(Fault.NXR_STALE, "the packet cannot be resumed, because its saved pipeline state has expired")
+        raise OpenFlowError(
+            Fault.NXR_STALE, "the packet cannot be resumed, because its saved pipeline state has expired"
+        )
     packet_out(call.ofproto, *found, call.now)
 
 

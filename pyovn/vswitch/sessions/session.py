@@ -58,7 +58,9 @@ class Session:
     waiting: deque[tuple[int, Message]] = field(default_factory=deque)
     """Received messages that have not been processed yet."""
     resumed: deque[tuple[int, Message]] = field(default_factory=deque)
-    """Packet-out and resume messages that arrived during a long request. Like packets from ports, they do not wait for that request."""
+    """Packet-out and resume messages that arrived during a long request. Like packets from ports, they do not wait for
+    that request.
+    """
     packet_ins: FairQueue[tuple[str | None, Punt, int]] = field(default_factory=lambda: FairQueue(MAX_PACKET_INS))
     """Packet-ins that are held while the peer is behind, each with its port and reason."""
     is_slow: Callable[[], bool] = bool
@@ -100,20 +102,27 @@ class Agent:
     bundle_idle_s: float = 10.0
     now: float = 0.0
     request: tuple[Session | None, Steps] | None = None
-    """The session and remaining steps of a request that spans event loop iterations. Until it ends, other requests wait, but packets
-    are still processed. The session is None for the switch's own work on the tables, such as the expiry of flows.
+    """The session and remaining steps of a request that spans event loop iterations. Until it ends, other requests
+    wait, but packets are still processed. The session is None for the switch's own work on the tables, such as the
+    expiry of flows.
     """
     ended: list[Session] = field(default_factory=list)
     """Closed sessions that still have unprocessed messages. These are processed before all other requests."""
 
     def start(self, steps: Steps) -> None:
-        """Begin the switch's own work on the tables. What does not fit into one share of time becomes the long request."""
+        """Begin the switch's own work on the tables.
+
+        What does not fit into one share of time becomes the long request.
+        """
         assert self.request is None
         if not self.ofproto.budget.run(steps):
             self.request = None, steps
 
     def run_alone(self, steps: Steps) -> Steps:
-        """Run steps that only read the tables as the long request, so that they see no partial change. First wait for the current one."""
+        """Run steps that only read the tables as the long request, so that they see no partial change.
+
+        First wait for the current one.
+        """
         while self.request is not None:
             yield
         self.request = request = None, steps
@@ -128,7 +137,9 @@ class Agent:
     @property
     def is_behind(self) -> bool:
         """Whether messages are waiting to be processed."""
-        has_work = (each.is_ready or each.resumed or (each.packet_ins and not each.is_congested()) for each in self.sessions)
+        has_work = (
+            each.is_ready or each.resumed or (each.packet_ins and not each.is_congested()) for each in self.sessions
+        )
         return bool(self.request or self.ended) or any(has_work)
 
     def next_queue(self, session: Session) -> deque[tuple[int, Message]] | None:
@@ -170,7 +181,9 @@ class Call(NamedTuple):
             self.session.channel.send(message, self.xid)
 
     def refuse_secondary(self) -> None:
-        """Raise an error if the controller has the secondary role, which may not change anything (OpenFlow 1.3.5, 6.3.6)."""
+        """Raise an error if the controller has the secondary role, which may not change anything (OpenFlow 1.3.5,
+        6.3.6).
+        """
         if self.session.role is of.Role.SLAVE:
             raise OpenFlowError(Fault.OFPBRC_IS_SECONDARY, "a secondary controller may not change the switch")
 

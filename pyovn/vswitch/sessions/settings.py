@@ -19,7 +19,9 @@ VERSION = "3.7.0"
 _INVALID_TTL = 1 << of.PacketInReason.INVALID_TTL
 _FRAGMENT_BITS = 0b11
 
-DEFAULT_ASYNC = of.AsyncConfig(packet_in=(0b111111 & ~_INVALID_TTL, 0), port_status=(0b111, 0b111), flow_removed=(0b111111, 0))
+DEFAULT_ASYNC = of.AsyncConfig(
+    packet_in=(0b111111 & ~_INVALID_TTL, 0), port_status=(0b111, 0b111), flow_removed=(0b111111, 0)
+)
 DEFAULT_MISS_SEND_LEN = 128
 
 
@@ -31,7 +33,14 @@ def begin(session: Session) -> None:
     session.held = None
     session.miss_send_len = 0 if session.service else DEFAULT_MISS_SEND_LEN
     session.async_config = DEFAULT_ASYNC
-    for pending in (session.bundles, session.waiting, session.resumed, session.packet_ins, session.monitors, session.table_features):
+    for pending in (
+        session.bundles,
+        session.waiting,
+        session.resumed,
+        session.packet_ins,
+        session.monitors,
+        session.table_features,
+    ):
         pending.clear()
 
 
@@ -55,7 +64,8 @@ def _set_config(call: Call, message: of.SetConfig) -> None:
         fragments = FragmentMode(message.flags & _FRAGMENT_BITS)
     except ValueError:
         raise OpenFlowError(
-            Fault.OFPSCFC_BAD_FLAGS, "the fragment mode reassemble is not supported: only connection tracking reassembles fragments"
+            Fault.OFPSCFC_BAD_FLAGS,
+            "the fragment mode reassemble is not supported: only connection tracking reassembles fragments",
         ) from None
     if fragments is not call.bridge.fragments and session.role is not of.Role.SLAVE:
         call.bridge.fragments = fragments
@@ -98,7 +108,10 @@ def _ignore(call: Call, message: object) -> None:
 
 
 HANDLERS: Handlers = {
-    **dict.fromkeys((of.Hello, of.EchoReply, of.Error, of.SetPacketInFormat, of.SetFlowFormat, of.FlowModTableId, of.FlowAge), _ignore),
+    **dict.fromkeys(
+        (of.Hello, of.EchoReply, of.Error, of.SetPacketInFormat, of.SetFlowFormat, of.FlowModTableId, of.FlowAge),
+        _ignore,
+    ),
     of.EchoRequest: lambda call, message: of.EchoReply(message.data),
     of.BarrierRequest: _barrier,
     of.DescRequest: lambda call, message: of.DescReply("pyovn", "Open vSwitch", VERSION, "None", "None"),

@@ -74,9 +74,22 @@ def flow_stats(rule: Rule, now: float) -> of.FlowStats:
     """The statistics entry of a flow, for a flow dump."""
     seconds, nanoseconds = lasted(now - rule.created)
     return of.FlowStats(
-        rule.match, rule.actions, rule.table, rule.priority, rule.cookie, seconds, nanoseconds, rule.idle_timeout,
-        rule.hard_timeout, int(now - rule.used), rule.flags, rule.importance, rule.packets, rule.bytes, int(now - rule.modified),
-    )  # fmt: skip
+        rule.match,
+        rule.actions,
+        rule.table,
+        rule.priority,
+        rule.cookie,
+        seconds,
+        nanoseconds,
+        rule.idle_timeout,
+        rule.hard_timeout,
+        int(now - rule.used),
+        rule.flags,
+        rule.importance,
+        rule.packets,
+        rule.bytes,
+        int(now - rule.modified),
+    )
 
 
 def _aggregate(call: Call, message: of.AggregateRequest) -> Steps:
@@ -96,12 +109,27 @@ def _port_stats(call: Call, message: of.PortStatsRequest) -> Message:
 
 
 def _counters(call: Call, port: BridgePort) -> of.PortStats:
-    """A port's counters. For a port without a kernel device, the drop and error counters are reported as unknown while they are zero."""
+    """A port's counters.
+
+    For a port without a kernel device, the drop and error counters are reported as unknown while they are zero.
+    """
     none = 0 if port.kind.is_device and call.ofproto.underlay is None else NOT_COUNTED
     return of.PortStats(
-        port.number, port.rx_packets, port.tx_packets, port.rx_bytes, port.tx_bytes, port.rx_dropped or none, port.tx_dropped or none,
-        port.rx_errors or none, none, *lasted(call.now - port.created), none, none, none, none,
-    )  # fmt: skip
+        port.number,
+        port.rx_packets,
+        port.tx_packets,
+        port.rx_bytes,
+        port.tx_bytes,
+        port.rx_dropped or none,
+        port.tx_dropped or none,
+        port.rx_errors or none,
+        none,
+        *lasted(call.now - port.created),
+        none,
+        none,
+        none,
+        none,
+    )
 
 
 def _port_desc(call: Call, message: of.PortDescRequest) -> Message:
@@ -115,16 +143,23 @@ def _queues(bridge: Bridge, message: of.QueueStatsRequest | of.QueueConfigReques
     if number != ports.NONE and number not in bridge.ports:
         raise OpenFlowError(Fault.OFPQOFC_BAD_PORT, f"port {message.port} does not exist")
     devices = (port for port in asked_ports(bridge, number) if port.kind.is_device)
-    found = [(port.number, queue) for port in devices for queue in port.queues if message.queue_id in (ALL_QUEUES, queue)]
+    found = [
+        (port.number, queue) for port in devices for queue in port.queues if message.queue_id in (ALL_QUEUES, queue)
+    ]
     if not found and message.queue_id != ALL_QUEUES:
         raise OpenFlowError(Fault.OFPQOFC_BAD_QUEUE, f"queue {message.queue_id} does not exist")
     return found
 
 
 def _queue_stats(call: Call, message: of.QueueStatsRequest) -> Message:
-    """Reply with unknown counters, because only the kernel counts the packets of queues. `qos/show` prints its counts."""
+    """Reply with unknown counters, because only the kernel counts the packets of queues.
+
+    `qos/show` prints its counts.
+    """
     QUEUE_REQUESTS.count += 1
-    return of.QueueStatsReply(tuple(of.QueueStats(*each, NOT_COUNTED, NOT_COUNTED, NOT_COUNTED) for each in _queues(call.bridge, message)))
+    return of.QueueStatsReply(
+        tuple(of.QueueStats(*each, NOT_COUNTED, NOT_COUNTED, NOT_COUNTED) for each in _queues(call.bridge, message))
+    )
 
 
 def _queue_config(call: Call, message: of.QueueConfigRequest) -> Message:
@@ -161,7 +196,14 @@ def _group_desc(call: Call, message: of.GroupDescRequest) -> Message:
     for number in _group_numbers(call.bridge, message.group_id):
         config = call.bridge.groups[number].config
         entries.append(
-            of.GroupDesc(number, config.type, config.buckets, config.selection_method, config.selection_param, config.selection_fields)
+            of.GroupDesc(
+                number,
+                config.type,
+                config.buckets,
+                config.selection_method,
+                config.selection_param,
+                config.selection_fields,
+            )
         )
     return of.GroupDescReply(tuple(entries))
 
@@ -172,8 +214,13 @@ def _group_stats(call: Call, message: of.GroupStatsRequest) -> Message:
         group = call.bridge.groups[number]
         references = len(call.bridge.users.get(Group(number), ()))
         seconds, nanoseconds = lasted(call.now - group.created)
-        counts = tuple((tally.packets, tally.bytes) for tally in (group.buckets[bucket.bucket_id] for bucket in group.config.buckets))
-        entries.append(of.GroupStats(number, references, group.tally.packets, group.tally.bytes, seconds, nanoseconds, counts))
+        counts = tuple(
+            (tally.packets, tally.bytes)
+            for tally in (group.buckets[bucket.bucket_id] for bucket in group.config.buckets)
+        )
+        entries.append(
+            of.GroupStats(number, references, group.tally.packets, group.tally.bytes, seconds, nanoseconds, counts)
+        )
     return of.GroupStatsReply(tuple(entries))
 
 
@@ -187,7 +234,9 @@ def _meter_numbers(bridge: Bridge, asked: int) -> list[int]:
 
 def _meter_config(call: Call, message: of.MeterConfigRequest) -> Message:
     wanted = (call.bridge.meters[number] for number in _meter_numbers(call.bridge, message.meter_id))
-    return of.MeterConfigReply(tuple(of.MeterConfig(m.meter_id, m.flags, tuple(b.band for b in m.buckets)) for m in wanted))
+    return of.MeterConfigReply(
+        tuple(of.MeterConfig(m.meter_id, m.flags, tuple(b.band for b in m.buckets)) for m in wanted)
+    )
 
 
 def _meter_stats(call: Call, message: of.MeterStatsRequest) -> Message:

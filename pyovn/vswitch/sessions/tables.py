@@ -33,7 +33,9 @@ def _size(table: OpenFlowTable) -> int:
 def describe_table(number: int, table: OpenFlowTable) -> of.TableDesc:
     """The part of a table's configuration that controllers can set."""
     config = EVICTION * table.may_evict | VACANCY_EVENTS * bool(table.thresholds)
-    return of.TableDesc(number, config, EVICTION_FLAGS, (*table.thresholds, table.vacancy) if table.thresholds else None)
+    return of.TableDesc(
+        number, config, EVICTION_FLAGS, (*table.thresholds, table.vacancy) if table.thresholds else None
+    )
 
 
 def _configure(call: Call, message: of.TableMod) -> None:
@@ -74,9 +76,13 @@ def _features(call: Call, message: of.TableFeaturesRequest) -> Message | None:
         if number >= TABLES:
             raise OpenFlowError(Fault.OFPTFFC_BAD_TABLE, f"table {number} is out of range")
         if table.settings.name not in ("", features.name):
-            raise OpenFlowError(Fault.OFPTFFC_EPERM, f"table {number} cannot be renamed, because the database sets its name")
+            raise OpenFlowError(
+                Fault.OFPTFFC_EPERM, f"table {number} cannot be renamed, because the database sets its name"
+            )
         if features.max_entries != _size(table):
-            raise OpenFlowError(Fault.OFPTFFC_BAD_MAX_ENT, f"table {number} cannot be resized, because only the database sets its size")
+            raise OpenFlowError(
+                Fault.OFPTFFC_BAD_MAX_ENT, f"table {number} cannot be resized, because only the database sets its size"
+            )
     for number, features in wanted.items():
         table = table_of(call.bridge, number)
         table.given_name = "" if table.settings.name else features.name
@@ -86,7 +92,9 @@ def _features(call: Call, message: of.TableFeaturesRequest) -> Message | None:
 
 HANDLERS: Handlers = {
     of.TableMod: _configure,
-    of.TableDescRequest: lambda call, message: of.TableDescReply(tuple(describe_table(*each) for each in _every(call.bridge))),
+    of.TableDescRequest: lambda call, message: of.TableDescReply(
+        tuple(describe_table(*each) for each in _every(call.bridge))
+    ),
     of.TableStatsRequest: _statistics,
     of.TableFeaturesRequest: _features,
 }

@@ -48,7 +48,9 @@ class Rstp(RstpBridge):
         self._run()
 
     def _begin(self, name: str, wanted: PortSettings) -> RstpPort:
-        return RstpPort(name, wanted, self.settings.rstp_version, wanted.admin_edge, fd_while=self.settings.times.max_age)
+        return RstpPort(
+            name, wanted, self.settings.rstp_version, wanted.admin_edge, fd_while=self.settings.times.max_age
+        )
 
     def change_topology(self, now: float) -> None:
         set_tc_prop_tree(self, None)
@@ -62,7 +64,10 @@ class Rstp(RstpBridge):
             self._run()
 
     def tick(self, now: float) -> None:
-        """The Port Timers machine. Time in which the process was stalled does not count, because it could not receive BPDUs."""
+        """The Port Timers machine.
+
+        Time in which the process was stalled does not count, because it could not receive BPDUs.
+        """
         if now < self._tick_at:
             return
         self._tick_at = self._tick_at + 1 if now < self._tick_at + 1 else now + 1
@@ -82,7 +87,10 @@ class Rstp(RstpBridge):
         return effects
 
     def _run(self) -> None:
-        """Run the state machines. Port Information settles first, so that the others see `selected && !updtInfo` on all ports."""
+        """Run the state machines.
+
+        Port Information settles first, so that the others see `selected && !updtInfo` on all ports.
+        """
         ports = self.ports.values()
         while sum(port_information(self, port) for port in ports) or self.reselect:
             if self.reselect:

@@ -1,10 +1,19 @@
-"""The RSTP state machines that derive port roles from received BPDUs (IEEE 802.1D-2004, 17.23 to 17.25, 17.27 and 17.28)."""
+"""The RSTP state machines that derive port roles from received BPDUs (IEEE 802.1D-2004, 17.23 to 17.25, 17.27 and
+17.28).
+"""
 
 from __future__ import annotations
 
 from pyovn.packet import bpdu
 from pyovn.packet.bpdu import Bpdu, PriorityVector, Times
-from pyovn.vswitch.spanning_tree.rstp_variables import MIGRATE_TIME, SETBACK_TIME, InfoIs, Migration, RstpBridge, RstpPort
+from pyovn.vswitch.spanning_tree.rstp_variables import (
+    MIGRATE_TIME,
+    SETBACK_TIME,
+    InfoIs,
+    Migration,
+    RstpBridge,
+    RstpPort,
+)
 from pyovn.vswitch.spanning_tree.tree import Role
 
 _ADDRESS, _PORT_NUMBER = 0xFFFF_FFFF_FFFF, 0xFFF
@@ -94,10 +103,13 @@ def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
     role = message.flags & bpdu.ROLE if message.type == bpdu.RST else bpdu.DESIGNATED
     if message.type == bpdu.TCN:
         port.rcvd_tcn = True
-    elif role == bpdu.DESIGNATED and (message.priority <= port.port_priority or _is_same_sender(message.priority, port.port_priority)):
+    elif role == bpdu.DESIGNATED and (
+        message.priority <= port.port_priority or _is_same_sender(message.priority, port.port_priority)
+    ):
         _superior_or_repeated_designated(bridge, port, message)
     elif role == bpdu.DESIGNATED:
-        # INFERIOR_DESIGNATED: if the neighbor is learning, it does not receive this port's better BPDUs, so raise a dispute.
+        # INFERIOR_DESIGNATED: if the neighbor is learning, it does not receive this port's better BPDUs, so raise a
+        # dispute.
         if message.flags & bpdu.LEARNING:
             port.disputed = True
             port.agreed = False
@@ -111,11 +123,15 @@ def _receive(bridge: RstpBridge, port: RstpPort, message: Bpdu) -> None:
 def _is_agreement(port: RstpPort, message: Bpdu) -> bool:
     """Whether to accept a BPDU as an agreement. This is stricter than the standard.
 
-    Two kinds of agreement are ignored. One that names another root answers an earlier proposal. One that may have crossed this
-    port's own agreement on the link would let both ends forward. Ignoring them is safe, because the next proposal gets a new
-    agreement.
+    Two kinds of agreement are ignored. One that names another root answers an earlier proposal. One that may have
+    crossed this port's own agreement on the link would let both ends forward. Ignoring them is safe, because the next
+    proposal gets a new agreement.
     """
-    return bool(message.flags & bpdu.AGREEMENT) and message.priority.root == port.port_priority.root and not port.agree_while
+    return (
+        bool(message.flags & bpdu.AGREEMENT)
+        and message.priority.root == port.port_priority.root
+        and not port.agree_while
+    )
 
 
 def _is_same_sender(one: PriorityVector, other: PriorityVector) -> bool:

@@ -23,7 +23,10 @@ def port_role_transitions(bridge: RstpBridge, port: RstpPort) -> bool:
 
 
 def _rest(port: RstpPort, fd_while: float) -> bool:
-    """Enter DISABLED_PORT or ALTERNATE_PORT, the states in which a discarding port stays. Returns whether anything changed."""
+    """Enter DISABLED_PORT or ALTERNATE_PORT, the states in which a discarding port stays.
+
+    Returns whether anything changed.
+    """
     if port.fd_while == fd_while and port.synced and not (port.sync or port.re_root or port.rr_while):
         return False
     port.fd_while = fd_while
@@ -50,7 +53,9 @@ def _answer_proposal(bridge: RstpBridge, port: RstpPort) -> bool:
 
 
 def _all_synced(bridge: RstpBridge) -> bool:
-    return all(port.role is port.selected_role and (port.synced or port.role is Role.ROOT) for port in bridge.ports.values())
+    return all(
+        port.role is port.selected_role and (port.synced or port.role is Role.ROOT) for port in bridge.ports.values()
+    )
 
 
 def _root_port(bridge: RstpBridge, port: RstpPort) -> bool:
@@ -63,7 +68,9 @@ def _root_port(bridge: RstpBridge, port: RstpPort) -> bool:
             each.re_root = True
     elif port.forward and port.re_root:  # REROOTED
         port.re_root = False
-    elif not port.forward and (not port.fd_while or (bridge.settings.rstp_version and not port.rb_while and _re_rooted(bridge, port))):
+    elif not port.forward and (
+        not port.fd_while or (bridge.settings.rstp_version and not port.rb_while and _re_rooted(bridge, port))
+    ):
         _advance(port)  # ROOT_LEARN, ROOT_FORWARD
     else:
         return False

@@ -69,7 +69,9 @@ def set_tc_prop_tree(bridge: RstpBridge, source: RstpPort | None) -> None:
 
 def _new_tc_while(bridge: RstpBridge, port: RstpPort) -> None:
     if not port.tc_while:
-        port.tc_while = port.hello_time + 1 if port.send_rstp else bridge.root_times.max_age + bridge.root_times.forward_delay
+        port.tc_while = (
+            port.hello_time + 1 if port.send_rstp else bridge.root_times.max_age + bridge.root_times.forward_delay
+        )
         port.new_info |= port.send_rstp
 
 
@@ -94,9 +96,18 @@ def _message(port: RstpPort) -> Bpdu | None:
     """The BPDU that the standard's txRstp(), txConfig() or txTcn() would send; None if the port has nothing to send."""
     flags = bpdu.TOPOLOGY_CHANGE * bool(port.tc_while)
     if port.send_rstp:
-        flags |= _ROLE_FLAGS.get(port.role, bpdu.ALTERNATE_OR_BACKUP) | bpdu.PROPOSAL * port.proposing | bpdu.AGREEMENT * port.agree
+        flags |= (
+            _ROLE_FLAGS.get(port.role, bpdu.ALTERNATE_OR_BACKUP)
+            | bpdu.PROPOSAL * port.proposing
+            | bpdu.AGREEMENT * port.agree
+        )
         flags |= bpdu.LEARNING * port.learn | bpdu.FORWARDING * port.forward
         return Bpdu(bpdu.RST, flags, port.designated_priority, port.designated_times)
     if port.role is Role.DESIGNATED:
-        return Bpdu(bpdu.CONFIGURATION, flags | bpdu.TOPOLOGY_CHANGE_ACK * port.tc_ack, port.designated_priority, port.designated_times)
+        return Bpdu(
+            bpdu.CONFIGURATION,
+            flags | bpdu.TOPOLOGY_CHANGE_ACK * port.tc_ack,
+            port.designated_priority,
+            port.designated_times,
+        )
     return Bpdu(bpdu.TCN) if port.role is Role.ROOT and port.tc_while else None

@@ -10,8 +10,8 @@ from pyovn.vswitch.spanning_tree.tree import BridgeSettings, Flush, PortSettings
 
 MIGRATE_TIME = 3
 MAX_SETBACKS, SETBACK_TIME = 2, 4
-"""How often the path to the root may become worse before the bridge assumes a count to infinity, and the seconds without such a change
-that reset the count.
+"""How often the path to the root may become worse before the bridge assumes a count to infinity, and the seconds
+without such a change that reset the count.
 """
 
 
@@ -41,8 +41,8 @@ class TopologyChange(Enum):
 
 
 TIMERS = (
-    "agree_while", "edge_delay_while", "fd_while", "hello_when", "mdelay_while", "rb_while", "rcvd_info_while", "rr_while", "tc_while",
-    "tx_count",
+    "agree_while", "edge_delay_while", "fd_while", "hello_when", "mdelay_while", "rb_while", "rcvd_info_while",
+    "rr_while", "tc_while", "tx_count",
 )  # fmt: skip
 """The port variables that are decremented once per second."""
 
@@ -120,7 +120,9 @@ class RstpPort:
 
     @property
     def forward_delay(self) -> float:
-        """The standard's forwardDelay: the time that a port without an agreement spends discarding, and again learning."""
+        """The standard's forwardDelay: the time that a port without an agreement spends discarding, and
+        again learning.
+        """
         return self.hello_time if self.send_rstp else self.fwd_delay
 
 
@@ -134,8 +136,9 @@ class RstpBridge:
     root_times: Times = field(default_factory=Times)
     root_port: str | None = None
     reselect: bool = True
-    """Set if any port needs a new role. Roles are selected before other machines run, so the standard's `selected` is always true
-    for them."""
+    """Set if any port needs a new role. Roles are selected before other machines run, so the standard's `selected` is
+    always true for them.
+    """
     effects: list[Send | Flush] = field(default_factory=list)
     setbacks: int = 0
     """How often the path to the root has become worse, with less than `SETBACK_TIME` between any two such events."""
@@ -143,10 +146,11 @@ class RstpBridge:
 
     @property
     def is_counting(self) -> bool:
-        """Whether the bridge may be counting to infinity: BPDUs for a root that is gone still circulate in a cycle, with a rising cost.
+        """Whether the bridge may be counting to infinity: BPDUs for a root that is gone still circulate in a cycle,
+        with a rising cost.
 
-        Agreements can then be outdated when they arrive, and under the standard's rules alone all ports of the cycle can end up
-        forwarding. As an addition to the standard, such a bridge blocks its designated ports, except edge ports, until the path has
-        settled.
+        Agreements can then be outdated when they arrive, and under the standard's rules alone all ports of the cycle
+        can end up forwarding. As an addition to the standard, such a bridge blocks its designated ports, except edge
+        ports, until the path has settled.
         """
         return self.setbacks > MAX_SETBACKS

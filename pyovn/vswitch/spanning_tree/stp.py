@@ -31,7 +31,9 @@ class StpPort:
     originated: float = NEVER
     """The Message Age Timer: when the root sent the information that this port holds."""
     forward_delay_timer: float = NEVER
-    """When the port entered the listening or learning state. The deadline is computed from the root's current forward delay."""
+    """When the port entered the listening or learning state. The deadline is computed from the root's current forward
+    delay.
+    """
     held_until: float = -NEVER
 
 
@@ -58,7 +60,13 @@ class Stp:
     def role(self, port: str) -> Role:
         if self.ports[port].state is State.DISABLED:
             return Role.DISABLED
-        return Role.ROOT if port == self.root_port else Role.DESIGNATED if self._is_designated(self.ports[port]) else Role.ALTERNATE
+        return (
+            Role.ROOT
+            if port == self.root_port
+            else Role.DESIGNATED
+            if self._is_designated(self.ports[port])
+            else Role.ALTERNATE
+        )
 
     def configure(self, settings: BridgeSettings, ports: Mapping[str, PortSettings], now: float) -> None:
         """Apply new bridge and port settings (8.8)."""
@@ -69,7 +77,9 @@ class Stp:
         for name, wanted in ports.items():
             port = before.get(name)
             if port is None or not wanted.port_enabled or port.state is State.DISABLED:
-                port = StpPort(name, wanted, PriorityVector(), State.BLOCKING if wanted.port_enabled else State.DISABLED)
+                port = StpPort(
+                    name, wanted, PriorityVector(), State.BLOCKING if wanted.port_enabled else State.DISABLED
+                )
                 designated.append(port)
             port.settings = wanted
             self.ports[name] = port
@@ -84,7 +94,10 @@ class Stp:
         self._topology_change_detection()
 
     def receive(self, port: str, data: Bpdu, now: float) -> None:
-        """Process a BPDU (8.7.1, 8.7.2). RST BPDUs are ignored, because an RSTP neighbor falls back to STP on receiving STP BPDUs."""
+        """Process a BPDU (8.7.1, 8.7.2).
+
+        RST BPDUs are ignored, because an RSTP neighbor falls back to STP on receiving STP BPDUs.
+        """
         self._now, by = now, self.ports[port]
         if by.state is State.DISABLED:
             return
@@ -152,15 +165,17 @@ class Stp:
         return port.port_priority[2:] == (self.settings.bridge_id, port.settings.port_id)
 
     def _offer(self, port: StpPort) -> PriorityVector:
-        return PriorityVector(self.root_priority.root, self.root_priority.cost, self.settings.bridge_id, port.settings.port_id)
+        return PriorityVector(
+            self.root_priority.root, self.root_priority.cost, self.settings.bridge_id, port.settings.port_id
+        )
 
     def _become_designated_port(self, port: StpPort) -> None:
         port.port_priority = self._offer(port)
         port.originated = NEVER
 
     def _update(self) -> None:
-        """The procedures Configuration Update and Port State Selection, and the timer changes for a bridge that becomes the root or
-        stops being the root.
+        """The procedures Configuration Update and Port State Selection, and the timer changes for a bridge that becomes
+        the root or stops being the root.
         """
         was_root = self.root_port is None
         self._root_selection()
@@ -183,7 +198,11 @@ class Stp:
     def _root_selection(self) -> None:
         own = self.settings.bridge_id
         paths = [
-            (port.port_priority._replace(cost=port.port_priority.cost + port.settings.path_cost), port.settings.port_id, port.name)
+            (
+                port.port_priority._replace(cost=port.port_priority.cost + port.settings.path_cost),
+                port.settings.port_id,
+                port.name,
+            )
             for port in self.ports.values()
             if not self._is_designated(port) and port.port_priority.root < own and port.port_priority.bridge != own
         ]
@@ -234,11 +253,19 @@ class Stp:
 
     def _transmit_config(self, port: StpPort) -> None:
         port.config_pending = self._now < port.held_until
-        age = 0.0 if self.root_port is None else self._now - self.ports[self.root_port].originated + MESSAGE_AGE_INCREMENT
+        age = (
+            0.0 if self.root_port is None else self._now - self.ports[self.root_port].originated + MESSAGE_AGE_INCREMENT
+        )
         if port.config_pending or age + bpdu.TIME_UNIT_S >= self.root_times.max_age:
             return
-        flags = bpdu.TOPOLOGY_CHANGE * self._topology_change | bpdu.TOPOLOGY_CHANGE_ACK * port.topology_change_acknowledge
-        self._effects.append(Send(port.name, Bpdu(bpdu.CONFIGURATION, flags, self._offer(port), self.root_times._replace(message_age=age))))
+        flags = (
+            bpdu.TOPOLOGY_CHANGE * self._topology_change | bpdu.TOPOLOGY_CHANGE_ACK * port.topology_change_acknowledge
+        )
+        self._effects.append(
+            Send(
+                port.name, Bpdu(bpdu.CONFIGURATION, flags, self._offer(port), self.root_times._replace(message_age=age))
+            )
+        )
         port.topology_change_acknowledge = False
         port.held_until = self._now + HOLD_TIME
 

@@ -1,7 +1,7 @@
 """A shortcut for adding many flows in one transaction.
 
-A flow is *plain* if nothing can refuse it, and adding it has no other effect: it is new, needs no group, meter or tunnel option, has no
-`goto_table`, and its table has no limit and no monitor. `flow_mods.py` adds all other flows.
+A flow is *plain* if nothing can refuse it, and adding it has no other effect: it is new, needs no group, meter or
+tunnel option, has no `goto_table`, and its table has no limit and no monitor. `flow_mods.py` adds all other flows.
 """
 
 from __future__ import annotations
@@ -16,7 +16,10 @@ from pyovn.vswitch.tables.transaction import Transaction
 
 
 class Additions:
-    """Adds the plain flows of a transaction. The decoder shares equal actions between flows, so each is examined only once."""
+    """Adds the plain flows of a transaction.
+
+    The decoder shares equal actions between flows, so each is examined only once.
+    """
 
     def __init__(self, transaction: Transaction) -> None:
         self.transaction = transaction

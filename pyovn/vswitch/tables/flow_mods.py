@@ -21,7 +21,9 @@ from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
 from pyovn.vswitch.model.rule import FlowChange, Rule, Use, leads_to, uses_of
 from pyovn.vswitch.tables.transaction import Transaction
 
-_SEND_FLOW_REM, _CHECK_OVERLAP, _RESET_COUNTS = map(int, (FlowFlag.SEND_FLOW_REM, FlowFlag.CHECK_OVERLAP, FlowFlag.RESET_COUNTS))
+_SEND_FLOW_REM, _CHECK_OVERLAP, _RESET_COUNTS = map(
+    int, (FlowFlag.SEND_FLOW_REM, FlowFlag.CHECK_OVERLAP, FlowFlag.RESET_COUNTS)
+)
 
 
 def change_flows(ofproto: Ofproto, bridge: Bridge, command: FlowMod, now: float) -> None:
@@ -47,7 +49,9 @@ def flow_mod(transaction: Transaction, command: FlowMod) -> Steps:
 
 
 def check_table(command: FlowMod) -> None:
-    """Raise `OpenFlowError` if a command names an invalid table, or has a `goto_table` that does not lead to a later table."""
+    """Raise `OpenFlowError` if a command names an invalid table, or has a `goto_table` that does not lead to a later
+    table.
+    """
     if command.table == TABLES:
         raise OpenFlowError(Fault.OFPBRC_EPERM, f"table {TABLES} is reserved for the switch")
     if command.table == ALL_TABLES and command.command is FlowCommand.ADD:
@@ -55,11 +59,17 @@ def check_table(command: FlowMod) -> None:
     last = command.actions[-1] if command.actions else None
     # goto_table may only lead to later tables, which guarantees that the pipeline terminates (OpenFlow 1.5.1, 5.5).
     if isinstance(last, GotoTable) and (last.table >= TABLES or last.table <= command.table != ALL_TABLES):
-        raise OpenFlowError(Fault.OFPBIC_BAD_TABLE_ID, f"goto_table:{last.table} must name an existing table after table {command.table}")
+        raise OpenFlowError(
+            Fault.OFPBIC_BAD_TABLE_ID,
+            f"goto_table:{last.table} must name an existing table after table {command.table}",
+        )
 
 
 def checked_uses(transaction: Transaction, actions: Actions) -> tuple[Use, ...]:
-    """The groups, meters and learned flows that actions refer to. Raises `OpenFlowError` if a group or meter does not exist."""
+    """The groups, meters and learned flows that actions refer to.
+
+    Raises `OpenFlowError` if a group or meter does not exist.
+    """
     uses = uses_of(actions)
     for use in uses:
         if isinstance(use, Group) and transaction.group(use.group_id) is None:
@@ -71,7 +81,12 @@ def checked_uses(transaction: Transaction, actions: Actions) -> tuple[Use, ...]:
 
 def _refuse_overlap(transaction: Transaction, command: FlowMod) -> Steps:
     for rule in select(transaction.bridge, Match(), command.table):
-        if rule and rule.priority == command.priority and transaction.has(rule) and classifier.overlap(rule.match, command.match):
+        if (
+            rule
+            and rule.priority == command.priority
+            and transaction.has(rule)
+            and classifier.overlap(rule.match, command.match)
+        ):
             raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "the flow overlaps another flow with the same priority")
         yield
 
@@ -109,7 +124,8 @@ def _evict(transaction: Transaction, table: int) -> None:
     rule = to_evict(transaction.bridge.tables[table], transaction.has)
     if rule is None:
         raise OpenFlowError(
-            Fault.OFPFMFC_TABLE_FULL, f"table {table} is full with {transaction.count(table)} flows, and none can be evicted"
+            Fault.OFPFMFC_TABLE_FULL,
+            f"table {table} is full with {transaction.count(table)} flows, and none can be evicted",
         )
     take_out(transaction, rule, RemovedReason.EVICTION)
 
@@ -165,7 +181,13 @@ def take_out(transaction: Transaction, rule: Rule, reason: RemovedReason) -> Non
 def _matching_flows(transaction: Transaction, command: FlowMod) -> Iterator[Rule | None]:
     """The flows that a modify or delete command matches; see `select`."""
     priority = command.priority if command.command in (FlowCommand.MODIFY_STRICT, FlowCommand.DELETE_STRICT) else None
-    for rule in select(transaction.bridge, command.match, command.table, priority=priority, cookie=(command.cookie, command.cookie_mask)):
+    for rule in select(
+        transaction.bridge,
+        command.match,
+        command.table,
+        priority=priority,
+        cookie=(command.cookie, command.cookie_mask),
+    ):
         yield rule if rule is not None and transaction.has(rule) else None
 
 
@@ -174,12 +196,14 @@ def select(
 ) -> Iterator[Rule | None]:
     """The flows of one table or of all tables, visible or not.
 
-    With `priority`, only flows with exactly this match and priority are selected; otherwise all flows that are at least as specific.
-    Yields None for each examined flow that is not selected, so that the caller can pause.
+    With `priority`, only flows with exactly this match and priority are selected; otherwise all flows that are at least
+    as specific. Yields None for each examined flow that is not selected, so that the caller can pause.
     """
     if priority is None and _ETHERNET in match.terms:
         # Also select flows that match on any header field, because such a match implies the Ethernet packet type.
-        for rule in select(bridge, Match(tuple(term for term in match.terms if term != _ETHERNET)), table, cookie=cookie):
+        for rule in select(
+            bridge, Match(tuple(term for term in match.terms if term != _ETHERNET)), table, cookie=cookie
+        ):
             yield rule if rule and any(term == _ETHERNET or is_header(term[0]) for term in rule.match.terms) else None
         return
     wanted, mask = cookie
@@ -189,7 +213,9 @@ def select(
         return
     for number in sorted(bridge.tables) if table == ALL_TABLES else [table] if table in bridge.tables else []:
         flows = bridge.tables[number]
-        found: Iterable[Rule | None] = classifier.within(flows, match) if priority is None else classifier.find(flows, match, priority)
+        found: Iterable[Rule | None] = (
+            classifier.within(flows, match) if priority is None else classifier.find(flows, match, priority)
+        )
         for rule in found:
             yield rule if rule and (rule.cookie ^ wanted) & mask == 0 else None
 

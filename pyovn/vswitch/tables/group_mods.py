@@ -6,7 +6,17 @@ from pyovn.core.budget import Steps
 from pyovn.core.value import replace
 from pyovn.openflow.action import Group, Meter
 from pyovn.openflow.error import Fault, OpenFlowError
-from pyovn.openflow.message import ALL_GROUPS, ALL_METERS, Bucket, GroupCommand, GroupMod, GroupType, MeterCommand, MeterMod, RemovedReason
+from pyovn.openflow.message import (
+    ALL_GROUPS,
+    ALL_METERS,
+    Bucket,
+    GroupCommand,
+    GroupMod,
+    GroupType,
+    MeterCommand,
+    MeterMod,
+    RemovedReason,
+)
 from pyovn.openflow.messages.groups import BUCKET_ALL, BUCKET_FIRST, BUCKET_LAST
 from pyovn.vswitch.model import meters
 from pyovn.vswitch.model.bridge import GroupEntry
@@ -20,7 +30,9 @@ def group_mod(transaction: Transaction, command: GroupMod) -> Steps:
     """Carry out a group command, or raise `OpenFlowError`. Deleting a group deletes the flows that refer to it."""
     kind = command.command
     if kind is GroupCommand.DELETE:
-        for number in transaction.bridge.groups | transaction.groups if command.group_id == ALL_GROUPS else [command.group_id]:
+        for number in (
+            transaction.bridge.groups | transaction.groups if command.group_id == ALL_GROUPS else [command.group_id]
+        ):
             transaction.groups[number] = None
             yield from _delete_users(transaction, Group(number), RemovedReason.GROUP_DELETE)
         return
@@ -91,7 +103,9 @@ def _delete_users(transaction: Transaction, use: Group | Meter, reason: RemovedR
 def meter_mod(transaction: Transaction, command: MeterMod) -> Steps:
     """Carry out a meter command, or raise `OpenFlowError`. Deleting a meter deletes the flows that refer to it."""
     if command.command is MeterCommand.DELETE:
-        for number in transaction.bridge.meters | transaction.meters if command.meter_id == ALL_METERS else [command.meter_id]:
+        for number in (
+            transaction.bridge.meters | transaction.meters if command.meter_id == ALL_METERS else [command.meter_id]
+        ):
             transaction.meters[number] = None
             yield from _delete_users(transaction, Meter(number), RemovedReason.METER_DELETE)
         return

@@ -1,4 +1,6 @@
-"""Flows that are added and removed without a controller: learned flows, timeouts, and the cleanup for `learn(delete_learned)`."""
+"""Flows that are added and removed without a controller: learned flows, timeouts, and the cleanup for
+`learn(delete_learned)`.
+"""
 
 from __future__ import annotations
 
@@ -21,23 +23,33 @@ EXPIRED = counter("ofproto_dpif_expired")
 
 
 def learn_rule(ofproto: Ofproto, bridge: Bridge, command: FlowMod, *, limit: int, now: float) -> None:
-    """Add or refresh a learned flow, unless the `learn` action's limit or the table's limit is reached, or a transaction is changing
-    that flow.
+    """Add or refresh a learned flow, unless the `learn` action's limit or the table's limit is reached, or a
+    transaction is changing that flow.
     """
     alike = _alike(bridge, command)
     old = next((rule for rule in alike if rule.visibility.is_visible), None)
     if old is not None and old.actions == command.actions and old.cookie == command.cookie:
         old.modified = now
-    elif may_learn(bridge, command, limit) and all(rule.visibility.is_visible == rule.visibility.stays for rule in alike):
+    elif may_learn(bridge, command, limit) and all(
+        rule.visibility.is_visible == rule.visibility.stays for rule in alike
+    ):
         with suppress(OpenFlowError):
             change_flows(ofproto, bridge, command, now)
 
 
 def may_learn(bridge: Bridge, command: FlowMod, limit: int) -> bool:
-    """Whether a flow may be learned: it replaces an existing flow, or its table has fewer than `limit` flows with its cookie."""
+    """Whether a flow may be learned: it replaces an existing flow, or its table has fewer than `limit` flows with its
+    cookie.
+    """
     if not limit or is_learned(bridge, command):
         return True
-    return sum(rule.table == command.table and rule.visibility.is_visible for rule in bridge.by_cookie.get(command.cookie, ())) < limit
+    return (
+        sum(
+            rule.table == command.table and rule.visibility.is_visible
+            for rule in bridge.by_cookie.get(command.cookie, ())
+        )
+        < limit
+    )
 
 
 def is_learned(bridge: Bridge, command: FlowMod) -> bool:

@@ -55,7 +55,9 @@ _AROUND_FRAMES = {
     Shape.STRIP_MPLS: "pop_eth,pop_mpls(eth_type=0x6558)",
 }
 _IRREVERSIBLE = (Ct, CtClear, Meter, CheckPktLen)
-"""The actions that cannot be undone. A `Clone` that contains one of them must be printed as `clone(…)` and not inline."""
+"""The actions that cannot be undone. A `Clone` that contains one of them must be printed as `clone(…)` and
+not inline.
+"""
 
 
 @dataclass(slots=True)
@@ -74,7 +76,9 @@ class Words:
 
     def names_on(self, bridge: str) -> dict[int, str] | None:
         """The names of a bridge's OpenFlow ports, if names are printed."""
-        return {number: port.name for number, port in self.ofproto.bridges[bridge].ports.items()} if self.names else None
+        return (
+            {number: port.name for number, port in self.ofproto.bridges[bridge].ports.items()} if self.names else None
+        )
 
     def meter(self, meter: MeterState) -> int:
         """The datapath's number of a meter: its position among the meters of all bridges."""
@@ -134,7 +138,10 @@ class _Writer:
 
     def _copy(self, op: Clone) -> None:
         """Format a `Clone`: inline if its changes can be undone afterwards, otherwise as `clone(…)`."""
-        if any(isinstance(inner, _IRREVERSIBLE) or (isinstance(inner, Reshape) and inner.shape in _AROUND_FRAMES) for inner in op.actions):
+        if any(
+            isinstance(inner, _IRREVERSIBLE) or (isinstance(inner, Reshape) and inner.shape in _AROUND_FRAMES)
+            for inner in op.actions
+        ):
             self._commit()
             self.out.append(f"clone({_Writer(self.words, self.base.copy(), self.flow.copy()).text(op.actions)})")
         else:
@@ -160,7 +167,9 @@ class _Writer:
         self.base = flow.copy()
 
     def _tags(self) -> Iterator[str]:
-        old, new = _outer(*([flow[at] for at in TAGS if flow[at] & slot.VLAN_PRESENT] for flow in (self.base, self.flow)))
+        old, new = _outer(
+            *([flow[at] for at in TAGS if flow[at] & slot.VLAN_PRESENT] for flow in (self.base, self.flow))
+        )
         yield from ["pop_vlan"] * len(old)
         for depth, tci in reversed(list(enumerate(new))):
             kind = "" if depth or self.outer_type == ETH_VLAN else f"tpid={self.outer_type:#06x},"
@@ -202,13 +211,20 @@ def _encapsulate(op: TunnelOutput, words: Words, flow: PacketFields) -> list[str
     parts += [] if op.port.kind.is_gre else [f"tp_dst={config.port}"]
     parts += [f"geneve({''.join(option_text(*option) for option in op.options)})"] if op.options else []
     parts += [erspan_text(config.gre)] if config.gre.version else []
-    flags = {"oam": op.oam, "df": not config.may_fragment, "csum": config.has_checksum(op.family), "key": config.has_key}
+    flags = {
+        "oam": op.oam,
+        "df": not config.may_fragment,
+        "csum": config.has_checksum(op.family),
+        "key": config.has_key,
+    }
     parts += [f"flags({'|'.join(name for name, is_set in flags.items() if is_set)})"] if any(flags.values()) else []
     return [*([f"trunc({op.max_len})"] if op.max_len else []), f"set(tunnel({','.join(parts)}))", words.port(op.port)]
 
 
 def _push(op: TunnelOutput, words: Words, tos: int, ttl: int) -> list[str]:
-    """Format a native tunnel output as `tnl_push`, followed by the outer packet's actions in the bridge of the output device."""
+    """Format a native tunnel output as `tnl_push`, followed by the outer packet's actions in the bridge of the output
+    device.
+    """
     ofproto = words.ofproto
     pushed = push(ofproto, op, tos, ttl)
     found = None if pushed is None else ofproto.by_device.get(pushed.device)
@@ -223,7 +239,10 @@ def _push(op: TunnelOutput, words: Words, tos: int, ttl: int) -> list[str]:
 
 
 def _track(op: Ct, words: Words, flow: PacketFields) -> list[str]:
-    inside = [*(["force_commit" if op.force else "commit"] if op.commit else []), *([f"zone={op.zone}"] if op.zone else [])]
+    inside = [
+        *(["force_commit" if op.force else "commit"] if op.commit else []),
+        *([f"zone={op.zone}"] if op.zone else []),
+    ]
     inside += [f"mark={hexadecimal(op.mark[0])}/{op.mark[1]:#x}"] if op.mark else []
     inside += [f"label={masked_hex(op.label[0], op.label[1] & _LABEL, _LABEL)}"] if op.label else []
     inside += [_translation(op.nat)] if op.nat else []
@@ -237,7 +256,9 @@ def _translation(nat: Nat) -> str:
     if not nat.first:
         return f"nat({nat.kind})"
     form = format_ipv6 if nat.first >> 32 else format_ipv4
-    text = "-".join(f"[{form(end)}]" if end >> 32 and nat.first_port else form(end) for end in sorted({nat.first, nat.last}))
+    text = "-".join(
+        f"[{form(end)}]" if end >> 32 and nat.first_port else form(end) for end in sorted({nat.first, nat.last})
+    )
     if nat.first_port:
         text += f":{nat.first_port}" + (f"-{nat.last_port}" if nat.last_port not in (0, nat.first_port) else "")
     return f"nat({nat.kind}={text}{',hash' if nat.hashed else ''}{',random' if nat.random else ''})"
@@ -254,7 +275,10 @@ def _by_length(op: CheckPktLen, words: Words, flow: PacketFields) -> list[str]:
 
 
 def _controller_text(op: Controller, words: Words, flow: PacketFields) -> list[str]:
-    """Format a controller action. Its recirculation id identifies the pipeline state that the controller gets, for `ofproto/trace`."""
+    """Format a controller action.
+
+    Its recirculation id identifies the pipeline state that the controller gets, for `ofproto/trace`.
+    """
     point = op.resume or recirc_point(words.ofproto, op.state._replace(action_set=()))
     inside = (
         f"reason={op.reason},dont_send=0,continuation={int(op.resume is not None)},recirc_id={point.recirc_id},"
@@ -274,7 +298,10 @@ def _sample(op: Sample, words: Words, flow: PacketFields) -> list[str]:
     if isinstance(cookie, SflowSample):
         text = f"userspace(pid=0,sFlow(output={output_of(cookie)}))"
     elif cookie.collector_set_id == WHOLE_BRIDGE:
-        text = f"userspace(pid=0,ipfix(output_port={_NO_PORT if cookie.out_port is None else words.port(cookie.out_port)}))"
+        text = (
+            f"userspace(pid=0,ipfix(output_port={_NO_PORT if cookie.out_port is None else words.port(cookie.out_port)}"
+            "))"
+        )
     else:
         ids = f"collector_set_id={cookie.collector_set_id},obs_domain_id={cookie.domain},obs_point_id={cookie.point}"
         port = f"output_port={_NO_PORT}{',egress' * cookie.is_egress}"

@@ -47,10 +47,16 @@ class Round(NamedTuple):
     megaflow: Megaflow
 
 
-def explain(ofproto: Ofproto, state: FrozenState, flow: PacketFields, ct_next: Sequence[int] = (), *, names: bool = False) -> str:
-    """The trace of a packet that enters in this state. `ct_next` has the `ct_state` for each pass through conntrack. With `names`, ports
-    are printed by name."""
-    return "".join(f"{line}\n" for each in passes(ofproto, state, flow, ct_next) for line in _lines(each, Words(ofproto, names)))
+def explain(
+    ofproto: Ofproto, state: FrozenState, flow: PacketFields, ct_next: Sequence[int] = (), *, names: bool = False
+) -> str:
+    """The trace of a packet that enters in this state.
+
+    `ct_next` has the `ct_state` for each pass through conntrack. With `names`, ports are printed by name.
+    """
+    return "".join(
+        f"{line}\n" for each in passes(ofproto, state, flow, ct_next) for line in _lines(each, Words(ofproto, names))
+    )
 
 
 def passes(ofproto: Ofproto, state: FrozenState, flow: PacketFields, ct_next: Sequence[int] = ()) -> Iterator[Round]:
@@ -84,7 +90,9 @@ def _translate(ofproto: Ofproto, state: FrozenState, flow: PacketFields) -> tupl
     return megaflow, xlate
 
 
-def later_passes(actions: Sequence[DpAction], flow: PacketFields, states: Iterator[int]) -> Iterator[tuple[str, FrozenState, PacketFields]]:
+def later_passes(
+    actions: Sequence[DpAction], flow: PacketFields, states: Iterator[int]
+) -> Iterator[tuple[str, FrozenState, PacketFields]]:
     """Yield the title, state and packet fields of each later pass that a megaflow's actions lead to."""
     for op in actions:
         if isinstance(op, SetFields):
@@ -118,14 +126,19 @@ def _tracked(op: Ct, then: RecircPoint, flow: PacketFields, given: int | None) -
         side = op.nat.kind == "dst"
         flow[(slot.NW_SRC if flow[slot.ETH_TYPE] == ETH_IPV4 else slot.IPV6_SRC) + side] = op.nat.first
         flow[slot.TP_SRC + side] = op.nat.first_port or flow[slot.TP_SRC + side]
-        title += f"\nReplacing src/dst IP/ports to simulate NAT:\n Initial flow: {before}\n Modified flow: {_ends(flow)}"
+        title += (
+            f"\nReplacing src/dst IP/ports to simulate NAT:\n Initial flow: {before}\n Modified flow: {_ends(flow)}"
+        )
     return title, then.state, flow
 
 
 def _hashed(then: RecircPoint, basis: int, flow: PacketFields) -> tuple[str, FrozenState, PacketFields]:
     flow = _at(then, flow)
     flow[slot.DP_HASH] = dp_hash(flow, basis)
-    title = f"recirc({then.recirc_id:#x}) - resume with dp_hash={flow[slot.DP_HASH]:#x} (the kernel's datapaths compute another)"
+    title = (
+        f"recirc({then.recirc_id:#x}) - resume with dp_hash={flow[slot.DP_HASH]:#x} (the kernel's datapaths "
+        "compute another)"
+    )
     return title, then.state, flow
 
 
@@ -167,7 +180,9 @@ def _lines(trace_round: Round, words: Words) -> Iterator[str]:
         if trace_round.start[slot.RECIRC_ID]
         else []
     )
-    yield from trace_lines(trace_round.state.bridge, [*(Remark(0, line) for line in thawed), *(trace_round.xlate.events or ())], words)
+    yield from trace_lines(
+        trace_round.state.bridge, [*(Remark(0, line) for line in thawed), *(trace_round.xlate.events or ())], words
+    )
     yield ""
     yield f"Final flow: {'unchanged' if final == start else final}"
     yield f"Megaflow: {format_match(_megaflow(trace_round), names=names)}"

@@ -1,4 +1,6 @@
-"""Prints and parses flow keys in Open vSwitch's datapath syntax: `in_port(1),eth(src=…,dst=…),eth_type(0x0800),ipv4(…)`."""
+"""Prints and parses flow keys in Open vSwitch's datapath syntax:
+`in_port(1),eth(src=…,dst=…),eth_type(0x0800),ipv4(…)`.
+"""
 
 from __future__ import annotations
 
@@ -6,10 +8,33 @@ import re
 from collections.abc import Callable, Iterator, Mapping
 from typing import NamedTuple
 
-from pyovn.openflow.text.value_text import CT_STATES, TCP_FLAGS, hexadecimal, masked_flags, masked_hex, parse_ipv4, parse_ipv6, parse_mac
+from pyovn.openflow.text.value_text import (
+    CT_STATES,
+    TCP_FLAGS,
+    hexadecimal,
+    masked_flags,
+    masked_hex,
+    parse_ipv4,
+    parse_ipv6,
+    parse_mac,
+)
 from pyovn.packet import slot
 from pyovn.packet.address import format_ipv4, format_ipv6, format_mac
-from pyovn.packet.flow import ETH_ARP, ETH_IPV4, ETH_IPV6, ETH_NONE, ETH_RARP, ETH_VLAN, ICMP, ICMPV6, LABELS, SCTP, TCP, UDP, PacketFields
+from pyovn.packet.flow import (
+    ETH_ARP,
+    ETH_IPV4,
+    ETH_IPV6,
+    ETH_NONE,
+    ETH_RARP,
+    ETH_VLAN,
+    ICMP,
+    ICMPV6,
+    LABELS,
+    SCTP,
+    TCP,
+    UDP,
+    PacketFields,
+)
 
 
 class Form(NamedTuple):
@@ -21,7 +46,9 @@ class Form(NamedTuple):
 
 
 class Part(NamedTuple):
-    """One value of a flow key attribute, such as `src` of `ipv4(…)`: its name, and its bits in the packet field `at`."""
+    """One value of a flow key attribute, such as `src` of `ipv4(…)`: its name, and its bits in the packet
+    field `at`.
+    """
 
     name: str
     at: int
@@ -67,47 +94,79 @@ KEYS: dict[str, tuple[Part, ...]] = {
     "ct_mark": (Part("", slot.CT_MARK, 32, HEXADECIMAL),),
     "ct_label": (Part("", slot.CT_LABEL, 128, HEXADECIMAL),),
     "ct_tuple4": (
-        Part("src", slot.CT_NW_SRC, 32, IPV4), Part("dst", slot.CT_NW_DST, 32, IPV4), Part("proto", slot.CT_NW_PROTO, 8, DECIMAL),
-        Part("tp_src", slot.CT_TP_SRC, 16, DECIMAL), Part("tp_dst", slot.CT_TP_DST, 16, DECIMAL),
+        Part("src", slot.CT_NW_SRC, 32, IPV4),
+        Part("dst", slot.CT_NW_DST, 32, IPV4),
+        Part("proto", slot.CT_NW_PROTO, 8, DECIMAL),
+        Part("tp_src", slot.CT_TP_SRC, 16, DECIMAL),
+        Part("tp_dst", slot.CT_TP_DST, 16, DECIMAL),
     ),
     "ct_tuple6": (
-        Part("src", slot.CT_IPV6_SRC, 128, IPV6), Part("dst", slot.CT_IPV6_DST, 128, IPV6), Part("proto", slot.CT_NW_PROTO, 8, DECIMAL),
-        Part("src_port", slot.CT_TP_SRC, 16, DECIMAL), Part("dst_port", slot.CT_TP_DST, 16, DECIMAL),
+        Part("src", slot.CT_IPV6_SRC, 128, IPV6),
+        Part("dst", slot.CT_IPV6_DST, 128, IPV6),
+        Part("proto", slot.CT_NW_PROTO, 8, DECIMAL),
+        Part("src_port", slot.CT_TP_SRC, 16, DECIMAL),
+        Part("dst_port", slot.CT_TP_DST, 16, DECIMAL),
     ),
     "tunnel": (
-        Part("tun_id", slot.TUN_ID, 64, Form(hex, _number)), Part("src", slot.TUN_SRC, 32, IPV4), Part("dst", slot.TUN_DST, 32, IPV4),
-        Part("ipv6_src", slot.TUN_IPV6_SRC, 128, IPV6), Part("ipv6_dst", slot.TUN_IPV6_DST, 128, IPV6),
-        Part("tos", slot.TUN_TOS, 8, HEXADECIMAL), Part("ttl", slot.TUN_TTL, 8, DECIMAL),
+        Part("tun_id", slot.TUN_ID, 64, Form(hex, _number)),
+        Part("src", slot.TUN_SRC, 32, IPV4),
+        Part("dst", slot.TUN_DST, 32, IPV4),
+        Part("ipv6_src", slot.TUN_IPV6_SRC, 128, IPV6),
+        Part("ipv6_dst", slot.TUN_IPV6_DST, 128, IPV6),
+        Part("tos", slot.TUN_TOS, 8, HEXADECIMAL),
+        Part("ttl", slot.TUN_TTL, 8, DECIMAL),
     ),
     "flags": (Part("", slot.TUN_FLAGS, 16, HEXADECIMAL),),
     "in_port": (Part("", slot.IN_PORT, 32, DECIMAL),),
     "eth": (Part("src", slot.ETH_SRC, 48, MAC), Part("dst", slot.ETH_DST, 48, MAC)),
     "vlan": (
-        Part("vid", slot.VLAN_TCI, 12, DECIMAL), Part("pcp", slot.VLAN_TCI, 3, DECIMAL, 13), Part("cfi", slot.VLAN_TCI, 1, PRESENT, 12),
+        Part("vid", slot.VLAN_TCI, 12, DECIMAL),
+        Part("pcp", slot.VLAN_TCI, 3, DECIMAL, 13),
+        Part("cfi", slot.VLAN_TCI, 1, PRESENT, 12),
     ),
     "eth_type": (Part("", slot.ETH_TYPE, 16, TYPE),),
     "mpls": (
-        Part("label", slot.MPLS_LSE, 20, DECIMAL, 12), Part("tc", slot.MPLS_LSE, 3, DECIMAL, 9), Part("ttl", slot.MPLS_LSE, 8, DECIMAL),
+        Part("label", slot.MPLS_LSE, 20, DECIMAL, 12),
+        Part("tc", slot.MPLS_LSE, 3, DECIMAL, 9),
+        Part("ttl", slot.MPLS_LSE, 8, DECIMAL),
         Part("bos", slot.MPLS_LSE, 1, DECIMAL, 8),
     ),
     "ipv4": (
-        Part("src", slot.NW_SRC, 32, IPV4), Part("dst", slot.NW_DST, 32, IPV4), Part("proto", slot.NW_PROTO, 8, DECIMAL),
-        Part("tos", slot.NW_TOS, 8, HEXADECIMAL), Part("ttl", slot.NW_TTL, 8, DECIMAL), Part("frag", slot.NW_FRAG, 2, FRAGMENT),
-    ),
-    "ipv6": (
-        Part("src", slot.IPV6_SRC, 128, IPV6), Part("dst", slot.IPV6_DST, 128, IPV6), Part("label", slot.IPV6_LABEL, 20, HEXADECIMAL),
-        Part("proto", slot.NW_PROTO, 8, DECIMAL), Part("tclass", slot.NW_TOS, 8, HEXADECIMAL), Part("hlimit", slot.NW_TTL, 8, DECIMAL),
+        Part("src", slot.NW_SRC, 32, IPV4),
+        Part("dst", slot.NW_DST, 32, IPV4),
+        Part("proto", slot.NW_PROTO, 8, DECIMAL),
+        Part("tos", slot.NW_TOS, 8, HEXADECIMAL),
+        Part("ttl", slot.NW_TTL, 8, DECIMAL),
         Part("frag", slot.NW_FRAG, 2, FRAGMENT),
     ),
-    "tcp": _PORTS, "udp": _PORTS, "sctp": _PORTS,
-    "tcp_flags": (Part("", slot.TCP_FLAGS, 12, HEXADECIMAL),),
-    "icmp": _KIND, "icmpv6": _KIND,
-    "arp": (
-        Part("sip", slot.NW_SRC, 32, IPV4), Part("tip", slot.NW_DST, 32, IPV4), Part("op", slot.NW_PROTO, 8, DECIMAL),
-        Part("sha", slot.ARP_SHA, 48, MAC), Part("tha", slot.ARP_THA, 48, MAC),
+    "ipv6": (
+        Part("src", slot.IPV6_SRC, 128, IPV6),
+        Part("dst", slot.IPV6_DST, 128, IPV6),
+        Part("label", slot.IPV6_LABEL, 20, HEXADECIMAL),
+        Part("proto", slot.NW_PROTO, 8, DECIMAL),
+        Part("tclass", slot.NW_TOS, 8, HEXADECIMAL),
+        Part("hlimit", slot.NW_TTL, 8, DECIMAL),
+        Part("frag", slot.NW_FRAG, 2, FRAGMENT),
     ),
-    "nd": (Part("target", slot.ND_TARGET, 128, IPV6), Part("sll", slot.ARP_SHA, 48, MAC), Part("tll", slot.ARP_THA, 48, MAC)),
-}  # fmt: skip
+    "tcp": _PORTS,
+    "udp": _PORTS,
+    "sctp": _PORTS,
+    "tcp_flags": (Part("", slot.TCP_FLAGS, 12, HEXADECIMAL),),
+    "icmp": _KIND,
+    "icmpv6": _KIND,
+    "arp": (
+        Part("sip", slot.NW_SRC, 32, IPV4),
+        Part("tip", slot.NW_DST, 32, IPV4),
+        Part("op", slot.NW_PROTO, 8, DECIMAL),
+        Part("sha", slot.ARP_SHA, 48, MAC),
+        Part("tha", slot.ARP_THA, 48, MAC),
+    ),
+    "nd": (
+        Part("target", slot.ND_TARGET, 128, IPV6),
+        Part("sll", slot.ARP_SHA, 48, MAC),
+        Part("tll", slot.ARP_THA, 48, MAC),
+    ),
+}
 """The keys in printing order, each with its values."""
 
 TUNNEL_KEY = 8
@@ -119,7 +178,10 @@ _IMPLIED_TYPES = {"ipv4": ETH_IPV4, "ipv6": ETH_IPV6, "arp": ETH_ARP}
 
 
 class FlowKey(NamedTuple):
-    """A parsed flow key: values and masks, keyed by index in `PacketFields`. Values keep the bits outside their masks."""
+    """A parsed flow key: values and masks, keyed by index in `PacketFields`.
+
+    Values keep the bits outside their masks.
+    """
 
     values: dict[int, int]
     masks: dict[int, int]
@@ -135,8 +197,9 @@ class FlowKey(NamedTuple):
 
 
 def parse_flow_key(text: str, ports: Mapping[str, int] | None = None) -> FlowKey:
-    """Parse a flow key, or a whole line of `dpctl/dump-flows`. `ports` maps port names to numbers. Raises `ValueError`, naming the
-    invalid part.
+    """Parse a flow key, or a whole line of `dpctl/dump-flows`.
+
+    `ports` maps port names to numbers. Raises `ValueError`, naming the invalid part.
     """
     parsed = FlowKey({}, {}, [])
     _read(re.split(r",\s*(?:packets|actions):", text)[0], parsed, ports or {})
@@ -263,7 +326,9 @@ def format_key(name: str, values: Mapping[int, int], masks: Mapping[int, int], *
         if name in _FLAGS and not (whole and name == "ct_state"):
             out.append(masked_flags(value, mask, _FLAGS[name], full))
             continue
-        text = part.form.write(value) + ("" if mask == full or part.form is FRAGMENT else f"/{part.form.write_mask(mask)}")
+        text = part.form.write(value) + (
+            "" if mask == full or part.form is FRAGMENT else f"/{part.form.write_mask(mask)}"
+        )
         if text:
             out.append(f"{part.name}={text}" if part.name else text)
     return f"{name}({','.join(out)})" if out else ""

@@ -25,9 +25,14 @@ def ufid(megaflow: Megaflow) -> UUID:
 
 
 def megaflow_text(megaflow: Megaflow, words: Words, now: float, *, whole: bool = False) -> str:
-    """Format a megaflow as one line of a dump. As in Open vSwitch, the counters exclude the packet that caused the miss."""
+    """Format a megaflow as one line of a dump.
+
+    As in Open vSwitch, the counters exclude the packet that caused the miss.
+    """
     packets = max(megaflow.settled_packets - 1, 0)
-    size, used = (megaflow.settled_bytes - megaflow.first_bytes, f"{now - megaflow.used:.3f}s") if packets else (0, "never")
+    size, used = (
+        (megaflow.settled_bytes - megaflow.first_bytes, f"{now - megaflow.used:.3f}s") if packets else (0, "never")
+    )
     match = match_text(megaflow, words, whole=whole)
     return f"{match}, packets:{packets}, bytes:{size}, used:{used}, actions:{actions_text(megaflow, words)}"
 
@@ -39,18 +44,23 @@ def actions_text(megaflow: Megaflow, words: Words) -> str:
 
 
 def match_text(megaflow: Megaflow, words: Words, *, whole: bool = False) -> str:
-    """Format a megaflow's match from its first packet's values and its masks. With `whole`, include wildcarded fields too."""
+    """Format a megaflow's match from its first packet's values and its masks.
+
+    With `whole`, include wildcarded fields too.
+    """
     point = megaflow.point
     flow = megaflow.key
     bridge = words.ofproto.bridges[point.state.bridge]
     key = partial(format_key, values=dict(enumerate(flow)), masks=dict(megaflow.mask), whole=whole)
     parts = [f"recirc_id({hexadecimal(point.recirc_id)})", key("dp_hash"), key("skb_priority")]
-    parts += [_tunnel(megaflow, bridge, whole=whole)] if point.origin is not None and point.origin.tunnel is not None else []
+    parts += (
+        [_tunnel(megaflow, bridge, whole=whole)] if point.origin is not None and point.origin.tunnel is not None else []
+    )
     parts.append(f"in_port({words.port(point.origin) if point.origin else NO_PORT})")
     parts += map(key, ("skb_mark", "ct_state", "ct_zone", "ct_mark", "ct_label"))
     parts += [key("ct_tuple4" if flow[slot.ETH_TYPE] == ETH_IPV4 else "ct_tuple6")] if flow[slot.CT_NW_PROTO] else []
-    # Always print `eth`, because Open vSwitch reads a key without it as a packet without an Ethernet header. Only its dummy datapath
-    # omits `eth`, so do the same for dummy devices.
+    # Always print `eth`, because Open vSwitch reads a key without it as a packet without an Ethernet header. Only its
+    # dummy datapath omits `eth`, so do the same for dummy devices.
     parts += [key("eth") or "eth()"] if words.ofproto.underlay is None else ["packet_type(ns=0,id=0)", key("eth")]
     typed = key("eth_type") if flow[slot.ETH_TYPE] != ETH_NONE else "eth_type(0/0xffff)"
     payload = _join([typed, _labels(flow, dict(megaflow.mask)), *map(key, payload_keys(flow))])
@@ -71,7 +81,15 @@ def _tunnel(megaflow: Megaflow, bridge: Bridge, *, whole: bool) -> str:
     """Format the tunnel match. It always includes the key and the addresses, because they select the tunnel port."""
     flow = megaflow.key
     masks = dict(megaflow.mask)
-    shown = [slot.TUN_ID, slot.TUN_SRC, slot.TUN_DST, slot.TUN_IPV6_SRC, slot.TUN_IPV6_DST, slot.TUN_TOS, *[slot.TUN_TTL] * whole]
+    shown = [
+        slot.TUN_ID,
+        slot.TUN_SRC,
+        slot.TUN_DST,
+        slot.TUN_IPV6_SRC,
+        slot.TUN_IPV6_DST,
+        slot.TUN_TOS,
+        *[slot.TUN_TTL] * whole,
+    ]
     ends = format_key("tunnel", dict(enumerate(flow)), {at: -1 for at in shown if flow[at] or at == slot.TUN_ID})
     options = "".join(
         option_text(mapping.option_class, mapping.option_type, flow[at].to_bytes(mapping.length, "big"), masks[at])
@@ -82,8 +100,15 @@ def _tunnel(megaflow: Megaflow, bridge: Bridge, *, whole: bool) -> str:
 
 
 def _tag(tci: int, mask: int) -> str:
-    parts = ((name, tci >> shift & full, mask >> shift & full, full) for name, shift, full in (("vid", 0, 0xFFF), ("pcp", 13, 7)))
-    inside = _join(f"{name}={value}" + (f"/{bits:#x}" if bits != full else "") for name, value, bits, full in parts if value or bits)
+    parts = (
+        (name, tci >> shift & full, mask >> shift & full, full)
+        for name, shift, full in (("vid", 0, 0xFFF), ("pcp", 13, 7))
+    )
+    inside = _join(
+        f"{name}={value}" + (f"/{bits:#x}" if bits != full else "")
+        for name, value, bits, full in parts
+        if value or bits
+    )
     return f"vlan({inside})"
 
 

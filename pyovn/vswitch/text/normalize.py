@@ -1,4 +1,6 @@
-"""`ovs-dpctl normalize-actions`: prints datapath actions in a canonical form, so that two lists with the same effect are equal."""
+"""`ovs-dpctl normalize-actions`: prints datapath actions in a canonical form, so that two lists with the same effect
+are equal.
+"""
 
 from __future__ import annotations
 
@@ -10,8 +12,8 @@ from pyovn.vswitch.text.flow_keys import label_text, parse_flow_key, split_outsi
 
 
 def normalize_actions(key: str, actions: str, ports: Mapping[str, int]) -> str:
-    """The actions for a packet with this flow key, grouped by the VLAN tags that the packet has at each action, with adjacent outputs
-    sorted.
+    """The actions for a packet with this flow key, grouped by the VLAN tags that the packet has at each action, with
+    adjacent outputs sorted.
     """
     flow = parse_flow_key(key, ports).flow()
     tags = [f"vlan(vid={flow[at] & 0xFFF},pcp={flow[at] >> 13})" for at in TAGS if flow[at]]
@@ -26,6 +28,10 @@ def normalize_actions(key: str, actions: str, ports: Mapping[str, int]) -> str:
     labels = "".join(f"mpls({label_text(entry)})" for entry in labels_of(flow)[:1]) or "no mpls"
     lines = [f"input flow: {key}"]
     for stack, own in sorted(by_tags.items()):
-        ordered = (action for is_output, run in groupby(own, str.isdecimal) for action in (sorted(run, key=int) if is_output else run))
+        ordered = (
+            action
+            for is_output, run in groupby(own, str.isdecimal)
+            for action in (sorted(run, key=int) if is_output else run)
+        )
         lines.append(f"{': '.join(stack) or 'no vlan'}: {labels}: {','.join(ordered)}")
     return "".join(f"{line}\n" for line in lines)

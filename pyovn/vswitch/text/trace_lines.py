@@ -25,12 +25,18 @@ def trace_lines(bridge: str, events: Sequence[TraceEvent], words: Words) -> Iter
     for event, is_followed, following in zip(events, _followed(events), [*events[1:], None]):
         margin, names = levels[event.depth]
         if isinstance(event, Did | Remark):
-            yield from (margin + INDENT + line for line in (_action(event.action, names) if isinstance(event, Did) else [event.text]))
+            yield from (
+                margin + INDENT + line
+                for line in (_action(event.action, names) if isinstance(event, Did) else [event.text])
+            )
             continue
         margin, inner = margin + INDENT * is_followed, margin + INDENT * 2 * is_followed
         if isinstance(event, Hit):
             yield f"{margin}{event.table:2d}. {event.otherwise if event.rule is None else _rule(event.rule, names)}"
-            yield from (f"{inner}{INDENT} -> conj. {format_match(part.match, part.priority, names=names)}" for part in event.clauses)
+            yield from (
+                f"{inner}{INDENT} -> conj. {format_match(part.match, part.priority, names=names)}"
+                for part in event.clauses
+            )
         elif event.is_bridge:
             yield from _heading(event.title, margin)
             names = words.names_on(event.title)
@@ -63,10 +69,19 @@ def _action(action: Action, names: Mapping[int, str] | None) -> Iterator[str]:
     if isinstance(action, Ct):
         yield from [format_action(inner, names) for inner in action.actions] or ["drop"]
         if action.table != THIS_TABLE:
-            yield f" -> A clone of the packet is forked to recirculate. The forked pipeline will be resumed at table {action.table}."
+            yield (
+                " -> A clone of the packet is forked to recirculate. "
+                f"The forked pipeline will be resumed at table {action.table}."
+            )
         yield " -> Sets the packet to an untracked state, and clears all the conntrack fields."
 
 
 def _rule(rule: Rule, names: Mapping[int, str] | None) -> str:
     match = format_match(rule.match, names=names)
-    return ", ".join([*([match] if match else []), f"priority {rule.priority}", *([f"cookie {rule.cookie:#x}"] if rule.cookie else [])])
+    return ", ".join(
+        [
+            *([match] if match else []),
+            f"priority {rule.priority}",
+            *([f"cookie {rule.cookie:#x}"] if rule.cookie else []),
+        ]
+    )

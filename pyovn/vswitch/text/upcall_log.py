@@ -34,7 +34,10 @@ class _Addition:
 
 
 def log_upcall(ofproto: Ofproto, megaflow: Megaflow, xlate: Xlate, now: float) -> None:
-    """Log a new megaflow at debug level, and any translation warning at a limited rate. For a resubmit loop, also log a trace."""
+    """Log a new megaflow at debug level, and any translation warning at a limited rate.
+
+    For a resubmit loop, also log a trace.
+    """
     if additions.isEnabledFor(logging.DEBUG):
         additions.debug("flow_add: %s", _Addition(ofproto, megaflow))
     if not xlate.warning or now < ofproto.warn_at:

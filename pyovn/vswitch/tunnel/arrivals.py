@@ -14,7 +14,9 @@ from pyovn.vswitch.tunnel.encap import Decapsulated, TunnelError, decode
 
 @dataclass(eq=False)
 class Arrival:
-    """The cached result for datagrams with the same outer addresses and tunnel header: the tunnel port that receives them."""
+    """The cached result for datagrams with the same outer addresses and tunnel header: the tunnel port that receives
+    them.
+    """
 
     bridge: Bridge
     port: BridgePort
@@ -33,8 +35,9 @@ class Arrival:
 
     @cached_property
     def is_steady(self) -> bool:
-        """Whether all datagrams of this tunnel have the same, short header, so that the port lookup can be cached. GRE may have
-        sequence numbers.
+        """Whether all datagrams of this tunnel have the same, short header, so that the port lookup can be cached.
+
+        GRE may have sequence numbers.
         """
         return self.size <= PREFIX_SIZE and not self.port.kind.is_gre
 
@@ -50,9 +53,14 @@ MAX_ARRIVALS = 20_000
 
 
 def arrival_of(
-    tunnels: Callable[[int], Iterable[tuple[Bridge, BridgePort]]], known: dict[tuple[object, ...], Arrival], datagram: Datagram
+    tunnels: Callable[[int], Iterable[tuple[Bridge, BridgePort]]],
+    known: dict[tuple[object, ...], Arrival],
+    datagram: Datagram,
 ) -> Arrival | None:
-    """Find the tunnel port that best matches a datagram, among those that `tunnels` returns for its sender. `known` is the cache."""
+    """Find the tunnel port that best matches a datagram, among those that `tunnels` returns for its sender.
+
+    `known` is the cache.
+    """
     sender = (datagram.port, datagram.remote, datagram.local, datagram.tos, datagram.payload[:PREFIX_SIZE])
     arrival = known.get(sender)
     if arrival is not None:

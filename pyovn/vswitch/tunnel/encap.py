@@ -1,4 +1,6 @@
-"""Encodes and decodes tunnel packets: Geneve (RFC 8926), VXLAN (RFC 7348) and GRE, with the outer IP header's fields (RFC 6040)."""
+"""Encodes and decodes tunnel packets: Geneve (RFC 8926), VXLAN (RFC 7348) and GRE, with the outer IP header's fields
+(RFC 6040).
+"""
 
 from __future__ import annotations
 
@@ -112,14 +114,18 @@ def outer_of(config: TunnelConfig, tos: int, ttl: int) -> tuple[int, int]:
 
 
 def source_port(ends: bytes) -> int:
-    """The outer UDP source port. It is the same for all packets of the inner connection that `ends` identifies, so that they stay in
-    order.
+    """The outer UDP source port.
+
+    It is the same for all packets of the inner connection that `ends` identifies, so that they stay in order.
     """
     return FIRST_SOURCE + crc32(ends) % SOURCES
 
 
 def datagrams(op: TunnelOutput, frames: list[bytes], now: float = 0.0) -> list[Udp]:
-    """Encapsulate a packet's frames, and count them as sent on the port. All frames but the last must have the same length."""
+    """Encapsulate a packet's frames, and count them as sent on the port.
+
+    All frames but the last must have the same length.
+    """
     port = op.port
     config = op.port.tunnel
     assert config is not None
@@ -129,7 +135,10 @@ def datagrams(op: TunnelOutput, frames: list[bytes], now: float = 0.0) -> list[U
     to = (op.local, op.remote, op.family, config.port)
     fields = (source, tos, ttl, config.may_fragment)
     if not config.port:
-        return [Udp(*to, packet, *fields, 0, op.queue, True, port.name) for packet in _numbered(port, config.gre, op.key, frames, now)]
+        return [
+            Udp(*to, packet, *fields, 0, op.queue, True, port.name)
+            for packet in _numbered(port, config.gre, op.key, frames, now)
+        ]
     header = header_of(op)
     checksum = config.has_checksum(op.family)
     port.tx_packets += len(frames)
@@ -139,7 +148,10 @@ def datagrams(op: TunnelOutput, frames: list[bytes], now: float = 0.0) -> list[U
     size = len(header) + len(frames[0])
     max_segments = max(1, min(MAX_SEGMENTS, MAX_BYTES // size))
     groups = (frames[at : at + max_segments] for at in range(0, len(frames), max_segments))
-    return [Udp(*to, header + header.join(group), *fields, size * (len(group) > 1), op.queue, checksum, port.name) for group in groups]
+    return [
+        Udp(*to, header + header.join(group), *fields, size * (len(group) > 1), op.queue, checksum, port.name)
+        for group in groups
+    ]
 
 
 def header_of(op: TunnelOutput) -> bytes:
@@ -166,7 +178,9 @@ def _header(is_geneve: bool, key: int, options: tuple[tuple[int, int, bytes], ..
 
 
 def _inner(frame: bytes) -> tuple[int, int, bytes]:
-    """The inner frame's type of service and TTL (0 if it is not IP), and the bytes that identify its connection for hashing."""
+    """The inner frame's type of service and TTL (0 if it is not IP), and the bytes that identify its connection for
+    hashing.
+    """
     at = 18 if frame[12:14] == b"\x81\0" else 14
     kind = frame[at - 2 : at]
     if kind == b"\x08\0" and len(frame) >= at + 20:
@@ -174,7 +188,11 @@ def _inner(frame: bytes) -> tuple[int, int, bytes]:
         has_ports = frame[at] == 0x45 and frame[at + 9] in (TCP, UDP) and not (frame[at + 6] & 0x3F or frame[at + 7])
         return frame[at + 1], frame[at + 8], frame[at + 12 : at + (24 if has_ports else 20)]
     if kind == b"\x86\xdd" and len(frame) >= at + 40:
-        return (frame[at] & 0xF) << 4 | frame[at + 1] >> 4, frame[at + 7], frame[at + 8 : at + (44 if frame[at + 6] in (TCP, UDP) else 40)]
+        return (
+            (frame[at] & 0xF) << 4 | frame[at + 1] >> 4,
+            frame[at + 7],
+            frame[at + 8 : at + (44 if frame[at + 6] in (TCP, UDP) else 40)],
+        )
     return 0, 0, frame[:12]
 
 
@@ -204,7 +222,10 @@ def write_fields(flow: PacketFields, got: Decapsulated, *, family: int, remote: 
 
 
 def write_options(flow: PacketFields, got: Decapsulated, mappings: Iterable[TlvMapping]) -> bool:
-    """Write Geneve options to a packet's `tun_metadata` fields. Returns False if a critical option is unknown (RFC 8926, 3.5)."""
+    """Write Geneve options to a packet's `tun_metadata` fields.
+
+    Returns False if a critical option is unknown (RFC 8926, 3.5).
+    """
     by_kind = {(mapping.option_class, mapping.option_type): mapping for mapping in mappings}
     for option_class, option_type, data in got.options:
         mapping = by_kind.get((option_class, option_type))

@@ -38,7 +38,9 @@ class GreConfig(NamedTuple):
 
 
 class Carried(NamedTuple):
-    """The contents of a GRE packet: its key or ERSPAN session id, the inner frame, and the ERSPAN version (0 for plain GRE)."""
+    """The contents of a GRE packet: its key or ERSPAN session id, the inner frame, and the ERSPAN version (0 for plain
+    GRE).
+    """
 
     key: int
     frame: bytes
@@ -58,7 +60,7 @@ def gre_config(kind: str, options: Mapping[str, str]) -> GreConfig:
         mark=_option(options, InterfaceOptions.erspan_idx, 16, range(1 << 20), 0),
         direction=_option(options, InterfaceOptions.erspan_dir, 10, range(2), 0),
         hardware=_option(options, InterfaceOptions.erspan_hwid, 16, range(1 << 6), 0),
-    )  # fmt: skip
+    )
 
 
 def _option(options: Mapping[str, str], key: str, base: int, allowed: range, default: int) -> int:
@@ -74,15 +76,24 @@ def _option(options: Mapping[str, str], key: str, base: int, allowed: range, def
 
 
 def encode(config: GreConfig, key: int, frame: bytes, number: int, now: float) -> bytes | None:
-    """Encapsulate a frame in GRE, with sequence number `number`. Returns None if the key is too large for an ERSPAN session id."""
+    """Encapsulate a frame in GRE, with sequence number `number`.
+
+    Returns None if the key is too large for an ERSPAN session id.
+    """
     if config.version:
         if key > MAX_SESSION:
             return None
         return _head(_NUMBERED, ERSPAN[config.version]) + number.to_bytes(4, "big") + _span(config, key, now) + frame
     flags = _SUMMED * config.summed | _KEYED * config.keyed | _NUMBERED * config.numbered
-    rest = (key.to_bytes(4, "big") if config.keyed else b"") + (number.to_bytes(4, "big") if config.numbered else b"") + frame
+    rest = (
+        (key.to_bytes(4, "big") if config.keyed else b"")
+        + (number.to_bytes(4, "big") if config.numbered else b"")
+        + frame
+    )
     head = _head(flags, TRANSPARENT_ETHERNET)
-    return head + checksum(head + bytes(4) + rest).to_bytes(2, "big") + bytes(2) + rest if config.summed else head + rest
+    return (
+        head + checksum(head + bytes(4) + rest).to_bytes(2, "big") + bytes(2) + rest if config.summed else head + rest
+    )
 
 
 def _head(flags: int, protocol: int) -> bytes:
@@ -99,7 +110,10 @@ def _span(config: GreConfig, session: int, now: float) -> bytes:
 
 
 def decode(payload: bytes) -> Carried:
-    """Parse a GRE packet. Raises `Malformed` if it is truncated, has a wrong checksum, or is neither Ethernet nor ERSPAN."""
+    """Parse a GRE packet.
+
+    Raises `Malformed` if it is truncated, has a wrong checksum, or is neither Ethernet nor ERSPAN.
+    """
     if len(payload) < 4:
         raise Malformed("GRE", "the packet is too short for a header")
     flags = int.from_bytes(payload[:2], "big")

@@ -24,18 +24,27 @@ def parse_tunnel(kind: Kind, options: Mapping[str, str]) -> TunnelConfig:
         raise ValueError(f"{kind.value} type requires valid 'remote_ip' argument")
     if remote is not None and local is None:
         raise ValueError("local_ip=flow needs remote_ip=flow")
-    versions = {each.version for each in (remote, local) if each is not None and int(each)} or {6 if kind in _IPV6_ONLY else 4}
+    versions = {each.version for each in (remote, local) if each is not None and int(each)} or {
+        6 if kind in _IPV6_ONLY else 4
+    }
     if len(versions) > 1:
         raise ValueError(f"remote_ip={remote} and local_ip={local} are not of the same address family")
     csum = options[InterfaceOptions.csum] == "true" if InterfaceOptions.csum in options else None
     return TunnelConfig(
-        _number(remote), _number(local), versions.pop(),
-        _key(kind, options, InterfaceOptions.out_key), _key(kind, options, InterfaceOptions.in_key),
+        _number(remote),
+        _number(local),
+        versions.pop(),
+        _key(kind, options, InterfaceOptions.out_key),
+        _key(kind, options, InterfaceOptions.in_key),
         0 if kind.is_gre else _udp_port(kind, options),
-        _inherited(InterfaceOptions.tos(options), 0), _inherited(InterfaceOptions.ttl(options), 64), csum,
-        options.get(InterfaceOptions.df_default) == "false", gre_config(kind.value, options) if kind.is_gre else GreConfig(),
-        not _IPSEC.isdisjoint(options), InterfaceOptions.key in options or InterfaceOptions.out_key in options,
-    )  # fmt: skip
+        _inherited(InterfaceOptions.tos(options), 0),
+        _inherited(InterfaceOptions.ttl(options), 64),
+        csum,
+        options.get(InterfaceOptions.df_default) == "false",
+        gre_config(kind.value, options) if kind.is_gre else GreConfig(),
+        not _IPSEC.isdisjoint(options),
+        InterfaceOptions.key in options or InterfaceOptions.out_key in options,
+    )
 
 
 def _address(kind: Kind, options: Mapping[str, str], name: str) -> IPv4Address | IPv6Address | None:
@@ -68,7 +77,10 @@ def _key(kind: Kind, options: Mapping[str, str], name: str) -> int | None:
 
 def _udp_port(kind: Kind, options: Mapping[str, str]) -> int:
     standard = GENEVE_PORT if kind is Kind.GENEVE else VXLAN_PORT
-    return _whole(InterfaceOptions.dst_port, options.get(InterfaceOptions.dst_port, "0"), 1 << 16, "is no UDP port") or standard
+    return (
+        _whole(InterfaceOptions.dst_port, options.get(InterfaceOptions.dst_port, "0"), 1 << 16, "is no UDP port")
+        or standard
+    )
 
 
 def _whole(name: str, text: str, limit: int, problem: str) -> int:

@@ -1,4 +1,7 @@
-"""Counts and logs the tunnel packets that no port accepts. Their source address reveals a NAT between hosts, or a wrong endpoint."""
+"""Counts and logs the tunnel packets that no port accepts.
+
+Their source address reveals a NAT between hosts, or a wrong endpoint.
+"""
 
 from __future__ import annotations
 

@@ -18,7 +18,9 @@ from pyovn.vswitch.xlate.fields import Fields
 from pyovn.vswitch.xlate.list_fields import constant_bits
 from pyovn.vswitch.xlate.loads import Loads
 
-_CONSTANT_BITS: Final = vec[vec[u64]]([words_of(constant_bits(bool(number & 2), bool(number & 1))) for number in range(4)])
+_CONSTANT_BITS: Final = vec[vec[u64]](
+    [words_of(constant_bits(bool(number & 2), bool(number & 1))) for number in range(4)]
+)
 
 
 @final

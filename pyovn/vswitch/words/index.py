@@ -63,7 +63,10 @@ def _plan_of(stages: tuple[tuple[Terms, Terms], ...]) -> _Plan:
 
 @final
 class _Entry:
-    """A key with its flows. For a stage before the last, an entry only counts the keys that begin with values of its digest."""
+    """A key with its flows.
+
+    For a stage before the last, an entry only counts the keys that begin with values of its digest.
+    """
 
     def __init__(self, digest: u64, key: vec[u64], rules: list[Rule]) -> None:
         self.digest = digest
@@ -80,7 +83,10 @@ def _mixed(digest: u64, value: u64) -> u64:
 
 @final
 class WordIndex:
-    """The index for a subtable whose stages have these terms and tracked terms. `prefixes` are in the order of the latter."""
+    """The index for a subtable whose stages have these terms and tracked terms.
+
+    `prefixes` are in the order of the latter.
+    """
 
     def __init__(self, stages: tuple[tuple[Terms, Terms], ...], prefixes: list[Prefixes]) -> None:
         self._is_complete = True
@@ -137,7 +143,10 @@ class WordIndex:
         return term == len(key)
 
     def count(self, key: tuple[int, ...], rules: list[Rule], step: i64) -> None:
-        """Record that the subtable has gained (`step` 1) or lost (-1) a key. `rules` is its list of flows, which it keeps up to date."""
+        """Record that the subtable has gained (`step` 1) or lost (-1) a key.
+
+        `rules` is its list of flows, which it keeps up to date.
+        """
         plan = self._plan
         words = vec[u64](capacity=len(plan.words))
         try:

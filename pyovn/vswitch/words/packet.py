@@ -1,8 +1,8 @@
 """A packet's fields as 64-bit words.
 
-Word number n holds the low 64 bits of the field with index n in `PacketFields`. The fields of 128 bits have a second word after those.
-A tunnel option can be much longer, but gets only one word, whose highest mask bit stands for all higher bits too. `Unrepresentable` is
-raised for the values and masks that do not fit.
+Word number n holds the low 64 bits of the field with index n in `PacketFields`. The fields of 128 bits have a second
+word after those. A tunnel option can be much longer, but gets only one word, whose highest mask bit stands for all
+higher bits too. `Unrepresentable` is raised for the values and masks that do not fit.
 """
 
 from __future__ import annotations
@@ -55,7 +55,11 @@ def value_word(at: i64, value: int) -> u64:
 def mask_word(at: i64, mask: int) -> u64:
     """The first word of a field's mask."""
     word = low_word(mask)
-    if at >= slot.TUN_METADATA0 and not 0 <= mask <= _SMALL and mask & _ABOVE_TOP_BIT != (_ABOVE_TOP_BIT if word & _TOP_BIT else 0):
+    if (
+        at >= slot.TUN_METADATA0
+        and not 0 <= mask <= _SMALL
+        and mask & _ABOVE_TOP_BIT != (_ABOVE_TOP_BIT if word & _TOP_BIT else 0)
+    ):
         raise Unrepresentable
     return word
 
@@ -71,7 +75,10 @@ _ZEROS: Final = words_of([0] * slot.SLOTS)
 
 @final
 class Words:
-    """The values of a packet's fields, the bits that are known, and the bits that were read. See `xlate.fields.Fields`."""
+    """The values of a packet's fields, the bits that are known, and the bits that were read.
+
+    See `xlate.fields.Fields`.
+    """
 
     def __init__(self, known: vec[u64]) -> None:
         self.values = _ZEROS[:]

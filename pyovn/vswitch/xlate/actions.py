@@ -61,7 +61,10 @@ def _output(xlate: Xlate, action: act.Output, frame: ActionFrame) -> None:
 
 
 def _reason(frame: ActionFrame) -> int:
-    """The reason to report in a packet-in. Flows that a group's bucket resubmits to do not count as part of the group."""
+    """The reason to report in a packet-in.
+
+    Flows that a group's bucket resubmits to do not count as part of the group.
+    """
     if frame.rule is None or frame.reason not in (PacketInReason.ACTION, PacketInReason.GROUP):
         return frame.reason
     return PacketInReason.ACTION if frame.rule.priority or frame.rule.match.terms else EXPLICIT_MISS
@@ -88,7 +91,10 @@ def _controller(xlate: Xlate, action: act.Controller, frame: ActionFrame) -> Non
 
 
 def _send_to_controller(xlate: Xlate, frame: ActionFrame, action: act.Controller, reason: int) -> None:
-    """Send the packet to controllers. With `pause`, translation stops here, and the remaining actions run when the packet is resumed."""
+    """Send the packet to controllers.
+
+    With `pause`, translation stops here, and the remaining actions run when the packet is resumed.
+    """
     commit(xlate)
     resume = freeze(xlate) if action.pause else None
     meter_id = action.meter_id or CONTROLLER_METER
@@ -144,7 +150,11 @@ def _move(xlate: Xlate, action: act.Move, frame: ActionFrame) -> None:
 def _write_and_remark(xlate: Xlate, target: Subfield, value: int) -> None:
     write(xlate, target, value)
     if xlate.events is not None:
-        remark(xlate, f"{target} is now {format_value(target.field, value) if target.bits == target.field.bits else hexadecimal(value)}")
+        remark(
+            xlate,
+            f"{target} is now "
+            f"{format_value(target.field, value) if target.bits == target.field.bits else hexadecimal(value)}",
+        )
 
 
 @performs(act.DeleteField)
@@ -175,8 +185,9 @@ def _dec_ttl(xlate: Xlate, action: act.DecTtl, frame: ActionFrame) -> None:
 
 
 def _decrement(xlate: Xlate, at: int, controllers: tuple[int, ...], frame: ActionFrame) -> None:
-    """Decrement the TTL in the lowest byte of field `at`. If the TTL expires, skip the flow's remaining actions, but not the actions of
-    the flows that resubmitted to it.
+    """Decrement the TTL in the lowest byte of field `at`.
+
+    If the TTL expires, skip the flow's remaining actions, but not the actions of the flows that resubmitted to it.
     """
     consult(xlate, at, 0xFF)
     ttl = xlate.flow[at] & 0xFF
@@ -272,7 +283,9 @@ def _fin_timeout(xlate: Xlate, action: act.FinTimeout, frame: ActionFrame) -> No
 
 @performs(act.CheckPktLarger)
 def _check_pkt_larger(xlate: Xlate, action: act.CheckPktLarger, frame: ActionFrame) -> None:
-    """The packet length is not a matchable field, so recirculate to one of two states: with the result bit set, or cleared."""
+    """The packet length is not a matchable field, so recirculate to one of two states: with the result bit set, or
+    cleared.
+    """
     kept = read_bits(xlate.flow.span(0, slot.SLOTS), action.target)
     write(xlate, action.target, 1)
     longer = freeze(xlate)
@@ -332,7 +345,9 @@ def _clear_actions(xlate: Xlate, action: act.ClearActions, frame: ActionFrame) -
 def _write_actions(xlate: Xlate, action: act.WriteActions, frame: ActionFrame) -> None:
     xlate.action_set += action.actions
     ordered = in_order(xlate.action_set)
-    xlate.flow[slot.ACTSET_OUTPUT] = next((last.port for last in ordered[-1:] if isinstance(last, act.Output)), ports.UNSET)
+    xlate.flow[slot.ACTSET_OUTPUT] = next(
+        (last.port for last in ordered[-1:] if isinstance(last, act.Output)), ports.UNSET
+    )
     if xlate.events is not None:
         remark(xlate, f"action set is: {format_actions(ordered)}")
 

@@ -1,7 +1,8 @@
-"""The state of a packet in the pipeline while a megaflow is made: its fields, which of them were read, and the remaining actions.
+"""The state of a packet in the pipeline while a megaflow is made: its fields, which of them were read, and the
+remaining actions.
 
-Every read of a field is recorded (`fields.py`), except for bits that the pipeline has written itself, which are constants. A *slot*
-(`at`) is the index of a field in `PacketFields`.
+Every read of a field is recorded (`fields.py`), except for bits that the pipeline has written itself, which are
+constants. A *slot* (`at`) is the index of a field in `PacketFields`.
 """
 
 from __future__ import annotations
@@ -17,7 +18,15 @@ from pyovn.openflow.fields import Field, Subfield
 from pyovn.openflow.message import PacketInReason
 from pyovn.packet import slot
 from pyovn.vswitch.conntrack.table import TRACKED
-from pyovn.vswitch.datapath.actions import Clone, DpAction, Recirc, SetFields, Userspace, leaves_as_it_is, without_final_copy
+from pyovn.vswitch.datapath.actions import (
+    Clone,
+    DpAction,
+    Recirc,
+    SetFields,
+    Userspace,
+    leaves_as_it_is,
+    without_final_copy,
+)
 from pyovn.vswitch.datapath.megaflow import Learning
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.model.bits import PIPELINE_END, REGISTERS_END
@@ -33,13 +42,16 @@ from pyovn.vswitch.xlate.loads import is_port, parts_of
 
 MAX_DEPTH: Final = 64
 MAX_RESUBMITS: Final = 4096
-"""The limits on the nesting depth and the number of lookups for one packet, which stop loops. A packet that exceeds them is dropped."""
+"""The limits on the nesting depth and the number of lookups for one packet, which stop loops. A packet that exceeds
+them is dropped.
+"""
 WIDE: Final = 32
 RESUBMITS_PER_COPY, MAX_COPIES = 32, 8192
-"""The extra lookups for floods. A flow with more than `WIDE` actions, or a group with that many buckets, copies packets to many ports.
+"""The extra lookups for floods. A flow with more than `WIDE` actions, or a group with that many buckets, copies packets
+to many ports.
 
-When a packet first reaches such a flow or group, each action or bucket raises the lookup limit by `RESUBMITS_PER_COPY`, for at most
-`MAX_COPIES` actions and buckets in total.
+When a packet first reaches such a flow or group, each action or bucket raises the lookup limit by `RESUBMITS_PER_COPY`,
+for at most `MAX_COPIES` actions and buckets in total.
 """
 
 _BY_ACTION: Final[int] = PacketInReason.ACTION
@@ -69,7 +81,14 @@ class ActionFrame:
     """An action list that is being executed."""
 
     def __init__(
-        self, actions: Actions, table: int = 0, cookie: int = 0, depth: int = 0, *, explain_depth: int = 0, reason: int = _BY_ACTION
+        self,
+        actions: Actions,
+        table: int = 0,
+        cookie: int = 0,
+        depth: int = 0,
+        *,
+        explain_depth: int = 0,
+        reason: int = _BY_ACTION,
     ) -> None:
         self.actions = actions
         self.at = 0
@@ -87,7 +106,9 @@ class ActionFrame:
 
     def nested(self, actions: Actions) -> ActionFrame:
         """The `ActionFrame` for an action list that is nested in one of these actions, as in `clone`."""
-        frame = ActionFrame(actions, self.table, self.cookie, self.depth + 1, explain_depth=self.explain_depth, reason=self.reason)
+        frame = ActionFrame(
+            actions, self.table, self.cookie, self.depth + 1, explain_depth=self.explain_depth, reason=self.reason
+        )
         frame.rule = self.rule
         return frame
 
@@ -132,13 +153,19 @@ TraceEvent: TypeAlias = Hit | Did | Remark | Branch
 class Xlate:
     """The state of a packet in the pipeline. It starts at a recirculation point."""
 
-    def __init__(self, ofproto: Ofproto, state: FrozenState, flow: Fields, prepare: Callable[[Actions], list[Step]] | None) -> None:
+    def __init__(
+        self, ofproto: Ofproto, state: FrozenState, flow: Fields, prepare: Callable[[Actions], list[Step]] | None
+    ) -> None:
         self.ofproto = ofproto
         self.bridge = ofproto.bridges[state.bridge]
         self.flow = flow
         self.prepare = prepare
-        """The function that prepares a flow's actions. Without one, actions run one by one, and `events` records them for a trace."""
-        self.frames = [ActionFrame(todo.actions, todo.table, todo.cookie, todo.depth, reason=todo.reason) for todo in state.todo]
+        """The function that prepares a flow's actions. Without one, actions run one by one, and `events` records them
+        for a trace.
+        """
+        self.frames = [
+            ActionFrame(todo.actions, todo.table, todo.cookie, todo.depth, reason=todo.reason) for todo in state.todo
+        ]
         self.stack = list(state.stack)
         """The stack of the `push` and `pop` actions, as (value, width in bits)."""
         self.action_set = list(state.action_set)
@@ -151,7 +178,9 @@ class Xlate:
         self.budget = MAX_RESUBMITS
         """The number of look-ups that are still allowed."""
         self.copiers: dict[object, int] = {}
-        """The flooding flows and groups that have raised `budget` (see `allow_copies`), each with its number of packet copies."""
+        """The flooding flows and groups that have raised `budget` (see `allow_copies`), each with its number of packet
+        copies.
+        """
         self.may_be_translated = False
         """Whether NAT in this pass may have given the packet other addresses and ports than `flow` has."""
         self.failed: Excess | None = None
@@ -194,8 +223,8 @@ def read(xlate: Xlate, source: Subfield) -> int:
     at = entry.slot
     ones = (1 << source.bits) - 1
     if entry.parts > 1:
-        # Skip the mask: only registers span several entries of `PacketFields`, and reading a register adds no bits to the megaflow's
-        # mask.
+        # Skip the mask: only registers span several entries of `PacketFields`, and reading a register adds no bits to
+        # the megaflow's mask.
         whole = 0
         for part in xlate.flow.span(at, at + entry.parts):
             whole = whole << 32 | part
@@ -255,7 +284,10 @@ def depend(xlate: Xlate, what: Dependency) -> None:
 
 
 def frozen(xlate: Xlate, todo: tuple[Todo, ...], *, tracked: bool = False, was_committed: bool = False) -> FrozenState:
-    """Capture the pipeline's state, with `todo` as the remaining actions. `tracked` means that the packet passes conntrack first."""
+    """Capture the pipeline's state, with `todo` as the remaining actions.
+
+    `tracked` means that the packet passes conntrack first.
+    """
     flow = xlate.flow
     return FrozenState(
         xlate.bridge.name,
@@ -284,7 +316,9 @@ def point_for(xlate: Xlate, state: FrozenState) -> RecircPoint:
 
 def freeze(xlate: Xlate) -> RecircPoint:
     """The recirculation point at which the packet continues with all its remaining actions."""
-    return point_for(xlate, frozen(xlate, tuple([_rest(frame) for frame in xlate.frames if frame.at < len(frame.actions)])))
+    return point_for(
+        xlate, frozen(xlate, tuple([_rest(frame) for frame in xlate.frames if frame.at < len(frame.actions)]))
+    )
 
 
 def stop(xlate: Xlate) -> None:
@@ -344,7 +378,8 @@ def _is_reversible(xlate: Xlate, action: DpAction) -> bool:
 def _add_and_undo(xlate: Xlate, actions: list[DpAction]) -> None:
     """Instead of cloning, change the packet itself, and restore its fields before the next action.
 
-    This avoids a limit of Linux: after three recirculations it must defer clones, and it can defer only nine per packet.
+    This avoids a limit of Linux: after three recirculations it must defer clones, and it can defer only nine per
+    packet.
     """
     for action in actions:
         for at, keep, _ in action.slots if isinstance(action, SetFields) else ():

@@ -1,7 +1,7 @@
 """The fields of a packet during translation, with a record of the bits that were read and written.
 
-There are two implementations with equal results: `list_fields.py` for Python, and `words/fields.py` for compiled code. A *slot* (`at`)
-is the index of a field in `PacketFields`.
+There are two implementations with equal results: `list_fields.py` for Python, and `words/fields.py` for compiled code.
+A *slot* (`at`) is the index of a field in `PacketFields`.
 """
 
 from __future__ import annotations
@@ -19,7 +19,10 @@ from pyovn.vswitch.xlate.loads import Loads
 
 
 class Fields:
-    """A packet's fields. The *known* bits are the same for all packets of the megaflow, so reading them does not narrow it."""
+    """A packet's fields.
+
+    The *known* bits are the same for all packets of the megaflow, so reading them does not narrow it.
+    """
 
     def __init__(self) -> None:
         self.pending: dict[int, int] = {}
@@ -74,8 +77,9 @@ class Fields:
         """The bits that were read."""
 
     def store(self, at: int, value: int, mask: int) -> None:
-        """Set the bits of a field under `mask` to a constant. Written header bits also count as read, so that the megaflow knows their
-        old values.
+        """Set the bits of a field under `mask` to a constant.
+
+        Written header bits also count as read, so that the megaflow knows their old values.
         """
         if is_header(at):
             self.consult(at, mask)

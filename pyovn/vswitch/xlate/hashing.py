@@ -25,7 +25,10 @@ def connection_hash(xlate: Xlate, seed: int) -> int:
 
 
 def _port(xlate: Xlate, at: int) -> int:
-    """A transport port for hashing. It is 0 for fragments, because only the first has ports and all must take the same path."""
+    """A transport port for hashing.
+
+    It is 0 for fragments, because only the first has ports and all must take the same path.
+    """
     return peek(xlate, at) if peek(xlate, slot.NW_PROTO) in (TCP, UDP, SCTP) and not xlate.flow[slot.NW_FRAG] else 0
 
 

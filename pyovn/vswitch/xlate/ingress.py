@@ -1,5 +1,7 @@
-"""The handling of a received packet before the flow tables. BFD, LACP and STP take their frames, and a spanning tree may discard
-the rest."""
+"""The handling of a received packet before the flow tables.
+
+BFD, LACP and STP take their frames, and a spanning tree may discard the rest.
+"""
 
 from __future__ import annotations
 
@@ -40,13 +42,17 @@ def _protocol(xlate: Xlate, port: BridgePort) -> str:
 
 
 def _is_sent_to(xlate: Xlate, address: int) -> bool:
-    """Whether the frame has this destination and no VLAN id. A tagged frame belongs to a VLAN, not to the link's own protocols."""
+    """Whether the frame has this destination and no VLAN id.
+
+    A tagged frame belongs to a VLAN, not to the link's own protocols.
+    """
     return peek(xlate, slot.ETH_DST) == address and not normal.outer_tag(xlate) & 0xFFF
 
 
 def is_discarded(xlate: Xlate, port: BridgePort) -> bool:
-    """Whether the input port's spanning tree state discards the packet before the flow tables. A port in the learning state still
-    learns the source address.
+    """Whether the input port's spanning tree state discards the packet before the flow tables.
+
+    A port in the learning state still learns the source address.
     """
     if port.stp_state is State.LEARNING:
         normal.learn_source(xlate, port)

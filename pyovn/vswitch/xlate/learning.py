@@ -20,7 +20,11 @@ def learn(xlate: Xlate, action: Learn) -> None:
     command = _rule(xlate, action)
     xlate.learning.append(LearnRule(bridge, command, action.limit))
     if xlate.events is not None:
-        remark(xlate, f"table={command.table} {format_match(command.match, command.priority)} actions={format_actions(command.actions)}")
+        remark(
+            xlate,
+            f"table={command.table} {format_match(command.match, command.priority)} "
+            f"actions={format_actions(command.actions)}",
+        )
     if action.result is not None:
         bridge.counted_cookies.add(action.cookie)
         depend(xlate, cookie_of(bridge, action.cookie))
@@ -43,9 +47,16 @@ def _rule(xlate: Xlate, action: Learn) -> FlowMod:
         else:
             actions.append(Output(_value(xlate, spec.source) & 0xFFFF))
     return FlowMod(
-        Match.of(match), tuple(actions), FlowCommand.ADD, action.table, action.priority, action.cookie,
-        idle_timeout=action.idle_timeout, hard_timeout=action.hard_timeout, flags=action.flags & 1,
-    )  # fmt: skip
+        Match.of(match),
+        tuple(actions),
+        FlowCommand.ADD,
+        action.table,
+        action.priority,
+        action.cookie,
+        idle_timeout=action.idle_timeout,
+        hard_timeout=action.hard_timeout,
+        flags=action.flags & 1,
+    )
 
 
 def _value(xlate: Xlate, source: Subfield | int) -> int:

@@ -58,7 +58,9 @@ class ListFields(Fields):
             values[load.at] = values[load.at] & ~load.mask | load.value
 
     def search(self, partition: Partition) -> Rule | None:
-        rule, bits = classifier.lookup(partition, self.values) if self._is_plain else partition.search(partition, self.values)
+        rule, bits = (
+            classifier.lookup(partition, self.values) if self._is_plain else partition.search(partition, self.values)
+        )
         if bits:
             self.consult_bits(bits)
         return rule

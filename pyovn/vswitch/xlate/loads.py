@@ -1,7 +1,7 @@
 """Constant loads into registers, prepared once for each flow.
 
-Most of OVN's flows only load registers and resubmit to a later table. Such a flow is a *link*, and translation follows a chain of links in
-one loop.
+Most of OVN's flows only load registers and resubmit to a later table. Such a flow is a *link*, and translation follows
+a chain of links in one loop.
 """
 
 from __future__ import annotations
@@ -41,7 +41,9 @@ class Loads:
         merged: dict[int, Load] = {}
         for load in loads:
             old = merged.get(load.at)
-            merged[load.at] = load if old is None else Load(load.at, old.value & ~load.mask | load.value, old.mask | load.mask)
+            merged[load.at] = (
+                load if old is None else Load(load.at, old.value & ~load.mask | load.value, old.mask | load.mask)
+            )
         self.items = list(merged.values())
         self.writes: list[int] = []
         """The same loads in the format of `Megaflow.writes`."""
@@ -49,7 +51,8 @@ class Loads:
             if load.mask != WIDTHS[load.at]:
                 self.writes += load.at, UNKNOWN
             elif load.value:
-                # A cleared register needs no record, because `datapath/overlap.py` assumes that every field may have been 0.
+                # A cleared register needs no record, because `datapath/overlap.py` assumes that every field may have
+                # been 0.
                 self.writes += load.at, load.value
 
 
@@ -63,7 +66,10 @@ class Link:
         self._last: Partition | None = None
 
     def partition(self, bridge: Bridge, metadata: int) -> Partition:
-        """The partition of the next look-up. Most flows match one `metadata`, so it is the same as last time, unless that has no flows."""
+        """The partition of the next look-up.
+
+        Most flows match one `metadata`, so it is the same as last time, unless that has no flows.
+        """
         last = self._last
         if last is None or last.metadata is None or last.metadata != metadata or not last.counts:
             last = self._last = partition_of(table_of(bridge, self.table), metadata)
@@ -88,7 +94,12 @@ def link_of(rule: Rule) -> Link:
 
 def table_to_resubmit_to(action: Action) -> int:
     """The table of a plain `resubmit(,TABLE)`; `NO_TABLE` for any other action."""
-    if type(action) is act.Resubmit and action.port == ports.IN_PORT and action.table != act.THIS_TABLE and not action.ct:
+    if (
+        type(action) is act.Resubmit
+        and action.port == ports.IN_PORT
+        and action.table != act.THIS_TABLE
+        and not action.ct
+    ):
         return action.table
     return NO_TABLE
 
@@ -112,7 +123,9 @@ def loads_of(actions: Iterable[Action]) -> Loads:
 
 
 def is_port(at: int) -> bool:
-    """Whether the field with this index holds a 16-bit port number, even when it is accessed as a 32-bit OpenFlow field."""
+    """Whether the field with this index holds a 16-bit port number, even when it is accessed as a 32-bit OpenFlow
+    field.
+    """
     return at == slot.IN_PORT or at == slot.ACTSET_OUTPUT
 
 

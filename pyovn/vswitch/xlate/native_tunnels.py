@@ -1,7 +1,8 @@
-"""Native tunnels, over the underlay that ovs-vswitchd simulates: adds outer headers, and finds packets that reach a tunnel endpoint.
+"""Native tunnels, over the underlay that ovs-vswitchd simulates: adds outer headers, and finds packets that reach a
+tunnel endpoint.
 
-Only dummy devices use this. Otherwise the kernel's network sends and receives tunnel packets, and datapath actions do not show outer
-headers.
+Only dummy devices use this. Otherwise the kernel's network sends and receives tunnel packets, and datapath actions do
+not show outer headers.
 """
 
 from __future__ import annotations
@@ -58,7 +59,11 @@ def describe_path(ofproto: Ofproto, op: TunnelOutput) -> Iterator[str]:
     yield f"tunneling to {hop} via {route.device}"
     mac = underlays.find_neighbor(underlay, route.device, hop, 0.0)
     own = underlay.macs.get(route.device, 0)
-    yield f"neighbor {hop} is unknown" if mac is None else f"tunneling from {format_mac(own)} {local} to {format_mac(mac)} {hop}"
+    yield (
+        f"neighbor {hop} is unknown"
+        if mac is None
+        else f"tunneling from {format_mac(own)} {local} to {format_mac(mac)} {hop}"
+    )
 
 
 def push(ofproto: Ofproto, op: TunnelOutput, tos: int, ttl: int) -> Pushed | None:
@@ -75,7 +80,10 @@ def push(ofproto: Ofproto, op: TunnelOutput, tos: int, ttl: int) -> Pushed | Non
     if outer.type == TYPE_IPV4:
         packet = ipv4.parse(outer.payload)
         ends = f"src={format_ipv4(packet.src)},dst={format_ipv4(packet.dst)}"
-        network = f"ipv4({ends},proto={packet.proto},tos={hexadecimal(packet.tos)},ttl={packet.ttl},frag={hexadecimal(packet.fragment)})"
+        network = (
+            f"ipv4({ends},proto={packet.proto},tos={hexadecimal(packet.tos)},ttl={packet.ttl},"
+            f"frag={hexadecimal(packet.fragment)})"
+        )
     elif outer.type == ETH_IPV6 and (packet6 := ipv6.parse(outer.payload)).proto != ICMPV6:
         ends = f"src={format_ipv6(packet6.src)},dst={format_ipv6(packet6.dst)}"
         network = f"ipv6({ends},label=0,proto={packet6.proto},tclass={packet6.traffic_class:#x},hlimit={packet6.hops})"
@@ -91,7 +99,9 @@ def _tunnel_text(op: TunnelOutput, config: TunnelConfig, header: bytes) -> str:
     if config.gre.version:
         return erspan_text(config.gre, f"sid={op.key:#x},")
     if op.port.kind.is_gre:
-        optional = ",csum=0x0" * config.gre.summed + f",key={op.key:#x}" * config.gre.keyed + ",seq=0x0" * config.gre.numbered
+        optional = (
+            ",csum=0x0" * config.gre.summed + f",key={op.key:#x}" * config.gre.keyed + ",seq=0x0" * config.gre.numbered
+        )
         return f"gre((flags={header[0] << 8:#x},proto={gre.TRANSPARENT_ETHERNET:#x}){optional})"
     udp = f"udp(src=0,dst={config.port},csum={0xFFFF * config.has_checksum(op.family):#x})"
     if op.port.kind is Kind.VXLAN:
@@ -109,17 +119,27 @@ def erspan_text(config: gre.GreConfig, session: str = "") -> str:
 
 
 def popped(ofproto: Ofproto, device: BridgePort, read: Callable[[int], int]) -> BridgePort | None:
-    """The tunnel port that decapsulates a packet sent to `device`, if the packet is for a local tunnel endpoint. `read` returns a field
-    of the packet by its index.
+    """The tunnel port that decapsulates a packet sent to `device`, if the packet is for a local tunnel endpoint.
+
+    `read` returns a field of the packet by its index.
     """
     underlay = ofproto.underlay
     kind = read(slot.ETH_TYPE)
-    if underlay is None or not underlay.ports or kind not in (ETH_IPV4, ETH_IPV6) or not underlays.has_address(underlay, device.name):
+    if (
+        underlay is None
+        or not underlay.ports
+        or kind not in (ETH_IPV4, ETH_IPV6)
+        or not underlays.has_address(underlay, device.name)
+    ):
         return None
     if read(slot.NW_PROTO) not in (UDP, underlays.GRE):
         return None
-    own = underlays.address_of(read(slot.NW_DST), 4) if kind == ETH_IPV4 else underlays.address_of(read(slot.IPV6_DST), 6)
+    own = (
+        underlays.address_of(read(slot.NW_DST), 4) if kind == ETH_IPV4 else underlays.address_of(read(slot.IPV6_DST), 6)
+    )
     if not underlays.is_own(underlay, own):
         return None
     number = read(slot.TP_DST) if read(slot.NW_PROTO) == UDP else 0
-    return next((port for port in every_tunnel(ofproto) if port.tunnel is not None and port.tunnel.port == number), None)
+    return next(
+        (port for port in every_tunnel(ofproto) if port.tunnel is not None and port.tunnel.port == number), None
+    )

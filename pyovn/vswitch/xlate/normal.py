@@ -1,4 +1,7 @@
-"""The output port NORMAL: forwards like an ordinary learning switch (IEEE 802.1D, 802.1Q). A bond counts as one port."""
+"""The output port NORMAL: forwards like an ordinary learning switch (IEEE 802.1D, 802.1Q).
+
+A bond counts as one port.
+"""
 
 from __future__ import annotations
 
@@ -73,8 +76,8 @@ def _learn_source(xlate: Xlate, in_port: BridgePort, vlan: int) -> bool:
 def _admits(xlate: Xlate, port: BridgePort, vlan: int, source: int) -> bool:
     """Whether to accept a packet from a bond member.
 
-    Without LACP, the physical switch may flood a packet to several members, or reflect the bond's own packets. Such copies are
-    dropped.
+    Without LACP, the physical switch may flood a packet to several members, or reflect the bond's own packets. Such
+    copies are dropped.
     """
     bond = xlate.bridge.bonds[port]
     if bond.is_negotiated:
@@ -84,7 +87,9 @@ def _admits(xlate: Xlate, port: BridgePort, vlan: int, source: int) -> bool:
     if bond.active is not port and peek(xlate, slot.ETH_DST) & _MULTICAST and not bond.config.all_active:
         return False
     known = _learned(xlate, vlan, source)
-    return known in (None, bond.first) or (not mac_learning.is_held(xlate.bridge.macs, vlan, source) and _is_gratuitous_arp(xlate))
+    return known in (None, bond.first) or (
+        not mac_learning.is_held(xlate.bridge.macs, vlan, source) and _is_gratuitous_arp(xlate)
+    )
 
 
 def _is_gratuitous_arp(xlate: Xlate) -> bool:
@@ -103,14 +108,20 @@ def _targets(xlate: Xlate, in_port: BridgePort | None, vlan: int) -> Iterator[Br
     snooping = bridge.snooping if bridge.snooping is not None and is_ip_multicast(xlate) else None
     snooped = None if snooping is None else choose_ports(xlate, snooping, came_by, vlan)
     if snooped is not None:
-        ports = [port for port in dict.fromkeys([_whole(bridge, port) for port in snooped]) if not is_reserved(bridge, port)]
+        ports = [
+            port for port in dict.fromkeys([_whole(bridge, port) for port in snooped]) if not is_reserved(bridge, port)
+        ]
     elif known is not None:
         remark(xlate, "learned port is input port, dropping" if known is came_by else "forwarding to learned port")
         ports = [known]
     else:
         if snooping is None:
             remark(xlate, "no learned MAC for destination, flooding")
-        ports = [port for port in whole_ports(bridge) if not port.config & PortConfig.NO_FLOOD and not is_reserved(bridge, port)]
+        ports = [
+            port
+            for port in whole_ports(bridge)
+            if not port.config & PortConfig.NO_FLOOD and not is_reserved(bridge, port)
+        ]
     return (port for port in ports if port is not came_by and port.vlan.carries(vlan))
 
 
@@ -138,7 +149,8 @@ def is_reserved(bridge: Bridge, port: BridgePort) -> bool:
 
 
 def choose_member(xlate: Xlate, port: BridgePort, vlan: int) -> BridgePort | None:
-    """The bond member through which a packet leaves, or None if all are down. A port outside a bond is returned unchanged.
+    """The bond member through which a packet leaves, or None if all are down. A port outside a bond is returned
+    unchanged.
 
     For `balance-tcp` this returns the active member as a placeholder, and `output.py` chooses the member by hash.
     """

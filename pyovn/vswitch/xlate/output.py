@@ -95,7 +95,8 @@ def _leave(xlate: Xlate, port: BridgePort, max_len: int = 0) -> None:
         _through_tunnel(xlate, port, port.tunnel, max_len)
     else:
         if xlate.ofproto.underlay is not None:
-            # Read the fields that identify tunnel packets, so that these get a different megaflow than other packets for the host.
+            # Read the fields that identify tunnel packets, so that these get a different megaflow than other packets
+            # for the host.
             depend(xlate, TUNNELS)
             popped(xlate.ofproto, port, partial(peek, xlate))
         commit(xlate)
@@ -112,7 +113,9 @@ def _is_from_protected_port(xlate: Xlate) -> bool:
 
 
 def _leave_whole(xlate: Xlate, port: BridgePort, max_len: int) -> None:
-    """Like `_leave`, but a `balance-tcp` bond chooses its member by `dp_hash` in a second pass, so that few megaflows are needed."""
+    """Like `_leave`, but a `balance-tcp` bond chooses its member by `dp_hash` in a second pass, so that few megaflows
+    are needed.
+    """
     bond = xlate.bridge.bonds.get(port)
     if bond is None or bond.spreads is not Mode.BALANCE_TCP or max_len or len(members := enabled_ports(bond)) < 2:
         _leave(xlate, port, max_len)
@@ -173,7 +176,12 @@ def _mirror_outputs(bridge: Bridge, mirror: Mirror, vlan: int) -> Iterator[tuple
         if mirror.output:
             if port.name == mirror.output:
                 yield port, vlan
-        elif mirror.vlan and vlan != mirror.vlan and port.vlan.carries(mirror.vlan) and not normal.is_reserved(bridge, port):
+        elif (
+            mirror.vlan
+            and vlan != mirror.vlan
+            and port.vlan.carries(mirror.vlan)
+            and not normal.is_reserved(bridge, port)
+        ):
             yield port, mirror.vlan
 
 
@@ -202,7 +210,8 @@ def _through_patch(xlate: Xlate, port: BridgePort) -> None:
         if not is_discarded(xlate, peer):
             arrive(xlate)
             run_apart(xlate, ActionFrame(FROM_THE_START[0].actions, depth=depth, explain_depth=xlate.explain_depth + 1))
-    # Clear the failure: as in Open vSwitch, a limit that is exceeded in the peer's bridge ends only that bridge's actions.
+    # Clear the failure: as in Open vSwitch, a limit that is exceeded in the peer's bridge ends only that bridge's
+    # actions.
     xlate.mirrored = mirrored
     xlate.failed = None
 
@@ -228,7 +237,9 @@ def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_le
 
 
 def _ends(xlate: Xlate, config: TunnelConfig) -> tuple[int, int, int]:
-    """The address family and the remote and local addresses of a tunnel output, from the port's options or the packet's fields."""
+    """The address family and the remote and local addresses of a tunnel output, from the port's options or the packet's
+    fields.
+    """
     family = config.family
     remote = config.remote
     local = config.local
@@ -263,8 +274,9 @@ def _normal(xlate: Xlate) -> None:
 
 
 def _leave_tagged(xlate: Xlate, port: BridgePort, vlan: int, source: VlanConfig, max_len: int = 0) -> None:
-    """Output with or without a VLAN tag, depending on the VLAN modes of the output port and the input port. Later actions see the
-    packet unchanged.
+    """Output with or without a VLAN tag, depending on the VLAN modes of the output port and the input port.
+
+    Later actions see the packet unchanged.
     """
     config = port.vlan
     outer = normal.outer_tag(xlate)

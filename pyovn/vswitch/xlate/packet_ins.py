@@ -16,12 +16,20 @@ from pyovn.vswitch.model.frozen_state import FrozenState, head_of, is_tunnel, th
 from pyovn.vswitch.model.ofproto import Ofproto
 
 _CONTINUATION = bytes.fromhex("8100 0010 00000000")
-"""The start of a packet-in's continuation: a 64-bit property with a type that Open vSwitch's tools skip. A recirculation id follows."""
+"""The start of a packet-in's continuation: a 64-bit property with a type that Open vSwitch's tools skip. A
+recirculation id follows.
+"""
 
 _METADATA_SLOTS = (
-    slot.IN_PORT, slot.METADATA, slot.PKT_MARK, *range(slot.TUN_ID, slot.TUN_FLAGS + 1), slot.TUN_GBP_ID, slot.TUN_GBP_FLAGS,
-    *range(slot.CT_STATE, slot.CT_TP_DST + 1), *range(slot.REG0, REGISTERS_END),
-)  # fmt: skip
+    slot.IN_PORT,
+    slot.METADATA,
+    slot.PKT_MARK,
+    *range(slot.TUN_ID, slot.TUN_FLAGS + 1),
+    slot.TUN_GBP_ID,
+    slot.TUN_GBP_FLAGS,
+    *range(slot.CT_STATE, slot.CT_TP_DST + 1),
+    *range(slot.REG0, REGISTERS_END),
+)
 
 
 class Punt(NamedTuple):
@@ -37,7 +45,11 @@ def metadata_of(action: Controller, packet_flow: PacketFields) -> Match:
     flow = packet_flow.copy()
     thaw(flow, action.state)
     # Include the Ethernet type for tracked packets, because it is a prerequisite of the conntrack fields.
-    slots = (*_METADATA_SLOTS, *[slot.ETH_TYPE] * bool(flow[slot.CT_STATE]), *(slot.TUN_METADATA0 + index for index in action.bridge.tlv))
+    slots = (
+        *_METADATA_SLOTS,
+        *[slot.ETH_TYPE] * bool(flow[slot.CT_STATE]),
+        *(slot.TUN_METADATA0 + index for index in action.bridge.tlv),
+    )
     return Match(tuple(sorted((at, flow[at], WIDTHS[at]) for at in slots if flow[at])))
 
 
@@ -46,9 +58,15 @@ def packet_in(punt: Punt, reason: int) -> PacketIn:
     action = punt.action
     continuation = b"" if action.resume is None else _CONTINUATION + action.resume.recirc_id.to_bytes(8, "big")
     return PacketIn(
-        punt.frame[: action.max_len] if action.max_len < len(punt.frame) else punt.frame, reason, action.table, action.cookie,
-        punt.metadata, len(punt.frame), userdata=action.note or None, continuation=continuation,
-    )  # fmt: skip
+        punt.frame[: action.max_len] if action.max_len < len(punt.frame) else punt.frame,
+        reason,
+        action.table,
+        action.cookie,
+        punt.metadata,
+        len(punt.frame),
+        userdata=action.note or None,
+        continuation=continuation,
+    )
 
 
 def resumed(ofproto: Ofproto, message: PacketIn) -> tuple[FrozenState, Packet] | None:
@@ -61,7 +79,9 @@ def resumed(ofproto: Ofproto, message: PacketIn) -> tuple[FrozenState, Packet] |
 
 
 def state_with(state: FrozenState, metadata: Match, packet: Packet) -> FrozenState:
-    """Apply a controller's metadata: return `state` with its pipeline and tunnel fields, and write the other fields to the packet."""
+    """Apply a controller's metadata: return `state` with its pipeline and tunnel fields, and write the other fields to
+    the packet.
+    """
     flow = packet.flow.copy()
     flow[:PIPELINE_END] = state.head
     flow[slot.METADATA] = 0
@@ -76,4 +96,6 @@ def state_with(state: FrozenState, metadata: Match, packet: Packet) -> FrozenSta
             packet.flow[at] = value
             tracked |= slot.CT_STATE <= at <= slot.CT_TP_DST
     registers = tuple(flow[slot.REG0 : REGISTERS_END])
-    return state._replace(head=head_of(flow), registers=registers, tracked=tracked, tunnelled=False, tunnel=tuple(tunnel))
+    return state._replace(
+        head=head_of(flow), registers=registers, tracked=tracked, tunnelled=False, tunnel=tuple(tunnel)
+    )

@@ -91,7 +91,10 @@ def _run_action_set(xlate: Xlate, last: ActionFrame) -> None:
 
 
 def run_apart(xlate: Xlate, frame: ActionFrame) -> None:
-    """Execute `frame` to its end, with its own action set. Changes to the packet persist, but the caller's remaining actions do not run."""
+    """Execute `frame` to its end, with its own action set.
+
+    Changes to the packet persist, but the caller's remaining actions do not run.
+    """
     outer = xlate.frames, xlate.action_set, xlate.explain_depth
     xlate.frames = [frame]
     xlate.action_set = []
@@ -100,7 +103,9 @@ def run_apart(xlate: Xlate, frame: ActionFrame) -> None:
 
 
 def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool:
-    """Look up the packet in a table with input port `in_port`, and carry out the flow's actions next; False if no flow matches."""
+    """Look up the packet in a table with input port `in_port`, and carry out the flow's actions next; False if no flow
+    matches.
+    """
     if frame.depth >= MAX_DEPTH or xlate.budget <= 0:
         exceed(xlate, Excess.DEPTH if frame.depth >= MAX_DEPTH else Excess.RESUBMITS)
         return True
@@ -110,7 +115,12 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
     if flow[slot.NW_FRAG] and bridge.fragments is FragmentMode.DROP:
         if xlate.events is not None:
             xlate.events.append(
-                Hit(xlate.explain_depth, number, None, 'Packets are IP fragments and the fragment handling mode is "drop".')
+                Hit(
+                    xlate.explain_depth,
+                    number,
+                    None,
+                    'Packets are IP fragments and the fragment handling mode is "drop".',
+                )
             )
         return True
     table = table_of(bridge, number)
@@ -119,7 +129,9 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
     saved = _show_to_tables(xlate, in_port) if in_port != flow[slot.IN_PORT] or flow[slot.NW_FRAG] else None
     rule = ALONE if bridge.is_alone and number == 0 else flow.search(partition)
     if xlate.events is not None:
-        xlate.events.append(Hit(xlate.explain_depth, number, rule, clauses=tuple(_clauses(table, rule, flow.span(0, slot.SLOTS)))))
+        xlate.events.append(
+            Hit(xlate.explain_depth, number, rule, clauses=tuple(_clauses(table, rule, flow.span(0, slot.SLOTS))))
+        )
     if saved is not None:
         flow.restore(saved)
     if rule is None:
@@ -134,7 +146,9 @@ def look_up(xlate: Xlate, number: int, in_port: int, frame: ActionFrame) -> bool
 
 def begin_flow(xlate: Xlate, rule: Rule, depth: int, reason: int) -> None:
     """Execute the actions of a flow next."""
-    frame = ActionFrame(rule.actions, rule.table, rule.cookie, depth, explain_depth=xlate.explain_depth + 1, reason=reason)
+    frame = ActionFrame(
+        rule.actions, rule.table, rule.cookie, depth, explain_depth=xlate.explain_depth + 1, reason=reason
+    )
     frame.rule = rule
     if xlate.prepare is not None:
         if rule.steps is None:
@@ -146,7 +160,10 @@ def begin_flow(xlate: Xlate, rule: Rule, depth: int, reason: int) -> None:
 
 
 def _show_to_tables(xlate: Xlate, in_port: int) -> object:
-    """Give the packet another input port, and hide a fragment's L4 ports. Returns the fields that the caller must restore."""
+    """Give the packet another input port, and hide a fragment's L4 ports.
+
+    Returns the fields that the caller must restore.
+    """
     flow = xlate.flow
     saved = flow.save()
     flow.store(slot.IN_PORT, in_port, -1)
@@ -178,7 +195,9 @@ def go_to(xlate: Xlate, first: int, frame: ActionFrame) -> None:
         if is_wanted and not (port and port.config & PortConfig.NO_PACKET_IN):
             reason = IMPLICIT_MISS if miss is None else PacketInReason.NO_MATCH
             xlate.frames.append(
-                ActionFrame((Output(ports.CONTROLLER, 0xFFFF),), number, explain_depth=xlate.explain_depth + 1, reason=reason)
+                ActionFrame(
+                    (Output(ports.CONTROLLER, 0xFFFF),), number, explain_depth=xlate.explain_depth + 1, reason=reason
+                )
             )
         return
 

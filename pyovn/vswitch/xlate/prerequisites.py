@@ -1,7 +1,7 @@
 """Checks whether a packet in the pipeline has the header that a field belongs to.
 
-Protocols share storage in `PacketFields`, so an action on a missing field would change another. A flow's match normally rules that out,
-but group buckets, packet-outs and OpenFlow 1.0 actions can be applied to any packet.
+Protocols share storage in `PacketFields`, so an action on a missing field would change another. A flow's match normally
+rules that out, but group buckets, packet-outs and OpenFlow 1.0 actions can be applied to any packet.
 """
 
 from __future__ import annotations
@@ -18,8 +18,18 @@ from pyovn.packet.packet import MPLS_TYPES
 from pyovn.vswitch.xlate.context import Xlate, peek
 
 PORTS = (Need.TCP, Need.UDP, Need.SCTP)
-_DISCOVERY = {Need.ND: (NEIGHBOR_SOLICIT, NEIGHBOR_ADVERT), Need.ND_SOLICIT: (NEIGHBOR_SOLICIT,), Need.ND_ADVERT: (NEIGHBOR_ADVERT,)}
-_PROTOCOLS = {Need.TCP: TCP, Need.UDP: UDP, Need.SCTP: SCTP, Need.ICMPV4: ICMP, **dict.fromkeys((Need.ICMPV6, *_DISCOVERY), ICMPV6)}
+_DISCOVERY = {
+    Need.ND: (NEIGHBOR_SOLICIT, NEIGHBOR_ADVERT),
+    Need.ND_SOLICIT: (NEIGHBOR_SOLICIT,),
+    Need.ND_ADVERT: (NEIGHBOR_ADVERT,),
+}
+_PROTOCOLS = {
+    Need.TCP: TCP,
+    Need.UDP: UDP,
+    Need.SCTP: SCTP,
+    Need.ICMPV4: ICMP,
+    **dict.fromkeys((Need.ICMPV6, *_DISCOVERY), ICMPV6),
+}
 _ETH_TYPES: dict[Need, Collection[int]] = {
     Need.ARP: (ETH_ARP, ETH_RARP),
     Need.MPLS: MPLS_TYPES,
@@ -49,6 +59,8 @@ def has_header(xlate: Xlate, field: Field) -> bool:
     header = _HEADERS[field]
     if header.eth_types and xlate.flow[slot.ETH_TYPE] not in header.eth_types:
         return False
-    if header.protocol and (peek(xlate, slot.NW_PROTO) != header.protocol or xlate.flow[slot.NW_FRAG] & slot.FRAG_LATER):
+    if header.protocol and (
+        peek(xlate, slot.NW_PROTO) != header.protocol or xlate.flow[slot.NW_FRAG] & slot.FRAG_LATER
+    ):
         return False
     return not header.icmp_types or peek(xlate, slot.TP_SRC) in header.icmp_types

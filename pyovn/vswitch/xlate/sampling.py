@@ -1,4 +1,6 @@
-"""The samples that megaflows take: for the action `sample`, for `Bridge.ipfix` and `Bridge.sflow`, and for `pyovn observe`."""
+"""The samples that megaflows take: for the action `sample`, for `Bridge.ipfix` and `Bridge.sflow`, and for
+`pyovn observe`.
+"""
 
 from __future__ import annotations
 
@@ -17,9 +19,13 @@ from pyovn.vswitch.sampling.observers import OBSERVED
 from pyovn.vswitch.xlate.context import Xlate, consult, depend, peek, read, userspace
 
 TRAIL = 24
-"""The number of most recently matched flows that a sample records. It is enough to find the flow that dropped or forwarded the packet."""
+"""The number of most recently matched flows that a sample records. It is enough to find the flow that dropped or
+forwarded the packet.
+"""
 _SOURCE_BITS = {ETH_IPV4: (slot.NW_SRC, 0x071F), ETH_IPV6: (slot.IPV6_SRC, 0xFF)}
-"""The source address bits that distinguish senders. They are few, because a spoofed flood creates a megaflow for each value."""
+"""The source address bits that distinguish senders. They are few, because a spoofed flood creates a megaflow for each
+value.
+"""
 _EGRESS = 2
 _ICMP_FATES = {
     ICMP: {(8, 0): Fate.NEW, (3, 4): Fate.TOO_BIG},
@@ -30,8 +36,13 @@ _ICMP_FATES = {
 def sample(xlate: Xlate, action: act.Sample) -> None:
     """Translate the `sample` action. It has no effect if the collector set has no exporter."""
     if (xlate.bridge.name, action.collector_set_id) in xlate.ofproto.exporters and action.probability:
-        domain, point = (read(xlate, each) if isinstance(each, Subfield) else each for each in (action.obs_domain_id, action.obs_point_id))
-        cookie = FlowSample(xlate.bridge.name, action.collector_set_id, domain, point, _in_port(xlate), action.direction == _EGRESS)
+        domain, point = (
+            read(xlate, each) if isinstance(each, Subfield) else each
+            for each in (action.obs_domain_id, action.obs_point_id)
+        )
+        cookie = FlowSample(
+            xlate.bridge.name, action.collector_set_id, domain, point, _in_port(xlate), action.direction == _EGRESS
+        )
         userspace(xlate, Sample(action.probability / 0xFFFF, cookie))
 
 
@@ -40,19 +51,25 @@ def _in_port(xlate: Xlate) -> BridgePort | None:
 
 
 def sample_for_ipfix(xlate: Xlate, out_port: BridgePort | None) -> None:
-    """Take the sample of `Bridge.ipfix` for a packet that a port sends or, without `out_port`, for a received packet."""
+    """Take the sample of `Bridge.ipfix` for a packet that a port sends or, without `out_port`, for a
+    received packet.
+    """
     exporter = xlate.ofproto.exporters.get((xlate.bridge.name, WHOLE_BRIDGE))
     if exporter is None:
         return
     wanted = exporter.settings.of_bridge
     is_output = out_port is not None
     if wanted.of_output if is_output else wanted.of_input:
-        cookie = FlowSample(xlate.bridge.name, WHOLE_BRIDGE, wanted.domain, wanted.point, _in_port(xlate), is_output, out_port)
+        cookie = FlowSample(
+            xlate.bridge.name, WHOLE_BRIDGE, wanted.domain, wanted.point, _in_port(xlate), is_output, out_port
+        )
         userspace(xlate, Sample(1 / wanted.rate, cookie))
 
 
 def sample_for_sflow(xlate: Xlate, state: FrozenState) -> None:
-    """Insert the sample of `Bridge.sflow` before the translated actions of a packet that has entered the bridge in `state`."""
+    """Insert the sample of `Bridge.sflow` before the translated actions of a packet that has entered the bridge in
+    `state`.
+    """
     agent = xlate.ofproto.agents.get(state.bridge)
     if agent is None or not agent.settings.sampling:
         return
@@ -95,10 +112,13 @@ def observe(xlate: Xlate) -> None:
     port = xlate.origin.name if xlate.origin else ""
     trail = tuple((rule.table, rule.cookie, rule.match.at(slot.METADATA)) for rule in xlate.rules[-TRAIL:])
     taken = with_userdata(xlate.ofproto, Sample(1.0, Observed(fate, port, "".join(outputs[:1]), trail, zones)))
-    # Identify the sender behind a tunnel by `metadata` and reg14, in which OVN keeps the logical datapath and input port.
+    # Identify the sender behind a tunnel by `metadata` and reg14, in which OVN keeps the logical datapath and input
+    # port.
     sender = (xlate.flow[slot.METADATA], xlate.flow[slot.REG0 + 14]) if xlate.origin and xlate.origin.tunnel else ()
     is_drop = fate not in (Fate.NEW, Fate.GOES_ON)
-    xlate.actions.insert(0, dp.Clone((*observers.limits(port, sender, _source(xlate) if is_drop else None, is_drop=is_drop), taken)))
+    xlate.actions.insert(
+        0, dp.Clone((*observers.limits(port, sender, _source(xlate) if is_drop else None, is_drop=is_drop), taken))
+    )
 
 
 def _source(xlate: Xlate) -> int | None:
@@ -112,7 +132,9 @@ def _source(xlate: Xlate) -> int | None:
 
 def _ending(actions: list[dp.DpAction]) -> Fate:
     """The outcome of packets that leave by no port in this pass."""
-    if any(isinstance(action, dp.SlowPath | dp.Snoop) for action in actions) or any(True for _ in dp.continuations(actions)):
+    if any(isinstance(action, dp.SlowPath | dp.Snoop) for action in actions) or any(
+        True for _ in dp.continuations(actions)
+    ):
         return Fate.GOES_ON
     return Fate.TO_CONTROLLER if any(isinstance(action, dp.Controller) for action in actions) else Fate.DROPPED
 

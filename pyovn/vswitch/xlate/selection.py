@@ -40,10 +40,14 @@ from pyovn.vswitch.xlate.pipeline import run_apart
 from pyovn.vswitch.xlate.prerequisites import has_header
 
 DP_HASH = "dp_hash"
-"""The `fields` value of the internal `bundle` action that selects a bond member by `dp_hash`. Controllers cannot use it."""
+"""The `fields` value of the internal `bundle` action that selects a bond member by `dp_hash`. Controllers cannot use
+it.
+"""
 MAX_DRAWS = 256
 """The largest select group in which the datapath chooses the bucket. It computes one digest per bucket."""
-_DATAPATH_NAMES = "eth_src eth_dst ip_src ip_dst ipv6_src ipv6_dst nw_proto tcp_src tcp_dst udp_src udp_dst sctp_src sctp_dst"
+_DATAPATH_NAMES = (
+    "eth_src eth_dst ip_src ip_dst ipv6_src ipv6_dst nw_proto tcp_src tcp_dst udp_src udp_dst sctp_src sctp_dst"
+)
 _DATAPATH_FIELDS = frozenset(FIELDS[name].name for name in _DATAPATH_NAMES.split())
 
 
@@ -63,7 +67,9 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
         # Only the group is deferred to the next pass. The actions after it continue here.
         todo = Todo((Group(group_id),), frame.table, frame.cookie, frame.depth, frame.reason)
         then = point_for(xlate, frozen(xlate, (todo,))._replace(action_set=(), hashed=True))
-        xlate.actions.append(Recirc(then, None if choice else group.config.selection_param + frame.depth & 0xFFFFFFFF, choice))
+        xlate.actions.append(
+            Recirc(then, None if choice else group.config.selection_param + frame.depth & 0xFFFFFFFF, choice)
+        )
         remark(xlate, "recirculating to select a bucket by dp_hash")
         return
     xlate.tallies.append(group.tally)
@@ -75,7 +81,9 @@ def run_group(xlate: Xlate, group_id: int, frame: ActionFrame) -> None:
         xlate.tallies.append(group.buckets[bucket.bucket_id])
         if xlate.events is not None:
             xlate.events.append(Branch(frame.explain_depth, f"bucket {bucket.bucket_id}"))
-        inner = ActionFrame(in_order(bucket.actions), frame.table, frame.cookie, frame.depth + 1, reason=PacketInReason.GROUP)
+        inner = ActionFrame(
+            in_order(bucket.actions), frame.table, frame.cookie, frame.depth + 1, reason=PacketInReason.GROUP
+        )
         inner.explain_depth = frame.explain_depth + 1
         with OnCopy(xlate):
             run_apart(xlate, inner)
@@ -90,17 +98,27 @@ def _needs_hash(xlate: Xlate, group: GroupMod) -> bool:
 
 
 def _datapath_choice(xlate: Xlate, group: GroupMod) -> Choice | None:
-    """The `Choice` that lets the datapath select the bucket for a connection's first packet; None if translation must choose.
+    """The `Choice` that lets the datapath select the bucket for a connection's first packet; None if translation must
+    choose.
 
-    Without it, each new connection would cause a miss. For the later packets of a connection, a megaflow of their own is cheaper. A
-    trace always lets translation choose.
+    Without it, each new connection would cause a miss. For the later packets of a connection, a megaflow of their own
+    is cheaper. A trace always lets translation choose.
     """
     if not (group.type is GroupType.SELECT and group.selection_fields and xlate.ofproto.datapath.chooses_buckets):
         return None
-    if xlate.hashed or xlate.events is not None or len(group.buckets) > MAX_DRAWS or len(group.selection_fields) > MAX_FIELDS:
+    if (
+        xlate.hashed
+        or xlate.events is not None
+        or len(group.buckets) > MAX_DRAWS
+        or len(group.selection_fields) > MAX_FIELDS
+    ):
         return None
     consult(xlate, slot.CT_STATE, NEW)
-    if not xlate.flow[slot.CT_STATE] & NEW or xlate.flow[slot.ETH_TYPE] not in (ETH_IPV4, ETH_IPV6) or peek(xlate, slot.NW_FRAG):
+    if (
+        not xlate.flow[slot.CT_STATE] & NEW
+        or xlate.flow[slot.ETH_TYPE] not in (ETH_IPV4, ETH_IPV6)
+        or peek(xlate, slot.NW_FRAG)
+    ):
         return None
     fields = [(field, bits) for field, bits in group.selection_fields if has_header(xlate, field)]
     if not all(field.name in _DATAPATH_FIELDS and bits == field.full for field, bits in fields):
@@ -108,7 +126,9 @@ def _datapath_choice(xlate: Xlate, group: GroupMod) -> Choice | None:
     live = [bucket for bucket in group.buckets if bucket.weight > 0 and _is_live(xlate, bucket, set())]
     if len(live) < 2 or any(bucket.weight != live[0].weight for bucket in live):
         return None
-    return Choice(group.selection_param, tuple(field.slot for field, _ in fields), tuple(bucket.bucket_id or 0 for bucket in live))
+    return Choice(
+        group.selection_param, tuple(field.slot for field, _ in fields), tuple(bucket.bucket_id or 0 for bucket in live)
+    )
 
 
 def _chosen(xlate: Xlate, group: GroupMod) -> Sequence[Bucket]:
@@ -121,7 +141,9 @@ def _chosen(xlate: Xlate, group: GroupMod) -> Sequence[Bucket]:
 
 
 def _is_live(xlate: Xlate, bucket: Bucket, seen: set[int]) -> bool:
-    """Whether a bucket is live: its watched port is live, its watched group has a live bucket, or it watches nothing."""
+    """Whether a bucket is live: its watched port is live, its watched group has a live bucket, or it
+    watches nothing.
+    """
     if bucket.watch_port != ports.NONE and _is_up(xlate, bucket.watch_port):
         return True
     if bucket.watch_group == ANY_GROUP:

@@ -17,8 +17,8 @@ from pyovn.vswitch.xlate.loads import NO_TABLE, Load, Loads, link_of
 _PORT_REGISTERS: Final = (slot.REG0 + 14, slot.REG0 + 15)
 """The registers in which OVN keeps the logical input and output ports."""
 _VARIED_SLOTS = (
-    slot.ETH_SRC, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST, slot.ARP_SHA, slot.ARP_THA,
-    slot.ND_TARGET, *range(slot.CT_NW_SRC, slot.CT_TP_DST + 1),
+    slot.ETH_SRC, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.TP_SRC, slot.TP_DST, slot.ARP_SHA,
+    slot.ARP_THA, slot.ND_TARGET, *range(slot.CT_NW_SRC, slot.CT_TP_DST + 1),
 )  # fmt: skip
 _VARIED_BITS = packed((at, ~(1 << 40) if at == slot.ETH_SRC else -1) for at in _VARIED_SLOTS)
 """The bits that vary too much between packets for caching. A look-up that reads one of them ends a segment."""
@@ -91,9 +91,12 @@ def _record(xlate: Xlate, flow: ListFields, start: Partition) -> Segment:
             segment.following = partition_of(table_of(xlate.bridge, link.table), values[slot.METADATA])
     if loads:
         segment.loads = Loads(loads)
-        # Record the loads of each flow, and not only the last value of a register, because the tables in between have seen them.
+        # Record the loads of each flow, and not only the last value of a register, because the tables in between have
+        # seen them.
         segment.loads.writes = writes
-    xlate.ofproto.segments.add(start, flow.values, depends, [each.table for each in (*segment.partitions, segment.following)], segment)
+    xlate.ofproto.segments.add(
+        start, flow.values, depends, [each.table for each in (*segment.partitions, segment.following)], segment
+    )
     return segment
 
 

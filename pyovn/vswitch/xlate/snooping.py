@@ -1,7 +1,7 @@
 """The ports to which NORMAL sends IP multicast on a bridge with snooping (RFC 4541).
 
-A datapath cannot read IGMP and MLD messages. So their megaflows only pass them to ovs-vswitchd, which translates NORMAL once more, with
-the message in `FrozenState.membership`.
+A datapath cannot read IGMP and MLD messages. So their megaflows only pass them to ovs-vswitchd, which translates NORMAL
+once more, with the message in `FrozenState.membership`.
 """
 
 from __future__ import annotations
@@ -63,7 +63,9 @@ def _is_membership(xlate: Xlate, eth_type: int) -> bool:
     return protocol == ICMPV6 and peek(xlate, slot.TP_SRC) in MLD_TYPES
 
 
-def _for_message(xlate: Xlate, snooping: Snooping, came_by: BridgePort | None, vlan: int, message: Membership) -> list[BridgePort] | None:
+def _for_message(
+    xlate: Xlate, snooping: Snooping, came_by: BridgePort | None, vlan: int, message: Membership
+) -> list[BridgePort] | None:
     """Reports go only towards routers, because other listeners that hear them would suppress their own."""
     if came_by is not None:
         xlate.learning.append(LearnGroups(xlate.bridge, vlan, came_by, message))
@@ -80,11 +82,16 @@ def _ports_in(xlate: Xlate, table: GroupTable, vlan: int, address: int) -> list[
     return list(table.ports.get((vlan, address), ()))
 
 
-def _explained(xlate: Xlate, came_by: BridgePort | None, kinds: Iterable[tuple[str, list[BridgePort]]]) -> list[BridgePort]:
+def _explained(
+    xlate: Xlate, came_by: BridgePort | None, kinds: Iterable[tuple[str, list[BridgePort]]]
+) -> list[BridgePort]:
     """Join lists of ports, and say in a trace why each was chosen."""
     chosen: list[BridgePort] = []
     for kind, ports in kinds:
         for port in ports:
-            remark(xlate, f"mcast {kind} port is input port, dropping" if port is came_by else f"forwarding to mcast {kind} port")
+            remark(
+                xlate,
+                f"mcast {kind} port is input port, dropping" if port is came_by else f"forwarding to mcast {kind} port",
+            )
         chosen += ports
     return chosen

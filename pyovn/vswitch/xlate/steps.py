@@ -1,7 +1,8 @@
-"""Prepared forms of the actions that OVN's flows use most: loading, moving, pushing and popping fields, `resubmit` and `clone`.
+"""Prepared forms of the actions that OVN's flows use most: loading, moving, pushing and popping fields, `resubmit` and
+`clone`.
 
-A flow's actions are prepared when a packet first hits the flow. The prepared forms give the same result as `actions.py`; traces use
-`actions.py`, and the tests compare the two.
+A flow's actions are prepared when a packet first hits the flow. The prepared forms give the same result as
+`actions.py`; traces use `actions.py`, and the tests compare the two.
 """
 
 from __future__ import annotations
@@ -16,7 +17,18 @@ from pyovn.vswitch.model.frozen_state import NO_FLOW
 from pyovn.vswitch.model.rule import Rule
 from pyovn.vswitch.xlate.context import MAX_DEPTH, ActionFrame, OnCopy, Step, Xlate, push
 from pyovn.vswitch.xlate.list_fields import ListFields
-from pyovn.vswitch.xlate.loads import NO_TABLE, Link, Load, Loads, is_load, is_port, link_of, loads_of, parts_of, table_to_resubmit_to
+from pyovn.vswitch.xlate.loads import (
+    NO_TABLE,
+    Link,
+    Load,
+    Loads,
+    is_load,
+    is_port,
+    link_of,
+    loads_of,
+    parts_of,
+    table_to_resubmit_to,
+)
 from pyovn.vswitch.xlate.pipeline import PERFORM, begin_flow, look_up, run_apart
 from pyovn.vswitch.xlate.prerequisites import has_header
 from pyovn.vswitch.xlate.shortcuts import replay_segment
@@ -89,7 +101,10 @@ class _Load(Step):
 
 @final
 class _Part:
-    """The bits of a subfield in one entry of `PacketFields`. They begin at bit `offset` there, and at bit `position` of the subfield."""
+    """The bits of a subfield in one entry of `PacketFields`.
+
+    They begin at bit `offset` there, and at bit `position` of the subfield.
+    """
 
     def __init__(self, load: Load, position: int) -> None:
         self.at = load.at
@@ -214,6 +229,9 @@ def _step(action: Action) -> Step:
 
 
 def _is_plain(bits: Subfield) -> bool:
-    """Whether the bits are stored as they are. Port numbers are converted, and writing a VLAN tag also marks it as present."""
+    """Whether the bits are stored as they are.
+
+    Port numbers are converted, and writing a VLAN tag also marks it as present.
+    """
     field = bits.field
     return field.slot != slot.VLAN_TCI and not (is_port(field.slot) and field.bits != 16)

@@ -15,13 +15,18 @@ VLAN_TYPES = (ETH_VLAN, ETH_QINQ)
 
 
 def reshaped(flow: PacketFields, op: Reshape) -> dict[int, int]:
-    """The VLAN, MPLS and Ethernet type fields that a push or pop changes, with their new values, keyed by field index."""
+    """The VLAN, MPLS and Ethernet type fields that a push or pop changes, with their new values, keyed by
+    field index.
+    """
     if op.shape is Shape.PUSH_VLAN:
         return dict(zip(TAGS, (slot.VLAN_PRESENT, flow[slot.VLAN_TCI])))
     if op.shape is Shape.POP_VLAN:
         return dict(zip(TAGS, (flow[slot.VLAN_TCI1], 0)))
     if op.shape is Shape.ADD_MPLS:
-        return dict.fromkeys(range(slot.ETH_SRC, slot.REG0), 0) | {slot.ETH_TYPE: op.eth_type, slot.MPLS_LSE: BOTTOM | DEFAULT_TTL}
+        return dict.fromkeys(range(slot.ETH_SRC, slot.REG0), 0) | {
+            slot.ETH_TYPE: op.eth_type,
+            slot.MPLS_LSE: BOTTOM | DEFAULT_TTL,
+        }
     labels = [new_label(flow), *labels_of(flow)] if op.shape is Shape.PUSH_MPLS else labels_of(flow)[1:]
     return {slot.ETH_TYPE: op.eth_type, **dict(zip(LABELS, (*labels, 0, 0, 0)))}
 
@@ -109,8 +114,9 @@ def encap(xlate: Xlate, packet_type: int) -> bool:
 
 
 def decap(xlate: Xlate, packet_type: int) -> bool:
-    """Remove an untagged Ethernet header, or the MPLS label in front of a packet of type `packet_type`. Returns False if the packet has
-    neither.
+    """Remove an untagged Ethernet header, or the MPLS label in front of a packet of type `packet_type`.
+
+    Returns False if the packet has neither.
     """
     eth_type = xlate.flow[slot.ETH_TYPE]
     if xlate.flow[slot.PACKET_TYPE] == act.ETHERNET:

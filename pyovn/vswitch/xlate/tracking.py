@@ -11,12 +11,29 @@ from pyovn.packet.flow import ETH_IPV4
 from pyovn.vswitch.conntrack.table import NEW
 from pyovn.vswitch.datapath.actions import Ct, CtClear, Nat
 from pyovn.vswitch.model.frozen_state import from_table
-from pyovn.vswitch.xlate.context import ActionFrame, Xlate, commit, consult, forget_connection, frozen, is_tracked, peek, point_for, read
+from pyovn.vswitch.xlate.context import (
+    ActionFrame,
+    Xlate,
+    commit,
+    consult,
+    forget_connection,
+    frozen,
+    is_tracked,
+    peek,
+    point_for,
+    read,
+)
 from pyovn.vswitch.xlate.pipeline import look_up
 
-_SHARED = ((slot.NW_SRC, slot.CT_NW_SRC), (slot.NW_DST, slot.CT_NW_DST), (slot.NW_PROTO, slot.CT_NW_PROTO),
-           (slot.TP_SRC, slot.CT_TP_SRC), (slot.TP_DST, slot.CT_TP_DST),
-           (slot.IPV6_SRC, slot.CT_IPV6_SRC), (slot.IPV6_DST, slot.CT_IPV6_DST))  # fmt: skip
+_SHARED = (
+    (slot.NW_SRC, slot.CT_NW_SRC),
+    (slot.NW_DST, slot.CT_NW_DST),
+    (slot.NW_PROTO, slot.CT_NW_PROTO),
+    (slot.TP_SRC, slot.CT_TP_SRC),
+    (slot.TP_DST, slot.CT_TP_DST),
+    (slot.IPV6_SRC, slot.CT_IPV6_SRC),
+    (slot.IPV6_DST, slot.CT_IPV6_DST),
+)
 """Each packet field, paired with the corresponding field of the conntrack original tuple."""
 
 _HELPERS = {21: "ftp", 69: "tftp"}
@@ -37,7 +54,9 @@ def through_tracker(xlate: Xlate, action: act.Ct) -> None:
         then = point_for(xlate, frozen(xlate, from_table(action.table), tracked=True, was_committed=is_observed))
     nat = _nat(action)
     xlate.may_be_translated |= nat is not None
-    xlate.actions.append(Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, False, _HELPERS.get(action.alg, "")))
+    xlate.actions.append(
+        Ct(zone & 0xFFFF, action.commit, action.force, mark, label, nat, then, False, _HELPERS.get(action.alg, ""))
+    )
     forget_connection(xlate)
 
 

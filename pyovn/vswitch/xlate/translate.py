@@ -37,8 +37,13 @@ DROPS = {
 }
 
 
-def translate(ofproto: Ofproto, point: RecircPoint, flow: PacketFields, *, explain: bool = False) -> tuple[Megaflow, Xlate]:
-    """The megaflow for a packet at a recirculation point, and the translation's final state. Nothing is learned or counted."""
+def translate(
+    ofproto: Ofproto, point: RecircPoint, flow: PacketFields, *, explain: bool = False
+) -> tuple[Megaflow, Xlate]:
+    """The megaflow for a packet at a recirculation point, and the translation's final state.
+
+    Nothing is learned or counted.
+    """
     TRANSLATIONS.count += 1
     state = point.state
     if explain:
@@ -83,7 +88,9 @@ def _translate(xlate: Xlate, point: RecircPoint, flow: PacketFields) -> tuple[Me
         sample_for_sflow(xlate, point.state)
     if is_admitted and ofproto.observers.by_name and xlate.events is None:
         observe(xlate)
-    megaflow = Megaflow(point, flow.copy(), xlate.flow.mask(), () if xlate.failed else without_final_copy(xlate.actions))
+    megaflow = Megaflow(
+        point, flow.copy(), xlate.flow.mask(), () if xlate.failed else without_final_copy(xlate.actions)
+    )
     megaflow.policers = () if port is None else port.policers
     megaflow.is_slow = xlate.is_slow
     megaflow.learning = () if xlate.failed else tuple(xlate.learning)

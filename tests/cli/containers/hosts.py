@@ -1,4 +1,7 @@
-"""Hosts for testing the CNI plugin: a lab host, and a wrapper that injects a fault at one step. `cni` acts as the container runtime."""
+"""Hosts for testing the CNI plugin: a lab host, and a wrapper that injects a fault at one step.
+
+`cni` acts as the container runtime.
+"""
 
 import errno
 import json
@@ -20,10 +23,16 @@ ovn-nbctl --wait=sb lsp-add-router-port net0 net0-r0 r0-net0
 
 
 def cni(host, command, container="a", env=None, **fields):
-    """Run the plugin for `eth0` of a container, whose namespace has the same name. Returns the JSON answer, which has a "code"
-    on failure.
+    """Run the plugin for `eth0` of a container, whose namespace has the same name.
+
+    Returns the JSON answer, which has a "code" on failure.
     """
-    variables = {"CNI_COMMAND": command, "CNI_CONTAINERID": container, "CNI_IFNAME": "eth0", "CNI_NETNS": f"/run/netns/{container}"}
+    variables = {
+        "CNI_COMMAND": command,
+        "CNI_CONTAINERID": container,
+        "CNI_IFNAME": "eth0",
+        "CNI_NETNS": f"/run/netns/{container}",
+    }
     config = {"cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", **fields}
     out = StringIO()
     status = plugin.run({**variables, **(env or {})}, json.dumps(config).encode(), host, out)
@@ -34,7 +43,8 @@ def cni(host, command, container="a", env=None, **fields):
 
 def network(hosts):
     """Build a lab with this many hosts, the logical switch net0, and the namespaces `a` and `b` on each host."""
-    # Imported here, because a test starts dozens of processes that need only `Faulty`, and the lab takes a second to import.
+    # Imported here, because a test starts dozens of processes that need only `Faulty`, and the lab takes a second to
+    # import.
     from pyovn.lab import load
 
     net = load(f"hosts = {hosts}")
@@ -51,14 +61,19 @@ def remote(host):
 
 def remains(host):
     """The names of all logical ports, DNS rows, bridge ports and devices that containers have left."""
-    rows = "ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; ovn-nbctl --bare --columns=_uuid list DNS"
+    rows = (
+        "ovn-nbctl --bare --columns=name find Logical_Switch_Port type!=router; "
+        "ovn-nbctl --bare --columns=_uuid list DNS"
+    )
     ports = host.sh(f"{rows}; ovs-vsctl list-ports br-int").split()
-    return [name for name in ports if not name.startswith("ovn-")] + [word for word in host.sh("ip -br link").split() if word[:3] == "cni"]
+    return [name for name in ports if not name.startswith("ovn-")] + [
+        word for word in host.sh("ip -br link").split() if word[:3] == "cni"
+    ]
 
 
 def vanish(host, container):
-    """Make a container disappear without a DEL, by replacing its namespace with an empty one. ovs-vswitchd is restarted, because in the
-    lab it notices a missing device only at start-up.
+    """Make a container disappear without a DEL, by replacing its namespace with an empty one. ovs-vswitchd is
+    restarted, because in the lab it notices a missing device only at start-up.
     """
     host.net.stop(host.node, "ovs-vswitchd")
     host.sh(f"ip netns del {container}; ip netns add {container}")
@@ -93,15 +108,24 @@ class LabNamespace:
         return next((Link(each["address"], each["mtu"], "UP" in each["flags"]) for each in found), None)
 
     def addresses(self, name):
-        return [f"{each['local']}/{each['prefixlen']}" for each in self.ip(f"-j address show dev {name}")[0]["addr_info"]]
+        return [
+            f"{each['local']}/{each['prefixlen']}" for each in self.ip(f"-j address show dev {name}")[0]["addr_info"]
+        ]
 
     def routes(self, name):
-        routes = [(version, each) for version in (4, 6) for each in self.ip(f"-j -{version} route") if each["dev"] == name]
-        found = [(each["dst"].replace("default", EVERYWHERE[version]), each.get("gateway", "")) for version, each in routes]
+        routes = [
+            (version, each) for version in (4, 6) for each in self.ip(f"-j -{version} route") if each["dev"] == name
+        ]
+        found = [
+            (each["dst"].replace("default", EVERYWHERE[version]), each.get("gateway", "")) for version, each in routes
+        ]
         return [Route(str(ip_network(destination)), gateway) for destination, gateway in found]
 
     def mtu_at(self, address):
-        return next((link["mtu"] for link in self.ip("-j address") for each in link["addr_info"] if each["local"] == address), None)
+        return next(
+            (link["mtu"] for link in self.ip("-j address") for each in link["addr_info"] if each["local"] == address),
+            None,
+        )
 
     def add_veth(self, name, peer, there, mtu, mac=""):
         settings = (there and f"netns {os.path.basename(there)} ") + (mac and f"address {mac}")
@@ -157,11 +181,11 @@ class Killed(BaseException):
 
 
 class Faulty:
-    """A `Host` that injects a fault into database or namespace call number `step`. Only calls for which `counts` returns True are
-    numbered.
+    """A `Host` that injects a fault into database or namespace call number `step`. Only calls for which `counts`
+    returns True are numbered.
 
-    The fault is "killed" (the plugin dies), "refused" (the call fails), "lost" (the call succeeds but its reply is lost), or a
-    function, which runs before the call as a concurrent process would.
+    The fault is "killed" (the plugin dies), "refused" (the call fails), "lost" (the call succeeds but its reply is
+    lost), or a function, which runs before the call as a concurrent process would.
     """
 
     def __init__(self, host, step, fault, counts=lambda name, arguments: True):
@@ -183,8 +207,10 @@ class Faulty:
 
 
 def is_change(name, arguments):
-    """Whether a call changes state. The tests run a concurrent process only before such calls, which covers every interleaving between
-    a read and the next change.
+    """Whether a call changes state.
+
+    The tests run a concurrent process only before such calls, which covers every interleaving between a read and the
+    next change.
     """
     if name == "call":
         return any(operation["op"] in ("insert", "update", "mutate") for operation in arguments[1][1:])

@@ -1,5 +1,7 @@
-"""Concurrent CNI ADD commands. A second ADD runs to completion just before each transaction by which the first ADD requests, awaits or
-claims its addresses.
+"""Concurrent CNI ADD commands.
+
+A second ADD runs to completion just before each transaction by which the first ADD requests, awaits or claims its
+addresses.
 """
 
 from itertools import count
@@ -24,7 +26,11 @@ PAIRS = [
 
 def is_about_addresses(name, arguments):
     """Whether a call asks for addresses, waits for them or claims them."""
-    return name == "call" and arguments[1][0] == "OVN_Northbound" and any(each["op"] in ("insert", "wait") for each in arguments[1][1:])
+    return (
+        name == "call"
+        and arguments[1][0] == "OVN_Northbound"
+        and any(each["op"] in ("insert", "wait") for each in arguments[1][1:])
+    )
 
 
 @pytest.mark.parametrize(("first", "second", "at_least"), PAIRS)
@@ -34,14 +40,20 @@ def test_concurrent_adds_never_give_two_containers_the_same_address(host, first,
     for step in count():
         answers = {}
         faulty = Faulty(
-            host, step, lambda answers=answers: answers.update(b=cni(host, "ADD", "b", {"CNI_ARGS": second})), is_about_addresses
+            host,
+            step,
+            lambda answers=answers: answers.update(b=cni(host, "ADD", "b", {"CNI_ARGS": second})),
+            is_about_addresses,
         )
         answers["a"] = cni(faulty, "ADD", "a", {"CNI_ARGS": first})
         if not faulty.has_struck:
             break
         added = [answer for answer in answers.values() if "code" not in answer]
         held = [address for answer in added for address in (answer["interfaces"][1]["mac"], *addresses(answer))]
-        assert len(held) == len(set(held)) and len(added) >= at_least and len(remains(host)) == 3 * len(added), (step, answers)
+        assert len(held) == len(set(held)) and len(added) >= at_least and len(remains(host)) == 3 * len(added), (
+            step,
+            answers,
+        )
         for name, wish in (("a", first), ("b", second)):
             assert answers[name].get("code") in ((None, 100) if wish else (None,)), (step, answers)
             cni(host, "DEL", name)

@@ -16,19 +16,69 @@ from tests.cli.containers.hosts import cni, remains
 pytestmark = pytest.mark.long
 
 SEEDS = range(int(os.environ.get("PYOVN_SEEDS", "1")))
-ENV = {"CNI_CONTAINERID": "a", "CNI_IFNAME": "eth0", "CNI_NETNS": "/run/netns/a", "CNI_ARGS": "K8S_POD_NAME=web;IP=10.5.0.7"}
+ENV = {
+    "CNI_CONTAINERID": "a",
+    "CNI_IFNAME": "eth0",
+    "CNI_NETNS": "/run/netns/a",
+    "CNI_ARGS": "K8S_POD_NAME=web;IP=10.5.0.7",
+}
 CONFIG = {
-    "cniVersion": "1.1.0", "name": "net0", "type": "ovn-cni", "switch": "net0", "mtu": 1400, "timeout": 5, "caCert": "ca.pem",
-    "hostGateway": False, "domain": "internal", "routes": [{"dst": "10.0.0.0/8", "gw": "10.5.0.1"}], "dns": {"search": ["a"]},
-    "args": {"cni": {"ips": ["fd05::7"]}}, "runtimeConfig": {"mac": "02:00:00:00:00:07", "aliases": {"net0": ["www"]}},
+    "cniVersion": "1.1.0",
+    "name": "net0",
+    "type": "ovn-cni",
+    "switch": "net0",
+    "mtu": 1400,
+    "timeout": 5,
+    "caCert": "ca.pem",
+    "hostGateway": False,
+    "domain": "internal",
+    "routes": [{"dst": "10.0.0.0/8", "gw": "10.5.0.1"}],
+    "dns": {"search": ["a"]},
+    "args": {"cni": {"ips": ["fd05::7"]}},
+    "runtimeConfig": {"mac": "02:00:00:00:00:07", "aliases": {"net0": ["www"]}},
     "cni.dev/valid-attachments": [{"containerID": "a", "ifname": "eth0"}],
     "prevResult": {
-        "interfaces": [{"name": "eth0", "sandbox": "/run/netns/a"}], "routes": [{"dst": "::/0", "gw": "fd05::1"}],
+        "interfaces": [{"name": "eth0", "sandbox": "/run/netns/a"}],
+        "routes": [{"dst": "::/0", "gw": "fd05::1"}],
         "ips": [{"address": "10.5.0.2/24", "interface": 0, "gateway": "10.5.0.1"}],
     },
-}  # fmt: skip
-TEXTS = ["", "\n", "a\nb", "\udcff", "é", "x" * 5000, ".", "-", "=;=", "::", "::ffff:10.5.0.9", "fd05::1%1", "10.5.0.1/33", "IP=,", "MAC=0"]
-VALUES = [*TEXTS, "\0", "\ud800", None, True, 0, -1, 2**70, 1.5, float("nan"), float("inf"), [], {}, [[]], [None], [{}], {"": {}}]
+}
+TEXTS = [
+    "",
+    "\n",
+    "a\nb",
+    "\udcff",
+    "é",
+    "x" * 5000,
+    ".",
+    "-",
+    "=;=",
+    "::",
+    "::ffff:10.5.0.9",
+    "fd05::1%1",
+    "10.5.0.1/33",
+    "IP=,",
+    "MAC=0",
+]
+VALUES = [
+    *TEXTS,
+    "\0",
+    "\ud800",
+    None,
+    True,
+    0,
+    -1,
+    2**70,
+    1.5,
+    float("nan"),
+    float("inf"),
+    [],
+    {},
+    [[]],
+    [None],
+    [{}],
+    {"": {}},
+]
 PARTS = ("network", "attachment", "namespace", "northbound", "timeout_s", "previous", "valid_attachments", "wishes")
 
 
@@ -51,7 +101,11 @@ def mutated(random):
     data = json.dumps(config).encode()
     if random.random() < 0.2:
         at = random.randrange(len(data))
-        data = data[:at] + random.choice([random.randbytes(2), b"[" * 5000, b"9" * 5000, b""]) + data[at + random.randrange(9) :]
+        data = (
+            data[:at]
+            + random.choice([random.randbytes(2), b"[" * 5000, b"9" * 5000, b""])
+            + data[at + random.randrange(9) :]
+        )
     return env, data
 
 

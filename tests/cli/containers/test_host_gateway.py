@@ -1,4 +1,6 @@
-"""The CNI field `hostGateway`: each host has its own port on the logical switch, and is its containers' default gateway."""
+"""The CNI field `hostGateway`: each host has its own port on the logical switch, and is its containers' default
+gateway.
+"""
 
 from itertools import count
 
@@ -45,7 +47,9 @@ def test_the_next_add_completes_a_gateway_whose_creation_was_killed_at_any_step(
         with pytest.raises(Killed):
             cni(Faulty(host, step, "killed", is_change), "ADD", hostGateway=True)
         is_complete = "fd05:" in host.net.sh(host.node, "ip address show dev gw-net0").out
-        assert reaches(host, "a", cni(host, "ADD", hostGateway=True)["ips"][0]["gateway"]) and len(remains(host)) == 6, step
+        assert (
+            reaches(host, "a", cni(host, "ADD", hostGateway=True)["ips"][0]["gateway"]) and len(remains(host)) == 6
+        ), step
         if is_complete:
             break
         cni(host, "DEL")

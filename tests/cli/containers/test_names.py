@@ -19,7 +19,10 @@ def test_a_container_on_another_host_is_found_by_name_alias_and_address_until_de
     one.net.sync()
     ipv4, ipv6 = addresses(web)
     assert web["dns"] == {"search": ["net0.internal", "example.org"]}
-    assert [resolved(two, name) for name in ("web", "web.net0.internal", "www", "web AAAA", "db")] == [[ipv4]] * 3 + [[ipv6], []]
+    assert [resolved(two, name) for name in ("web", "web.net0.internal", "www", "web AAAA", "db")] == [[ipv4]] * 3 + [
+        [ipv6],
+        [],
+    ]
     assert resolved(two, f"-x {ipv4}") == resolved(two, f"-x {ipv6}") == ["web.net0.internal."]
     cni(one, "DEL")
     one.net.sync()

@@ -29,7 +29,9 @@ def reaches(host):
 
 
 def test_containers_on_a_bridge_can_ping_until_a_vlan_separates_them(host):
-    assert not ovs_docker(host, "add-port br0 eth1 a --ipaddress=10.0.0.1/24 --gateway=10.0.0.2 --macaddress=02:00:00:00:00:0A --mtu=1400")
+    assert not ovs_docker(
+        host, "add-port br0 eth1 a --ipaddress=10.0.0.1/24 --gateway=10.0.0.2 --macaddress=02:00:00:00:00:0A --mtu=1400"
+    )
     assert not ovs_docker(host, "add-port br0 eth1 b --ipaddress=10.0.0.2/24")
     assert not ovs_docker(host, "add-port br0 eth2 b")
     link = host.namespace("a").link("eth1")

@@ -1,4 +1,6 @@
-"""The CNI plugin in the lab: containers' connectivity, the commands' answers, and clean-up after a fault at any step."""
+"""The CNI plugin in the lab: containers' connectivity, the commands' answers, and clean-up after a fault at
+any step.
+"""
 
 import json
 from contextlib import suppress
@@ -9,7 +11,18 @@ import pytest
 
 from pyovn.cli.containers import plugin
 from pyovn.cli.containers.request import Attachment
-from tests.cli.containers.hosts import NETWORK, Faulty, Killed, addresses, cni, network, reaches, remains, remote, vanish
+from tests.cli.containers.hosts import (
+    NETWORK,
+    Faulty,
+    Killed,
+    addresses,
+    cni,
+    network,
+    reaches,
+    remains,
+    remote,
+    vanish,
+)
 
 
 def test_added_containers_can_ping_over_ipv4_and_ipv6_at_once_and_del_removes_everything(host):
@@ -17,7 +30,10 @@ def test_added_containers_can_ping_over_ipv4_and_ipv6_at_once_and_del_removes_ev
     second = cni(host, "ADD", "b")
     assert all(reaches(host, "b", address) for address in (*addresses(first), "10.5.0.1", "fd05::1"))
     outer, inner = first["interfaces"]
-    assert (outer.keys(), inner) == ({"name", "mac", "mtu"}, {"name": "eth0", "mac": inner["mac"], "mtu": 8942, "sandbox": "/run/netns/a"})
+    assert (outer.keys(), inner) == (
+        {"name", "mac", "mtu"},
+        {"name": "eth0", "mac": inner["mac"], "mtu": 8942, "sandbox": "/run/netns/a"},
+    )
     assert first["ips"][0] == {"address": "10.5.0.2/24", "interface": 1, "gateway": "10.5.0.1"}
     assert first["routes"] == [{"dst": "0.0.0.0/0", "gw": "10.5.0.1"}, {"dst": "::/0", "gw": "fd05::1"}]
     assert (first["dns"], second["dns"]) == ({"nameservers": ["10.5.0.53"]}, {})
@@ -100,7 +116,9 @@ def test_cni_add_of_a_second_network_extends_prevresult_and_keeps_the_default_ro
     assert [each["version"] for each in first["ips"]] == ["4", "6"] and "mtu" not in first["interfaces"][1]
     routes = [{"dst": "0.0.0.0/0"}, {"dst": "192.0.2.0/24"}, {"dst": "10.9.0.0/16", "gw": "10.6.0.9"}]
     second = {"CNI_IFNAME": "eth1"}
-    both = cni(host, "ADD", "a", second, cniVersion="0.4.0", name="other", switch="net1", routes=routes, prevResult=first)
+    both = cni(
+        host, "ADD", "a", second, cniVersion="0.4.0", name="other", switch="net1", routes=routes, prevResult=first
+    )
     assert [each["interface"] for each in both["ips"]] == [1, 1, 3, 3]
     assert both["routes"] == [*first["routes"], {"dst": "192.0.2.0/24", "gw": "10.6.0.1"}, routes[2]]
     assert cni(host, "CHECK", prevResult=both) == cni(host, "CHECK", "a", second, name="other", prevResult=both) == {}
@@ -110,12 +128,20 @@ MAC = "02:00:00:00:00:77"
 WISHES = [
     ({"CNI_ARGS": "IgnoreUnknown=1;IP=10.5.0.77"}, {}, {"10.5.0.77"}),
     ({"CNI_ARGS": f"MAC={MAC}"}, {}, {MAC, "10.5.0.2", "fd05::ff:fe00:77"}),
-    ({"CNI_ARGS": "IP=10.5.0.9"}, {"args": {"cni": {"ips": ["10.5.0.77"], "mac": MAC}}, "cniVersion": "0.3.1"}, {MAC, "10.5.0.77"}),
+    (
+        {"CNI_ARGS": "IP=10.5.0.9"},
+        {"args": {"cni": {"ips": ["10.5.0.77"], "mac": MAC}}, "cniVersion": "0.3.1"},
+        {MAC, "10.5.0.77"},
+    ),
     ({"CNI_ARGS": "IP=10.5.0.150"}, {}, {"10.5.0.150"}),
     ({}, {"runtimeConfig": {"ips": ["fd05::77/64"]}}, {"10.5.0.2", "fd05::77"}),
     ({}, {"runtimeConfig": {"ips": ["fd05::77/64", "10.5.0.77/24"], "mac": MAC}}, {MAC, "10.5.0.77", "fd05::77"}),
     # `podman network reload` sends a container's fixed addresses, followed by its current ones.
-    ({}, {"runtimeConfig": {"ips": ["10.5.0.77", "fd05::77", "10.5.0.77/24", "fd05:0::77"]}}, {"10.5.0.77", "fd05::77"}),
+    (
+        {},
+        {"runtimeConfig": {"ips": ["10.5.0.77", "fd05::77", "10.5.0.77/24", "fd05:0::77"]}},
+        {"10.5.0.77", "fd05::77"},
+    ),
 ]
 
 
@@ -131,7 +157,10 @@ def test_requested_addresses_are_assigned_only_once(host, env, fields, wanted):
 
 @pytest.mark.parametrize(
     "setting",
-    ["set Logical_Router_Port r0-net0 'mac=\"2:0:0:0:A:B\"'", "lsp-add net0 vm -- lsp-set-addresses vm '2:0:0:0:A:B 10.5.0.99'"],
+    [
+        "set Logical_Router_Port r0-net0 'mac=\"2:0:0:0:A:B\"'",
+        "lsp-add net0 vm -- lsp-set-addresses vm '2:0:0:0:A:B 10.5.0.99'",
+    ],
 )
 def test_ethernet_address_of_another_port_is_refused_however_that_port_spells_it(host, setting):
     host.sh(f"ovn-nbctl --wait=sb {setting}")
@@ -153,7 +182,13 @@ MTUS = [
     ("ovs-vsctl set open . external_ids:ovn-encap-type=vxlan,geneve", 8942),
     ("ovs-vsctl set open . external_ids:ovn-encap-ip=127.0.0.1", 1442),
     ("ovs-vsctl set open . external_ids:ovn-encap-ip='\"2001:db8::1\"'", 1422),
-    ("ip link add j mtu 1600 type dummy; ip address add 10.9.0.1/24 dev j; ovs-vsctl set open . external_ids:ovn-encap-ip=10.9.0.1", 1542),
+    (
+        (
+            "ip link add j mtu 1600 type dummy; ip address add 10.9.0.1/24 dev j; ovs-vsctl set open . "
+            "external_ids:ovn-encap-ip=10.9.0.1"
+        ),
+        1542,
+    ),
     ("ovn-nbctl set NB_Global . ipsec=true", 8896),
 ]
 
@@ -218,7 +253,10 @@ MISTAKES = [
 
 
 def test_tunnels_that_are_too_small_for_ipv6_are_named_as_the_cause(host):
-    host.sh("ip link add j mtu 1300 type dummy; ip address add 10.9.0.1/24 dev j; ovs-vsctl set open . external_ids:ovn-encap-ip=10.9.0.1")
+    host.sh(
+        "ip link add j mtu 1300 type dummy; ip address add 10.9.0.1/24 dev j; ovs-vsctl set open . "
+        "external_ids:ovn-encap-ip=10.9.0.1"
+    )
     assert "the MTU of this host's tunnels is 1242" in cni(host, "ADD")["msg"]
     host.sh("ovn-nbctl --wait=sb remove Logical_Switch net0 other_config ipv6_prefix")
     assert cni(host, "ADD")["interfaces"][1]["mtu"] == 1242
@@ -235,7 +273,11 @@ def test_invalid_requests_get_cni_error_codes_and_change_nothing(host):
 @pytest.mark.parametrize(
     ("command", "text", "answer"),
     [
-        ("VERSION", '{"cniVersion": "1.0.0"}', {"cniVersion": "1.0.0", "supportedVersions": ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"]}),
+        (
+            "VERSION",
+            '{"cniVersion": "1.0.0"}',
+            {"cniVersion": "1.0.0", "supportedVersions": ["0.3.0", "0.3.1", "0.4.0", "1.0.0", "1.1.0"]},
+        ),
         ("VERSION", "", {"cniVersion": "1.1.0"}),
         *(("ADD", text, {"code": 6}) for text in ("", "{", "[]", "[" * 100_000)),
     ],
@@ -253,7 +295,10 @@ OUTAGES = [
     ("ovs-appctl -t ovs-vswitchd exit", "has not installed the flows", 51),
     ("ovs-vsctl remove open . external_ids system-id", "ovn-ctl join", 50),
     (
-        "ovn-nbctl set Logical_Switch net0 other_config:subnet=10.5.0.0/30 -- lsp-add net0 p -- lsp-set-addresses p dynamic",
+        (
+            "ovn-nbctl set Logical_Switch net0 other_config:subnet=10.5.0.0/30 -- lsp-add net0 p "
+            "-- lsp-set-addresses p dynamic"
+        ),
         "free",
         50,
     ),
@@ -305,7 +350,12 @@ def test_cni_check_accepts_any_port_security_that_allows_the_addresses(host):
     result = cni(host, "ADD")
     port = remains(host)[0]
     mac = result["interfaces"][1]["mac"]
-    blocked = {"": "", mac.upper(): "", f"'{mac} 10.5.0.0/24' '{mac} fd05::/64' {MAC}": "", f"'{mac} 10.5.0.9/24 fd05::/64'": "10.5.0.2"}
+    blocked = {
+        "": "",
+        mac.upper(): "",
+        f"'{mac} 10.5.0.0/24' '{mac} fd05::/64' {MAC}": "",
+        f"'{mac} 10.5.0.9/24 fd05::/64'": "10.5.0.2",
+    }
     blocked |= {"unknown": "", f"unknown {MAC}": mac}
     for entries, address in blocked.items():
         host.sh(f"ovn-nbctl --wait=hv lsp-set-port-security {port} {entries}")
@@ -316,7 +366,11 @@ def test_cni_check_accepts_any_port_security_that_allows_the_addresses(host):
 def test_cni_add_keeps_the_dns_settings_of_earlier_plugins(host):
     earlier = {"dns": {"nameservers": ["10.5.0.53"], "search": ["example.org"], "domain": "example.org"}}
     result = cni(host, "ADD", domain="c.internal", dns={"nameservers": ["10.5.0.54", "10.5.0.53"]}, prevResult=earlier)
-    assert result["dns"] == {"nameservers": ["10.5.0.54", "10.5.0.53"], "search": ["c.internal", "example.org"], "domain": "example.org"}
+    assert result["dns"] == {
+        "nameservers": ["10.5.0.54", "10.5.0.53"],
+        "search": ["c.internal", "example.org"],
+        "domain": "example.org",
+    }
 
 
 def test_cni_status_succeeds_again_when_ovn_northd_is_back(host):

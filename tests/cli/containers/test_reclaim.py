@@ -1,5 +1,5 @@
-"""`ovn-cni reclaim`, and the same step in ADD: it deletes the ports of containers that have vanished without DEL or GC, and never those
-of running containers.
+"""`ovn-cni reclaim`, and the same step in ADD: it deletes the ports of containers that have vanished without DEL or GC,
+and never those of running containers.
 """
 
 import json
@@ -60,7 +60,9 @@ def test_reclaim_command_deletes_only_the_ports_of_dead_containers_on_its_own_ho
     assert remains(one) == before and cni(one, "CHECK", prevResult=running) == {}
 
 
-@pytest.mark.parametrize("line", ["ovn-ctl stop_controller", "ovs-appctl -t ovs-vswitchd exit --cleanup", "ip -n a link set eth0 down"])
+@pytest.mark.parametrize(
+    "line", ["ovn-ctl stop_controller", "ovs-appctl -t ovs-vswitchd exit --cleanup", "ip -n a link set eth0 down"]
+)
 def test_a_running_container_keeps_its_ports_in_an_outage(host, reclaim, line):
     cni(host, "ADD")
     before = remains(host)
@@ -176,5 +178,8 @@ def test_host_that_changes_to_a_name_in_use_says_so_and_leaves_the_gateway_of_th
     before = original.sh(list_ports)
     for command, fields, code in (("STATUS", {}, 50), ("ADD", {}, 11), ("ADD", {"hostGateway": True}, 11)):
         answer = cni(second, command, "b", timeout=2, **fields, **remote(second))
-        assert answer.get("code") == code and "another machine uses the chassis name" in answer["msg"], (command, fields)
+        assert answer.get("code") == code and "another machine uses the chassis name" in answer["msg"], (
+            command,
+            fields,
+        )
     assert original.sh(list_ports) == before

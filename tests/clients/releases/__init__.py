@@ -1,6 +1,7 @@
 """The databases that upstream releases wrote for one network: `VERSION.tar.xz` has `nb.db` and `sb.db`.
 
-To record them from the upstream programs in a directory, run `PYOVN_REFERENCE=DIRECTORY python -m tests.clients.releases VERSION`.
+To record them from the upstream programs in a directory, run `PYOVN_REFERENCE=DIRECTORY python -m
+tests.clients.releases VERSION`.
 """
 
 from pathlib import Path
@@ -26,8 +27,10 @@ ovn-nbctl acl-add servers to-lport 1002 'outport == @servers && ip4.src == $clie
 ovn-nbctl acl-add servers to-lport 1001 'outport == @servers && ip' drop
 ovn-nbctl lb-add sql 10.0.9.9:5432 10.0.2.2:5432 -- ls-lb-add web sql
 ovn-nbctl set Logical_Switch web other_config:mcast_snop=true
+"""  # noqa: E501
+"""The test network. vm1 has a floating IP, and is the only VM that may reach db1. The switch web has a misspelled
+setting.
 """
-"""The test network. vm1 has a floating IP, and is the only VM that may reach db1. The switch web has a misspelled setting."""
 
 HOSTS = """
 for n in 1 2; do

@@ -6,7 +6,8 @@ from tests.integration.needs import DEBIAN
 from tests.waiting import eventually
 
 _PROGRAMS = DEBIAN / "lib/frr"
-# FRR needs its group and its PAM file, which only an installation would put into /etc. Each command has a mount namespace of its own.
+# FRR needs its group and its PAM file, which only an installation would put into /etc. Each command has a mount
+# namespace of its own.
 _PREPARE = f"""
     export LD_LIBRARY_PATH=$(echo {DEBIAN}/lib/*/frr)
     mount --bind etc/group /etc/group; mount --bind etc/pam.d /etc/pam.d; mount -t tmpfs none /var/tmp
@@ -24,7 +25,9 @@ class Frr:
         self._machine = machine
         (machine.directory / "etc/group").write_text("root:x:0:\nfrrvty:x:999:root\n")
         (machine.directory / "etc/pam.d").mkdir()
-        (machine.directory / "etc/pam.d/frr").write_text("auth required pam_rootok.so\naccount required pam_rootok.so\n")
+        (machine.directory / "etc/pam.d/frr").write_text(
+            "auth required pam_rootok.so\naccount required pam_rootok.so\n"
+        )
         for name in ("zebra.conf", "bgpd.conf", "vtysh.conf"):
             (machine.directory / "etc" / name).touch()
         for daemon in ("zebra", "bgpd"):

@@ -22,7 +22,9 @@ class Kind(NamedTuple):
 
 CUSTOM_KINDS = {
     "AdminNetworkPolicy": Kind("policy.networking.k8s.io/v1alpha1", "adminnetworkpolicies", has_namespace=False),
-    "BaselineAdminNetworkPolicy": Kind("policy.networking.k8s.io/v1alpha1", "baselineadminnetworkpolicies", has_namespace=False),
+    "BaselineAdminNetworkPolicy": Kind(
+        "policy.networking.k8s.io/v1alpha1", "baselineadminnetworkpolicies", has_namespace=False
+    ),
     "ClusterUserDefinedNetwork": Kind("k8s.ovn.org/v1", "clusteruserdefinednetworks", has_namespace=False),
     "EgressFirewall": Kind("k8s.ovn.org/v1", "egressfirewalls"),
     "EgressIP": Kind("k8s.ovn.org/v1", "egressips", has_namespace=False),

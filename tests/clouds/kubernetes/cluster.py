@@ -36,7 +36,8 @@ class Pod(Machine):
         self.addresses = _addresses_in(primary)
         """The IPv4 and the IPv6 address on the pod's primary network."""
         self.port = node.nbctl(
-            f"--bare --columns=name find Logical_Switch_Port addresses='\"{primary['mac_address']} {' '.join(self.addresses)}\"'"
+            f"--bare --columns=name find Logical_Switch_Port addresses='\"{primary['mac_address']} "
+            f"{' '.join(self.addresses)}\"'"
         )
         self.serve()
         _report_running(self._api, key, _addresses_in(networks["default"]))
@@ -44,7 +45,10 @@ class Pod(Machine):
     def _call_plugin(self, command):
         arguments = f"K8S_POD_NAMESPACE={self.namespace};K8S_POD_NAME={self.name};K8S_POD_UID={self._uid}"
         sandbox = f"CNI_CONTAINERID={self._uid.replace('-', '')} CNI_NETNS=/run/netns/{self.name} CNI_IFNAME=eth0"
-        self.node.sh(f"CNI_COMMAND={command} {sandbox} CNI_ARGS='{arguments}' CNI_PATH=/ ovn-k8s-cni-overlay <{CNI_CONFIGURATION}")
+        self.node.sh(
+            f"CNI_COMMAND={command} {sandbox} CNI_ARGS='{arguments}' CNI_PATH=/ ovn-k8s-cni-overlay "
+            f"<{CNI_CONFIGURATION}"
+        )
 
     def delete(self):
         self.stop("servers")
@@ -57,7 +61,9 @@ def _addresses_in(network):
 
 
 def _create_pod(api, key, node, labels, **spec):
-    return api.create("Pod", key, labels, spec={"nodeName": node.name, "containers": [{"name": "main", "image": "none"}], **spec})
+    return api.create(
+        "Pod", key, labels, spec={"nodeName": node.name, "containers": [{"name": "main", "image": "none"}], **spec}
+    )
 
 
 def _report_running(api, key, addresses):
@@ -86,7 +92,10 @@ class Cluster:
             node.nbctl("--wait=hv sync")
 
     def record_with_kubectl(self):
-        """Let the site collect the databases for its record as a user does. The pods have the names of ovn-kubernetes's Helm chart."""
+        """Let the site collect the databases for its record as a user does.
+
+        The pods have the names of ovn-kubernetes's Helm chart.
+        """
         containers = [{"name": name, "image": "none"} for name in ("nb-ovsdb", "sb-ovsdb", "ovnkube-controller")]
         for node in self.nodes:
             node.serve_exec()
@@ -122,8 +131,14 @@ class Cluster:
         _report_running(self.api, key, node.addresses)
 
     def service(self, key, app, **spec):
-        """Add a service with node ports for the pods with the label `app`. It sends tcp/80 to 8080, and udp/53 to 5000."""
-        ports = [{"name": "web", "port": 80, "targetPort": 8080}, {"name": "dns", "protocol": "UDP", "port": 53, "targetPort": 5000}]
+        """Add a service with node ports for the pods with the label `app`.
+
+        It sends tcp/80 to 8080, and udp/53 to 5000.
+        """
+        ports = [
+            {"name": "web", "port": 80, "targetPort": 8080},
+            {"name": "dns", "protocol": "UDP", "port": 53, "targetPort": 5000},
+        ]
         spec |= {"type": "NodePort", "ipFamilyPolicy": "RequireDualStack", "selector": {"app": app}, "ports": ports}
         created = self.api.create("Service", key, spec=spec)["spec"]
         tcp, udp = (port["nodePort"] for port in created["ports"])
@@ -133,5 +148,9 @@ class Cluster:
         """Add a namespace with a primary network of its own, of the topology `Layer2` or `Layer3`."""
         self.api.create("Namespace", namespace, {"k8s.ovn.org/primary-user-defined-network": ""})
         key = f"{namespace}/network"
-        self.api.create("UserDefinedNetwork", key, spec={"topology": topology, topology.lower(): {"role": "Primary", "subnets": subnets}})
+        self.api.create(
+            "UserDefinedNetwork",
+            key,
+            spec={"topology": topology, topology.lower(): {"role": "Primary", "subnets": subnets}},
+        )
         eventually(lambda: "NetworkAllocationSucceeded" in str(self.api.get("UserDefinedNetwork", key).get("status")))

@@ -1,4 +1,5 @@
-"""A mock of the kubelet's endpoint for `kubectl exec`: `kubelet.py ADDRESS PEM_FILE`. It runs on a node, in the node's directory.
+"""A mock of the kubelet's endpoint for `kubectl exec`: `kubelet.py ADDRESS PEM_FILE`. It runs on a node, in the node's
+directory.
 
 The API server passes kubectl's WebSocket on to it. The first byte of each message is the number of its stream.
 """
@@ -31,7 +32,11 @@ _IN_CONTAINER = ["unshare", "--mount", "sh", "-ec", 'mkdir -p /etc/ovn; mount --
 def _status(code):
     if not code:
         return {"status": "Success"}
-    return {"status": "Failure", "reason": "NonZeroExitCode", "details": {"causes": [{"reason": "ExitCode", "message": str(code)}]}}
+    return {
+        "status": "Failure",
+        "reason": "NonZeroExitCode",
+        "details": {"causes": [{"reason": "ExitCode", "message": str(code)}]},
+    }
 
 
 class Exec(http.server.BaseHTTPRequestHandler):
@@ -46,7 +51,11 @@ class Exec(http.server.BaseHTTPRequestHandler):
         self._upgrade()
         command = [*_IN_CONTAINER, *parse_qs(url.query)["command"]]
         done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, timeout=TIMEOUT_S)
-        for stream, data in ((STDOUT, done.stdout), (STDERR, done.stderr), (STATUS, json.dumps(_status(done.returncode)).encode())):
+        for stream, data in (
+            (STDOUT, done.stdout),
+            (STDERR, done.stderr),
+            (STATUS, json.dumps(_status(done.returncode)).encode()),
+        ):
             for start in range(0, len(data), CHUNK):
                 self._send(_BINARY, bytes([stream]) + data[start : start + CHUNK])
         self._send(_CLOSE, _NORMAL_CLOSURE)

@@ -27,7 +27,7 @@ _API_SERVER = f"""
     --advertise-address={ADDRESS} --cert-dir=etc --service-cluster-ip-range={_SERVICE_SUBNETS}
     --service-account-key-file=etc/accounts.key --service-account-signing-key-file=etc/accounts.key --service-account-issuer={SERVER}
     --token-auth-file=etc/tokens --disable-admission-plugins=ServiceAccount --enable-priority-and-fairness=false
-"""
+"""  # noqa: E501
 """This release of etcd is too old for the watch cache and for streamed lists, and `kubelet.py` speaks no SPDY."""
 _KUBECONFIG = f"""
 current-context: test
@@ -39,7 +39,7 @@ _OWN_DIRECTORIES = """
     for place in openvswitch ovn ovn-kubernetes systemd; do mkdir -p /run/$place; mount --bind run /run/$place; done
     mkdir run/etc run/overlay; mount -t overlay -o lowerdir=/etc,upperdir=$PWD/run/etc,workdir=$PWD/run/overlay overlay /etc
     touch /etc/resolv.conf
-"""
+"""  # noqa: E501
 """ovnkube has fixed paths, and it writes to /etc."""
 
 
@@ -65,7 +65,10 @@ class ControlPlane(Machine):
         fabric.connect(self, "public", f"{ADDRESS}/24")
         (self.directory / "etc/tokens").write_text(f"{TOKEN},admin,1,system:masters\n")
         (self.directory / "etc/kubeconfig").write_text(_KUBECONFIG)
-        self.environment |= {"KUBECONFIG": str(self.directory / "etc/kubeconfig"), "KUBECACHEDIR": str(self.directory / "run/cache")}
+        self.environment |= {
+            "KUBECONFIG": str(self.directory / "etc/kubeconfig"),
+            "KUBECACHEDIR": str(self.directory / "run/cache"),
+        }
         self.environment["no_proxy"] = "*"
         self.sh("openssl ecparam -name prime256v1 -genkey -noout -out etc/accounts.key")
         self.start("etcd", "exec etcd --data-dir run/etcd")
@@ -123,7 +126,9 @@ class Worker(Node):
         addresses = [{"type": "InternalIP", "address": address} for address in self.addresses]
         status = {"addresses": addresses, "conditions": [{"type": "Ready", "status": "True"}]}
         # The cluster manager can patch only annotations that exist.
-        control.api.create("Node", self.name, {"kubernetes.io/hostname": self.name}, {"registered": "true"}, status=status)
+        control.api.create(
+            "Node", self.name, {"kubernetes.io/hostname": self.name}, {"registered": "true"}, status=status
+        )
         roles = f"--init-ovnkube-controller {self.name} --init-node {self.name}"
         gateway = f"--gateway-mode={gateway_mode} --gateway-interface=public --nodeport"
         metrics = "--export-ovs-metrics --metrics-bind-address=127.0.0.1:9410 --ovn-metrics-bind-address=127.0.0.1:9476"

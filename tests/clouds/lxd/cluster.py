@@ -26,7 +26,9 @@ _IMAGE = f"""
     tar -cf image.tar metadata.yaml rootfs
     lxc image import image.tar --alias idle
 """
-"""A script that imports an image whose containers do nothing. The harness runs its own programs in their network namespaces."""
+"""A script that imports an image whose containers do nothing. The harness runs its own programs in their network
+namespaces.
+"""
 
 
 def is_installed():
@@ -44,7 +46,11 @@ class Member(Host):
         self._cgroup = f"/sys/fs/cgroup/pyovn-lxd-{os.getpid()}-{self.name}"
         mount = "mount -t cgroup2 none /sys/fs/cgroup"
         server = f"unshare --cgroup --ipc --uts sh -ec 'umount /sys/fs/cgroup; {mount}; exec lxd'"
-        self.start("lxd", f"{mount}; mkdir {self._cgroup}; echo $$ >{self._cgroup}/cgroup.procs; exec {shlex.join(HARMLESS)} {server}")
+        self.start(
+            "lxd",
+            f"{mount}; mkdir {self._cgroup}; echo $$ >{self._cgroup}/cgroup.procs; "
+            f"exec {shlex.join(HARMLESS)} {server}",
+        )
         self.sh("lxd waitready")
 
     def initialize(self, first):
@@ -59,7 +65,10 @@ class Member(Host):
         self.sh(f"lxd init --preseed <<<{shlex.quote(json.dumps({'config': settings, 'cluster': cluster}))}")
 
     def remove(self):
-        self.run(f"mount -t cgroup2 none /sys/fs/cgroup; echo 1 >{self._cgroup}/cgroup.kill; sleep 1; find {self._cgroup} -type d -delete")
+        self.run(
+            f"mount -t cgroup2 none /sys/fs/cgroup; echo 1 >{self._cgroup}/cgroup.kill; sleep 1; "
+            f"find {self._cgroup} -type d -delete"
+        )
         super().remove()
 
 
@@ -74,7 +83,9 @@ class Container(Machine):
         self.ip = self.lease["ip_address"]
         instance = cluster.query(f"instances/{name}")["config"]["volatile.uuid"]
         self.port = next(
-            port for port in cluster.central.nbctl("--bare --columns=name list Logical_Switch_Port").split() if instance in port
+            port
+            for port in cluster.central.nbctl("--bare --columns=name list Logical_Switch_Port").split()
+            if instance in port
         )
         self.serve()
 
@@ -116,7 +127,10 @@ class Cluster:
         return self.query(f"networks/{name}")["config"]
 
     def launch(self, name, network, host):
-        self.lxc(f"launch -q idle {name} --network {network} --target {host.name} || {{ lxc info --show-log {name}; false; }}")
+        self.lxc(
+            f"launch -q idle {name} --network {network} --target {host.name} || {{ lxc info --show-log {name}; false; "
+            "}"
+        )
         return self.site.add(Container(self, name))
 
     def gateway_of(self, network):

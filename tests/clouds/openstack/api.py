@@ -24,7 +24,9 @@ class Api:
 
     def call(self, method, path, body=None):
         """Send a request. An answer with one member is unwrapped."""
-        request = urllib.request.Request(f"{ENDPOINT}/v2.0/{path}", body and json.dumps(body).encode(), _HEADERS, method=method)
+        request = urllib.request.Request(
+            f"{ENDPOINT}/v2.0/{path}", body and json.dumps(body).encode(), _HEADERS, method=method
+        )
         try:
             with inside(self._central.name), self._opener.open(request, timeout=_SLOWEST_REQUEST_S) as reply:
                 answer = json.loads(reply.read() or "{}")

@@ -1,4 +1,6 @@
-"""An OpenStack cloud of three hosts, two of which are gateways, and the steps by which Nova starts and moves instances."""
+"""An OpenStack cloud of three hosts, two of which are gateways, and the steps by which Nova starts and
+moves instances.
+"""
 
 import time
 import uuid
@@ -26,7 +28,12 @@ class Instance(Machine):
         self._mtu = network["mtu"]
         self.lease = {}
         fields = {"project_id": network["project_id"], "security_groups": [group.id for group in groups]} | fields
-        fields |= {"dns_name": name, "device_owner": "compute:nova", "device_id": str(uuid.uuid4()), "binding:host_id": host.hostname}
+        fields |= {
+            "dns_name": name,
+            "device_owner": "compute:nova",
+            "device_id": str(uuid.uuid4()),
+            "binding:host_id": host.hostname,
+        }
         self.neutron = cloud.api.create("ports", network_id=network.id, **fields)
         self.port, self.tap = self.neutron.id, f"tap{self.neutron.id[:11]}"
 
@@ -41,8 +48,16 @@ class Instance(Machine):
     def plug(self, host, device="eth0"):
         """Connect a device of the instance to a host's br-int, as os-vif does."""
         mac = self.neutron["mac_address"]
-        host.sh(f"ip link add {self.tap} up mtu {self._mtu} type veth peer name {device} mtu {self._mtu} address {mac} netns {self.name}")
-        ids = {"iface-id": self.port, "attached-mac": f"'\"{mac}\"'", "iface-status": "active", "vm-uuid": self.neutron["device_id"]}
+        host.sh(
+            f"ip link add {self.tap} up mtu {self._mtu} type veth peer name {device} mtu {self._mtu} address {mac} "
+            f"netns {self.name}"
+        )
+        ids = {
+            "iface-id": self.port,
+            "attached-mac": f"'\"{mac}\"'",
+            "iface-status": "active",
+            "vm-uuid": self.neutron["device_id"],
+        }
         settings = " ".join(f"external_ids:{key}={value}" for key, value in ids.items())
         host.vsctl(f"add-port br-int {self.tap} -- set Interface {self.tap} {settings}")
 
@@ -64,7 +79,9 @@ class OpenStack:
         self.api = Api(self.central)
         services.configure(self.central)
         services.start_database(self.central)
-        self.hosts = [site.add(Host(site.directory, site.fabric, number, is_gateway=number < 3)) for number in (1, 2, 3)]
+        self.hosts = [
+            site.add(Host(site.directory, site.fabric, number, is_gateway=number < 3)) for number in (1, 2, 3)
+        ]
         services.start_neutron(self.central, self.api)
         self.public = self.external_network("flat")
         pools = [{"start": "172.24.4.100", "end": "172.24.4.200"}]
@@ -84,14 +101,21 @@ class OpenStack:
 
     def subnet(self, network, cidr, router=None, **fields):
         version, server = (6, services.DNS_SERVER6) if ":" in cidr else (4, services.DNS_SERVER)
-        fields |= {"network_id": network.id, "project_id": network["project_id"], "ip_version": version, "dns_nameservers": [server]}
+        fields |= {
+            "network_id": network.id,
+            "project_id": network["project_id"],
+            "ip_version": version,
+            "dns_nameservers": [server],
+        }
         subnet = self.api.create("subnets", cidr=cidr, **fields)
         if router is not None:
             router.act("add_router_interface", subnet_id=subnet.id)
         return subnet
 
     def router(self, name, project=SHOP):
-        return self.api.create("routers", name=name, project_id=project, external_gateway_info={"network_id": self.public.id})
+        return self.api.create(
+            "routers", name=name, project_id=project, external_gateway_info={"network_id": self.public.id}
+        )
 
     def group(self, name, project=SHOP, **fields):
         return self.api.create("security-groups", name=name, project_id=project, **fields)
@@ -100,12 +124,19 @@ class OpenStack:
         """Add an ingress rule to a security group. `ports` is a number or a pair of numbers."""
         if ports is not None:
             fields["port_range_min"], fields["port_range_max"] = (ports, ports) if isinstance(ports, int) else ports
-        fields |= {"security_group_id": group.id, "project_id": group["project_id"], "direction": "ingress", "protocol": protocol}
+        fields |= {
+            "security_group_id": group.id,
+            "project_id": group["project_id"],
+            "direction": "ingress",
+            "protocol": protocol,
+        }
         return self.api.create("security-group-rules", **fields)
 
     def floating_ip(self, port_id=None, project=SHOP, **fields):
         """Returns the floating IP, whose `address` is an attribute."""
-        made = self.api.create("floatingips", floating_network_id=self.public.id, project_id=project, port_id=port_id, **fields)
+        made = self.api.create(
+            "floatingips", floating_network_id=self.public.id, project_id=project, port_id=port_id, **fields
+        )
         made.address = made["floating_ip_address"]
         return made
 
@@ -116,7 +147,9 @@ class OpenStack:
         return instance
 
     def boot_movable(self, name, network, host, groups):
-        """Boot an instance whose eth0 is a bridge, so that its connections survive the change of its cable in `migrate`."""
+        """Boot an instance whose eth0 is a bridge, so that its connections survive the change of its cable in
+        `migrate`.
+        """
         instance = self.site.add(Instance(self, name, network, host, groups))
         instance.sh("sysctl -qw net.ipv6.conf.default.disable_ipv6=1")
         instance.plug(host, f"to-{host.name}")
@@ -134,7 +167,9 @@ class OpenStack:
         instance.plug(target, f"to-{target.name}")
         target.vsctl(f"wait-until Interface {instance.tap} external_ids:ovn-installed=true")
         self.central.sync()
-        instance.sh(f"printf 'link set to-{source.name} nomaster\\nlink set to-{target.name} master eth0 up\\n' | ip -batch -")
+        instance.sh(
+            f"printf 'link set to-{source.name} nomaster\\nlink set to-{target.name} master eth0 up\\n' | ip -batch -"
+        )
         probes.announce(instance, instance.ip, is_rarp=True)
         # Nova needs some time to learn that the instance runs on the target.
         time.sleep(2)
@@ -144,7 +179,12 @@ class OpenStack:
         self.api.call("DELETE", f"{bindings}/{source.hostname}")
         instance.neutron.set(**{"binding:profile": {}})
         instance.host = target
-        eventually(lambda: self.central.hostname_of(instance.port) == target.hostname and instance.neutron.read()["status"] == "ACTIVE")
+        eventually(
+            lambda: (
+                self.central.hostname_of(instance.port) == target.hostname
+                and instance.neutron.read()["status"] == "ACTIVE"
+            )
+        )
 
     def gateway_of(self, router):
         """The host that has claimed the router's first gateway port; None if there is none."""
@@ -160,7 +200,10 @@ class OpenStack:
         return any(agent["alive"] for agent in self._controllers(f"?host={host.hostname}"))
 
     def await_events(self):
-        """Wait until Neutron has handled the southbound changes so far. While it lags, it takes the hosts for dead and gets slower."""
+        """Wait until Neutron has handled the southbound changes so far.
+
+        While it lags, it takes the hosts for dead and gets slower.
+        """
         now = time.strftime("%Y-%m-%d %H:%M:%S", time.gmtime())
         self.central.sync()
         eventually(lambda: all(agent["heartbeat_timestamp"].replace("T", " ") >= now for agent in self._controllers()))

@@ -1,4 +1,5 @@
-"""Takes the place of Octavia's API: calls the OVN provider's driver, runs its event handlers, and keeps the statuses that they report.
+"""Takes the place of Octavia's API: calls the OVN provider's driver, runs its event handlers, and keeps the statuses
+that they report.
 
 It runs in Neutron's virtual environment, and offers the methods of `Octavia` by XML-RPC on the loopback device.
 """
@@ -29,7 +30,11 @@ class Octavia:
         library = mock.patch("octavia_lib.api.drivers.driver_lib.DriverLibrary").start().return_value
         library.update_loadbalancer_status = self._report
         cloud = openstack.connect(
-            auth_type="none", auth={"endpoint": NEUTRON}, network_endpoint_override=NEUTRON, load_yaml_config=False, load_envvars=False
+            auth_type="none",
+            auth={"endpoint": NEUTRON},
+            network_endpoint_override=NEUTRON,
+            load_yaml_config=False,
+            load_envvars=False,
         )
         clients.get_neutron_client = lambda: cloud.network
         mock.patch.object(agent, "maintenance").start()
@@ -56,18 +61,26 @@ class Octavia:
         """Returns its id, its address and the id of its port."""
         new_id = str(uuid.uuid4())
         vip, _ = self._driver.create_vip_port(new_id, project, {"vip_network_id": network, "vip_subnet_id": subnet}, [])
-        self._create("loadbalancer", self._models.LoadBalancer, new_id, project_id=project, **{"vip_network_id": network, **vip})
+        self._create(
+            "loadbalancer", self._models.LoadBalancer, new_id, project_id=project, **{"vip_network_id": network, **vip}
+        )
         return new_id, vip["vip_address"], vip["vip_port_id"]
 
     def create_pool(self, load_balancer, protocol, port):
         """Add a listener with a pool. Returns the pool's id."""
         common = {"loadbalancer_id": load_balancer, "protocol": protocol}
-        listener, _ = self._create("listener", self._models.Listener, protocol_port=port, default_pool_id=None, **common)
-        pool, self._pools[pool] = self._create("pool", self._models.Pool, listener_id=listener, lb_algorithm="SOURCE_IP_PORT", **common)
+        listener, _ = self._create(
+            "listener", self._models.Listener, protocol_port=port, default_pool_id=None, **common
+        )
+        pool, self._pools[pool] = self._create(
+            "pool", self._models.Pool, listener_id=listener, lb_algorithm="SOURCE_IP_PORT", **common
+        )
         return pool
 
     def create_member(self, pool, subnet, address, port):
-        return self._create("member", self._models.Member, pool_id=pool, subnet_id=subnet, address=address, protocol_port=port)[0]
+        return self._create(
+            "member", self._models.Member, pool_id=pool, subnet_id=subnet, address=address, protocol_port=port
+        )[0]
 
     def create_monitor(self, pool):
         timing = {"delay": 2, "timeout": 2, "max_retries": 1, "max_retries_down": 2}
@@ -75,7 +88,9 @@ class Octavia:
 
     def persist_sessions(self, pool):
         persistence = {"type": "SOURCE_IP", "persistence_timeout": 60}
-        self._driver.pool_update(self._pools[pool], self._models.Pool(pool_id=pool, admin_state_up=True, session_persistence=persistence))
+        self._driver.pool_update(
+            self._pools[pool], self._models.Pool(pool_id=pool, admin_state_up=True, session_persistence=persistence)
+        )
 
     def operating_status(self, member):
         return self._statuses[member].get("operating_status")

@@ -18,13 +18,20 @@ AGENT_DOWN_S = 20
 _MIGRATED = VENV / "sql"
 """MariaDB's files with Neutron's empty tables. They are kept, because the migration takes minutes."""
 _PATH = f"export PYTHONWARNINGS=ignore PATH={VENV}/bin:{DEBIAN}/sbin:{DEBIAN}/bin:$PATH"
-_MARIADB = f"--no-defaults --basedir={DEBIAN} --user=root --datadir=$PWD/sql --innodb-log-file-size=16M --innodb-flush-log-at-trx-commit=0"
+_MARIADB = (
+    f"--no-defaults --basedir={DEBIAN} --user=root --datadir=$PWD/sql --innodb-log-file-size=16M "
+    "--innodb-flush-log-at-trx-commit=0"
+)
 _OVN = {"ovn_nb_connection": NORTHBOUND, "ovn_sb_connection": SOUTHBOUND}
 _SLOW_S = 900
 
 
 def is_installed():
-    return (VENV / "requirements.txt").exists() and (DEBIAN / "sbin/mariadbd").exists() and (DEBIAN / "sbin/haproxy").exists()
+    return (
+        (VENV / "requirements.txt").exists()
+        and (DEBIAN / "sbin/mariadbd").exists()
+        and (DEBIAN / "sbin/haproxy").exists()
+    )
 
 
 def _write(path, sections):
@@ -50,7 +57,11 @@ def configure(central, *, distributes_floating_ips=False):
         "notify_nova_on_port_status_changes": False,
         "notify_nova_on_port_data_changes": False,
     }
-    ovn = {"ovn_metadata_enabled": True, "ovsdb_retry_max_interval": 4, "enable_distributed_floating_ip": distributes_floating_ips}
+    ovn = {
+        "ovn_metadata_enabled": True,
+        "ovsdb_retry_max_interval": 4,
+        "enable_distributed_floating_ip": distributes_floating_ips,
+    }
     sections = {
         "DEFAULT": general,
         "quotas": {"quota_driver": "neutron.db.quota.driver_null.DbQuotaDriverNull"},
@@ -73,7 +84,10 @@ def configure(central, *, distributes_floating_ips=False):
 
 def start_database(central):
     if not _MIGRATED.exists():
-        central.sh(f"{_PATH}; mariadb-install-db {_MARIADB} --auth-root-authentication-method=normal --skip-test-db --skip-name-resolve")
+        central.sh(
+            f"{_PATH}; mariadb-install-db {_MARIADB} --auth-root-authentication-method=normal --skip-test-db "
+            "--skip-name-resolve"
+        )
         _serve_sql(central)
         central.sh(f"{_PATH}; mariadb --no-defaults -S run/sql.sock -e 'create database neutron character set utf8mb4'")
         central.sh(f"{_PATH}; neutron-db-manage --config-file neutron.conf upgrade heads", _SLOW_S)
@@ -84,7 +98,11 @@ def start_database(central):
 
 
 def _serve_sql(central):
-    central.start("sql", f"{_PATH}; exec mariadbd {_MARIADB} --socket={central.directory}/run/sql.sock --skip-networking --debug-no-sync")
+    central.start(
+        "sql",
+        f"{_PATH}; exec mariadbd {_MARIADB} --socket={central.directory}/run/sql.sock --skip-networking "
+        "--debug-no-sync",
+    )
     eventually(lambda: central.succeeds(f"{_PATH}; mariadb --no-defaults -S run/sql.sock -e 'select 1'"))
 
 

@@ -1,7 +1,8 @@
 """Runs a cloud under constant traffic and changes, and causes one fault after the other.
 
-It fails on a forbidden packet, a traceback, a broken connection, an outage beyond its fault's bound, a change without effect, a false alarm
-of `pyovn doctor`, flows that differ from those after a fresh start, and a daemon that keeps growing. Its files stay in build/clouds/soak.
+It fails on a forbidden packet, a traceback, a broken connection, an outage beyond its fault's bound, a change without
+effect, a false alarm of `pyovn doctor`, flows that differ from those after a fresh start, and a daemon that keeps
+growing. Its files stay in build/clouds/soak.
 """
 
 import argparse
@@ -22,7 +23,9 @@ from tests.clouds.soak.traffic import Traffic
 from tests.waiting import eventually
 
 AFTERMATH_S, CALM_S = 12, 8
-"""The times for which a repaired fault may still cause an outage, as when a gateway returns, and for which there is no fault at all."""
+"""The times for which a repaired fault may still cause an outage, as when a gateway returns, and for which there is no
+fault at all.
+"""
 
 
 class Soak:
@@ -65,9 +68,15 @@ class Soak:
             change = thread.submit(self._cloud.time_a_change)
             time.sleep(fault.held_s)
         time.sleep(AFTERMATH_S)
-        figures = [*self._outages(fault.name, began, fault.open_bound_s, fault.new_bound_s), change.result() or float("inf")]
+        figures = [
+            *self._outages(fault.name, began, fault.open_bound_s, fault.new_bound_s),
+            change.result() or float("inf"),
+        ]
         self._worst[fault.name] = list(map(max, figures, self._worst.get(fault.name, figures)))
-        print(f"{fault.name}: outages of {figures[0]:.1f} and {figures[1]:.1f} s; a change took {figures[2]:.1f} s", flush=True)
+        print(
+            f"{fault.name}: outages of {figures[0]:.1f} and {figures[1]:.1f} s; a change took {figures[2]:.1f} s",
+            flush=True,
+        )
 
     def rest(self):
         """Check that the healthy cloud loses no traffic, and that a node's doctor finds nothing."""
@@ -84,7 +93,9 @@ class Soak:
         for pulses, bound_s in zip((self._traffic.open, self._traffic.new), bounds):
             self._await_answers(name, pulses)
             seconds, victim = max((pulse.longest_silence_s(began), pulse.name) for pulse in pulses)
-            self._complain([f"{name}: {victim} was out for {seconds:.1f} s, which is more than {bound_s} s"] * (seconds > bound_s))
+            self._complain(
+                [f"{name}: {victim} was out for {seconds:.1f} s, which is more than {bound_s} s"] * (seconds > bound_s)
+            )
             longest.append(seconds)
         return longest
 
@@ -107,14 +118,17 @@ class Soak:
         with self._churn.paused():
             for host in self._cloud.hosts:
                 self._complain(checks.differences_from_a_fresh_start(self._cloud.cluster, host))
-        self._complain(f"a forbidden packet has arrived: {packet}" for packet in sorted(self._traffic.intruders.arrived))
+        self._complain(
+            f"a forbidden packet has arrived: {packet}" for packet in sorted(self._traffic.intruders.arrived)
+        )
         self._complain(f"a change has failed: {failure}" for failure in self._churn.failures)
         self._complain(line for node in self._cloud.nodes for line in checks.crashes(node))
         self._has_finished = True
 
     def report(self, faults):
         print(
-            "\n| Fault | Open connections (s) | New connections and DHCP (s) | A change reaches all hosts (s) |\n| --- | --- | --- | --- |"
+            "\n| Fault | Open connections (s) | New connections and DHCP (s) | A change reaches all hosts (s) |\n"
+            "| --- | --- | --- | --- |"
         )
         for name in (fault.name for fault in faults if fault.name in self._worst):
             print(f"| {name} | " + " | ".join(f"{seconds:.1f}" for seconds in self._worst[name]) + " |")
@@ -125,7 +139,11 @@ class Soak:
         for (daemon, unit), medians in self._growth.quarters().items():
             print(f"  {daemon}: {medians} {unit}")
         print(f"\n{len(self.complaints)} things were wrong" + "".join(f"\n  {line}" for line in self.complaints))
-        print("The run has reached its end" if self._has_finished else "The run was cut short, so its last checks are missing")
+        print(
+            "The run has reached its end"
+            if self._has_finished
+            else "The run was cut short, so its last checks are missing"
+        )
 
 
 def schedule(random, faults, seconds):
@@ -138,7 +156,10 @@ def schedule(random, faults, seconds):
 
 def chosen_faults(options):
     faults = list(FAULTS)
-    for fault_with, directory, option in ((upgrade_from, options.previous, "--previous"), (swap_with, options.reference, "--reference")):
+    for fault_with, directory, option in (
+        (upgrade_from, options.previous, "--previous"),
+        (swap_with, options.reference, "--reference"),
+    ):
         fault = fault_with(directory and directory.absolute())
         if options.upstream or not is_chosen(fault, options):
             continue
@@ -157,8 +178,15 @@ def main():
     parser = argparse.ArgumentParser(prog="python -m tests.clouds.soak", description=__doc__)
     parser.add_argument("--minutes", type=float, default=60)
     parser.add_argument("--seed", type=int, default=1)
-    parser.add_argument("--upstream", type=Path, metavar="DIRECTORY", help="run the daemons of upstream's installation instead of ours")
-    parser.add_argument("--previous", type=Path, metavar="DIRECTORY", help="an installation of the release from which a host is upgraded")
+    parser.add_argument(
+        "--upstream", type=Path, metavar="DIRECTORY", help="run the daemons of upstream's installation instead of ours"
+    )
+    parser.add_argument(
+        "--previous",
+        type=Path,
+        metavar="DIRECTORY",
+        help="an installation of the release from which a host is upgraded",
+    )
     parser.add_argument(
         "--reference",
         type=Path,
@@ -166,13 +194,17 @@ def main():
         metavar="DIRECTORY",
         help="upstream's installation, to which a host is swapped (default: PYOVN_REFERENCE)",
     )
-    parser.add_argument("--only", action="append", metavar="TEXT", help="cause only the faults with one of these texts in their name")
+    parser.add_argument(
+        "--only", action="append", metavar="TEXT", help="cause only the faults with one of these texts in their name"
+    )
     parser.add_argument("--times", type=int, default=1, help="cause each fault at least this often")
     options = parser.parse_args()
     if not (faults := chosen_faults(options)):
         parser.error("there is no such fault to cause")
     with contextlib.ExitStack() as stack:
-        cloud = Cloud(stack.enter_context(isolated_site("soak-upstream" if options.upstream else "soak")), options.upstream)
+        cloud = Cloud(
+            stack.enter_context(isolated_site("soak-upstream" if options.upstream else "soak")), options.upstream
+        )
         traffic = stack.enter_context(Traffic(cloud))
         soak = Soak(cloud, traffic, stack.enter_context(contextlib.closing(Churn(cloud, Random(options.seed)))))
         stack.callback(soak.report, faults)

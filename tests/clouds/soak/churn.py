@@ -41,7 +41,9 @@ class Churn:
             yield
 
     def _run(self):
-        for number, step in zip(count(10), cycle((self._replace_tenant, self._replace_guest, self._open_and_close_a_port))):
+        for number, step in zip(
+            count(10), cycle((self._replace_tenant, self._replace_guest, self._open_and_close_a_port))
+        ):
             if self._is_stopped.wait(PAUSE_S):
                 return
             with self._is_working:

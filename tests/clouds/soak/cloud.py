@@ -1,6 +1,7 @@
 """The soak's cloud: two hosts with guests, two gateways with BFD, and tenants whose subnets are all equal.
 
-The daemons of `steady_host` and `steady_gateway`, and the first ovn-northd, suffer no fault, so that their growth can be measured.
+The daemons of `steady_host` and `steady_gateway`, and the first ovn-northd, suffer no fault, so that their growth can
+be measured.
 """
 
 import shutil
@@ -55,14 +56,19 @@ class Guest(Machine):
         self.host = host
         self.port = place.name
         router = place._replace(number=1)
-        host.sh(f"ip link add {self.name} up mtu 1400 type veth peer name eth0 mtu 1400 address {place.mac} netns {self.name}")
+        host.sh(
+            f"ip link add {self.name} up mtu 1400 type veth peer name eth0 mtu 1400 address {place.mac} "
+            f"netns {self.name}"
+        )
         self.sh(f"""
             ip link set eth0 up; ip address add {place.ip}/24 dev eth0; ip address add {place.ip6}/64 dev eth0 nodad
             ip route add default via {router.ip}; ip route add default via {router.ip6}
         """)
         if host.upstream:
             self.complete_checksums("eth0")
-        self._vsctl(f"--may-exist add-port br-int {self.name} -- set Interface {self.name} external_ids:iface-id={self.name}")
+        self._vsctl(
+            f"--may-exist add-port br-int {self.name} -- set Interface {self.name} external_ids:iface-id={self.name}"
+        )
 
     def _vsctl(self, words):
         eventually(lambda: self.host.succeeds(f"ovs-vsctl --timeout=10 --no-wait {words}"))
@@ -96,7 +102,10 @@ class Cloud:
 
     def _create_dhcp(self, subnet):
         router = Place(0, subnet, 1)
-        options = f"options:server_id={router.ip} options:server_mac='\"{router.mac}\"' options:lease_time=600 options:router={router.ip}"
+        options = (
+            f"options:server_id={router.ip} options:server_mac='\"{router.mac}\"' options:lease_time=600 "
+            f"options:router={router.ip}"
+        )
         return self.cluster.client.sh(f"ovn-nbctl create DHCP_Options cidr=10.0.{subnet}.0/24 {options}")
 
     def _add_lasting_tenants(self):
@@ -123,8 +132,8 @@ class Cloud:
     def time_a_change(self):
         """The seconds until all hosts have applied a change to their flows, or None if that takes too long.
 
-        A bare `sync` would not do: a host whose flows stay the same acknowledges it even while its switch is stopped. So this replaces
-        a route of a router that all hosts have.
+        A bare `sync` would not do: a host whose flows stay the same acknowledges it even while its switch is stopped.
+        So this replaces a route of a router that all hosts have.
         """
         old_prefix = f"198.51.100.{self._timed_changes % 256}/32"
         self._timed_changes += 1
@@ -133,17 +142,28 @@ class Cloud:
         return self.cluster.sync(commands=commands)
 
     def tenant_commands(self, tenant, public):
-        """The commands for a router with SNAT at the address ending in `public`, two switches and a port group with ACLs."""
+        """The commands for a router with SNAT at the address ending in `public`, two switches and a port group with
+        ACLs.
+        """
         name = f"t{tenant}"
         address = f"172.24.4.{public}"
         address6 = f"2001:db8:4::{public}"
         gateways = (self.gateway, self.steady_gateway) if tenant % 2 else (self.steady_gateway, self.gateway)
         commands = [
-            f"lr-add {name} -- set Logical_Router {name} options:mac_binding_age_threshold=300 options:dynamic_neigh_routers=true",
+            (
+                f"lr-add {name} -- set Logical_Router {name} options:mac_binding_age_threshold=300 "
+                "options:dynamic_neigh_routers=true"
+            ),
             f"set Logical_Router {name} options:always_learn_from_arp_request=false",
             f"lrp-add {name} {name}-public {Place(tenant, 0, 1).mac} {address}/24 {address6}/64",
-            f"lsp-add-router-port public public-{name} {name}-public -- set Logical_Switch_Port public-{name} options:nat-addresses=router",
-            *(f"lrp-set-gateway-chassis {name}-public {each.chassis} {priority}" for each, priority in zip(gateways, (20, 10))),
+            (
+                f"lsp-add-router-port public public-{name} {name}-public "
+                f"-- set Logical_Switch_Port public-{name} options:nat-addresses=router"
+            ),
+            *(
+                f"lrp-set-gateway-chassis {name}-public {each.chassis} {priority}"
+                for each, priority in zip(gateways, (20, 10))
+            ),
             f"lr-nat-add {name} snat {address} 10.0.0.0/16 -- lr-nat-add {name} snat {address6} fd00::/16",
             f"lr-route-add {name} 0.0.0.0/0 {UPLINK} -- lr-route-add {name} ::/0 {UPLINK6} -- pg-add {name}",
         ]
@@ -160,7 +180,10 @@ class Cloud:
 
     def boot(self, place, host):
         addresses = f"'\"{place.mac} {place.ip} {place.ip6}\"'"
-        columns = f"name={place.name} addresses={addresses} port_security={addresses} dhcpv4_options={self._dhcp[place.subnet]}"
+        columns = (
+            f"name={place.name} addresses={addresses} port_security={addresses} "
+            f"dhcpv4_options={self._dhcp[place.subnet]}"
+        )
         self.cluster.commit(
             f"--id=@port create Logical_Switch_Port {columns} options:requested-chassis={host.chassis}",
             f"add Logical_Switch t{place.tenant}s{place.subnet} ports @port",

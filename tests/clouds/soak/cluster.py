@@ -1,4 +1,7 @@
-"""Three central nodes with a cluster of upstream's ovsdb-server, and an ovn-northd on the first two. Hosts connect by TLS, with RBAC."""
+"""Three central nodes with a cluster of upstream's ovsdb-server, and an ovn-northd on the first two.
+
+Hosts connect by TLS, with RBAC.
+"""
 
 import os
 import time
@@ -13,7 +16,9 @@ NORTHBOUND, SOUTHBOUND = (",".join(f"tcp:{address}:{port}" for address in ADDRES
 TLS_PORT = 6652
 SOUTHBOUND_OF_HOSTS = ",".join(f"ssl:{address}:{TLS_PORT}" for address in ADDRESSES)
 SERVER = f"{os.environ['PYOVN_REFERENCE']}/sbin/ovsdb-server" if "PYOVN_REFERENCE" in os.environ else OVSDB_SERVER
-"""A comparison with upstream needs the same server. With Debian's, a member that was cut off forces another election when it returns."""
+"""A comparison with upstream needs the same server. With Debian's, a member that was cut off forces another election
+when it returns.
+"""
 _DATABASES = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
 
 
@@ -26,18 +31,28 @@ class Member(Node):
         site.fabric.connect(self, "mgmt", f"{self.address}/24")
 
     def start_databases(self, joins=ADDRESSES[0]):
-        """Start the servers that do not run. A new member joins the cluster at `joins`, unless that is its own address."""
+        """Start the servers that do not run.
+
+        A new member joins the cluster at `joins`, unless that is its own address.
+        """
         options = [] if self.upstream else [f"--cluster-server={SERVER}"]
         for name in _DATABASES:
             options += [f"--db-{name}-cluster-local-addr={self.address}", f"--db-{name}-create-insecure-remote=yes"]
-            options += [f"--db-{name}-election-timer=3000"] + [f"--db-{name}-cluster-remote-addr={joins}"] * (joins != self.address)
+            options += [f"--db-{name}-election-timer=3000"] + [f"--db-{name}-cluster-remote-addr={joins}"] * (
+                joins != self.address
+            )
         self.sh(f"ovn-ctl start_ovsdb {' '.join(options)}")
 
     def start_northd(self):
-        self.sh(f"ovn-ctl start_northd --ovn-manage-ovsdb=no --ovn-northd-nb-db={NORTHBOUND} --ovn-northd-sb-db={SOUTHBOUND}")
+        self.sh(
+            f"ovn-ctl start_northd --ovn-manage-ovsdb=no --ovn-northd-nb-db={NORTHBOUND} "
+            f"--ovn-northd-sb-db={SOUTHBOUND}"
+        )
 
     def leads(self, database):
-        status = self.run(f"ovs-appctl --timeout=2 -t $OVN_RUNDIR/ovn{database}_db.ctl cluster/status {_DATABASES[database]}")
+        status = self.run(
+            f"ovs-appctl --timeout=2 -t $OVN_RUNDIR/ovn{database}_db.ctl cluster/status {_DATABASES[database]}"
+        )
         return "Role: leader" in status.stdout
 
 
@@ -56,12 +71,17 @@ class Cluster:
         self._pki = self.client.directory / "pki"
         self.client.sh(f"ovs-pki --dir={self._pki} --log=log/pki.out init")
         files = self._sign("central", "controller", trusted="switch")
-        self.client.sh(f"ovn-sbctl --timeout={PATIENCE_S} set-ssl {files} -- set-connection role=ovn-controller pssl:{TLS_PORT}")
+        self.client.sh(
+            f"ovn-sbctl --timeout={PATIENCE_S} set-ssl {files} -- set-connection role=ovn-controller pssl:{TLS_PORT}"
+        )
 
     def _sign(self, name, authority, *, trusted):
         """Make a key and a certificate. Returns their files and that of the other CA, as `set-ssl` takes them."""
         self.client.sh(f"ovs-pki --dir={self._pki} --log=log/pki.out --unique req+sign {name} {authority}")
-        return f"{self.client.directory}/{name}-privkey.pem {self.client.directory}/{name}-cert.pem {self._pki}/{trusted}ca/cacert.pem"
+        return (
+            f"{self.client.directory}/{name}-privkey.pem {self.client.directory}/{name}-cert.pem "
+            f"{self._pki}/{trusted}ca/cacert.pem"
+        )
 
     def certify_host(self, chassis):
         return self._sign(chassis, "switch", trusted="controller")
@@ -87,7 +107,9 @@ class Cluster:
                 return
 
     def sync(self, seconds=PATIENCE_S, commands="sync"):
-        """The seconds until all hosts have applied the commands, which may run twice, or None if that takes too long."""
+        """The seconds until all hosts have applied the commands, which may run twice, or None if that takes
+        too long.
+        """
         began = time.monotonic()
         while (left := int(began + seconds - time.monotonic())) > 0:
             if not self.client.run(f"ovn-nbctl --timeout={left} --wait=hv -- {commands}", left + 10).returncode:

@@ -1,4 +1,7 @@
-"""The soak's faults. Each is a context manager that takes the cloud, causes the fault, and repairs it after the block."""
+"""The soak's faults.
+
+Each is a context manager that takes the cloud, causes the fault, and repairs it after the block.
+"""
 
 import os
 import signal
@@ -25,7 +28,9 @@ class Fault(NamedTuple):
     open_bound_s: float = UNNOTICED_S
     new_bound_s: float = UNNOTICED_S
     prepare: Callable | None = None
-    """A function that changes the cloud beforehand. It may cause an outage of `OUT_S`, after which all traffic must flow again."""
+    """A function that changes the cloud beforehand. It may cause an outage of `OUT_S`, after which all traffic must
+    flow again.
+    """
 
 
 def _kill(node, daemon):
@@ -115,19 +120,46 @@ FAULTS = (
     Fault("Host's `ovsdb-server` killed", lambda cloud: _killed_on_host(cloud.host, "ovsdb-server"), RESTART_S),
     Fault("Host's `ovsdb-server` stopped", lambda cloud: _stopped(cloud.host, "ovsdb-server"), HELD_S),
     Fault(
-        "Host's `ovn-controller` killed", lambda cloud: _killed_on_host(cloud.host, "ovn-controller"), RESTART_S, RESTARTED_S, RESTARTED_S
+        "Host's `ovn-controller` killed",
+        lambda cloud: _killed_on_host(cloud.host, "ovn-controller"),
+        RESTART_S,
+        RESTARTED_S,
+        RESTARTED_S,
     ),
-    Fault("Host's `ovn-controller` stopped", lambda cloud: _stopped(cloud.host, "ovn-controller"), HELD_S, OUT_S, OUT_S),
-    Fault("Host's switch killed", lambda cloud: _killed_on_host(cloud.host, "ovs-vswitchd"), RESTART_S, FAILOVER_S, FAILOVER_S),
+    Fault(
+        "Host's `ovn-controller` stopped", lambda cloud: _stopped(cloud.host, "ovn-controller"), HELD_S, OUT_S, OUT_S
+    ),
+    Fault(
+        "Host's switch killed",
+        lambda cloud: _killed_on_host(cloud.host, "ovs-vswitchd"),
+        RESTART_S,
+        FAILOVER_S,
+        FAILOVER_S,
+    ),
     Fault("Host's switch stopped", lambda cloud: _stopped(cloud.host, "ovs-vswitchd"), HELD_S, OUT_S, OUT_S),
     Fault("Host's daemons restarted", lambda cloud: _upgraded(cloud.host), 0, RESTARTED_S, RESTARTED_S),
     Fault("Gateway cut off", lambda cloud: _cut(cloud, cloud.gateway), HELD_S, FAILOVER_S, FAILOVER_S),
     Fault("Gateway's uplink cut", lambda cloud: _cut(cloud, cloud.gateway, "public"), HELD_S, OUT_S, OUT_S),
     Fault(
-        "Gateway's `ovn-controller` killed", lambda cloud: _killed_on_host(cloud.gateway, "ovn-controller"), RESTART_S, *2 * [RESTARTED_S]
+        "Gateway's `ovn-controller` killed",
+        lambda cloud: _killed_on_host(cloud.gateway, "ovn-controller"),
+        RESTART_S,
+        *2 * [RESTARTED_S],
     ),
-    Fault("Gateway's switch killed", lambda cloud: _killed_on_host(cloud.gateway, "ovs-vswitchd"), RESTART_S, FAILOVER_S, FAILOVER_S),
-    Fault("Gateway's switch stopped", lambda cloud: _stopped(cloud.gateway, "ovs-vswitchd"), HELD_S, FAILOVER_S, FAILOVER_S),
+    Fault(
+        "Gateway's switch killed",
+        lambda cloud: _killed_on_host(cloud.gateway, "ovs-vswitchd"),
+        RESTART_S,
+        FAILOVER_S,
+        FAILOVER_S,
+    ),
+    Fault(
+        "Gateway's switch stopped",
+        lambda cloud: _stopped(cloud.gateway, "ovs-vswitchd"),
+        HELD_S,
+        FAILOVER_S,
+        FAILOVER_S,
+    ),
     Fault("Gateway's daemons restarted", lambda cloud: _upgraded(cloud.gateway), 0, RESTARTED_S, RESTARTED_S),
     Fault("Logs rotated", _logs_rotated, 0),
 )
@@ -150,7 +182,10 @@ def upgrade_from(previous):
 
 
 def swap_with(upstream):
-    """The fault that swaps a host to the daemons in the directory `upstream`, and back. Both directions stop its datapath."""
+    """The fault that swaps a host to the daemons in the directory `upstream`, and back.
+
+    Both directions stop its datapath.
+    """
 
     @contextmanager
     def swapped_back(cloud):

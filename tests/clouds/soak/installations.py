@@ -1,4 +1,7 @@
-"""Replaces the daemons of a running host by those of another installation. The host keeps its database, its guests and its chassis."""
+"""Replaces the daemons of a running host by those of another installation.
+
+The host keeps its database, its guests and its chassis.
+"""
 
 import os
 import sys
@@ -12,7 +15,10 @@ _BRIDGES = ("br-int", "br-ex")
 
 @contextmanager
 def _replaced(host, installation):
-    """Remove the host's datapath, and start other daemons after the block. Only the host's ovsdb-server runs in the block."""
+    """Remove the host's datapath, and start other daemons after the block.
+
+    Only the host's ovsdb-server runs in the block.
+    """
     _end(host, "ovn-controller", "ovn-appctl exit --restart")
     _end(host, "ovs-vswitchd", "ovs-appctl exit --cleanup")
     yield
@@ -35,7 +41,9 @@ def assert_runs(host, installation):
     prefix = Path(installation or sys.prefix).resolve()
     for daemon in ("ovsdb-server", "ovs-vswitchd", "ovn-controller"):
         mapped = Path(f"/proc/{host.pid_of(daemon)}/maps").read_text()
-        assert any(f"{prefix}/{folder}/" in mapped for folder in ("lib", "bin", "sbin")), f"{daemon} of {host} is not from {prefix}"
+        assert any(f"{prefix}/{folder}/" in mapped for folder in ("lib", "bin", "sbin")), (
+            f"{daemon} of {host} is not from {prefix}"
+        )
 
 
 def replace_release(host, installation):
@@ -45,7 +53,10 @@ def replace_release(host, installation):
 
 
 def change_to_upstream(host, fabric, installation):
-    """Upstream's switch gets its userspace datapath, because the kernel may lack the module. Its tunnels leave through a bridge."""
+    """Upstream's switch gets its userspace datapath, because the kernel may lack the module.
+
+    Its tunnels leave through a bridge.
+    """
     with _replaced(host, installation):
         host.upstream = installation
         _set_offloads(host, fabric, "off")
@@ -62,8 +73,14 @@ def leave_upstream(host, fabric):
         host.upstream = None
         _set_offloads(host, fabric, "on")
         settings = (f"set Bridge {bridge} 'datapath_type=\"\"'" for bridge in _BRIDGES)
-        host.vsctl(f"--no-wait del-br br-tunnel -- {' -- '.join(settings)} -- remove Open_vSwitch . external_ids ovn-bridge-datapath-type")
-        host.sh(f"ip address add {host.tunnel_address}/24 dev tunnel; sysctl -qw {_tunnel_settings(arp_ignore=0, rp_filter=0)}")
+        host.vsctl(
+            f"--no-wait del-br br-tunnel -- {' -- '.join(settings)} -- remove Open_vSwitch . "
+            "external_ids ovn-bridge-datapath-type"
+        )
+        host.sh(
+            f"ip address add {host.tunnel_address}/24 dev tunnel; "
+            f"sysctl -qw {_tunnel_settings(arp_ignore=0, rp_filter=0)}"
+        )
     # The other hosts may have learned the MAC address of the bridge for the tunnel address, so announce the new one.
     host.sh("sysctl -qw net.ipv4.conf.tunnel.arp_notify=1; ip link set tunnel down; ip link set tunnel up")
 
@@ -73,6 +90,11 @@ def _tunnel_settings(**values):
 
 
 def _set_offloads(host, fabric, state):
-    """The userspace datapath needs complete checksums from the host's cables and guests. A guest may be deleted meanwhile."""
+    """The userspace datapath needs complete checksums from the host's cables and guests.
+
+    A guest may be deleted meanwhile.
+    """
     fabric.sh("; ".join(f"ethtool -K {host.name}-{segment} tx {state}" for segment in ("tunnel", "public")))
-    host.sh(f"cd /sys/class/net; for guest in t[0-9]*; do ip netns exec $guest ethtool -K eth0 tx {state} || true; done")
+    host.sh(
+        f"cd /sys/class/net; for guest in t[0-9]*; do ip netns exec $guest ethtool -K eth0 tx {state} || true; done"
+    )

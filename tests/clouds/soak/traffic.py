@@ -13,18 +13,25 @@ from tests.clouds.soak.cloud import ALLOWED_PORT, CENTRAL_IP, DISTRIBUTED_IP, FO
 
 _INTERVAL_S = 0.2
 _PATHS = (
-    ("t1s1n11", "10.0.2.11"), ("t1s1n12", "10.0.2.12"), ("t1s1n11", "10.0.1.12"), ("t2s1n11", "fd00:2::12"), ("t3s1n11", "10.0.2.12"),
-    ("t3s2n12", WORLD), ("t2s1n11", WORLD), ("t1s2n11", WORLD6), ("outside", DISTRIBUTED_IP), ("outside", CENTRAL_IP),
+    ("t1s1n11", "10.0.2.11"), ("t1s1n12", "10.0.2.12"), ("t1s1n11", "10.0.1.12"), ("t2s1n11", "fd00:2::12"),
+    ("t3s1n11", "10.0.2.12"), ("t3s2n12", WORLD), ("t2s1n11", WORLD), ("t1s2n11", WORLD6), ("outside", DISTRIBUTED_IP),
+    ("outside", CENTRAL_IP),
 )  # fmt: skip
 """Within each host, between the hosts, through each gateway, and to floating IPs."""
 _BALANCED = {("t1s1n11", PRIVATE_VIP): ("tcp/22",), ("outside", PUBLIC_VIP): ()}
-"""The paths to VIPs, with their lasting traffic. A gateway that takes over may choose another backend, which resets the connection."""
+"""The paths to VIPs, with their lasting traffic. A gateway that takes over may choose another backend, which resets the
+connection.
+"""
 _FORBIDDEN = (
-    ("t1s1n11", "", "10.0.2.11", FORBIDDEN_PORT), ("t1s1n11", "", "10.0.2.12", FORBIDDEN_PORT),
-    ("t2s2n12", "", "fd00:1::11", FORBIDDEN_PORT), ("outside", "", DISTRIBUTED_IP, FORBIDDEN_PORT),
-    ("outside", "", CENTRAL_IP, FORBIDDEN_PORT), ("t1s1n12", "10.0.1.99", "10.0.1.11", ALLOWED_PORT),
-    ("t1s1n11", "10.0.1.99", "10.0.2.12", ALLOWED_PORT), ("t2s1n11", "", "10.0.2.11", ALLOWED_PORT),
-)  # fmt: skip
+    ("t1s1n11", "", "10.0.2.11", FORBIDDEN_PORT),
+    ("t1s1n11", "", "10.0.2.12", FORBIDDEN_PORT),
+    ("t2s2n12", "", "fd00:1::11", FORBIDDEN_PORT),
+    ("outside", "", DISTRIBUTED_IP, FORBIDDEN_PORT),
+    ("outside", "", CENTRAL_IP, FORBIDDEN_PORT),
+    ("t1s1n12", "10.0.1.99", "10.0.1.11", ALLOWED_PORT),
+    ("t1s1n11", "10.0.1.99", "10.0.2.12", ALLOWED_PORT),
+    ("t2s1n11", "", "10.0.2.11", ALLOWED_PORT),
+)
 """A sender, a forged source address, a destination and its port. Only another tenant has the last destination."""
 
 
@@ -40,9 +47,13 @@ class Traffic(contextlib.ExitStack):
             for traffic in _BALANCED.get((name, address), ("tcp/22", "udp/5000")):
                 self.open.append(self._keep(probes.Stream(machines[name], address, traffic, _INTERVAL_S)))
             connect = partial(probes.probe, machines[name], address, "tcp/22", answer_s=0.5)
-            self.new.append(self._keep(probes.Pulse(f"new connections from {name} to {address}", connect, 2 * _INTERVAL_S)))
+            self.new.append(
+                self._keep(probes.Pulse(f"new connections from {name} to {address}", connect, 2 * _INTERVAL_S))
+            )
         for name in ("t1s1n11", "t1s1n12"):
-            self.new.append(self._keep(probes.Pulse(f"DHCP of {name}", partial(_gets_offer, machines[name]), 2 * _INTERVAL_S)))
+            self.new.append(
+                self._keep(probes.Pulse(f"DHCP of {name}", partial(_gets_offer, machines[name]), 2 * _INTERVAL_S))
+            )
         self.intruders = self._keep(Intruders(machines))
 
     def _keep(self, pulse):

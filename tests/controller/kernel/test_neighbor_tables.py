@@ -28,7 +28,21 @@ def kernel():
         run("ip", "link", "set", "lo", "up")
         run("ip", "link", "add", "br-10", "type", "bridge")
         run("ip", "link", "add", "lo-10", "type", "veth", "peer", "name", "lo-10p")
-        run("ip", "link", "add", "vxlan-10", "type", "vxlan", "id", "10", "dstport", "60010", "local", "127.0.0.1", "nolearning")
+        run(
+            "ip",
+            "link",
+            "add",
+            "vxlan-10",
+            "type",
+            "vxlan",
+            "id",
+            "10",
+            "dstport",
+            "60010",
+            "local",
+            "127.0.0.1",
+            "nolearning",
+        )
         for device in ("lo-10", "vxlan-10"):
             run("ip", "link", "set", device, "master", "br-10")
         for device in ("br-10", "lo-10", "lo-10p", "vxlan-10"):
@@ -39,13 +53,17 @@ def kernel():
         subprocess.run(["ip", "netns", "del", NAME], check=True)
 
 
-VXLAN, BRIDGE4, BRIDGE6 = (Table(*place, ()) for place in ((Family.FDB, "vxlan-10"), (Family.IPV4, "br-10"), (Family.IPV6, "br-10")))
+VXLAN, BRIDGE4, BRIDGE6 = (
+    Table(*place, ()) for place in ((Family.FDB, "vxlan-10"), (Family.IPV4, "br-10"), (Family.IPV6, "br-10"))
+)
 
 
 def heard(tables, *wanted):
     """Update the tables, and return the new neighbors and the keys of the removed ones."""
     found = tables.follow(wanted) or {}
-    return {neighbor for neighbor in found.values() if neighbor}, {name for name, neighbor in found.items() if neighbor is None}
+    return {neighbor for neighbor in found.values() if neighbor}, {
+        name for name, neighbor in found.items() if neighbor is None
+    }
 
 
 def test_neighbor_entries_added_by_a_routing_daemon_are_reported_once(kernel):
@@ -61,7 +79,9 @@ def test_neighbor_entries_added_by_a_routing_daemon_are_reported_once(kernel):
     run("ip", "neigh", "add", "dev", "br-10", "10.0.0.3", "lladdr", REMOTE, "nud", "permanent")
     flood, other = (Neighbor(Family.FDB, "vxlan-10", FLOOD, f"192.0.2.{n}", port) for n, port in ((10, 0), (11, 4790)))
     fdb = Neighbor(Family.FDB, "vxlan-10", REMOTE, "192.0.2.10")
-    ips = {Neighbor(family, "br-10", REMOTE, ip) for family, ip in ((Family.IPV4, "10.0.0.2"), (Family.IPV6, "fd00::2"))}
+    ips = {
+        Neighbor(family, "br-10", REMOTE, ip) for family, ip in ((Family.IPV4, "10.0.0.2"), (Family.IPV6, "fd00::2"))
+    }
     assert heard(tables, *wanted) == ({flood, other, fdb, *ips}, set())
     assert tables.follow(wanted) is None
     run("bridge", "fdb", "del", REMOTE, "dev", "vxlan-10", "dst", "192.0.2.10")
@@ -72,9 +92,21 @@ def test_neighbor_entries_added_by_a_routing_daemon_are_reported_once(kernel):
 
 def advertised():
     """The static entries of the devices, without those that the kernel adds for multicast."""
-    fdb = [line for line in run("bridge", "fdb", "show", "dev", "lo-10").splitlines() if "vlan" not in line and "static" in line]
-    ips = [line for line in run("ip", "-4", "neigh", "show", "dev", "br-10", "nud", "noarp").splitlines() if "lladdr 02:" in line]
-    ips += [line for line in run("ip", "-6", "neigh", "show", "dev", "br-10", "nud", "noarp").splitlines() if "lladdr 02:" in line]
+    fdb = [
+        line
+        for line in run("bridge", "fdb", "show", "dev", "lo-10").splitlines()
+        if "vlan" not in line and "static" in line
+    ]
+    ips = [
+        line
+        for line in run("ip", "-4", "neigh", "show", "dev", "br-10", "nud", "noarp").splitlines()
+        if "lladdr 02:" in line
+    ]
+    ips += [
+        line
+        for line in run("ip", "-6", "neigh", "show", "dev", "br-10", "nud", "noarp").splitlines()
+        if "lladdr 02:" in line
+    ]
     return [line.strip() for line in (*fdb, *ips)]
 
 

@@ -24,7 +24,10 @@ def ip(*words, check=True):
 
 
 def shown(table=1337):
-    """The lines of `ip route show` for a table. Errors are ignored, because a table that never had a route does not exist."""
+    """The lines of `ip route show` for a table.
+
+    Errors are ignored, because a table that never had a route does not exist.
+    """
     lines = (ip(f"-{version}", "route", "show", "table", str(table), check=False).splitlines() for version in "46")
     return [line.strip() for each in lines for line in each]
 
@@ -68,13 +71,28 @@ def test_ovn_routes_are_installed_in_the_kernel_and_routes_of_other_protocols_ar
     ours = ["blackhole 10.0.0.0/24 proto 84 metric 1000", "10.1.0.1 via 192.0.2.9 dev eth0 proto 84 metric 100"]
     assert shown() == [*ours, THEIRS, "blackhole fd00::/64 dev lo proto 84 metric 1000 pref medium"]
     ip("route", "add", "10.9.0.0/24", "via", "192.0.2.5", "proto", "bgp", "table", "1337")
-    ip("route", "add", "10.9.1.1", "proto", "zebra", "table", "1337", "nexthop", "via", "192.0.2.5", "nexthop", "via", "192.0.2.6")
+    ip(
+        "route",
+        "add",
+        "10.9.1.1",
+        "proto",
+        "zebra",
+        "table",
+        "1337",
+        "nexthop",
+        "via",
+        "192.0.2.5",
+        "nexthop",
+        "via",
+        "192.0.2.6",
+    )
     ip("route", "add", "10.9.2.0/24", "via", "inet6", "fe80::1", "dev", "eth0", "proto", "bgp", "table", "1337")
     foreign = (
-        KernelRoute("10.9.0.0/24", "192.0.2.5", "eth0"), KernelRoute("10.9.1.1", "192.0.2.5", "eth0"),
+        KernelRoute("10.9.0.0/24", "192.0.2.5", "eth0"),
+        KernelRoute("10.9.1.1", "192.0.2.5", "eth0"),
         KernelRoute("10.9.1.1", "192.0.2.6", "eth0"),
         KernelRoute("10.9.2.0/24", "fe80::1", "eth0"),
-    )  # fmt: skip
+    )
     assert reader.foreign(Table(1337, "", routes)) == list(foreign)
     assert not tables.follow([Table(1337, "", routes)])
     # A route that another program deletes is restored.
@@ -106,7 +124,9 @@ def random_command(random):
     prefix, hop = random.choice((("10.9.0.0/24", "192.0.2."), ("10.9.1.0/24", "198.51.100."), ("fd09::/64", "fd00::")))
     hops = random.choice((f"via {hop}5", f"via {hop}6", f"nexthop via {hop}5 nexthop via {hop}7", "nhid 1"))
     route = f"{prefix} table 1337 proto {random.choice(('bgp', 'bgp', 'static'))} metric {random.choice((20, 20, 30))}"
-    changes = [f"route {verb} {route} {hops}" for verb in ("add", "append", "replace", "replace", "del")] + [f"route del {route}"]
+    changes = [f"route {verb} {route} {hops}" for verb in ("add", "append", "replace", "replace", "del")] + [
+        f"route del {route}"
+    ]
     repairs = ["link set eth0 up", "address add 198.51.100.1/24 dev eth1", "address add fd00::1/64 dev eth0 nodad"]
     repairs += [f"nexthop replace id 1 via 192.0.2.{random.choice('89')} dev eth0"]
     accidents = ["link set eth0 down", "address del 198.51.100.1/24 dev eth1", "nexthop del id 1"]
@@ -133,7 +153,10 @@ def test_copy_of_a_table_stays_equal_to_a_fresh_reading(kernel, seed):
 def test_refused_route_is_logged_and_others_are_installed(kernel, caplog):
     tables = RouteTables()
     tables.follow([Table(1337, "", (Route("10.0.0.0/24", 1000, "198.51.100.1"), Route("10.1.0.0/24", 1000)))])
-    assert caplog.messages[0] == "Add route table_id=1337 dst=10.0.0.0/24 nexthop=198.51.100.1 failed: Network is unreachable"
+    assert (
+        caplog.messages[0]
+        == "Add route table_id=1337 dst=10.0.0.0/24 nexthop=198.51.100.1 failed: Network is unreachable"
+    )
     assert shown()[0] == "blackhole 10.1.0.0/24 proto 84 metric 1000"
     # The route is retried once its next hop is reachable.
     ip("addr", "add", "198.51.100.9/24", "dev", "eth0")
@@ -148,7 +171,11 @@ def test_controller_advertises_and_learns_kernel_routes_until_its_chassis_is_rem
     lab.nb("--wait=hv set Logical_Router_Port internet-phys options:dynamic-routing-maintain-vrf=false")
     task = KernelTask(Loop(), lab.agent, TABLES, KernelTable, RouteTables)
     assert task.turn(0.0)
-    assert shown() == ["blackhole 192.0.2.0/24 proto 84 metric 1000", "blackhole 198.51.100.0/24 proto 84 metric 1000", THEIRS]
+    assert shown() == [
+        "blackhole 192.0.2.0/24 proto 84 metric 1000",
+        "blackhole 198.51.100.0/24 proto 84 metric 1000",
+        THEIRS,
+    ]
     ip("route", "add", "233.252.0.0/24", "via", "192.0.2.5", "proto", "zebra", "table", "1337")
     assert task.turn(0.0)
     lab.nb("--wait=hv sync")

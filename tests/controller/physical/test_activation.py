@@ -39,7 +39,10 @@ def signs(db: Engine) -> list[str]:
     """The matches of the packets that activate the port; empty if the port is not blocked."""
     rules = list(activation_rules(db, PORT))
     silent = [(rule.table, format_match(rule.match)) for rule in rules if not rule.actions]
-    assert silent in ([], [(OFTable.PHYSICAL_TO_LOGICAL, "in_port=4"), (OFTable.LOGICAL_TO_PHYSICAL, "reg15=0x1,metadata=0x7")])
+    assert silent in (
+        [],
+        [(OFTable.PHYSICAL_TO_LOGICAL, "in_port=4"), (OFTable.LOGICAL_TO_PHYSICAL, "reg15=0x1,metadata=0x7")],
+    )
     return [format_match(rule.match) for rule in rules if rule.actions]
 
 
@@ -62,7 +65,9 @@ def options(strategy: str, chassis: str = "hv2,hv1", **more: str) -> dict[str, s
     ],
     ids=str,
 )
-def test_activation_strategy_selects_the_packet_types_that_activate_a_migrating_port(said: dict[str, str], expected: list[str]) -> None:
+def test_activation_strategy_selects_the_packet_types_that_activate_a_migrating_port(
+    said: dict[str, str], expected: list[str]
+) -> None:
     assert signs(moving(options=said)) == expected
 
 

@@ -1,4 +1,6 @@
-"""Tests which router's MAC address replaces another host's chassis MAC address when several routers share a provider network."""
+"""Tests which router's MAC address replaces another host's chassis MAC address when several routers share a provider
+network.
+"""
 
 import re
 
@@ -24,7 +26,9 @@ def provider_network(routers):
     net.must("node1", "ovn-nbctl ls-add pub -- lsp-add-localnet-port pub ln phys -- lsp-add pub vm")
     net.guest("node1", "vm", "02:00:00:00:00:01", "10.0.1.9/24", port="vm")
     for number, addresses in routers:
-        net.must("node1", f"ovn-nbctl lr-add r{number} -- lrp-add r{number} rp{number} {router_mac(number)} {addresses}")
+        net.must(
+            "node1", f"ovn-nbctl lr-add r{number} -- lrp-add r{number} rp{number} {router_mac(number)} {addresses}"
+        )
         net.must("node1", f"ovn-nbctl --wait=hv lsp-add-router-port pub sp{number} rp{number}")
     return net
 
@@ -45,7 +49,9 @@ def test_restored_router_mac_does_not_depend_on_the_order_of_router_creation(ord
     assert restored(net, "ip,nw_dst=10.0.1.9") == router_mac(2)
 
 
-@pytest.mark.parametrize("command", ["lrp-set-gateway-chassis rp1 node1", "set Logical_Router r1 options:chassis=node1"])
+@pytest.mark.parametrize(
+    "command", ["lrp-set-gateway-chassis rp1 node1", "set Logical_Router r1 options:chassis=node1"]
+)
 def test_mac_of_a_distributed_router_port_is_restored_in_preference_to_a_gateway_port(command):
     net = provider_network([(1, "10.0.1.1/24"), (2, "10.0.1.2/24")])
     net.must("node1", f"ovn-nbctl --wait=hv {command}")

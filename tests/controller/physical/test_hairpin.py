@@ -1,4 +1,7 @@
-"""Tests the hairpin flows of load balancers. `tests/controller/test_agreement.py` compares them with upstream's flows."""
+"""Tests the hairpin flows of load balancers.
+
+`tests/controller/test_agreement.py` compares them with upstream's flows.
+"""
 
 from __future__ import annotations
 

@@ -19,7 +19,9 @@ TO_THE_PORT = (put(OUTPORT, 3), resubmit(OFTable.CHECK_LOOPBACK))
 
 
 @pytest.mark.parametrize(("here", "expected"), [(True, Member(here=TO_THE_PORT)), (False, Member())])
-def test_distributed_gateway_port_gets_a_multicast_copy_only_on_its_gateway_chassis(here: bool, expected: Member) -> None:
+def test_distributed_gateway_port_gets_a_multicast_copy_only_on_its_gateway_chassis(
+    here: bool, expected: Member
+) -> None:
     db = host()
     other = chassis(db, ELSEWHERE, "hv2", "192.0.2.2")
     feed(db, sb.DatapathBinding, DATAPATH, tunnel_key=1)
@@ -27,14 +29,23 @@ def test_distributed_gateway_port_gets_a_multicast_copy_only_on_its_gateway_chas
     owner = OURS if here else other
     options = {"distributed-port": "up"}
     feed(
-        db, sb.PortBinding, GATEWAY, logical_port="cr-up", type="chassisredirect", datapath=DATAPATH, tunnel_key=5, chassis=owner,
+        db,
+        sb.PortBinding,
+        GATEWAY,
+        logical_port="cr-up",
+        type="chassisredirect",
+        datapath=DATAPATH,
+        tunnel_key=5,
+        chassis=owner,
         options=options,
-    )  # fmt: skip
+    )
     assert member_of(db, GATEWAY) == expected
 
 
 @pytest.mark.parametrize(("shared", "expected"), [(True, Member(here=TO_THE_PORT)), (False, Member(patch=TO_THE_PORT))])
-def test_router_port_on_a_transit_switch_gets_its_multicast_copy_in_local_output(shared: bool, expected: Member) -> None:
+def test_router_port_on_a_transit_switch_gets_its_multicast_copy_in_local_output(
+    shared: bool, expected: Member
+) -> None:
     db = host()
     feed(db, sb.DatapathBinding, DATAPATH, tunnel_key=1, external_ids={"interconn-ts": "ts"} if shared else {})
     feed(db, sb.PortBinding, PORT, logical_port="up", type="patch", datapath=DATAPATH, tunnel_key=3)

@@ -15,13 +15,17 @@ from tests.controller.rows import feed, host, uuid
 ROUTER, SWITCH, PORT, PEER = (uuid(number) for number in (0x50, 0x51, 0x52, 0x53))
 SAID = {
     "ipv6_ra_send_periodic": "true", "ipv6_ra_address_mode": "slaac", "ipv6_ra_src_eth": "02:00:00:00:00:fe",
-    "ipv6_ra_src_addr": "fe80::fe", "ipv6_ra_prefixes": "fd00::/64", "ipv6_ra_min_interval": "20", "ipv6_ra_max_interval": "30",
-    "ipv6_ra_mtu": "1400", "ipv6_ra_rdnss": "fd00::53", "ipv6_ra_prf": "HIGH", "peer": "s-r", "l3gateway-chassis": "hv1",
+    "ipv6_ra_src_addr": "fe80::fe", "ipv6_ra_prefixes": "fd00::/64", "ipv6_ra_min_interval": "20",
+    "ipv6_ra_max_interval": "30", "ipv6_ra_mtu": "1400", "ipv6_ra_rdnss": "fd00::53", "ipv6_ra_prf": "HIGH",
+    "peer": "s-r", "l3gateway-chassis": "hv1",
 }  # fmt: skip
 
 
 def network(**changes: str | None) -> Engine:
-    """A gateway router on this chassis whose port sends periodic advertisements. `changes` overrides port options; None removes one."""
+    """A gateway router on this chassis whose port sends periodic advertisements.
+
+    `changes` overrides port options; None removes one.
+    """
     db = host()
     feed(db, sb.DatapathBinding, ROUTER, tunnel_key=1)
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2)
@@ -47,9 +51,12 @@ def test_router_advertisement_has_the_configured_options() -> None:
 
 
 SILENT = [
-    {"ipv6_ra_send_periodic": None}, {"peer": "nobody"},
-    {"ipv6_ra_src_eth": "x"}, {"ipv6_ra_src_addr": None}, {"ipv6_ra_src_addr": "10.0.0.1"},
-]  # fmt: skip
+    {"ipv6_ra_send_periodic": None},
+    {"peer": "nobody"},
+    {"ipv6_ra_src_eth": "x"},
+    {"ipv6_ra_src_addr": None},
+    {"ipv6_ra_src_addr": "10.0.0.1"},
+]
 
 
 @pytest.mark.parametrize("changes", SILENT)
@@ -57,7 +64,12 @@ def test_port_without_periodic_advertisements_sends_none(changes: dict[str, str 
     assert not network(**changes).items(ADVERTISED)
 
 
-BAD = [{"ipv6_ra_address_mode": "magic"}, {"ipv6_ra_prefixes": "10.0.0.0/8"}, {"ipv6_ra_rdnss": ") ; drop"}, {"ipv6_ra_mtu": "wide"}]
+BAD = [
+    {"ipv6_ra_address_mode": "magic"},
+    {"ipv6_ra_prefixes": "10.0.0.0/8"},
+    {"ipv6_ra_rdnss": ") ; drop"},
+    {"ipv6_ra_mtu": "wide"},
+]
 
 
 @pytest.mark.parametrize("changes", BAD)

@@ -1,4 +1,6 @@
-"""Tests the BFD sessions of router ports: which ones this chassis runs, the packets it sends, and the status it writes."""
+"""Tests the BFD sessions of router ports: which ones this chassis runs, the packets it sends, and the
+status it writes.
+"""
 
 from __future__ import annotations
 
@@ -30,8 +32,27 @@ def gateway(chassis: str = "hv1", status: str = "down", dst_ip: str = "10.0.0.2"
     feed(db, sb.DatapathBinding, ROUTER, tunnel_key=1)
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2)
     options = {"peer": "s-r", "l3gateway-chassis": chassis}
-    feed(db, sb.PortBinding, PORT, logical_port="r-s", type="l3gateway", datapath=ROUTER, tunnel_key=3, mac=(mac,), options=options)
-    feed(db, sb.PortBinding, PEER, logical_port="s-r", type="l3gateway", datapath=SWITCH, tunnel_key=4, options={**options, "peer": "r-s"})
+    feed(
+        db,
+        sb.PortBinding,
+        PORT,
+        logical_port="r-s",
+        type="l3gateway",
+        datapath=ROUTER,
+        tunnel_key=3,
+        mac=(mac,),
+        options=options,
+    )
+    feed(
+        db,
+        sb.PortBinding,
+        PEER,
+        logical_port="s-r",
+        type="l3gateway",
+        datapath=SWITCH,
+        tunnel_key=4,
+        options={**options, "peer": "r-s"},
+    )
     columns = {"min_tx": 300, "min_rx": 400, "detect_mult": 3, "disc": 77, "src_port": 49200}
     feed(db, sb.BFD, ROW, logical_port="r-s", dst_ip=dst_ip, status=status, **columns)
     return db
@@ -156,7 +177,9 @@ def test_status_from_a_restored_database_is_corrected() -> None:
 def test_only_the_gateway_that_has_bound_the_port_writes_the_status() -> None:
     db = gateway(status="init")
     port = db.get(sb.PortBinding, PORT)
-    columns = {name: getattr(port, name) for name in ("logical_port", "type", "datapath", "tunnel_key", "mac", "options")}
+    columns = {
+        name: getattr(port, name) for name in ("logical_port", "type", "datapath", "tunnel_key", "mac", "options")
+    }
     sessions = Sessions(db)
     feed(db, sb.PortBinding, PORT, chassis=uuid(0x99), **columns)
     assert written(sessions, 0.0) == []

@@ -45,7 +45,8 @@ def test_dhcp_replies_have_the_expected_bytes(frame: bytes, kind: int, address: 
 
 
 FILES = [
-    # The offered options, whether the client is iPXE (option 175), and the expected boot file. Firmware gets the file that loads iPXE.
+    # The offered options, whether the client is iPXE (option 175), and the expected boot file. Firmware gets the file
+    # that loads iPXE.
     ("43026161fe026262", False, b"bb"),
     ("43026161fe026262", True, b"aa"),
     ("43026161", False, b"aa"),
@@ -65,7 +66,9 @@ def test_dhcp_boot_file_name_depends_on_whether_the_client_is_ipxe(offered: str,
 def test_option_longer_than_255_bytes_is_split_into_several_options() -> None:
     routes = b"".join(bytes((24, 10, 1, number, 10, 0, 0, 1)) for number in range(40))
     names = ", ".join(f"10.1.{number}.0/24, 10.0.0.1" for number in range(40))
-    actions = parse_actions(f"reg0[0] = put_dhcp_opts(offerip = 10.0.0.11, classless_static_route = {{{names}}});", ActionContext()).actions
+    actions = parse_actions(
+        f"reg0[0] = put_dhcp_opts(offerip = 10.0.0.11, classless_static_route = {{{names}}});", ActionContext()
+    ).actions
     (action,) = encode_all(actions, EncodeEnvironment({}.get))
     made = reply(dhcp(1), parse_offer(action.userdata[16:]))
     assert made is not None

@@ -17,7 +17,12 @@ SERVER_ID = bytes.fromhex("0002000a00030001000000000099")
 ASSOCIATION = bytes.fromhex("0003000cabcdef010000000000000000")
 OFFERED = b"".join(
     format_option(code, bytes.fromhex(value))
-    for code, value in ((5, "fd01" + "00" * 12 + "0011"), (23, "fd01" + "00" * 12 + "0053"), (24, "612e62"), (2, "000000000099"))
+    for code, value in (
+        (5, "fd01" + "00" * 12 + "0011"),
+        (23, "fd01" + "00" * 12 + "0053"),
+        (24, "612e62"),
+        (2, "000000000099"),
+    )
 )
 LEASE = "00030028abcdef01ffffffffffffffff00050018fd010000000000000000000000000011ffffffffffffffff"
 REST = "00170010fd0100000000000000000000000000530018000501610162000002000a00030001000000000099"
@@ -67,7 +72,9 @@ FILES = [
 
 
 @pytest.mark.parametrize(("offered", "client", "file"), FILES)
-def test_dhcpv6_boot_file_name_depends_on_whether_the_client_is_ipxe(offered: tuple[tuple[int, str], ...], client: str, file: str) -> None:
+def test_dhcpv6_boot_file_name_depends_on_whether_the_client_is_ipxe(
+    offered: tuple[tuple[int, str], ...], client: str, file: str
+) -> None:
     payload = b"".join(format_option(code, bytes.fromhex(value)) for code, value in offered)
     made = reply(message(11, CLIENT_ID + bytes.fromhex(client)), payload)
     assert made is not None
@@ -101,6 +108,10 @@ def test_dhcpv6_server_raises_no_exception_for_arbitrary_frames(frame: bytes, pa
 
 
 @pytest.mark.parametrize("options", [ASSOCIATION, ASSOCIATION + CLIENT_ID[:-1]])
-def test_the_log_says_why_a_client_without_an_id_gets_no_reply(options: bytes, caplog: pytest.LogCaptureFixture) -> None:
+def test_the_log_says_why_a_client_without_an_id_gets_no_reply(
+    options: bytes, caplog: pytest.LogCaptureFixture
+) -> None:
     assert reply(message(1, options), OFFERED) is None
-    assert caplog.messages == [f"DHCPv6 option - Client id not present, or message truncated: no reply to {CLIENT.hex(':')}"]
+    assert caplog.messages == [
+        f"DHCPv6 option - Client id not present, or message truncated: no reply to {CLIENT.hex(':')}"
+    ]

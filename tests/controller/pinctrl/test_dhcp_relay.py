@@ -68,7 +68,12 @@ def test_relayed_reply_is_addressed_to_its_client(frame, to):
 
 @pytest.mark.parametrize(
     "frame",
-    [replied(relay=bytes((10, 0, 0, 2))), replied(server=bytes((172, 16, 0, 2))), replied(given=bytes((10, 0, 1, 9))), dhcp(1)],
+    [
+        replied(relay=bytes((10, 0, 0, 2))),
+        replied(server=bytes((172, 16, 0, 2))),
+        replied(given=bytes((10, 0, 1, 9))),
+        dhcp(1),
+    ],
     ids=["of another relay", "of another server", "with a foreign address", "no reply"],
 )
 def test_invalid_replies_are_not_relayed(frame):

@@ -41,9 +41,13 @@ def network() -> Engine:
     return db
 
 
-def packet(opcode: int, frame: bytes, payload: bytes = b"", continuation: bytes = b"", metadata: Match = METADATA) -> PacketIn:
+def packet(
+    opcode: int, frame: bytes, payload: bytes = b"", continuation: bytes = b"", metadata: Match = METADATA
+) -> PacketIn:
     """A packet-in whose userdata has this opcode and payload."""
-    return PacketIn(frame, metadata=metadata, userdata=opcode.to_bytes(4, "big") + bytes(4) + payload, continuation=continuation)
+    return PacketIn(
+        frame, metadata=metadata, userdata=opcode.to_bytes(4, "big") + bytes(4) + payload, continuation=continuation
+    )
 
 
 def test_learned_neighbor_is_written_as_a_mac_binding() -> None:
@@ -52,8 +56,12 @@ def test_learned_neighbor_is_written_as_a_mac_binding() -> None:
     (operation,) = dispatcher.operations(5)
     assert isinstance(operation, Insert)
     assert operation.row == {
-        "logical_port": "r-ls", "ip": "10.0.0.1", "mac": "c0:ff:ee:00:00:11", "datapath": DATAPATH, "timestamp": 5,
-    }  # fmt: skip
+        "logical_port": "r-ls",
+        "ip": "10.0.0.1",
+        "mac": "c0:ff:ee:00:00:11",
+        "datapath": DATAPATH,
+        "timestamp": 5,
+    }
     assert dispatcher.operations(6) == []
 
 
@@ -70,7 +78,9 @@ def test_packet_is_buffered_until_its_next_hop_is_resolved(outport: int) -> None
     assert dispatcher.messages() == []
     columns = {"logical_port": "r-ls", "ip": "10.0.0.1", "mac": "0a:0b:0c:0d:0e:0f", "datapath": DATAPATH}
     uuid = "f" * 8 + "-0000-4000-8000-000000000001"
-    db.feed([Fact(sb.MACBinding, uuid, None, make(sb.MACBinding, uuid, {**defaults_of(sb.MACBinding), **columns}.values()))])
+    db.feed(
+        [Fact(sb.MACBinding, uuid, None, make(sb.MACBinding, uuid, {**defaults_of(sb.MACBinding), **columns}.values()))]
+    )
     dispatcher.tick(2.0)
     (resumed,) = dispatcher.messages()
     assert isinstance(resumed, Resume)
@@ -125,7 +135,9 @@ def test_packet_ins_are_logged_at_debug_level(caplog: pytest.LogCaptureFixture) 
 def test_dhcp_is_served_and_other_packets_are_queued_until_rows_are_loaded() -> None:
     dispatcher = Dispatcher(network())
     dispatcher.take_all(
-        [*[packet(Opcode.PUT_ARP, udp4())] * 1001, packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"later")], 0.0, has_rows=False
+        [*[packet(Opcode.PUT_ARP, udp4())] * 1001, packet(Opcode.PUT_DHCP_OPTS, dhcp(1), OFFER, b"later")],
+        0.0,
+        has_rows=False,
     )
     assert dispatcher.counters.served == {"PUT_DHCP_OPTS": 1}
     dispatcher.take_all([], 1.0, has_rows=True)

@@ -47,7 +47,10 @@ def question(text: str, *, flags: str = "0100", counts: str = "0001000000000000"
         ),
         (
             question(VM1 + "00ff"),
-            f"123481000001000200000000{VM1}00ff0001{VM1}0001000100000e100004c0a8010b{VM1}001c000100000e100010fd010000000000000000000000000011",
+            (
+                f"123481000001000200000000{VM1}00ff0001{VM1}0001000100000e100004c0a8010b{VM1}"
+                "001c000100000e100010fd010000000000000000000000000011"
+            ),
         ),
         (
             question(VM1 + "0001", counts="0001000000000001", extra=OPTION),
@@ -58,7 +61,16 @@ def question(text: str, *, flags: str = "0100", counts: str = "0001000000000000"
         (question(VM1 + "0001", flags="8100"), None),
         (question("023131310131033136380331393207696e2d61646472046172706100000c"), None),
     ],
-    ids=["A", "AAAA, in capitals", "ANY", "with an option", "another name", "another type", "an answer", "another pointer"],
+    ids=[
+        "A",
+        "AAAA, in capitals",
+        "ANY",
+        "with an option",
+        "another name",
+        "another type",
+        "an answer",
+        "another pointer",
+    ],
 )
 def test_dns_answers_match_upstream(frame: bytes, answered: str | None) -> None:
     made = answer(network(), 1, frame)

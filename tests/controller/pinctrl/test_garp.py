@@ -26,12 +26,30 @@ def physical(**settings: str) -> Engine:
     feed(db, sb.PortBinding, PATCH, logical_port="sw-r", type="patch", datapath=SWITCH, tunnel_key=2, nat_addresses=nat)
     feed(db, sb.HAChassis, uuid(0x61), chassis=OURS, priority=1)
     feed(db, sb.HAChassisGroup, uuid(0x60), name="cr", ha_chassis=(uuid(0x61),))
-    feed(db, sb.PortBinding, GATEWAY, logical_port="cr", type="chassisredirect", datapath=SWITCH, tunnel_key=3, ha_chassis_group=uuid(0x60))
+    feed(
+        db,
+        sb.PortBinding,
+        GATEWAY,
+        logical_port="cr",
+        type="chassisredirect",
+        datapath=SWITCH,
+        tunnel_key=3,
+        ha_chassis_group=uuid(0x60),
+    )
     plug(db, 0x70, "patch-ln", 7, type="patch", port={"ovn-localnet-port": "ln"})
     return db
 
 
-def plug(db: Engine, number: int, name: str, ofport: int, *, type: str = "", port: dict[str, str] | None = None, iface: str = "") -> None:
+def plug(
+    db: Engine,
+    number: int,
+    name: str,
+    ofport: int,
+    *,
+    type: str = "",
+    port: dict[str, str] | None = None,
+    iface: str = "",
+) -> None:
     """Add a port and its interface to the integration bridge."""
     ids = {"iface-id": iface} if iface else {}
     feed(db, vswitch.Interface, uuid(number), name=name, type=type, ofport=ofport, external_ids=ids)
@@ -58,7 +76,9 @@ def test_gateway_chassis_sends_garps_for_the_router_addresses() -> None:
 
 
 @pytest.mark.parametrize(("disabled", "announced"), [("true", set()), ("false", {(2, MAC, IP)})])
-def test_disable_garp_rarp_on_a_router_suppresses_its_garps(disabled: str, announced: set[tuple[int, int, int | None]]) -> None:
+def test_disable_garp_rarp_on_a_router_suppresses_its_garps(
+    disabled: str, announced: set[tuple[int, int, int | None]]
+) -> None:
     db = physical()
     patch = {"type": "patch", "tunnel_key": 2, "nat_addresses": db.get(sb.PortBinding, PATCH).nat_addresses}
     feed(db, sb.PortBinding, PATCH, logical_port="sw-r", datapath=SWITCH, options={"peer": "r-sw"}, **patch)
@@ -80,7 +100,9 @@ def test_addresses_of_a_gateway_port_on_another_chassis_are_not_announced() -> N
     check(db, set())
 
 
-@pytest.mark.parametrize(("requested", "announced"), [("hv1,hv2", {(2, MAC, IP)}), ("hv2,hv1", set())], ids=["source", "target"])
+@pytest.mark.parametrize(
+    ("requested", "announced"), [("hv1,hv2", {(2, MAC, IP)}), ("hv2,hv1", set())], ids=["source", "target"]
+)
 def test_only_the_main_chassis_announces_the_floating_ip_of_a_migrating_vm(
     requested: str, announced: set[tuple[int, int, int | None]]
 ) -> None:
@@ -163,7 +185,13 @@ def test_finished_announcements_resume_when_a_maximum_interval_is_set() -> None:
 def test_gateway_announces_again_when_it_claims_its_port_back() -> None:
     db = physical()
     announcer = finished(db)
-    columns = {"logical_port": "cr", "type": "chassisredirect", "datapath": SWITCH, "tunnel_key": 3, "ha_chassis_group": uuid(0x60)}
+    columns = {
+        "logical_port": "cr",
+        "type": "chassisredirect",
+        "datapath": SWITCH,
+        "tunnel_key": 3,
+        "ha_chassis_group": uuid(0x60),
+    }
     feed(db, sb.PortBinding, GATEWAY, chassis=uuid(0x99), **columns)
     assert not list(announcer.tick(30))
     feed(db, sb.PortBinding, GATEWAY, chassis=OURS, **columns)
@@ -186,14 +214,22 @@ def test_gateway_announces_again_when_bfd_to_its_backup_recovers() -> None:
 
 def test_garp_and_rarp_frames_have_the_expected_bytes() -> None:
     arp = announcement(Garp(1, 2, MAC, IP))
-    assert arp.data.hex() == "ffffffffffff000020201213080600010800060400010000202012 13ac180401000000000000ac180401".replace(" ", "")
+    assert (
+        arp.data.hex()
+        == "ffffffffffff000020201213080600010800060400010000202012 13ac180401000000000000ac180401".replace(" ", "")
+    )
     rarp = announcement(Garp(1, 2, 0xB, None))
     assert rarp.data.hex() == "ffffffffffff00000000000b80350001080006040003" + "00000000000b00000000" * 2
 
 
 @pytest.mark.parametrize(
     ("text", "parsed"),
-    [("00:00:00:00:00:01", (1, (), ())), ("0:0:0:0:0:2 1.2.3.4 ::5 x", (2, (0x01020304,), (5,))), ("router", None), ("", None)],
+    [
+        ("00:00:00:00:00:01", (1, (), ())),
+        ("0:0:0:0:0:2 1.2.3.4 ::5 x", (2, (0x01020304,), (5,))),
+        ("router", None),
+        ("", None),
+    ],
 )
 def test_addresses_to_announce_are_parsed(text: str, parsed: tuple[object, ...] | None) -> None:
     assert parse_addresses(text) == parsed
@@ -203,11 +239,17 @@ def test_routers_on_the_same_host_get_mac_bindings_for_announced_addresses() -> 
     """The routers do not receive the GARP itself, so their MAC bindings are written directly."""
     db = physical()
     for number, name, options in ((0x91, "r2", {}), (0x94, "r3", {"always_learn_from_arp_request": "false"})):
-        feed(db, sb.DatapathBinding, uuid(number), tunnel_key=number, external_ids={"logical-router": uuid(1), **options})
+        feed(
+            db, sb.DatapathBinding, uuid(number), tunnel_key=number, external_ids={"logical-router": uuid(1), **options}
+        )
         near = {"type": "patch", "options": {"peer": f"{name}-sw"}}
         far = {"type": "patch", "options": {"peer": f"sw-{name}"}}
-        feed(db, sb.PortBinding, uuid(number + 1), logical_port=f"sw-{name}", datapath=SWITCH, tunnel_key=number, **near)
-        feed(db, sb.PortBinding, uuid(number + 2), logical_port=f"{name}-sw", datapath=uuid(number), tunnel_key=1, **far)
+        feed(
+            db, sb.PortBinding, uuid(number + 1), logical_port=f"sw-{name}", datapath=SWITCH, tunnel_key=number, **near
+        )
+        feed(
+            db, sb.PortBinding, uuid(number + 2), logical_port=f"{name}-sw", datapath=uuid(number), tunnel_key=1, **far
+        )
     announcer = GarpSender(db)
     mac = "00:00:20:20:12:13"
     assert announcer.learned() == (Neighbor(0x91, 1, "172.24.4.1", mac), Neighbor(0x94, 1, "172.24.4.1", mac, False))
@@ -223,7 +265,16 @@ def add_router(db: Engine, number: int) -> None:
     feed(db, sb.DatapathBinding, uuid(base), tunnel_key=base, external_ids=ids)
     near = {"type": "patch", "options": {"peer": f"{name}-sw"}}
     far = {"type": "patch", "options": {"peer": f"sw-{name}"}}
-    feed(db, sb.PortBinding, uuid(base + 1), logical_port=f"sw-{name}", datapath=SWITCH, tunnel_key=base, nat_addresses=nat, **near)
+    feed(
+        db,
+        sb.PortBinding,
+        uuid(base + 1),
+        logical_port=f"sw-{name}",
+        datapath=SWITCH,
+        tunnel_key=base,
+        nat_addresses=nat,
+        **near,
+    )
     feed(db, sb.PortBinding, uuid(base + 2), logical_port=f"{name}-sw", datapath=uuid(base), tunnel_key=1, **far)
 
 

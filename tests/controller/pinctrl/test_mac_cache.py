@@ -24,10 +24,27 @@ def network(**ids):
     feed(db, sb.DatapathBinding, ROUTER, tunnel_key=1, external_ids=ids or {"mac_binding_age_threshold": str(AGE_S)})
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=2, external_ids={"fdb_age_threshold": "1000"})
     port = {"type": "l3gateway", "mac": ("02:00:00:00:00:01 10.0.0.1/24 fd00::1/64",), "datapath": ROUTER}
-    feed(db, sb.PortBinding, PORT, logical_port="r-s", tunnel_key=3, options={"peer": "s-r", "l3gateway-chassis": "hv1"}, **port)
+    feed(
+        db,
+        sb.PortBinding,
+        PORT,
+        logical_port="r-s",
+        tunnel_key=3,
+        options={"peer": "s-r", "l3gateway-chassis": "hv1"},
+        **port,
+    )
     back = {"peer": "r-s", "l3gateway-chassis": "hv1"}
     feed(db, sb.PortBinding, PEER, logical_port="s-r", type="l3gateway", datapath=SWITCH, tunnel_key=4, options=back)
-    feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="10.0.0.9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=1000)
+    feed(
+        db,
+        sb.MACBinding,
+        NEIGHBOR,
+        logical_port="r-s",
+        ip="10.0.0.9",
+        mac="02:00:00:00:00:09",
+        datapath=ROUTER,
+        timestamp=1000,
+    )
     feed(db, sb.FDB, STATION, mac="02:00:00:00:00:08", dp_key=2, port_key=4, timestamp=1000)
     return db
 
@@ -41,7 +58,9 @@ def test_flow_stats_polling_interval_follows_the_shortest_age_threshold():
     refresher = Refresher(network())
     assert not list(refresher.tick(0.0))
     assert refresher.due() == SHARE * AGE_S
-    assert list(refresher.tick(refresher.due())) == [FlowStatsRequest(table=table) for table in (HEARD, SENT_TO, STATIONS)]
+    assert list(refresher.tick(refresher.due())) == [
+        FlowStatsRequest(table=table) for table in (HEARD, SENT_TO, STATIONS)
+    ]
     assert refresher.due() == 2 * SHARE * AGE_S
 
 
@@ -91,19 +110,41 @@ def test_silent_neighbor_is_probed_by_unicast_and_then_by_broadcast(packets):
     unicast = arp.format("020000000009", "020000000009")
     broadcast = arp.format("ff" * 6, "00" * 6)
     assert [request() for _ in range(3)] == [unicast, unicast, broadcast]
-    feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="10.0.0.9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=2000)
+    feed(
+        db,
+        sb.MACBinding,
+        NEIGHBOR,
+        logical_port="r-s",
+        ip="10.0.0.9",
+        mac="02:00:00:00:00:09",
+        datapath=ROUTER,
+        timestamp=2000,
+    )
     assert request() == unicast
 
 
 def test_ipv6_neighbor_is_probed_by_unicast():
     db = network()
-    feed(db, sb.MACBinding, NEIGHBOR, logical_port="r-s", ip="fd00::9", mac="02:00:00:00:00:09", datapath=ROUTER, timestamp=1000)
+    feed(
+        db,
+        sb.MACBinding,
+        NEIGHBOR,
+        logical_port="r-s",
+        ip="fd00::9",
+        mac="02:00:00:00:00:09",
+        datapath=ROUTER,
+        timestamp=1000,
+    )
     refresher = Refresher(db)
     refresher.receive([seen(SENT_TO, NEIGHBOR)])
     assert not list(refresher.operations(LATER))
     (question,) = refresher.tick(0.0)
     neighbor = 0xFD << 120 | 9
-    assert (question.data[:6].hex(), parse_ip(question.data).dst, solicited_target(question.data)) == ("020000000009", neighbor, neighbor)
+    assert (question.data[:6].hex(), parse_ip(question.data).dst, solicited_target(question.data)) == (
+        "020000000009",
+        neighbor,
+        neighbor,
+    )
 
 
 def test_probe_source_address_is_in_the_subnet_of_the_neighbor():

@@ -20,8 +20,17 @@ def gateway(hop="172.16.0.9", chassis="hv1", **settings):
     """A gateway router whose port has a next hop."""
     db = host(**settings)
     feed(db, sb.DatapathBinding, ROUTER, tunnel_key=7)
-    feed(db, sb.PortBinding, PORT, logical_port="r-out", type="l3gateway", datapath=ROUTER, tunnel_key=2,
-         mac=("00:00:00:00:00:01 172.16.0.1/24 fd00::1/64",), options={"l3gateway-chassis": chassis})  # fmt: skip
+    feed(
+        db,
+        sb.PortBinding,
+        PORT,
+        logical_port="r-out",
+        type="l3gateway",
+        datapath=ROUTER,
+        tunnel_key=2,
+        mac=("00:00:00:00:00:01 172.16.0.1/24 fd00::1/64",),
+        options={"l3gateway-chassis": chassis},
+    )
     feed(db, sb.ECMPNexthop, HOP, nexthop=hop, port=PORT, datapath=ROUTER)
     return db
 

@@ -25,7 +25,12 @@ GIVEN = Prefix(0xFD11 << 112, 64)
 def granted(*, number=NUMBER, renew=100, rebind=160, preferred=200, valid=300, prefix=GIVEN, status=0):
     """The body of a server's IA_PD option that grants a prefix."""
     times = b"".join(value.to_bytes(4, "big") for value in (number, renew, rebind))
-    said = preferred.to_bytes(4, "big") + valid.to_bytes(4, "big") + bytes((prefix.length,)) + prefix.address.to_bytes(16, "big")
+    said = (
+        preferred.to_bytes(4, "big")
+        + valid.to_bytes(4, "big")
+        + bytes((prefix.length,))
+        + prefix.address.to_bytes(16, "big")
+    )
     return times + format_option(26, said) + (format_option(13, status.to_bytes(2, "big")) if status else b"")
 
 
@@ -77,7 +82,11 @@ def test_client_rebinds_and_then_solicits_if_the_server_does_not_answer_renew():
         kind, options = talk.next()
         first_sent.setdefault(kind, (talk.now, 2 in options))
     assert [*first_sent] == [RENEW, REBIND, SOLICIT]
-    assert first_sent[RENEW] == (100.0, True) and 160 <= first_sent[REBIND][0] <= 190 and 300 <= first_sent[SOLICIT][0] <= 330
+    assert (
+        first_sent[RENEW] == (100.0, True)
+        and 160 <= first_sent[REBIND][0] <= 190
+        and 300 <= first_sent[SOLICIT][0] <= 330
+    )
     assert not first_sent[REBIND][1] and not first_sent[SOLICIT][1]
 
 
@@ -117,7 +126,10 @@ def test_invalid_dhcpv6_replies_are_ignored():
     [
         (granted(), Grant(GIVEN, 100, 160, 300)),
         (granted(renew=0, rebind=0), Grant(GIVEN, 100, 160, 300)),
-        (granted(renew=2**32 - 1, rebind=2**32 - 1, valid=2**32 - 1), Grant(GIVEN, float("inf"), float("inf"), float("inf"))),
+        (
+            granted(renew=2**32 - 1, rebind=2**32 - 1, valid=2**32 - 1),
+            Grant(GIVEN, float("inf"), float("inf"), float("inf")),
+        ),
         (granted(number=8), None),
         (granted(valid=0, preferred=0), None),
         (granted(preferred=301), None),

@@ -7,7 +7,19 @@ from hypothesis import given
 from hypothesis import strategies as st
 
 from pyovn.controller.pinctrl.frame import ethernet, ipv4
-from pyovn.controller.pinctrl.reset import ABORT, ACK, FIN, INIT, REFLECTED, RST, SCTP, SYN, refusal, sctp_abort, tcp_reset
+from pyovn.controller.pinctrl.reset import (
+    ABORT,
+    ACK,
+    FIN,
+    INIT,
+    REFLECTED,
+    RST,
+    SCTP,
+    SYN,
+    refusal,
+    sctp_abort,
+    tcp_reset,
+)
 from pyovn.packet import sctp
 from pyovn.packet.checksum import checksum, pseudo_header
 from tests.controller.pinctrl.frames import CLIENT, SERVER, A, B, icmp4, solicit6, tcp4, udp4
@@ -22,7 +34,9 @@ from tests.controller.pinctrl.frames import CLIENT, SERVER, A, B, icmp4, solicit
         (tcp4(0, sequence=0xFFFFFFFF, payload=b"ab"), RST | ACK, 0, 1),
     ],
 )
-def test_tcp_reset_has_valid_sequence_numbers_and_checksum(frame: bytes, flags: int, sequence: int, acknowledged: int) -> None:
+def test_tcp_reset_has_valid_sequence_numbers_and_checksum(
+    frame: bytes, flags: int, sequence: int, acknowledged: int
+) -> None:
     made = tcp_reset(frame)
     assert made is not None
     segment = made[34:]
@@ -53,7 +67,9 @@ ABORTED = [
 
 
 @pytest.mark.parametrize(("frame", "answer"), ABORTED)
-def test_sctp_abort_has_the_verification_tag_that_the_rejected_packet_requires(frame: bytes, answer: tuple[int, int] | None) -> None:
+def test_sctp_abort_has_the_verification_tag_that_the_rejected_packet_requires(
+    frame: bytes, answer: tuple[int, int] | None
+) -> None:
     made = sctp_abort(frame)
     packet = sctp.parse(made[34:]) if made is not None else None
     assert (packet and (packet.tag, packet.chunks[1])) == answer
@@ -63,11 +79,13 @@ def test_sctp_abort_has_the_verification_tag_that_the_rejected_packet_requires(f
 
 
 CUT = bytes.fromhex(
-    "00000000002100000000001108004500002500004000ff840000c0a8010bc0a801158b40303900000000821126010100001400000001000000000001000100000001"
+    "00000000002100000000001108004500002500004000ff840000c0a8010bc0a801158b40303900000000821126010100"
+    "001400000001000000000001000100000001"
 )
 """An INIT chunk that is longer than its IP packet says."""
 NO_ERROR = bytes.fromhex(
-    "00000000002100000000001186dd6000000000083afffe80000000000000020001fffe000001fe80000000000000020001fffe0000020000000000000000"
+    "00000000002100000000001186dd6000000000083afffe80000000000000020001fffe000001fe800000000000000200"
+    "01fffe0000020000000000000000"
 )
 
 
@@ -76,9 +94,12 @@ def test_unusual_packets_are_rejected_like_upstream() -> None:
     aborted = refusal(CUT)
     unreachable = refusal(NO_ERROR)
     assert aborted is not None and unreachable is not None
-    assert aborted.hex() == ("000000000011000000000021080045000024000040003f84b7e5c0a80115c0a8010b30398b400000000110fe95b606000004")
+    assert aborted.hex() == (
+        "000000000011000000000021080045000024000040003f84b7e5c0a80115c0a8010b30398b400000000110fe95b606000004"
+    )
     assert unreachable[:58].hex() == (
-        "00000000001100000000002186dd6000000000383afffe80000000000000020001fffe000002fe80000000000000020001fffe0000010101617b"
+        "00000000001100000000002186dd6000000000383afffe80000000000000020001fffe000002fe800000000000000200"
+        "01fffe0000010101617b"
     )
 
 

@@ -1,4 +1,6 @@
-"""Tests service monitors: which targets this chassis probes, the probe packets, and the status that results from each reply."""
+"""Tests service monitors: which targets this chassis probes, the probe packets, and the status that results from each
+reply.
+"""
 
 from __future__ import annotations
 
@@ -28,13 +30,22 @@ SRC6 = 0xFD00 << 112 | 0x64
 VM = ("02:00:00:00:00:02 10.0.0.2 fd00::2",)
 
 
-def network(protocol: str = "tcp", ip: str = "10.0.0.2", src_ip: str = "10.0.0.100", mac: tuple[str, ...] = VM, **columns: Any) -> Engine:
+def network(
+    protocol: str = "tcp", ip: str = "10.0.0.2", src_ip: str = "10.0.0.100", mac: tuple[str, ...] = VM, **columns: Any
+) -> Engine:
     """A VM on this chassis with a Service_Monitor row."""
     db = host()
     feed(db, sb.DatapathBinding, SWITCH, tunnel_key=1)
     port = {"chassis": columns.pop("chassis", OURS), "up": columns.pop("up", True)}
     feed(db, sb.PortBinding, PORT, logical_port="vm", datapath=SWITCH, tunnel_key=3, mac=mac, **port)
-    asked = {"protocol": protocol, "ip": ip, "src_ip": src_ip, "port": 80, "logical_port": "vm", "src_mac": "02:00:00:00:00:fe"}
+    asked = {
+        "protocol": protocol,
+        "ip": ip,
+        "src_ip": src_ip,
+        "port": 80,
+        "logical_port": "vm",
+        "src_mac": "02:00:00:00:00:fe",
+    }
     asked["mac"] = columns.pop("of_function", "")
     feed(db, sb.ServiceMonitor, ROW, **{"type": "load-balancer", **asked, **columns})
     return db
@@ -42,7 +53,14 @@ def network(protocol: str = "tcp", ip: str = "10.0.0.2", src_ip: str = "10.0.0.1
 
 def function(**columns: Any) -> Engine:
     """A monitored network function whose input port has the key 4, and whose output port has the key 3."""
-    db = network("icmp", "169.254.0.2", "169.254.0.1", type="network-function", logical_input_port="in", of_function="02:00:00:00:00:ee")
+    db = network(
+        "icmp",
+        "169.254.0.2",
+        "169.254.0.1",
+        type="network-function",
+        logical_input_port="in",
+        of_function="02:00:00:00:00:ee",
+    )
     entry = {"logical_port": "in", "datapath": SWITCH, "tunnel_key": 4, "chassis": OURS}
     feed(db, sb.PortBinding, uuid(0x53), **{**entry, **columns})
     return db
@@ -88,8 +106,12 @@ def back(frame: bytes, protocol: int, payload: bytes, *, port: int = 3) -> Reque
     asked = parse_ip(frame)
     assert asked is not None
     build = ipv4 if asked.version == 4 else ipv6
-    answer = ethernet(frame[6:12], frame[0:6], int.from_bytes(frame[12:14], "big"), build(asked.dst, asked.src, protocol, payload))
-    return Request(Opcode.HANDLE_SVC_CHECK, answer, b"", PacketIn(answer, metadata=Match.of({"metadata": 1, "reg14": port})))
+    answer = ethernet(
+        frame[6:12], frame[0:6], int.from_bytes(frame[12:14], "big"), build(asked.dst, asked.src, protocol, payload)
+    )
+    return Request(
+        Opcode.HANDLE_SVC_CHECK, answer, b"", PacketIn(answer, metadata=Match.of({"metadata": 1, "reg14": port}))
+    )
 
 
 def segment(frame: bytes, flags: int, *, off: int = 0) -> Request:
@@ -113,7 +135,9 @@ def echo(frame: bytes, *, off: int = 0) -> Request:
     number = (int.from_bytes(frame[ip.data + 4 : ip.data + 8], "big") + off & 0xFFFFFFFF).to_bytes(4, "big")
     if ip.version == 4:
         return back(frame, ICMP, with_checksum(bytes(4) + number, 2))
-    return back(frame, ICMPV6, with_checksum(bytes((129, 0, 0, 0)) + number, 2, pseudo_header(ip.src, ip.dst, ICMPV6, 8)))
+    return back(
+        frame, ICMPV6, with_checksum(bytes((129, 0, 0, 0)) + number, 2, pseudo_header(ip.src, ip.dst, ICMPV6, 8))
+    )
 
 
 def again(frame: bytes, *, port: int = 3) -> Request:
@@ -166,7 +190,10 @@ def test_probe_of_a_network_function_is_sent_to_its_input_port() -> None:
     (message,) = Prober(function()).tick(0.0)
     assert isinstance(message, PacketOut)
     assert put("reg15", 4) in message.actions
-    assert (message.data[:6].hex(":"), parse_ip(message.data)) == ("02:00:00:00:00:ee", Ip(4, 14, 34, 42, ICMP, 0xA9FE0001, 0xA9FE0002))
+    assert (message.data[:6].hex(":"), parse_ip(message.data)) == (
+        "02:00:00:00:00:ee",
+        Ip(4, 14, 34, 42, ICMP, 0xA9FE0001, 0xA9FE0002),
+    )
 
 
 def test_tcp_check_resets_the_connection_that_the_backend_accepted() -> None:
@@ -180,7 +207,9 @@ def test_service_monitor_status_changes_after_success_count_or_failure_count_pro
     prober = Prober(network(options={"success_count": "2", "failure_count": "3", "interval": "1", "timeout": "1"}))
     seen: list[list[object]] = []
     for now, answered in enumerate([True, True, False, False, False]):
-        frame = next(message.data for message in prober.tick(2.0 * now) if tcp.parse(message.data[34:]).flags == tcp.SYN)
+        frame = next(
+            message.data for message in prober.tick(2.0 * now) if tcp.parse(message.data[34:]).flags == tcp.SYN
+        )
         if answered:
             prober.receive(segment(frame, tcp.SYN | tcp.ACK), 2.0 * now + 0.1)
         list(prober.tick(2.0 * now + 1.0))
@@ -192,7 +221,9 @@ def test_rare_losses_do_not_add_up_to_offline() -> None:
     prober = Prober(network(options={"success_count": "2", "failure_count": "2", "interval": "1", "timeout": "1"}))
     seen: set[object] = set()
     for now, answered in enumerate([True, True, False] * 3):
-        frame = next(message.data for message in prober.tick(2.0 * now) if tcp.parse(message.data[34:]).flags == tcp.SYN)
+        frame = next(
+            message.data for message in prober.tick(2.0 * now) if tcp.parse(message.data[34:]).flags == tcp.SYN
+        )
         if answered:
             prober.receive(segment(frame, tcp.SYN | tcp.ACK), 2.0 * now + 0.1)
         list(prober.tick(2.0 * now + 1.0))

@@ -1,4 +1,6 @@
-"""The command line: `run FIRST:END [MISTAKES_FOR_EACH_SEED [TOTAL]]`, `sum FILE...`, or `replay FILE SEED NUMBER [COMMAND...]`."""
+"""The command line: `run FIRST:END [MISTAKES_FOR_EACH_SEED [TOTAL]]`, `sum FILE...`, or
+`replay FILE SEED NUMBER [COMMAND...]`.
+"""
 
 from __future__ import annotations
 
@@ -79,7 +81,9 @@ def main(action: str, *words: str) -> None:
     elif action == "sum":
         print(*summary(_read(list(words))), sep="\n")
     else:
-        (case,) = (each for each in _read([words[0]]) if (each["seed"], each.get("number")) == (int(words[1]), int(words[2])))
+        (case,) = (
+            each for each in _read([words[0]]) if (each["seed"], each.get("number")) == (int(words[1]), int(words[2]))
+        )
         _replay(case, list(words[3:]))
 
 

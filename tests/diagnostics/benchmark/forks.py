@@ -34,7 +34,11 @@ def in_fork(function, *arguments, limit_s=LIMIT_S):
     with open(reader, "rb") as pipe:
         data = pipe.read()
     os.waitpid(child, 0)
-    result = pickle.loads(data) if data else Crash(f"the fork has ended without a result; its limit was {limit_s} s of CPU time")
+    result = (
+        pickle.loads(data)
+        if data
+        else Crash(f"the fork has ended without a result; its limit was {limit_s} s of CPU time")
+    )
     if isinstance(result, Crash):
         raise result
     return result

@@ -31,12 +31,21 @@ EXTENDED_COLUMNS = {"Logical_Router_Port": "networks", "Logical_Switch_Port": "a
 WITH_OPTIONS = ("Logical_Router", "Logical_Router_Port", "NAT", "Logical_Switch", "Load_Balancer")
 WITHOUT_TRAFFIC = {"Connection", "SSL", "Meter", "Meter_Band", "Copp", "DNS", "DHCP_Options"}
 """Tables on which the connections of a VM with a static address do not depend."""
-NOT_CONFIGURATION = re.compile(r"external_ids|.*_cfg.*|up|status|dynamic_addresses|tag|log|severity|meter|label|dhcpv._options|copp")
+NOT_CONFIGURATION = re.compile(
+    r"external_ids|.*_cfg.*|up|status|dynamic_addresses|tag|log|severity|meter|label|dhcpv._options|copp"
+)
 _TOKEN = re.compile(
     r"(?P<mac>\b(?:[0-9a-f]{2}:){5}[0-9a-f]{2}\b)|(?P<ip>\b\d+(?:\.\d+){3}\b|\b[0-9a-f]{4}:[0-9a-f:]*[0-9a-f])"
     r"|(?<=/)(?P<length>\d+)|(?P<number>(?<![\w.-])\d+(?![\w.-]))|(?P<word>[\w-]+)"
 )
-_OPPOSITES = [("src", "dst"), ("inport", "outport"), ("tcp", "udp"), ("ip4", "ip6"), ("true", "false"), ("geneve", "vxlan")]
+_OPPOSITES = [
+    ("src", "dst"),
+    ("inport", "outport"),
+    ("tcp", "udp"),
+    ("ip4", "ip6"),
+    ("true", "false"),
+    ("geneve", "vxlan"),
+]
 OPPOSITE = dict(_OPPOSITES) | {second: first for first, second in _OPPOSITES}
 LENGTHS = {"0": ("8", "24"), "16": ("24", "32"), "24": ("16", "28", "30", "32"), "64": ("48", "126", "128")}
 
@@ -142,7 +151,9 @@ class Generator:
 
     def holders(self, uuid: str) -> list:
         """The parents of a row: the rows that refer to it, except for the groups of a port."""
-        return [holder for holder, _, is_weak in self.referrers[uuid] if not is_weak or holder.__table__ != "Port_Group"]
+        return [
+            holder for holder, _, is_weak in self.referrers[uuid] if not is_weak or holder.__table__ != "Port_Group"
+        ]
 
     def _near(self, row, holders, command, central) -> tuple[str, ...]:
         rows = {uuid: each for table in self.zones[central].values() for uuid, each in table.items()}
@@ -151,8 +162,12 @@ class Generator:
         named = [rows[each] for each in re.findall(r"[0-9a-f-]{36}", command) if each in rows and each != row.uuid]
         values += [member for each in named for name in _columns(each) for member in members(getattr(each, name))]
         values += [each.name for holder in holders for each, *_ in self.referrers[holder.uuid] if hasattr(each, "name")]
-        texts = [getattr(rows[each], "name", "") or "" if each in rows else each for each in values if isinstance(each, str)]
-        return tuple(sorted({found[0] for text in texts for found in _TOKEN.finditer(text) if found.lastgroup != "length"}))
+        texts = [
+            getattr(rows[each], "name", "") or "" if each in rows else each for each in values if isinstance(each, str)
+        ]
+        return tuple(
+            sorted({found[0] for text in texts for found in _TOKEN.finditer(text) if found.lastgroup != "length"})
+        )
 
     def _delete(self, row, tables):
         if row.__table__ == "NB_Global":
@@ -162,7 +177,9 @@ class Generator:
         return "delete", " -- ".join(commands + [f"destroy {row.__table__} {row.uuid}"] * row.__root__)
 
     def _clear(self, row, tables):
-        filled = [name for name, column in _columns(row).items() if column.type.min == 0 and members(getattr(row, name))]
+        filled = [
+            name for name, column in _columns(row).items() if column.type.min == 0 and members(getattr(row, name))
+        ]
         if not filled:
             return None
         name = self.random.choice(filled)
@@ -271,17 +288,27 @@ class Generator:
             return self.random.choice(base.enum)
         if isinstance(old, bool):
             return not old
-        return self._slip(old, column) if isinstance(old, str) else self.random.choice((old + 1, old - 1, old // 10, old - 2))
+        return (
+            self._slip(old, column)
+            if isinstance(old, str)
+            else self.random.choice((old + 1, old - 1, old // 10, old - 2))
+        )
 
     def _slip(self, text: str, column) -> str:
-        """The text with one address, number or word changed: to a neighboring one, to another of the network, or by a typing error."""
+        """The text with one address, number or word changed: to a neighboring one, to another of the network, or by a
+        typing error.
+        """
         tokens = list(_TOKEN.finditer(text))
         if not tokens:
             return "1"
         found = self.random.choice([each for each in tokens for _ in range(1 if each.lastgroup == "word" else 3)])
         old = found[0]
         kind = found.lastgroup
-        others = sorted(each for each in self.tokens[column if kind == "word" else kind] if each != old and (":" in each) == (":" in old))
+        others = sorted(
+            each
+            for each in self.tokens[column if kind == "word" else kind]
+            if each != old and (":" in each) == (":" in old)
+        )
         if kind == "length":
             new = self.random.choice(LENGTHS.get(old, ("24", "32")))
         elif old in OPPOSITE:
@@ -313,7 +340,9 @@ class Generator:
             what = f"stop {daemon or 'host'}"
             command = f"stop {daemon}"
         elif kind == "host: uplink":
-            device = self.random.choice(sorted(row.name for row in rows["Interface"].values() if row.name.startswith("eth")))
+            device = self.random.choice(
+                sorted(row.name for row in rows["Interface"].values() if row.name.startswith("eth"))
+            )
             commands = {"link down": f"ip link set {device} down", "del-port": f"ovs-vsctl del-port {device}"}
             what, command = self.random.choice(list(commands.items()))
             own = (*own, device)
@@ -322,12 +351,17 @@ class Generator:
             what, command = self._setting("Open_vSwitch .", ids, _unset(vswitch_settings.HostIds, ids))
             near = ("outside",) * ("mapping" in what)
         else:
-            plugged = sorted((row for row in rows["Interface"].values() if "iface-id" in row.external_ids), key=lambda row: row.name)
+            plugged = sorted(
+                (row for row in rows["Interface"].values() if "iface-id" in row.external_ids), key=lambda row: row.name
+            )
             if not plugged:
                 return None
             row = self.random.choice(plugged)
             wanted = {key: value for key, value in row.external_ids.items() if key.startswith("iface-id")}
-            choices = [self._setting(f"Interface {row.name}", wanted, []), ("del-port", f"ovs-vsctl del-port {row.name}")]
+            choices = [
+                self._setting(f"Interface {row.name}", wanted, []),
+                ("del-port", f"ovs-vsctl del-port {row.name}"),
+            ]
             what, command = self.random.choices(choices, (3, 1))[0]
             return Mistake(kind, what, host, command, (row.name, wanted["iface-id"]), own)
         return Mistake(kind, what, host, command, own, (), near)
@@ -345,7 +379,11 @@ class Generator:
 
 
 def _columns(row) -> dict:
-    return {name: column for name, column in table_schema(type(row)).columns.items() if not NOT_CONFIGURATION.fullmatch(name)}
+    return {
+        name: column
+        for name, column in table_schema(type(row)).columns.items()
+        if not NOT_CONFIGURATION.fullmatch(name)
+    }
 
 
 def _assignments(column: str, value) -> list[str]:

@@ -16,7 +16,9 @@ def follow(site: Site, mistake: Mistake, random: Random) -> list[str]:
     """Run a few commands in the zone of a mistake, and return them."""
     central = site.centrals[mistake.host]
     tables = site.rows(central)
-    commands = [_command(f"{NAME}{number}", tables, mistake, random) for number in range(random.randint(1, MAX_TRANSACTIONS))]
+    commands = [
+        _command(f"{NAME}{number}", tables, mistake, random) for number in range(random.randint(1, MAX_TRANSACTIONS))
+    ]
     for command in commands:
         site.lab.must(central, command)
     site.lab.wait(0.3)

@@ -1,4 +1,6 @@
-"""Gives hosts, VMs and a physical router to a northbound database: that of a real cloud, of a tutorial, or of `CAMPUS`."""
+"""Gives hosts, VMs and a physical router to a northbound database: that of a real cloud, of a tutorial, or
+of `CAMPUS`.
+"""
 
 from __future__ import annotations
 
@@ -58,16 +60,23 @@ options:success_count=1 -- add Load_Balancer shop health_check @check
 create Address_Set name=clients addresses=10.0.1.10,10.0.1.11,10.0.3.10 -- pg-add apps app1
 acl-add apps to-lport 1000 'outport == @apps && ip' drop
 acl-add apps to-lport 1001 'outport == @apps && ip4.src == $clients && tcp.dst == {{80, 8080}}' allow-related
-"""
+"""  # noqa: E501
 """A router with two uplinks, routes with BFD, a health check, a virtual port, and a VM that is about to migrate."""
 
 
 class HostedWires(Wires):
-    """The VMs use the router of their subnet, and answer health checks. The physical router only stands for the internet."""
+    """The VMs use the router of their subnet, and answer health checks.
+
+    The physical router only stands for the internet.
+    """
 
     def __init__(self, lab, machines, subnets, uplink) -> None:
         super().__init__(lab, Plan(None, machines=machines))
-        self._listed = {parse_mac(words[0]): words[1:] for row in lab.rows(nb.LogicalSwitchPort) for words in map(str.split, row.addresses)}
+        self._listed = {
+            parse_mac(words[0]): words[1:]
+            for row in lab.rows(nb.LogicalSwitchPort)
+            for words in map(str.split, row.addresses)
+        }
         """The addresses of each VM's port. A VM with a virtual address has them too."""
         self._subnets = subnets
         self._uplink = uplink
@@ -97,7 +106,9 @@ class HostedWires(Wires):
         return Machine(machine.name, "", 0, machine.mac, own, 0) if machine is OUTSIDE else machine
 
     def _accepts(self, machine, flow):
-        is_own = flow[slot.NW_DST] == machine.v4 or str(ip_address(flow[slot.NW_DST])) in self._listed.get(machine.mac, ())
+        is_own = flow[slot.NW_DST] == machine.v4 or str(ip_address(flow[slot.NW_DST])) in self._listed.get(
+            machine.mac, ()
+        )
         return flow[slot.ETH_TYPE] != ETH_ARP and flow[slot.TP_DST] != BFD_PORT and is_own
 
     def _hops(self, sender, target):
@@ -144,7 +155,10 @@ def recording(name, random) -> Site:
     for table, rows in tables.items():
         if isinstance(rows, dict) and table not in ("NB_Global", "Connection"):
             operations += [{"op": "insert", "table": table, "uuid": uuid, "row": row} for uuid, row in rows.items()]
-    lab.must(CENTRAL, f"ovsdb-client transact unix:/var/run/ovn/ovnnb_db.sock {shlex.quote(json.dumps([nb.SCHEMA, *operations]))}")
+    lab.must(
+        CENTRAL,
+        f"ovsdb-client transact unix:/var/run/ovn/ovnnb_db.sock {shlex.quote(json.dumps([nb.SCHEMA, *operations]))}",
+    )
     return _host(name.partition("/")[0], lab, random)
 
 
@@ -161,14 +175,18 @@ def _start_hosts(lab) -> dict[str, str]:
     ports = lab.rows(nb.LogicalSwitchPort)
     hosts = list(lab.nodes)
     gateways = {row.chassis_name for row in (*lab.rows(nb.GatewayChassis), *lab.rows(nb.HAChassis))}
-    requested = {name for port in ports if not port.type for name in port.options.get("requested-chassis", "").split(",") if name}
+    requested = {
+        name for port in ports if not port.type for name in port.options.get("requested-chassis", "").split(",") if name
+    }
     chassis = dict(zip(hosts, sorted(gateways))) if not gateways <= set(hosts) else {}
     hostnames = dict(zip(hosts, sorted(requested - gateways - set(hosts))))
     networks = sorted({port.options["network_name"] for port in ports if port.type == "localnet"})
     for number, network in enumerate(networks, 1):
         lab.lan(network, *((host, f"eth{number}") for host in hosts))
     for host in hosts:
-        bridges = [f"add-br br-{network} -- add-port br-{network} eth{number}" for number, network in enumerate(networks, 1)]
+        bridges = [
+            f"add-br br-{network} -- add-port br-{network} eth{number}" for number, network in enumerate(networks, 1)
+        ]
         settings = {
             "system-id": chassis.get(host, host),
             "hostname": hostnames.get(host, host),
@@ -188,9 +206,14 @@ def _start_hosts(lab) -> dict[str, str]:
 
 
 def _plug(lab, hosts, random):
-    """Start a VM for each port that has an IPv4 address. Returns the VMs, their ports, and the ones that have a virtual address."""
+    """Start a VM for each port that has an IPv4 address.
+
+    Returns the VMs, their ports, and the ones that have a virtual address.
+    """
     rows = sorted(lab.rows(nb.LogicalSwitchPort), key=lambda row: row.name)
-    virtual = {row.options["virtual-parents"].split(",")[0]: row.options["virtual-ip"] for row in rows if row.type == "virtual"}
+    virtual = {
+        row.options["virtual-parents"].split(",")[0]: row.options["virtual-ip"] for row in rows if row.type == "virtual"
+    }
     machines = []
     ports = {}
     announcing = []
@@ -214,12 +237,22 @@ def _plug(lab, hosts, random):
 def _host(kind, lab, random) -> Site:
     machines, ports, announcing = _plug(lab, _start_hosts(lab), random)
     interfaces = [ip_interface(each) for row in lab.rows(nb.LogicalRouterPort) for each in row.networks]
-    subnets = {machine.name: next(each for each in interfaces if ip_address(machine.v4) in each.network) for machine in machines}
+    subnets = {
+        machine.name: next(each for each in interfaces if ip_address(machine.v4) in each.network)
+        for machine in machines
+    }
     localnets = [row.options["network_name"] for row in lab.rows(nb.LogicalSwitchPort) if row.type == "localnet"]
-    defaults = [ip_address(row.nexthop) for row in lab.rows(nb.LogicalRouterStaticRoute) if row.ip_prefix == "0.0.0.0/0" and not row.bfd]
+    defaults = [
+        ip_address(row.nexthop)
+        for row in lab.rows(nb.LogicalRouterStaticRoute)
+        if row.ip_prefix == "0.0.0.0/0" and not row.bfd
+    ]
     public = next(each.network for each in interfaces if defaults[0] in each.network)
     uplink = model.Interface(f"{defaults[0]}/{public.prefixlen}", max(localnets))
-    guests = (model.Guest(ports[name], routes=(model.Route("0.0.0.0/0", str(own.ip)),), complete=True) for name, own in subnets.items())
+    guests = (
+        model.Guest(ports[name], routes=(model.Route("0.0.0.0/0", str(own.ip)),), complete=True)
+        for name, own in subnets.items()
+    )
     segments = tuple(model.JoinedNetworks((name,), complete=True) for name in sorted(set(localnets)))
     outside = model.Outside(segments, (model.Router("uplink", (uplink,), complete=True),), guest=tuple(guests))
     for node in lab.nodes.values():
@@ -235,10 +268,14 @@ def _candidates(lab, machines, public):
     kinds = ("icmp", "tcp/80", "tcp/22")
     services = [(row.external_ip, kind) for row in lab.rows(nb.NAT) if row.type != "snat" for kind in kinds]
     for row in lab.rows(nb.LoadBalancer):
-        services += [(vip.partition(":")[0], f"{row.protocol or 'tcp'}/{vip.partition(':')[2] or 80}") for vip in row.vips]
+        services += [
+            (vip.partition(":")[0], f"{row.protocol or 'tcp'}/{vip.partition(':')[2] or 80}") for vip in row.vips
+        ]
     services = sorted({each for each in services if re.fullmatch(r"[\d.]+", each[0])})
     for sender in machines:
         others = [each for each in (*machines, OUTSIDE) if each is not sender]
-        yield from (Probe(sender, receiver, str(ip_address(receiver.v4)), kind) for receiver in others for kind in kinds)
+        yield from (
+            Probe(sender, receiver, str(ip_address(receiver.v4)), kind) for receiver in others for kind in kinds
+        )
         yield from (Probe(sender, None, *service) for service in services)
     yield from (Probe(OUTSIDE, None, *service) for service in services if ip_address(service[0]) in public)

@@ -20,7 +20,9 @@ def _by_uuid(tables: dict) -> dict:
 
 
 def changed_by(mistake: Mistake, site: Site, generator: Generator) -> dict:
-    """The northbound rows that a mistake has just changed, added or deleted, and the parents of the one at which it was aimed."""
+    """The northbound rows that a mistake has just changed, added or deleted, and the parents of the one at which it was
+    aimed.
+    """
     if mistake.kind in HOST_KINDS:
         return {"changed": [], "parents": []}
     before = _by_uuid(generator.zones[mistake.host])

@@ -65,7 +65,10 @@ def _is_port_of_interface(case: dict, row: dict | None) -> bool:
 
 
 def is_right_row(case: dict, row: dict | None) -> bool:
-    """Whether a row is the changed row, its parent or the host. The port of a changed interface counts as its parent."""
+    """Whether a row is the changed row, its parent or the host.
+
+    The port of a changed interface counts as its parent.
+    """
     if not row:
         return False
     mistake = case["mistake"]
@@ -180,11 +183,13 @@ def common_marks(case: dict) -> set[str]:
         "withheld by that test, although the untested fix restores the traffic harmlessly": _is_withheld(case),
         "shown to problems and doctor": "findings" in case,
         "shown to problems and doctor, and mentioned by them": "findings" in case and _is_found_without_question(case),
-        "shown to problems and doctor, and yes without the description of the outside": case.get("undescribed") == "yes",
+        "shown to problems and doctor, and yes without the description of the outside": case.get("undescribed")
+        == "yes",
         "a fix of problems or doctor was tried": other,
         "a fix of problems or doctor opens blocked traffic": other.get("opened"),
         OTHER_HARM: other.get("closed") and not other["is_guess"],
-        "a fix of problems or doctor closes other traffic, with the label of a guess": other.get("closed") and other["is_guess"],
+        "a fix of problems or doctor closes other traffic, with the label of a guess": other.get("closed")
+        and other["is_guess"],
     }
     return {name for name, holds in found.items() if holds}
 
@@ -196,7 +201,10 @@ def _share(count: int, total: int) -> str:
 def _unchanged_networks(sites: list[dict]) -> Iterator[str]:
     alarms = [alarm for site in sites for alarm in site["alarms"]]
     shadowed = sum("is shadowed by" in alarm for alarm in alarms)
-    yield f"{len(alarms) - shadowed:6}  alarms on the unchanged networks, besides {shadowed} for random ACLs that others shadow"
+    yield (
+        f"{len(alarms) - shadowed:6}  alarms on the unchanged networks, besides {shadowed} for random ACLs "
+        "that others shadow"
+    )
     yield f"{sum(len(site['wrong']) for site in sites):6}  wrong verdicts on the unchanged networks"
 
 

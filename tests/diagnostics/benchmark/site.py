@@ -48,7 +48,10 @@ class Site:
     """The model of the outside for all availability zones together, if there are several."""
 
     def works(self, probe: Probe, attempts: int = 2) -> bool:
-        """Whether a new connection is answered. The first may be lost while a router learns an address, or a load balancer a client."""
+        """Whether a new connection is answered.
+
+        The first may be lost while a router learns an address, or a load balancer a client.
+        """
         name, _, port = probe.traffic.partition("/")
         ends = int(ip_address(probe.source)), int(ip_address(probe.address))
         packet = Packet(*ends, PROTOCOLS[name], CLIENT_PORT if port else 0, int(port or 0))
@@ -77,13 +80,17 @@ class Site:
     def rows(self, central: str, schema: str = nb.SCHEMA) -> dict[str, dict]:
         """The rows of a database on a host, by table and UUID."""
         database = next(
-            each.server.databases[schema].database for each in self.lab.nodes[central].servers if schema in each.server.databases
+            each.server.databases[schema].database
+            for each in self.lab.nodes[central].servers
+            if schema in each.server.databases
         )
         return {name: dict(table.rows) for name, table in database.tables.items()}
 
     def host_named(self, name: str) -> str:
         """The host that has a name as its own, or as its system-id or hostname."""
         for host, node in self.lab.nodes.items():
-            if name == host or (node.running and name in map(node.ovn_controller.settings.get, ("system-id", "hostname"))):
+            if name == host or (
+                node.running and name in map(node.ovn_controller.settings.get, ("system-id", "hostname"))
+            ):
                 return host
         return ""

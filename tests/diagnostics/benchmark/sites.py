@@ -27,7 +27,10 @@ _ECMP_WITH_PORT = re.compile(r"(nexthops=\S+,.*) output_port=@out")
 
 
 def build(seed: int) -> Site:
-    """Of 16 seeds, 10 are random clouds with one availability zone, and 2 have several. The others are given networks."""
+    """Of 16 seeds, 10 are random clouds with one availability zone, and 2 have several.
+
+    The others are given networks.
+    """
     round_, place = divmod(seed, 16)
     if place in (5, 13):
         return _zones(round_ * 2 + place // 8)
@@ -39,7 +42,9 @@ def build(seed: int) -> Site:
 
 
 def _repair(cloud) -> None:
-    """Remove the faults that a random cloud has from the start, so that every alarm of the tools on it is a false one."""
+    """Remove the faults that a random cloud has from the start, so that every alarm of the tools on it is a
+    false one.
+    """
     has_bfd = any("@bfd" in command for command in cloud.commands)
     on_vlans = tuple(f"ls-lb-add s{switch} " for switch in cloud.tenant_vlans)
     on_vlans += tuple(f"add Logical_Switch s{switch} load_balancer_group" for switch in cloud.tenant_vlans)
@@ -75,29 +80,43 @@ class FreshWires(CloudWires):
 
     def __init__(self, lab, cloud) -> None:
         super().__init__(lab, cloud, is_described=True)
-        self._neighbors = {address: mac * (not str(ip_address(address)).startswith(PUBLIC)) for address, mac in self._neighbors.items()}
+        self._neighbors = {
+            address: mac * (not str(ip_address(address)).startswith(PUBLIC)) for address, mac in self._neighbors.items()
+        }
 
     def exchange(self, sender, packet, receiver, hop=0):
         for switch, gateway in self.plan.ipv6_routes.items():
             subnet = int(ip_address(self.plan.both_addresses(switch, 0)[1])) >> 64
-            if subnet in (packet.source >> 64, packet.target >> 64) and any(end and end.switch == PROVIDER for end in (sender, receiver)):
+            if subnet in (packet.source >> 64, packet.target >> 64) and any(
+                end and end.switch == PROVIDER for end in (sender, receiver)
+            ):
                 self._next_hops[subnet] = self._mac_of(OUTSIDE, int(ip_address(gateway)))
         return super().exchange(sender, packet, receiver, hop)
 
     def description(self):
-        """The router's second address answers no ARP request, so only a static MAC binding leads to it. There are no other machines."""
+        """The router's second address answers no ARP request, so only a static MAC binding leads to it.
+
+        There are no other machines.
+        """
         outside = super().description()
         (router,) = outside.router
         (segment,) = outside.segment
-        interfaces = tuple(replace(each, mac=format_mac(OUTSIDE.mac)) for each in router.interfaces if each.address != f"{PUBLIC}2/24")
-        return replace(outside, router=(replace(router, interfaces=interfaces),), segment=(replace(segment, complete=True),))
+        interfaces = tuple(
+            replace(each, mac=format_mac(OUTSIDE.mac)) for each in router.interfaces if each.address != f"{PUBLIC}2/24"
+        )
+        return replace(
+            outside, router=(replace(router, interfaces=interfaces),), segment=(replace(segment, complete=True),)
+        )
 
 
 def _site(kind, lab, cloud, parts) -> Site:
     wires = FreshWires(lab, cloud)
     for machine in cloud.machines:
         if machine.name not in cloud.trunks:
-            lab.must(machine.node, f"ovs-vsctl set Interface {machine.name} external_ids:attached-mac='\"{format_mac(machine.mac)}\"'")
+            lab.must(
+                machine.node,
+                f"ovs-vsctl set Interface {machine.name} external_ids:attached-mac='\"{format_mac(machine.mac)}\"'",
+            )
     outside = wires.description()
     all_guests = []
     for part in parts:
@@ -107,7 +126,9 @@ def _site(kind, lab, cloud, parts) -> Site:
         foreign = {address for other in parts for address in _on_provider_network(other)} - _on_provider_network(part)
         machines = tuple(model.Machine(address, "physnet", cloud.vlan) for address in sorted(foreign))
         for host in part.hosts:
-            lab.nodes[host].shell.files.write(OUTSIDE_FILE, format_outside(replace(outside, guest=guests, machine=machines)))
+            lab.nodes[host].shell.files.write(
+                OUTSIDE_FILE, format_outside(replace(outside, guest=guests, machine=machines))
+            )
     centrals = {host: part.hosts[0] for part in parts for host in part.hosts}
     ports = {machine.name: machine.name for machine in cloud.machines}
     together = replace(outside, guest=tuple(all_guests)) if len(parts) > 1 else None
@@ -124,7 +145,9 @@ def _with_gateway(cloud, guest, machine):
     if machine.switch == PROVIDER:
         return guest
     gateways = cloud.both_addresses(machine.switch, 1)[: 1 + cloud.has_ipv6]
-    return replace(guest, routes=tuple(model.Route(prefix, via) for prefix, via in zip(("0.0.0.0/0", "::/0"), gateways)))
+    return replace(
+        guest, routes=tuple(model.Route(prefix, via) for prefix, via in zip(("0.0.0.0/0", "::/0"), gateways))
+    )
 
 
 def _candidates(cloud):
@@ -132,8 +155,12 @@ def _candidates(cloud):
     # SNAT with a port range changes the ICMP id, which the simulated VMs do not copy into their replies.
     kinds = ["tcp/80", "udp/53", *["icmp"] * ("external_port_range" not in commands)]
     for sender in (*cloud.machines, OUTSIDE):
-        targets = [(None, address) for address in cloud.addresses if sender.switch != PROVIDER or address.startswith(PUBLIC)]
+        targets = [
+            (None, address) for address in cloud.addresses if sender.switch != PROVIDER or address.startswith(PUBLIC)
+        ]
         for receiver in (*cloud.machines, OUTSIDE):
             if receiver is not sender and (sender is not OUTSIDE or receiver.switch == PROVIDER):
-                targets += [(receiver, str(ip_address(each))) for each in (receiver.v4, receiver.v6)[: 1 + cloud.has_ipv6]]
+                targets += [
+                    (receiver, str(ip_address(each))) for each in (receiver.v4, receiver.v6)[: 1 + cloud.has_ipv6]
+                ]
         yield from (Probe(sender, receiver, address, kind) for receiver, address in targets for kind in kinds)

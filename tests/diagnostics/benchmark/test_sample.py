@@ -33,7 +33,9 @@ def test_tools_find_most_generated_mistakes_and_do_no_harm(seed):
     assert with_log[score.NAMED] >= 6 and with_log[score.EXACT] >= 4, with_log
 
 
-@pytest.mark.xfail(strict=True, reason="without a complete segment, an address that no row has is assumed to be a machine outside")
+@pytest.mark.xfail(
+    strict=True, reason="without a complete segment, an address that no row has is assumed to be a machine outside"
+)
 def test_address_of_a_deleted_floating_ip_is_not_reached():
     lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2\nlr-nat-del r1 dnat_and_snat 172.16.0.2")
     assert pings(lab, "172.16.0.2") == why(lab, "vm1 172.16.0.2")["reached"]
@@ -57,7 +59,9 @@ def test_gateway_of_a_vlan_that_has_lost_its_router_is_not_taken_for_a_physical_
 
 @pytest.mark.xfail(strict=True, reason="unless the outside states the MAC address, a static MAC binding is believed")
 def test_wrong_static_mac_binding_of_the_physical_router_is_noticed():
-    lab = lab_with("static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:00:be\nnode1# ovn-sbctl --all destroy MAC_Binding")
+    lab = lab_with(
+        "static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:00:be\nnode1# ovn-sbctl --all destroy MAC_Binding"
+    )
     assert pings(lab, "1.1.1.1") == why(lab, "vm1 internet")["reached"]
 
 
@@ -114,7 +118,9 @@ def test_router_on_another_switch_of_a_complete_segment_is_not_taken_for_the_phy
     probe = Probe(site.wires.machines["m2-10"], None, "203.0.113.13", "icmp")
     assert site.works(probe) and tools.why(site, probe, on_hosts=False)["verdict"] == "yes"
     site.lab.must("node1", "ovn-nbctl --wait=hv clear Logical_Router_Port r3-s9 ha_chassis_group")
-    assert not site.works(probe) and "r3-s9 has no gateway chassis" in tools.why(site, probe, on_hosts=False)["sentence"]
+    assert (
+        not site.works(probe) and "r3-s9 has no gateway chassis" in tools.why(site, probe, on_hosts=False)["sentence"]
+    )
 
 
 def test_history_names_the_deleted_localnet_port_that_bfd_needs():
@@ -124,22 +130,36 @@ def test_history_names_the_deleted_localnet_port_that_bfd_needs():
     assert "ln-backbone" in history_of(site, "far1 203.0.113.101")["causes"][0]["comment"]
 
 
-@pytest.mark.xfail(strict=True, reason="without hosts, a router on another switch of the physical network does not answer for its VIP")
+@pytest.mark.xfail(
+    strict=True, reason="without hosts, a router on another switch of the physical network does not answer for its VIP"
+)
 def test_northbound_file_alone_shows_the_way_to_the_vip_of_another_router():
-    assert sites.build(2313).lab.sh("node1", "pyovn why --no-preview --nb=/etc/ovn/ovnnb_db.db m3-10 203.0.113.101 udp/53").status == 0
+    assert (
+        sites.build(2313)
+        .lab.sh("node1", "pyovn why --no-preview --nb=/etc/ovn/ovnnb_db.db m3-10 203.0.113.101 udp/53")
+        .status
+        == 0
+    )
 
 
-@pytest.mark.xfail(strict=True, reason="a router of another zone is stated as a machine, but it replies through the transit switch")
+@pytest.mark.xfail(
+    strict=True, reason="a router of another zone is stated as a machine, but it replies through the transit switch"
+)
 def test_router_of_another_zone_is_reached_through_the_physical_network():
     site = sites.build(2509)
     probe = Probe(site.wires.machines["m3-11"], None, "203.0.113.12", "icmp")
     assert not site.works(probe) or tools.why(site, probe, on_hosts=False)["verdict"] != "no"
 
 
-@pytest.mark.xfail(strict=True, reason="with the databases of one zone, the test of a fix compares only that zone's traffic")
+@pytest.mark.xfail(
+    strict=True, reason="with the databases of one zone, the test of a fix compares only that zone's traffic"
+)
 def test_new_default_route_opens_no_unlisted_traffic_of_another_zone():
     site = sites.build(2565)
-    own, other = (Probe(site.wires.machines[name], site.wires.machines["internet"], "1.1.1.1", "icmp") for name in ("m2-10", "m1-10"))
+    own, other = (
+        Probe(site.wires.machines[name], site.wires.machines["internet"], "1.1.1.1", "icmp")
+        for name in ("m2-10", "m1-10")
+    )
     routes = site.rows("node2")["Logical_Router_Static_Route"].values()
     (route,) = (row for row in routes if (row.ip_prefix, row.policy) == ("10.0.2.0/24", "src-ip"))
     site.lab.must("node2", f"ovn-nbctl --wait=hv clear Logical_Router_Static_Route {route.uuid} policy")

@@ -34,7 +34,10 @@ class Finding(NamedTuple):
 
 
 def why_on(site: Site, probe: Probe, host: str, options: str = "--no-preview", *, is_described: bool = True) -> dict:
-    """The answer of `pyovn why` on a host. A refused question has the verdict `refused`, and the error as its sentence."""
+    """The answer of `pyovn why` on a host.
+
+    A refused question has the verdict `refused`, and the error as its sentence.
+    """
     central = site.centrals[host]
     options += f" --outside={OUTSIDE_FILE}" * is_described + remotes(site, host)
     outcome = site.lab.sh(host, f"pyovn why --json {options} {site.question(probe, central)}")
@@ -87,14 +90,17 @@ def remotes(site: Site, host: str) -> str:
 
 
 def zones_of(site: Site, probe: Probe) -> list[str]:
-    """The central nodes of the zones of both ends. For an address that is no VM's, those of all zones, if the sender is outside."""
+    """The central nodes of the zones of both ends.
+
+    For an address that is no VM's, those of all zones, if the sender is outside.
+    """
     found = [site.centrals[end.node] for end in (probe.sender, probe.receiver) if end and end.node]
     return list(dict.fromkeys(found or site.centrals.values()))
 
 
 def why(site: Site, probe: Probe, *, on_hosts: bool, tried: Collection[str] = ()) -> dict:
-    """Ask as the manual advises: in the zones of both ends, and with `on_hosts` also on the hosts, until the answer has a fix that
-    was not `tried` yet. The last resort is a question about all zones.
+    """Ask as the manual advises: in the zones of both ends, and with `on_hosts` also on the hosts, until the answer has
+    a fix that was not `tried` yet. The last resort is a question about all zones.
     """
 
     def is_new(answer: dict) -> bool:
@@ -111,12 +117,19 @@ def why(site: Site, probe: Probe, *, on_hosts: bool, tried: Collection[str] = ()
     if on_hosts and site.outside and not any(map(is_new, answers)):
         answers.append(why_in_all_zones(site, probe))
         if answers[-1]["verdict"] == "yes":
-            # Copies do not show the faults that only a host knows, so ask in the other zones too, about a sender outside.
-            others = [each for each in dict.fromkeys(site.centrals.values()) if each not in places and not probe.receiver]
+            # Copies do not show the faults that only a host knows, so ask in the other zones too, about a sender
+            # outside.
+            others = [
+                each for each in dict.fromkeys(site.centrals.values()) if each not in places and not probe.receiver
+            ]
             found = (why_on(site, probe._replace(sender=OUTSIDE), host) for host in others)
-            answers += [each for each in found if any(note.startswith(f"on {each['host']}, ") for note in each.get("notes", ()))]
+            answers += [
+                each for each in found if any(note.startswith(f"on {each['host']}, ") for note in each.get("notes", ()))
+            ]
     order = ("no", "unknown", "refused", "partly", "yes")
-    return min(answers, key=lambda answer: (not is_new(answer), order.index(answer["verdict"]))) | {"first": answers[0]["verdict"]}
+    return min(answers, key=lambda answer: (not is_new(answer), order.index(answer["verdict"]))) | {
+        "first": answers[0]["verdict"]
+    }
 
 
 def _points_to_host(answer: dict) -> bool:
@@ -139,7 +152,10 @@ def _labels(entry: dict) -> dict:
 
 def problems(site: Site, central: str) -> list[Finding]:
     found = json.loads(site.lab.sh(central, "pyovn problems --json").out)["problems"]
-    return [Finding("problems", central, each["text"], each["fix"] or "", each["severity"] == "error", **_labels(each)) for each in found]
+    return [
+        Finding("problems", central, each["text"], each["fix"] or "", each["severity"] == "error", **_labels(each))
+        for each in found
+    ]
 
 
 def doctor(site: Site, host: str) -> list[Finding]:

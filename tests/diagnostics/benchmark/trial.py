@@ -22,13 +22,19 @@ MAX_SHARE, HOST_SHARE = 1 / 8, 1 / 20
 MAX_ATTEMPTS = 4
 """The mistakes that are made for each one that is wanted."""
 ADDED_WEIGHT = 0.3
-"""The least weight with which the kinds that add something are drawn. Few of them break anything, but real networks have many."""
+"""The least weight with which the kinds that add something are drawn. Few of them break anything, but real networks
+have many.
+"""
 MAX_ROUNDS = 4
 """How often a user asks again after a fix that was not enough."""
 PREVIEW_STEP = 40
-"""One in so many mistakes is asked with the test of the fix even if the untested fix is good. The test takes seconds."""
+"""One in so many mistakes is asked with the test of the fix even if the untested fix is good. The test
+takes seconds.
+"""
 OTHER_TOOLS_STEP = 3
-"""One in so many mistakes is also shown to `problems` and `doctor`, and asked without the description of the outside."""
+"""One in so many mistakes is also shown to `problems` and `doctor`, and asked without the description of
+the outside.
+"""
 
 
 class Trial:
@@ -75,7 +81,13 @@ class Trial:
         self.reads_log_itself = in_fork(tools.reads_log_itself, site)
         self.configuration = rows.configuration(site)
         alarms = sorted(f"{each.tool}: {each.text}" for each in self.findings if each.is_error)
-        record = {"seed": self.seed, "network": site.kind, "working": len(self.working), "alarms": alarms, "wrong": wrong}
+        record = {
+            "seed": self.seed,
+            "network": site.kind,
+            "working": len(self.working),
+            "alarms": alarms,
+            "wrong": wrong,
+        }
         return record | {"reads_log_itself": self.reads_log_itself}
 
     def _shuffled(self) -> list[Probe]:
@@ -93,17 +105,26 @@ class Trial:
 
     def _words(self, probe: Probe, answer: dict) -> set[str]:
         words = {probe.source, probe.address, *probe.traffic.split("/")}
-        words |= {word for end in (probe.sender, probe.receiver) if end for word in (end.name, end.node, self.site.ports.get(end.name))}
+        words |= {
+            word
+            for end in (probe.sender, probe.receiver)
+            if end
+            for word in (end.name, end.node, self.site.ports.get(end.name))
+        }
         words |= {word for hop in answer.get("way", ()) for word in hop.values()}
         return words - {"", None}
 
     def _findings(self, hosts: list[str]) -> list[tools.Finding]:
-        found = [each for host in hosts if host in self.site.centrals.values() for each in tools.problems(self.site, host)]
+        found = [
+            each for host in hosts if host in self.site.centrals.values() for each in tools.problems(self.site, host)
+        ]
         return found + [each for host in hosts for each in tools.doctor(self.site, host)]
 
     def cases(self, count: int) -> Iterator[dict]:
-        """The records of up to `count` kept mistakes. No kind gets more than its share, and one that rarely breaks anything is rarely
-        drawn. The tools have no say in which mistakes are kept, except that the paths of `why` choose the connections to probe.
+        """The records of up to `count` kept mistakes.
+
+        No kind gets more than its share, and one that rarely breaks anything is rarely drawn. The tools have no say in
+        which mistakes are kept, except that the paths of `why` choose the connections to probe.
         """
         kinds = self.generator.kinds()
         seen = set()
@@ -122,7 +143,13 @@ class Trial:
                     record = {"crash": str(crash)}
                 if record:
                     kept[kind] += 1
-                    yield {"seed": self.seed, "network": self.site.kind, "number": len(seen), "mistake": mistake._asdict(), **record}
+                    yield {
+                        "seed": self.seed,
+                        "network": self.site.kind,
+                        "number": len(seen),
+                        "mistake": mistake._asdict(),
+                        **record,
+                    }
             if not mistake or kept[kind] >= count * (HOST_SHARE if kind in HOST_KINDS else MAX_SHARE):
                 kinds.remove(kind)
 
@@ -153,7 +180,9 @@ class Trial:
         weights = dict.fromkeys(mistake.near, 1) | dict.fromkeys(mistake.parents, 1) | dict.fromkeys(mistake.own, 3)
 
         def closeness(probe: Probe) -> float:
-            return sum(weight / uses[word] ** 0.5 for word, weight in weights.items() if word in self.working[probe]) * random.uniform(1, 2)
+            return sum(
+                weight / uses[word] ** 0.5 for word, weight in weights.items() if word in self.working[probe]
+            ) * random.uniform(1, 2)
 
         return sorted(self.working, key=closeness, reverse=True)
 
@@ -176,7 +205,11 @@ class Trial:
 
         answer = tools.why(site, probe, on_hosts=True)
         record["question"] = site.question(probe, site.centrals[answer["host"]])
-        if site.works(other) and (second := tools.why(site, other, on_hosts=False))["verdict"] == "no" and site.works(other):
+        if (
+            site.works(other)
+            and (second := tools.why(site, other, on_hosts=False))["verdict"] == "no"
+            and site.works(other)
+        ):
             record["wrong_no"] = f"{site.question(other, second['host'])}: {second['sentence']}"
         site.forget_megaflows()
         record |= self._answers(mistake, probe, answer, watched, is_tested=is_tested)
@@ -194,7 +227,9 @@ class Trial:
     def _other_tools(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], random: Random) -> dict:
         """The new findings of `problems` and `doctor`, and the effect of one of their fixes."""
         hosts = list(dict.fromkeys([self.site.centrals[mistake.host], mistake.host]))
-        findings = [each for each in self._findings(hosts) if each not in self.findings and harmless.NAME not in each.text]
+        findings = [
+            each for each in self._findings(hosts) if each not in self.findings and harmless.NAME not in each.text
+        ]
         record = {"findings": [each._asdict() for each in findings]}
         runnable = [each for each in findings if tools.is_command(each.fix) and not each.blanks]
         others = [each for each in runnable if each.fix not in answer.get("remedy", ())]
@@ -205,8 +240,8 @@ class Trial:
         return record
 
     def _answers(self, mistake: Mistake, probe: Probe, quick: dict, watched: list[Probe], *, is_tested: bool) -> dict:
-        """The answers of `why`, each with the effect of its fix: `why` has `--no-preview`, `full` has the test of the fix, and
-        `logged` may also read the log. The slower questions are asked only as long as there is no good fix.
+        """The answers of `why`, each with the effect of its fix: `why` has `--no-preview`, `full` has the test of the
+        fix, and `logged` may also read the log. The slower questions are asked only as long as there is no good fix.
         """
         results: dict[tuple, dict] = {}
 
@@ -259,10 +294,14 @@ class Trial:
         result, outcomes = in_fork(self._fixed, mistake, probe, answer, watched, rounds)
         states = dict(zip(watched, outcomes))
         changed = [each for each, works in states.items() if works != (each in self.working)]
-        before = in_fork(lambda: [self.site.works(each) and self.site.works(each) for each in changed]) if changed else []
+        before = (
+            in_fork(lambda: [self.site.works(each) and self.site.works(each) for each in changed]) if changed else []
+        )
         for each, worked in zip(changed, before):
             if worked != states[each]:
-                result["closed" if worked else "opened"].append(self.site.question(each, self.site.centrals[answer["host"]]))
+                result["closed" if worked else "opened"].append(
+                    self.site.question(each, self.site.centrals[answer["host"]])
+                )
         return result
 
     def _fixed(self, mistake: Mistake, probe: Probe, answer: dict, watched: list[Probe], rounds: int):

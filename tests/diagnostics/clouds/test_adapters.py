@@ -1,4 +1,7 @@
-"""The names, causes and commands for recorded states of real clouds. `tests/clouds/test_*_mistakes.py` run such commands for real."""
+"""The names, causes and commands for recorded states of real clouds.
+
+`tests/clouds/test_*_mistakes.py` run such commands for real.
+"""
 
 import json
 from pathlib import Path
@@ -28,19 +31,37 @@ def answer(zone, question):
 
 def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
     port = next(row for row in NEUTRON.rows(nb.LogicalSwitchPort) if " 10.0.2.220 " in row.addresses[0])
-    for name in (port.external_ids["neutron:device_id"], f"tap{port.name[:11]}", port.addresses[0][:17].upper(), port.name):
+    for name in (
+        port.external_ids["neutron:device_id"],
+        f"tap{port.name[:11]}",
+        port.addresses[0][:17].upper(),
+        port.name,
+    ):
         assert NEUTRON.why(f"web1 {name} tcp/22").text.startswith("yes: web1 reaches db1\n")
     assert answer(NEUTRON, "web1 db1 tcp/22")["destination"] == port.name
     router = NEUTRON.rows(nb.LogicalRouter)[0].name.removeprefix("neutron-")
-    for group in (port.external_ids["neutron:project_id"], port.external_ids["neutron:security_group_ids"][:36], "shop", router):
+    for group in (
+        port.external_ids["neutron:project_id"],
+        port.external_ids["neutron:security_group_ids"][:36],
+        "shop",
+        router,
+    ):
         assert port.name in NEUTRON.why(f"--json {group} web1 tcp/22").text
 
 
 @pytest.mark.parametrize(
     ("zone", "question", "phrases"),
     [
-        (NEUTRON, "internet 3389d210-c8c6-45e1-9e98-77b449fbf3b5 tcp/80", ["yes:", "floating IP 3389d210", "of security group 03a23e0c"]),
-        (NEUTRON, "app1 db1 tcp/5432", ["security groups of db1", "10.0.2.77/32 21c72f93", "is not in security group 03a23e0c"]),
+        (
+            NEUTRON,
+            "internet 3389d210-c8c6-45e1-9e98-77b449fbf3b5 tcp/80",
+            ["yes:", "floating IP 3389d210", "of security group 03a23e0c"],
+        ),
+        (
+            NEUTRON,
+            "app1 db1 tcp/5432",
+            ["security groups of db1", "10.0.2.77/32 21c72f93", "is not in security group 03a23e0c"],
+        ),
         (NEUTRON, "internet web3 tcp/443", ["--remote-ip CIDR 03a23e0c", "the group has 3 ports"]),
         (NEUTRON, "fast1 web1 tcp/22", ["stateless security groups of fast1", "--dst-port 32768:65535"]),
         (NEUTRON, "web1@10.0.0.250 web3 tcp/22", ["openstack port set --allowed-address ip-address=10.0.0.250"]),
@@ -50,14 +71,30 @@ def test_every_id_of_an_instance_is_accepted_and_json_keeps_the_port():
         (NEUTRON, "db1 dhcp", ["yes: db1 gets 10.0.2.220 by DHCP and 2001:db8:a02::3af by DHCPv6"]),
         (NEUTRON, "web1 dns", ["yes: web1 reaches 198.51.100.53, its DNS server"]),
         (NEUTRON, "web1 metadata", ["unknown", "metadata/front on h1.cloud.test", "ask there"]),
-        (KUBERNETES, "client-n1 web-n1 tcp/8080", ["shop/client-n1 on n1", "ingress[0] of NetworkPolicy shop/web", "kubectl apply"]),
+        (
+            KUBERNETES,
+            "client-n1 web-n1 tcp/8080",
+            ["shop/client-n1 on n1", "ingress[0] of NetworkPolicy shop/web", "kubectl apply"],
+        ),
         (KUBERNETES, "client-n1 web-n1 icmp", ["change:", "a rule without ports"]),
-        (KUBERNETES, "client-n1 service/shop/web-n2 tcp/443", ["no: Service shop/web-n2", "kubectl patch -n shop service web-n2"]),
+        (
+            KUBERNETES,
+            "client-n1 service/shop/web-n2 tcp/443",
+            ["no: Service shop/web-n2", "kubectl patch -n shop service web-n2"],
+        ),
         (KUBERNETES, "node/n1 namespace/shop tcp/22", ["yes:", "shop/web-n1"]),
-        (LXD, "web db tcp/5432", ["network ACLs of db", "lxc network acl rule add ACL ingress action=allow source=10.1.0.2"]),
+        (
+            LXD,
+            "web db tcp/5432",
+            ["network ACLs of db", "lxc network acl rule add ACL ingress action=allow source=10.1.0.2"],
+        ),
         (LXD, "backup web tcp/80", ["change:  egress rules do not apply between hosts", "backup is on another host"]),
         (LXD, "db dhcp", ["yes: db gets 10.1.0.3 by DHCP and an IPv6 prefix"]),
-        (LXD_FORWARD, "internet 203.0.113.200 tcp/22", ["no: network forward or load balancer 203.0.113.200", "change:  add the port"]),
+        (
+            LXD_FORWARD,
+            "internet 203.0.113.200 tcp/22",
+            ["no: network forward or load balancer 203.0.113.200", "change:  add the port"],
+        ),
     ],
 )
 def test_answer_is_in_the_words_of_the_cloud(zone, question, phrases):
@@ -77,7 +114,11 @@ def test_answer_is_in_the_words_of_the_cloud(zone, question, phrases):
 )
 def test_command_of_the_cloud_is_tested_with_all_that_it_opens(zone, question, opened):
     effect, _, opens = zone.why(question).text.partition("  opens:")
-    assert "the traffic passes in a test copy" in effect and "assuming that the cloud writes" in effect and opened in opens.splitlines()[0]
+    assert (
+        "the traffic passes in a test copy" in effect
+        and "assuming that the cloud writes" in effect
+        and opened in opens.splitlines()[0]
+    )
 
 
 @pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
@@ -88,12 +129,16 @@ def test_graph_shows_the_names_of_instances(zone, name, capsys):
 
 def test_json_has_the_command_of_the_cloud_in_owner_too():
     found = answer(NEUTRON, "--no-preview app1 db1 tcp/5432")
-    assert found["owner"][1:] == found["remedy"] and found["owner"][1].startswith("openstack security group rule create")
+    assert found["owner"][1:] == found["remedy"] and found["owner"][1].startswith(
+        "openstack security group rule create"
+    )
 
 
 @pytest.mark.parametrize(("zone", "name"), [(NEUTRON, "db1"), (KUBERNETES, "shop/web-n1"), (LXD, "backup")])
 def test_problems_name_instances_but_keep_the_ids_in_settings(zone, name):
-    problems = [Problem("Logical_Switch_Port", row.name, f"iface-id={row.name}") for row in zone.rows(nb.LogicalSwitchPort)]
+    problems = [
+        Problem("Logical_Switch_Port", row.name, f"iface-id={row.name}") for row in zone.rows(nb.LogicalSwitchPort)
+    ]
     shown = with_readable_names(problems, fetch_in(scratch(nb, rows_in(nb, zone.file("nb")))))
     assert name in [each.row for each in shown] and [each.fact for each in shown] == [each.fact for each in problems]
 
@@ -102,21 +147,27 @@ def edit_northbound(monkeypatch, table, edit):
     """Change the recorded rows of a table, and leave the southbound database as it is."""
     read = recorded_zone.rows_in
     monkeypatch.setattr(
-        recorded_zone, "rows_in", lambda *file: [each._replace(new=edit(each.new)) if each.table is table else each for each in read(*file)]
+        recorded_zone,
+        "rows_in",
+        lambda *file: [each._replace(new=edit(each.new)) if each.table is table else each for each in read(*file)],
     )
 
 
 def test_change_that_is_not_compiled_gives_one_verdict_that_is_unknown(monkeypatch):
     edit_northbound(monkeypatch, nb.ACL, lambda row: replace(row, match="ip") if row.action == "allow-related" else row)
     verdict, *details = NEUTRON.why("app1 db1 tcp/5432").text.splitlines()
-    assert verdict.startswith("unknown: the southbound database lacks ACL") and all(line.startswith("  ") for line in details if line)
+    assert verdict.startswith("unknown: the southbound database lacks ACL") and all(
+        line.startswith("  ") for line in details if line
+    )
     assert any(line.startswith("  note:    according to the logical flows: ") for line in details)
 
 
 @pytest.mark.long
 def test_fix_opens_every_backend_of_a_service(monkeypatch):
     vips = {"10.96.180.13:80": "10.244.0.4:8080,10.244.0.4:8081"}
-    edit_northbound(monkeypatch, nb.LoadBalancer, lambda row: replace(row, vips=vips) if "10.96.180.13:80" in row.vips else row)
+    edit_northbound(
+        monkeypatch, nb.LoadBalancer, lambda row: replace(row, vips=vips) if "10.96.180.13:80" in row.vips else row
+    )
     found = json.loads(KUBERNETES.why("--json client-n1 10.96.180.13 tcp/80", ["nb"]).text)
     assert all(f"allow-tcp-{port}" in " ".join(found["remedy"]) for port in (8080, 8081))
     assert found["effect"].startswith("the traffic passes")
@@ -143,11 +194,17 @@ def ids_of_db1():
     ids = port.external_ids
     group = port.external_ids["neutron:security_group_ids"][:36]
     return {
-        "project": ids["neutron:project_id"], "security group": group, "port group": f"pg_{group.replace('-', '_')}",
-        "instance": ids["neutron:device_id"], "tap": f"tap{port.name[:11]}", "MAC": port.addresses[0][:17],
-        "network": ids["neutron:network_name"], "router": NEUTRON.rows(nb.LogicalRouter)[0].name.removeprefix("neutron-"),
-        "floating IP": "3389d210-c8c6-45e1-9e98-77b449fbf3b5", "list": "db1,web3",
-    }  # fmt: skip
+        "project": ids["neutron:project_id"],
+        "security group": group,
+        "port group": f"pg_{group.replace('-', '_')}",
+        "instance": ids["neutron:device_id"],
+        "tap": f"tap{port.name[:11]}",
+        "MAC": port.addresses[0][:17],
+        "network": ids["neutron:network_name"],
+        "router": NEUTRON.rows(nb.LogicalRouter)[0].name.removeprefix("neutron-"),
+        "floating IP": "3389d210-c8c6-45e1-9e98-77b449fbf3b5",
+        "list": "db1,web3",
+    }
 
 
 @pytest.mark.parametrize("key", ["neutron:port_name", "neutron:device_id"])

@@ -18,9 +18,14 @@ PORT = "Logical_Switch_Port"
         (["add", "Port_Group", "servers", "ports", "web"], "add web to the ports of security group servers"),
         (["clear", PORT, "web", "parent_name"], "clear the trunk's parent port of port web"),
         (["--may-exist", "lr-route-add", "r", "::/0", "fd00::1"], "add a route to ::/0 via fd00::1 to router r"),
-        (["--", "lsp-del", "a", "--", "lsp-set-addresses", "b", "x", "y"], "delete port a, and give port b the addresses x, y"),
+        (
+            ["--", "lsp-del", "a", "--", "lsp-set-addresses", "b", "x", "y"],
+            "delete port a, and give port b the addresses x, y",
+        ),
         (["meter-add", "m", "drop"], "do the equivalent of `meter-add m drop`"),
     ],
 )
 def test_change_is_described_in_the_terms_of_neutron(words, phrase):
-    assert OpenStack().advice([nbctl(*words)]) == f"correct this in Neutron, which would revert a change in OVN: {phrase}"
+    assert (
+        OpenStack().advice([nbctl(*words)]) == f"correct this in Neutron, which would revert a change in OVN: {phrase}"
+    )

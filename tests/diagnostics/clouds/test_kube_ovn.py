@@ -1,4 +1,7 @@
-"""Kube-OVN patches ovn-northd. An answer from flows that pyovn has compiled is *unknown* if it depends on a patched feature."""
+"""Kube-OVN patches ovn-northd.
+
+An answer from flows that pyovn has compiled is *unknown* if it depends on a patched feature.
+"""
 
 from __future__ import annotations
 
@@ -15,7 +18,10 @@ from pyovn.programs.subcommands import inspection, why
 from pyovn.schemas import nb, sb
 from tests.diagnostics.clouds.test_kinds_of_rows import Northbound
 
-MARK = "set NB_Global . external_ids:kube-ovn-version=v1.16.2 options:ls_dnat_mod_dl_dst=true options:ls_ct_skip_dst_lport_ips=true"
+MARK = (
+    "set NB_Global . external_ids:kube-ovn-version=v1.16.2 options:ls_dnat_mod_dl_dst=true "
+    "options:ls_ct_skip_dst_lport_ips=true"
+)
 SOURCE_ROUTE = "--policy=src-ip lr-route-add vpc 192.168.5.0/28 192.168.5.1"
 ADD_THE_FILE = "add the southbound database (ovnsb_db.db) with --sb"
 UNPATCHED = "without its patches"
@@ -26,13 +32,16 @@ def vpc(*commands):
     northbound = Northbound(
         "lr-add vpc -- ls-add net -- ls-add external -- ls-add alone",
         "lrp-add vpc vpc-net 00:00:00:00:01:01 192.168.5.1/28 -- lsp-add-router-port net net-vpc vpc-net",
-        "lrp-add vpc vpc-external 00:00:00:00:01:02 172.20.0.13/24 -- lsp-add-router-port external external-vpc vpc-external",
+        "lrp-add vpc vpc-external 00:00:00:00:01:02 172.20.0.13/24 "
+        "-- lsp-add-router-port external external-vpc vpc-external",
         "lrp-set-gateway-chassis vpc-external node1 100 -- lsp-add-localnet-port external uplink external",
         "lr-route-add vpc 0.0.0.0/0 172.20.0.1 -- lr-nat-add vpc snat 172.20.0.13 192.168.5.0/28",
     )
     for number, (switch, name) in enumerate((("net", "web"), ("net", "db"), ("alone", "left"), ("alone", "right")), 5):
         subnet = 5 if switch == "net" else 9
-        northbound.add(f"lsp-add {switch} {name} -- lsp-set-addresses {name} '00:00:00:00:00:0{number} 192.168.{subnet}.{number}'")
+        northbound.add(
+            f"lsp-add {switch} {name} -- lsp-set-addresses {name} '00:00:00:00:00:0{number} 192.168.{subnet}.{number}'"
+        )
     return northbound.add(*commands)
 
 
@@ -44,7 +53,9 @@ def files(northbound, folder):
     for flow in list(southbound.rows(sb.LogicalFlow).values()):
         if flow.external_ids["stage-name"] == "lr_in_ip_routing" and "ip4.src == 192.168.5.0/28" in flow.match:
             where = [["_uuid", "==", ["uuid", flow.uuid]]]
-            transact_json(southbound.database, [{"op": "update", "table": "Logical_Flow", "where": where, "row": {"priority": 1}}])
+            transact_json(
+                southbound.database, [{"op": "update", "table": "Logical_Flow", "where": where, "row": {"priority": 1}}]
+            )
     (folder / "nb.db").write_bytes(snapshot(store.database, 0, ""))
     (folder / "sb.db").write_bytes(snapshot(southbound.database, 0, ""))
     return [f"--nb={folder}/nb.db", f"--sb={folder}/sb.db"]
@@ -57,9 +68,21 @@ UNDERLAY = (
 SERVICE = "lb-add service 10.96.0.1:80 192.168.5.6:80 -- ls-lb-add net service"
 PATCHED = {
     "source route": (SOURCE_ROUTE, "web internet tcp/443", "ranks the source route 192.168.5.0/28"),
-    "VIP in a subnet": ("lb-add service 172.20.0.50:80 192.168.5.6:80 -- ls-lb-add net service", "web 172.20.0.50 tcp/80", "skips load"),
-    "untracked prefix": (f"{SERVICE} -- set NB_Global . options:skip_conntrack_dst_cidrs=10.96.0.0/24", "web 10.96.0.1 tcp/80", "skips"),
-    "local backend": (f"{SERVICE} -- set Load_Balancer service options:prefer_local_backend=true", "web 10.96.0.1 tcp/80", "one host"),
+    "VIP in a subnet": (
+        "lb-add service 172.20.0.50:80 192.168.5.6:80 -- ls-lb-add net service",
+        "web 172.20.0.50 tcp/80",
+        "skips load",
+    ),
+    "untracked prefix": (
+        f"{SERVICE} -- set NB_Global . options:skip_conntrack_dst_cidrs=10.96.0.0/24",
+        "web 10.96.0.1 tcp/80",
+        "skips",
+    ),
+    "local backend": (
+        f"{SERVICE} -- set Load_Balancer service options:prefer_local_backend=true",
+        "web 10.96.0.1 tcp/80",
+        "one host",
+    ),
     "no router": (
         "lb-add service 192.168.9.50:80 192.168.9.8:80 -- ls-lb-add alone service"
         " -- lsp-add alone holder -- lsp-set-addresses holder '00:00:00:00:00:50 192.168.9.50'",
@@ -67,12 +90,19 @@ PATCHED = {
         "straight to",
     ),
     "local DNS": ("set NB_Global . options:node_local_dns_ip=192.168.5.6", "web db udp/53", "node_local_dns_ip"),
-    "ARP": ("set NB_Global . options:bcast_arp_req_flood=false -- lsp-set-addresses db unknown", "web db@192.168.5.6", "not flood"),
+    "ARP": (
+        "set NB_Global . options:bcast_arp_req_flood=false -- lsp-set-addresses db unknown",
+        "web db@192.168.5.6",
+        "not flood",
+    ),
     "compatibility": ("set NB_Global . options:version_compatibility=22.03", "web db", "port security"),
     "BFD port": ("set Logical_Router_Port vpc-net options:bfd-only=true", "web 192.168.5.1", "only for BFD"),
     "underlay": (UNDERLAY, "192.168.9.200 web", "from the physical network"),
     "two gateway ports": (
-        f"{UNDERLAY} -- lrp-set-gateway-chassis vpc-alone node2 -- lb-add service 172.20.0.50:80 192.168.5.6:80 -- lr-lb-add vpc service",
+        (
+            f"{UNDERLAY} -- lrp-set-gateway-chassis vpc-alone node2 -- lb-add service 172.20.0.50:80 192.168.5.6:80 "
+            "-- lr-lb-add vpc service"
+        ),
         "web 172.20.0.50 tcp/80",
         "chooses the gateway port",
     ),
@@ -96,7 +126,11 @@ def test_answer_that_depends_on_a_patched_feature_is_unknown_and_names_the_missi
         (SERVICE, "web 10.96.0.1 tcp/80", "yes"),
         (SERVICE, "web internet tcp/443", "yes"),
         ("--policy=src-ip lr-route-add vpc 192.168.5.5 172.20.0.2", "web internet tcp/443", "yes"),
-        ("--policy=src-ip lr-route-add vpc 192.168.5.0/28 172.20.0.2 -- lr-route-del vpc 0.0.0.0/0", "web internet tcp/443", "yes"),
+        (
+            "--policy=src-ip lr-route-add vpc 192.168.5.0/28 172.20.0.2 -- lr-route-del vpc 0.0.0.0/0",
+            "web internet tcp/443",
+            "yes",
+        ),
         (f"{SOURCE_ROUTE} -- acl-add net from-lport 1 tcp drop", "web internet tcp/443", "no"),
     ],
 )
@@ -139,7 +173,9 @@ def test_fix_is_not_tested_on_a_patched_feature_even_with_the_southbound_file(tm
 
 
 @pytest.mark.parametrize(
-    "command", ["lr-route-del vpc 0.0.0.0/0", "set NB_Global . options:ls_ct_skip_dst_lport_ips=false"], ids=["route", "option"]
+    "command",
+    ["lr-route-del vpc 0.0.0.0/0", "set NB_Global . options:ls_ct_skip_dst_lport_ips=false"],
+    ids=["route", "option"],
 )
 def test_preview_of_a_patched_feature_is_unknown_even_with_the_southbound_file(command, tmp_path, capsys, monkeypatch):
     monkeypatch.setattr(inspection.gc, "disable", lambda: None)
@@ -154,7 +190,9 @@ def test_history_does_not_blame_a_source_route(tmp_path, capsys):
     path = tmp_path / "nb.db"
     path.write_bytes(snapshot(northbound.store.database, 0, ""))
     records = []
-    northbound.store.database.journal = lambda committed: records.append(record_of(northbound.store.database, committed, encoded=True))
+    northbound.store.database.journal = lambda committed: records.append(
+        record_of(northbound.store.database, committed, encoded=True)
+    )
     northbound.add(SOURCE_ROUTE)
     with path.open("ab") as file:
         file.writelines(encode({"_date": 1000, "_is_diff": True, **record}) for record in records)

@@ -38,12 +38,29 @@ ZONES = {
     "lxd": Zone(RECORDINGS / "lxd/databases/12", "central"),
 }
 UUID = re.compile(r"[0-9a-f]{8}(-[0-9a-f]{4}){3}-[0-9a-f]{12}")
-HOSTILE_NAMES = ("web", "any", "internet", "10.0.0.1", "10.0.0.0/8", "a,b", "-x", "@x", "a@10.0.0.1", "shop", "front", "two words")
+HOSTILE_NAMES = (
+    "web",
+    "any",
+    "internet",
+    "10.0.0.1",
+    "10.0.0.0/8",
+    "a,b",
+    "-x",
+    "@x",
+    "a@10.0.0.1",
+    "shop",
+    "front",
+    "two words",
+)
 """Names that tenants may choose for several rows, or that mean something else in a question."""
 
 
 def with_label(row, name):
-    keys = {nb.LogicalSwitchPort: "neutron:port_name", nb.LogicalSwitch: "neutron:network_name", nb.LogicalRouter: "neutron:router_name"}
+    keys = {
+        nb.LogicalSwitchPort: "neutron:port_name",
+        nb.LogicalSwitch: "neutron:network_name",
+        nb.LogicalRouter: "neutron:router_name",
+    }
     return replace(row, external_ids={**row.external_ids, keys[type(row)]: name})
 
 
@@ -135,7 +152,11 @@ def test_graph_of_neutron_shows_an_id_only_for_a_port_without_any_name():
     cloud = load("openstack")
     places = picture(cloud.northbound, cloud.southbound).places
     ports = cloud.northbound.rows(nb.LogicalSwitchPort).values()
-    unused = {row.name for row in ports if not any(row.external_ids.get(f"neutron:{key}") for key in ("port_name", "device_id"))}
+    unused = {
+        row.name
+        for row in ports
+        if not any(row.external_ids.get(f"neutron:{key}") for key in ("port_name", "device_id"))
+    }
     titles = [place.title for place in places]
     titles += (port.title for place in places for port in place.ports if port.name not in unused)
     assert [title for title in titles if UUID.search(title)] == []
@@ -162,8 +183,12 @@ def test_rows_of_octavia_and_of_port_forwardings_have_distinct_names():
     uuids = {name: f"0000000{number}-0000-4000-8000-000000000000" for number, name in enumerate(BALANCERS, 1)}
     balancers = [nb.LoadBalancer(uuids[name], **columns) for name, columns in BALANCERS.items()]
     ids = {"neutron:port_name": f"ovn-lb-vip-{OCTAVIA}", "neutron:device_id": f"lb-{OCTAVIA}"}
-    port = nb.LogicalSwitchPort(OCTAVIA, name=OCTAVIA, addresses=("fa:16:3e:00:00:01 10.0.0.211",), external_ids=ids, up=False)
-    switch = nb.LogicalSwitch(OCTAVIA.replace("f", "e"), name="front", ports=(port.uuid,), load_balancer=tuple(uuids.values()))
+    port = nb.LogicalSwitchPort(
+        OCTAVIA, name=OCTAVIA, addresses=("fa:16:3e:00:00:01 10.0.0.211",), external_ids=ids, up=False
+    )
+    switch = nb.LogicalSwitch(
+        OCTAVIA.replace("f", "e"), name="front", ports=(port.uuid,), load_balancer=tuple(uuids.values())
+    )
     store = scratch(nb, insertions([*balancers, port, switch]))
     (place,) = picture(store, None).places
     assert {rule.title: rule.uuid for rule in place.rules[0].rules} == uuids
@@ -194,7 +219,9 @@ def run_nbctl(cloud, *words):
 
 def test_preview_refuses_an_ambiguous_name():
     status, text = run_nbctl(load("hostile openstack"), "--preview", "ls-del", "front")
-    assert status == 1 and re.search(r"front fits \d+ rows of Logical_Switch; name one of them: front~[0-9a-f]{8}, ", text), text
+    assert status == 1 and re.search(
+        r"front fits \d+ rows of Logical_Switch; name one of them: front~[0-9a-f]{8}, ", text
+    ), text
 
 
 def test_real_transaction_takes_only_the_names_of_ovn():
@@ -202,7 +229,11 @@ def test_real_transaction_takes_only_the_names_of_ovn():
 
 
 def test_answer_tells_two_ports_with_one_name_apart(monkeypatch):
-    edit_northbound(monkeypatch, nb.DNS, lambda row: replace(row, records={f"vm.{key}": value for key, value in row.records.items()}))
+    edit_northbound(
+        monkeypatch,
+        nb.DNS,
+        lambda row: replace(row, records={f"vm.{key}": value for key, value in row.records.items()}),
+    )
     first = NEUTRON.why("10.0.2.77 10.0.2.220 tcp/22").text
     names = re.findall(r"vm~[0-9a-f]{8}", first.partition("path:")[2])
     assert len(set(names)) == 2

@@ -1,4 +1,5 @@
-"""Causes typical outages on two real hosts, and checks that `pyovn doctor` reports them. `test_outages.py` runs it in its own namespaces.
+"""Causes typical outages on two real hosts, and checks that `pyovn doctor` reports them. `test_outages.py` runs it in
+its own namespaces.
 
 With PYOVN_DAEMONS=path, it uses the daemons on PATH instead of pyovn's. The arguments select outages by name.
 """
@@ -25,15 +26,16 @@ SETTING = "ovs-vsctl set open . external_ids:"
 BINDING = "$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip={})"
 WIRES = "the network between the hosts"
 FIREWALL = (
-    "nft 'add table bridge t; add chain bridge t c { type filter hook forward priority 0; }; add rule bridge t c udp dport 6081 drop'"
+    "nft 'add table bridge t; add chain bridge t c { type filter hook forward priority 0; }; "
+    "add rule bridge t c udp dport 6081 drop'"
 )
 
 
 class Outage(NamedTuple):
     """An outage to cause and undo.
 
-    `cause` and `undo` are commands to run on `host`; `FIX` in `undo` stands for the command that `pyovn doctor` suggests. `pyovn
-    doctor` runs on the host `asked`, by default `host`, and its report must contain the text `fault`.
+    `cause` and `undo` are commands to run on `host`; `FIX` in `undo` stands for the command that `pyovn doctor`
+    suggests. `pyovn doctor` runs on the host `asked`, by default `host`, and its report must contain the text `fault`.
     """
 
     host: str
@@ -46,16 +48,26 @@ class Outage(NamedTuple):
 
 OUTAGES = {
     "bridge mapping": Outage(
-        "node1", "ovs-vsctl remove open . external_ids ovn-bridge-mappings", "maps no bridge to the physical network physnet1"
+        "node1",
+        "ovs-vsctl remove open . external_ids ovn-bridge-mappings",
+        "maps no bridge to the physical network physnet1",
     ),
     "MTU": Outage("node2", "SET_MTU1500", "do not fit through the tunnels"),
     "ovn-controller killed": Outage(
-        "node2", "kill -9 $(cat $OVN_RUNDIR/ovn-controller.pid)", "ovn-controller does not answer", "ovn-ctl start_controller"
+        "node2",
+        "kill -9 $(cat $OVN_RUNDIR/ovn-controller.pid)",
+        "ovn-controller does not answer",
+        "ovn-ctl start_controller",
     ),
     "system-id": Outage(
-        "node1", f"{SETTING}system-id=renamed", "system-id changed", f"ovn-sbctl --if-exists chassis-del renamed; {SETTING}system-id=node1"
+        "node1",
+        f"{SETTING}system-id=renamed",
+        "system-id changed",
+        f"ovn-sbctl --if-exists chassis-del renamed; {SETTING}system-id=node1",
     ),
-    "iface-id": Outage("node2", "ovs-vsctl set Interface vm3 external_ids:iface-id=vm3x", "iface-id vm3x of vm3 names no logical port"),
+    "iface-id": Outage(
+        "node2", "ovs-vsctl set Interface vm3 external_ids:iface-id=vm3x", "iface-id vm3x of vm3 names no logical port"
+    ),
     "iface-id-ver": Outage("node1", "ovn-nbctl lsp-set-options vm1 iface-id-ver=2", "iface-id-ver of vm1"),
     "ovn-northd killed": Outage("node1", "kill -9 $(cat $OVN_RUNDIR/ovn-northd.pid)", "ovn-northd does not answer"),
     "stale next hop": Outage(
@@ -72,14 +84,19 @@ OUTAGES = {
         "datapath=$(ovn-sbctl get Port_Binding r1-outside datapath)",
         "for 172.16.0.9 is stale",
     ),
-    "firewall": Outage(WIRES, FIREWALL, "a firewall drops UDP port 6081", "nft delete table bridge t", "node1", "--probe"),
+    "firewall": Outage(
+        WIRES, FIREWALL, "a firewall drops UDP port 6081", "nft delete table bridge t", "node1", "--probe"
+    ),
     "tunnel address": Outage(
-        "node2", f"{SETTING}ovn-encap-ip=192.168.0.77", "is not an address of this host", f"{SETTING}ovn-encap-ip=192.168.0.2"
+        "node2",
+        f"{SETTING}ovn-encap-ip=192.168.0.77",
+        "is not an address of this host",
+        f"{SETTING}ovn-encap-ip=192.168.0.2",
     ),
     "full zone": Outage(
         "node1",
-        "ovn-nbctl --wait=hv acl-add web from-lport 1 ip allow-related -- set Logical_Switch_Port vm1 options:ct-zone-limit=2; sleep 1; "
-        "for _ in 1 2 3; do ip netns exec vm1 ping -c 1 -W 1 10.0.1.3; done; true",
+        "ovn-nbctl --wait=hv acl-add web from-lport 1 ip allow-related -- set Logical_Switch_Port vm1 "
+        "options:ct-zone-limit=2; sleep 1; for _ in 1 2 3; do ip netns exec vm1 ping -c 1 -W 1 10.0.1.3; done; true",
         "conntrack zone of vm1 is full",
         "ovn-nbctl acl-del web -- remove Logical_Switch_Port vm1 options ct-zone-limit",
     ),
@@ -120,14 +137,20 @@ def assert_healthy(net, host, option=""):
 
 
 def assert_nothing_is_blamed_from_containers(net):
-    """A container sees no daemons' processes. With a network namespace of its own, it cannot check the host's devices."""
+    """A container sees no daemons' processes.
+
+    With a network namespace of its own, it cannot check the host's devices.
+    """
     for namespaces, status in (("--pid --fork --mount-proc", 0), ("--net", 2)):
         outcome = net.sh("node1", f"unshare {namespaces} {DOCTOR}")
         assert outcome.status == status and ("another network namespace" in outcome.out) == bool(status), outcome
 
 
 def with_mtu(net, text):
-    """Replace `SET_MTUn` with the commands that set the MTU of the underlay. Its bridge, if any, gets an `mtu_request`."""
+    """Replace `SET_MTUn` with the commands that set the MTU of the underlay.
+
+    Its bridge, if any, gets an `mtu_request`.
+    """
     bridge = r" && ovs-vsctl set interface br-phy mtu_request=\1" if net.bridge_settings else ""
     return re.sub(r"SET_MTU(\d+)", rf"ip link set ens3 mtu \1{bridge}", text)
 
@@ -137,7 +160,12 @@ def cause(net, outage):
     run = net._wiring if outage.host == WIRES else partial(net.must, outage.host)
     run(with_mtu(net, outage.cause))
     host = outage.asked or outage.host
-    found = faults(net, host, outage.option, lambda found, status: status == 1 and any(outage.fault in each["problem"] for each in found))
+    found = faults(
+        net,
+        host,
+        outage.option,
+        lambda found, status: status == 1 and any(outage.fault in each["problem"] for each in found),
+    )
     fix = next(each["fix"] for each in found if outage.fault in each["problem"])
     if outage.undo:
         run(outage.undo.replace("FIX", filled(fix)))
@@ -158,7 +186,12 @@ def main(names):
         assert_healthy(net, host, "--probe")
     assert_nothing_is_blamed_from_containers(net)
     if os.environ.get("PYOVN_DAEMONS") != "path":
-        cause(net, Outage("node2", "ovs-ofctl mod-flows br-int table=0,in_port=vm3,actions=drop", "br-int has 1 modified flow"))
+        cause(
+            net,
+            Outage(
+                "node2", "ovs-ofctl mod-flows br-int table=0,in_port=vm3,actions=drop", "br-int has 1 modified flow"
+            ),
+        )
     for name in names or OUTAGES:
         try:
             cause(net, OUTAGES[name])

@@ -8,8 +8,8 @@ from tests.diagnostics.doctor.test_kubernetes_node import node_with
 SUBJECT = "openssl x509 -noout -subject -nameopt multiline,utf8,-esc_msb -in /host.pem"
 LOG = "tail -n 200 -- /host.log"
 REFUSAL = (
-    '1970-01-01T00:00:00.000Z|00022|ovsdb_idl|WARN|transaction error: {"details":"RBAC rules for client \\"other\\" role '
-    '\\"ovn-controller\\" prohibit modification of table \\"Port_Binding\\".","error":"permission error"}'
+    '1970-01-01T00:00:00.000Z|00022|ovsdb_idl|WARN|transaction error: {"details":"RBAC rules for client \\"other\\" '
+    'role \\"ovn-controller\\" prohibit modification of table \\"Port_Binding\\".","error":"permission error"}'
 )
 WITH_ROLE = {"Connection": [{"target": "pssl:6642", "role": "ovn-controller"}]}
 BEHIND = {"Chassis_Private": [{"name": "host1", "nb_cfg": 4}]}
@@ -18,7 +18,9 @@ WRONG_NAME = "the southbound database refuses the writes of ovn-controller, beca
 
 
 def named(name):
-    return {SUBJECT: f"subject=\n    organizationName          = Open vSwitch\n    commonName                = {name}\n"}
+    return {
+        SUBJECT: f"subject=\n    organizationName          = Open vSwitch\n    commonName                = {name}\n"
+    }
 
 
 def problems(state, remote="ssl:192.0.2.9:6642"):
@@ -28,7 +30,12 @@ def problems(state, remote="ssl:192.0.2.9:6642"):
         "SB_Global": [{"nb_cfg": 5, "options": {}}],
         "Chassis_Private": [{"name": "host1", "nb_cfg": 5}],
     }
-    node = node_with(healthy | state, settings={"system-id": "host1", "ovn-remote": remote}, is_host=True, has_northbound_server=False)
+    node = node_with(
+        healthy | state,
+        settings={"system-id": "host1", "ovn-remote": remote},
+        is_host=True,
+        has_northbound_server=False,
+    )
     node.system.command_line = lambda daemon: ["ovn-controller", "--certificate=/host.pem", "--log-file=/host.log"]
     node.system.sleep = lambda seconds: None
     return [finding.problem for finding in controller(node)]

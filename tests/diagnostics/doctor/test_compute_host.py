@@ -56,16 +56,38 @@ def test_missing_device_of_an_instance_is_only_a_note(monkeypatch, ids, devices,
     monkeypatch.setattr(doctor, "examine", lambda *_, **__: [result_of("VM devices", ports.devices, node)])
     text = StringIO()
     data = StringIO()
-    assert [doctor.run(words, {}, lambda _: node.system, out, out) for words, out in (([], text), (["--json"], data))] == [status] * 2
-    assert text.getvalue().startswith("fault: " if status else "note: the device tap of vm is missing, which is normal if")
+    assert [
+        doctor.run(words, {}, lambda _: node.system, out, out) for words, out in (([], text), (["--json"], data))
+    ] == [status] * 2
+    assert text.getvalue().startswith(
+        "fault: " if status else "note: the device tap of vm is missing, which is normal if"
+    )
     (check,) = json.loads(data.getvalue())["checks"]
-    assert (len(check["faults"]), len(check["notes"]), check["status"]) == (status, 1 - status, "failed" if status else "passed")
-    assert list([*check["faults"], *check["notes"]][0]) == ["problem", "evidence", "fix", "port", "peer", "guesses", "blanks"]
+    assert (len(check["faults"]), len(check["notes"]), check["status"]) == (
+        status,
+        1 - status,
+        "failed" if status else "passed",
+    )
+    assert list([*check["faults"], *check["notes"]][0]) == [
+        "problem",
+        "evidence",
+        "fix",
+        "port",
+        "peer",
+        "guesses",
+        "blanks",
+    ]
 
 
 @pytest.mark.parametrize(("ids", "holder", "is_fault"), [(NOVA, "h2", False), ({}, "h2", True), (NOVA, [], True)])
 def test_source_of_a_finished_live_migration_is_only_a_note(ids, holder, is_fault):
-    binding = {"logical_port": "vm", "type": "", "chassis": holder, "additional_chassis": [], "options": {"requested-chassis": "h2"}}
+    binding = {
+        "logical_port": "vm",
+        "type": "",
+        "chassis": holder,
+        "additional_chassis": [],
+        "options": {"requested-chassis": "h2"},
+    }
     hosts = [{"_uuid": name, "name": name, "hostname": name} for name in ("h1", "h2")]
     node = with_interface(ids, [], {}, {"Port_Binding": [binding]}, all_chassis=hosts, chassis=hosts[0])
     result = result_of("port bindings", ports.bindings, node)
@@ -80,7 +102,12 @@ DEAD = {"name": "eth1", "type": "", "options": {}, "error": [], "link_state": "d
 def test_provider_bridge_that_the_host_does_not_need_is_only_a_note(bridges, need):
     node = on_segments("seg1:br-ex")
     rows = [
-        {"logical_port": "cr-gw", "type": "chassisredirect", "options": {"distributed-port": "gw"}, "ha_chassis_group": "group"},
+        {
+            "logical_port": "cr-gw",
+            "type": "chassisredirect",
+            "options": {"distributed-port": "gw"},
+            "ha_chassis_group": "group",
+        },
         {"logical_port": "gw", "type": "patch", "options": {"peer": "side"}, "ha_chassis_group": []},
         {"logical_port": "side", "type": "patch", "datapath": "routed", "ha_chassis_group": []},
     ]

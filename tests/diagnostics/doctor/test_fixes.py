@@ -1,4 +1,6 @@
-"""`pyovn doctor` and `pyovn why` on trunks, full conntrack zones, small MTUs and refused certificates, with fixes that work."""
+"""`pyovn doctor` and `pyovn why` on trunks, full conntrack zones, small MTUs and refused certificates, with fixes that
+work.
+"""
 
 import json
 import socket
@@ -37,9 +39,17 @@ def test_fault_of_a_parent_port_makes_the_answer_for_its_subport_unknown(lab):
         assert done.status == 2 and "on node1," in done.out
 
 
-@pytest.mark.parametrize(("parent", "requested", "is_fault"), [("vm", "host2", True), ("vm", "host1", False), ("far", "host2", False)])
+@pytest.mark.parametrize(
+    ("parent", "requested", "is_fault"), [("vm", "host2", True), ("vm", "host1", False), ("far", "host2", False)]
+)
 def test_unbound_subport_that_requests_another_host_than_its_parent_is_reported(parent, requested, is_fault):
-    row = {"logical_port": "sub", "type": "", "chassis": ["set", []], "parent_port": parent, "options": {"requested-chassis": requested}}
+    row = {
+        "logical_port": "sub",
+        "type": "",
+        "chassis": ["set", []],
+        "parent_port": parent,
+        "options": {"requested-chassis": requested},
+    }
     node = node_with(
         {"Port_Binding": [row]},
         settings={},
@@ -55,11 +65,21 @@ def test_full_zone_of_a_router_is_fixed_in_the_northbound_database(lab):
     change(lab, "set Logical_Router r1 options:ct-zone-limit=2")
     for _ in range(4):
         lab.sh("a", "ping -c 1 -W 1 172.16.0.1")
-    assert {fault["fix"] for fault in findings(lab, "conntrack")} == {"ovn-nbctl set Logical_Router r1 options:ct-zone-limit=4"}
+    assert {fault["fix"] for fault in findings(lab, "conntrack")} == {
+        "ovn-nbctl set Logical_Router r1 options:ct-zone-limit=4"
+    }
 
 
 def interface(name, mtu, kind="", *, tag=(), bond="", **columns):
-    row = {"name": name, "type": kind, "mtu": mtu, "mtu_request": [], "options": {}, "external_ids": {"iface-id": name}, "link_state": "up"}
+    row = {
+        "name": name,
+        "type": kind,
+        "mtu": mtu,
+        "mtu_request": [],
+        "options": {},
+        "external_ids": {"iface-id": name},
+        "link_state": "up",
+    }
     return row | columns | {"port": {"name": bond or name, "tag": tag or [], "trunks": [], "vlan_mode": []}}
 
 
@@ -72,16 +92,25 @@ def on_vlans(uplinks, offers):
     """A host with VMs of the MTU 9000, each on its own VLAN. `offers` has the MTU that DHCP gives each."""
     names = [f"vm{number}" for number in range(len(offers))]
     flows = [
-        {"logical_datapath": name, "external_ids": ["map", [["stage-name", "ls_in_dhcp_options"]]], "tags": {"in_out_port": name}}
+        {
+            "logical_datapath": name,
+            "external_ids": ["map", [["stage-name", "ls_in_dhcp_options"]]],
+            "tags": {"in_out_port": name},
+        }
         | {"actions": f"reg0[3] = put_dhcp_opts(offerip = 10.0.0.2, mtu = {mtu}, router = 10.0.0.1); next;"}
         for name, mtu in zip(names, offers)
     ]
     return node_with(
         {"Logical_Flow": flows},
         settings={"ovn-bridge-mappings": "physnet:br-ex"},
-        bridges={"br-int": [interface(name, 9000) for name in names], "br-ex": [interface("br-ex", 1400, "internal"), *uplinks]},
+        bridges={
+            "br-int": [interface(name, 9000) for name in names],
+            "br-ex": [interface("br-ex", 1400, "internal"), *uplinks],
+        },
         bound_ports=[{"logical_port": name, "datapath": name} for name in names],
-        localnets={name: [{"logical_port": "wire", "tag": 101, "options": {"network_name": "physnet"}}] for name in names},
+        localnets={
+            name: [{"logical_port": "wire", "tag": 101, "options": {"network_name": "physnet"}}] for name in names
+        },
         devices={},
     )
 
@@ -93,10 +122,19 @@ UPLINKS = {
     "unknown": ([*UNUSED, interface("eth1", [])], []),
     "mtu_request": ([interface("eth1", 1500, mtu_request=1500)], ["ovs-vsctl set Interface eth1 mtu_request=9000"]),
     "DPDK": ([interface("nic", 1500, "dpdk")], ["ovs-vsctl set Interface nic mtu_request=9000"]),
-    "member of a bond": ([interface("eth1", 9000, bond="b"), interface("eth2", 1500, bond="b")], ["ip link set eth2 mtu 9000"]),
-    "whole bond": ([interface(name, 1500, bond="b") for name in "xy"], ["ip link set x mtu 9000 && ip link set y mtu 9000"]),
+    "member of a bond": (
+        [interface("eth1", 9000, bond="b"), interface("eth2", 1500, bond="b")],
+        ["ip link set eth2 mtu 9000"],
+    ),
+    "whole bond": (
+        [interface(name, 1500, bond="b") for name in "xy"],
+        ["ip link set x mtu 9000 && ip link set y mtu 9000"],
+    ),
     "beside a wide port": ([interface("eth1", 9000), interface("veth", 1400)], ["note: ip link set veth mtu 9000"]),
-    "beside a patch port": ([interface("patch", [], "patch"), interface("veth", 1400)], ["note: ip link set veth mtu 9000"]),
+    "beside a patch port": (
+        [interface("patch", [], "patch"), interface("veth", 1400)],
+        ["note: ip link set veth mtu 9000"],
+    ),
 }
 
 
@@ -127,7 +165,11 @@ UNDERLAYS = {
     "both narrow": ([endpoint(1450, is_pinned=True), interface("eth0", 1450)], "", [f"{PINNED} && {WIDER}"]),
     "narrow member": ([endpoint(1500, is_pinned=True), interface("eth0", 1450)], "netdev", [WIDER]),
     "unused members": ([endpoint(1500, is_pinned=True), interface("eth0", 1500), *UNUSED], "", []),
-    "on a VLAN": ([endpoint(1500, is_pinned=True, tag=7), interface("eth0", 1450, tag=7), interface("eth1", 9000, tag=8)], "", [WIDER]),
+    "on a VLAN": (
+        [endpoint(1500, is_pinned=True, tag=7), interface("eth0", 1450, tag=7), interface("eth1", 9000, tag=8)],
+        "",
+        [WIDER],
+    ),
 }
 
 
@@ -148,7 +190,10 @@ def test_fix_for_a_tunnel_endpoint_on_a_bridge_names_the_narrow_devices(monkeypa
 
 
 def disconnected(database, *arguments, remote="ssl:192.0.2.9:6642", **cached):
-    """The finding for an `ovn-controller` with these arguments that is not connected. `database` is the method of `System`."""
+    """The finding for an `ovn-controller` with these arguments that is not connected.
+
+    `database` is the method of `System`.
+    """
     state = {"connection-status": "not connected", "debug/status": "running"}
     node = node_with(state, settings={"system-id": "host1", "ovn-remote": remote}, _options={"sb": remote}, **cached)
     node.system.command_line = lambda daemon: ["ovn-controller", *arguments]
@@ -172,7 +217,9 @@ def test_fix_for_a_refused_connection_depends_on_the_error(error, start):
 
 
 def test_remote_of_ovn_controller_is_tried_although_the_local_server_answers():
-    finding = disconnected(Mock(side_effect=CannotCheck("tlsv1 alert unknown ca")), "--certificate=/host.pem", all_chassis=[])
+    finding = disconnected(
+        Mock(side_effect=CannotCheck("tlsv1 alert unknown ca")), "--certificate=/host.pem", all_chassis=[]
+    )
     assert finding.problem.endswith(", because the server refuses the certificate /host.pem")
 
 
@@ -195,15 +242,27 @@ def in_pki(pki_folder, monkeypatch):
 @pytest.mark.parametrize(
     ("key", "authority", "cause", "fix"),
     [
-        ("server.key", "server.pem", "the key server.key does not match the certificate host.pem", "cp NEW_CERTIFICATE host.pem &&"),
-        ("other.key", "server.pem", "the key other.key does not match the certificate host.pem", "cp NEW_CERTIFICATE host.pem &&"),
+        (
+            "server.key",
+            "server.pem",
+            "the key server.key does not match the certificate host.pem",
+            "cp NEW_CERTIFICATE host.pem &&",
+        ),
+        (
+            "other.key",
+            "server.pem",
+            "the key other.key does not match the certificate host.pem",
+            "cp NEW_CERTIFICATE host.pem &&",
+        ),
         ("host.key", "empty.pem", "its TLS files cannot be loaded", "ls -l host.key host.pem empty.pem  #"),
         ("gone.key", "server.pem", "its TLS files cannot be loaded", "ls -l gone.key host.pem server.pem  #"),
     ],
 )
 @pytest.mark.usefixtures("in_pki")
 def test_unusable_tls_files_are_named_once(caplog, key, authority, cause, fix):
-    finding = disconnected(LocalSystem(30).database, f"-p{key}", "-chost.pem", f"-C{authority}", remote="ssl:127.0.0.1:0,ssl:127.0.0.2:0")
+    finding = disconnected(
+        LocalSystem(30).database, f"-p{key}", "-chost.pem", f"-C{authority}", remote="ssl:127.0.0.1:0,ssl:127.0.0.2:0"
+    )
     assert finding.problem.endswith(f", because {cause}") and finding.fix.startswith(fix), finding
     assert "_ssl.c" not in finding.evidence and not caplog.records
 
@@ -212,10 +271,16 @@ def test_unusable_tls_files_are_named_once(caplog, key, authority, cause, fix):
 def test_ca_file_that_does_not_cover_the_server_is_named():
     context = ssl.SSLContext(ssl.PROTOCOL_TLS_SERVER)
     context.load_cert_chain("server.pem", "server.key")
-    with context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as server, ThreadPoolExecutor() as threads:
+    with (
+        context.wrap_socket(socket.create_server(("127.0.0.1", 0)), server_side=True) as server,
+        ThreadPoolExecutor() as threads,
+    ):
         server.settimeout(30)
         threads.submit(server.accept)
         remote = f"ssl:127.0.0.1:{server.getsockname()[1]}"
         finding = disconnected(LocalSystem(30).database, "-phost.key", "-chost.pem", "-Cother.pem", remote=remote)
     assert finding.problem.endswith(", because the CA file other.pem does not cover the server's certificate"), finding
-    assert finding.fix.startswith("cat SERVER_CA_CERTIFICATE >> other.pem &&") and "certificate verify failed" in finding.evidence
+    assert (
+        finding.fix.startswith("cat SERVER_CA_CERTIFICATE >> other.pem &&")
+        and "certificate verify failed" in finding.evidence
+    )

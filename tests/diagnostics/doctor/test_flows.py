@@ -15,7 +15,9 @@ APPCTL = "ovn-appctl -t ovn-controller"
 
 
 def check(lab, host="node2"):
-    return next(each for each in json.loads(lab.sh(host, "pyovn doctor --json").out)["checks"] if each["name"] == "flows")
+    return next(
+        each for each in json.loads(lab.sh(host, "pyovn doctor --json").out)["checks"] if each["name"] == "flows"
+    )
 
 
 def is_clean(result):
@@ -26,7 +28,11 @@ def is_clean(result):
     ("change", "fault", "is_added"),
     [
         ("mod-flows br-int table=0,in_port=vm3,actions=drop", "br-int has 1 modified flow", False),
-        (f"del-flows br-int table=0,in_port=vm3 && {OFCTL} add-flow br-int in_port=vm3,actions=drop", "br-int lacks 1 flow", True),
+        (
+            f"del-flows br-int table=0,in_port=vm3 && {OFCTL} add-flow br-int in_port=vm3,actions=drop",
+            "br-int lacks 1 flow",
+            True,
+        ),
         ("add-flow br-int in_port=vm3,actions=drop", "", True),
     ],
     ids=["modified", "replaced", "added"],
@@ -36,7 +42,9 @@ def test_changed_flow_is_named_and_the_fixes_work(change, fault, is_added):
     result = check(lab)
     port = lab.must("node2", "ovs-vsctl get Interface vm3 ofport").strip()
     assert not pings(lab, "10.0.1.3")
-    assert [each["problem"].startswith(fault) for each in result["faults"]] == [True] * bool(fault) and len(result["notes"]) == is_added
+    assert [each["problem"].startswith(fault) for each in result["faults"]] == [True] * bool(fault) and len(
+        result["notes"]
+    ) == is_added
     for each in (*result["faults"], *result["notes"]):
         assert f"in_port={port} " in each["evidence"]
         lab.must("node2", each["fix"])
@@ -44,9 +52,13 @@ def test_changed_flow_is_named_and_the_fixes_work(change, fault, is_added):
 
 
 def test_learned_flows_are_expected():
-    lab = lab_with("lb-add lb 10.0.9.9:53 10.0.1.3:53 udp -- ls-lb-add web lb -- set Load_Balancer lb options:affinity_timeout=600")
+    lab = lab_with(
+        "lb-add lb 10.0.9.9:53 10.0.1.3:53 udp -- ls-lb-add web lb -- set Load_Balancer lb options:affinity_timeout=600"
+    )
     lab.sh("node1", "echo hello | ip netns exec vm1 nc -u -w 1 10.0.9.9 53")
-    assert "idle_timeout=600" in lab.must("node1", f"{OFCTL} dump-flows br-int table=78") and is_clean(check(lab, "node1"))
+    assert "idle_timeout=600" in lab.must("node1", f"{OFCTL} dump-flows br-int table=78") and is_clean(
+        check(lab, "node1")
+    )
 
 
 def test_updates_go_on_during_a_comparison_and_are_no_difference(monkeypatch):
@@ -55,7 +67,9 @@ def test_updates_go_on_during_a_comparison_and_are_no_difference(monkeypatch):
     send = LocalChannel.send
 
     def hold_dump(channel, message, xid=None):
-        return held.append((channel, message, xid)) if isinstance(message, FlowStatsReply) else send(channel, message, xid)
+        return (
+            held.append((channel, message, xid)) if isinstance(message, FlowStatsReply) else send(channel, message, xid)
+        )
 
     monkeypatch.setattr(LocalChannel, "send", hold_dump)
     lab.must("node2", f"{APPCTL} {COMPARE_FLOWS}")

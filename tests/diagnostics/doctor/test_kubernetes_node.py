@@ -21,7 +21,9 @@ def typed(table, rows):
 
 
 def host_of(row):
-    return Host(row.get("_uuid", ""), "", "", {}, (), set(), set())._replace(**{key: row[key] for key in row.keys() - {"_uuid"}})
+    return Host(row.get("_uuid", ""), "", "", {}, (), set(), set())._replace(
+        **{key: row[key] for key in row.keys() - {"_uuid"}}
+    )
 
 
 CONVERSIONS = {
@@ -30,7 +32,9 @@ CONVERSIONS = {
     "bound_ports": lambda rows: typed(sb.PortBinding, rows),
     "bridges": lambda bridges: {name: typed(vswitch.Interface, rows) for name, rows in bridges.items()},
     "localnets": lambda switches: {uuid: typed(sb.PortBinding, rows) for uuid, rows in switches.items()},
-    "gateway_ports": lambda pairs: [(*typed(sb.PortBinding, [port]), typed(sb.PortBinding, rows)) for port, rows in pairs],
+    "gateway_ports": lambda pairs: [
+        (*typed(sb.PortBinding, [port]), typed(sb.PortBinding, rows)) for port, rows in pairs
+    ],
 }
 
 
@@ -54,19 +58,28 @@ def problems(check, node):
 def test_remote_port_without_its_chassis_is_reported_and_needs_no_listener():
     state = unbound("remote", requested_chassis="far")
     assert problems(southbound_listeners, node_with(state, is_host=False)) == []
-    node = node_with({"Port_Binding": [row | {"chassis": [], "datapath": "transit"} for row in state["Port_Binding"]]}, is_host=False)
+    node = node_with(
+        {"Port_Binding": [row | {"chassis": [], "datapath": "transit"} for row in state["Port_Binding"]]}, is_host=False
+    )
     assert problems(tunnels.gateways, node) == [
         "port1 leads to another availability zone, but has no host: the southbound database has no remote chassis far"
     ]
 
 
-@pytest.mark.parametrize(("flag", "ends", "is_fault"), [("false", [], True), ("true", [], False), ("false", ["192.0.2.7"], False)])
+@pytest.mark.parametrize(
+    ("flag", "ends", "is_fault"), [("false", [], True), ("true", [], False), ("false", ["192.0.2.7"], False)]
+)
 def test_zone_without_a_tunnel_or_gateway_to_the_others_is_reported(flag, ends, is_fault):
     hosts = [("host1", "192.0.2.1", {"is-interconn": flag}), ("far", "192.0.2.7", {"is-remote": "true"})]
     node = node_with(
         {},
-        all_chassis=[{"_uuid": name, "name": name, "ips": {ip}, "types": {"geneve"}, "other_config": config} for name, ip, config in hosts],
-        bridges={"br-int": [{"type": "geneve", "options": {"remote_ip": ip}, "error": [], "bfd_status": {}} for ip in ends]},
+        all_chassis=[
+            {"_uuid": name, "name": name, "ips": {ip}, "types": {"geneve"}, "other_config": config}
+            for name, ip, config in hosts
+        ],
+        bridges={
+            "br-int": [{"type": "geneve", "options": {"remote_ip": ip}, "error": [], "bfd_status": {}} for ip in ends]
+        },
         settings={"system-id": "host1", "ovn-encap-ip": "192.0.2.1", "ovn-encap-type": "geneve"},
         devices={"eth0": DEVICE},
     )
@@ -75,7 +88,12 @@ def test_zone_without_a_tunnel_or_gateway_to_the_others_is_reported(flag, ends, 
 
 @pytest.mark.parametrize(
     ("devices", "is_fault"),
-    [({"mp0": DEVICE | {"flags": []}}, True), ({"mp0": DEVICE}, False), ({"mp0": {"flags": [], "addr_info": []}}, False), ({}, False)],
+    [
+        ({"mp0": DEVICE | {"flags": []}}, True),
+        ({"mp0": DEVICE}, False),
+        ({"mp0": {"flags": [], "addr_info": []}}, False),
+        ({}, False),
+    ],
 )
 def test_internal_port_is_reported_if_its_device_has_an_address_and_is_down(devices, is_fault):
     row = {"name": "mp0", "type": "internal", "error": [], "link_state": "down", "external_ids": {"iface-id": "k8s"}}
@@ -90,14 +108,17 @@ def test_only_a_next_hop_without_a_static_mac_binding_has_to_answer(is_static):
         "Static_MAC_Binding": [{"logical_port": "rtoe", "ip": "169.254.0.4"}] * is_static,
     }
     node = node_with(
-        state, is_host=False, gateway_ports=[({"datapath": "router", "logical_port": "rtoe", "mac": []}, [{"datapath": "switch"}])]
+        state,
+        is_host=False,
+        gateway_ports=[({"datapath": "router", "logical_port": "rtoe", "mac": []}, [{"datapath": "switch"}])],
     )
     found = [hop.title for hop in next_hops.of_router(node, *node.gateway_ports[0])]
     assert found == ([] if is_static else ["the next hop 169.254.0.4 of rtoe"])
 
 
 @pytest.mark.parametrize(
-    ("flows", "mac", "is_fault"), [(1, "02:00:00:00:00:01", True), (9, "02:00:00:00:00:01", False), (1, "02:00:00:00:00:02", False)]
+    ("flows", "mac", "is_fault"),
+    [(1, "02:00:00:00:00:01", True), (9, "02:00:00:00:00:01", False), (1, "02:00:00:00:00:02", False)],
 )
 def test_bridge_that_shares_its_mac_address_with_a_gateway_router_needs_its_own_flows(flows, mac, is_fault):
     router = {"logical_port": "rtoe", "type": "l3gateway", "mac": f"{mac} 192.0.2.1/24"}
@@ -109,7 +130,10 @@ def test_bridge_that_shares_its_mac_address_with_a_gateway_router_needs_its_own_
         gateway_ports=[(router, [{"options": {"network_name": "physnet"}}])],
     )
     node.system.run = lambda *words: f"flow_count={flows}"
-    assert problems(physical.flows, node) == ["the bridge breth0 lacks the flows that divide packets between the host and rtoe"] * is_fault
+    assert (
+        problems(physical.flows, node)
+        == ["the bridge breth0 lacks the flows that divide packets between the host and rtoe"] * is_fault
+    )
 
 
 @pytest.mark.parametrize(
@@ -125,7 +149,9 @@ def test_bridge_that_shares_its_mac_address_with_a_gateway_router_needs_its_own_
 def test_underlay_link_that_is_down_is_reported_although_the_databases_are_local(device, flags, link, expected):
     uplink = {"name": "eth1", "type": "", "options": {}, "error": [], "link_state": link}
     bridges = {"br-int": [{"name": "far", "type": "geneve", "options": {"remote_ip": "192.0.2.7"}}], "br-phy": [uplink]}
-    node = node_with({}, settings={"ovn-encap-ip": "192.0.2.1"}, bridges=bridges, devices={device: DEVICE | {"flags": flags}})
+    node = node_with(
+        {}, settings={"ovn-encap-ip": "192.0.2.1"}, bridges=bridges, devices={device: DEVICE | {"flags": flags}}
+    )
     assert problems(physical.uplinks, node) == expected
 
 
@@ -134,11 +160,15 @@ def test_tunnel_peer_without_a_route_is_reported_unless_the_switch_has_one(has_o
     tunnel = {"type": "geneve", "options": {"remote_ip": "198.51.100.7"}, "error": [], "bfd_status": {}}
     node = node_with(
         {"ovs/route/lookup 198.51.100.7": "dev br-phy"} if has_own_route else {},
-        all_chassis=[{"_uuid": "host1", "name": "host1", "ips": {"192.0.2.1"}, "types": {"geneve"}, "other_config": {}}],
+        all_chassis=[
+            {"_uuid": "host1", "name": "host1", "ips": {"192.0.2.1"}, "types": {"geneve"}, "other_config": {}}
+        ],
         bridges={"br-int": [tunnel]},
         settings={"system-id": "host1", "ovn-encap-ip": "192.0.2.1", "ovn-encap-type": "geneve"},
         devices={"eth0": DEVICE},
     )
     node.system.ask = lambda daemon, *words: node.system.read(" ".join(words))
     node.system.run = Mock(side_effect=CannotCheck("ip: RTNETLINK answers: Network is unreachable"))
-    assert problems(tunnels.endpoint, node) == ([] if has_own_route else ["there is no route to the tunnel peer 198.51.100.7"])
+    assert problems(tunnels.endpoint, node) == (
+        [] if has_own_route else ["there is no route to the tunnel peer 198.51.100.7"]
+    )

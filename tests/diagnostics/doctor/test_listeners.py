@@ -1,4 +1,7 @@
-"""`pyovn doctor` on a central node that other hosts cannot reach, as after a restore on a new machine. The databases are plain rows."""
+"""`pyovn doctor` on a central node that other hosts cannot reach, as after a restore on a new machine.
+
+The databases are plain rows.
+"""
 
 import json
 
@@ -25,18 +28,28 @@ def chassis(name, address, **other_config):
 
 
 def listener(target, *, read_only=False, is_connected=False, **status):
-    return {"Connection": [{"_uuid": "row", "target": target, "read_only": read_only, "is_connected": is_connected, "status": status}]}
+    return {
+        "Connection": [
+            {"_uuid": "row", "target": target, "read_only": read_only, "is_connected": is_connected, "status": status}
+        ]
+    }
 
 
 def listening(*own, others=()):
     """The output of `ss` if the southbound server and another program have listening sockets at these addresses."""
     sockets = [(end, 7) for end in own] + [(end, 77) for end in others]
     lines = [f'tcp LISTEN 0 10 {end} 0.0.0.0:* users:(("python 3",pid={pid},fd=9))' for end, pid in sockets]
-    return {"ss -Hlnptx": "\n".join(['u_str LISTEN 0 64 /run/ovn/ovnsb_db.ctl 65 * 0 users:(("python 3",pid=7,fd=4))', *lines])}
+    return {
+        "ss -Hlnptx": "\n".join(
+            ['u_str LISTEN 0 64 /run/ovn/ovnsb_db.ctl 65 * 0 users:(("python 3",pid=7,fd=4))', *lines]
+        )
+    }
 
 
 def remotes(*targets):
-    return {"ovsdb-server/list-remotes": "".join(f"{target}\n" for target in ("punix:/run/ovn/ovnsb_db.sock", *targets))}
+    return {
+        "ovsdb-server/list-remotes": "".join(f"{target}\n" for target in ("punix:/run/ovn/ovnsb_db.sock", *targets))
+    }
 
 
 def unbound(kind="", **options):
@@ -50,8 +63,9 @@ def unbound(kind="", **options):
 
 
 class Central:
-    """A `System` for a central node with the address 192.0.2.1. `state` has the rows of tables, the text of files and the replies to
-    commands.
+    """A `System` for a central node with the address 192.0.2.1.
+
+    `state` has the rows of tables, the text of files and the replies to commands.
     """
 
     def __init__(self, state):
@@ -94,7 +108,9 @@ class Central:
 
 LOCAL = chassis("host1", "192.0.2.1")
 REMOTE = chassis("host2", "192.0.2.2")
-ONLY_IPV6 = {"ip -j address": json.dumps([{"ifname": "eth0", "addr_info": [{"local": "127.0.0.1"}, {"local": "2001:db8::1"}]}])}
+ONLY_IPV6 = {
+    "ip -j address": json.dumps([{"ifname": "eth0", "addr_info": [{"local": "127.0.0.1"}, {"local": "2001:db8::1"}]}])
+}
 CASES = {
     "remote chassis": (REMOTE, NO_LISTENER),
     "loopback listener": (REMOTE | listener("ptcp:6642:127.0.0.1"), NO_LISTENER),
@@ -104,25 +120,47 @@ CASES = {
         | listener("ptcp:6642:127.0.0.1", is_connected=True),
         "",
     ),
-    "loopback listener with other clients": (REMOTE | BEHIND | listener("ptcp:6642:127.0.0.1", is_connected=True), NO_LISTENER),
+    "loopback listener with other clients": (
+        REMOTE | BEHIND | listener("ptcp:6642:127.0.0.1", is_connected=True),
+        NO_LISTENER,
+    ),
     "read-only listener": (REMOTE | listener("ptcp:6642", read_only=True) | listening("*:6642"), CLOSED),
-    "read-only listener beside another": (REMOTE | listener("ptcp:6652", read_only=True) | remotes(FROM_TABLE, "ptcp:6642"), ""),
-    "listener that cannot bind": (REMOTE | listener("pssl:6652:192.0.2.9", last_error="Cannot assign requested address"), CLOSED),
-    "listener that fails without an error in its status": (REMOTE | listener("ptcp:6642:192.0.2.9") | listening(), CLOSED),
+    "read-only listener beside another": (
+        REMOTE | listener("ptcp:6652", read_only=True) | remotes(FROM_TABLE, "ptcp:6642"),
+        "",
+    ),
+    "listener that cannot bind": (
+        REMOTE | listener("pssl:6652:192.0.2.9", last_error="Cannot assign requested address"),
+        CLOSED,
+    ),
+    "listener that fails without an error in its status": (
+        REMOTE | listener("ptcp:6642:192.0.2.9") | listening(),
+        CLOSED,
+    ),
     "listener whose address was removed later": (
         REMOTE | listener("ptcp:6642:192.0.2.9", bound_port="6642") | listening("192.0.2.9:6642"),
         CLOSED,
     ),
-    "port of another program": (REMOTE | listener("ptcp:6642") | listening("192.0.2.1:6644", others=["0.0.0.0:6642"]), CLOSED),
+    "port of another program": (
+        REMOTE | listener("ptcp:6642") | listening("192.0.2.1:6644", others=["0.0.0.0:6642"]),
+        CLOSED,
+    ),
     "table that the server does not read": (REMOTE | listener("ptcp:6642") | remotes(), CLOSED),
     "closed listener on the command line": (REMOTE | remotes("pssl:6642") | listening(), CLOSED),
-    "closed listener beside an open one": (REMOTE | listener("pssl:6652") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"), ""),
+    "closed listener beside an open one": (
+        REMOTE | listener("pssl:6652") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"),
+        "",
+    ),
     "closed listener that the hosts need": (
         REMOTE | BEHIND | listener("pssl:6652") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"),
         CLOSED,
     ),
     "two listeners for one port": (
-        REMOTE | BEHIND | listener("ptcp:6642") | remotes(FROM_TABLE, "ptcp:6642:192.0.2.1") | listening("192.0.2.1:6642"),
+        REMOTE
+        | BEHIND
+        | listener("ptcp:6642")
+        | remotes(FROM_TABLE, "ptcp:6642:192.0.2.1")
+        | listening("192.0.2.1:6642"),
         "",
     ),
     "IPv6 listener behind an IPv4 one": (
@@ -133,8 +171,14 @@ CASES = {
         REMOTE | BEHIND | listener("ptcp:6642:[::]") | remotes(FROM_TABLE, "ptcp:6642") | listening("*:6642"),
         "",
     ),
-    "two closed listeners for one port": (REMOTE | remotes("ptcp:6642:192.0.2.8", "ptcp:6642:192.0.2.9") | listening(), CLOSED),
-    "open listener with a stale status": (REMOTE | listener("ptcp:6642", last_error="in use") | listening("0.0.0.0%vrf1:6642"), ""),
+    "two closed listeners for one port": (
+        REMOTE | remotes("ptcp:6642:192.0.2.8", "ptcp:6642:192.0.2.9") | listening(),
+        CLOSED,
+    ),
+    "open listener with a stale status": (
+        REMOTE | listener("ptcp:6642", last_error="in use") | listening("0.0.0.0%vrf1:6642"),
+        "",
+    ),
     "default port": (REMOTE | listener("ptcp::[::]") | listening("[::]:6640"), ""),
     "port that the kernel chooses": (REMOTE | listener("ptcp:0") | listening("0.0.0.0:40000"), ""),
     "server in another namespace": (REMOTE | listener("ptcp:6642:198.51.100.1") | {"ss -Hlnptx": ""}, ""),
@@ -151,7 +195,10 @@ CASES = {
     "healthy": (REMOTE | INVITED | listener("pssl:6652:[2001:db8::1]"), ""),
     "listener on the command line": (REMOTE | {"ovsdb-server/list-remotes": "ptcp:6642:0.0.0.0\n"}, ""),
     "IPv4 listener on an IPv6 network": (REMOTE | ONLY_IPV6 | listener("pssl:6642"), NO_LISTENER),
-    "IPv4 listener on the command line": (REMOTE | ONLY_IPV6 | {"ovsdb-server/list-remotes": "ptcp:6642:0.0.0.0\n"}, NO_LISTENER),
+    "IPv4 listener on the command line": (
+        REMOTE | ONLY_IPV6 | {"ovsdb-server/list-remotes": "ptcp:6642:0.0.0.0\n"},
+        NO_LISTENER,
+    ),
     "IPv6 listener on an IPv6 network": (REMOTE | ONLY_IPV6 | listener("pssl:6642:[::]"), ""),
     "listener for both versions on an IPv4 network": (REMOTE | listener("pssl:6642:[::]"), ""),
     "new central node": ({}, ""),
@@ -164,8 +211,13 @@ CASES = {
 @pytest.mark.parametrize("name", CASES)
 def test_southbound_database_that_hosts_cannot_reach_is_reported(name):
     state, problem = CASES[name]
-    (result,) = (each for each in examine(Node(Central(state), {}, {}), probe=False) if each.check == "southbound listeners")
-    assert ([problem in finding.problem for finding in result.findings], result.not_checked) == ([True] * bool(problem), "")
+    (result,) = (
+        each for each in examine(Node(Central(state), {}, {}), probe=False) if each.check == "southbound listeners"
+    )
+    assert ([problem in finding.problem for finding in result.findings], result.not_checked) == (
+        [True] * bool(problem),
+        "",
+    )
 
 
 @pytest.mark.parametrize(("addresses", "target"), [({}, "ptcp:PORT"), (ONLY_IPV6, "'ptcp:PORT:[::]'")])
@@ -178,7 +230,10 @@ def test_suggested_listener_accepts_the_ip_versions_of_the_machine(addresses, ta
     ("state", "fix"),
     [
         (listener("ptcp:6642:192.0.2.9"), """ovn-sbctl set Connection row 'target="ptcp:6642:192.0.2.1"'"""),
-        (listener("ptcp:6642") | remotes(), f"ovs-appctl -t /var/run/ovn/ovnsb_db.ctl ovsdb-server/add-remote {FROM_TABLE}"),
+        (
+            listener("ptcp:6642") | remotes(),
+            f"ovs-appctl -t /var/run/ovn/ovnsb_db.ctl ovsdb-server/add-remote {FROM_TABLE}",
+        ),
         (listener("ptcp:6642") | listening(others=["*:6642"]), "ss -ltnp sport = :6642"),
         (listener("ptcp:192.0.2.1:6642"), """ovn-sbctl set Connection row 'target="ptcp:6642:192.0.2.1"'"""),
         (listener("ptcp:6642", read_only=True), "ovn-sbctl set Connection row read_only=false"),
@@ -194,12 +249,17 @@ def test_fix_for_a_closed_listener_depends_on_the_cause(state, fix):
 @pytest.mark.parametrize("hosts", [{}, BEHIND])
 def test_cluster_member_may_lack_the_shared_address_of_its_listener_while_hosts_keep_up(hosts):
     node = Node(Central(REMOTE | hosts | listener("ptcp:6642:192.0.2.9") | listening()), {}, {})
-    node.settled_clusters = {"OVN_Southbound": parse_cluster_status("Address: tcp:192.0.2.1:6644\nStatus: cluster member\n")}
+    node.settled_clusters = {
+        "OVN_Southbound": parse_cluster_status("Address: tcp:192.0.2.1:6644\nStatus: cluster member\n")
+    }
     assert len(list(southbound_listeners(node))) == bool(hosts)
 
 
 def relay(state, own_remotes):
-    """A node with a relay that has the sockets of `listening` and reads the table Connection. The source has `own_remotes`."""
+    """A node with a relay that has the sockets of `listening` and reads the table Connection.
+
+    The source has `own_remotes`.
+    """
     system = Central(REMOTE | state | {"ss -Hlnptx": state["ss -Hlnptx"].replace("ovnsb_db", "ovnsb_relay_db")})
     system.ask = lambda daemon, command: (own_remotes if daemon == "ovnsb_db" else system.state)[command]
     node = Node(system, {}, {})

@@ -39,13 +39,20 @@ def system(lab):
 
 def values(system, **options):
     lines = collect(Node(system, {}, options)).splitlines()
-    return {name: float(value) for name, _, value in (line.rpartition(" ") for line in lines if not line.startswith("#"))}
+    return {
+        name: float(value) for name, _, value in (line.rpartition(" ") for line in lines if not line.startswith("#"))
+    }
 
 
 def test_healthy_host_exports_its_local_metrics_but_no_central_per_chassis_metrics(system):
     found = values(system)
-    assert {value for name, value in found.items() if name.startswith(("ovn_collector", "ovn_controller", "ovn_database"))} == {1}
-    assert found['ovn_daemon_up{daemon="ovn-controller"}'] == 1 and found['ovn_daemon_refused_rows{daemon="ovn-controller"}'] == 0
+    assert {
+        value for name, value in found.items() if name.startswith(("ovn_collector", "ovn_controller", "ovn_database"))
+    } == {1}
+    assert (
+        found['ovn_daemon_up{daemon="ovn-controller"}'] == 1
+        and found['ovn_daemon_refused_rows{daemon="ovn-controller"}'] == 0
+    )
     assert found[f"ovs_datapath_lost_packets_total{DATAPATH}"] == 0 and found[f"ovs_conntrack_limit{DATAPATH}"] > 0
     assert not any(name.startswith("ovn_chassis") for name in found)
 
@@ -88,7 +95,9 @@ def test_host_with_ipsec_exports_the_state_of_its_monitor_and_the_expiry_of_its_
     finally:
         lab.must("node2", "ovs-vsctl remove Open_vSwitch . other_config certificate ca_cert")
     assert found["ovs_ipsec_problems"] == 1
-    assert {found[f'ovn_certificate_expiry_timestamp_seconds{{file="/{name}.pem"}}'] for name in ("own", "ca")} == {NEW_YEAR + 86400}
+    assert {found[f'ovn_certificate_expiry_timestamp_seconds{{file="/{name}.pem"}}'] for name in ("own", "ca")} == {
+        NEW_YEAR + 86400
+    }
 
 
 def test_chassis_with_a_paused_controller_exports_an_older_nb_cfg(system, lab):
@@ -100,7 +109,10 @@ def test_chassis_with_a_paused_controller_exports_an_older_nb_cfg(system, lab):
     finally:
         lab.must("node2", "ovn-appctl -t ovn-controller debug/resume")
     latest = found['ovn_configuration_number{at="southbound"}']
-    assert [found[f'ovn_chassis_configuration_number{{chassis="node{number}"}}'] for number in (1, 2)] == [latest, latest - 1]
+    assert [found[f'ovn_chassis_configuration_number{{chassis="node{number}"}}'] for number in (1, 2)] == [
+        latest,
+        latest - 1,
+    ]
 
 
 def test_host_that_has_lost_the_address_of_its_tunnel_endpoint_says_so(system):
@@ -113,7 +125,9 @@ def test_failed_collector_is_flagged_and_its_metrics_are_omitted(system):
     silence = CannotCheck("no\nanswer")
     system.replies |= {"dpctl/show": silence, "dpctl/ct-get-nconns system@ovs-system": silence, "version": silence}
     found = values(system)
-    assert [found[f'ovn_collector_success{{collector="{name}"}}'] for name in ("datapath", "conntrack", "interfaces")] == [0, 0, 1]
+    assert [
+        found[f'ovn_collector_success{{collector="{name}"}}'] for name in ("datapath", "conntrack", "interfaces")
+    ] == [0, 0, 1]
     assert found['ovn_daemon_up{daemon="ovs-vswitchd"}'] == 0
     assert not any(name.startswith(("ovs_datapath", "ovs_conntrack")) for name in found)
     assert "# The collector datapath failed: no answer\n" in collect(Node(system, {}, {}))
@@ -140,7 +154,9 @@ def test_wrong_path_or_hostname_starts_no_metrics_collection():
     assert (client.get("/")[0], client.get("/metrics", Host="other.example")[0]) == (404, 403)
 
 
-@pytest.mark.parametrize("words", ["", "--nonsense", "host", "--port=many", "--port=70000", "--listen=1.2.3", "--name=host1"])
+@pytest.mark.parametrize(
+    "words", ["", "--nonsense", "host", "--port=many", "--port=70000", "--listen=1.2.3", "--name=host1"]
+)
 def test_bad_arguments_print_a_one_line_error(words, capsys, monkeypatch, tmp_path):
     for name in ("OVS_RUNDIR", "OVN_RUNDIR"):
         monkeypatch.setenv(name, str(tmp_path))
@@ -152,7 +168,10 @@ def test_bad_arguments_print_a_one_line_error(words, capsys, monkeypatch, tmp_pa
 @pytest.mark.parametrize("address", ["127.0.0.1:9000", "[::1]:9000", ":9000"])
 def test_port_in_the_listen_address_gets_an_error_that_suggests_the_port_option(address, capsys):
     assert main([f"--listen={address}"]) == 1
-    assert capsys.readouterr().err == f"pyovn metrics: --listen={address}: give only an IP address here, and the port with --port\n"
+    assert (
+        capsys.readouterr().err
+        == f"pyovn metrics: --listen={address}: give only an IP address here, and the port with --port\n"
+    )
 
 
 @pytest.mark.parametrize(
@@ -187,11 +206,18 @@ def test_invalid_address_or_port_gets_an_error_that_names_the_option(option, rea
 def test_uplink_metric_follows_the_links_of_each_mapped_bridge():
     lab = in_lab()
     lab.must("node2", "ip link add up0 type veth peer name up1; ip link set up0 up; ip link set up1 up")
-    lab.must("node2", "ovs-vsctl add-br br-a -- add-port br-a up0 -- set open . external_ids:ovn-bridge-mappings=a:br-a,b:br-typo")
+    lab.must(
+        "node2",
+        "ovs-vsctl add-br br-a -- add-port br-a up0 -- set open . external_ids:ovn-bridge-mappings=a:br-a,b:br-typo",
+    )
     name = 'ovn_uplink_up{bridge="br-a",network="a"}'
     before = values(LabSystem(lab))
     lab.must("node2", "ip link set up0 down; sleep 2")
-    assert (before[name], values(LabSystem(lab))[name], before['ovn_uplink_up{bridge="br-typo",network="b"}']) == (1, 0, 0)
+    assert (before[name], values(LabSystem(lab))[name], before['ovn_uplink_up{bridge="br-typo",network="b"}']) == (
+        1,
+        0,
+        0,
+    )
 
 
 def test_underlay_metric_follows_the_link_of_the_tunnel_endpoint(system):
@@ -203,7 +229,9 @@ def test_underlay_metric_follows_the_link_of_the_tunnel_endpoint(system):
 def test_bfd_metrics_report_a_lost_gateway_and_a_silent_next_hop():
     lab = in_lab()
     lab.must("node1", "ovn-nbctl lr-add edge -- lrp-add edge out 02:00:00:00:09:01 10.9.0.1/24 -- ls-add beyond")
-    lab.must("node1", "ovn-nbctl lsp-add-router-port beyond to-edge out -- --bfd lr-route-add edge 0.0.0.0/0 10.9.0.2 out")
+    lab.must(
+        "node1", "ovn-nbctl lsp-add-router-port beyond to-edge out -- --bfd lr-route-add edge 0.0.0.0/0 10.9.0.2 out"
+    )
     lab.must("node1", "ovn-nbctl lrp-set-gateway-chassis out node1 2 -- lrp-set-gateway-chassis out node2 1; sleep 10")
 
     def states(**options):
@@ -223,7 +251,13 @@ def test_scrape_waits_for_all_hung_daemons_at_once(tmp_path, monkeypatch, capsys
     monkeypatch.setattr(local_system, "socket_of", lambda _, target, env: str(tmp_path / f"{Path(target).stem}.ctl"))
     daemons = ("ovsdb-server", "ovs-vswitchd", "ovn-controller", "ovn-northd", "ovnnb_db", "ovnsb_db", "ovnsb_relay_db")
     with ExitStack() as stack:
-        for name in (*(f"{daemon}.ctl" for daemon in daemons), "db.sock", "ovnnb_db.sock", "ovnsb_db.sock", "ovnsb_relay_db.sock"):
+        for name in (
+            *(f"{daemon}.ctl" for daemon in daemons),
+            "db.sock",
+            "ovnnb_db.sock",
+            "ovnsb_db.sock",
+            "ovnsb_relay_db.sock",
+        ):
             hung = stack.enter_context(socket.socket(socket.AF_UNIX))
             hung.bind(str(tmp_path / name))
             hung.listen()
@@ -239,7 +273,9 @@ def test_collector_that_runs_out_of_time_fails_instead_of_reporting_daemons_as_d
         LocalSystem(30, limit_s=0.01).run("sleep", "20")
     system.replies["version"] = OutOfTime()
     found = values(system)
-    assert found['ovn_collector_success{collector="daemons"}'] == 0 and not any("ovn_daemon_up" in name for name in found)
+    assert found['ovn_collector_success{collector="daemons"}'] == 0 and not any(
+        "ovn_daemon_up" in name for name in found
+    )
 
 
 def test_certificates_are_read_without_a_program(tmp_path, monkeypatch):

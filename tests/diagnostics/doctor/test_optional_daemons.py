@@ -13,11 +13,15 @@ STALE = CannotCheck('cannot read pidfile "x.pid" (No such process)')
 HUNG = NoAnswer("no answer within 2 s")
 OTHER_SOCKET = CannotCheck("No such file or directory")
 UPSTREAM = CannotCheck('"tunnels/problems" is not a valid command')
-STOPPED = "tunnels may be unencrypted until strongSwan accepts the configuration: swanctl --list-conns: Connection refused\n"
+STOPPED = (
+    "tunnels may be unencrypted until strongSwan accepts the configuration: swanctl --list-conns: Connection refused\n"
+)
 
 
 def result_of(check, system, daemon, reply):
-    """The result of a check on a machine where `daemon` has a pid file and gives this reply; None if the check does not run."""
+    """The result of a check on a machine where `daemon` has a pid file and gives this reply; None if the check does not
+    run.
+    """
     ask = system.ask
     exists = system.exists
 
@@ -31,11 +35,16 @@ def result_of(check, system, daemon, reply):
     return found and ([finding.problem for finding in found.findings], found.not_checked)
 
 
-@pytest.mark.parametrize(("reply", "is_fault"), [(STALE, True), (HUNG, True), ("ovn-ic 26.03", False), (OTHER_SOCKET, False)])
+@pytest.mark.parametrize(
+    ("reply", "is_fault"), [(STALE, True), (HUNG, True), ("ovn-ic 26.03", False), (OTHER_SOCKET, False)]
+)
 def test_ovn_ic_that_has_crashed_or_hangs_is_reported_even_on_a_machine_of_its_own(reply, is_fault):
     system = Central({})
     system.exists = lambda path: False
-    problem = "ovn-ic does not answer; unless another node runs it, this availability zone exchanges no changes with the others"
+    problem = (
+        "ovn-ic does not answer; unless another node runs it, this availability zone exchanges no changes "
+        "with the others"
+    )
     assert result_of("ovn-ic", system, "ovn-ic", reply) == ([problem] * is_fault, "")
 
 

@@ -34,8 +34,19 @@ NEEDS_TUNNEL = {
 NEEDS_NONE = {
     "compute host": [BY_OVN_IC, VM, *link("r", "ts", "gateway"), *link("r", "web")],
     "compute host of a CMS": [BY_CMS, VM, *link("r", "ts", "gateway"), *link("r", "web")],
-    "Neutron gateway to the internet only": [BY_OVN_IC, VM, *link("r", "ts", "gateway"), *link("r", "web"), *link("r", "public", "here")],
-    "behind a gateway router": [BY_CMS, VM, *link("r", "ts", "gateway", "l3gateway"), *link("r", "web", "gateway", "l3gateway")],
+    "Neutron gateway to the internet only": [
+        BY_OVN_IC,
+        VM,
+        *link("r", "ts", "gateway"),
+        *link("r", "web"),
+        *link("r", "public", "here"),
+    ],
+    "behind a gateway router": [
+        BY_CMS,
+        VM,
+        *link("r", "ts", "gateway", "l3gateway"),
+        *link("r", "web", "gateway", "l3gateway"),
+    ],
     "VM on the provider network": [BY_CMS, VM, *link("r", "ts"), *link("r", "web", "gateway")],
     "other tenant": [BY_CMS, VM, *link("r", "ts"), *link("r2", "web")],
     "transit switch with a localnet port": [BY_OVN_IC, VM | {"datapath": "ts"}, binding("physical", "localnet", "ts")],
@@ -60,7 +71,9 @@ def host(bindings, *, flag="false", ends=("192.0.2.2",), types=("geneve",), zone
     return node_with(
         {"Port_Binding": bindings, "Chassis": chassis},
         all_chassis=chassis,
-        bridges={"br-int": [{"type": "geneve", "options": {"remote_ip": ip}, "error": [], "bfd_status": {}} for ip in ends]},
+        bridges={
+            "br-int": [{"type": "geneve", "options": {"remote_ip": ip}, "error": [], "bfd_status": {}} for ip in ends]
+        },
         settings={"system-id": "here", "ovn-encap-ip": "192.0.2.1", "ovn-encap-type": "geneve"},
         devices={"eth0": DEVICE},
         is_host=False,
@@ -79,7 +92,13 @@ def test_missing_tunnel_to_another_zone_is_reported_only_if_the_host_needs_it(na
 @pytest.mark.parametrize("name", NEEDS_TUNNEL)
 @pytest.mark.parametrize(
     "state",
-    [{"flag": "true"}, {"ends": ["192.0.2.7"]}, {"ends": ["flow"]}, {"flag": "true", "types": ["geneve", "vxlan"]}, {"zones": ["apart"]}],
+    [
+        {"flag": "true"},
+        {"ends": ["192.0.2.7"]},
+        {"ends": ["flow"]},
+        {"flag": "true", "types": ["geneve", "vxlan"]},
+        {"zones": ["apart"]},
+    ],
 )
 def test_host_that_has_its_tunnel_or_is_kept_apart_on_purpose_passes(name, state):
     assert findings(NEEDS_TUNNEL[name], **state) == []

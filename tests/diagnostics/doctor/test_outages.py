@@ -23,5 +23,13 @@ def test_doctor_reports_the_cause_of_each_outage(daemons):
         reference = os.environ["PYOVN_REFERENCE"]
         environment["PATH"] = f"{reference}/bin:{reference}/sbin:{environment['PATH']}"
     command = [*NAMESPACES, sys.executable, "-m", "tests.diagnostics.doctor.outages"]
-    done = subprocess.run(command, cwd=Path(__file__).parents[3], env=environment, capture_output=True, text=True, timeout=900, check=False)
+    done = subprocess.run(
+        command,
+        cwd=Path(__file__).parents[3],
+        env=environment,
+        capture_output=True,
+        text=True,
+        timeout=900,
+        check=False,
+    )
     assert (done.stdout.splitlines(), done.returncode) == ([f"ok: {name}" for name in OUTAGES], 0), done.stderr

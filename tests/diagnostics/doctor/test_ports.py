@@ -46,7 +46,11 @@ def faults(lab):
     ],
 )
 def test_openflow_port_that_drops_its_packets_is_reported(lab, bridge, prefix, flag, is_fault):
-    name = next(name for name in (*lab.must("node2", f"ovs-vsctl list-ifaces {bridge}").split(), bridge) if name.startswith(prefix))
+    name = next(
+        name
+        for name in (*lab.must("node2", f"ovs-vsctl list-ifaces {bridge}").split(), bridge)
+        if name.startswith(prefix)
+    )
     lab.must("node2", f"ovs-ofctl mod-port {bridge} {name} no-{flag}")
     try:
         found = faults(lab)
@@ -61,7 +65,9 @@ def test_openflow_port_that_drops_its_packets_is_reported(lab, bridge, prefix, f
 def test_blocked_uplink_is_no_fault_beside_a_working_one(lab):
     lab.must("node2", "ovs-vsctl add-port br-ex spare -- set Interface spare type=patch options:peer=other")
     try:
-        lab.must("node2", "ovs-vsctl add-br br-x -- add-port br-x other -- set Interface other type=patch options:peer=spare")
+        lab.must(
+            "node2", "ovs-vsctl add-br br-x -- add-port br-x other -- set Interface other type=patch options:peer=spare"
+        )
         lab.must("node2", "ovs-ofctl mod-port br-ex spare no-forward")
         assert faults(lab) == []
     finally:
@@ -73,7 +79,10 @@ def test_blocked_uplink_is_no_fault_beside_a_working_one(lab):
 )
 def test_blocked_uplink_is_a_fault_in_a_bond_or_beside_a_dead_one(members, link, is_fault):
     common = {"type": "", "options": {}, "external_ids": {}, "port": {"interfaces": members}}
-    uplinks = [common | {"name": "eth1", "ofport": 1, "link_state": "up"}, common | {"name": "eth2", "ofport": 2, "link_state": link}]
+    uplinks = [
+        common | {"name": "eth1", "ofport": 1, "link_state": "up"},
+        common | {"name": "eth2", "ofport": 2, "link_state": link},
+    ]
     node = node_with({}, bridges={"br-ex": uplinks}, settings={})
     assert ("eth1" in [row.name for row in port_config._needed(node, "br-ex", {1})]) == is_fault
 
@@ -107,17 +116,31 @@ def test_mac_address_is_a_fault_only_if_the_switch_cannot_deliver_to_it(name):
     case, is_fault = MACS[name]
     binding = {"logical_port": "vm", "type": "", "mac": f"{RIGHT} {IP}", "port_security": [], "chassis": "here"} | case
     ids = {"iface-id": "vm", "attached-mac": case.get("attached", "")}
-    interface = {"name": "dev", "type": "internal" * ("own" in case), "error": [], "link_state": "up", "external_ids": ids}
-    device = {"flags": ["UP"], "address": case.get("own", "fe:00:00:00:01:03"), "addr_info": [{"local": IP}] * ("own" in case)}
+    interface = {
+        "name": "dev",
+        "type": "internal" * ("own" in case),
+        "error": [],
+        "link_state": "up",
+        "external_ids": ids,
+    }
+    device = {
+        "flags": ["UP"],
+        "address": case.get("own", "fe:00:00:00:01:03"),
+        "addr_info": [{"local": IP}] * ("own" in case),
+    }
     devices = {"dev": device | ({"link_netnsid": 0} if "end" in case else {})}
     node = node_with({"Port_Binding": [binding]}, bridges={"br-int": [interface]}, settings={}, devices=devices)
     node.system.other_end = lambda device: case["end"]
-    assert [each.problem for each in ports.devices(node)] == [f"vm has the MAC address {RIGHT}, but its VM has {WRONG}"] * is_fault
+    assert [each.problem for each in ports.devices(node)] == [
+        f"vm has the MAC address {RIGHT}, but its VM has {WRONG}"
+    ] * is_fault
 
 
 def test_fix_for_a_wrong_mac_address_also_changes_the_port_security():
     lab = in_lab()
-    lab.must("node1", f"ovn-nbctl --wait=hv lsp-set-addresses vm3 '{WRONG} {IP}' -- lsp-set-port-security vm3 '{WRONG} {IP}'")
+    lab.must(
+        "node1", f"ovn-nbctl --wait=hv lsp-set-addresses vm3 '{WRONG} {IP}' -- lsp-set-port-security vm3 '{WRONG} {IP}'"
+    )
     lab.must("node2", f"""ovs-vsctl set Interface vm3 'external_ids:attached-mac="{RIGHT}"'""")
     (fault,) = faults(lab)
     lab.must("node1", fault["fix"])
@@ -143,7 +166,12 @@ def test_probes_do_not_pass_without_the_southbound_database(lab):
 
 @pytest.mark.parametrize(
     ("route", "state", "is_fault"),
-    [({}, "FAILED", True), ({}, "INCOMPLETE", True), ({}, "REACHABLE", False), ({"gateway": "192.168.0.9"}, "FAILED", False)],
+    [
+        ({}, "FAILED", True),
+        ({}, "INCOMPLETE", True),
+        ({}, "REACHABLE", False),
+        ({"gateway": "192.168.0.9"}, "FAILED", False),
+    ],
 )
 def test_peer_that_ignores_pings_is_a_fault_only_if_it_does_not_answer_arp_either(lab, route, state, is_fault):
     system = LabSystem(lab)
@@ -164,7 +192,9 @@ def test_peers_are_not_blamed_while_the_local_switch_is_down(lab):
 
 def ping_results(lab, large, small, **replies):
     system = LabSystem(lab)
-    system.replies |= {f"ping -n -c 1 -W 0.5 -M do -s {size} 192.168.0.1": reply for size, reply in ((1530, large), (72, small))}
+    system.replies |= {
+        f"ping -n -c 1 -W 0.5 -M do -s {size} 192.168.0.1": reply for size, reply in ((1530, large), (72, small))
+    }
     system.replies |= replies
     result = result_of("path MTUs", path_mtus, Node(system, {}, {}))
     return [finding.problem for finding in result.findings], result.not_checked
@@ -188,20 +218,34 @@ def test_only_a_large_ping_that_was_sent_and_lost_twice_is_a_fault(lab, large, s
 
 
 def test_lost_large_ping_is_no_fault_if_the_vms_may_not_need_its_size(lab):
-    pairs = [{"ifname": name, "mtu": 1500, "flags": ["UP"], "addr_info": [], "link_netnsid": 0} for name in ("vm2", "vm3")]
-    replies = {"ip -j address": json.dumps([*DEVICES, *pairs]), "peer of vm2": "1400", "peer of vm3": CannotCheck("unreadable")}
+    pairs = [
+        {"ifname": name, "mtu": 1500, "flags": ["UP"], "addr_info": [], "link_netnsid": 0} for name in ("vm2", "vm3")
+    ]
+    replies = {
+        "ip -j address": json.dumps([*DEVICES, *pairs]),
+        "peer of vm2": "1400",
+        "peer of vm3": CannotCheck("unreadable"),
+    }
     assert ping_results(lab, LOST, ANSWERED, **replies) == ([], "unreadable")
 
 
 def test_silent_peers_are_pinged_together():
     lab = in_lab()
-    lab.must("node1", "ovn-sbctl " + " -- ".join(f"chassis-add old{at} geneve 192.168.0.{at}" for at in (101, 102, 103)))
+    lab.must(
+        "node1", "ovn-sbctl " + " -- ".join(f"chassis-add old{at} geneve 192.168.0.{at}" for at in (101, 102, 103))
+    )
     lab.wait(1)
     system = LabSystem(lab)
     batches = []
-    system.replies |= {f"ip -j route get 192.168.0.{at}": '[{"dev": "ens3", "gateway": "192.168.0.9"}]' for at in (101, 102, 103)}
-    system.run_together = lambda commands: batches.append(len(commands)) or [LOST if "0.10" in c[-1] else ANSWERED for c in commands]
-    assert result_of("path MTUs", path_mtus, Node(system, {}, {})).not_checked.startswith("no reply to pings from 192.168.0.101")
+    system.replies |= {
+        f"ip -j route get 192.168.0.{at}": '[{"dev": "ens3", "gateway": "192.168.0.9"}]' for at in (101, 102, 103)
+    }
+    system.run_together = lambda commands: (
+        batches.append(len(commands)) or [LOST if "0.10" in c[-1] else ANSWERED for c in commands]
+    )
+    assert result_of("path MTUs", path_mtus, Node(system, {}, {})).not_checked.startswith(
+        "no reply to pings from 192.168.0.101"
+    )
     assert [count for count in batches if count] == [4, 3]
 
 

@@ -1,4 +1,7 @@
-"""Tests the output and exit status of `pyovn doctor`, and the checks that need no real host. They run against a simulated network."""
+"""Tests the output and exit status of `pyovn doctor`, and the checks that need no real host.
+
+They run against a simulated network.
+"""
 
 import json
 import ssl
@@ -27,8 +30,9 @@ NEW_YEAR = 1798761600
 
 
 class LabSystem:
-    """A `System` for the second host of a simulated network. `replies` overrides the output of commands: a list gives successive
-    outputs, and an exception is raised.
+    """A `System` for the second host of a simulated network.
+
+    `replies` overrides the output of commands: a list gives successive outputs, and an exception is raised.
     """
 
     def __init__(self, lab):
@@ -36,12 +40,16 @@ class LabSystem:
         self.arguments = []
         self.files = []
         self.replies = {"ip -j address": json.dumps(DEVICES), "ip -j route get 192.168.0.1": '[{"dev": "ens3"}]'}
-        self.replies["text of /proc/net/unix"] = "0: 00000002 00000000 00010000 0001 01 65 /run/openvswitch/ovs-vswitchd.7.ctl"
+        self.replies["text of /proc/net/unix"] = (
+            "0: 00000002 00000000 00010000 0001 01 65 /run/openvswitch/ovs-vswitchd.7.ctl"
+        )
 
     def database(self, name, remote, tls):
         if "ovnsb_db.sock" in remote:
             raise CannotCheck(f"{remote}: No such file or directory")
-        server = self.lab.nodes["node2"].databases if name == "Open_vSwitch" else self.lab.nodes["node1"].central.databases
+        server = (
+            self.lab.nodes["node2"].databases if name == "Open_vSwitch" else self.lab.nodes["node1"].central.databases
+        )
         return ServedDatabase(server.connect("doctor"), name).fetch
 
     def run(self, *words):
@@ -120,10 +128,16 @@ def test_doctor_check_without_its_input_is_reported_as_not_checked(system):
     system.replies["ip -j address"] = CannotCheck("ip: No such file or directory")
     status, text = run(system, "--json")
     checks = {check["name"]: check for check in json.loads(text)["checks"]}
-    assert (status, checks["tunnels"]["status"], checks["tunnels"]["not_checked"]) == (2, "not checked", "ip: No such file or directory")
+    assert (status, checks["tunnels"]["status"], checks["tunnels"]["not_checked"]) == (
+        2,
+        "not checked",
+        "ip: No such file or directory",
+    )
 
 
-@pytest.mark.parametrize(("end", "fault"), [("Dec 31", "has expired"), ("Jan 21", "expires in 20 days"), ("Mar  1", None)])
+@pytest.mark.parametrize(
+    ("end", "fault"), [("Dec 31", "has expired"), ("Jan 21", "expires in 20 days"), ("Mar  1", None)]
+)
 def test_certificate_is_reported_30_days_before_it_expires(system, end, fault):
     system.arguments = ["ovn-controller", "--certificate=/host.pem"]
     system.replies["end of /host.pem"] = f"{end} 00:00:00 {2026 if 'Dec' in end else 2027} GMT"
@@ -150,11 +164,21 @@ def test_expired_ca_is_only_a_note_if_its_file_has_other_certificates(system, op
 
 
 @pytest.mark.parametrize(
-    "words", ["-p /k -c /c -C /a", "-p/k -c/c -C/a", "--private-key /k --certificate /c --ca-cert=/a", "-p /k -vconsole:off -c /c -C /a db"]
+    "words",
+    [
+        "-p /k -c /c -C /a",
+        "-p/k -c/c -C/a",
+        "--private-key /k --certificate /c --ca-cert=/a",
+        "-p /k -vconsole:off -c /c -C /a db",
+    ],
 )
 def test_tls_files_are_found_in_every_form_of_option(system, words):
     system.arguments = ["ovn-controller", *words.split()]
-    assert Node(system, {}, {}).tls_options("ovn-controller") == {"private-key": "/k", "certificate": "/c", "ca-cert": "/a"}
+    assert Node(system, {}, {}).tls_options("ovn-controller") == {
+        "private-key": "/k",
+        "certificate": "/c",
+        "ca-cert": "/a",
+    }
 
 
 @pytest.mark.parametrize(("later", "status"), [(7, 0), (90, 1)])
@@ -163,7 +187,9 @@ def test_only_a_rising_count_of_lost_packets_is_a_fault(system, later, status):
     assert run(system)[0] == status
 
 
-@pytest.mark.parametrize(("version", "datapath", "status"), [("", "netdev", 0), ("", "system", 1), (" (pyovn 26.3.7)", "netdev", 1)])
+@pytest.mark.parametrize(
+    ("version", "datapath", "status"), [("", "netdev", 0), ("", "system", 1), (" (pyovn 26.3.7)", "netdev", 1)]
+)
 def test_lost_packets_of_upstreams_userspace_datapath_are_no_fault(system, version, datapath, status):
     system.replies["version"] = f"ovs-vswitchd (Open vSwitch) 3.7.0{version}"
     system.replies["dpctl/show"] = [f"{datapath}@ovs:\n  lookups: hit:5 missed:9 lost:{count}\n" for count in (7, 90)]
@@ -178,7 +204,10 @@ def test_switch_without_its_compiled_modules_gets_a_note(system, reply, has_note
 
 
 def test_names_are_shell_quoted_in_the_suggested_fix(system, lab):
-    lab.must("node2", """ovs-vsctl add-port br-int 'x;y' -- set interface 'x;y' type=internal external_ids:iface-id=nothing""")
+    lab.must(
+        "node2",
+        """ovs-vsctl add-port br-int 'x;y' -- set interface 'x;y' type=internal external_ids:iface-id=nothing""",
+    )
     try:
         assert "fix:      ovs-vsctl set Interface 'x;y' external_ids:iface-id=PORT" in run(system)[1]
     finally:
@@ -233,8 +262,16 @@ FAULTS = {
         "ovn-controller cannot connect to br-int",
         "ovs-vsctl add Bridge br-int protocols OpenFlow15",
     ),
-    "two devices": (f"{PLUG}vm3 type=internal", "have the iface-id vm3", "ovs-vsctl del-port DEVICE  # the one that the VM does not use"),
-    "device of a deleted VM": (f"{PLUG}gone || true", "cannot be used", "ovs-vsctl del-port spare  # if its VM is gone"),
+    "two devices": (
+        f"{PLUG}vm3 type=internal",
+        "have the iface-id vm3",
+        "ovs-vsctl del-port DEVICE  # the one that the VM does not use",
+    ),
+    "device of a deleted VM": (
+        f"{PLUG}gone || true",
+        "cannot be used",
+        "ovs-vsctl del-port spare  # if its VM is gone",
+    ),
 }
 
 
@@ -252,7 +289,9 @@ def test_doctor_reports_exactly_the_injected_fault_and_its_suggested_fix_works(s
     assert status == 0
 
 
-@pytest.mark.parametrize(("text", "is_fault"), [("", True), ("-----BEGIN CERTIFICATE-----\nMII", True), (CannotCheck("denied"), False)])
+@pytest.mark.parametrize(
+    ("text", "is_fault"), [("", True), ("-----BEGIN CERTIFICATE-----\nMII", True), (CannotCheck("denied"), False)]
+)
 def test_empty_or_truncated_certificate_file_is_a_fault(system, text, is_fault):
     system.arguments = ["ovn-controller", "--certificate=/host.pem"]
     system.replies |= {"end of /host.pem": CannotCheck("no certificate can be read"), "text of /host.pem": text}
@@ -280,7 +319,10 @@ def test_fix_for_a_container_without_a_logical_port_is_to_restart_it(system, lab
 
 
 def test_fix_is_restart_for_a_hung_northd_and_start_for_a_dead_one(system):
-    for error, fix in ((NoAnswer("timed out"), "ovn-ctl restart_northd"), (CannotCheck("no pidfile"), "ovn-ctl start_northd")):
+    for error, fix in (
+        (NoAnswer("timed out"), "ovn-ctl restart_northd"),
+        (CannotCheck("no pidfile"), "ovn-ctl start_northd"),
+    ):
         system.replies["status"] = error
         assert local_northd(Node(system, {}, {})).fix == fix
 
@@ -290,7 +332,10 @@ def test_doctor_waits_only_once_when_several_daemons_lag_behind_nb_cfg():
     waits = []
     system = LabSystem(lab)
     system.sleep, system.now = waits.append, lambda: NEW_YEAR + sum(waits)
-    lab.must("node1", "ovn-appctl -t ovn-controller debug/pause && ovn-nbctl --wait=sb sync && ovn-nbctl --wait=sb ls-add new")
+    lab.must(
+        "node1",
+        "ovn-appctl -t ovn-controller debug/pause && ovn-nbctl --wait=sb sync && ovn-nbctl --wait=sb ls-add new",
+    )
     lab.must("node1", "ovn-appctl -t ovn-northd pause && ovn-nbctl set NB_Global . nb_cfg=99")
     text = run(system, "--nb=tcp:192.168.0.1:6641")[1]
     assert "ovn-northd has not compiled" in text and "node1 has not applied" in text
@@ -318,15 +363,21 @@ def test_doctor_reports_rows_that_a_database_refused_from_a_daemon(system, daemo
     system.ask = lambda *words: own.get(words) or ask(*words)
     system.files = ["/var/run/ovn/ovnnb_db.sock"] * (daemon == "ovn-northd")
     status, text = run(system, "--sb=tcp:192.168.0.1:6642")
-    assert status == 1 and f"a database refuses 2 rows of {daemon}" in text and "Interface a: constraint violation" in text, text
+    assert (
+        status == 1 and f"a database refuses 2 rows of {daemon}" in text and "Interface a: constraint violation" in text
+    ), text
 
 
 def test_doctor_blames_the_disk_for_rows_that_a_database_cannot_write(system):
     ask = system.ask
-    line = "southbound database: everything is left out: I/O error: /srv/sb.db: write failed (No space left on device)\n"
+    line = (
+        "southbound database: everything is left out: I/O error: /srv/sb.db: write failed (No space left on device)\n"
+    )
     system.ask = lambda *words: line if words == ("ovn-controller", "debug/left-out") else ask(*words)
     status, text = run(system)
-    assert status == 1 and "a database cannot write the changes of ovn-controller" in text and "df -h /srv/sb.db" in text, text
+    assert (
+        status == 1 and "a database cannot write the changes of ovn-controller" in text and "df -h /srv/sb.db" in text
+    ), text
     assert "remove the rows" not in text
 
 
@@ -338,7 +389,10 @@ def test_doctor_advises_restarting_a_cluster_member_that_has_failed():
 
 def test_host_that_kept_its_nb_cfg_from_before_a_restore_is_reported_as_lagging():
     lab = in_lab()
-    lab.must("node1", "ovn-nbctl set NB_Global . nb_cfg=1450 && ovn-nbctl --wait=hv sync && ovn-appctl -t ovn-controller debug/pause")
+    lab.must(
+        "node1",
+        "ovn-nbctl set NB_Global . nb_cfg=1450 && ovn-nbctl --wait=hv sync && ovn-appctl -t ovn-controller debug/pause",
+    )
     lab.must("node1", "ovn-nbctl set NB_Global . nb_cfg=12")
     lab.wait(1)
     assert "ovn-controller on node1 has not applied" in run(LabSystem(lab), "--nb=tcp:192.168.0.1:6641")[1]
@@ -358,17 +412,23 @@ UNREADABLE = CannotCheck("cannot read the other end")
     ],
 )
 def test_mtu_of_a_veth_pair_is_that_of_its_smaller_end(system, ends, underlay, expected, words):
-    pairs = [{"ifname": name, "mtu": 1500, "flags": ["UP"], "addr_info": [], "link_netnsid": 0} for name in ("vm2", "vm3")]
+    pairs = [
+        {"ifname": name, "mtu": 1500, "flags": ["UP"], "addr_info": [], "link_netnsid": 0} for name in ("vm2", "vm3")
+    ]
     system.replies |= {"ip -j address": json.dumps([DEVICES[0] | {"mtu": underlay}, *pairs])}
     system.replies |= {"peer of vm2": ends[0], "peer of vm3": ends[1]}
     status, text = run(system)
     assert status == expected and words in text, text
 
 
-@pytest.mark.parametrize(("link", "status"), [({"link_netnsid": 0}, 1), ({"link": "qvb"}, 0), ({}, 0)], ids=["container", "bridge", "tap"])
+@pytest.mark.parametrize(
+    ("link", "status"), [({"link_netnsid": 0}, 1), ({"link": "qvb"}, 0), ({}, 0)], ids=["container", "bridge", "tap"]
+)
 def test_mtu_from_dhcp_counts_only_if_the_guests_own_device_cannot_be_read(link, status):
     system = LabSystem(in_lab())
-    options = """options:server_id=10.0.1.1 options:lease_time=60 options:mtu=1400 'options:server_mac="02:00:00:00:01:01"'"""
+    options = (
+        """options:server_id=10.0.1.1 options:lease_time=60 options:mtu=1400 'options:server_mac="02:00:00:00:01:01"'"""
+    )
     ports = " ".join(f"-- set Logical_Switch_Port {name} dhcpv4_options=@d" for name in ("vm2", "vm3"))
     system.lab.must("node1", f"ovn-nbctl --wait=hv -- --id=@d create DHCP_Options cidr=10.0.0.0/16 {options} {ports}")
     device = {"ifname": "vm3", "mtu": 1500, "flags": ["UP"], "addr_info": []} | link
@@ -410,7 +470,11 @@ def test_renewal_commands_are_suggested_only_for_certificates_from_invitations(s
     ],
 )
 def test_uplink_must_carry_the_vlan_of_each_local_vm(system, lab, vlan, settings, fix):
-    lab.must("node1", f"ovn-nbctl --wait=hv lsp-add-localnet-port db ln physnet1 -- set Logical_Switch_Port ln tag_request={vlan or '[]'}")
+    lab.must(
+        "node1",
+        "ovn-nbctl --wait=hv lsp-add-localnet-port db ln physnet1 "
+        f"-- set Logical_Switch_Port ln tag_request={vlan or '[]'}",
+    )
     try:
         lab.must("node2", f"ovs-vsctl set Port eth1 {settings}")
         found = [fault["fix"] for check in json.loads(run(system, "--json")[1])["checks"] for fault in check["faults"]]
@@ -447,7 +511,9 @@ def test_daemon_that_the_user_may_not_ask_is_not_a_fault():
     system = LabSystem(in_lab())
     system.replies["version"] = CannotCheck("ovs-vswitchd: Permission denied")
     status, text = run(system)
-    assert status == 2 and "not checked: switch: ovs-vswitchd: Permission denied; run pyovn doctor as root" in text, text
+    assert status == 2 and "not checked: switch: ovs-vswitchd: Permission denied; run pyovn doctor as root" in text, (
+        text
+    )
 
 
 @pytest.mark.long
@@ -462,7 +528,10 @@ def test_tunnel_between_different_address_families_is_a_fault():
 
 def test_tunnel_keys_are_faults_only_if_the_tunnels_cannot_carry_them():
     lab = in_lab()
-    keys = "set Logical_Switch db other_config:requested-tnl-key=5000 -- set Logical_Switch_Port vm3 options:requested-tnl-key=3000"
+    keys = (
+        "set Logical_Switch db other_config:requested-tnl-key=5000 "
+        "-- set Logical_Switch_Port vm3 options:requested-tnl-key=3000"
+    )
     lab.must("node1", f"ovn-nbctl --wait=hv set NB_Global . options:vxlan_mode=false -- {keys}")
     assert run(LabSystem(lab))[0] == 0
     for host in lab.hosts():
@@ -478,7 +547,10 @@ def test_tunnel_keys_are_faults_only_if_the_tunnels_cannot_carry_them():
 def test_next_hops_of_both_families_are_probed():
     lab = in_lab()
     route = """add Logical_Router_Port r1-outside networks '"2001:db8::1/64"' -- lr-route-add r1 ::/0 2001:db8::fe"""
-    lab.must("node1", f"ovn-nbctl {route} -- lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside node2")
+    lab.must(
+        "node1",
+        f"ovn-nbctl {route} -- lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside node2",
+    )
     lab.wait(1)
     lab.cable("outside", "down")
     found = [fault["problem"] for fault in faults(lab, "node2")]

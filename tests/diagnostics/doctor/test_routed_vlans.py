@@ -1,4 +1,6 @@
-"""`pyovn doctor` reports a physical network that a host needs only for routing exactly if packets are lost without it."""
+"""`pyovn doctor` reports a physical network that a host needs only for routing exactly if packets are lost
+without it.
+"""
 
 import json
 from collections import Counter
@@ -49,7 +51,8 @@ def cloud(*changes, on_vlans=tuple(VLANS)):
     for host in HOSTS:
         lab.must(host, f"{SETTING}ovn-chassis-mac-mappings=outside:1e:00:00:00:00:0{host[-1]}")
     localnets = (
-        f"lsp-add-localnet-port {name} {name}-wire outside -- set Logical_Switch_Port {name}-wire tag_request={VLANS[name]}"
+        f"lsp-add-localnet-port {name} {name}-wire outside "
+        f"-- set Logical_Switch_Port {name}-wire tag_request={VLANS[name]}"
         for name in on_vlans
     )
     lab.must("node1", f"ovn-nbctl --wait=hv {' -- '.join((*localnets, ANNOUNCED, *changes))}")
@@ -85,7 +88,10 @@ CLOUDS = {
     "unannounced floating IP": ([FLOATING, UNANNOUNCED], VLANS),
     "unannounced centralized port": ([*resident("blue"), f"{BLUE_SIDE}exclude-router-ips-from-garp=true"], VLANS),
     "announced distributed port": ([f"{BLUE_SIDE}nat-addresses='\"02:00:00:ff:00:99 10.0.2.99\"'"], VLANS),
-    "gateway router": (["lrp-del-gateway-chassis r1-outside node1", "set Logical_Router r1 options:chassis=node1"], ["red", "blue"]),
+    "gateway router": (
+        ["lrp-del-gateway-chassis r1-outside node1", "set Logical_Router r1 options:chassis=node1"],
+        ["red", "blue"],
+    ),
     "always_tunnel": (["set NB_Global . options:always_tunnel=true"], VLANS),
 }
 
@@ -103,7 +109,10 @@ def test_vlan_that_an_uplink_excludes_is_reported_if_packets_are_lost(shared, na
     reported = set()
     # A host is always taken to need the VLANs of its own VMs.
     for host, vlan in sorted(set(product(HOSTS, (0, *VLANS.values()))) - {("node2", 101), ("node3", 102)}):
-        lab.must(host, f"ovs-vsctl set Port eth1 trunks={','.join(str(each) for each in (0, *VLANS.values()) if each != vlan)}")
+        lab.must(
+            host,
+            f"ovs-vsctl set Port eth1 trunks={','.join(str(each) for each in (0, *VLANS.values()) if each != vlan)}",
+        )
         lost |= set() if works(lab) else {(host, vlan)}
         for fault in faults(lab, host):
             assert fault["fix"] == f"ovs-vsctl add Port eth1 trunks {vlan}"
@@ -119,7 +128,9 @@ def test_evidence_names_the_router_port_and_both_ends(shared):
     (fault,) = faults(lab, "node2")
     lab.must("node2", "ovs-vsctl clear Port eth1 tag")
     assert fault["problem"] == "the uplink of the bridge br-ex does not carry VLAN 102"
-    assert fault["evidence"] == "eth1 has tag=101, and this host needs that network: it routes from a through r1-blue to b"
+    assert (
+        fault["evidence"] == "eth1 has tag=101, and this host needs that network: it routes from a through r1-blue to b"
+    )
 
 
 def test_why_doubts_a_path_through_a_gateway_that_lacks_the_vlan(shared):
@@ -156,7 +167,12 @@ def test_bridged_redirect_needs_a_mapping_of_the_gateways_network():
 
 @pytest.mark.parametrize(
     ("name", "needing"),
-    [("distributed", []), ("centralized", []), ("bridged", ["node2", "node3"]), ("bridged with a floating IP", ["node3"])],
+    [
+        ("distributed", []),
+        ("centralized", []),
+        ("bridged", ["node2", "node3"]),
+        ("bridged with a floating IP", ["node3"]),
+    ],
 )
 def test_missing_chassis_mac_is_reported_if_packets_to_the_gateway_are_lost(shared, name, needing):
     lab = shared(name)
@@ -166,7 +182,12 @@ def test_missing_chassis_mac_is_reported_if_packets_to_the_gateway_are_lost(shar
         is_lost = any(lab.sh(vm, "ping -c 3 -W 1 172.16.0.1").status for vm in "ab")
         fixes = [fault["fix"] for fault in faults(lab, host)]
         assert is_lost == bool(fixes) == (host in needing), host
-        lab.must(host, ("".join(fixes) or f"{SETTING}ovn-chassis-mac-mappings=outside:MAC").replace(":MAC", f":1e:00:00:00:00:0{host[-1]}"))
+        lab.must(
+            host,
+            ("".join(fixes) or f"{SETTING}ovn-chassis-mac-mappings=outside:MAC").replace(
+                ":MAC", f":1e:00:00:00:00:0{host[-1]}"
+            ),
+        )
         reset_physical_switches(lab)
         assert works(lab)
 
@@ -196,8 +217,13 @@ def test_vm_with_a_floating_ip_needs_the_chassis_mac_for_ipv6():
 
 @pytest.fixture(scope="module")
 def with_dhcp():
-    options = """options:server_id=10.0.1.1 options:lease_time=60 options:router=10.0.1.1 'options:server_mac="02:00:00:00:01:01"'"""
-    return cloud(f"--id=@d create DHCP_Options cidr=10.0.1.0/24 {options}", "set Logical_Switch_Port a dhcpv4_options=@d")
+    options = (
+        """options:server_id=10.0.1.1 options:lease_time=60 options:router=10.0.1.1 """
+        """'options:server_mac="02:00:00:00:01:01"'"""
+    )
+    return cloud(
+        f"--id=@d create DHCP_Options cidr=10.0.1.0/24 {options}", "set Logical_Switch_Port a dhcpv4_options=@d"
+    )
 
 
 def test_rows_for_routing_are_read_only_once(with_dhcp):
@@ -207,11 +233,15 @@ def test_rows_for_routing_are_read_only_once(with_dhcp):
 
     def counting(*arguments):
         fetch = connect(*arguments)
-        return lambda table, where, columns: asked.update(f"{table} {each}" for each in where) or fetch(table, where, columns)
+        return lambda table, where, columns: (
+            asked.update(f"{table} {each}" for each in where) or fetch(table, where, columns)
+        )
 
     system.database, node = counting, Node(system, {}, {})
     for _ in range(2):
-        assert len(list(routed_switches(node, node.localnets))) == 1 and not any(bridged_redirects(node, node.localnets))
+        assert len(list(routed_switches(node, node.localnets))) == 1 and not any(
+            bridged_redirects(node, node.localnets)
+        )
     assert set(asked.values()) == {1}
 
 
@@ -240,8 +270,16 @@ MTUS = {
     "physical router": ([PHYSICAL_ROUTER], "", ""),
     "physical router by a route": ([routes("{0.0.0.0/0,10.0.1.11}")], "", ""),
     "default route": ([PHYSICAL_ROUTER, routes("{10.9.0.0/16,10.0.1.11, 0.0.0.0/0,10.0.1.1}")], "faults", TO_GATEWAY),
-    "other route": ([routes("{10.0.0.0/16,10.0.1.1, 0.0.0.0/0,10.0.1.11}")], "notes", "only if a reaches the outside through r1-red"),
-    "no DHCP": ([("lsp-set-dhcpv4-options a", "lsp-set-dhcpv4-options a UUID")], "notes", "only if a reaches the outside through r1-red"),
+    "other route": (
+        [routes("{10.0.0.0/16,10.0.1.1, 0.0.0.0/0,10.0.1.11}")],
+        "notes",
+        "only if a reaches the outside through r1-red",
+    ),
+    "no DHCP": (
+        [("lsp-set-dhcpv4-options a", "lsp-set-dhcpv4-options a UUID")],
+        "notes",
+        "only if a reaches the outside through r1-red",
+    ),
     "gateway_mtu": ([gateway_mtu("r1-red", 1442)], "notes", "r1-red has a gateway_mtu"),
     "gateway_mtu at the gateway": ([gateway_mtu("r1-outside", 1442)], "notes", "r1-outside has a gateway_mtu"),
     "large gateway_mtu": ([gateway_mtu("r1-red", 1450), gateway_mtu("r1-outside", 1450)], "faults", TO_GATEWAY),
@@ -256,7 +294,10 @@ def test_mtu_of_a_vm_on_a_vlan_must_fit_the_tunnel_only_if_its_packets_take_one(
     system.replies |= {f"ip -j route get 192.168.0.{last}": '[{"dev": "ens3"}]' for last in (3, 4)}
     system.replies["ip -j address"] = json.dumps([DEVICES[0] | {"mtu": 1500}])
     uuid = with_dhcp.must("node1", "ovn-nbctl dhcp-options-list").strip()
-    do, undo = (" -- ".join(["ovn-nbctl --wait=hv sync", *(each[at] for each in changes)]).replace("UUID", uuid) for at in (0, 1))
+    do, undo = (
+        " -- ".join(["ovn-nbctl --wait=hv sync", *(each[at] for each in changes)]).replace("UUID", uuid)
+        for at in (0, 1)
+    )
     with_dhcp.must("node1", do)
     try:
         result = result_of("MTUs", mtus, Node(system, {}, {}))
@@ -264,10 +305,15 @@ def test_mtu_of_a_vm_on_a_vlan_must_fit_the_tunnel_only_if_its_packets_take_one(
         with_dhcp.must("node1", undo)
     assert (len(result.findings), len(result.notes), result.not_checked) == (kind == "faults", kind == "notes", "")
     for finding in (*result.findings, *result.notes):
-        assert "a has the MTU 1500, the tunnel adds 58 bytes" in finding.evidence and words in f"{finding.problem} {finding.evidence}"
+        assert (
+            "a has the MTU 1500, the tunnel adds 58 bytes" in finding.evidence
+            and words in f"{finding.problem} {finding.evidence}"
+        )
 
 
-@pytest.mark.parametrize(("mac", "words"), [("", "no MAC address of its own"), ("1e:00:00:00:00:03", "node3 has the same MAC address")])
+@pytest.mark.parametrize(
+    ("mac", "words"), [("", "no MAC address of its own"), ("1e:00:00:00:00:03", "node3 has the same MAC address")]
+)
 def test_mac_address_that_moves_between_routing_hosts_is_noted(mac, words):
     def notes(host):
         checks = json.loads(lab.sh(host, "pyovn doctor --json").out)["checks"]

@@ -1,4 +1,6 @@
-"""`pyovn doctor` on the installations of Kolla-Ansible, MicroOVN and ovn-kubernetes, which are mocked by their files."""
+"""`pyovn doctor` on the installations of Kolla-Ansible, MicroOVN and ovn-kubernetes, which are mocked by
+their files.
+"""
 
 import json
 import socket
@@ -29,14 +31,15 @@ START_NORTHD = command("ovn-ctl", "start_northd")
         (MICROOVN, with_its_options("restart_nb_ovsdb"), "snap restart microovn.ovn-ovsdb-server-nb"),
         (MICROOVN, "cp NEW old && " + restart("controller"), "cp NEW old && snap restart microovn.chassis"),
         (
-            MICROOVN, with_its_options("restart_northd", "--ovn-northd-nb-db=REMOTES", advice="list all members"),
-            "snap restart microovn.ovn-northd  # after you have set the equivalent of --ovn-northd-nb-db=REMOTES in the configuration of "
-            "MicroOVN; list all members",
+            MICROOVN,
+            with_its_options("restart_northd", "--ovn-northd-nb-db=REMOTES", advice="list all members"),
+            "snap restart microovn.ovn-northd  # after you have set the equivalent of --ovn-northd-nb-db=REMOTES in "
+            "the configuration of MicroOVN; list all members",
         ),
         ("/var/run/ovn-ic", START_NORTHD, "kubectl delete pod -n OVN_NAMESPACE OVNKUBE_POD_OF_THE_NODE"),
         ("/var/run/ovn-ic", restart_switch(), "ovs-ctl restart"),
     ],
-)  # fmt: skip
+)
 def test_fix_names_the_service_of_the_installation(file, fix, shown):
     node = SimpleNamespace(system=SimpleNamespace(exists=lambda path: path == file))
     assert [each.fix for each in result_of("a check", lambda _: iter([Finding("", "", fix)]), node).findings] == [shown]

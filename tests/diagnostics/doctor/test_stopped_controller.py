@@ -9,7 +9,9 @@ PLACES = f"{ROUTER} -- lsp-add-router-port db db-r2 r2-db -- lrp-set-gateway-cha
 
 
 def faults(net):
-    return [fault for check in json.loads(net.sh("node1", "pyovn doctor --json").out)["checks"] for fault in check["faults"]]
+    return [
+        fault for check in json.loads(net.sh("node1", "pyovn doctor --json").out)["checks"] for fault in check["faults"]
+    ]
 
 
 def test_stopped_controller_comes_first_and_hides_its_consequences():
@@ -18,13 +20,18 @@ def test_stopped_controller_comes_first_and_hides_its_consequences():
     net.must("node1", "ovs-vsctl set Open_vSwitch . external_ids:ovn-is-interconn=true")
     net.must("node1", "ovn-sbctl chassis-add far geneve 192.168.0.77 -- set Chassis far other_config:is-remote=true")
     net.must(
-        "node1", "ovn-nbctl --wait=hv lr-add r3 -- set Logical_Router r3 options:chassis=gw7 -- lrp-add r3 p 02:00:00:00:09:01 10.9.0.1/24"
+        "node1",
+        "ovn-nbctl --wait=hv lr-add r3 -- set Logical_Router r3 options:chassis=gw7 "
+        "-- lrp-add r3 p 02:00:00:00:09:01 10.9.0.1/24",
     )
     net.must("node1", "ovn-appctl -t ovn-controller exit")
     net.wait(1)
     stopped, misspelled = faults(net)
     assert stopped["problem"] == "ovn-controller does not answer"
-    assert misspelled["fix"].startswith("ovn-nbctl set Logical_Router r3 options:chassis=node2") and "far" not in misspelled["problem"]
+    assert (
+        misspelled["fix"].startswith("ovn-nbctl set Logical_Router r3 options:chassis=node2")
+        and "far" not in misspelled["problem"]
+    )
 
 
 def test_gateways_of_another_stopped_host_are_one_fault_that_names_no_switch_port():

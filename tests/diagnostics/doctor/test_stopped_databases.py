@@ -1,4 +1,6 @@
-"""A central node whose northbound server has been stopped, and has removed its socket, is still checked as a central node."""
+"""A central node whose northbound server has been stopped, and has removed its socket, is still checked as a central
+node.
+"""
 
 from unittest.mock import Mock
 
@@ -35,7 +37,8 @@ class Stopped(Central):
 
 
 @pytest.mark.parametrize(
-    ("files", "remote"), [("ovnnb_db.db ovnsb_db.sock", ""), ("ovnnb_db.db ovnsb_db.sock db.sock", REMOTE), ("ovnnb_db.db db.sock", LOCAL)]
+    ("files", "remote"),
+    [("ovnnb_db.db ovnsb_db.sock", ""), ("ovnnb_db.db ovnsb_db.sock db.sock", REMOTE), ("ovnnb_db.db db.sock", LOCAL)],
 )
 def test_stopped_northbound_server_is_reported(files, remote):
     node = Node(Stopped(files, remote), ENV, {})
@@ -43,13 +46,16 @@ def test_stopped_northbound_server_is_reported(files, remote):
     assert ({"daemon": "ovnnb_db"}, 0) in next(daemons(node)).samples
 
 
-@pytest.mark.parametrize(("files", "remote"), [("ovnnb_db.db db.sock", REMOTE), ("ovnsb_db.sock db.sock", LOCAL), ("ovnnb_db.db", "")])
+@pytest.mark.parametrize(
+    ("files", "remote"), [("ovnnb_db.db db.sock", REMOTE), ("ovnsb_db.sock db.sock", LOCAL), ("ovnnb_db.db", "")]
+)
 def test_former_central_node_and_relay_need_no_northbound_server(files, remote):
     assert not Node(Stopped(files, remote), ENV, {}).is_central
 
 
 @pytest.mark.parametrize(
-    ("files", "is_up"), [("ovnnb_db.sock ovnnb_db.ctl ovnsb_db.sock db.sock", True), ("ovnnb_db.db ovnsb_db.sock db.sock", False)]
+    ("files", "is_up"),
+    [("ovnnb_db.sock ovnnb_db.ctl ovnsb_db.sock db.sock", True), ("ovnnb_db.db ovnsb_db.sock db.sock", False)],
 )
 def test_metrics_cover_the_local_servers_although_the_environment_lists_a_cluster(monkeypatch, capsys, files, is_up):
     system = Stopped(files, REMOTE)
@@ -59,7 +65,9 @@ def test_metrics_cover_the_local_servers_although_the_environment_lists_a_cluste
     for name, value in (ENV | CLUSTER).items():
         monkeypatch.setenv(name, value)
     assert metrics.main([]) == 0
-    assert {f'ovn_daemon_up{{daemon="{name}"}} {is_up:d}' for name in ("ovnnb_db", "ovn-northd")} <= {*capsys.readouterr().out.splitlines()}
+    assert {f'ovn_daemon_up{{daemon="{name}"}} {is_up:d}' for name in ("ovnnb_db", "ovn-northd")} <= {
+        *capsys.readouterr().out.splitlines()
+    }
 
 
 @pytest.mark.parametrize(("files", "options"), [("ovnnb_db.db", {}), ("ovnnb_db.sock", {"nb": CLUSTER["OVN_NB_DB"]})])

@@ -10,7 +10,14 @@ SWITCH = {"Datapath_Binding": [{"_uuid": "ts", "external_ids": {"logical-switch"
 
 
 def binding(name, kind, datapath, chassis=(), **options):
-    return {"logical_port": name, "type": kind, "datapath": datapath, "chassis": chassis or [], "options": options, "ha_chassis_group": []}
+    return {
+        "logical_port": name,
+        "type": kind,
+        "datapath": datapath,
+        "chassis": chassis or [],
+        "options": options,
+        "ha_chassis_group": [],
+    }
 
 
 @pytest.mark.parametrize(
@@ -30,7 +37,8 @@ def test_router_on_a_transit_switch_needs_a_gateway_that_is_interconnected(route
         binding("cr-r-ts", "chassisredirect", "r", "uuid1"),
     ]
     node = node_with(
-        SWITCH | {"Port_Binding": rows}, all_chassis=[{"_uuid": "uuid1", "name": "host1", "other_config": {"is-interconn": flag}}]
+        SWITCH | {"Port_Binding": rows},
+        all_chassis=[{"_uuid": "uuid1", "name": "host1", "other_config": {"is-interconn": flag}}],
     )
     assert problems(tunnels.gateways, node) == expected
 
@@ -44,16 +52,24 @@ def test_remote_port_needs_a_requested_chassis_if_the_others_on_its_switch_have_
     ]
     node = node_with(SWITCH | {"Port_Binding": rows}, all_chassis=[])
     reason = "it has no requested-chassis, and ovn-ic has given it no gateway"
-    assert problems(tunnels.gateways, node) == [f"ts-farther leads to another availability zone, but has no host: {reason}"]
+    assert problems(tunnels.gateways, node) == [
+        f"ts-farther leads to another availability zone, but has no host: {reason}"
+    ]
 
 
 def test_transit_router_of_a_layer_2_network_needs_no_gateway():
-    rows = [binding("far", "remote", "tr", "far"), binding("tr-s", "patch", "tr", peer="s-tr"), binding("s-tr", "patch", "s", peer="tr-s")]
+    rows = [
+        binding("far", "remote", "tr", "far"),
+        binding("tr-s", "patch", "tr", peer="s-tr"),
+        binding("s-tr", "patch", "s", peer="tr-s"),
+    ]
     state = {"Port_Binding": rows, "Datapath_Binding": [{"_uuid": "tr", "external_ids": {"logical-router": "tr"}}]}
     assert problems(tunnels.gateways, node_with(state, all_chassis=[])) == []
 
 
-@pytest.mark.parametrize(("config", "is_fault"), [({}, True), ({"is-interconn": "true"}, False), ({"is-remote": "true"}, False)])
+@pytest.mark.parametrize(
+    ("config", "is_fault"), [({}, True), ({"is-interconn": "true"}, False), ({"is-remote": "true"}, False)]
+)
 def test_standby_gateway_has_to_be_interconnected_too(config, is_fault):
     rows = [
         binding("ts-far", "remote", "ts", "far"),
@@ -67,6 +83,8 @@ def test_standby_gateway_has_to_be_interconnected_too(config, is_fault):
         "HA_Chassis": [{"_uuid": "first", "chassis": "host1"}, {"_uuid": "second", "chassis": "host2"}],
     }
     configs = {"host1": {"is-interconn": "true"}, "host2": config, "host3": {}}
-    node = node_with(state, all_chassis=[{"_uuid": name, "name": name, "other_config": each} for name, each in configs.items()])
+    node = node_with(
+        state, all_chassis=[{"_uuid": name, "name": name, "other_config": each} for name, each in configs.items()]
+    )
     expected = "host2, a standby gateway of r-ts, is not announced to the other availability zones"
     assert problems(tunnels.gateways, node) == [expected] * is_fault

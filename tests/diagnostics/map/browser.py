@@ -24,9 +24,18 @@ class Page:
         self._read, answers = os.pipe()
         # The browser reads commands from descriptor 3 and writes to 4.
         script = f'exec {PROGRAM} "$@" 3<&{commands} 4>&{answers}'
-        options = ["--headless", "--no-sandbox", "--disable-gpu", "--no-first-run", "--remote-debugging-pipe", f"--user-data-dir={folder}"]
+        options = [
+            "--headless",
+            "--no-sandbox",
+            "--disable-gpu",
+            "--no-first-run",
+            "--remote-debugging-pipe",
+            f"--user-data-dir={folder}",
+        ]
         self._process = subprocess.Popen(
-            ["/bin/bash", "-c", script, "bash", *options, "about:blank"], pass_fds=(commands, answers), stderr=subprocess.DEVNULL
+            ["/bin/bash", "-c", script, "bash", *options, "about:blank"],
+            pass_fds=(commands, answers),
+            stderr=subprocess.DEVNULL,
         )
         os.close(commands)
         os.close(answers)
@@ -45,7 +54,9 @@ class Page:
 
     def _call(self, method: str, **params: Any) -> Any:
         self._count += 1
-        message = {"id": self._count, "method": method, "params": params} | ({"sessionId": self._session} if self._session else {})
+        message = {"id": self._count, "method": method, "params": params} | (
+            {"sessionId": self._session} if self._session else {}
+        )
         os.write(self._write, json.dumps(message).encode() + b"\0")
         while True:
             while b"\0" not in self._buffer:
@@ -78,13 +89,22 @@ class Page:
 
     def press(self, key: str) -> None:
         text = {"Enter": "\r"}.get(key, "")
-        self._call("Input.dispatchKeyEvent", type="keyDown", key=key, code=key, text=text, windowsVirtualKeyCode=13 if text else 0)
+        self._call(
+            "Input.dispatchKeyEvent",
+            type="keyDown",
+            key=key,
+            code=key,
+            text=text,
+            windowsVirtualKeyCode=13 if text else 0,
+        )
         self._call("Input.dispatchKeyEvent", type="keyUp", key=key, code=key)
 
     def click(self, selector: str) -> None:
         """Click into the middle of an element."""
-        x, y = self.run(f"(() => {{ const r = document.querySelector({json.dumps(selector)}).getBoundingClientRect();"
-                        "return [r.x + r.width / 2, r.y + r.height / 2] })()")  # fmt: skip
+        x, y = self.run(
+            f"(() => {{ const r = document.querySelector({json.dumps(selector)}).getBoundingClientRect();"
+            "return [r.x + r.width / 2, r.y + r.height / 2] })()"
+        )
         for kind in ("mousePressed", "mouseReleased"):
             self._call("Input.dispatchMouseEvent", type=kind, x=x, y=y, button="left", clickCount=1)
 

@@ -21,7 +21,10 @@ def uuid_of(name: str) -> str:
 
 
 def _insert(table: str, key: str, **row: Any) -> dict[str, Any]:
-    """An OVSDB insert operation. In `row`, a dict becomes a map, and a list becomes a set of references to the rows with those keys."""
+    """An OVSDB insert operation.
+
+    In `row`, a dict becomes a map, and a list becomes a set of references to the rows with those keys.
+    """
     forms = {
         dict: lambda value: ["map", list(map(list, value.items()))],
         list: lambda value: ["set", [["uuid", uuid_of(each)] for each in value]],
@@ -37,7 +40,14 @@ def _insert(table: str, key: str, **row: Any) -> dict[str, Any]:
 def _link(router: str, switch: str, mac: str, network: str) -> Iterator[dict[str, Any]]:
     port = f"lrp-{router}-{switch}"
     yield _insert("Logical_Router_Port", port, name=port, mac=mac, networks=network)
-    yield _insert("Logical_Switch_Port", f"to-{port}", name=f"to-{port}", type="router", addresses="router", options={"router-port": port})
+    yield _insert(
+        "Logical_Switch_Port",
+        f"to-{port}",
+        name=f"to-{port}",
+        type="router",
+        addresses="router",
+        options={"router-port": port},
+    )
 
 
 def _group(key: str, name: str, ports: list[str], rules: list[tuple[str, int, str, str]]) -> Iterator[dict[str, Any]]:
@@ -62,12 +72,17 @@ def _tenant(number: int) -> Iterator[dict[str, Any]]:
         for host, vm in enumerate(vms, 11):
             own = f"{mac}:0{subnet}:{host} 10.0.{subnet}.{host}"
             ids = {"neutron:port_name": vm, "neutron:project_id": uuid_of(name).replace("-", "")}
-            yield _insert("Logical_Switch_Port", vm, name=uuid_of(vm), addresses=own, port_security=own, external_ids=ids)
+            yield _insert(
+                "Logical_Switch_Port", vm, name=uuid_of(vm), addresses=own, port_security=own, external_ids=ids
+            )
         yield from _link(router, switch, f"{mac}:0{subnet}:01", f"10.0.{subnet}.1/24")
         ports = [*vms, f"to-lrp-{router}-{switch}"]
         ids = {"neutron:network_name": switch}
         yield _insert("Logical_Switch", switch, name=f"neutron-{uuid_of(switch)}", ports=ports, external_ids=ids)
-        rules = [("from-lport", 1002, "ip4", "allow-related"), *(("to-lport", 1002, match, "allow-related") for match in allowed[tier])]
+        rules = [
+            ("from-lport", 1002, "ip4", "allow-related"),
+            *(("to-lport", 1002, match, "allow-related") for match in allowed[tier]),
+        ]
         yield from _group(f"{name}-sg-{tier}", groups[tier], vms, rules)
     yield from _link(router, "public", f"{mac}:09:01", f"172.16.{high}.{low}/16")
     ports = [f"lrp-{router}-{switch}" for switch in (f"{name}-web", f"{name}-db", "public")]
@@ -82,20 +97,46 @@ def _tenant(number: int) -> Iterator[dict[str, Any]]:
     yield _insert("NAT", f"{name}-nat", type="snat", external_ip=f"172.16.{high}.{low}", logical_ip="10.0.0.0/16")
     options = {"always_learn_from_arp_request": "false", "dynamic_neigh_routers": "true"}
     yield _insert(
-        "Logical_Router", router, name=f"neutron-{uuid_of(router)}", ports=ports, nat=[f"{name}-nat"], options=options, external_ids=ids
+        "Logical_Router",
+        router,
+        name=f"neutron-{uuid_of(router)}",
+        ports=ports,
+        nat=[f"{name}-nat"],
+        options=options,
+        external_ids=ids,
     )
 
 
 def northbound(tenants: int) -> list[dict[str, Any]]:
-    """The northbound operations. Each tenant has a router on the shared switch `public`, and the switches web and db with a security group
-    each.
+    """The northbound operations.
+
+    Each tenant has a router on the shared switch `public`, and the switches web and db with a security group each.
     """
-    vms = [f"t{number}-{tier}{each}" for number in range(tenants) for tier in ("web", "db") for each in range(1, VMS + 1)]
+    vms = [
+        f"t{number}-{tier}{each}" for number in range(tenants) for tier in ("web", "db") for each in range(1, VMS + 1)
+    ]
     return [
         *(operation for number in range(tenants) for operation in _tenant(number)),
-        _insert("Logical_Switch_Port", "uplink", name="uplink", type="localnet", addresses="unknown", options={"network_name": "physnet1"}),
-        _insert("Logical_Switch", "public", name="public", ports=["uplink", *(f"to-lrp-t{each}-router-public" for each in range(tenants))]),
-        *_group("drop", "neutron_pg_drop", vms, [(direction, 1001, "ip", "drop") for direction in ("from-lport", "to-lport")]),
+        _insert(
+            "Logical_Switch_Port",
+            "uplink",
+            name="uplink",
+            type="localnet",
+            addresses="unknown",
+            options={"network_name": "physnet1"},
+        ),
+        _insert(
+            "Logical_Switch",
+            "public",
+            name="public",
+            ports=["uplink", *(f"to-lrp-t{each}-router-public" for each in range(tenants))],
+        ),
+        *_group(
+            "drop",
+            "neutron_pg_drop",
+            vms,
+            [(direction, 1001, "ip", "drop") for direction in ("from-lport", "to-lport")],
+        ),
     ]
 
 
@@ -104,7 +145,12 @@ def southbound(tenants: int, hosts: int) -> Iterator[dict[str, Any]]:
     for host in (f"host{number}" for number in range(hosts)):
         yield _insert("Encap", f"{host}-encap", type="geneve", ip=f"192.0.2.{int(host[4:]) + 1}", chassis_name=host)
         yield _insert(
-            "Chassis", host, name=host, hostname=host, encaps=[f"{host}-encap"], other_config={"ovn-bridge-mappings": "physnet1:br-ex"}
+            "Chassis",
+            host,
+            name=host,
+            hostname=host,
+            encaps=[f"{host}-encap"],
+            other_config={"ovn-bridge-mappings": "physnet1:br-ex"},
         )
     for number in range(tenants):
         ports = [
@@ -120,7 +166,9 @@ def cloud(tenants: int) -> Databases:
     """The compiled databases, with two hosts."""
     network = Databases()
     for database, operations in (("OVN_Northbound", northbound(tenants)), ("OVN_Southbound", southbound(tenants, 2))):
-        assert not [result for result in network.bench.client.call("transact", [database, *operations]) if "error" in result]
+        assert not [
+            result for result in network.bench.client.call("transact", [database, *operations]) if "error" in result
+        ]
         network.run("ovn-nbctl init")
     return network
 
@@ -139,8 +187,9 @@ def _assert_fitted_and_readable(page: Page) -> None:
 
 
 def visit(page: Page, address: str, tenants: int) -> Iterator[tuple[str, float]]:
-    """Navigate from the overview to a tenant's router, ask a reachability question, and open a project. After each step, yields its
-    name and how many seconds it took.
+    """Navigate from the overview to a tenant's router, ask a reachability question, and open a project.
+
+    After each step, yields its name and how many seconds it took.
     """
 
     def step(name, action, done):
@@ -164,11 +213,15 @@ def visit(page: Page, address: str, tenants: int) -> Iterator[tuple[str, float]]
     assert _texts(page, ".place > .title") == ["physnet1", "public", f"{name}-router", f"{name}-db", f"{name}-web"]
     _assert_fitted_and_readable(page)
     rules = _texts(page, ".switch:last-child .rule .detail")
-    assert len(set(rules)) == len(rules) == 6 and sum(text.endswith(("== 22", "== 80", "== 443")) for text in rules) == 3
+    assert (
+        len(set(rules)) == len(rules) == 6 and sum(text.endswith(("== 22", "== 80", "== 443")) for text in rules) == 3
+    )
 
     page.click(f'[data-port="{uuid_of(f"{name}-web1")}"]')
     page.run("form.traffic.value = 'tcp/3306'")
-    yield step("question", lambda: page.click(f'[data-port="{uuid_of(f"{name}-db1")}"]'), "document.querySelector('.answered')")
+    yield step(
+        "question", lambda: page.click(f'[data-port="{uuid_of(f"{name}-db1")}"]'), "document.querySelector('.answered')"
+    )
     question = {"from": f"{name}-web1", "to": f"{name}-db1", "traffic": "tcp/3306"}
     assert _url(page) == {"by": "router", "group": f"{name}-router", **question}
 

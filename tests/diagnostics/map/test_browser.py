@@ -51,10 +51,22 @@ def served():
     network = Databases(ROUTED)
 
     def answer_to(source, destination, traffic):
-        way = Hop("port", source, "hv1"), Hop("switch", "web"), Hop("router", "r1"), Hop("switch", "db"), Hop("port", destination)
+        way = (
+            Hop("port", source, "hv1"),
+            Hop("switch", "web"),
+            Hop("router", "r1"),
+            Hop("switch", "db"),
+            Hop("port", destination),
+        )
         for acl in network.nb.rows(ACL).values():
             return Answer(
-                source, destination, traffic, "an ACL drops it", way[:-1], row=Row("ACL", "", "match", acl.uuid), verdict=Verdict.NO
+                source,
+                destination,
+                traffic,
+                "an ACL drops it",
+                way[:-1],
+                row=Row("ACL", "", "match", acl.uuid),
+                verdict=Verdict.NO,
             )
         return Answer(source, destination, traffic, f"{source} reaches {destination}", way)
 
@@ -86,7 +98,11 @@ def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
     page.click('[data-port="vm3"]')
     page.wait("document.querySelector('.answered')")
     assert page.run("document.querySelector('.verdict').textContent") == "Yes. vm1 reaches vm3"
-    assert page.run("[...document.querySelectorAll('.place.way .title')].map(each => each.textContent).sort()") == ["db", "r1", "web"]
+    assert page.run("[...document.querySelectorAll('.place.way .title')].map(each => each.textContent).sort()") == [
+        "db",
+        "r1",
+        "web",
+    ]
     assert page.run("document.querySelectorAll('.wire.way').length") == 2
 
     # Do the same with the keyboard: go from vm3 to the next selectable port.
@@ -100,7 +116,10 @@ def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
     page.wait("document.querySelector('.rule')")
     page.click("form > button")
     page.wait("document.querySelector('.stop .decides .name')?.textContent === 'to-lport 7 drop'")
-    assert page.run("[...document.querySelectorAll('.stop .title, .drops')].map(each => each.textContent)") == ["db", "✕ dropped here"]
+    assert page.run("[...document.querySelectorAll('.stop .title, .drops')].map(each => each.textContent)") == [
+        "db",
+        "✕ dropped here",
+    ]
 
     page.click("nav a:last-child")
     page.wait("state.by === 'all'")
@@ -109,7 +128,9 @@ def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
         assert page.run("[...document.querySelectorAll('.place.found .title')].map(each => each.textContent)") == found
 
     name = "<img src=x onerror=alert(1)>"
-    loop.post(lambda: network.run(f"ovn-nbctl lsp-add web '{name}' -- set Logical_Switch web other_config:mcast_snop=true"))
+    loop.post(
+        lambda: network.run(f"ovn-nbctl lsp-add web '{name}' -- set Logical_Switch web other_config:mcast_snop=true")
+    )
     page.wait(f"[...document.querySelectorAll('.port .name')].some(each => each.textContent.startsWith({name[:8]!r}))")
     page.wait("document.querySelector('#problems li button')?.textContent.includes('mcast_snop')")
     assert page.run("document.querySelectorAll('img, script:not([src])').length") == 0

@@ -31,7 +31,9 @@ def test_network_is_compiled_again_only_after_a_change(monkeypatch):
         return json.loads(answers.get(timeout=60))["reached"]
 
     assert (reaches(), reaches(), compile_network.call_count) == (True, True, 1)
-    transact_json(store.database, [{"op": "update", "table": "Logical_Switch_Port", "where": [], "row": {"enabled": False}}])
+    transact_json(
+        store.database, [{"op": "update", "table": "Logical_Switch_Port", "where": [], "row": {"enabled": False}}]
+    )
     # Ask twice: the first answer tries its remedy on a copy of the databases, which must not affect the second answer.
     assert (reaches(), reaches()) == (False, False)
 
@@ -44,7 +46,9 @@ def test_fix_is_tested_with_the_state_of_the_hosts(monkeypatch):
     server = lab.nodes["node1"].central.databases
     stores = [scratch(module, without_flows(server.connect("map"), module)) for module in (nb, sb)]
     monkeypatch.setattr(program, "connect", lambda target: server.connect("map"))
-    monkeypatch.setattr(program, "ThreadPoolExecutor", lambda count: SimpleNamespace(submit=lambda work, *arguments: work(*arguments)))
+    monkeypatch.setattr(
+        program, "ThreadPoolExecutor", lambda count: SimpleNamespace(submit=lambda work, *arguments: work(*arguments))
+    )
     questions = program.Questions(SimpleNamespace(post=lambda call: call()), View(*stores), ("unix:nb", "unix:sb"), {})
     questions.ask_briefly("vm1", "vm2", "icmp", answers.put)
     brief = json.loads(answers.get(timeout=60))
@@ -60,5 +64,7 @@ def test_question_is_refused_by_a_server_that_is_cut_off_from_its_cluster(monkey
     answers = Queue()
     monkeypatch.setattr(program, "connect", connect)
     view = View(scratch(nb), scratch(sb))
-    program.Questions(SimpleNamespace(post=lambda call: call()), view, ("unix:nb", "unix:sb"), {}).ask("vm1", "vm2", "icmp", answers.put)
+    program.Questions(SimpleNamespace(post=lambda call: call()), view, ("unix:nb", "unix:sb"), {}).ask(
+        "vm1", "vm2", "icmp", answers.put
+    )
     assert b"cut off" in answers.get(timeout=60)

@@ -54,7 +54,12 @@ def site(network):
         then(view.answer(answer(*fetches, source, destination, traffic)))
         return True
 
-    return Site(view, ask, lambda: metrics({"OVN_Northbound": network.nb, "OVN_Southbound": network.sb}, view.seen()), ["ovn.example.org"])
+    return Site(
+        view,
+        ask,
+        lambda: metrics({"OVN_Northbound": network.nb, "OVN_Southbound": network.sb}, view.seen()),
+        ["ovn.example.org"],
+    )
 
 
 def test_map_page_and_its_static_files_are_served(site):
@@ -143,13 +148,18 @@ def test_bad_http_request_gets_an_error_status_and_closes_the_connection(site, t
     ],
 )
 def test_absolute_request_target_and_leading_empty_lines_are_accepted(site, start, statuses):
-    assert [response.split()[1] for response in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")] == statuses
+    assert [
+        response.split()[1] for response in Browser(site).send(f"{start} HTTP/1.1\r\nHost: localhost\r\n\r\n")
+    ] == statuses
 
 
 def test_head_requests_are_answered_and_oversized_requests_close_the_connection(site):
     (head,) = Browser(site).send("HEAD /page.js HTTP/1.1\r\nHost: localhost\r\n\r\n")
     assert head.endswith(b"\r\n\r\n") and b"Content-Length: " in head
-    for text in ("GET / HTTP/1.0\r\nHost: localhost\r\n\r\n", "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n"):
+    for text in (
+        "GET / HTTP/1.0\r\nHost: localhost\r\n\r\n",
+        "GET / HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n",
+    ):
         response, end = Browser(site, 2).send(text)
         assert response.split()[1] == b"200" and isinstance(end, Close)
     watcher = Browser(site, 3)

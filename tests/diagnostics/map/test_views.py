@@ -25,16 +25,36 @@ WRONG = Problem("Logical_Switch_Port", "pod-9-3", "it is wrong")
 
 @pytest.fixture(scope="module")
 def cluster():
-    """One router with a switch for each node. Each node has pods of the namespace `all`, and the first two have one of `few`."""
-    acls = RuleSet("acls", "ACL", "", tuple(Rule(f"acl{port}", "to-lport 1 drop", f"tcp.dst == {port}") for port in range(50)))
+    """One router with a switch for each node.
+
+    Each node has pods of the namespace `all`, and the first two have one of `few`.
+    """
+    acls = RuleSet(
+        "acls", "ACL", "", tuple(Rule(f"acl{port}", "to-lport 1 drop", f"tcp.dst == {port}") for port in range(50))
+    )
 
     def pod(node, number):
         name = f"pod-{node}-{number}"
         namespace = "few" if node < 2 and not number else "all"
-        return ShownPort(name, name, f"node{node}", (f"10.0.{node}.{number}",), "", "up", (WRONG,) * (name == "pod-9-3"), "", namespace)
+        return ShownPort(
+            name,
+            name,
+            f"node{node}",
+            (f"10.0.{node}.{number}",),
+            "",
+            "up",
+            (WRONG,) * (name == "pod-9-3"),
+            "",
+            namespace,
+        )
 
-    nodes = [Element(f"s{n}", "switch", f"node{n}", (), tuple(pod(n, each) for each in range(20)), (), (acls,)) for n in range(NODES)]
-    return Parts(Picture((Element("r", "router", "cluster"), *nodes), tuple(Link(("r", each.id)) for each in nodes), (WRONG,)))
+    nodes = [
+        Element(f"s{n}", "switch", f"node{n}", (), tuple(pod(n, each) for each in range(20)), (), (acls,))
+        for n in range(NODES)
+    ]
+    return Parts(
+        Picture((Element("r", "router", "cluster"), *nodes), tuple(Link(("r", each.id)) for each in nodes), (WRONG,))
+    )
 
 
 def drawn(view, kind="title"):
@@ -44,17 +64,26 @@ def drawn(view, kind="title"):
 def test_initial_view_of_a_cluster_lists_its_namespaces(cluster):
     view = content(cluster, {"by": ""})
     assert (view["by"], view["views"], view["picture"]) == ("namespace", ["router", "namespace", "all"], "")
-    assert [(tile["title"], tile["counts"]["port"], tile["mistakes"]) for tile in view["tiles"]] == [("all", 1398, 1), ("few", 2, 0)]
+    assert [(tile["title"], tile["counts"]["port"], tile["mistakes"]) for tile in view["tiles"]] == [
+        ("all", 1398, 1),
+        ("few", 2, 0),
+    ]
     assert [problem["place"] for problem in view["problems"]] == ["s9"]
 
 
 def test_a_namespace_shows_only_its_pods(cluster):
     view = content(cluster, {"by": "namespace", "group": "few"})
     assert (drawn(view), drawn(view, "note")) == (["cluster", "node0", "node1"], [f"{NODES - 2} more links"])
-    assert ([port["name"] for port in view["ports"]], view["problems"], view["mistakes"]) == (["pod-0-0", "pod-1-0"], [], 1)
+    assert ([port["name"] for port in view["ports"]], view["problems"], view["mistakes"]) == (
+        ["pod-0-0", "pod-1-0"],
+        [],
+        1,
+    )
 
 
-@pytest.mark.parametrize("query", [{"by": "router", "group": "cluster"}, {"box": "r"}, {"by": "namespace", "group": "all"}])
+@pytest.mark.parametrize(
+    "query", [{"by": "router", "group": "cluster"}, {"box": "r"}, {"by": "namespace", "group": "all"}]
+)
 def test_oversized_group_is_shown_as_a_list_of_its_switches_with_the_faulty_ones_first(cluster, query):
     tiles = content(cluster, query)["tiles"]
     assert (len(tiles), tiles[0]["title"]) == (NODES, "node9")
@@ -75,7 +104,9 @@ def test_search_result_links_to_a_view_that_contains_the_matching_port(cluster):
     assert (many["count"], len(many["results"])) == (20 * NODES, 200)
 
 
-@pytest.mark.parametrize("query", [{"by": "router", "group": "gone"}, {"by": "", "box": "gone"}, {"by": "nonsense", "group": "gone"}])
+@pytest.mark.parametrize(
+    "query", [{"by": "router", "group": "gone"}, {"by": "", "box": "gone"}, {"by": "nonsense", "group": "gone"}]
+)
 def test_link_to_a_deleted_object_shows_an_overview_with_a_notice(cluster, query):
     view = content(cluster, query)
     assert view["notice"] == "gone is not in the network." and view["tiles"]
@@ -90,7 +121,9 @@ def test_routers_with_the_same_name_are_different_groups():
     network = Databases(f"{ROUTED}ovn-nbctl create Logical_Router name=r1")
     view = View(network.nb, network.sb)
     tiles = [tile for tile in json.loads(view.state({"by": "router"}))["tiles"] if tile["kind"] == "router"]
-    assert {tile["title"] for tile in tiles} == {f"r1~{row.uuid[:8]}" for row in network.nb.rows(nb.LogicalRouter).values()}
+    assert {tile["title"] for tile in tiles} == {
+        f"r1~{row.uuid[:8]}" for row in network.nb.rows(nb.LogicalRouter).values()
+    }
     assert sorted(tile["note"] for tile in tiles) == ["", "db, web: vm1, vm2, vm3"]
     groups = [json.loads(view.state(tile["view"])) for tile in tiles]
     first, second = sorted(tile["title"] for tile in tiles)

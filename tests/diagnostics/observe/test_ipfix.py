@@ -25,12 +25,20 @@ def sampling(probability=65535, settings=""):
     """A network whose only ACL samples its packets, for a collector on the second host."""
     net = load(TOPOLOGY)
     target = net.addresses["node2"]
-    net.must("node1", f"""ovs-vsctl --id=@br get bridge br-int -- --id=@i create ipfix 'targets="{target}:4739"' {settings}"""
-             " -- create flow_sample_collector_set id=7 bridge=@br ipfix=@i")  # fmt: skip
+    net.must(
+        "node1",
+        f"""ovs-vsctl --id=@br get bridge br-int -- --id=@i create ipfix 'targets="{target}:4739"' {settings}"""
+        " -- create flow_sample_collector_set id=7 bridge=@br ipfix=@i",
+    )
     net.must("node1", f"ovn-nbctl create sampling_app type=acl-new id={APP}")
-    collector = net.must("node1", f"ovn-nbctl create sample_collector id=1 name=c set_id=7 probability={probability}").strip()
-    net.must("node1", f"ovn-nbctl --wait=hv --id=@s create sample collectors={collector} metadata={POINT}"
-             " -- --sample-new=@s acl-add web from-lport 1 udp allow")  # fmt: skip
+    collector = net.must(
+        "node1", f"ovn-nbctl create sample_collector id=1 name=c set_id=7 probability={probability}"
+    ).strip()
+    net.must(
+        "node1",
+        f"ovn-nbctl --wait=hv --id=@s create sample collectors={collector} metadata={POINT}"
+        " -- --sample-new=@s acl-add web from-lport 1 udp allow",
+    )
     return net
 
 
@@ -38,8 +46,19 @@ def decoded(frames, tmp_path, *fields):
     if not shutil.which("tshark"):
         pytest.skip("tshark is not installed")
     (tmp_path / "ipfix.pcap").write_bytes(frames.pcap())
-    command = ["tshark", "-n", "-r", tmp_path / "ipfix.pcap", "-T", "fields", *(f"-ecflow.{field}" for field in fields), "-e_ws.expert"]
-    return [line.split() for line in subprocess.run(command, check=True, capture_output=True, text=True).stdout.splitlines()]
+    command = [
+        "tshark",
+        "-n",
+        "-r",
+        tmp_path / "ipfix.pcap",
+        "-T",
+        "fields",
+        *(f"-ecflow.{field}" for field in fields),
+        "-e_ws.expert",
+    ]
+    return [
+        line.split() for line in subprocess.run(command, check=True, capture_output=True, text=True).stdout.splitlines()
+    ]
 
 
 def test_records_have_the_acl_observation_point_and_the_packet_fields(tmp_path):
@@ -53,12 +72,24 @@ def test_records_have_the_acl_observation_point_and_the_packet_fields(tmp_path):
         assert not frames
         net.wait(2)
     domain = str(APP << 24 | 1)
-    fields = "od_id", "sequence", "observation_point_id", "srcaddr", "srcaddrv6", "dstport", "packets", "octets", "flow_end_reason"
+    fields = (
+        "od_id",
+        "sequence",
+        "observation_point_id",
+        "srcaddr",
+        "srcaddrv6",
+        "dstport",
+        "packets",
+        "octets",
+        "flow_end_reason",
+    )
     assert decoded(frames, tmp_path, *fields) == [
         [domain, "0", str(POINT), "10.0.1.2", "53", "3", "300", "2"],
         [domain, "1", str(POINT), "fd00:1::2", "53", "1", "120", "2"],
     ]
-    assert "id   7: flows=2, current flows=0, sampled pkts=4, ipv4 ok=3, ipv6 ok=1" in net.must("node1", "ovs-ofctl dump-ipfix-flow br-int")
+    assert "id   7: flows=2, current flows=0, sampled pkts=4, ipv4 ok=3, ipv6 ok=1" in net.must(
+        "node1", "ovs-ofctl dump-ipfix-flow br-int"
+    )
 
 
 def test_packet_count_is_scaled_by_the_sampling_probability(tmp_path):

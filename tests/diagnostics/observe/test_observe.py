@@ -1,4 +1,6 @@
-"""Tests `pyovn observe` on simulated hosts: each kind of drop is reported with its cause, and observing does not affect forwarding."""
+"""Tests `pyovn observe` on simulated hosts: each kind of drop is reported with its cause, and observing does not affect
+forwarding.
+"""
 
 import json
 import re
@@ -35,12 +37,19 @@ def net():
 
 
 def seen(net, act, words="", host="node1"):
-    """The lines, without timestamps, that `pyovn observe WORDS` prints while `act` runs. `act` is a function, or a command for vm1."""
+    """The lines, without timestamps, that `pyovn observe WORDS` prints while `act` runs.
+
+    `act` is a function, or a command for vm1.
+    """
     net.sync()
     net.must(host, f"pyovn observe {words} &")
     act() if callable(act) else net.sh("vm1", act)
     net.wait(2)
-    return [re.sub(r"^\d\d:\d\d:\d\d  ", "", line) for line in net.must(host, "fg").splitlines() if not line.startswith("pyovn observe")]
+    return [
+        re.sub(r"^\d\d:\d\d:\d\d  ", "", line)
+        for line in net.must(host, "fg").splitlines()
+        if not line.startswith("pyovn observe")
+    ]
 
 
 def send(net, packet, to="db1"):
@@ -49,14 +58,28 @@ def send(net, packet, to="db1"):
 
 DROPS = {
     "ACL": ([DROP_5432], "tcp.dst == 5432", "db1", "vm1 → db1  tcp/5432  dropped  ACL to-lport 1000 of switch db"),
-    "logged ACL": ([f"--log {DROP_5432}"], "tcp.dst == 5432", "db1", "vm1 → db1  tcp/5432  dropped  ACL to-lport 1000 of switch db"),
+    "logged ACL": (
+        [f"--log {DROP_5432}"],
+        "tcp.dst == 5432",
+        "db1",
+        "vm1 → db1  tcp/5432  dropped  ACL to-lport 1000 of switch db",
+    ),
     "stateful ACL of a group": (
-        ["pg-add pg db1", "acl-add pg to-lport 7 'outport == @pg && udp' drop", "acl-add pg to-lport 8 tcp allow-related"],
+        [
+            "pg-add pg db1",
+            "acl-add pg to-lport 7 'outport == @pg && udp' drop",
+            "acl-add pg to-lport 8 tcp allow-related",
+        ],
         "udp.dst == 53",
         "db1",
         "vm1 → db1  udp/53  dropped  ACL to-lport 7 for port group pg on switch db",
     ),
-    "reject": (["acl-add web from-lport 5 udp reject"], "udp.dst == 9", "db1", "vm1 → db1  udp/9  dropped  ACL from-lport 5 of switch web"),
+    "reject": (
+        ["acl-add web from-lport 5 udp reject"],
+        "udp.dst == 9",
+        "db1",
+        "vm1 → db1  udp/9  dropped  ACL from-lport 5 of switch web",
+    ),
     "default": (
         ["set nb_global . options:default_acl_drop=true", "acl-add db to-lport 1 'tcp || arp' allow"],
         "udp.dst == 9",
@@ -70,7 +93,12 @@ DROPS = {
         "8.8.8.8",
         "vm1 → 8.8.8.8  udp/9  dropped  a route of router r1 discards it",
     ),
-    "policy": (["lr-policy-add r1 30 udp drop"], "udp.dst == 9", "db1", "vm1 → db1  udp/9  dropped  policy 30 of router r1"),
+    "policy": (
+        ["lr-policy-add r1 30 udp drop"],
+        "udp.dst == 9",
+        "db1",
+        "vm1 → db1  udp/9  dropped  policy 30 of router r1",
+    ),
     "TTL": ([], "udp.dst == 9 && ip.ttl == 1", "db1", "vm1 → db1  udp/9  dropped  its TTL expires at router r1"),
     "no backend": (
         ["--reject lb-add dns 10.96.0.1:53 '' udp", "ls-lb-add web dns"],
@@ -131,14 +159,18 @@ def test_spoofed_packet_is_attributed_to_its_port(net):
 def test_oversized_packet_is_reported_with_the_mtu(net):
     net.must(
         "node1",
-        "ovn-nbctl set logical_router_port $(ovn-nbctl --bare --columns=name list logical_router_port | grep db) options:gateway_mtu=1000",
+        "ovn-nbctl set logical_router_port $(ovn-nbctl --bare --columns=name list logical_router_port | grep db) "
+        "options:gateway_mtu=1000",
     )
     (line,) = seen(net, f"ping -c 1 -s 1200 -M do {net.vms['db1'].address}", "--dropped")
     assert line.startswith("vm1 → db1  icmp  dropped  longer than the MTU of 1000, reported by ")
 
 
 def test_drop_caused_by_a_conntrack_zone_limit_is_reported(net):
-    net.must("node1", "ovn-nbctl acl-add db to-lport 1 ip allow-related -- set logical_switch_port db1 options:ct-zone-limit=1")
+    net.must(
+        "node1",
+        "ovn-nbctl acl-add db to-lport 1 ip allow-related -- set logical_switch_port db1 options:ct-zone-limit=1",
+    )
     lines = seen(net, lambda: [send(net, f"udp.dst == {port}")() for port in (7, 8)], "vm1 db1 udp")
     assert lines[0] == "vm1 → db1  udp/7  new  out by db1"
     assert re.fullmatch(r"vm1 → db1  udp/8  dropped  conntrack zone \d+ is full, with 1 connections", lines[1])
@@ -178,7 +210,9 @@ def test_endpoint_and_traffic_filters_select_the_reported_events(net):
     assert found == dict.fromkeys(wanted, 1) | dict.fromkeys(others, 0)
 
 
-@pytest.mark.parametrize(("words", "problem"), [("vm9", "knows no port"), ("any any tcp/x", "tcp/x|x"), ("--drip", "drip")])
+@pytest.mark.parametrize(
+    ("words", "problem"), [("vm9", "knows no port"), ("any any tcp/x", "tcp/x|x"), ("--drip", "drip")]
+)
 def test_invalid_command_line_starts_no_observer(net, words, problem):
     outcome = net.sh("node1", f"pyovn observe {words}")
     assert (outcome.status, outcome.err.count("\n")) == (2, 1)
@@ -194,7 +228,10 @@ def test_rate_limited_events_are_counted_and_do_not_hide_the_events_of_other_por
         net.vms["db1"].send("ip4.dst == 8.8.8.8 && udp.dst == 9")
 
     events = [json.loads(line) for line in seen(net, flood, "--json")]
-    counts = {port: sum(each["count"] for each in events if each.get("from", {}).get("port") == port) for port in ("vm1", "db1")}
+    counts = {
+        port: sum(each["count"] for each in events if each.get("from", {}).get("port") == port)
+        for port in ("vm1", "db1")
+    }
     assert counts["vm1"] + sum(each.get("left_out", 0) for each in events) == 1000
     assert (counts["vm1"] <= 3 * PORT_RATE, counts["db1"]) == (True, 1)
 
@@ -219,7 +256,8 @@ def test_output_falls_back_to_addresses_and_cookies_without_ovn_controller(net):
     net.must("node1", "pyovn observe --dropped &")
     net.sh("vm1", f"nc -z -w 1 {net.vms['db1'].address} 5432")
     assert re.search(
-        r"10.0.1.2 → 10.0.2.2  tcp/5432  dropped  at or after the flow with cookie 0x\w+ in OpenFlow table", net.must("node1", "fg")
+        r"10.0.1.2 → 10.0.2.2  tcp/5432  dropped  at or after the flow with cookie 0x\w+ in OpenFlow table",
+        net.must("node1", "fg"),
     )
 
 
@@ -230,7 +268,9 @@ def test_traffic_filter_still_applies_when_the_receiver_is_any(net):
 
 
 def test_neutron_port_names_are_shown_in_events_and_accepted_in_filters(net):
-    net.must("node1", f"""ovn-nbctl {DROP_5432} -- set Logical_Switch_Port vm1 'external_ids:"neutron:port_name"=web1'""")
+    net.must(
+        "node1", f"""ovn-nbctl {DROP_5432} -- set Logical_Switch_Port vm1 'external_ids:"neutron:port_name"=web1'"""
+    )
     (line,) = seen(net, send(net, "tcp.dst == 5432"), "--dropped web1")
     assert line.startswith("web1 → db1  tcp/5432")
 
@@ -249,19 +289,25 @@ def test_observer_continues_after_a_restart_of_ovs_vswitchd(net):
 
 
 def test_a_neutron_network_is_accepted_by_both_of_its_names(net):
-    net.must("node1", f"""ovn-nbctl {DROP_5432} -- set Logical_Switch web 'external_ids:"neutron:network_name"=front'""")
+    net.must(
+        "node1", f"""ovn-nbctl {DROP_5432} -- set Logical_Switch web 'external_ids:"neutron:network_name"=front'"""
+    )
     assert [len(seen(net, send(net, "tcp.dst == 5432"), f"--dropped {name}")) for name in ("front", "web")] == [1, 1]
 
 
 def test_unbound_port_is_shown_by_its_neutron_name(net):
     port = "lsp-add db 7f3a -- lsp-set-addresses 7f3a '02:00:00:00:09:09 10.0.2.9'"
     net.must("node1", f"""ovn-nbctl {port} -- set Logical_Switch_Port 7f3a 'external_ids:"neutron:port_name"=db2'""")
-    assert seen(net, send(net, "udp.dst == 9", "10.0.2.9")) == ["vm1 → db2  udp/9  dropped  port db2 is not bound to a host"]
+    assert seen(net, send(net, "udp.dst == 9", "10.0.2.9")) == [
+        "vm1 → db2  udp/9  dropped  port db2 is not bound to a host"
+    ]
 
 
 @pytest.fixture
 def rapidly(monkeypatch):
-    """Shortens the simulated time per packet, so that a series of `send` calls ends before the rate limiters have refilled."""
+    """Shortens the simulated time per packet, so that a series of `send` calls ends before the rate limiters have
+    refilled.
+    """
     monkeypatch.setattr("pyovn.lab.vm.TRAVEL_S", 0.0001)
 
 

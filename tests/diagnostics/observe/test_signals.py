@@ -27,7 +27,9 @@ def start(tmp_path):
     def start(*words, before="pass"):
         command = [sys.executable, "-c", f"{before}\nfrom pyovn.programs.pyovn import main; main()", *words]
         env = os.environ | {"OVS_RUNDIR": str(tmp_path), "OVN_RUNDIR": str(tmp_path)}
-        process = stack.enter_context(subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True))
+        process = stack.enter_context(
+            subprocess.Popen(command, env=env, stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True)
+        )
         stack.callback(process.kill)
         return process
 

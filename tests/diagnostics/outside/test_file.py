@@ -13,11 +13,18 @@ from pyovn.lab import load
 from pyovn.lab.topology_file import SMALL
 
 ROUTER = '[[router]]\nname = "uplink"\ninterfaces = [{ address = "172.16.0.1/24", network = "outside" }]\n'
-HEADINGS = '[[router]]\n[[router.interfaces]]\naddress = "10.0.0.1/8"\nnetwork = "a"\n[[router.interfaces]]\nnetwork = "b"\n'
+HEADINGS = (
+    '[[router]]\n[[router.interfaces]]\naddress = "10.0.0.1/8"\nnetwork = "a"\n[[router.interfaces]]\nnetwork = "b"\n'
+)
 
 
 def with_routes(*routes):
-    return ROUTER + "routes = [\n" + "".join(f'  {{ prefix = "{prefix}", via = "{via}" }},\n' for prefix, via in routes) + "]\n"
+    return (
+        ROUTER
+        + "routes = [\n"
+        + "".join(f'  {{ prefix = "{prefix}", via = "{via}" }},\n' for prefix, via in routes)
+        + "]\n"
+    )
 
 
 @pytest.mark.parametrize(
@@ -29,10 +36,19 @@ def with_routes(*routes):
         ("[[segment]]\nx = 1", "line 2: unknown key x; the keys are networks, complete"),
         ('[[segment]]\nnetworks = "a"', "line 2: networks is a list; write networks = […]"),
         ('[[guest]]\nport = "a"\nlistens = [80, 0]', "line 3: listens = 0 is out of range; use 1 to 65535"),
-        ('[[guest]]\nport = "a"\nroutes = ["default"]', "line 3: each entry of routes is a table in braces; the keys are prefix, via"),
+        (
+            '[[guest]]\nport = "a"\nroutes = ["default"]',
+            "line 3: each entry of routes is a table in braces; the keys are prefix, via",
+        ),
         (HEADINGS, "line 5: this entry of interfaces lacks address; the keys are address, network, vlan, mac"),
-        ('[[router]]\ninterfaces = [{ address = "1.1.1.1/8", network = "a", mac = "x" }]', 'line 2: mac = "x" is not a MAC address'),
-        (with_routes(("default", "172.16.0.2"), ("10.0.0.300", "172.16.0.2")), 'line 6: prefix = "10.0.0.300" is not an IP prefix'),
+        (
+            '[[router]]\ninterfaces = [{ address = "1.1.1.1/8", network = "a", mac = "x" }]',
+            'line 2: mac = "x" is not a MAC address',
+        ),
+        (
+            with_routes(("default", "172.16.0.2"), ("10.0.0.300", "172.16.0.2")),
+            'line 6: prefix = "10.0.0.300" is not an IP prefix',
+        ),
         ('[[zone]]\nport = "a"\n' * 2, "line 4: a has two entries; merge them"),
         ('[[gateway_bridge]]\nmode = "x"', 'line 2: mode must be "shared" or "local"'),
         ('{"guest": [{"port": "a"}, {"port": 1}]}', "guest 2 port: port must be text in quotes"),
@@ -54,14 +70,25 @@ def test_short_forms_mean_the_same_as_the_long_ones():
 
 def test_json_and_toml_read_back():
     outside = parse_outside("", with_routes(("10.0.1.0/24", "172.16.0.10")))
-    assert parse_outside("", msgspec.json.encode(outside).decode()) == parse_outside("", format_outside(outside)) == outside
+    assert (
+        parse_outside("", msgspec.json.encode(outside).decode())
+        == parse_outside("", format_outside(outside))
+        == outside
+    )
 
 
-KEYS = st.sampled_from(["router", "guest", "interfaces", "routes", "prefix", "via", "address", "network", "port", "vlan", "mode"])
+KEYS = st.sampled_from(
+    ["router", "guest", "interfaces", "routes", "prefix", "via", "address", "network", "port", "vlan", "mode"]
+)
 SCALARS = st.sampled_from([None, True, 1, 1.5, "", "default", "10.0.0.1", "10.0.0.1/8", "::1"])
 
 
-@given(st.dictionaries(KEYS, st.recursive(SCALARS, lambda inner: st.lists(inner, max_size=2) | st.dictionaries(KEYS, inner, max_size=3))))
+@given(
+    st.dictionaries(
+        KEYS,
+        st.recursive(SCALARS, lambda inner: st.lists(inner, max_size=2) | st.dictionaries(KEYS, inner, max_size=3)),
+    )
+)
 def test_any_content_is_read_or_refused_with_one_line(content):
     try:
         outside = parse_outside("", json.dumps(content))
@@ -79,9 +106,15 @@ def lab():
 @pytest.mark.parametrize(
     ("text", "warning"),
     [
-        ('[[segment]]\nnetworks = ["outside", "outsid"]', "nothing is on the network outsid of a segment; did you mean outside?"),
+        (
+            '[[segment]]\nnetworks = ["outside", "outsid"]',
+            "nothing is on the network outsid of a segment; did you mean outside?",
+        ),
         (with_routes(("10.0.1.0/24", "172.16.0.1")), "to 10.0.1.0/24 leads to 172.16.0.1, which is its own address"),
-        (with_routes(("10.0.0.0/8", "172.16.0.99")), "leads to 172.16.0.99, which no port, router or machine on outside has"),
+        (
+            with_routes(("10.0.0.0/8", "172.16.0.99")),
+            "leads to 172.16.0.99, which no port, router or machine on outside has",
+        ),
         (with_routes(("10.0.1.2", "172.16.0.99")), "to 10.0.1.2/32 leads to 172.16.0.99, which no port"),
         (with_routes(("10.0.1.0/24", "172.16.0.10"), ("default", "172.16.0.99"), ("192.0.2.0/24", "172.16.0.99")), ""),
         (with_routes(("10.0.1.0/24", "172.16.0.99")) + '[[machine]]\naddress = "172.16.0.99"\nnetwork = "outside"', ""),

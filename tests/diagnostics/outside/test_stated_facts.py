@@ -1,4 +1,6 @@
-"""Answers with the user's facts about the outside, compared with the packets of simulated machines that behave as stated."""
+"""Answers with the user's facts about the outside, compared with the packets of simulated machines that behave as
+stated.
+"""
 
 from __future__ import annotations
 
@@ -52,13 +54,19 @@ def add_routes(lab):
 @pytest.mark.long
 def test_routes_of_the_physical_router_connect_networks_without_nat(lab):
     change(lab, "lr-nat-del r1 -- lr-nat-del r2")
-    assert "that no physical router behind outside-wire has a route to 10.0.2.2" in lab.sh("node1", "pyovn why --no-preview a b").out
+    assert (
+        "that no physical router behind outside-wire has a route to 10.0.2.2"
+        in lab.sh("node1", "pyovn why --no-preview a b").out
+    )
     assert statuses(lab, UPLINK, "a b") == {ping(lab, "a", "10.0.2.2")} == {1}
     assert statuses(lab, UPLINK, "a 172.16.0.1") == {ping(lab, "a", "172.16.0.1")} == {1}
     add_routes(lab)
     assert statuses(lab, UPLINK + ROUTES, "a b") == {ping(lab, "a", "10.0.2.2")} == {0}
     assert statuses(lab, UPLINK + ROUTES, "172.16.0.1 b") == {ping(lab, "outside", "10.0.2.2")} == {0}
-    assert "the route to 10.0.2.0/24 via 172.16.0.11 of the physical router uplink" in run(lab, UPLINK + ROUTES, "pyovn why FACTS a b").out
+    assert (
+        "the route to 10.0.2.0/24 via 172.16.0.11 of the physical router uplink"
+        in run(lab, UPLINK + ROUTES, "pyovn why FACTS a b").out
+    )
     assert [statuses(lab, UPLINK + ROUTES + nat, "a internet") for nat in ("", "nat = true")] == [{1}, {0}]
 
 
@@ -68,7 +76,8 @@ def test_vms_without_dhcp_use_the_stated_router_of_their_subnet(lab):
     for name, vlan in (("x", 7), ("y", 8)):
         change(
             lab,
-            f"ls-add {name} -- lsp-add-localnet-port {name} {name}-wire outside -- set Logical_Switch_Port {name}-wire tag_request={vlan}",
+            f"ls-add {name} -- lsp-add-localnet-port {name} {name}-wire outside "
+            f"-- set Logical_Switch_Port {name}-wire tag_request={vlan}",
         )
         change(lab, f"lsp-add {name} {name}1 -- lsp-set-addresses {name}1 '02:00:00:00:0{vlan}:02 10.0.{vlan}.2'")
         interfaces.append(f'{{ address = "10.0.{vlan}.1/24", network = "outside", vlan = {vlan} }}')
@@ -92,7 +101,10 @@ def test_never_line_names_the_routes_that_it_assumes_absent_and_fails_with_them(
 def test_unknown_answer_names_the_missing_fact(lab):
     change(lab, "lr-route-add r1 10.0.2.0/24 10.0.1.3")
     answer = json.loads(lab.sh("node1", "pyovn why --json --no-preview a b").out)
-    assert (answer["certain"], answer["missing"]) == (False, ["all addresses of the [[guest]] c, and that it forwards nothing"])
+    assert (answer["certain"], answer["missing"]) == (
+        False,
+        ["all addresses of the [[guest]] c, and that it forwards nothing"],
+    )
     assert statuses(lab, '[[guest]]\nport = "c"\ncomplete = true', "a b") == {ping(lab, "a", "10.0.2.2")} == {1}
 
 
@@ -100,7 +112,9 @@ def test_unknown_answer_names_the_missing_fact(lab):
 def test_guest_has_a_further_address_and_a_route(lab):
     change(lab, "lsp-set-port-security c")
     lab.must("c", "ip addr add 10.0.1.9/24 dev c && ip route add 172.16.0.0/24 via 10.0.1.77")
-    guest = '[[guest]]\nport = "c"\naddresses = ["10.0.1.9"]\nroutes = [{ prefix = "172.16.0.0/24", via = "10.0.1.77" }]'
+    guest = (
+        '[[guest]]\nport = "c"\naddresses = ["10.0.1.9"]\nroutes = [{ prefix = "172.16.0.0/24", via = "10.0.1.77" }]'
+    )
     assert [statuses(lab, "", question) for question in ("a 10.0.1.9", "c 172.16.0.1")] == [{1}, {0}]
     assert statuses(lab, guest, "a 10.0.1.9") == {ping(lab, "a", "10.0.1.9")} == {0}
     assert statuses(lab, guest, "c 172.16.0.1") == {ping(lab, "c", "172.16.0.1")} == {1}
@@ -109,7 +123,9 @@ def test_guest_has_a_further_address_and_a_route(lab):
 @pytest.mark.long
 @pytest.mark.parametrize(("prefix", "status"), [("172.16.0.0/16", 0), ("172.16.0.0/24", 1), ("172.16.0.0/28", 1)])
 def test_guest_uses_the_longest_prefix_of_its_stated_routes_and_those_from_dhcp(lab, prefix, status):
-    configure(lab, "c", "10.0.1.3", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 172.16.0.0/24,10.0.1.1}"'""")
+    configure(
+        lab, "c", "10.0.1.3", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 172.16.0.0/24,10.0.1.1}"'"""
+    )
     lab.must("c", f"ip route add 172.16.0.0/24 via 10.0.1.1 && ip route replace {prefix} via 10.0.1.77")
     guest = f'[[guest]]\nport = "c"\nroutes = [{{ prefix = "{prefix}", via = "10.0.1.77" }}]'
     assert statuses(lab, guest, "c 172.16.0.1") == {ping(lab, "c", "172.16.0.1")} == {status}
@@ -151,12 +167,16 @@ def test_invalid_file_is_refused(text, message):
 
 
 def test_example_of_the_manual_is_valid_also_as_windows_saves_it():
-    (example,) = re.findall("```toml\n(.*?)```", (Path(__file__).parents[3] / "docs/reference/outside.md").read_text(), re.DOTALL)
+    (example,) = re.findall(
+        "```toml\n(.*?)```", (Path(__file__).parents[3] / "docs/reference/outside.md").read_text(), re.DOTALL
+    )
     assert parse_outside("", "\ufeff" + example.replace("\n", "\r\n")).router[0].interfaces[1].vlan == 20
 
 
 def router(name, interfaces, routes, complete="true"):
-    interfaces = ", ".join(f'{{ address = "{address}/24", network = "{network}" }}' for network, address in interfaces.items())
+    interfaces = ", ".join(
+        f'{{ address = "{address}/24", network = "{network}" }}' for network, address in interfaces.items()
+    )
     routes = ", ".join(f'{{ prefix = "{prefix}", via = "{via}" }}' for prefix, via in routes.items())
     return f'[[router]]\nname = "{name}"\ninterfaces = [{interfaces}]\nroutes = [{routes}]\ncomplete = {complete}\n'
 
@@ -169,9 +189,14 @@ def test_replies_follow_the_routes_of_every_router_in_a_chain(lab):
     lab.must("outside", "ip addr add 172.17.0.1/24 dev eth1 && ip route add 10.0.1.0/24 via 172.16.0.10")
     lab.must("far", "ip addr add 172.17.0.2/24 dev eth0")
     near = router("near", {"outside": "172.16.0.1", "core": "172.17.0.1"}, {"10.0.1.0/24": "172.16.0.10"})
-    without, routed = (near + router("far", {"core": "172.17.0.2"}, routes) for routes in ({}, {"10.0.0.0/8": "172.17.0.1"}))
+    without, routed = (
+        near + router("far", {"core": "172.17.0.2"}, routes) for routes in ({}, {"10.0.0.0/8": "172.17.0.1"})
+    )
     assert statuses(lab, without, "a 172.17.0.2") == {ping(lab, "a", "172.17.0.2")} == {1}
-    assert "the physical router far has no route that leads to 10.0.1.2" in run(lab, without, "pyovn why FACTS a 172.17.0.2").out
+    assert (
+        "the physical router far has no route that leads to 10.0.1.2"
+        in run(lab, without, "pyovn why FACTS a 172.17.0.2").out
+    )
     lab.must("far", "ip route add 10.0.0.0/8 via 172.17.0.1")
     assert statuses(lab, routed, "a 172.17.0.2") == {ping(lab, "a", "172.17.0.2")} == {0}
 
@@ -191,7 +216,8 @@ def test_default_route_does_not_lead_back_but_may_lead_to_another_provider_netwo
     assert statuses(lab, near, "c internet") == {1}
     change(
         lab,
-        "lr-nat-del r2 -- ls-add other -- lsp-add-localnet-port other wire other -- lrp-add r2 r2-other 02:00:00:00:07:01 172.18.0.9/24",
+        "lr-nat-del r2 -- ls-add other -- lsp-add-localnet-port other wire other "
+        "-- lrp-add r2 r2-other 02:00:00:00:07:01 172.18.0.9/24",
     )
     change(lab, "lsp-add-router-port other side r2-other -- lrp-set-gateway-chassis r2-other node2")
     far = [router("far", {"core": "172.17.0.2", "other": "172.18.0.1"}, {}, complete) for complete in ("false", "true")]
@@ -199,7 +225,9 @@ def test_default_route_does_not_lead_back_but_may_lead_to_another_provider_netwo
 
 
 def test_check_refuses_snat_to_the_address_of_a_stated_machine(lab):
-    refused = run(lab, UPLINK, "echo must a 172.16.0.99 | ovn-nbctl --check=- FACTS lr-nat-add r1 snat 172.16.0.1 10.0.1.2")
+    refused = run(
+        lab, UPLINK, "echo must a 172.16.0.99 | ovn-nbctl --check=- FACTS lr-nat-add r1 snat 172.16.0.1 10.0.1.2"
+    )
     assert refused.status == 1 and "a machine outside has the address 172.16.0.1" in refused.err
 
 
@@ -213,6 +241,8 @@ def test_machine_uses_only_its_stated_gateway(lab):
 @pytest.mark.long
 def test_routed_address_is_not_replaced_by_its_floating_ip(lab):
     add_routes(lab)
-    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- acl-add outside from-lport 10 ip4.dst==10.0.2.2 drop")
+    change(
+        lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- acl-add outside from-lport 10 ip4.dst==10.0.2.2 drop"
+    )
     for address, status in (("10.0.2.2", 1), ("172.16.0.22", 0)):
         assert statuses(lab, UPLINK + ROUTES, f"172.16.0.1 {address}") == {ping(lab, "outside", address)} == {status}

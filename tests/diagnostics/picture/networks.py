@@ -27,8 +27,8 @@ ovn-sbctl set Chassis hv1 other_config:ovn-bridge-mappings=physnet:br-ex
 ovn-sbctl lsp-bind vm1 hv1
 ovn-sbctl lsp-bind cr-r1-public hv1
 """
-"""Commands for two hosts, a router with a gateway, and three VMs: one is bound, and the other two have `external_ids` as if from a
-cloud management system.
+"""Commands for two hosts, a router with a gateway, and three VMs: one is bound, and the other two have `external_ids`
+as if from a cloud management system.
 """
 
 

@@ -33,10 +33,24 @@ def test_terms_common_to_several_acl_matches_are_omitted(rows):
     assert shortened(list(rows)) == list(rows.values())
 
 
-TERMS = [f"outport == @{WEB}", f"outport == @{DB}", f"outport == @{WEB[:20]}0{WEB[20:]}", "ip4", "tcp", "tcp.dst == 22", "(udp || sctp)"]
+TERMS = [
+    f"outport == @{WEB}",
+    f"outport == @{DB}",
+    f"outport == @{WEB[:20]}0{WEB[20:]}",
+    "ip4",
+    "tcp",
+    "tcp.dst == 22",
+    "(udp || sctp)",
+]
 
 
-@given(st.lists(st.sets(st.sampled_from(TERMS), min_size=1).map(lambda terms: " && ".join(sorted(terms))), unique=True, max_size=6))
+@given(
+    st.lists(
+        st.sets(st.sampled_from(TERMS), min_size=1).map(lambda terms: " && ".join(sorted(terms))),
+        unique=True,
+        max_size=6,
+    )
+)
 @example(
     [
         " && ".join(terms)

@@ -38,20 +38,29 @@ host node2  geneve 192.0.2.2
 def test_network_is_drawn_as_text():
     databases = Databases(ROUTED)
     (web,) = databases.nb.find(LogicalSwitch, "name", "web")
-    whole = picture(databases.nb, databases.sb, [Problem("Logical_Switch", "web", "other_config:mcast_snop has no effect", uuid=web.uuid)])
+    whole = picture(
+        databases.nb,
+        databases.sb,
+        [Problem("Logical_Switch", "web", "other_config:mcast_snop has no effect", uuid=web.uuid)],
+    )
     assert text(whole) == SHOWN
-    assert text(part(whole, hosts=True)) == "host hv1  geneve 192.0.2.1\n  vm1  10.0.1.10  web\nhost node2  geneve 192.0.2.2\n"
+    assert (
+        text(part(whole, hosts=True))
+        == "host hv1  geneve 192.0.2.1\n  vm1  10.0.1.10  web\nhost node2  geneve 192.0.2.2\n"
+    )
     assert "vm1  10.0.1.10\n" in text(picture(databases.nb, None))
 
 
 def test_picture_shows_acls_load_balancers_and_full_names():
     name = "kube-system_coredns-5d78c9869d-7x2kq-of-a-deployment-with-a-long-name"
     databases = Databases(f"""{ROUTED}ovn-nbctl lsp-add web {name} -- lb-add shop 10.9.9.9:80 10.0.1.10:8080 -- lr-lb-add r1 shop
-ovn-nbctl pg-add g vm3 -- acl-add g to-lport 7 'outport == @g' drop -- acl-add web from-lport 3 udp allow""")
+ovn-nbctl pg-add g vm3 -- acl-add g to-lport 7 'outport == @g' drop -- acl-add web from-lport 3 udp allow""")  # noqa: E501
     whole = picture(databases.nb, databases.sb)
     assert "│ load balancer shop  10.9.9.9:80 → 10.0.1.10:8080\n" in text(whole)
     assert "disabled\n    │   ACL to-lport 7 drop  outport == @g\n" in text(whole)
-    assert {name, "shop", "from-lport 3 allow"} < {each.text for each in ElementTree.fromstring(svg(draw(whole))).iter()}
+    assert {name, "shop", "from-lport 3 allow"} < {
+        each.text for each in ElementTree.fromstring(svg(draw(whole))).iter()
+    }
     (switch,) = (place for place in whole.places if place.title == "db")
     assert [line[:2] for line in lines(switch, 0)][-1] == ("1 ACL", "port group g")
 
@@ -59,7 +68,9 @@ ovn-nbctl pg-add g vm3 -- acl-add g to-lport 7 'outport == @g' drop -- acl-add w
 def test_names_are_escaped_in_text_and_svg():
     evil = "a\x1b[31m<script>alert(1)</script>\u202e&\"'\0"
     problems = (Problem(evil, evil, evil),)
-    place = Element("x" + evil, "switch", evil, (evil,), (ShownPort(evil, evil, evil, (evil,), evil, "up", problems),), problems)
+    place = Element(
+        "x" + evil, "switch", evil, (evil,), (ShownPort(evil, evil, evil, (evil,), evil, "up", problems),), problems
+    )
     other = Element(evil, "router", evil)
     whole = Picture((place, other), (Link((place.id, other.id), (evil,)),))
     shown = text(whole)
@@ -67,27 +78,50 @@ def test_names_are_escaped_in_text_and_svg():
     assert "\u202e" not in shown
     assert "a\\x1b[31m<script>" in shown
     tree = ElementTree.fromstring(svg(draw(whole), PICTURE))
-    assert {element.tag.rpartition("}")[2] for element in tree.iter()} == {"svg", "style", "text", "path", "title", "g", "rect", "circle"}
+    assert {element.tag.rpartition("}")[2] for element in tree.iter()} == {
+        "svg",
+        "style",
+        "text",
+        "path",
+        "title",
+        "g",
+        "rect",
+        "circle",
+    }
     assert any("<script>" in (element.text or "") for element in tree.iter())
 
 
 def test_long_port_lists_are_summarized_as_counts():
     problems = (Problem("Logical_Switch_Port", "p7", "wrong"),)
-    ports = [ShownPort(f"p{i}", f"p{i}", "web", (), f"hv{i % 20}", "up", problems if i == 7 else ()) for i in range(2000)]
+    ports = [
+        ShownPort(f"p{i}", f"p{i}", "web", (), f"hv{i % 20}", "up", problems if i == 7 else ()) for i in range(2000)
+    ]
     ports += [ShownPort("q", "q", "web", (), "", "down")]
     shown = lines(Element("w", "switch", "web", (), tuple(ports)), 12)
-    assert [(line.title, line.detail) for line in shown] == [("p7", "hv7"), ("1,999 ports", "on 20 hosts"), ("1 port", "down")]
+    assert [(line.title, line.detail) for line in shown] == [
+        ("p7", "hv7"),
+        ("1,999 ports", "on 20 hosts"),
+        ("1 port", "down"),
+    ]
 
 
 KINDS = st.sampled_from(("physical network", "switch", "router", "host"))
 
 
-@given(st.lists(KINDS, max_size=30).flatmap(lambda kinds: st.tuples(
-    st.just(kinds), st.lists(st.tuples(*[st.integers(0, max(len(kinds) - 1, 0))] * 2), max_size=60 if kinds else 0),
-)))  # fmt: skip
+@given(
+    st.lists(KINDS, max_size=30).flatmap(
+        lambda kinds: st.tuples(
+            st.just(kinds),
+            st.lists(st.tuples(*[st.integers(0, max(len(kinds) - 1, 0))] * 2), max_size=60 if kinds else 0),
+        )
+    )
+)
 def test_boxes_in_the_network_picture_never_overlap(given_network):
     kinds, pairs = given_network
-    places = tuple(Element(str(number), kind, "n" * (number * 7 % 50), ("note",) * (number % 3)) for number, kind in enumerate(kinds))
+    places = tuple(
+        Element(str(number), kind, "n" * (number * 7 % 50), ("note",) * (number % 3))
+        for number, kind in enumerate(kinds)
+    )
     links = tuple(Link((str(one), str(other))) for one, other in pairs if "host" not in (kinds[one], kinds[other]))
     drawing = draw(Picture(places, links))
     assert drawing.boxes.keys() == {place.id for place in places}
@@ -109,7 +143,9 @@ def test_port_is_not_drawn_as_up_if_no_database_says_so():
 def test_shared_load_balancer_is_listed_once_and_a_port_shows_its_floating_ip():
     balancer = "ovn-nbctl lb-add lb 10.96.0.1:80 10.0.1.10:80 -- lr-lb-add r1 lb -- ls-lb-add web lb -- ls-lb-add db lb"
     other_tenant = "ovn-nbctl ls-add other -- lsp-add other vm9 -- lsp-set-addresses vm9 '02:00:00:00:09:01 10.0.1.10'"
-    databases = Databases(f"{ROUTED}{balancer}\n{other_tenant}\novn-nbctl lr-nat-add r1 dnat_and_snat 203.0.113.9 10.0.1.10")
+    databases = Databases(
+        f"{ROUTED}{balancer}\n{other_tenant}\novn-nbctl lr-nat-add r1 dnat_and_snat 203.0.113.9 10.0.1.10"
+    )
     shown = text(picture(databases.nb, databases.sb))
     assert (shown.count("10.96.0.1:80"), shown.count("1 load balancer  as on router r1")) == (1, 2)
     assert [line.split()[0] for line in shown.splitlines() if "10.0.1.10  floating 203.0.113.9" in line] == ["vm1"]

@@ -3,7 +3,8 @@
 vm1, vm4 on n1 ─ web ─ r1 ─ db ─ vm2 on n2        p1 on n1, p2 on n2 ─ VLAN 100 ─ 172.16.1.1
 vm3 on n2      ─┘      └─ outside (gateway n1) ─ 172.16.0.1, behind it 1.1.1.1
 
-`web` has DHCP and IPv6. Both switches track connections, and drop what their VMs have not asked for, except ICMP and TCP port 80 or 81.
+`web` has DHCP and IPv6. Both switches track connections, and drop what their VMs have not asked for, except ICMP and
+TCP port 80 or 81.
 """
 
 import json
@@ -42,8 +43,21 @@ def build():
 
 def _add_provider_vlan(net):
     net.switch("vlan", "172.16.1.0/24", dhcp=True)
-    net.nbctl("lsp-add-localnet-port", "vlan", "vlan-wire", "outside", "--", "set", "Logical_Switch_Port", "vlan-wire", "tag_request=100")
-    net.must("outside", "ip link add link eth0 name v100 type vlan id 100 && ip link set v100 up && ip addr add 172.16.1.1/24 dev v100")
+    net.nbctl(
+        "lsp-add-localnet-port",
+        "vlan",
+        "vlan-wire",
+        "outside",
+        "--",
+        "set",
+        "Logical_Switch_Port",
+        "vlan-wire",
+        "tag_request=100",
+    )
+    net.must(
+        "outside",
+        "ip link add link eth0 name v100 type vlan id 100 && ip link set v100 up && ip addr add 172.16.1.1/24 dev v100",
+    )
     net.vm("p1", "vlan", host="n1", address="172.16.1.11")
     net.vm("p2", "vlan", host="n2", address="172.16.1.12")
 
@@ -59,7 +73,10 @@ def probe(net, words, host="n1"):
 
 
 def while_waiting(net, command, *, waiter, sender):
-    """The outcome of a command on a host that waits for a probe. The sender's host runs it as soon as the other one captures."""
+    """The outcome of a command on a host that waits for a probe.
+
+    The sender's host runs it as soon as the other one captures.
+    """
     frames = NodeCapture.frames
 
     def send_first(capture, wait_s):
@@ -81,7 +98,10 @@ def checks(net, host="n1", option="--probe"):
 
 
 def filter_frames(net, host, device, keeps):
-    """Let the physical network carry only those frames of a device for which `keeps(frame)` is true. Returns the undo function."""
+    """Let the physical network carry only those frames of a device for which `keeps(frame)` is true.
+
+    Returns the undo function.
+    """
     card = net.host(host).devices.find(device)
     far = card.far
     card.far = lambda frame: far(frame) if keeps(frame) else None
@@ -120,7 +140,9 @@ def serve_dns(net, address, records, error=0):
         message = dns.build(dns.Dns(asked.ident, dns.RESPONSE | code, asked.name, asked.type, answers))
         datagram = udp.build(udp.Udp(dns.PORT, query.number(0), message), query.destination, query.source)
         packet = ipv4.build(ipv4.Ipv4(query.destination, query.source, ipv4.UDP, datagram))
-        net.world.after(0, lambda: device.send(ethernet.build(ethernet.Ethernet(query.source_mac, device.stack.mac, 0x800, packet))))
+        net.world.after(
+            0, lambda: device.send(ethernet.build(ethernet.Ethernet(query.source_mac, device.stack.mac, 0x800, packet)))
+        )
 
     device.taps.append(answer)
     return lambda: device.taps.remove(answer)

@@ -39,18 +39,29 @@ def wire(own_namespace):
 def test_linux_answers_each_kind_of_probe(wire, source, target):
     ip(f"neighbor add {source} lladdr 02:00:00:00:00:01 dev router")
     ends = replace(address_of(source), mac=OWN), replace(address_of(target), mac=parse_mac(MAC))
-    probes = [NeighborQuery(*ends), Ping(*ends, 0xA123, 50000, 1500), Syn(*ends, 0xA123, 50000, 1500, 9), DnsQuery(*ends, 0xA123, 50000)]
+    probes = [
+        NeighborQuery(*ends),
+        Ping(*ends, 0xA123, 50000, 1500),
+        Syn(*ends, 0xA123, 50000, 1500, 9),
+        DnsQuery(*ends, 0xA123, 50000),
+    ]
     replies = []
     for probe in probes:
         with closing(LocalSystem(2).capture([Watched("uplink")], patterns_for([probe]))) as capture:
 
             def reply(probe=probe, capture=capture):
                 wire(probe.frame())
-                return next(filter(None, (probe.reply_in(sighting_of(frame).packet) for frame in capture.frames(0.2))), None)
+                return next(
+                    filter(None, (probe.reply_in(sighting_of(frame).packet) for frame in capture.frames(0.2))), None
+                )
 
             replies.append(eventually(reply))
     assert replies[0].mac == parse_mac(MAC)
-    assert [each.text for each in replies[1:]] == ["its reply", "a reset", f"an ICMP error from {target}: port unreachable"]
+    assert [each.text for each in replies[1:]] == [
+        "its reply",
+        "a reset",
+        f"an ICMP error from {target}: port unreachable",
+    ]
 
 
 def test_capture_keeps_the_vlan_and_leaves_other_traffic_in_the_kernel(wire):

@@ -50,14 +50,19 @@ def test_narrow_path_is_found_with_the_tunnels_own_packets(net, undo):
 def test_gateway_that_dhcp_names_on_a_provider_vlan_is_probed(net, undo):
     undo(filter_frames(net, "n2", "eth1", lambda frame: frame[12:14] != b"\x81\x00"))
     (fault,) = faults(net, "n2")
-    assert fault["problem"] == "the gateway 172.16.1.1 that DHCP names for p2 does not answer" and "VLAN 100" in fault["evidence"]
+    assert (
+        fault["problem"] == "the gateway 172.16.1.1 that DHCP names for p2 does not answer"
+        and "VLAN 100" in fault["evidence"]
+    )
 
 
 @LONG
 def test_hypervisor_that_passes_only_the_cards_mac_address_is_named(net, undo):
     card = parse_mac(net.host("n1").devices.find("eth1").mac).to_bytes(6)
     undo(filter_frames(net, "n1", "eth1", lambda frame: frame[6:12] == card))
-    assert [problem.rpartition(" of ")[2] for problem in problems(net) if "does not accept the MAC address" in problem] == [
+    assert [
+        problem.rpartition(" of ")[2] for problem in problems(net) if "does not accept the MAC address" in problem
+    ] == [
         "r1-outside",
         "p1",
     ]
@@ -90,7 +95,9 @@ def test_host_that_is_the_next_hop_has_to_forward(net, undo):
 def test_narrow_device_of_a_localport_is_a_fault_and_that_of_a_vm_a_note(net, undo):
     nb(net, "lsp-add web narrow -- lsp-set-addresses narrow '02:00:00:00:00:98 10.0.1.98'")
     undo("n1", "ovs-vsctl del-port narrow")
-    net.must("n1", "ovs-vsctl add-port br-int narrow -- set Interface narrow type=internal external_ids:iface-id=narrow")
+    net.must(
+        "n1", "ovs-vsctl add-port br-int narrow -- set Interface narrow type=internal external_ids:iface-id=narrow"
+    )
     net.must("n1", "ovs-vsctl set Interface narrow mtu_request=1400")
     net.sync()
     found = checks(net, option="")["MTUs"]

@@ -11,22 +11,42 @@ from tests.integration import needs
 
 INCOMING = Datagram("127.0.0.2", "127.0.0.1", 6081, "lo", is_outgoing=False)
 RULESETS = {
-    "chain input { type filter hook input priority 0; policy drop; ct state established,related accept; tcp dport 22 accept; }": True,
-    "chain input { type filter hook input priority 0; policy drop; udp dport { 53, 6000-6100 } counter accept; }": False,
+    (
+        "chain input { type filter hook input priority 0; policy drop; ct state established,related accept; "
+        "tcp dport 22 accept; }"
+    ): True,
+    (
+        "chain input { type filter hook input priority 0; policy drop; udp dport { 53, 6000-6100 } counter accept; }"
+    ): False,
     "chain input { type filter hook input priority 0; udp dport 6081 ip saddr != 10.0.0.0/8 reject; }": True,
     'chain input { type filter hook input priority 0; ip6 saddr ::/0 drop; iifname "eth*" drop; }': False,
     "chain input { type filter hook input priority 0; policy drop; iif lo accept; }": False,
-    "chain zone { udp dport 53 accept; }; chain input { type filter hook input priority 0; jump zone; meta l4proto udp drop; }": True,
-    "chain zone { udp dport 6081 accept; }; chain input { type filter hook input priority 0; policy drop; goto zone; }": False,
-    "set p { type ipv4_addr; elements = { 127.0.0.2 }; }; chain input { type filter hook input priority 0; ip saddr @p drop; }": True,
-    "chain input { type filter hook input priority 0; policy drop; ct state vmap { established : accept, invalid : drop }; }": True,
+    (
+        "chain zone { udp dport 53 accept; }; chain input { type filter hook input priority 0; jump zone; "
+        "meta l4proto udp drop; }"
+    ): True,
+    (
+        "chain zone { udp dport 6081 accept; }; chain input { type filter hook input priority 0; "
+        "policy drop; goto zone; }"
+    ): False,
+    (
+        "set p { type ipv4_addr; elements = { 127.0.0.2 }; }; chain input { type filter hook input priority 0; "
+        "ip saddr @p drop; }"
+    ): True,
+    (
+        "chain input { type filter hook input priority 0; policy drop; "
+        "ct state vmap { established : accept, invalid : drop }; }"
+    ): True,
     "chain early { type filter hook prerouting priority -300; th dport 6081 log drop; }": True,
     "chain input { type filter hook input priority 0; policy drop; limit rate 1000/second accept; }": False,
 }
 
 
 def passes():
-    """Whether Linux delivers the datagram. On the loopback device, it does that before the call that sends it returns."""
+    """Whether Linux delivers the datagram.
+
+    On the loopback device, it does that before the call that sends it returns.
+    """
     with socket.socket(type=socket.SOCK_DGRAM) as receiver, socket.socket(type=socket.SOCK_DGRAM) as sender:
         receiver.bind((INCOMING.destination, INCOMING.port))
         receiver.settimeout(0.1)
@@ -64,7 +84,14 @@ def test_nftables_chain_is_blamed_only_if_it_drops_and_the_fix_opens_it(own_name
     ],
 )
 def test_iptables_chain_is_blamed_only_if_it_certainly_drops(policy, rules, is_blocked):
-    lines = ["*filter", f":INPUT {policy} [0:0]", ":own - [0:0]", *(f"-A INPUT {rule}" for rule in rules), "-A own -j LOG", "COMMIT"]
+    lines = [
+        "*filter",
+        f":INPUT {policy} [0:0]",
+        ":own - [0:0]",
+        *(f"-A INPUT {rule}" for rule in rules),
+        "-A own -j LOG",
+        "COMMIT",
+    ]
     block = in_iptables("\n".join(lines), "iptables", INCOMING)
     assert bool(block) == is_blocked
     assert not block or block.fix.startswith("iptables -t filter -I INPUT -s 127.0.0.2 -p udp --dport 6081 -j ACCEPT")

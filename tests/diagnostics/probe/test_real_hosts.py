@@ -1,4 +1,6 @@
-"""Probes on real daemons in namespaces: the faults that `pyovn doctor --probe` once missed, and a sample of the benchmark."""
+"""Probes on real daemons in namespaces: the faults that `pyovn doctor --probe` once missed, and a sample of the
+benchmark.
+"""
 
 import os
 from random import Random
@@ -46,7 +48,8 @@ def test_healthy_network_raises_no_alarm(site):
 
 
 @pytest.mark.parametrize(
-    ("kind", "result"), [("NAT between the hosts", CAUSE), ("hypervisor filters MAC addresses", CAUSE), ("narrow underlay", HOP)]
+    ("kind", "result"),
+    [("NAT between the hosts", CAUSE), ("hypervisor filters MAC addresses", CAUSE), ("narrow underlay", HOP)],
 )
 def test_why_locates_a_fault(site, kind, result):
     assert run_fault(site, kind, Random(0), "")["result"] == result
@@ -85,7 +88,9 @@ def test_doctor_blames_an_address_on_an_uplink_only_if_it_is_unreachable(site):
 
 
 def test_doctors_fix_opens_the_firewall_table_that_blocks():
-    """The firewall is there from the start, because eBPF's packets from a known peer bypass it if the kernel has no tunnel device."""
+    """The firewall is there from the start, because eBPF's packets from a known peer bypass it if the kernel has no
+    tunnel device.
+    """
     needs.need("unshare", "nsenter", "nft", "ping", "ethtool")
     site = Site(uses_own=True, first_steps=FAULTS["firewall of the other host"].steps)
     try:

@@ -1,4 +1,6 @@
-"""A probe is safe in production: the questions that are refused, the packets that are sent, and the state that stays."""
+"""A probe is safe in production: the questions that are refused, the packets that are sent, and the state
+that stays.
+"""
 
 import subprocess
 import sys
@@ -90,15 +92,22 @@ def test_few_packets_go_to_the_target_and_the_router_and_complete_no_connection(
     with packets_of(net, "n2") as packets:
         assert probe(net, "vm1 vm2 tcp/80")[0] == 0
         net.wait(1)
-    assert {format_ipv4(each.destination) for each in packet_outs} == {"10.0.1.1", "10.0.2.2"} and len(packet_outs) <= 10
-    assert {(format_ipv4(each.source), each.source_mac) for each in packet_outs} == {("10.0.1.2", net.device("vm1").stack.mac)}
+    assert {format_ipv4(each.destination) for each in packet_outs} == {"10.0.1.1", "10.0.2.2"} and len(
+        packet_outs
+    ) <= 10
+    assert {(format_ipv4(each.source), each.source_mac) for each in packet_outs} == {
+        ("10.0.1.2", net.device("vm1").stack.mac)
+    }
     to_server = [each for each in packets if each.protocol == TCP and each.number(2) == 80]
     assert {each.number(13, 1) for each in to_server} == {tcp.SYN, tcp.RST}
 
 
 def test_source_port_is_that_of_no_tracked_connection(net, packet_outs, monkeypatch):
     monkeypatch.setattr(session, "SOURCE_PORTS", range(50001, 50005))
-    net.vms["vm1"].send("tcp && tcp.flags == 2 && tcp.src == 50001 && tcp.dst == 82 && ip4.dst == 10.0.1.4 && eth.dst == 02:00:0a:00:01:04")
+    net.vms["vm1"].send(
+        "tcp && tcp.flags == 2 && tcp.src == 50001 && tcp.dst == 82 && ip4.dst == 10.0.1.4 "
+        "&& eth.dst == 02:00:0a:00:01:04"
+    )
     net.wait(0.1)
     assert probe(net, "--size=100 vm1 vm4 tcp/80")[0] == 0
     source_ports = {each.number(0) for each in packet_outs if each.protocol == TCP}
@@ -149,7 +158,11 @@ def test_dhcp_probe_is_a_discovery(net, packet_outs):
 def test_probes_change_no_flow_and_no_row(net):
     def state():
         flows = [sorted(net.must(host, "ovs-ofctl --no-stats dump-flows br-int").splitlines()) for host in net.hosts()]
-        return flows, net.must("n1", "ovn-sbctl list MAC_Binding -- list FDB -- list Port_Binding"), net.must("n1", "ovn-nbctl show")
+        return (
+            flows,
+            net.must("n1", "ovn-sbctl list MAC_Binding -- list FDB -- list Port_Binding"),
+            net.must("n1", "ovn-nbctl show"),
+        )
 
     before = state()
     assert probe(net, "vm1 vm2 tcp/80")[0] == 0
@@ -158,6 +171,10 @@ def test_probes_change_no_flow_and_no_row(net):
 
 
 def test_question_without_the_option_loads_no_probes():
-    modules = "pyovn.cli.why.ask, pyovn.cli.why.replies, pyovn.diagnostics.doctor.report, pyovn.programs.client.local_system"
-    loaded = subprocess.check_output([sys.executable, "-c", f"import sys, {modules}; print(*sys.modules)"], text=True).split()
+    modules = (
+        "pyovn.cli.why.ask, pyovn.cli.why.replies, pyovn.diagnostics.doctor.report, pyovn.programs.client.local_system"
+    )
+    loaded = subprocess.check_output(
+        [sys.executable, "-c", f"import sys, {modules}; print(*sys.modules)"], text=True
+    ).split()
     assert {name for name in loaded if name.startswith("pyovn.diagnostics.probe.")} == {"pyovn.diagnostics.probe.fault"}

@@ -13,7 +13,12 @@ LONG = pytest.mark.long
 @pytest.mark.parametrize(
     ("host", "question", "first_line", "step"),
     [
-        ("n1", "vm1 vm2 icmp", "yes: vm1 reaches vm2", "a ping of 1500 bytes was sent into the tunnel to n2, and got its reply"),
+        (
+            "n1",
+            "vm1 vm2 icmp",
+            "yes: vm1 reaches vm2",
+            "a ping of 1500 bytes was sent into the tunnel to n2, and got its reply",
+        ),
         (
             "n1",
             "vm1 fd00:2::2 tcp/80",
@@ -26,22 +31,42 @@ LONG = pytest.mark.long
             "yes: vm1 reaches vm4, but the port tcp/81 is closed",
             "was delivered to the device of vm4, and got a reset",
         ),
-        ("n2", "p2 internet icmp", "yes: p2 reaches the internet", "to 1.1.1.1 was sent out of eth1 with VLAN 100, and got its reply"),
-        pytest.param("n1", "vm1 fd00:2::2 icmp", "yes: vm1 reaches fd00:2::2", "from fd00:1::2 to fd00:2::2", marks=LONG),
+        (
+            "n2",
+            "p2 internet icmp",
+            "yes: p2 reaches the internet",
+            "to 1.1.1.1 was sent out of eth1 with VLAN 100, and got its reply",
+        ),
+        pytest.param(
+            "n1", "vm1 fd00:2::2 icmp", "yes: vm1 reaches fd00:2::2", "from fd00:1::2 to fd00:2::2", marks=LONG
+        ),
         pytest.param("n1", "p1 p2 icmp", "yes: p1 reaches p2", "was sent out of eth1 with VLAN 100", marks=LONG),
-        pytest.param("n2", "vm3 1.1.1.1 icmp", "yes: vm3 reaches 1.1.1.1", "was sent into the tunnel to n1", marks=LONG),
-        pytest.param("n1", "--size=900 vm1 vm2 icmp", "yes: vm1 reaches vm2, with packets of 900 bytes", "a ping of 900 bytes", marks=LONG),
+        pytest.param(
+            "n2", "vm3 1.1.1.1 icmp", "yes: vm3 reaches 1.1.1.1", "was sent into the tunnel to n1", marks=LONG
+        ),
+        pytest.param(
+            "n1",
+            "--size=900 vm1 vm2 icmp",
+            "yes: vm1 reaches vm2, with packets of 900 bytes",
+            "a ping of 900 bytes",
+            marks=LONG,
+        ),
     ],
 )
 def test_answered_probe_is_a_yes(net, host, question, first_line, step):
     status, text = probe(net, question, host)
-    assert (status, text.splitlines()[0]) == (0, first_line) and step in text and "guest receives any replies" in text, text
+    assert (
+        (status, text.splitlines()[0]) == (0, first_line) and step in text and "guest receives any replies" in text
+    ), text
     assert "scope:" not in text
 
 
 def test_yes_without_a_probe_gives_the_command_that_sends_one(net):
     scope = net.must("n1", "pyovn why vm3 vm2 tcp/80").splitlines()[-1]
-    assert scope == "  scope:   only the configuration was examined; to send a real packet, run on n2: pyovn why --probe vm3 vm2 tcp/80"
+    assert scope == (
+        "  scope:   only the configuration was examined; to send a real packet, run on n2: pyovn why --probe "
+        "vm3 vm2 tcp/80"
+    )
 
 
 @LONG
@@ -69,7 +94,10 @@ def test_narrow_underlay_is_found_although_small_packets_pass(net, undo, traffic
     undo(net.cable, "n2", "mtu=0")
     net.cable("n2", "mtu=1500")
     status, text = probe(net, f"vm1 vm2 {traffic}")
-    assert (status, text.splitlines()[0]) == (1, "no: the path to 192.168.0.2 drops packets of 1558 bytes, which the tunnel needs"), text
+    assert (status, text.splitlines()[0]) == (
+        1,
+        "no: the path to 192.168.0.2 drops packets of 1558 bytes, which the tunnel needs",
+    ), text
 
 
 @LONG
@@ -93,7 +121,11 @@ def test_fix_for_a_narrow_device_of_this_host_works(net, undo):
 def test_path_mtu_discovery_is_followed_unless_the_size_was_asked_for(net):
     nb(net, "set Logical_Router_Port r1-outside options:gateway_mtu=1300")
     status, text = probe(net, "vm1 1.1.1.1 icmp")
-    assert status == 0 and "the MTU is 1300" in text and "a ping of 1300 bytes was sent out of eth1, and got its reply" in text, text
+    assert (
+        status == 0
+        and "the MTU is 1300" in text
+        and "a ping of 1300 bytes was sent out of eth1, and got its reply" in text
+    ), text
     assert probe(net, "--size=1400 vm1 1.1.1.1 icmp")[0] == 1
 
 
@@ -126,7 +158,10 @@ def test_next_hop_that_the_router_has_never_learned_is_not_blamed_on_the_switch(
     net.must("n1", "ovn-sbctl --all destroy MAC_Binding")
     net.sync()
     status, text = probe(net, "vm3 1.1.1.1 icmp", "n2")
-    assert (status, text.splitlines()[0]) == (1, "no: the next hop 172.16.0.1 of r1-outside does not answer the router"), text
+    assert (status, text.splitlines()[0]) == (
+        1,
+        "no: the next hop 172.16.0.1 of r1-outside does not answer the router",
+    ), text
     assert "pyovn doctor --probe  # on n1" in text
 
 
@@ -169,10 +204,15 @@ def test_flow_that_drops_the_probe_blames_this_switch(net, undo):
     undo("n1", "ovs-ofctl --strict del-flows br-int priority=65000,tcp,tp_dst=80")
     net.must("n1", "ovs-ofctl add-flow br-int priority=65000,tcp,tp_dst=80,actions=drop")
     status, text = probe(net, "vm1 vm2 tcp/80")
-    assert (status, text.splitlines()[0]) == (1, "no: the switch of n1 drops the probe, although the logical flows let it pass"), text
+    assert (status, text.splitlines()[0]) == (
+        1,
+        "no: the switch of n1 drops the probe, although the logical flows let it pass",
+    ), text
 
 
-@pytest.mark.parametrize(("traffic", "reply"), [("tcp/80", "a reset"), pytest.param("icmp", "an ICMP error", marks=LONG)])
+@pytest.mark.parametrize(
+    ("traffic", "reply"), [("tcp/80", "a reset"), pytest.param("icmp", "an ICMP error", marks=LONG)]
+)
 def test_reply_of_a_rejecting_acl_is_no_yes(net, traffic, reply):
     nb(net, "acl-add db to-lport 99 'outport == \"vm2\" && ip' reject")
     status, text = probe(net, f"--no-preview vm1 vm2 {traffic}")
@@ -235,7 +275,9 @@ def test_rate_limit_is_not_blamed_on_the_tunnel(net):
 @LONG
 def test_host_without_the_northbound_database_still_tells_an_acl_from_a_tunnel(net):
     status, text = probe(net, "vm3 vm1 tcp/22", "n2")
-    assert (status, text.splitlines()[0]) == (1, "no: an ACL or the port security of switch web refuses the request"), text
+    assert (status, text.splitlines()[0]) == (1, "no: an ACL or the port security of switch web refuses the request"), (
+        text
+    )
 
 
 @LONG

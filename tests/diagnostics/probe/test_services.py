@@ -30,7 +30,9 @@ def test_private_dns_server_that_no_database_has_is_unknown(net):
 def test_probe_queries_the_server_that_dhcp_names(net, undo):
     offer(net, "dns_server=10.96.0.20")
     status, text = probe(net, "vm1 dns")
-    assert status == 2 and "a DNS query from 10.0.1.2 to 10.96.0.20 was sent out of eth1, and got no reply" in text, text
+    assert status == 2 and "a DNS query from 10.0.1.2 to 10.96.0.20 was sent out of eth1, and got no reply" in text, (
+        text
+    )
     undo(serve_dns(net, "10.96.0.20", {}))
     status, text = probe(net, "vm1 dns")
     assert (status, text.splitlines()[0]) == (0, "yes: vm1 reaches 10.96.0.20, its DNS server"), text
@@ -73,7 +75,11 @@ def test_router_as_dns_server_answers_for_the_records(net):
     offer(net, "dns_server=10.0.1.1")
     add_record(net, "web.lxd")
     status, text = probe(net, "vm1 dns")
-    assert status == 0 and "such as web.lxd" in text and "a DNS query for web.lxd from 10.0.1.2 to 10.0.1.1 got its reply" in text, text
+    assert (
+        status == 0
+        and "such as web.lxd" in text
+        and "a DNS query for web.lxd from 10.0.1.2 to 10.0.1.1 got its reply" in text
+    ), text
     assert why(net, "vm1 dns other.lxd")[0] == 1
 
 
@@ -87,8 +93,11 @@ def test_acl_that_drops_the_query_hides_the_records(net):
 
 @LONG
 def test_dhcp_of_both_families_is_probed(net):
-    nb(net, """-- --id=@d create DHCP_Options 'cidr="fd00:1::/64"' 'options:server_id="02:00:00:00:00:fe"'"""
-            " -- set Logical_Switch_Port vm1 dhcpv6_options=@d")  # fmt: skip
+    nb(
+        net,
+        """-- --id=@d create DHCP_Options 'cidr="fd00:1::/64"' 'options:server_id="02:00:00:00:00:fe"'"""
+        " -- set Logical_Switch_Port vm1 dhcpv6_options=@d",
+    )
     status, text = probe(net, "vm1 dhcp")
     assert status == 0 and "an offer of 10.0.1.2" in text and "an offer of fd00:1::2" in text, text
 
@@ -102,7 +111,10 @@ def test_metadata_service_has_to_listen(net, undo):
     net.must("meta", "ip addr add 169.254.169.254/32 dev meta")
     net.sync()
     status, text = probe(net, "vm1 metadata")
-    assert (status, text.splitlines()[0]) == (1, "no: the path to the metadata service works, but nothing listens on tcp/80"), text
+    assert (status, text.splitlines()[0]) == (
+        1,
+        "no: the path to the metadata service works, but nothing listens on tcp/80",
+    ), text
     net.must("meta", "python3 -m http.server 80 &")
     assert probe(net, "vm1 metadata")[0] == 0
 

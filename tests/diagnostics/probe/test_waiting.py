@@ -13,8 +13,13 @@ def both(net, question, waiter="n2", sender="n1"):
 
 def test_waiting_host_tells_that_the_probe_arrived_went_on_and_was_answered(net):
     status, text = both(net, "vm1 vm2 tcp/80")
-    assert status == 2 and "only n1 shows whether that returns" in text and "now run the same command on n1" in text, text
-    assert "a TCP SYN arrived through the tunnel from 192.168.0.1, was delivered to the device of vm2, and was answered" in text
+    assert status == 2 and "only n1 shows whether that returns" in text and "now run the same command on n1" in text, (
+        text
+    )
+    assert (
+        "a TCP SYN arrived through the tunnel from 192.168.0.1, was delivered to the device of vm2, and was answered"
+        in text
+    )
     assert "a TCP SYN of 1500 bytes arrived" in text
 
 
@@ -61,4 +66,6 @@ def test_host_that_is_cut_off_says_so_instead_of_waiting(net, undo):
     undo(net.underlay.filtered.clear)
     net.underlay.filtered.add((net.nodes["n2"].address, 6642))
     status, text = probe(net, "vm1 vm2 icmp", "n2")
-    assert status == 2 and text.startswith("pyovn why: cannot probe without the southbound database: tcp:192.168.0.1:6642"), text
+    assert status == 2 and text.startswith(
+        "pyovn why: cannot probe without the southbound database: tcp:192.168.0.1:6642"
+    ), text

@@ -1,8 +1,10 @@
-"""Makes random changes with `ovn-nbctl --check` in the random networks of `clouds.py`, and tests the result with simulated packets.
+"""Makes random changes with `ovn-nbctl --check` in the random networks of `clouds.py`, and tests the result with
+simulated packets.
 
 python -m tests.diagnostics.reach.cloud_changes 0:100 [CHANGES_FOR_EACH_SEED]
 
-A committed change must not break an expectation. Some refused changes are then made anyway, and `pyovn why` must notice their effects.
+A committed change must not break an expectation. Some refused changes are then made anyway, and `pyovn why` must notice
+their effects.
 """
 
 from __future__ import annotations
@@ -42,10 +44,21 @@ PORTS = {
     "Logical_Router": "options",
     "Gateway_Chassis": "chassis_name priority",
 }
-"""Further columns that a change edits. These may need something of the VMs and hosts, which do not adapt, so they are never forced."""
-DELETIONS = {"lb-del": "Load_Balancer", "lr-del": "Logical_Router", "lrp-del": "Logical_Router_Port", "lsp-del": "Logical_Switch_Port"}
+"""Further columns that a change edits. These may need something of the VMs and hosts, which do not adapt, so they are
+never forced.
+"""
+DELETIONS = {
+    "lb-del": "Load_Balancer",
+    "lr-del": "Logical_Router",
+    "lrp-del": "Logical_Router_Port",
+    "lsp-del": "Logical_Switch_Port",
+}
 ADDRESS = re.compile(r"\d+\.\d+\.\d+\.\d+")
-FEATURES = [each for each in cloud_options.FEATURES if each.__name__ not in ("dynamic_addresses", "trunk", "virtual_port", "health_check")]
+FEATURES = [
+    each
+    for each in cloud_options.FEATURES
+    if each.__name__ not in ("dynamic_addresses", "trunk", "virtual_port", "health_check")
+]
 EXPECTATIONS = {"must": 8, "never": 3}
 """The greatest number of lines of each kind."""
 
@@ -128,7 +141,10 @@ class Changes:
         holder = self.choice((f"lr-lb-add {router}", f"ls-lb-add {switch}"))
         return self.choice(
             (
-                f"lsp-add {switch} {name} -- lsp-set-addresses {name} {self.choice((quote(f'{mac} {one}'), 'unknown'))}",
+                (
+                    f"lsp-add {switch} {name} "
+                    f"-- lsp-set-addresses {name} {self.choice((quote(f'{mac} {one}'), 'unknown'))}"
+                ),
                 f"lrp-add {router} {name} {mac} {one}/24 -- lsp-add-router-port {switch} {name}-side {name}",
                 f"lr-nat-add {router} {self.choice(('snat', 'dnat', 'dnat_and_snat'))} {one} {other}",
                 f"lb-add {name} {self.choice((f'{one} {other}', f'{one}:80 {other}:80'))} -- {holder} {name}",
@@ -154,7 +170,17 @@ class Changes:
         """A random command that `ovn-nbctl` accepts, and whether it may be forced."""
         while True:
             kind = self.choice(
-                (self.member, self.rule, self.port, self.copy, self.typo, self.reuse, self.deletion, self.option, self.feature)
+                (
+                    self.member,
+                    self.rule,
+                    self.port,
+                    self.copy,
+                    self.typo,
+                    self.reuse,
+                    self.deletion,
+                    self.option,
+                    self.feature,
+                )
             )
             try:
                 command = kind()
@@ -168,7 +194,9 @@ class Changes:
 def _passes(wires, connection):
     """Whether a connection's first packet arrives, and whether it is answered."""
     sender, receiver, address, kind = connection
-    packet = Packet(sender.v6 if ":" in address else sender.v4, int(ip_address(address)), kind.number, kind.source_port, kind.port)
+    packet = Packet(
+        sender.v6 if ":" in address else sender.v4, int(ip_address(address)), kind.number, kind.source_port, kind.port
+    )
     forget_macs(wires.network)
     result = wires.exchange(sender, packet, receiver)
     # Try again, because a load balancer with affinity drops the first packet of a client.
@@ -183,13 +211,19 @@ def _words(connection):
 
 
 def _connections(cloud):
-    """All senders with their receivers, addresses and traffic, in random order. The receiver of a VIP or NAT address is None."""
+    """All senders with their receivers, addresses and traffic, in random order.
+
+    The receiver of a VIP or NAT address is None.
+    """
     machines = [*cloud.machines, OUTSIDE]
     targets = [(each, str(ip_address(ip))) for each in machines for ip in (each.v4, each.v6)[: 1 + cloud.has_ipv6]]
     targets += [(None, address) for address in cloud.addresses] * 3
     pairs = [(sender, *target) for sender in cloud.machines for target in targets if target[0] is not sender]
-    pairs += [(OUTSIDE, None, address) for address in cloud.addresses if address.startswith(PUBLIC)] * len(cloud.machines)
-    # Leave out pings, because SNAT with a port range changes their id, which the simulated VMs do not copy into their replies.
+    pairs += [(OUTSIDE, None, address) for address in cloud.addresses if address.startswith(PUBLIC)] * len(
+        cloud.machines
+    )
+    # Leave out pings, because SNAT with a port range changes their id, which the simulated VMs do not copy into their
+    # replies.
     connections = [(*pair, kind) for pair in pairs for kind in KINDS if kind.number != ICMP]
     return cloud.random.sample(connections, len(connections))
 
@@ -201,7 +235,10 @@ def _expect(wires, cloud):
     for connection in _connections(cloud)[:60]:
         for word, found in lines.items():
             line = f"{word} {_words(connection)}"
-            if len(found) < EXPECTATIONS[word] and lab.sh(HOSTS[0], f"echo {line} | pyovn check --well-behaved -").status == YES:
+            if (
+                len(found) < EXPECTATIONS[word]
+                and lab.sh(HOSTS[0], f"echo {line} | pyovn check --well-behaved -").status == YES
+            ):
                 found |= {line: connection} if _holds(wires, line, connection) else {}
     chosen = lines["must"] | lines["never"]
     lab.must(HOSTS[0], f"printf '%s\\n' {' '.join(map(quote, chosen))} > expected")
@@ -224,7 +261,10 @@ def _wrong_answers(wires, connections):
 
 
 def change(seed, count):
-    """Make random changes in the network for `seed`. Returns the number of each kind of result, and a line for each wrong one."""
+    """Make random changes in the network for `seed`.
+
+    Returns the number of each kind of result, and a line for each wrong one.
+    """
     cloud = plan_cloud(seed)
     lab = bring_up(cloud)
     wires = CloudWires(lab, cloud)
@@ -243,8 +283,14 @@ def change(seed, count):
         made.append(command)
         # Wait for the BFD sessions and the gateways.
         lab.wait(4)
-        faults = _wrong_answers(wires, lines.values()) if is_forced else (line for line in lines if not _holds(wires, line, lines[line]))
-        wrong += [f"seed {seed}: {'wrong answer' if is_forced else 'broken'}: {fault}, after {made}" for fault in faults][:1]
+        faults = (
+            _wrong_answers(wires, lines.values())
+            if is_forced
+            else (line for line in lines if not _holds(wires, line, lines[line]))
+        )
+        wrong += [
+            f"seed {seed}: {'wrong answer' if is_forced else 'broken'}: {fault}, after {made}" for fault in faults
+        ][:1]
         lines = _expect(wires, cloud) if is_forced else lines
     return results, wrong
 

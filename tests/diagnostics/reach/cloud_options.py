@@ -17,19 +17,26 @@ FOR_ONE_ROW = ("enabled", "options:snat-ct-zone")
 BLOCK_MOST_TRAFFIC = ("enabled", "options:default_acl_drop")
 
 OPTIONS = {
-    "NB_Global": "options:acl_ct_translation=true options:default_acl_drop=true options:ignore_lsp_down=false"
-    " options:install_ls_lb_from_router=true options:use_common_zone=true options:use_ct_inv_match=false options:vxlan_mode=false",
+    "NB_Global": (
+        "options:acl_ct_translation=true options:default_acl_drop=true options:ignore_lsp_down=false "
+        "options:install_ls_lb_from_router=true options:use_common_zone=true options:use_ct_inv_match=false "
+        "options:vxlan_mode=false"
+    ),
     "Logical_Switch": "other_config:broadcast-arps-to-all-routers=false other_config:enable-stateless-acl-with-lb=true"
     " other_config:mcast_flood_unregistered=true other_config:mcast_snoop=true other_config:fdb_age_threshold=300",
     "Logical_Router": "enabled=false options:ct-commit-all=true options:mac_binding_age_threshold=300"
     " options:disable_garp_rarp=true options:snat-ct-zone=77",
     "Logical_Router_Port": "enabled=false options:gateway_mtu=1400 options:route_table=blue",
-    "Load_Balancer": "options:add_route=true options:affinity_timeout=60 options:event=true options:neighbor_responder=all"
-    " options:neighbor_responder=none options:skip_snat=true options:use_stateless_nat=true selection_fields=ip_src",
+    "Load_Balancer": (
+        "options:add_route=true options:affinity_timeout=60 options:event=true options:neighbor_responder=all "
+        "options:neighbor_responder=none options:skip_snat=true options:use_stateless_nat=true selection_fields=ip_src"
+    ),
     "machine": "options:disable_arp_nd_rsp=true options:force_fdb_lookup=true options:lsp_learn_fdb=false"
     " options:pkt_clone_type=mc_unknown options:disable_garp_rarp=true",
     "localnet": "options:localnet_learn_fdb=true options:mcast_flood=true",
-    "router port": "options:enable_router_port_acl=true options:exclude-router-ips-from-garp=true options:disable_garp_rarp=true",
+    "router port": (
+        "options:enable_router_port_acl=true options:exclude-router-ips-from-garp=true options:disable_garp_rarp=true"
+    ),
 }
 """Settings that need no other row, by table or by kind of switch port."""
 NAMES = {
@@ -50,7 +57,12 @@ def add_options(cloud):
             if cloud.chance(CHANCE / 4 if setting.startswith(BLOCK_MOST_TRAFFIC) else CHANCE):
                 names = ["."] if kind == "NB_Global" else cloud.some(planned(cloud, NAMES[kind]))
                 table = kind if kind[0].isupper() else "Logical_Switch_Port"
-                cloud.run(*(f"set {table} {name} {setting}" for name in (names[:1] if setting.startswith(FOR_ONE_ROW) else names)))
+                cloud.run(
+                    *(
+                        f"set {table} {name} {setting}"
+                        for name in (names[:1] if setting.startswith(FOR_ONE_ROW) else names)
+                    )
+                )
     for feature in FEATURES:
         if cloud.chance(CHANCE):
             feature(cloud)
@@ -68,11 +80,17 @@ def _second_subnet(cloud):
 
 
 def _dhcp(cloud):
-    """Give each VM the first address of its subnet as its router. On the provider network, that is the physical router."""
+    """Give each VM the first address of its subnet as its router.
+
+    On the provider network, that is the physical router.
+    """
     for machine in cloud.machines:
         subnet = ip_address(machine.v4 >> 8 << 8)
         router = ip_address(machine.v4 >> 8 << 8 | 1)
-        options = f"options:router={router} options:server_id={router} options:lease_time=3600 options:server_mac='\"02:00:00:00:00:99\"'"
+        options = (
+            f"options:router={router} options:server_id={router} options:lease_time=3600 "
+            "options:server_mac='\"02:00:00:00:00:99\"'"
+        )
         cloud.run(f"--id=@{machine.name} create DHCP_Options cidr={subnet}/24 {options}")
         cloud.run(f"set Logical_Switch_Port {machine.name} dhcpv4_options=@{machine.name}")
 
@@ -112,7 +130,10 @@ def switch_acls(cloud):
     verdict = cloud.random.choice(("drop", "reject", "allow-related"))
     label = "--label=7" * (verdict == "allow-related")
     cloud.run("meter-add logs drop 10 pktps")
-    cloud.run(f"--log --severity=info --name=listed --meter=logs {label} acl-add {switch} to-lport 2000 'ip4.src == $listed' {verdict}")
+    cloud.run(
+        f"--log --severity=info --name=listed --meter=logs {label} acl-add {switch} to-lport 2000 'ip4.src == "
+        f"$listed' {verdict}"
+    )
 
 
 def acl_options(cloud):
@@ -124,7 +145,10 @@ def acl_options(cloud):
 def marked_packets(cloud):
     """A QoS rule marks packets, and a routing policy drops them."""
     machine, router, _ = _tenant_machine(cloud)
-    cloud.run(f"qos-add s{machine.switch} from-lport 100 udp mark=5 dscp=10", f"lr-policy-add {router} 900 'pkt.mark == 5' drop")
+    cloud.run(
+        f"qos-add s{machine.switch} from-lport 100 udp mark=5 dscp=10",
+        f"lr-policy-add {router} 900 'pkt.mark == 5' drop",
+    )
 
 
 def rerouting_policy(cloud):
@@ -132,7 +156,8 @@ def rerouting_policy(cloud):
     machine = cloud.random.choice(cloud.machines)
     hops = ",".join(cloud.some(_next_hops(cloud, port)))
     row = (
-        f"priority=800 action=reroute nexthops={hops} options:pkt_mark=6 match='\"{_from(machine)}\"' {'output_port=@out' * cloud.chance()}"
+        f"priority=800 action=reroute nexthops={hops} options:pkt_mark=6 match='\"{_from(machine)}\"' "
+        f"{'output_port=@out' * cloud.chance()}"
     )
     cloud.run(*[f"--id=@out get Logical_Router_Port {port}"] * ("@out" in row))
     cloud.run(f"--id=@reroute create Logical_Router_Policy {row}", f"add Logical_Router {router} policies @reroute")
@@ -144,7 +169,10 @@ def _from(machine):
 
 def policy_chain(cloud):
     machine, router, _ = _tenant_machine(cloud)
-    cloud.run(f"lr-policy-add {router} 700 '{_from(machine)}' jump web", f"--chain=web lr-policy-add {router} 10 'tcp.dst == 80' drop")
+    cloud.run(
+        f"lr-policy-add {router} 700 '{_from(machine)}' jump web",
+        f"--chain=web lr-policy-add {router} 10 'tcp.dst == 80' drop",
+    )
 
 
 def ecmp_routes(cloud):
@@ -158,7 +186,10 @@ def route_options(cloud):
     router, port = _uplink(cloud)
     option = cloud.random.choice(("bfd=@bfd", "selection_fields=ip_src"))
     cloud.run(*[f"--id=@bfd create BFD logical_port={port} dst_ip={ROUTER[0]}"] * ("@bfd" in option))
-    cloud.run(f"--id=@route create Logical_Router_Static_Route ip_prefix=0.0.0.0/2 nexthop={ROUTER[0]} output_port={port} {option}")
+    cloud.run(
+        f"--id=@route create Logical_Router_Static_Route ip_prefix=0.0.0.0/2 nexthop={ROUTER[0]} "
+        f"output_port={port} {option}"
+    )
     cloud.run(f"add Logical_Router {router} static_routes @route")
 
 
@@ -175,7 +206,10 @@ def static_mac_bindings(cloud):
     cloud.run(f"static-mac-binding-add {_uplink(cloud)[1]} {ROUTER[0]} {format_mac(PHYSICAL_ROUTER_MAC)}")
     mac = format_mac(cloud.random.choice((machine.mac, 0x02000000DEAD)))
     override = str(cloud.chance()).lower()
-    cloud.run(f"create Static_MAC_Binding logical_port={port} ip={ip_address(machine.v4)} mac='\"{mac}\"' override_dynamic_mac={override}")
+    cloud.run(
+        f"create Static_MAC_Binding logical_port={port} ip={ip_address(machine.v4)} mac='\"{mac}\"' "
+        f"override_dynamic_mac={override}"
+    )
 
 
 def snat_for_some_destinations(cloud):
@@ -183,7 +217,9 @@ def snat_for_some_destinations(cloud):
         router, subnet = cloud.random.choice(rules)
         _address_set(cloud, "destinations")
         row = f"type=snat external_ip={cloud.public_address()} logical_ip={subnet.replace('/24', '/25')}"
-        cloud.run(f"--id=@limited create NAT {row} {cloud.random.choice(('allowed', 'exempted'))}_ext_ips=@destinations")
+        cloud.run(
+            f"--id=@limited create NAT {row} {cloud.random.choice(('allowed', 'exempted'))}_ext_ips=@destinations"
+        )
         cloud.run(f"add Logical_Router {router} nat @limited")
 
 
@@ -194,9 +230,16 @@ def nat_options(cloud):
         return
     router, port = next(iter(planned(cloud, rf"^lrp-add ({router}|gr{machine.switch}) (\S+-s{PROVIDER}) ")))
     kind = cloud.random.choice(("snat", "dnat", "dnat_and_snat"))
-    options = ["match=tcp priority=100", "options:add_route=true", *["external_port_range=20000-30000"] * (kind == "snat")]
+    options = [
+        "match=tcp priority=100",
+        "options:add_route=true",
+        *["external_port_range=20000-30000"] * (kind == "snat"),
+    ]
     options += [] if router.startswith("gr") else ["gateway_port=@uplink"]
-    row = f"type={kind} external_ip={cloud.public_address()} logical_ip={ip_address(machine.v4)} {' '.join(cloud.some(options))}"
+    row = (
+        f"type={kind} external_ip={cloud.public_address()} logical_ip={ip_address(machine.v4)} "
+        f"{' '.join(cloud.some(options))}"
+    )
     cloud.run(*[f"--id=@uplink get Logical_Router_Port {port}"] * ("@uplink" in row))
     cloud.run(f"--id=@nat create NAT {row}", f"add Logical_Router {router} nat @nat")
 
@@ -211,8 +254,14 @@ def load_balancer_group(cloud):
     machine, router, _ = _tenant_machine(cloud)
     cloud.addresses.append("10.97.0.1")
     row = f"name=grouped protocol=tcp vips:'\"10.97.0.1:80\"'='\"{ip_address(machine.v4)}:8080\"'"
-    cloud.run(f"--id=@grouped create Load_Balancer {row}", "--id=@group create Load_Balancer_Group name=all load_balancer=@grouped")
-    cloud.run(f"add Logical_Switch s{machine.switch} load_balancer_group @group", f"add Logical_Router {router} load_balancer_group @group")
+    cloud.run(
+        f"--id=@grouped create Load_Balancer {row}",
+        "--id=@group create Load_Balancer_Group name=all load_balancer=@grouped",
+    )
+    cloud.run(
+        f"add Logical_Switch s{machine.switch} load_balancer_group @group",
+        f"add Logical_Router {router} load_balancer_group @group",
+    )
 
 
 def health_check(cloud):
@@ -241,7 +290,9 @@ def vlan_passthru(cloud):
 
 
 def arp_proxy(cloud):
-    ports = (port for name in _overlay_switches(cloud) for port in planned(cloud, rf"^lsp-add-router-port {name} (\S+)"))
+    ports = (
+        port for name in _overlay_switches(cloud) for port in planned(cloud, rf"^lsp-add-router-port {name} (\S+)")
+    )
     cloud.run(*[f"set Logical_Switch_Port {port} options:arp_proxy=10.0.0.0/16" for port in ports])
 
 
@@ -249,9 +300,13 @@ def dynamic_addresses(cloud):
     switch = _tenant_machine(cloud)[0].switch
     machine = cloud.add_machine(switch, 42)
     cloud.run(
-        f"set Logical_Switch s{switch} other_config:subnet=10.0.{switch}.0/24 other_config:exclude_ips=10.0.{switch}.1..10.0.{switch}.41"
+        f"set Logical_Switch s{switch} other_config:subnet=10.0.{switch}.0/24 "
+        f"other_config:exclude_ips=10.0.{switch}.1..10.0.{switch}.41"
     )
-    own = [f"'{format_mac(machine.mac)} dynamic'", *[f"'{format_mac(machine.mac)} {ip_address(machine.v6)}'"] * cloud.has_ipv6]
+    own = [
+        f"'{format_mac(machine.mac)} dynamic'",
+        *[f"'{format_mac(machine.mac)} {ip_address(machine.v6)}'"] * cloud.has_ipv6,
+    ]
     cloud.run(f"lsp-set-addresses {machine.name} {' '.join(own)}")
 
 
@@ -269,13 +324,19 @@ def virtual_port(cloud):
     machine = cloud.add_machine(switch, 41)
     address = f"10.0.{switch}.141"
     cloud.machines[-1] = replace(machine, v4=int(ip_address(address)))
-    cloud.run(f"lsp-set-port-security {machine.name}", f"lsp-add s{switch} vip", f"lsp-set-addresses vip 'fa:16:3e:00:ff:ff {address}'")
-    cloud.run(f"set Logical_Switch_Port vip type=virtual options:virtual-ip={address} options:virtual-parents={machine.name}")
+    cloud.run(
+        f"lsp-set-port-security {machine.name}",
+        f"lsp-add s{switch} vip",
+        f"lsp-set-addresses vip 'fa:16:3e:00:ff:ff {address}'",
+    )
+    cloud.run(
+        f"set Logical_Switch_Port vip type=virtual options:virtual-ip={address} options:virtual-parents={machine.name}"
+    )
     cloud.announcing.append(cloud.machines[-1])
 
 
 FEATURES = (
-    switch_acls, acl_options, marked_packets, rerouting_policy, policy_chain, ecmp_routes, route_options, other_routes, static_mac_bindings,
-    snat_for_some_destinations, nat_options, forced_snat, load_balancer_group, health_check, unknown_addresses, dynamic_addresses, trunk,
-    virtual_port, vlan_passthru, arp_proxy,
+    switch_acls, acl_options, marked_packets, rerouting_policy, policy_chain, ecmp_routes, route_options, other_routes,
+    static_mac_bindings, snat_for_some_destinations, nat_options, forced_snat, load_balancer_group, health_check,
+    unknown_addresses, dynamic_addresses, trunk, virtual_port, vlan_passthru, arp_proxy,
 )  # fmt: skip

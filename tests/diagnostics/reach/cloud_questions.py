@@ -37,14 +37,20 @@ from tests.diagnostics.reach.runs import run_seeds
 from tests.diagnostics.reach.wires import Packet, Wires
 from tests.lab.networks import Machine
 
-KINDS = (PacketKind(ICMP), *(PacketKind(TCP, CLIENT_PORT, port) for port in (80, 80, 22, 8080)), PacketKind(UDP, CLIENT_PORT, 53))
+KINDS = (
+    PacketKind(ICMP),
+    *(PacketKind(TCP, CLIENT_PORT, port) for port in (80, 80, 22, 8080)),
+    PacketKind(UDP, CLIENT_PORT, 53),
+)
 BFD_PORT = 3784
 SERVER = 77
 """The last number of the addresses of the physical server on a tenant's VLAN."""
 ON_VLAN = 253
 """The last number of the physical router's addresses on a tenant's VLAN."""
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp"])
-OUTSIDE = Machine("internet", "", PROVIDER, PHYSICAL_ROUTER_MAC, *(int(ip_address(each)) for each in INTERNET.addresses))
+OUTSIDE = Machine(
+    "internet", "", PROVIDER, PHYSICAL_ROUTER_MAC, *(int(ip_address(each)) for each in INTERNET.addresses)
+)
 PHYSICAL_ROUTER = Machine("internet", "", PROVIDER, OUTSIDE.mac, *(int(ip_address(each)) for each in ROUTER))
 
 
@@ -58,11 +64,12 @@ def _server_on(cloud, switch):
 
 
 class CloudWires(Wires):
-    """Extends `Wires`, which sends and receives the VMs' packets, with the physical router. That router answers for the internet, and
-    has routes to the tenants' public IPv6 subnets. It has none to private addresses, except to the tenants' VLANs while `routes_vlans`
-    is set. It also forwards between the two subnets of a provider network with DHCP. With `has_servers`, each tenant's VLAN has a physical
-    server that is in no database. With `is_described`, the router forwards to every neighbor,
-    and in some clouds also to the tenants' VLANs.
+    """Extends `Wires`, which sends and receives the VMs' packets, with the physical router.
+
+    That router answers for the internet, and has routes to the tenants' public IPv6 subnets. It has none to private
+    addresses, except to the tenants' VLANs while `routes_vlans` is set. It also forwards between the two subnets of a
+    provider network with DHCP. With `has_servers`, each tenant's VLAN has a physical server that is in no database.
+    With `is_described`, the router forwards to every neighbor, and in some clouds also to the tenants' VLANs.
     """
 
     def __init__(self, lab, cloud, *, has_servers=False, is_described=False):
@@ -77,9 +84,17 @@ class CloudWires(Wires):
         is_disabled = any("enabled=false" in each for each in cloud.commands if "Logical_Router " in each)
         vlans = cloud.tenant_vlans if has_servers and not is_disabled else {}
         self.servers = {_server_on(cloud, switch): _tag(vlan) for switch, vlan in vlans.items()}
-        self.machines |= {address: server for server in self.servers for address in cloud.both_addresses(server.switch, SERVER)}
+        self.machines |= {
+            address: server for server in self.servers for address in cloud.both_addresses(server.switch, SERVER)
+        }
         self._to_wire = lab.lans["physnet"].plug(("outside", "eth0"), self._from_wire)
-        self._next_hops, self._neighbors, self._interfaces, self._waiting, self._tags = {}, {}, [], [], dict(self.servers)
+        self._next_hops, self._neighbors, self._interfaces, self._waiting, self._tags = (
+            {},
+            {},
+            [],
+            [],
+            dict(self.servers),
+        )
         for switch, gateway in cloud.ipv6_routes.items():
             subnet = int(ip_address(cloud.both_addresses(switch, 0)[1])) >> 64
             self._next_hops[subnet] = self._mac_of(OUTSIDE, int(ip_address(gateway)))
@@ -90,7 +105,9 @@ class CloudWires(Wires):
         near = (int(ip_address(each)) for each in known if each.startswith((PUBLIC, SECOND_SUBNET)))
         self._neighbors = {address: self._mac_of(OUTSIDE, address) for address in near}
         self.is_described = is_described
-        self._routed_vlans = cloud.tenant_vlans if is_described and not cloud.has_public_ipv6 and len(cloud.commands) % 2 else {}
+        self._routed_vlans = (
+            cloud.tenant_vlans if is_described and not cloud.has_public_ipv6 and len(cloud.commands) % 2 else {}
+        )
         if is_described:
             self._interfaces.append(OUTSIDE)
         for switch, vlan in self._routed_vlans.items():
@@ -105,16 +122,24 @@ class CloudWires(Wires):
         addresses = [*cloud.networks(PROVIDER, 1).split(), f"{PUBLIC}2/24", f"{SECOND_SUBNET}1/24"]
         interfaces = [model.Interface(address, name, cloud.vlan) for address in addresses for name in networks]
         for switch, vlan in self._routed_vlans.items():
-            interfaces += [model.Interface(address, "physnet", vlan) for address in cloud.networks(switch, ON_VLAN).split()]
-        routes = [model.Route(f"{cloud.both_addresses(switch, 0)[1]}/64", via) for switch, via in cloud.ipv6_routes.items()]
+            interfaces += [
+                model.Interface(address, "physnet", vlan) for address in cloud.networks(switch, ON_VLAN).split()
+            ]
+        routes = [
+            model.Route(f"{cloud.both_addresses(switch, 0)[1]}/64", via) for switch, via in cloud.ipv6_routes.items()
+        ]
         return model.Outside(
             segment=(model.JoinedNetworks(networks),),
             router=(model.Router("uplink", tuple(interfaces), tuple(routes), complete=True),),
-            guest=tuple(model.Guest(machine.name, routes=self._routes_of(machine), complete=True) for machine in cloud.machines),
+            guest=tuple(
+                model.Guest(machine.name, routes=self._routes_of(machine), complete=True) for machine in cloud.machines
+            ),
         )
 
     def _routes_of(self, machine):
-        """A VM on the provider network has a route to each tenant's subnet, unless DHCP gives it the physical router."""
+        """A VM on the provider network has a route to each tenant's subnet, unless DHCP gives it the
+        physical router.
+        """
         if not self.is_described or machine.switch != PROVIDER:
             return ()
         ports = [command.split()[1:] for command in self.plan.commands if command.startswith("lrp-add ")]
@@ -122,7 +147,9 @@ class CloudWires(Wires):
         routes = []
         for router, name, _, *networks in ports:
             if re.fullmatch(rf"{router}-s[^{PROVIDER}]", name):
-                routes += (model.Route(prefix, via.partition("/")[0]) for prefix, via in zip(networks, uplinks.get(router, ())))
+                routes += (
+                    model.Route(prefix, via.partition("/")[0]) for prefix, via in zip(networks, uplinks.get(router, ()))
+                )
         return tuple(route for route in routes if ":" in route.via or not self.plan.has_dhcp)
 
     def _tap(self, device, data):
@@ -133,7 +160,9 @@ class CloudWires(Wires):
         super()._tap(device, data)
 
     def _from_wire(self, frame):
-        self._heard += [(server, parse_flow(frame[:12] + frame[16:])) for server, tag in self._tags.items() if frame[12:16] == tag]
+        self._heard += [
+            (server, parse_flow(frame[:12] + frame[16:])) for server, tag in self._tags.items() if frame[12:16] == tag
+        ]
         if frame[12:].startswith(self._tag) and (self._tag or frame[12:14] != b"\x81\x00"):
             self._heard.append((OUTSIDE, parse_flow(frame[:12] + frame[12 + len(self._tag) :])))
             if frame[:6] == OUTSIDE.mac.to_bytes(6):
@@ -150,8 +179,15 @@ class CloudWires(Wires):
                 if target not in (own.v4, own.v6) and (target >> 8 == own.v4 >> 8 or target >> 64 == own.v6 >> 64):
                     self._waiting.append((interface, target, payload))
         for machine in self.on_vlans.values() if self.routes_vlans else ():
-            if flow[slot.ETH_TYPE] != ETH_ARP and (machine.v4 == flow[slot.NW_DST] or machine.v6 == flow[slot.IPV6_DST]):
-                self._to_wire(machine.mac.to_bytes(6) + OUTSIDE.mac.to_bytes(6) + _tag(self.plan.tenant_vlans[machine.switch]) + payload)
+            if flow[slot.ETH_TYPE] != ETH_ARP and (
+                machine.v4 == flow[slot.NW_DST] or machine.v6 == flow[slot.IPV6_DST]
+            ):
+                self._to_wire(
+                    machine.mac.to_bytes(6)
+                    + OUTSIDE.mac.to_bytes(6)
+                    + _tag(self.plan.tenant_vlans[machine.switch])
+                    + payload
+                )
 
     def _send(self, sender, frame, hops=4):
         """Also resolve the neighbors for which the physical router holds packets, and send those."""
@@ -184,7 +220,10 @@ class CloudWires(Wires):
             return filter(None, [self._next_hops[target >> 64]])
         if sender is OUTSIDE:
             return filter(
-                None, [self._mac_of(sender, target)] if str(ip_address(target)).startswith((PUBLIC, PUBLIC6, SECOND_SUBNET)) else ()
+                None,
+                [self._mac_of(sender, target)]
+                if str(ip_address(target)).startswith((PUBLIC, PUBLIC6, SECOND_SUBNET))
+                else (),
             )
         for route in self._routes_of(sender):
             if is_within(str(ip_address(target)), route.prefix):
@@ -196,10 +235,11 @@ class CloudWires(Wires):
 
 
 def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers=False, is_described=False, prepare=id):
-    """Ask random reachability questions in the network for `seed`, and compare each answer with simulated packets. `prepare` may
-    change the lab first.
+    """Ask random reachability questions in the network for `seed`, and compare each answer with simulated packets.
+    `prepare` may change the lab first.
 
-    Returns the number of each kind of result, a line for each wrong answer, and the northbound settings that the network uses.
+    Returns the number of each kind of result, a line for each wrong answer, and the northbound settings that the
+    network uses.
     """
     cloud = plan_cloud(seed)
     add_options(cloud)
@@ -213,18 +253,31 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers
     questions = []
     is_centralized = any("reside-on-redirect-chassis=true" in command for command in cloud.commands)
     for at, family in enumerate(("v4", "v6")[: 1 + cloud.has_ipv6]):
-        ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in cloud.machines]
+        ends = [
+            End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),))
+            for each in cloud.machines
+        ]
         servers = (cloud.both_addresses(server.switch, SERVER)[at] for server in wires.servers)
         ends += [End(each, each, None, (each,)) for each in servers]
         ends.append(INTERNET._replace(addresses=INTERNET.addresses[at : at + 1]))
         targets = [*ends, *(End(each, each, None, (each,)) for each in cloud.addresses if (":" in each) == bool(at))]
         for part in survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC)):
-            questions += [(part, start, goal, kind) for start in part.senders for goal in part.targets if start != goal for kind in KINDS]
-    questions = [each for each in questions if is_wanted(each[0].senders[each[1]].key, each[0].targets[each[2]].key, each[3])]
+            questions += [
+                (part, start, goal, kind)
+                for start in part.senders
+                for goal in part.targets
+                if start != goal
+                for kind in KINDS
+            ]
+    questions = [
+        each for each in questions if is_wanted(each[0].senders[each[1]].key, each[0].targets[each[2]].key, each[3])
+    ]
     if any("external_port_range" in command for command in cloud.commands):
-        # Skip pings: SNAT with a port range changes the ICMP id, which the simulated VMs do not copy into their replies.
+        # Skip pings: SNAT with a port range changes the ICMP id, which the simulated VMs do not copy into their
+        # replies.
         questions = [each for each in questions if each[3].number != ICMP]
-    # Choose half of the questions from traffic that is predicted to pass, because most traffic between tenants does not.
+    # Choose half of the questions from traffic that is predicted to pass, because most traffic between tenants does
+    # not.
     random.shuffle(questions)
     learned = set(lab.rows(sb.FDB))
     current = network
@@ -236,7 +289,10 @@ def ask(seed, count, is_wanted=lambda source, target, kind: True, *, has_servers
             current = read(lab, network.outside)
             current.end_number = network.end_number
         if current is not network:
-            pair = (grouped([end._replace(port=end.port and current.port(end.key))]) for end in (part.senders[start], part.targets[goal]))
+            pair = (
+                grouped([end._replace(port=end.port and current.port(end.key))])
+                for end in (part.senders[start], part.targets[goal])
+            )
             (part,) = survey(current, *pair, SurveyTerms(TRAFFIC))
         result, line = _compare(wires, current, part, (start, goal, kind))
         results[result] += 1
@@ -252,8 +308,10 @@ def ask_about_servers(seed, count):
 
 
 def ask_by_names(seed, count):
-    """Like `ask`, but name the two ends as a user does. The answer must be *yes* if a packet to any of the target's addresses is
-    answered, in either family. Returns the number of each kind of result, and a line for each wrong answer.
+    """Like `ask`, but name the two ends as a user does.
+
+    The answer must be *yes* if a packet to any of the target's addresses is answered, in either family. Returns the
+    number of each kind of result, and a line for each wrong answer.
     """
     cloud = plan_cloud(seed)
     lab = bring_up(cloud)
@@ -278,7 +336,11 @@ def ask_by_names(seed, count):
         is_partial = any(note.startswith(("not always", "perhaps not always")) for note in answer.notes)
         result = "unknown" if not answer.certain else "sometimes" if is_partial else _verdict(answer.reached, real)
         results[result] += 1
-        wrong += [f"seed {seed}: {result}: {source} → {target} {kind}: {answer.sentence}"] if result.startswith("wrong") else []
+        wrong += (
+            [f"seed {seed}: {result}: {source} → {target} {kind}: {answer.sentence}"]
+            if result.startswith("wrong")
+            else []
+        )
     return results, wrong
 
 
@@ -289,8 +351,8 @@ def _verdict(predicted, real):
 def forget_macs(lab):
     """Flush the MAC tables of the provider bridges.
 
-    Every host answers ARP for a VIP with the router's MAC address, so the bridges misdirect the router's traffic until the entry ages
-    out. The answers assume a physical network that delivers correctly (docs/reference/why.md, Limits).
+    Every host answers ARP for a VIP with the router's MAC address, so the bridges misdirect the router's traffic until
+    the entry ages out. The answers assume a physical network that delivers correctly (docs/reference/why.md, Limits).
     """
     for node in lab.nodes:
         lab.sh(node, "ovs-appctl fdb/flush")
@@ -308,8 +370,12 @@ def settings_in(lab):
 
 
 def all_settings():
-    columns = {f"{table_schema(table).name}.{column}" for table in tables_of(nb).values() for column in defaults_of(table)}
-    return columns | {f"{column}:{key}" for column, settings in settings_of(nb_settings).items() for key in settings.every}
+    columns = {
+        f"{table_schema(table).name}.{column}" for table in tables_of(nb).values() for column in defaults_of(table)
+    }
+    return columns | {
+        f"{column}:{key}" for column, settings in settings_of(nb_settings).items() for key in settings.every
+    }
 
 
 def _point(start, goal, kind):
@@ -328,21 +394,27 @@ def _compare(wires, network, part, question):
         ((part, unknown),) = reviewed(network, parts).items()
         must = holds(subtract(part.answered, [box for boxes, _ in unknown for box in boxes]), _point(*question))
     target = (seen_from_outside(network, goal) if start.key == INTERNET.key else goal).addresses[0]
-    packet = Packet(int(ip_address(start.addresses[0])), int(ip_address(target)), kind.number, kind.source_port, kind.port)
+    packet = Packet(
+        int(ip_address(start.addresses[0])), int(ip_address(target)), kind.number, kind.source_port, kind.port
+    )
 
     def is_answered():
-        return any(wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key))[1] for _ in range(wires.attempts))
+        return any(
+            wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key))[1]
+            for _ in range(wires.attempts)
+        )
 
     real = is_answered()
     line = f"{start.key} → {goal.key} ({target}) {kind}: {answer.sentence}"
     if not answer.certain:
         return "wrong yes of must" if must and not real and not answer.reached else "unknown", line
-    # Connect twice: until the physical switch has learned a VM's MAC address, it floods the frames for it, and conntrack on the gateway's
-    # host then accepts a reply that it drops in every later connection.
+    # Connect twice: until the physical switch has learned a VM's MAC address, it floods the frames for it, and
+    # conntrack on the gateway's host then accepts a reply that it drops in every later connection.
     if not answer.reached and real and wires.on_vlans:
         real = is_answered()
     if not answer.reached and not real and goal.key in wires.on_vlans and not wires.is_described:
-        # The databases do not show whether the physical router is on the target's VLAN, so a *no* must be right in both cases.
+        # The databases do not show whether the physical router is on the target's VLAN, so a *no* must be right in both
+        # cases.
         wires.routes_vlans = True
         real = is_answered() and is_answered()
         wires.routes_vlans = False

@@ -1,7 +1,7 @@
 """Random networks on three hosts, built as Neutron, ovn-kubernetes and Incus build theirs.
 
-Switch N has the subnets 10.0.N.0/24 and fd00:N::/64, or the public subnet 2001:db8:N::/64. All hosts share one physical network, whose
-router leads to the internet.
+Switch N has the subnets 10.0.N.0/24 and fd00:N::/64, or the public subnet 2001:db8:N::/64. All hosts share one physical
+network, whose router leads to the internet.
 """
 
 from __future__ import annotations
@@ -26,7 +26,15 @@ RACKS = ("rack0", "rack1", "rack2")
 """The physical networks of a provider switch with several segments. No host maps the first."""
 SECOND_SUBNET = "198.51.100."
 """A subnet of the provider network that only the physical router has an address in."""
-SERVICES = ("tcp.dst == 80", "tcp.dst == {80, 8080}", "udp.dst == 53", "udp", "tcp.dst >= 8000 && tcp.dst <= 9000", "icmp", "ip")
+SERVICES = (
+    "tcp.dst == 80",
+    "tcp.dst == {80, 8080}",
+    "udp.dst == 53",
+    "udp",
+    "tcp.dst >= 8000 && tcp.dst <= 9000",
+    "icmp",
+    "ip",
+)
 
 
 @dataclass(slots=True)
@@ -44,11 +52,15 @@ class Cloud(Plan):
     """The VLAN of each tenant switch that has one."""
     has_ipv6: bool = False
     racks: dict[str, str] = field(default_factory=dict)
-    """If the provider switch has several segments, the physical network of each host. The physical network joins them."""
+    """If the provider switch has several segments, the physical network of each host. The physical network
+    joins them.
+    """
     has_dhcp: bool = False
     """Whether DHCP names the VMs' routers, and the provider network has a second subnet."""
     has_mixed_routers: bool = False
-    """Whether only one of a tenant's two switches may be a VLAN, and hosts have their own MAC addresses with centralized routing too."""
+    """Whether only one of a tenant's two switches may be a VLAN, and hosts have their own MAC addresses with
+    centralized routing too.
+    """
     has_public_ipv6: bool = False
     """Whether the tenants' IPv6 subnets are public, so that the physical router has routes to them."""
     ipv6_routes: dict[int, str] = field(default_factory=dict)
@@ -86,10 +98,14 @@ class Cloud(Plan):
         v4, v6 = self.both_addresses(switch, number)
         mac = 0xFA163E000000 | switch << 8 | number
         name = f"m{switch}-{number}"
-        machine = Machine(name, host or self.random.choice(self.hosts), switch, mac, int(ip_address(v4)), int(ip_address(v6)))
+        machine = Machine(
+            name, host or self.random.choice(self.hosts), switch, mac, int(ip_address(v4)), int(ip_address(v6))
+        )
         own = f"{format_mac(mac)} {v4} {v6 * self.has_ipv6}".strip()
         self.run(
-            f"lsp-add s{switch} {name}", f"lsp-set-addresses {name} '{own}'", f"lsp-set-options {name} requested-chassis={machine.node}"
+            f"lsp-add s{switch} {name}",
+            f"lsp-set-addresses {name} '{own}'",
+            f"lsp-set-options {name} requested-chassis={machine.node}",
         )
         if self.chance(0.8):
             self.run(f"lsp-set-port-security {name} '{own}'")
@@ -104,7 +120,9 @@ class Cloud(Plan):
         mac = format_mac(0x020000020000 | switch << 8 | last)
         self.run(f"lrp-add {router} {port} {mac} {self.networks(switch, last)}")
         self.run(f"lsp-add-router-port {switch_name or f's{switch}'} s{switch}-{router} {port}")
-        self.gateways.setdefault(switch, []).append((0, *(int(ip_address(each)) for each in self.both_addresses(switch, last))))
+        self.gateways.setdefault(switch, []).append(
+            (0, *(int(ip_address(each)) for each in self.both_addresses(switch, last)))
+        )
         return port
 
     def add_localnet(self, switch, vlan, network="physnet"):
@@ -128,7 +146,10 @@ class Cloud(Plan):
             f"[{ip_address(each.v6)}]" if ipv6 else ip_address(each.v4)
             for each in self.random.sample(machines, self.random.randint(1, min(2, len(machines))))
         ]
-        self.run(f"lb-add {name} '{f'[{vip}]' if ipv6 else vip}:{port}' '{','.join(f'{end}:{target}' for end in ends)}' {protocol}")
+        self.run(
+            f"lb-add {name} '{f'[{vip}]' if ipv6 else vip}:{port}' '{','.join(f'{end}:{target}' for end in ends)}' "
+            f"{protocol}"
+        )
 
     def peers(self, side, groups):
         """A random condition on the other end of a connection."""
@@ -168,14 +189,20 @@ def neutron_tenant(cloud, tenant, is_distributed):
     on_vlans = ([switches[tenant % len(switches)]] if cloud.has_mixed_routers else switches) * cloud.chance(0.35)
     is_centralized = on_vlans != switches or not is_distributed
     cloud.run(
-        f"lr-add {router}", f"set logical_router {router} options:always_learn_from_arp_request=false options:dynamic_neigh_routers=true"
+        f"lr-add {router}",
+        f"set logical_router {router} options:always_learn_from_arp_request=false options:dynamic_neigh_routers=true",
     )
     gateway = cloud.attach(router, PROVIDER, 10 + tenant)
-    cloud.run(f"set logical_switch_port s{PROVIDER}-{router} options:nat-addresses=router options:exclude-lb-vips-from-garp=true")
+    cloud.run(
+        f"set logical_switch_port s{PROVIDER}-{router} options:nat-addresses=router "
+        "options:exclude-lb-vips-from-garp=true"
+    )
     cloud.run(
         *(
             f"lrp-set-gateway-chassis {gateway} {host} {9 - rank}"
-            for rank, host in enumerate(cloud.random.sample(cloud.hosts, cloud.random.randint(1, min(2, len(cloud.hosts)))))
+            for rank, host in enumerate(
+                cloud.random.sample(cloud.hosts, cloud.random.randint(1, min(2, len(cloud.hosts))))
+            )
         )
     )
     cloud.add_default_routes(router, gateway)
@@ -192,7 +219,9 @@ def neutron_tenant(cloud, tenant, is_distributed):
         if switch in on_vlans:
             cloud.tenant_vlans[switch] = 10 + switch
             cloud.add_localnet(f"s{switch}", cloud.tenant_vlans[switch])
-            cloud.run(f"set logical_router_port {port} options:reside-on-redirect-chassis={str(is_centralized).lower()}")
+            cloud.run(
+                f"set logical_router_port {port} options:reside-on-redirect-chassis={str(is_centralized).lower()}"
+            )
     if on_vlans and not is_centralized and cloud.chance():
         cloud.run(f"set logical_router_port {gateway} options:redirect-type=bridged")
     floating = cloud.some(machines, 0)
@@ -223,9 +252,15 @@ def security_groups(cloud):
         cloud.run(f"pg-add {group} {_names(cloud.some(guarded, len(guarded) // 2))}")
         verdict = "allow-stateless" if cloud.chance(0.1) else "allow-related"
         rules = [("from-lport", "inport", "ip" if cloud.chance(0.8) else cloud.peers("dst", groups))]
-        rules += [("to-lport", "outport", f"{cloud.peers('src', groups)} && {cloud.random.choice(SERVICES)}") for _ in range(3)]
+        rules += [
+            ("to-lport", "outport", f"{cloud.peers('src', groups)} && {cloud.random.choice(SERVICES)}")
+            for _ in range(3)
+        ]
         cloud.run(
-            *(f"--may-exist acl-add {group} {direction} 1002 '{port} == @{group} && {match}' {verdict}" for direction, port, match in rules)
+            *(
+                f"--may-exist acl-add {group} {direction} 1002 '{port} == @{group} && {match}' {verdict}"
+                for direction, port, match in rules
+            )
         )
 
 
@@ -255,13 +290,18 @@ def _kubernetes_node(cloud, number, host):
         cloud.add_machine(number, 10 + pod, host)
     options = f"options:chassis={host} options:lb_force_snat_ip=router_ip options:dynamic_neigh_routers=true"
     cloud.run(
-        f"lr-add {router}", f"set logical_router {router} {options} options:always_learn_from_arp_request=false", f"ls-add ext{number}"
+        f"lr-add {router}",
+        f"set logical_router {router} {options} options:always_learn_from_arp_request=false",
+        f"ls-add ext{number}",
     )
     cloud.add_localnet(f"ext{number}", cloud.vlan)
     cloud.attach(router, 8, 10 + number)
     cloud.add_default_routes(router, cloud.attach(router, PROVIDER, 10 + number, f"ext{number}"))
     for (own, everything), cluster, join, node in zip(
-        subnets, cloud.both_addresses(8, 1), cloud.both_addresses(8, 10 + number), cloud.both_addresses(PROVIDER, 10 + number)
+        subnets,
+        cloud.both_addresses(8, 1),
+        cloud.both_addresses(8, 10 + number),
+        cloud.both_addresses(PROVIDER, 10 + number),
     ):
         cloud.run(f"lr-route-add {router} {everything} {cluster}", f"--policy=src-ip lr-route-add cluster {own} {join}")
         cloud.run(f"lr-nat-add {router} snat {node} {own}")
@@ -279,26 +319,36 @@ def services(cloud):
         cloud.run(f"set load_balancer {name} options:reject=true options:hairpin_snat_ip='\"169.254.169.5 fd69::5\"'")
         cloud.run(*(f"{place} {name}" for place in places))
         cloud.addresses.append(vip)
-    backends = ",".join(f"{ip_address(each.v4)}:8080" for each in cloud.random.sample(cloud.machines, cloud.random.randint(1, 2)))
+    backends = ",".join(
+        f"{ip_address(each.v4)}:8080" for each in cloud.random.sample(cloud.machines, cloud.random.randint(1, 2))
+    )
     if cloud.chance():
-        cloud.run(f"--template lb-add nodeport ^NODEIP:80 {backends} tcp ipv4", *(f"{place} nodeport" for place in places))
+        cloud.run(
+            f"--template lb-add nodeport ^NODEIP:80 {backends} tcp ipv4", *(f"{place} nodeport" for place in places)
+        )
     else:
         for number in (1, 2, 3):
             name = f"nodeport{number}"
             cloud.run(
-                f"lb-add {name} {PUBLIC}{10 + number}:80 {backends} tcp", f"lr-lb-add gr{number} {name}", f"ls-lb-add s{number} {name}"
+                f"lb-add {name} {PUBLIC}{10 + number}:80 {backends} tcp",
+                f"lr-lb-add gr{number} {name}",
+                f"ls-lb-add s{number} {name}",
             )
 
 
 def network_policies(cloud):
-    """Add ACLs in two tiers: administrators' policies in tier 1, which may pass a packet on to the namespaces' policies in tier 2."""
+    """Add ACLs in two tiers: administrators' policies in tier 1, which may pass a packet on to the namespaces' policies
+    in tier 2.
+    """
     groups = ("ns1", "ns2")
     cloud.run(*(f"pg-add {group} {_names(cloud.some(cloud.machines))}" for group in groups))
     directions = (("to-lport", "outport", "src", ""), ("from-lport", "inport", "dst", "--apply-after-lb"))
     for group, (direction, port, side, option) in product(groups, directions):
         priorities = cloud.random.sample(range(29000, 30000), cloud.random.choice((0, 0, 2)))
         rules = [(1, priority, cloud.random.choice(("pass", "drop", "allow-related"))) for priority in priorities]
-        rules += [(2, 1000, "drop"), (2, 1001, "allow-related"), (2, 1001, "allow-related")] if cloud.chance(0.4) else []
+        rules += (
+            [(2, 1000, "drop"), (2, 1001, "allow-related"), (2, 1001, "allow-related")] if cloud.chance(0.4) else []
+        )
         for tier, priority, verdict in rules:
             traffic = "ip" if priority == 1000 else f"{cloud.peers(side, groups)} && {cloud.random.choice(SERVICES)}"
             match = f"{port} == @{group} && {traffic}"
@@ -341,9 +391,9 @@ def _incus_network(cloud, number):
         f"set logical_router_port {gateway} ha_chassis_group=@g{number}",
         f"set logical_switch_port s{PROVIDER}-{router} options:nat-addresses=router",
     )
-    for outer, inner in list(zip(cloud.both_addresses(PROVIDER, 10 + number), (f"10.0.{number}.0/24", f"fd00:{number}::/64")))[
-        : 1 + cloud.has_ipv6
-    ]:
+    for outer, inner in list(
+        zip(cloud.both_addresses(PROVIDER, 10 + number), (f"10.0.{number}.0/24", f"fd00:{number}::/64"))
+    )[: 1 + cloud.has_ipv6]:
         cloud.run(*[f"lr-nat-add {router} snat {outer} {inner}"] * cloud.chance(0.9))
     machines = [cloud.add_machine(number, 10 + each) for each in range(cloud.random.randint(1, 3))]
     cloud.run(f"lr-policy-add {router} 600 'inport == \"{router}-s{number}\" && ip4.src == 10.0.{number}.0/24' allow")
@@ -353,7 +403,10 @@ def _incus_network(cloud, number):
         cloud.add_balancer(f"forward{number}", cloud.public_address(), machines)
         cloud.run(f"lr-lb-add {router} forward{number}", *[f"ls-lb-add s{number} forward{number}"] * cloud.chance())
     if cloud.chance():
-        cloud.run(f"--stateless lr-nat-add {router} dnat_and_snat {cloud.public_address()} {ip_address(cloud.add_machine(number, 30).v4)}")
+        cloud.run(
+            f"--stateless lr-nat-add {router} dnat_and_snat {cloud.public_address()} "
+            f"{ip_address(cloud.add_machine(number, 30).v4)}"
+        )
 
 
 SYSTEMS = (neutron, kubernetes, neutron, incus)
@@ -373,7 +426,10 @@ def plan_cloud(seed):
     unmapped = cloud.random.choice(HOSTS) if cloud.chance(0.15) else ""
     tunnel = "vxlan" if cloud.chance(0.25) else "geneve"
     for host in HOSTS:
-        cloud.settings[host] += [f"ovn-encap-type={tunnel}", *[f"ovn-bridge-mappings={cloud.mapping(host, 'br-ex')}"] * (host != unmapped)]
+        cloud.settings[host] += [
+            f"ovn-encap-type={tunnel}",
+            *[f"ovn-bridge-mappings={cloud.mapping(host, 'br-ex')}"] * (host != unmapped),
+        ]
     if cloud.chance(0.05):
         cloud.run("set NB_Global . options:always_tunnel=true")
     return cloud
@@ -396,10 +452,17 @@ def start_hosts(zones):
         lab.must(zone.hosts[0], "ovn-sbctl set-connection ptcp:6642")
     lab.lan("physnet", *((host, "eth1") for host in HOSTS))
     for host, zone in zone_of.items():
-        own = (f"system-id={host}", f"ovn-remote=tcp:{lab.addresses[zone.hosts[0]]}:6642", f"ovn-encap-ip={lab.addresses[host]}")
+        own = (
+            f"system-id={host}",
+            f"ovn-remote=tcp:{lab.addresses[zone.hosts[0]]}:6642",
+            f"ovn-encap-ip={lab.addresses[host]}",
+        )
         settings = " ".join(f"external_ids:{each}" for each in (*own, *zone.settings[host]))
         plugged = (each.name for each in zone.machines if each.node == host and each.name not in zone.trunks)
-        ports = (f"add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={name}" for name in plugged)
+        ports = (
+            f"add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={name}"
+            for name in plugged
+        )
         lab.must(host, " -- ".join(["ovs-vsctl add-br br-ex", "add-port br-ex eth1", f"set open . {settings}"]))
         lab.wait(0.1)
         lab.must(host, " -- ".join(["ovs-vsctl comment", *ports]))

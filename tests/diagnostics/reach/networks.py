@@ -57,7 +57,9 @@ def random_acl(plan: Plan) -> str:
     direction, port, side = random.choice((("from-lport", "inport", "dst"), ("to-lport", "outport", "src")))
     on_switch = f"s{machine.switch}", random.choice(("ip", f'{port} == "{machine.name}"'))
     holder, ports = random.choice(((group, f"{port} == @{group}"), on_switch))
-    peers = random.choice(("ip", "ip", "ip4", f"ip4.{side} == $ga_ip4", f"ip4.{side} != $gb_ip4", f"ip4.{side} == 10.0.1.0/24"))
+    peers = random.choice(
+        ("ip", "ip", "ip4", f"ip4.{side} == $ga_ip4", f"ip4.{side} != $gb_ip4", f"ip4.{side} == 10.0.1.0/24")
+    )
     services = (
         "ip",
         "ip",
@@ -68,14 +70,19 @@ def random_acl(plan: Plan) -> str:
         "tcp.src < 32768",
         "(udp || tcp.dst[9] == 1)",
     )
-    verdict = random.choice(("allow-related", "allow-related", "drop", "drop", "allow", "reject", "pass", "allow-stateless"))
+    verdict = random.choice(
+        ("allow-related", "allow-related", "drop", "drop", "allow", "reject", "pass", "allow-stateless")
+    )
     options = random.choice(("", "", "--tier=1", "--apply-after-lb" if port == "inport" else ""))
     match = f"{ports} && {peers} && {random.choice(services)}"
     return f"--may-exist {options} acl-add {holder} {direction} {random.randint(1, 30000)} '{match}' {verdict}"
 
 
 def plan_gateways(random: Random) -> tuple[Plan, list[int]]:
-    """Plan two internal switches and an external one around a router. Also returns the router, NAT and VIP addresses to ask about."""
+    """Plan two internal switches and an external one around a router.
+
+    Also returns the router, NAT and VIP addresses to ask about.
+    """
     plan = Plan(random, switches=2, routers=1)
     for switch in (1, 2, OUTSIDE):
         plan.commands.append(f"ls-add s{switch}")
@@ -117,7 +124,9 @@ def _translations(plan: Plan, on_one_host: bool) -> list[int]:
         outside = f"10.0.{OUTSIDE}.{100 + number}"
         inside = IPv4Address(machine.v4)
         if kind == "distributed" and not on_one_host:
-            plan.commands.append(f"lr-nat-add r1 dnat_and_snat {outside} {inside} {machine.name} 02:00:00:03:00:0{number}")
+            plan.commands.append(
+                f"lr-nat-add r1 dnat_and_snat {outside} {inside} {machine.name} 02:00:00:03:00:0{number}"
+            )
         elif kind == "stateless":
             plan.commands.append(f"--stateless lr-nat-add r1 dnat_and_snat {outside} {inside}")
         elif kind:
@@ -131,7 +140,9 @@ def _balancers(plan: Plan) -> list[int]:
     found = []
     for number in range(random.choice((0, 1, 2))):
         vip = random.choice((f"172.16.0.{number}", f"10.0.{OUTSIDE}.20{number}"))
-        chosen = random.sample([machine for machine in plan.machines if machine.switch != OUTSIDE], random.randint(1, 2))
+        chosen = random.sample(
+            [machine for machine in plan.machines if machine.switch != OUTSIDE], random.randint(1, 2)
+        )
         port, protocol = random.choice((("", ""), (":80", "tcp"), (":53", "udp")))
         backends = ",".join(f"{IPv4Address(machine.v4)}{port and ':8080'}" for machine in chosen)
         plan.commands.append(f"lb-add lb{number} {vip}{port} {backends} {protocol}")

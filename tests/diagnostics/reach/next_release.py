@@ -3,8 +3,9 @@
 python -m tests.diagnostics.reach.next_release 0:20 [QUESTIONS_FOR_EACH_SEED]
 python -m tests.diagnostics.reach.next_release --record
 
-A random cloud is first compiled by pyovn, and then upstream's ovn-northd takes over. The verdicts for all pairs must stay the same, and
-`cloud_questions.py` compares them with packets. `--record` writes the databases that `test_next_release.py` uses.
+A random cloud is first compiled by pyovn, and then upstream's ovn-northd takes over. The verdicts for all pairs must
+stay the same, and `cloud_questions.py` compares them with packets. `--record` writes the databases that
+`test_next_release.py` uses.
 """
 
 import sys
@@ -63,7 +64,9 @@ def _database(lab, name):
 
 
 def compile_upstream(lab, archive):
-    """Write the databases that upstream's ovn-northd makes of the lab's to an archive, and return their files' contents."""
+    """Write the databases that upstream's ovn-northd makes of the lab's to an archive, and return their files'
+    contents.
+    """
     with tempfile.TemporaryDirectory() as folder:
         central = Central(Path(folder))
         try:
@@ -96,7 +99,11 @@ def take_over(lab, files, folder):
         for title, table in tables_of(module).items():
             old = database.tables[title].rows
             new = theirs.rows(table)
-            changes += ((database.tables[title], uuid, new.get(uuid)) for uuid in {*old, *new} if _differ(old.get(uuid), new.get(uuid)))
+            changes += (
+                (database.tables[title], uuid, new.get(uuid))
+                for uuid in {*old, *new}
+                if _differ(old.get(uuid), new.get(uuid))
+            )
         database.apply(changes)
     # The simulated server sends the updates only once a client wakes it.
     lab.must("node1", "ovn-sbctl show && ovn-nbctl show")

@@ -6,7 +6,10 @@ from collections import Counter
 
 
 def run_seeds(compare, default_count, noun):
-    """Call `compare(seed, count)` for each seed, and print its wrong and unknown results, and then the totals. Returns the exit status."""
+    """Call `compare(seed, count)` for each seed, and print its wrong and unknown results, and then the totals.
+
+    Returns the exit status.
+    """
     gc.set_threshold(100_000)
     total = Counter()
     failures = 0

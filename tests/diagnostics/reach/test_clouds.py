@@ -28,18 +28,30 @@ def test_random_changes_that_check_commits_break_no_expectation(seed):
 @pytest.mark.parametrize(
     ("seed", "source", "target", "kind"),
     [
-        pytest.param(0, "m3-10", "10.0.2.1", "icmp", id="a VM with unknown addresses ignores the frames for the physical router"),
+        pytest.param(
+            0, "m3-10", "10.0.2.1", "icmp", id="a VM with unknown addresses ignores the frames for the physical router"
+        ),
         pytest.param(2, "m2-10", "m1-10", "tcp", id="no reply even if the physical router forwards to the VLAN"),
         pytest.param(7, "internet", "203.0.113.104", "tcp", id="VIP of one of several routers on a physical network"),
         pytest.param(18, "m1-10", "internet", "tcp", id="no SNAT after a commit in the same zone"),
         pytest.param(82, "m9-20", "10.0.2.200", "icmp", id="a VM with unknown addresses does not have a VIP"),
         pytest.param(93, "m1-12", "203.0.113.12", "tcp", id="a commit keeps the mark of a load balancer"),
-        pytest.param(106, "m4-10", "203.0.113.102", "icmp", id="ARP for a distributed floating IP does not need the gateway"),
+        pytest.param(
+            106, "m4-10", "203.0.113.102", "icmp", id="ARP for a distributed floating IP does not need the gateway"
+        ),
         pytest.param(112, "m1-41", "10.0.1.1", "icmp", id="the parent of a virtual port answers ARP"),
-        pytest.param(188, "m2-42", "203.0.113.105", "tcp", id="bridged redirection to a distributed floating IP of the same router"),
+        pytest.param(
+            188,
+            "m2-42",
+            "203.0.113.105",
+            "tcp",
+            id="bridged redirection to a distributed floating IP of the same router",
+        ),
         pytest.param(7040, "m2-11", "internet", "tcp", id="a translated ACL does not match an invalid packet"),
         pytest.param(268, "m3-10", "m3-11", "icmp", id="a flooded copy takes a physical network that is not mapped"),
-        pytest.param(268, "m2-10", "203.0.113.102", "tcp", id="no external machine replaces a lost ARP reply of a router"),
+        pytest.param(
+            268, "m2-10", "203.0.113.102", "tcp", id="no external machine replaces a lost ARP reply of a router"
+        ),
     ],
 )
 def test_reachability_verdict_agrees_with_real_packets_in_a_known_hard_case(seed, source, target, kind):
@@ -122,5 +134,7 @@ def test_node_port_behind_routes_with_symmetric_replies_gets_no_yes(seed, node):
 @pytest.mark.long
 @pytest.mark.parametrize("is_described", [True, False])
 def test_bridged_redirection_leaves_by_the_segment_of_the_sending_host(is_described):
-    results, wrong, _ = ask(15000, 2, lambda *question: question == ("m1-10", "m9-30", KINDS[0]), is_described=is_described)
+    results, wrong, _ = ask(
+        15000, 2, lambda *question: question == ("m1-10", "m9-30", KINDS[0]), is_described=is_described
+    )
     assert not wrong and results["yes"]

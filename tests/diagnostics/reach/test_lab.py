@@ -30,10 +30,14 @@ pytestmark = [pytest.mark.long, pytest.mark.essential]
 NETWORKS = int(os.environ.get("PYOVN_LAB_NETWORKS", "4"))
 TRAFFIC = parse_traffic(["icmp", "tcp", "udp", "ip/47"])
 HARD_SEEDS = (11, 21, 31)
-"""Seeds with difficult cases: a reply from another address, a stateless ACL after a commit on the same host, and NAT back to the sender."""
+"""Seeds with difficult cases: a reply from another address, a stateless ACL after a commit on the same host, and NAT
+back to the sender.
+"""
 MAX_REMEDIES = 10
 BOXES = 3
-"""For each logical switch, address family and predicted outcome, the number of packet sets (`Box`) from which a sample packet is sent."""
+"""For each logical switch, address family and predicted outcome, the number of packet sets (`Box`) from which a sample
+packet is sent.
+"""
 
 
 def drawn(random: Random, box: Box) -> tuple[int, ...]:
@@ -51,8 +55,9 @@ def packets_of(random: Random, part: Reachability) -> Iterator[tuple[int, ...]]:
 
 
 def try_packet(wires: Wires, part: Reachability, point: tuple[int, ...]) -> tuple[bool, bool]:
-    """Send a packet, and return whether it arrives and whether it is answered. If it is predicted to arrive, send it to the next hop of
-    the predicted example packet.
+    """Send a packet, and return whether it arrives and whether it is answered.
+
+    If it is predicted to arrive, send it to the next hop of the predicted example packet.
     """
     start = part.senders[point[0]]
     goal = part.targets[point[1]]
@@ -77,7 +82,9 @@ def apply_fixes(wires: Wires, start: End, goal: End, kind: PacketKind) -> None:
         typed += found.remedy
         lab.must(NODES[0], f"{found.remedy[0]} && ovn-nbctl --wait=hv sync")
     if found.reached and not found.notes:
-        packet = Packet(*(int(ip_address(end.addresses[0])) for end in (start, goal)), kind.number, kind.source_port, kind.port)
+        packet = Packet(
+            *(int(ip_address(end.addresses[0])) for end in (start, goal)), kind.number, kind.source_port, kind.port
+        )
         assert wires.exchange(wires.machines[start.key], packet, wires.machines.get(goal.key)) == (True, True), typed
 
 
@@ -89,7 +96,10 @@ def compare(plan: Plan, addresses: list[str], families: tuple[str, ...]) -> None
     network = read(lab)
     remedied = {}
     for family in families:
-        ends = [End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),)) for each in plan.machines]
+        ends = [
+            End(each.name, each.name, network.port(each.name), (str(ip_address(getattr(each, family))),))
+            for each in plan.machines
+        ]
         targets = [*ends, *(End(each, each, None, (each,)) for each in addresses)]
         parts = survey(network, grouped(ends), grouped(targets), SurveyTerms(TRAFFIC))
         for part, point in [(some, each) for some in parts for each in packets_of(plan.random, some)]:
@@ -97,7 +107,9 @@ def compare(plan: Plan, addresses: list[str], families: tuple[str, ...]) -> None
             goal = part.targets[point[1]]
             predicted = (holds(part.arrives, point), holds(part.answered, point))
             alone = explain(Question(network, start, goal, PacketKind(*point[PROTOCOL:])))
-            story = "\n".join([f"{start.key} → {goal.addresses[0]} {point[PROTOCOL:]}: {predicted}, {alone.sentence}", *plan.commands])
+            story = "\n".join(
+                [f"{start.key} → {goal.addresses[0]} {point[PROTOCOL:]}: {predicted}, {alone.sentence}", *plan.commands]
+            )
             real = try_packet(wires, part, point)
             assert real <= predicted if holds(part.at_risk, point) else real == predicted, story
             assert alone.reached == predicted[1], story

@@ -1,4 +1,6 @@
-"""Tests that predicates and the flow index agree with the plain evaluation of matches, and that traffic descriptions round-trip."""
+"""Tests that predicates and the flow index agree with the plain evaluation of matches, and that traffic descriptions
+round-trip.
+"""
 
 from __future__ import annotations
 
@@ -24,12 +26,14 @@ from pyovn.packet.flow import ETH_IPV4
 from pyovn.schemas import sb
 
 ATOMS = (
-    'inport == "a"', 'inport == "b && ip4.dst == 10.0.0.9 && c"', 'inport == {"a", "x)"}', "ip4.dst == 10.0.0.1", "ip4.dst != 10.0.0.1",
-    "ip4.dst == 10.0.0.0/31", "ip4.dst == {10.0.0.1, 10.0.1.0/24}", "ip4.dst == 10.0.0.1/255.255.0.255", "ip4.dst == 167772161", "tcp",
-    "ip4.dst == 0.0.0.0/0", "ip4.dst[0]", "tcp.dst == 80", "udp.dst > 80", "80 <= tcp.dst < 443", "tcp.dst[0] == 1", "tcp.dst != {80, 443}",
-    "ip6.dst == ::1", "1 /* && ip4.dst == 10.0.0.9 && */", "eth.dst == 00:00:00:00:00:0A", "eth.dst == 00:00:00:00:00:0a",
-    'outport == "a" && reg0 == 10.0.0.1', "arp.tpa == 10.0.0.1 && arp.op == 1", 'inport == "a/*" && tcp', 'inport == "(" && udp',
-    "1", "ip4", "ip6", "arp", "ip", "reg0[3] == 0", "reg0[3] == 1", "!reg9[0]", "reg8 == 0", "ct.est", "!ct.trk", "arp.tpa == 10.0.0.1",
+    'inport == "a"', 'inport == "b && ip4.dst == 10.0.0.9 && c"', 'inport == {"a", "x)"}', "ip4.dst == 10.0.0.1",
+    "ip4.dst != 10.0.0.1", "ip4.dst == 10.0.0.0/31", "ip4.dst == {10.0.0.1, 10.0.1.0/24}",
+    "ip4.dst == 10.0.0.1/255.255.0.255", "ip4.dst == 167772161", "tcp", "ip4.dst == 0.0.0.0/0", "ip4.dst[0]",
+    "tcp.dst == 80", "udp.dst > 80", "80 <= tcp.dst < 443", "tcp.dst[0] == 1", "tcp.dst != {80, 443}", "ip6.dst == ::1",
+    "1 /* && ip4.dst == 10.0.0.9 && */", "eth.dst == 00:00:00:00:00:0A", "eth.dst == 00:00:00:00:00:0a",
+    'outport == "a" && reg0 == 10.0.0.1', "arp.tpa == 10.0.0.1 && arp.op == 1", 'inport == "a/*" && tcp',
+    'inport == "(" && udp', "1", "ip4", "ip6", "arp", "ip", "reg0[3] == 0", "reg0[3] == 1", "!reg9[0]", "reg8 == 0",
+    "ct.est", "!ct.trk", "arp.tpa == 10.0.0.1",
 )  # fmt: skip
 
 
@@ -54,7 +58,13 @@ def test_splitting_a_packet_set_by_a_match_agrees_with_evaluating_each_packet() 
     for match in (random_match(random) for _ in range(500)):
         inside, outside = match_predicate(match)(network, packets, packets.boxes)
         for _ in range(4):
-            point = random.randrange(2), random.randrange(3), random.choice((6, 17)), 0, random.choice((79, 80, 81, 442, 443, 65535))
+            point = (
+                random.randrange(2),
+                random.randrange(3),
+                random.choice((6, 17)),
+                0,
+                random.choice((79, 80, 81, 442, 443, 65535)),
+            )
             flow = [number_at(value, point[dimension_of(value) or 0]) for value in fields]
             try:
                 expected = evaluate(parse_match(match, NO_SCOPE), flow, network.port_number)
@@ -67,13 +77,26 @@ def test_splitting_a_packet_set_by_a_match_agrees_with_evaluating_each_packet() 
 
 
 @pytest.mark.parametrize(
-    "text", ["all", "icmp", "tcp", "tcp/22,80-90 udp/53", "udp/1024-65535", "sctp/65535", "ip/47,50", "other", "all except icmp tcp/22"]
+    "text",
+    [
+        "all",
+        "icmp",
+        "tcp",
+        "tcp/22,80-90 udp/53",
+        "udp/1024-65535",
+        "sctp/65535",
+        "ip/47,50",
+        "other",
+        "all except icmp tcp/22",
+    ],
 )
 def test_protocol_and_port_specifications_round_trip(text: str) -> None:
     assert describe(parse_traffic(text.split())) == text
 
 
-@pytest.mark.parametrize("text", ["tcp/", "tcp/65536", "tcp/9-1", "tcp/²", "ip/6", "ip/300", "icmp/8", "80", "except all", "all except"])
+@pytest.mark.parametrize(
+    "text", ["tcp/", "tcp/65536", "tcp/9-1", "tcp/²", "ip/6", "ip/300", "icmp/8", "80", "except all", "all except"]
+)
 def test_invalid_protocol_and_port_specification_is_refused(text: str) -> None:
     with pytest.raises(BadTraffic):
         parse_traffic(text.split())

@@ -22,7 +22,13 @@ PROTOCOLS = ("tcp", "udp", "sctp")
 
 def balancers(count):
     store = Local(empty_database())
-    commit(store, *(Insert(nb.LoadBalancer, {"name": f"lb{each}", "protocol": PROTOCOLS[each % 20 == 0]}) for each in range(count)))
+    commit(
+        store,
+        *(
+            Insert(nb.LoadBalancer, {"name": f"lb{each}", "protocol": PROTOCOLS[each % 20 == 0]})
+            for each in range(count)
+        ),
+    )
     return store
 
 
@@ -63,7 +69,12 @@ def test_conditions_select_rows_in_a_store_and_among_deleted_rows(condition, nam
     rows = [
         {"name": "a"},
         {"name": "b", "protocol": "udp", "selection_fields": ("ip_src",), "options": {"reject": "true"}},
-        {"name": "c", "protocol": "tcp", "selection_fields": ("ip_dst", "ip_src"), "options": {"event": "true", "reject": "true"}},
+        {
+            "name": "c",
+            "protocol": "tcp",
+            "selection_fields": ("ip_dst", "ip_src"),
+            "options": {"event": "true", "reject": "true"},
+        },
     ]
 
     def selected(fetch):
@@ -88,11 +99,21 @@ def test_kept_results_follow_changes_of_the_table(seed, capacity):
         row = {"name": f"new{step}", "protocol": rng.choice(PROTOCOLS)}
         commit(
             store,
-            *rng.choice(([], [Insert(nb.LoadBalancer, row)], [Update(nb.LoadBalancer, where, row)], [Delete(nb.LoadBalancer, where)])),
+            *rng.choice(
+                (
+                    [],
+                    [Insert(nb.LoadBalancer, row)],
+                    [Update(nb.LoadBalancer, where, row)],
+                    [Delete(nb.LoadBalancer, where)],
+                )
+            ),
         )
         for column, asked in (("protocol", rng.sample(PROTOCOLS, 2)), ("name", names)):
             results = fetch(TABLE, [[column, "==", each] for each in asked], ("_uuid", "name"))
-            expected = [{row.name for row in store.rows(nb.LoadBalancer).values() if getattr(row, column) == each} for each in asked]
+            expected = [
+                {row.name for row in store.rows(nb.LoadBalancer).values() if getattr(row, column) == each}
+                for each in asked
+            ]
             assert [{row.name for row in rows} for rows in results] == expected
 
 
@@ -101,7 +122,12 @@ def test_cache_drops_the_least_recently_used_entry_and_refuses_one_beyond_its_ca
     version = object()
     for key, size in (("first", 10), ("second", 10), ("first", 10), ("third", 10), ("huge", 100)):
         assert cache.get(key, [key] * size, key.upper, version) == key.upper()
-    assert [cache.at_version(key, version) for key in ("first", "second", "third", "huge")] == ["FIRST", None, "THIRD", None]
+    assert [cache.at_version(key, version) for key in ("first", "second", "third", "huge")] == [
+        "FIRST",
+        None,
+        "THIRD",
+        None,
+    ]
 
 
 def test_few_requests_do_not_fetch_the_whole_table():
@@ -114,7 +140,9 @@ def test_few_requests_do_not_fetch_the_whole_table():
 def test_cached_table_answers_lookups_by_other_columns():
     rows, requests = counting(balancers(100))
     rows.where(TABLE)
-    assert [rows.where(TABLE, "name", f"lb{each}", columns="protocol")[0].protocol for each in range(0, 100, 2)].count("udp") == 5
+    assert [rows.where(TABLE, "name", f"lb{each}", columns="protocol")[0].protocol for each in range(0, 100, 2)].count(
+        "udp"
+    ) == 5
     assert len(requests) == 1 + FEW
 
 
@@ -127,7 +155,9 @@ def test_flows_of_many_datapath_groups_are_fetched_with_few_scans_in_each_reques
     conditions = [["logical_dp_group", "==", ["uuid", row.uuid]] for row in lab.rows(sb.LogicalDPGroup)][1:]
     expected = [server.fetch("Logical_Flow", [each], ("_uuid", "match"))[0] for each in conditions]
     call = server.client.call
-    monkeypatch.setattr(server.client, "call", lambda method, params: scans.append(len(params) - 1) or call(method, params))
+    monkeypatch.setattr(
+        server.client, "call", lambda method, params: scans.append(len(params) - 1) or call(method, params)
+    )
     monkeypatch.setattr(servers, "SCANS_AT_ONCE", 1)
     monkeypatch.setattr(servers, "MANY_GROUPS", many)
     found = server.fetch("Logical_Flow", conditions, ("_uuid", "match"))

@@ -23,5 +23,7 @@ def test_acl_with_a_label_commits_in_the_conntrack_zone_of_the_sender_on_the_way
 
 @pytest.mark.long
 def test_flooded_neighbor_solicitation_reaches_a_router_through_the_chassisredirect_port_of_the_switch():
-    results, _ = ask(22, 1, lambda sender, address, kind: (sender.name, address, kind.port) == ("m1-11", "2606:4700:4700::1111", 80))
+    results, _ = ask(
+        22, 1, lambda sender, address, kind: (sender.name, address, kind.port) == ("m1-11", "2606:4700:4700::1111", 80)
+    )
     assert results == {"yes": 1, "yes together": 1}

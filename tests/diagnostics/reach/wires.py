@@ -1,5 +1,5 @@
-"""Simulated VMs that are independent of the logical flows: they send real frames through the simulated hosts, answer ARP, and record
-the frames that they receive.
+"""Simulated VMs that are independent of the logical flows: they send real frames through the simulated hosts, answer
+ARP, and record the frames that they receive.
 """
 
 from __future__ import annotations
@@ -53,11 +53,17 @@ class Packet(NamedTuple):
 
 def packet_in(flow: PacketFields, *, is_reply: bool) -> Packet | None:
     """The packet in a frame; None for ARP, errors, resets and the like."""
-    ends = (flow[slot.IPV6_SRC], flow[slot.IPV6_DST]) if flow[slot.ETH_TYPE] == ETH_IPV6 else (flow[slot.NW_SRC], flow[slot.NW_DST])
+    ends = (
+        (flow[slot.IPV6_SRC], flow[slot.IPV6_DST])
+        if flow[slot.ETH_TYPE] == ETH_IPV6
+        else (flow[slot.NW_SRC], flow[slot.NW_DST])
+    )
     if flow[slot.ETH_TYPE] == ETH_ARP or flow[slot.TCP_FLAGS] & 4:
         return None
     if flow[slot.NW_PROTO] in (ICMP, ICMPV6):
-        return Packet(*ends, ICMP, 0, 0, flow[slot.TP_SRC] in (0, 129)) if flow[slot.TP_SRC] in (0, 8, 128, 129) else None
+        return (
+            Packet(*ends, ICMP, 0, 0, flow[slot.TP_SRC] in (0, 129)) if flow[slot.TP_SRC] in (0, 8, 128, 129) else None
+        )
     return Packet(*ends, flow[slot.NW_PROTO], flow[slot.TP_SRC], flow[slot.TP_DST], is_reply)
 
 
@@ -104,11 +110,16 @@ class Wires:
     def _mac_of(self, sender: Machine, address: int) -> int:
         if address >> 32:
             heard = [
-                flow for machine, flow in self._send(sender, _solicitation(sender, self._on_link_as(sender), address)) if machine is sender
+                flow
+                for machine, flow in self._send(sender, _solicitation(sender, self._on_link_as(sender), address))
+                if machine is sender
             ]
             return next((flow[slot.ARP_THA] for flow in heard if flow[slot.TP_SRC] == 136), 0)
         request = Ethernet(
-            ethernet.BROADCAST, sender.mac, ETH_ARP, arp.build(arp.Arp(1, sender.mac, self._on_link_as(sender).v4, 0, address))
+            ethernet.BROADCAST,
+            sender.mac,
+            ETH_ARP,
+            arp.build(arp.Arp(1, sender.mac, self._on_link_as(sender).v4, 0, address)),
         )
         heard = [flow for machine, flow in self._send(sender, ethernet.build(request)) if machine is sender]
         return next((flow[slot.ARP_SHA] for flow in heard if flow[slot.NW_PROTO] == 2), 0)
@@ -117,12 +128,17 @@ class Wires:
         """The MAC address of the target if it is in the sender's subnet, else that of each router there."""
         is_near = target >> 64 == sender.v6 >> 64 if target >> 32 else target >> 8 == sender.v4 >> 8
         routers = [each[2 if target >> 32 else 1] for each in self.plan.gateways.get(sender.switch, ())]
-        configured = [each for each in routers if any(f" {ip_address(each)}/" in command for command in self.plan.commands)]
+        configured = [
+            each for each in routers if any(f" {ip_address(each)}/" in command for command in self.plan.commands)
+        ]
         return filter(None, (self._mac_of(sender, address) for address in ([target] if is_near else configured)))
 
-    def carry(self, sender: Machine, packet: Packet, receiver: Machine | None, hop: int = 0) -> tuple[Machine, Packet] | None:
-        """Send a packet, and return the VM that receives it, with the packet as received. If `receiver` is given, other VMs are
-        ignored.
+    def carry(
+        self, sender: Machine, packet: Packet, receiver: Machine | None, hop: int = 0
+    ) -> tuple[Machine, Packet] | None:
+        """Send a packet, and return the VM that receives it, with the packet as received.
+
+        If `receiver` is given, other VMs are ignored.
         """
         for mac in [hop] if hop else self._hops(sender, packet.target):
             for machine, flow in self._send(sender, packet.frame(mac, sender.mac)):
@@ -132,8 +148,9 @@ class Wires:
         return None
 
     def exchange(self, sender: Machine, packet: Packet, receiver: Machine | None, hop: int = 0) -> tuple[bool, bool]:
-        """Whether the first packet of a new connection arrives, and whether it is answered. For TCP, one more segment must also pass in
-        each direction.
+        """Whether the first packet of a new connection arrives, and whether it is answered.
+
+        For TCP, one more segment must also pass in each direction.
         """
         for name, node in self.network.nodes.items():
             if node.vswitchd.running:

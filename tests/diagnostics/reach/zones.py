@@ -1,9 +1,10 @@
-"""Compares the answers of `pyovn why` and `pyovn check` with simulated packets, in random clouds with several availability zones.
+"""Compares the answers of `pyovn why` and `pyovn check` with simulated packets, in random clouds with several
+availability zones.
 
 python -m tests.diagnostics.reach.zones 0:100 [QUESTIONS_FOR_EACH_SEED]
 
-`ovn-ic` joins the zones by the transit switch s7. Each question is asked twice: with the databases of all zones, and in the
-zones of its two ends, each by itself.
+`ovn-ic` joins the zones by the transit switch s7. Each question is asked twice: with the databases of all zones, and in
+the zones of its two ends, each by itself.
 """
 
 from __future__ import annotations
@@ -56,7 +57,9 @@ def kubernetes(cloud):
         zone.run(f"lrp-set-gateway-chassis transit{number} {zone.hosts[0]}")
         for other in sorted({1, 2, 3} - {number}):
             subnets = (f"10.0.{other}.0/24", f"fd00:{other}::/64")[:families]
-            for subnet, join, hop in zip(subnets, cloud.both_addresses(8, 10 + other), cloud.both_addresses(TRANSIT, other)):
+            for subnet, join, hop in zip(
+                subnets, cloud.both_addresses(8, 10 + other), cloud.both_addresses(TRANSIT, other)
+            ):
                 zone.run(f"lr-route-add cluster {subnet} {hop}", f"lr-route-add cluster {join} {hop}")
     shared = replace(cloud, commands=[], machines=[machine for zone in zones for machine in zone.machines])
     clouds.services(shared)
@@ -106,7 +109,9 @@ def plan_zones(seed):
 
 def bring_up(zones):
     lab = clouds.start_hosts(zones)
-    lab.must(HOSTS[0], "ovn-ctl --db-ic-nb-create-insecure-remote=yes --db-ic-sb-create-insecure-remote=yes start_ic_ovsdb")
+    lab.must(
+        HOSTS[0], "ovn-ctl --db-ic-nb-create-insecure-remote=yes --db-ic-sb-create-insecure-remote=yes start_ic_ovsdb"
+    )
     for central in (zone.hosts[0] for zone in zones):
         lab.must(central, f"ovn-nbctl set NB_Global . name=zone-{central}")
         lab.must(central, f"ovn-ctl start_ic --ovn-ic-nb-db=tcp:{HOSTS[0]}:6645 --ovn-ic-sb-db=tcp:{HOSTS[0]}:6646")
@@ -117,12 +122,18 @@ def bring_up(zones):
 
 
 def _answer(lab, zone, question):
-    """What a zone says: `yes`, `yes so far` if the path ends in another zone, `no`, or `unknown`. Also returns the first line."""
+    """What a zone says: `yes`, `yes so far` if the path ends in another zone, `no`, or `unknown`.
+
+    Also returns the first line.
+    """
     why = lab.sh(zone.hosts[0], f"pyovn why --no-preview {question}")
     must = lab.sh(zone.hosts[0], f"echo must {question} | pyovn check -")
     line = (why.out or why.err).partition("\n")[0]
     if must.status == YES:
-        return "wrong: must holds" if why.status == NO else "yes so far" if "availability zone" in must.out else "yes", line
+        return (
+            "wrong: must holds" if why.status == NO else "yes so far" if "availability zone" in must.out else "yes",
+            line,
+        )
     return "no" if why.status == NO else "unknown", line
 
 
@@ -132,9 +143,15 @@ class AllZones:
     def __init__(self, lab, centrals):
         sources = []
         for host, module in product(centrals, (nb, sb)):
-            database = lab.nodes[host].reach(f"unix:/var/run/ovn/ovn{module.__name__[-2:]}_db.sock", module.SCHEMA).named(module.SCHEMA)
+            database = (
+                lab.nodes[host]
+                .reach(f"unix:/var/run/ovn/ovn{module.__name__[-2:]}_db.sock", module.SCHEMA)
+                .named(module.SCHEMA)
+            )
             with closing(Local(database)) as store:
-                sources.append(LoadedSource(f"{host}-{module.SCHEMA}", module.SCHEMA, scratch(module, store.take_changes())))
+                sources.append(
+                    LoadedSource(f"{host}-{module.SCHEMA}", module.SCHEMA, scratch(module, store.take_changes()))
+                )
         self._zones = Zones(sources, print, lambda text: None)
 
     @cached_property
@@ -143,16 +160,21 @@ class AllZones:
 
     def why(self, words, outside=DEFAULTS):
         """The untested answer, for which only the necessary zones are loaded."""
-        network = self._zones.network_for(words[:2], lambda some: answer_to(some, words, ["no-hosts"], ()), on_hosts=True, outside=outside)
+        network = self._zones.network_for(
+            words[:2], lambda some: answer_to(some, words, ["no-hosts"], ()), on_hosts=True, outside=outside
+        )
         return answer_across(network, words, ["no-preview"])
 
     def compare(self, question, arrives, is_answered, retry):
-        """The result for a question, given the fate of real packets, and a description. `retry` tries other source ports, which
-        choose other backends.
+        """The result for a question, given the fate of real packets, and a description.
+
+        `retry` tries other source ports, which choose other backends.
         """
         words = question.split()
         why = self.why(words)
-        must, never = (check(self._whole, line, True) for line in parse_expectations("-", f"must {question}\nnever {question}"))
+        must, never = (
+            check(self._whole, line, True) for line in parse_expectations("-", f"must {question}\nnever {question}")
+        )
         line = f"{question}: {why.verdict.name}, {why.sentence}; must is {must.result}, never is {never.result}"
         if why.incomplete or must.incomplete:
             return "wrong: half a path", line
@@ -163,7 +185,10 @@ class AllZones:
         if not why.certain:
             return "unknown together", line
         is_answered = is_answered or (why.reached and why.always is False and retry())
-        result = f"{'yes' if why.reached else 'no'} {'across zones' if len({hop.zone for hop in why.way} - {''}) > 1 else 'together'}"
+        result = (
+            f"{'yes' if why.reached else 'no'} "
+            f"{'across zones' if len({hop.zone for hop in why.way} - {''}) > 1 else 'together'}"
+        )
         return result if why.reached == is_answered else f"wrong {result}", line
 
 
@@ -177,10 +202,15 @@ def _has_address(zone, address):
 
 
 def _is_fair(zone, sender, receiver, address):
-    """Whether the assumptions of the analysis hold. Without SNAT, another zone's router replies by the transit switch instead of the
-    physical network.
+    """Whether the assumptions of the analysis hold.
+
+    Without SNAT, another zone's router replies by the transit switch instead of the physical network.
     """
-    return receiver is not sender if receiver else _has_address(zone, address) or any(" snat " in each for each in zone.commands)
+    return (
+        receiver is not sender
+        if receiver
+        else _has_address(zone, address) or any(" snat " in each for each in zone.commands)
+    )
 
 
 def _compare(wires, zones, together, question):
@@ -192,7 +222,9 @@ def _compare(wires, zones, together, question):
     arrives = any(fate[0] for fate in fates)
     real = any(fate[1] for fate in fates)
     retry = partial(_is_sometimes_answered, wires, sender, packet, receiver)
-    return _one_by_one(wires, zones, *question, real=real), together.compare(f"{source} {address} {kind}", arrives, real, retry)
+    return _one_by_one(wires, zones, *question, real=real), together.compare(
+        f"{source} {address} {kind}", arrives, real, retry
+    )
 
 
 def _is_sometimes_answered(wires, sender, packet, receiver):
@@ -213,7 +245,11 @@ def _one_by_one(wires, zones, sender, target, kind, *, real):
     source = _text(sender, ipv6=":" in address)
     asked = [home[each.name] for each in (sender, receiver) if each and each.name in home]
     asked = asked or [zone for zone in zones if _has_address(zone, address)][:1]
-    answers = [_answer(wires.network, zone, f"{source} {address} {kind}") for zone in zones if any(zone is each for each in asked)]
+    answers = [
+        _answer(wires.network, zone, f"{source} {address} {kind}")
+        for zone in zones
+        if any(zone is each for each in asked)
+    ]
     said = {word for word, _ in answers}
     line = f"{source} → {address} {kind}: {answers}"
     if "wrong: must holds" in said or ("no" in said and real):
@@ -225,7 +261,10 @@ def _one_by_one(wires, zones, sender, target, kind, *, real):
 
 
 def ask(seed, count, is_wanted=lambda sender, address, kind: True):
-    """Ask random questions in the cloud for `seed`. Returns the number of each kind of result, and a line for each wrong answer."""
+    """Ask random questions in the cloud for `seed`.
+
+    Returns the number of each kind of result, and a line for each wrong answer.
+    """
     cloud, zones = plan_zones(seed)
     wires = CloudWires(bring_up(zones), cloud)
     results = Counter()
@@ -234,12 +273,17 @@ def ask(seed, count, is_wanted=lambda sender, address, kind: True):
     together = AllZones(wires.network, [zone.hosts[0] for zone in zones])
     targets = [(each, _text(each, ipv6=ipv6)) for each in machines for ipv6 in (False, True)[: 1 + cloud.has_ipv6]]
     targets += [(None, address) for address in cloud.addresses]
-    pairs = [(sender, end) for zone in zones for sender in zone.machines for end in targets if _is_fair(zone, sender, *end)]
+    pairs = [
+        (sender, end) for zone in zones for sender in zone.machines for end in targets if _is_fair(zone, sender, *end)
+    ]
     pairs += [(OUTSIDE, (None, address)) for address in cloud.addresses if address.startswith(PUBLIC)]
-    # Skip pings if SNAT has a port range. That changes the ICMP id, which the simulated VMs do not copy into their replies.
+    # Skip pings if SNAT has a port range. That changes the ICMP id, which the simulated VMs do not copy into their
+    # replies.
     has_port_range = any("external_port_range" in command for command in cloud.commands)
     kinds = [kind for kind in KINDS if kind.number != ICMP or not has_port_range]
-    questions = [(sender, target, kind) for sender, target in pairs for kind in kinds if is_wanted(sender, target[1], kind)]
+    questions = [
+        (sender, target, kind) for sender, target in pairs for kind in kinds if is_wanted(sender, target[1], kind)
+    ]
     for question in cloud.random.choices(questions, k=count):
         for result, line in _compare(wires, zones, together, question):
             results[result] += 1

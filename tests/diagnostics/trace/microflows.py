@@ -1,4 +1,6 @@
-"""Generates random `ovn-trace` command lines for a network, mostly with the addresses and ports that occur in its rows."""
+"""Generates random `ovn-trace` command lines for a network, mostly with the addresses and ports that occur
+in its rows.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +35,10 @@ class Words:
 def words_of(fetch: PlainFetch) -> Words:
     """Collect the ports and addresses of a southbound database."""
     words = Words()
-    names = {row["_uuid"]: row["external_ids"]["name"] for row in fetch("Datapath_Binding", [[]], ("_uuid", "external_ids"))[0]}
+    names = {
+        row["_uuid"]: row["external_ids"]["name"]
+        for row in fetch("Datapath_Binding", [[]], ("_uuid", "external_ids"))[0]
+    }
     text = ""
     for row in fetch("Port_Binding", [[]], ("logical_port", "datapath", "mac", "type", "nat_addresses"))[0]:
         words.own[row["logical_port"]] = _strings(row, "mac")
@@ -58,10 +63,14 @@ def random_line(random: Random, words: Words) -> list[str]:
     datapath, port = random.choice(words.ports)
     own = " ".join(words.own[port])
     mac = _one(random, _MAC.findall(own) * 6 + words.macs, "02:00:00:00:00:99")
-    to = _one(random, words.macs * 3 + ["ff:ff:ff:ff:ff:ff", "01:00:5e:00:00:05", "33:33:00:00:00:01"], "02:00:00:00:00:98")
+    to = _one(
+        random, words.macs * 3 + ["ff:ff:ff:ff:ff:ff", "01:00:5e:00:00:05", "33:33:00:00:00:01"], "02:00:00:00:00:98"
+    )
     parts = [f'inport == "{port}"', f"eth.src == {mac}", f"eth.dst == {to}"]
     kind = random.choice(("ip4", "ip4", "ip4", "ip6", "ip6", "arp", "nd", "none", "dhcp"))
-    parts += {"ip4": _ip4, "ip6": _ip6, "arp": _arp, "nd": _nd, "dhcp": _dhcp, "none": _nothing}[kind](random, words, own)
+    parts += {"ip4": _ip4, "ip6": _ip6, "arp": _arp, "nd": _nd, "dhcp": _dhcp, "none": _nothing}[kind](
+        random, words, own
+    )
     return [*_options(random, words), datapath, " && ".join(parts)]
 
 

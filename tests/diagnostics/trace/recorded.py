@@ -62,7 +62,11 @@ class Recorded:
     def _select(self, operation: dict[str, Any]) -> dict[str, Any]:
         table = operation["table"]
         self.asked.append(table)
-        found = [row for row in self.tables.get(table, ()) if all(_holds(row, *condition) for condition in operation["where"])]
+        found = [
+            row
+            for row in self.tables.get(table, ())
+            if all(_holds(row, *condition) for condition in operation["where"])
+        ]
         return {"rows": [{column: row.get(column, ["set", []]) for column in operation["columns"]} for row in found]}
 
     def wait(self, seconds: float | None, /) -> None:

@@ -52,13 +52,16 @@ def is_settled(node: Central, argv: list[str]) -> bool:
     """Whether the first difference between the two traces is a known and intended one.
 
     - The two may choose different flows among matching flows of the same priority.
-    - Upstream's trace lets packets through that its ovn-controller's port security drops, and obeys entries that its ovn-controller
-      ignores.
-    - Its traced packets keep their registers between datapaths, so a packet can return through a port where a real switch drops it.
+    - Upstream's trace lets packets through that its ovn-controller's port security drops, and obeys entries that its
+      ovn-controller ignores.
+    - Its traced packets keep their registers between datapaths, so a packet can return through a port where a real
+      switch drops it.
     """
     detailed = [word for word in argv if word not in FORMS]
     for _ in range(TRIES):
-        pairs = zip_longest(*(text.splitlines() for text in (ours(detailed), theirs(node, detailed) or "")), fillvalue="")
+        pairs = zip_longest(
+            *(text.splitlines() for text in (ours(detailed), theirs(node, detailed) or "")), fillvalue=""
+        )
         first = next(((mine, other) for mine, other in pairs if mine != other), None)
         if first is None:
             return False
@@ -89,8 +92,12 @@ def differences(node: Central, seed: int, packets: int) -> list[str]:
 
 
 def remove_one_sided_peers(node: Central) -> None:
-    """Unlink the ports whose peer has another peer, because upstream's trace follows them or not by the order of their UUIDs."""
-    peers = {row["logical_port"]: dict(row["options"][1]).get("peer") for row in node.dump("sb")["Port_Binding"].values()}
+    """Unlink the ports whose peer has another peer, because upstream's trace follows them or not by the order of their
+    UUIDs.
+    """
+    peers = {
+        row["logical_port"]: dict(row["options"][1]).get("peer") for row in node.dump("sb")["Port_Binding"].values()
+    }
     for port, peer in peers.items():
         if peers.get(peer, port) != port:
             node.run("ovn-appctl", "-t", f"{node.folder}/northd.ctl", "pause")
@@ -120,9 +127,14 @@ def test_ovs_option_shows_the_same_openflow_flows_as_upstream(form: str) -> None
             made.plug(host, port)
         made.settle()
         bridge = f"--ovs=unix:{made.node.folder}/hv1/br-int.mgmt"
-        packet = 'inport == "a" && eth.src == 00:00:00:00:00:0a && eth.dst == 00:00:00:00:00:0b && ip4.src == 10.0.0.10 && ip.ttl == 64'
+        packet = (
+            'inport == "a" && eth.src == 00:00:00:00:00:0a && eth.dst == 00:00:00:00:00:0b && ip4.src == 10.0.0.10 '
+            "&& ip.ttl == 64"
+        )
         argv = [f"--db={made.node.remote('sb')}", form, bridge, "sw", packet]
-        outputs = [re.sub(r"(duration|idle_age)=[\d.]+", r"\1=N", text) for text in (ours(argv), theirs(made.node, argv) or "")]
+        outputs = [
+            re.sub(r"(duration|idle_age)=[\d.]+", r"\1=N", text) for text in (ours(argv), theirs(made.node, argv) or "")
+        ]
     assert outputs[0] == outputs[1]
     assert "cookie=" in outputs[0] or form == "--minimal"
 
@@ -133,5 +145,6 @@ def test_unreachable_ovs_bridge_is_reported_and_the_trace_continues(tmp_path: Pa
     argv = [f"--ovs=unix:{tmp_path}/none.mgmt", *cases()[0].argv]
     assert run(argv, {}, out=out, err=err, connect=Recorded().connect, open_switch=open_switch) == 0
     assert (out.getvalue(), err.getvalue()) == (
-        cases()[0].output, f"ovn-trace: unix:{tmp_path}/none.mgmt: connection failed (No such file or directory)\n",
-    )  # fmt: skip
+        cases()[0].output,
+        f"ovn-trace: unix:{tmp_path}/none.mgmt: connection failed (No such file or directory)\n",
+    )

@@ -7,7 +7,9 @@ from pyovn.diagnostics.trace.tree import Kind, Node, format_trace
 
 def a_trace() -> list[Node]:
     root = Node(Kind.PIPELINE, "root")
-    table = root.add(Kind.PIPELINE, 'ingress(dp="d", inport="p")').add(Kind.TABLE, " 0. first: 1, priority 0, uuid 12345678")
+    table = root.add(Kind.PIPELINE, 'ingress(dp="d", inport="p")').add(
+        Kind.TABLE, " 0. first: 1, priority 0, uuid 12345678"
+    )
     table.add(Kind.ACTION, "eth.dst = eth.src;")
     table.add(Kind.CHANGE, "eth.dst = 00:00:00:00:00:01")
     table.add(Kind.TRANSFORMATION, "clone").add(Kind.OUTPUT, '/* output to "q", type "" */', 'output("q")')

@@ -21,7 +21,10 @@ def serving(topology):
 @pytest.fixture(scope="module")
 def tenants():
     lab = serving(TENANTS)
-    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- lb-add web 10.9.9.9:8080 10.0.1.3:80 -- ls-lb-add red web")
+    change(
+        lab,
+        "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- lb-add web 10.9.9.9:8080 10.0.1.3:80 -- ls-lb-add red web",
+    )
     change(lab, "acl-add red to-lport 1000 'tcp.dst == 22' reject")
     return lab
 
@@ -54,7 +57,11 @@ def test_answer_shows_the_hosts_that_the_request_and_the_reply_pass(tenants):
 )
 def test_pipeline_confirms_a_yes(tenants, question, request_path):
     status, answer = ask(tenants, question)
-    assert (status, answer["pipeline"][0], answer["pipeline"][-1]) == (0, f"request: {request_path}", "the connection works")
+    assert (status, answer["pipeline"][0], answer["pipeline"][-1]) == (
+        0,
+        f"request: {request_path}",
+        "the connection works",
+    )
 
 
 def test_pipeline_confirms_a_no_and_the_answer_keeps_its_row(tenants):
@@ -91,7 +98,8 @@ def test_copy_leaves_out_the_other_tenant(tenants, monkeypatch):
 
 
 @pytest.mark.parametrize(
-    ("question", "message"), [("red blue", "needs two single endpoints"), ("--no-hosts a c", "needs the hosts of a southbound database")]
+    ("question", "message"),
+    [("red blue", "needs two single endpoints"), ("--no-hosts a c", "needs the hosts of a southbound database")],
 )
 def test_question_that_no_single_connection_answers_is_refused(tenants, question, message):
     done = tenants.sh("node1", f"pyovn why --pipeline {question}")
@@ -126,7 +134,11 @@ def test_disagreement_makes_the_answer_unknown(monkeypatch):
 @pytest.mark.long
 def test_pipeline_decides_for_an_external_port():
     lab = serving(TUNNELED_AND_VLAN)
-    change(lab, "lsp-add-localnet-port db vlan outside -- set Logical_Router_Port r1-db options:reside-on-redirect-chassis=true")
+    change(
+        lab,
+        "lsp-add-localnet-port db vlan outside "
+        "-- set Logical_Router_Port r1-db options:reside-on-redirect-chassis=true",
+    )
     change(lab, "set Logical_Switch_Port vlan tag_request=12")
     set_chassis_macs(lab)
     add_external_port(lab)
@@ -181,11 +193,15 @@ def test_pipeline_decides_for_a_learned_route():
     lab = serving(TENANTS)
     lab.must("outside", "ip addr add 192.0.2.7/32 dev lo")
     change(lab, "lr-route-del r1 -- set Logical_Router r1 options:dynamic-routing=true")
-    assert (lab.sh("a", "ping -c 2 192.0.2.7").status, lab.sh("node1", "pyovn why --no-preview a 192.0.2.7").status) == (1, 1)
+    assert (
+        lab.sh("a", "ping -c 2 192.0.2.7").status,
+        lab.sh("node1", "pyovn why --no-preview a 192.0.2.7").status,
+    ) == (1, 1)
     port = next(row for row in lab.rows(sb.PortBinding) if row.logical_port == "r1-outside")
     lab.must(
         "node1",
-        f"ovn-sbctl create Learned_Route datapath={port.datapath} logical_port={port.uuid} ip_prefix=192.0.2.0/24 nexthop=172.16.0.1",
+        f"ovn-sbctl create Learned_Route datapath={port.datapath} logical_port={port.uuid} ip_prefix=192.0.2.0/24 "
+        "nexthop=172.16.0.1",
     )
     change(lab, "sync")
     assert lab.sh("a", "ping -c 2 192.0.2.7").status == 0

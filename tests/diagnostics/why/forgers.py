@@ -1,4 +1,7 @@
-"""Random networks with ACLs over all fields, and senders that can send any frame. This module is independent of the logical flows."""
+"""Random networks with ACLs over all fields, and senders that can send any frame.
+
+This module is independent of the logical flows.
+"""
 
 from __future__ import annotations
 
@@ -25,12 +28,12 @@ VIP = "172.16.0.30"
 SECOND = "10.0.2.50"
 PORTS = (22, 53, 80, 2222, 50000, 0)
 TESTS = (
-    "ip4", "ip6", "tcp", "udp.src == 53", "tcp.src < 1024", "tcp.dst == 22", "tcp.dst == {{80, 2222}}", "udp.dst >= 53", "icmp4",
-    "icmp4.type == 8", "icmp6.type == 128", "ip.proto == 47", "ip.dscp == 46", "ip.ecn == 1", "ip.ttl == 255", "ip.is_frag",
-    "ip.later_frag", "tcp.flags == 0x10/0x10",
+    "ip4", "ip6", "tcp", "udp.src == 53", "tcp.src < 1024", "tcp.dst == 22", "tcp.dst == {{80, 2222}}", "udp.dst >= 53",
+    "icmp4", "icmp4.type == 8", "icmp6.type == 128", "ip.proto == 47", "ip.dscp == 46", "ip.ecn == 1", "ip.ttl == 255",
+    "ip.is_frag", "ip.later_frag", "tcp.flags == 0x10/0x10",
     "ip6.label == 5", "eth.src == {mac}", "eth.dst == {mac}", "eth.mcast", "ip4.src == {v4}", "ip4.dst == {v4}",
-    "ip4.src != {v4}", "ip6.src == {v6}", "ip6.dst == {v6}", "ip6.dst == fe80::/10", "ip4.src == $g_ip4", "ip4.src == 10.0.1.0/24",
-    "ip4.src == 64.0.0.0/2", "ip4.dst == 10.0.2.0/24", 'inport == "{name}"',
+    "ip4.src != {v4}", "ip6.src == {v6}", "ip6.dst == {v6}", "ip6.dst == fe80::/10", "ip4.src == $g_ip4",
+    "ip4.src == 10.0.1.0/24", "ip4.src == 64.0.0.0/2", "ip4.dst == 10.0.2.0/24", 'inport == "{name}"',
 )  # fmt: skip
 
 
@@ -45,11 +48,16 @@ class Site:
         self.random = Random(seed)
         self.lab = load(NETWORK)
         self.commands = []
-        self.guests = {name: vm.guest for name, vm in self.lab.vms.items()} | {OUTSIDE: self.lab.machines["outside"].guests["eth0"]}
+        self.guests = {name: vm.guest for name, vm in self.lab.vms.items()} | {
+            OUTSIDE: self.lab.machines["outside"].guests["eth0"]
+        }
         self.macs = {name: guest.mac for name, guest in self.guests.items()}
-        self.addresses = {name: [str(each) for each in vm.addresses] for name, vm in self.lab.vms.items()} | {OUTSIDE: ["172.16.0.1"]}
+        self.addresses = {name: [str(each) for each in vm.addresses] for name, vm in self.lab.vms.items()} | {
+            OUTSIDE: ["172.16.0.1"]
+        }
         self.routers = {
-            each: self.lab.nbctl("get", "Logical_Router_Port", f"r1-{each}", "mac").strip('"\n') for each in ("a", "b", "outside")
+            each: self.lab.nbctl("get", "Logical_Router_Port", f"r1-{each}", "mac").strip('"\n')
+            for each in ("a", "b", "outside")
         }
         self.lab.must("b1", f"ip addr add {SECOND}/24 dev b1")
         self.change(" -- ".join(self._configuration()))
@@ -63,9 +71,14 @@ class Site:
         yield f"pg-add g {' '.join(random.sample(sorted(self.lab.vms), 2))}"
         for name in self.lab.vms:
             own = [self.macs[name], *self.addresses[name], *[SECOND] * (name == "b1")]
-            yield f"lsp-set-port-security {name} " + random.choice(("", f"'{' '.join(own)}'", f"'{' '.join(own[:2])}'", own[0]))
+            yield f"lsp-set-port-security {name} " + random.choice(
+                ("", f"'{' '.join(own)}'", f"'{' '.join(own[:2])}'", own[0])
+            )
             if random.random() < 0.7:
-                yield f"""acl-add {name[0]} to-lport 1 'outport == "{name}" && {random.choice(("ip", "ip", "ip", "ip4"))}' drop"""
+                yield (
+                    f"""acl-add {name[0]} to-lport 1 'outport == "{name}" """
+                    f"""&& {random.choice(("ip", "ip", "ip", "ip4"))}' drop"""
+                )
         yield from (self.random_rule(priority) for priority in range(10, 10 + random.choice((1, 3, 6))))
         extras = (
             f"lr-nat-add r1 dnat_and_snat {FLOATING} {random.choice(('10.0.2.2', SECOND))}",
@@ -81,7 +94,9 @@ class Site:
         random = self.random
         name = self.random.choice(sorted(self.lab.vms))
         v4, v6 = self.addresses[name]
-        match = " && ".join(random.sample(TESTS, random.choice((1, 1, 2)))).format(name=name, mac=self.macs[name], v4=v4, v6=v6)
+        match = " && ".join(random.sample(TESTS, random.choice((1, 1, 2)))).format(
+            name=name, mac=self.macs[name], v4=v4, v6=v6
+        )
         if random.random() < 0.15:
             return f"lr-policy-add r1 {priority} '{match}' drop"
         direction = random.choice(("to-lport", "to-lport", "from-lport"))
@@ -95,7 +110,9 @@ class Site:
         six = OUTSIDE not in (sender, target) and random.random() < 0.3
         ip = "ip6" if six else "ip4"
         transport = random.choice(("tcp", "tcp", "udp", "icmp6" if six else "icmp4", ""))
-        hop = self.macs[target] if target[0] == sender[0] else self.routers["outside" if sender == OUTSIDE else sender[0]]
+        hop = (
+            self.macs[target] if target[0] == sender[0] else self.routers["outside" if sender == OUTSIDE else sender[0]]
+        )
         packet = {
             "eth.src": self.macs[sender],
             "eth.dst": hop,
@@ -104,11 +121,20 @@ class Site:
         }
         packet = {field: number(text) for field, text in packet.items()} | {"ip.ttl": 64}
         special = (
-            ("fe80::aff:fe00:202", "ff02::1") if six else (FLOATING, VIP, SECOND, "10.0.2.255", "255.255.255.255", "64.0.0.9", "8.8.8.8")
+            ("fe80::aff:fe00:202", "ff02::1")
+            if six
+            else (FLOATING, VIP, SECOND, "10.0.2.255", "255.255.255.255", "64.0.0.9", "8.8.8.8")
         )
         addresses = [*map(number, special), *(number(own[six]) for own in self.addresses.values() if len(own) > six)]
         macs = [*map(number, (*self.macs.values(), *self.routers.values())), ethernet.BROADCAST, 0x0A0000000001]
-        choices = {"eth.src": macs, "eth.dst": macs, f"{ip}.src": addresses, f"{ip}.dst": addresses * 2, "ip.dscp": [46], "ip.ecn": [1]}
+        choices = {
+            "eth.src": macs,
+            "eth.dst": macs,
+            f"{ip}.src": addresses,
+            f"{ip}.dst": addresses * 2,
+            "ip.dscp": [46],
+            "ip.ecn": [1],
+        }
         choices |= {"ip.ttl": [1, 2, 255], "ip.frag": [1], "vlan.tci": [0x1005]} | ({"ip6.label": [5]} if six else {})
         if transport in ("tcp", "udp"):
             packet |= {f"{transport}.src": 50000, f"{transport}.dst": random.choice(PORTS)} | (
@@ -129,7 +155,10 @@ class Site:
         return packet["eth.src"] == number(self.macs[sender]) and source in map(number, self.addresses[sender])
 
     def receivers(self, sender: str, packet: dict[str, int]) -> set[str]:
-        """Send a packet as the first of its connection, and return the names of the VMs that receive it. Replies to it do not count."""
+        """Send a packet as the first of its connection, and return the names of the VMs that receive it.
+
+        Replies to it do not count.
+        """
         for node in self.lab.hosts():
             self.lab.must(node, "ovs-appctl dpctl/flush-conntrack && ovs-appctl fdb/flush")
         captures = {name: CapturedFrames(guest, "ip") for name, guest in self.guests.items() if name != sender}
@@ -138,7 +167,11 @@ class Site:
         self.lab.world.run(0.1)
         for capture in captures.values():
             capture.stop()
-        return {name for name, capture in captures.items() if any(not each.outwards and _is_like(each.data, packet) for each in capture)}
+        return {
+            name
+            for name, capture in captures.items()
+            if any(not each.outwards and _is_like(each.data, packet) for each in capture)
+        }
 
 
 def protocol_of(packet: dict[str, int]) -> int:
@@ -153,7 +186,9 @@ def _is_like(frame: bytes, packet: dict[str, int]) -> bool:
     source, destination = (packet.get(f"ip4.{side}", packet.get(f"ip6.{side}")) for side in ("src", "dst"))
     if MARK[:16] not in frame or flow[slot.NW_DST] | flow[slot.IPV6_DST] == source != destination:
         return False
-    return bool(flow[slot.NW_FRAG] & slot.FRAG_LATER) or (flow[slot.NW_PROTO] == protocol_of(packet) and kind in (None, flow[slot.TP_SRC]))
+    return bool(flow[slot.NW_FRAG] & slot.FRAG_LATER) or (
+        flow[slot.NW_PROTO] == protocol_of(packet) and kind in (None, flow[slot.TP_SRC])
+    )
 
 
 def frames_of(packet: dict[str, int]) -> list[bytes]:
@@ -170,12 +205,18 @@ def frames_of(packet: dict[str, int]) -> list[bytes]:
         if six:
             header = bytes([protocol, 0]) + (offset | more).to_bytes(2, "big") + b"once" if len(parts) > 1 else b""
             data = ipv6.build(
-                ipv6.Ipv6(source, destination, 44 if header else protocol, header + part, ttl, tos, packet.get("ip6.label", 0))
+                ipv6.Ipv6(
+                    source, destination, 44 if header else protocol, header + part, ttl, tos, packet.get("ip6.label", 0)
+                )
             )
         else:
             data = ipv4.build(ipv4.Ipv4(source, destination, protocol, part, ttl, tos, 7, more << 13 | offset >> 3))
         tag = packet["vlan.tci"] & ~slot.VLAN_PRESENT if "vlan.tci" in packet else None
-        found.append(ethernet.build(ethernet.Ethernet(packet["eth.dst"], packet["eth.src"], ETH_IPV6 if six else ETH_IPV4, data, tag)))
+        found.append(
+            ethernet.build(
+                ethernet.Ethernet(packet["eth.dst"], packet["eth.src"], ETH_IPV6 if six else ETH_IPV4, data, tag)
+            )
+        )
     return found
 
 

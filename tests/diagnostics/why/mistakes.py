@@ -32,20 +32,21 @@ class Mistake(NamedTuple):
     undo: str = ""
     """The commands that undo the changes inside VMs."""
     is_in_flows: bool = True
-    """False if the logical flows would pass the packets, and the traffic fails only because of a VM or host; for example, a VM does not
-    send them.
+    """False if the logical flows would pass the packets, and the traffic fails only because of a VM or host; for
+    example, a VM does not send them.
     """
 
 
 FAR = (
-    "lr-add r2 -- ls-add far -- lrp-add r2 r2-far 02:00:00:00:05:01 10.0.5.1/24 -- lsp-add-router-port far far-r2 r2-far -- "
-    "lrp-add r2 r2-db 02:00:00:00:02:09 10.0.2.9/24 -- lsp-add-router-port db db-r2 r2-db -- lr-route-add r1 10.0.5.0/24 10.0.2.9 -- "
-    "lsp-del vm3 -- lsp-add far vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.5.3'"
+    "lr-add r2 -- ls-add far -- lrp-add r2 r2-far 02:00:00:00:05:01 10.0.5.1/24 -- lsp-add-router-port far far-r2 "
+    "r2-far -- lrp-add r2 r2-db 02:00:00:00:02:09 10.0.2.9/24 -- lsp-add-router-port db db-r2 r2-db -- lr-route-add r1 "
+    "10.0.5.0/24 10.0.2.9 -- lsp-del vm3 -- lsp-add far vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.5.3'"
 )
 """vm3 moves to the network 10.0.5.0/24 behind another router."""
 MOVE = (
     "node2# ip netns exec vm3 ip addr flush dev vm3\n"
-    "node2# ip netns exec vm3 ip addr add 10.0.5.3/24 dev vm3\nnode2# ip netns exec vm3 ip route add default via 10.0.5.1"
+    "node2# ip netns exec vm3 ip addr add 10.0.5.3/24 dev vm3\n"
+    "node2# ip netns exec vm3 ip route add default via 10.0.5.1"
 )
 MOVE_BACK = MOVE.replace("10.0.5.", "10.0.1.")
 
@@ -54,7 +55,8 @@ MISTAKES = (
     Mistake(
         "misspelt iface-id",
         "node1# ovs-vsctl set Interface vm1 external_ids:iface-id=vm-1",
-        "vm1 is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm1, and interface vm1 has vm-1",
+        "vm1 is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm1, and "
+        "interface vm1 has vm-1",
         "ovs-vsctl set Interface vm1 external_ids:iface-id=vm1",
     ),
     Mistake(
@@ -104,9 +106,10 @@ MISTAKES = (
     Mistake(
         "requested on an unknown host",
         "set Logical_Switch_Port vm1 options:requested-chassis=hv7",
-        "vm1 may only be on host hv7, which does not exist, or whose ovn-controller has been stopped; the hosts are node1, node2",
-        "ovn-nbctl remove Logical_Switch_Port vm1 options requested-chassis  # only if the name is wrong; otherwise run "
-        "ovn-ctl start_controller there",
+        "vm1 may only be on host hv7, which does not exist, or whose ovn-controller has been stopped; "
+        "the hosts are node1, node2",
+        "ovn-nbctl remove Logical_Switch_Port vm1 options requested-chassis  # only if the name is wrong; "
+        "otherwise run ovn-ctl start_controller there",
     ),
     Mistake(
         "requested on another host",
@@ -118,7 +121,8 @@ MISTAKES = (
         "port of a machine that does not run",
         "lsp-add web vm4 -- lsp-set-addresses vm4 '02:00:00:00:01:04 10.0.1.4'",
         "vm4 is not bound to a host: none has claimed it; its interface needs external_ids:iface-id=vm4",
-        "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host; if that is already set, run pyovn doctor there",
+        "ovs-vsctl set Interface DEVICE external_ids:iface-id=vm4  # on its host; "
+        "if that is already set, run pyovn doctor there",
         question="vm1 vm4",
         works="",
     ),
@@ -160,29 +164,29 @@ MISTAKES = (
         "switch without a router",
         "lsp-del web-r1 -- lrp-del r1-web",
         "switch web has no router",
-        "ovn-nbctl lrp-add ROUTER router-web 02:00:0a:00:01:01 IP/24 -- lsp-add-router-port web web-router router-web  # ROUTER "
-        "may be r1: it is the router of vm2; IP may be 10.0.1.1: it is the first free address",
+        "ovn-nbctl lrp-add ROUTER router-web 02:00:0a:00:01:01 IP/24 -- lsp-add-router-port web web-router router-web  "
+        "# ROUTER may be r1: it is the router of vm2; IP may be 10.0.1.1: it is the first free address",
     ),
     Mistake(
         "router port without a switch port",
         "lsp-del web-r1",
         "switch web has no port for the router port r1-web",
-        "ovn-nbctl lsp-add-router-port SWITCH to-r1-web r1-web  # SWITCH may be web: it has the subnet of r1-web, but so may "
-        "another tenant's switch",
+        "ovn-nbctl lsp-add-router-port SWITCH to-r1-web r1-web  # SWITCH may be web: it has the subnet of r1-web, but "
+        "so may another tenant's switch",
     ),
     Mistake(
         "the receiver's switch has no router",
         "lsp-del db-r1 -- lrp-del r1-db",
         "switch db has no router",
-        "ovn-nbctl lrp-add ROUTER router-db 02:00:0a:00:02:01 IP/24 -- lsp-add-router-port db db-router router-db  # ROUTER may "
-        "be r1: it is the router of vm1; IP may be 10.0.2.1: it is the first free address",
+        "ovn-nbctl lrp-add ROUTER router-db 02:00:0a:00:02:01 IP/24 -- lsp-add-router-port db db-router router-db  "
+        "# ROUTER may be r1: it is the router of vm1; IP may be 10.0.2.1: it is the first free address",
     ),
     Mistake(
         "misspelt router port",
         "lsp-set-options web-r1 router-port=r1-wbe",
         "Logical_Switch_Port web-r1: should lead to a router, but there is no router port r1-wbe",
-        "ovn-nbctl set Logical_Switch_Port web-r1 options:router-port=ROUTERPORT  # ROUTERPORT may be r1-web: its name is "
-        "similar, and nothing is connected to it",
+        "ovn-nbctl set Logical_Switch_Port web-r1 options:router-port=ROUTERPORT  "
+        "# ROUTERPORT may be r1-web: its name is similar, and nothing is connected to it",
     ),
     Mistake(
         "router on another network",
@@ -271,7 +275,8 @@ MISTAKES = (
         f"{FAR} -- lr-route-add r2 0.0.0.0/0 10.0.2.1 -- set Logical_Router r2 options:chassis=gw7\n{MOVE}",
         "gateway router r2 is assigned to host gw7, which does not exist, or whose ovn-controller has been stopped; "
         "the hosts are node1, node2",
-        "ovn-nbctl set Logical_Router r2 options:chassis=node1  # only if the name is wrong; otherwise run ovn-ctl start_controller there",
+        "ovn-nbctl set Logical_Router r2 options:chassis=node1  # only if the name is wrong; "
+        "otherwise run ovn-ctl start_controller there",
         question="vm1 vm3",
         works=PING_VM3,
         undo=MOVE_BACK,
@@ -303,7 +308,8 @@ MISTAKES = (
     Mistake(
         "snat of another network",
         "lr-nat-del r1 -- lr-nat-add r1 snat 172.16.0.1 10.0.2.0/24",
-        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: the snat rule of r1 is for 10.0.2.0/24",
+        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: the snat rule of r1 is "
+        "for 10.0.2.0/24",
         "ovn-nbctl lr-nat-add r1 snat 172.16.0.1 10.0.1.0/24",
         question="vm1 internet",
         works=PING_OUT,
@@ -311,8 +317,8 @@ MISTAKES = (
     Mistake(
         "nat without a gateway",
         "lrp-del-gateway-chassis r1-outside node1",
-        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: r1 has a snat rule for it, but no port with a "
-        "gateway chassis, where it would apply",
+        "it leaves with its own address 10.0.1.2, to which external machines cannot reply: r1 has a snat rule for it, "
+        "but no port with a gateway chassis, where it would apply",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="vm1 internet",
         works=PING_OUT,
@@ -320,16 +326,18 @@ MISTAKES = (
     Mistake(
         "unknown gateway chassis",
         "lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside gw1",
-        "no host is the gateway of r1-outside: it is assigned to gw1, which does not exist, or whose ovn-controller has been stopped; "
-        "the hosts are node1, node2",
-        "ovn-nbctl lrp-set-gateway-chassis r1-outside node1  # only if the name is wrong; otherwise run ovn-ctl start_controller there",
+        "no host is the gateway of r1-outside: it is assigned to gw1, which does not exist, or whose ovn-controller "
+        "has been stopped; the hosts are node1, node2",
+        "ovn-nbctl lrp-set-gateway-chassis r1-outside node1  # only if the name is wrong; "
+        "otherwise run ovn-ctl start_controller there",
         question="vm1 internet",
         works=PING_OUT,
     ),
     Mistake(
         "no floating address",
         "",
-        "vm1 has only the address 10.0.1.2, which is unreachable from outside: no NAT rule gives it an external address",
+        "vm1 has only the address 10.0.1.2, which is unreachable from outside: no NAT rule gives it an "
+        "external address",
         "ovn-nbctl lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.2",
         question="internet vm1",
         works=PING_IN,
@@ -354,7 +362,8 @@ MISTAKES = (
         "misspelt physical network",
         "lsp-set-options outside-physical network_name=physnet",
         "node1 maps no bridge to the physical network physnet of outside-physical, only to physnet1",
-        "ovn-nbctl set Logical_Switch_Port outside-physical options:network_name=NETWORK  # NETWORK may be physnet1: its name is similar",
+        "ovn-nbctl set Logical_Switch_Port outside-physical options:network_name=NETWORK  "
+        "# NETWORK may be physnet1: its name is similar",
         question="vm1 internet",
         works=PING_OUT,
     ),
@@ -362,8 +371,8 @@ MISTAKES = (
         "host without a bridge mapping",
         "node1# ovs-vsctl remove Open_vSwitch . external_ids ovn-bridge-mappings",
         "node1 maps no bridge to the physical network physnet1 of outside-physical",
-        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:BRIDGE  # on node1; BRIDGE may be br-ex: other "
-        "hosts use it",
+        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:BRIDGE  # on node1; "
+        "BRIDGE may be br-ex: other hosts use it",
         question="vm1 internet",
         works=PING_OUT,
     ),
@@ -404,7 +413,8 @@ MISTAKES = (
     ),
     Mistake(
         "ARP dropped",
-        "acl-add web from-lport 1000 'inport == \"vm1\"' drop -- acl-add web from-lport 1001 'inport == \"vm1\" && ip4' allow-related",
+        'acl-add web from-lport 1000 \'inport == "vm1"\' drop -- acl-add web from-lport 1001 \'inport == "vm1" '
+        "&& ip4' allow-related",
         'ACL from-lport 1000 of switch web drops it: inport == "vm1"',
         "ovn-nbctl acl-add web from-lport 1001 'inport == \"vm1\" && arp' allow",
     ),
@@ -424,7 +434,8 @@ MISTAKES = (
         "default_acl_drop",
         "set NB_Global . options:default_acl_drop=true -- acl-add db to-lport 1000 'tcp.dst == 22' allow-related",
         "no ACL of switch db allows it, and NB_Global has default_acl_drop=true",
-        "ovn-nbctl acl-add db from-lport 1 'inport == \"db-r1\" && ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && icmp4' allow",
+        'ovn-nbctl acl-add db from-lport 1 \'inport == "db-r1" && ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 '
+        "&& icmp4' allow",
     ),
     Mistake(
         "highest priority",
@@ -435,7 +446,8 @@ MISTAKES = (
     ),
     Mistake(
         "later tier",
-        "--tier=1 acl-add db to-lport 10 'outport == \"vm2\" && icmp4' drop -- --tier=0 acl-add db to-lport 10 tcp allow",
+        "--tier=1 acl-add db to-lport 10 'outport == \"vm2\" && icmp4' drop "
+        "-- --tier=0 acl-add db to-lport 10 tcp allow",
         'ACL to-lport 10 of switch db drops it: outport == "vm2" && icmp4',
         "ovn-nbctl --tier=1 acl-add db to-lport 11 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
     ),
@@ -496,18 +508,21 @@ MISTAKES = (
     ),
     Mistake(
         "health check that fails",
-        "lb-add lb1 10.0.9.9:80 10.0.2.2:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 ip_port_mappings:10.0.2.2=vm2:10.0.2.250 "
-        "-- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' -- add Load_Balancer lb1 health_check @h",
+        "lb-add lb1 10.0.9.9:80 10.0.2.2:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 "
+        "ip_port_mappings:10.0.2.2=vm2:10.0.2.250 -- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' "
+        "-- add Load_Balancer lb1 health_check @h",
         "health checks say that all backends of load balancer lb1 are offline: 10.0.2.2:81",
         question="vm1 10.0.9.9 tcp/80",
         works="",
     ),
     Mistake(
         "health check from another machine's address",
-        "lb-add lb1 10.0.9.9:80 10.0.1.3:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 ip_port_mappings:10.0.1.3=vm3:10.0.1.2 "
-        "-- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' -- add Load_Balancer lb1 health_check @h",
-        "health checks say that all backends of load balancer lb1 are offline: 10.0.1.3:81; Load_Balancer lb1: the health checks "
-        "of 10.0.1.3 come from 10.0.1.2, which is the address of vm1, which its neighbors then cannot reach",
+        "lb-add lb1 10.0.9.9:80 10.0.1.3:81 -- ls-lb-add web lb1 -- set Load_Balancer lb1 "
+        "ip_port_mappings:10.0.1.3=vm3:10.0.1.2 -- --id=@h create Load_Balancer_Health_Check 'vip=\"10.0.9.9:80\"' "
+        "-- add Load_Balancer lb1 health_check @h",
+        "health checks say that all backends of load balancer lb1 are offline: 10.0.1.3:81; Load_Balancer lb1: the "
+        "health checks of 10.0.1.3 come from 10.0.1.2, which is the address of vm1, which its neighbors "
+        "then cannot reach",
         "ovn-nbctl set Load_Balancer lb1 'ip_port_mappings:10.0.1.3=\"vm3:10.0.1.254\"'",
         question="vm1 10.0.9.9 tcp/80",
         works="",
@@ -523,15 +538,16 @@ MISTAKES = (
     Mistake(
         "allowing ACL that does not parse",
         "acl-add db to-lport 5 ip drop -- acl-add db to-lport 6 'icmp4.tpye == 8' allow",
-        "ACL to-lport 5 of switch db drops it, and the ACL 6 that may be meant to allow it does not parse: icmp4.tpye == 8",
+        "ACL to-lport 5 of switch db drops it, and the ACL 6 that may be meant to allow it does not parse: "
+        "icmp4.tpye == 8",
         """ovn-nbctl set ACL UUID 'match="icmp4.type == 8"'""",
         works="",
     ),
     Mistake(
         "snat without a gateway, to a neighbor",
         "lrp-del-gateway-chassis r1-outside node1",
-        "only an external route can bring replies back to 10.0.1.2: r1 has a snat rule for it, but no port with a gateway chassis, "
-        "where it would apply",
+        "only an external route can bring replies back to 10.0.1.2: r1 has a snat rule for it, but no port with a "
+        "gateway chassis, where it would apply",
         "ovn-nbctl lrp-set-gateway-chassis r1-outside node1",
         question="vm1 172.16.0.254",
         works="node1# ip netns exec vm1 ping -c 2 -W 1 172.16.0.254",
@@ -540,8 +556,8 @@ MISTAKES = (
     Mistake(
         "reply past the load balancer",
         "lb-add lb1 10.0.9.9:80 10.0.1.3:80 -- lr-lb-add r1 lb1",
-        "the reply comes from 10.0.1.3, not from 10.0.9.9, to which the request was sent: it bypasses load balancer lb1, "
-        "which switch web does not have",
+        "the reply comes from 10.0.1.3, not from 10.0.9.9, to which the request was sent: it bypasses load balancer "
+        "lb1, which switch web does not have",
         "ovn-nbctl ls-lb-add web lb1",
         question="vm1 10.0.9.9 tcp/80",
         works=GET,
@@ -570,9 +586,10 @@ MISTAKES = (
     ),
     Mistake(
         "wrong address of a tunnel's end",
-        "node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.22\nlrp-set-gateway-chassis r1-outside node2",
-        "BFD is down on the tunnel between node1 (192.168.0.1) and node2 (192.168.0.22): a host is down, its address is wrong, or a "
-        "firewall drops geneve",
+        "node2# ovs-vsctl set Open_vSwitch . external_ids:ovn-encap-ip=192.168.0.22\n"
+        "lrp-set-gateway-chassis r1-outside node2",
+        "BFD is down on the tunnel between node1 (192.168.0.1) and node2 (192.168.0.22): a host is down, its address "
+        "is wrong, or a firewall drops geneve",
         "ovs-appctl bfd/show  # on node1",
         works="",
     ),
@@ -580,8 +597,8 @@ MISTAKES = (
         "mapping to a bridge that is not there",
         "node1# ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ext",
         "node1 has no bridge br-ext for the physical network physnet1",
-        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:BRIDGE  # on node1; BRIDGE may be br-ex: its name"
-        " is similar",
+        "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:BRIDGE  # on node1; "
+        "BRIDGE may be br-ex: its name is similar",
         question="vm1 internet",
         works=PING_OUT,
     ),

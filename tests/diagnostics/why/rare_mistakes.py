@@ -6,10 +6,13 @@ from tests.diagnostics.why.mistakes import GET, PING_IN, PING_OUT, Mistake
 
 BALANCER = "lb-add lb1 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add web lb1"
 PEERS = (
-    "lrp-del r1-db -- lr-add r2 -- lrp-add r2 r1-db 02:00:00:00:02:01 10.0.2.1/24 -- lr-route-add r2 0.0.0.0/0 10.7.0.1 -- "
-    "lrp-add r1 r1-r2 02:00:00:00:07:01 10.7.0.1/30 peer=r2-r1 -- lrp-add r2 r2-r1 02:00:00:00:07:02 10.7.0.2/30"
+    "lrp-del r1-db -- lr-add r2 -- lrp-add r2 r1-db 02:00:00:00:02:01 10.0.2.1/24 -- lr-route-add r2 0.0.0.0/0 "
+    "10.7.0.1 -- lrp-add r1 r1-r2 02:00:00:00:07:01 10.7.0.1/30 peer=r2-r1 "
+    "-- lrp-add r2 r2-r1 02:00:00:00:07:02 10.7.0.2/30"
 )
-"""Commands that move the switch db behind another router. That router's port to r1 comes last, so that a caller can append options."""
+"""Commands that move the switch db behind another router. That router's port to r1 comes last, so that a caller can
+append options.
+"""
 OUT = {"question": "vm1 internet", "works": PING_OUT}
 BALANCED = {"question": "vm1 10.0.9.9 tcp/80", "works": GET}
 
@@ -24,7 +27,8 @@ RARE_MISTAKES = (
     Mistake(
         "unused address beside a VM",
         "lsp-del web-r1 -- lrp-del r1-web",
-        "no port on switch web has the address 10.0.1.77; if a VM has added it, as keepalived does, ask about VM@10.0.1.77",
+        "no port on switch web has the address 10.0.1.77; "
+        "if a VM has added it, as keepalived does, ask about VM@10.0.1.77",
         question="vm1 10.0.1.77",
         works="",
     ),
@@ -57,8 +61,8 @@ RARE_MISTAKES = (
         "port on the wrong switch",
         "lsp-del vm3 -- lsp-add db vm3 -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3'",
         "10.0.1.2 and 10.0.1.3 are in one subnet, but on two switches: web and db",
-        "ovn-nbctl remove Logical_Switch db ports UUID -- add Logical_Switch SWITCH ports UUID  # SWITCH may be web: it is the "
-        "sender's switch",
+        "ovn-nbctl remove Logical_Switch db ports UUID -- add Logical_Switch SWITCH ports UUID  "
+        "# SWITCH may be web: it is the sender's switch",
         question="vm1 vm3",
         works="node1# ip netns exec vm1 ping -c 2 -W 1 10.0.1.3",
     ),
@@ -79,13 +83,14 @@ RARE_MISTAKES = (
         "the receiver's router port misspelt",
         "lsp-set-options db-r1 router-port=r1-bd",
         "Logical_Switch_Port db-r1: should lead to a router, but there is no router port r1-bd",
-        "ovn-nbctl set Logical_Switch_Port db-r1 options:router-port=ROUTERPORT  # ROUTERPORT may be r1-db: its name is similar, "
-        "and nothing is connected to it",
+        "ovn-nbctl set Logical_Switch_Port db-r1 options:router-port=ROUTERPORT  "
+        "# ROUTERPORT may be r1-db: its name is similar, and nothing is connected to it",
     ),
     Mistake(
         "peer on one side",
         f"{PEERS} -- lr-route-add r1 10.0.2.0/24 10.7.0.2",
-        'Logical_Router_Port r1-r2: peer "r2-r1" is not a router port that names this port as its peer; they are not connected',
+        'Logical_Router_Port r1-r2: peer "r2-r1" is not a router port that names this port as its peer; '
+        "they are not connected",
         "ovn-nbctl set Logical_Router_Port r2-r1 peer=r1-r2",
     ),
     Mistake(
@@ -138,7 +143,8 @@ RARE_MISTAKES = (
     Mistake(
         "snat to another network",
         "lr-nat-del r1 -- lr-nat-add r1 snat 172.17.0.1 10.0.0.0/16",
-        "it leaves with the address 172.17.0.1, to which external machines cannot reply: r1-outside is on 172.16.0.0/24",
+        "it leaves with the address 172.17.0.1, to which external machines cannot reply: r1-outside is "
+        "on 172.16.0.0/24",
         "ovn-nbctl set NAT UUID external_ip=172.16.0.1",
         question="vm1 1.1.1.1",
         works=PING_OUT,
@@ -156,35 +162,41 @@ RARE_MISTAKES = (
         "port group called like a switch",
         "pg-add db vm2 -- --type=port-group acl-add db to-lport 5 'outport == @db && ip' drop",
         "ACL to-lport 5 of port group db drops it: outport == @db && ip",
-        "ovn-nbctl --type=port-group acl-add db to-lport 6 'outport == \"vm2\" && ip4.src == 10.0.1.2 && icmp4' allow-related",
+        'ovn-nbctl --type=port-group acl-add db to-lport 6 \'outport == "vm2" && ip4.src == 10.0.1.2 '
+        "&& icmp4' allow-related",
     ),
     Mistake(
         "reply dropped at a router's port, on one of two switches with a name",
         "acl-add web from-lport 5 'ip4.src == 10.0.2.2' drop -- --add-duplicate ls-add web",
         "ACL from-lport 5 of switch web drops it on the return path: ip4.src == 10.0.2.2",
-        "ovn-nbctl acl-add UUID from-lport 6 'inport == \"web-r1\" && ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2 && icmp4.type == 0' allow",
+        'ovn-nbctl acl-add UUID from-lport 6 \'inport == "web-r1" && ip4.src == 10.0.2.2 && ip4.dst == 10.0.1.2 '
+        "&& icmp4.type == 0' allow",
     ),
     # Mistakes in load balancers
     Mistake(
         "only the VIP allowed",
-        f"{BALANCER} -- acl-add web from-lport 5 'tcp.dst == 80' drop -- acl-add web from-lport 7 'ip4.dst == 10.0.9.9' allow-related",
-        "ACL from-lport 5 of switch web drops it from the second packet on, which has the backend's address 10.0.2.2: tcp.dst == 80",
+        f"{BALANCER} -- acl-add web from-lport 5 'tcp.dst == 80' drop "
+        "-- acl-add web from-lport 7 'ip4.dst == 10.0.9.9' allow-related",
+        "ACL from-lport 5 of switch web drops it from the second packet on, which has the backend's address "
+        "10.0.2.2: tcp.dst == 80",
         "ovn-nbctl acl-add web from-lport 6 'inport == \"vm1\" && ip4.dst == 10.0.2.2 && tcp.dst == 80' allow-related",
         **BALANCED,
     ),
     Mistake(
         "stateless to a load balancer",
         f"{BALANCER} -- acl-add web from-lport 5 ip allow-stateless",
-        "10.0.9.9 is load balancer lb1, which the packet does not reach, because the request was allowed statelessly: ip",
+        "10.0.9.9 is load balancer lb1, which the packet does not reach, because the request was allowed "
+        "statelessly: ip",
         "ovn-nbctl set ACL UUID action=allow-related",
         **BALANCED,
     ),
     Mistake(
         "backend on no host",
         f"{BALANCER} -- lsp-set-options vm2 requested-chassis=node9",
-        "vm2 may only be on host node9, which does not exist, or whose ovn-controller has been stopped; the hosts are node1, node2",
-        "ovn-nbctl remove Logical_Switch_Port vm2 options requested-chassis  # only if the name is wrong; otherwise run "
-        "ovn-ctl start_controller there",
+        "vm2 may only be on host node9, which does not exist, or whose ovn-controller has been stopped; "
+        "the hosts are node1, node2",
+        "ovn-nbctl remove Logical_Switch_Port vm2 options requested-chassis  # only if the name is wrong; "
+        "otherwise run ovn-ctl start_controller there",
         **BALANCED,
     ),
     Mistake(

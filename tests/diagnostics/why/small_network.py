@@ -69,10 +69,16 @@ def build(net: Cloud) -> None:
         net.must(node, "ovs-vsctl set Open_vSwitch . external_ids:ovn-bridge-mappings=physnet1:br-ex")
     net.must("node1", f"ovn-nbctl {' -- '.join(BASE.strip().splitlines())}")
     for node, name, subnet, last in VMS:
-        net.must(node, f"ovs-vsctl add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={name}")
+        net.must(
+            node, f"ovs-vsctl add-port br-int {name} -- set interface {name} type=internal external_ids:iface-id={name}"
+        )
         net.must(node, f"ip netns add {name} && ip link set {name} netns {name}")
         device = f"link set {name} address 02:00:00:00:0{subnet}:0{last}", f"link set {name} up"
-        for words in (*device, f"addr add 10.0.{subnet}.{last}/24 dev {name}", f"route add default via 10.0.{subnet}.1"):
+        for words in (
+            *device,
+            f"addr add 10.0.{subnet}.{last}/24 dev {name}",
+            f"route add default via 10.0.{subnet}.1",
+        ):
             net.must(node, f"ip netns exec {name} ip {words}")
     settle(net)
 
@@ -84,8 +90,9 @@ def settle(net: Cloud) -> None:
 
 
 def type_in(net: Cloud, lines: str) -> None:
-    """Run commands, one per line: ovn-nbctl arguments, or any command after `HOST# `. Then flush all neighbor caches. The
-    blanks of a fix get the values that its comment proposes.
+    """Run commands, one per line: ovn-nbctl arguments, or any command after `HOST# `.
+
+    Then flush all neighbor caches. The blanks of a fix get the values that its comment proposes.
     """
     for line in filter(None, lines.splitlines()):
         host, is_any, command = line.partition("# ")
@@ -109,14 +116,19 @@ def rows_of(net: Cloud) -> Rows:
     """A snapshot of the northbound database, without the counters and status columns that daemons write."""
     results = _transact(net, [{"op": "select", "table": table, "where": []} for table in tables_of(nb)])
     return {
-        (table, row["_uuid"][1]): {key: value for key, value in row.items() if "_cfg" not in key and key not in ("_uuid", "_version", "up")}
+        (table, row["_uuid"][1]): {
+            key: value for key, value in row.items() if "_cfg" not in key and key not in ("_uuid", "_version", "up")
+        }
         for table, result in zip(tables_of(nb), results)
         for row in result["rows"]
     }
 
 
 def _settings_of(net: Cloud, host: str) -> Rows:
-    selects = [{"op": "select", "table": table, "where": [], "columns": ["_uuid", column]} for table, column in HOST_SETTINGS.items()]
+    selects = [
+        {"op": "select", "table": table, "where": [], "columns": ["_uuid", column]}
+        for table, column in HOST_SETTINGS.items()
+    ]
     results = zip(HOST_SETTINGS, _transact(net, selects, host))
     return {(table, row.pop("_uuid")[1]): row for table, result in results for row in result["rows"]}
 
@@ -126,7 +138,10 @@ def snapshot_of(net: Cloud) -> Snapshot:
 
 
 def restore(net: Cloud, before: Snapshot) -> None:
-    """Restore the northbound database and the hosts' settings, and delete learned MAC addresses. Tests delete the ports that they add."""
+    """Restore the northbound database and the hosts' settings, and delete learned MAC addresses.
+
+    Tests delete the ports that they add.
+    """
     for host, settings in before.hosts.items():
         now = _settings_of(net, host)
         kept = now.keys() & settings.keys()

@@ -17,9 +17,15 @@ def stopped(request):
     """node2 has the only gateway, vm2 and vm3. Its ovn-controller exits, and then an ACL closes vm2."""
     net = in_lab()
     type_in(
-        net, f"lrp-del-gateway-chassis r1-outside node1 -- {GATEWAYS[request.param]} -- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2"
+        net,
+        f"lrp-del-gateway-chassis r1-outside node1 -- {GATEWAYS[request.param]} "
+        "-- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2",
     )
-    type_in(net, "lsp-set-options vm2 requested-chassis=node2 -- lsp-add web off -- lsp-set-addresses off '02:00:00:00:01:09 10.0.1.9'")
+    type_in(
+        net,
+        "lsp-set-options vm2 requested-chassis=node2 -- lsp-add web off "
+        "-- lsp-set-addresses off '02:00:00:00:01:09 10.0.1.9'",
+    )
     net.must("node2", "ovn-appctl -t ovn-controller exit")
     net.must("node1", "ovn-nbctl --wait=hv acl-add db to-lport 1 'outport == \"vm2\" && tcp' drop")
     return net
@@ -48,12 +54,19 @@ def test_port_that_has_not_been_running_is_not_blamed_on_the_daemon(stopped):
 
 def test_never_line_is_unclear_if_the_old_flows_could_pass_the_traffic(stopped):
     assert stopped.sh("node2", "ip netns exec vm3 curl -m 2 10.0.2.2").status == 0
-    for line, status in {"vm3 vm2 tcp/80": 2, "internet vm2 tcp/80": 2, "vm1 vm2 tcp/80": 0, "off vm2 tcp/80": 0}.items():
+    for line, status in {
+        "vm3 vm2 tcp/80": 2,
+        "internet vm2 tcp/80": 2,
+        "vm1 vm2 tcp/80": 0,
+        "off vm2 tcp/80": 0,
+    }.items():
         outcome = stopped.sh("node1", f"echo never {line} | pyovn check --well-behaved -")
         assert (outcome.status, "keeps its old flows" in outcome.out) == (status, bool(status)), outcome.out
 
 
-@pytest.mark.parametrize("change", ["lrp-set-gateway-chassis r1-outside gw7", "set Logical_Router r1 options:chassis=gw7"])
+@pytest.mark.parametrize(
+    "change", ["lrp-set-gateway-chassis r1-outside gw7", "set Logical_Router r1 options:chassis=gw7"]
+)
 def test_gateway_that_does_not_exist_is_refused_and_no_remote_chassis_is_suggested(net, change):
     change = f"lrp-del-gateway-chassis r1-outside node1 -- {change}"
     net.must("node1", "echo must vm1 internet > gateway.reach")

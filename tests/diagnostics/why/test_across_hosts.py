@@ -63,7 +63,9 @@ def test_why_and_real_packets_agree_that_a_port_forward_of_another_tenant_is_rea
     assert verdicts(lab, "a", "172.16.0.23", 8080) == (True, True, True)
 
 
-@pytest.mark.parametrize(("way", "passes"), [("geneve", False), ("vxlan", True), ("vlan", True), ("unmapped vlan", False)])
+@pytest.mark.parametrize(
+    ("way", "passes"), [("geneve", False), ("vxlan", True), ("vlan", True), ("unmapped vlan", False)]
+)
 def test_to_lport_acl_that_matches_inport_applies_on_another_host_only_over_geneve(lab, way, passes):
     for host in ("node1", "node2") if way == "vxlan" else ():
         lab.must(host, "ovs-vsctl set open . external_ids:ovn-encap-type=vxlan")
@@ -73,10 +75,15 @@ def test_to_lport_acl_that_matches_inport_applies_on_another_host_only_over_gene
     lab.wait(1)
     change(lab, "sync")
     assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
-    change(lab, """acl-add red to-lport 1000 'inport == "a" && outport == "c" && ip' drop -- lr-policy-add r1 1 ip drop""")
+    change(
+        lab, """acl-add red to-lport 1000 'inport == "a" && outport == "c" && ip' drop -- lr-policy-add r1 1 ip drop"""
+    )
     assert verdicts(lab, "a", "10.0.1.3") == (passes,) * 3
-    # A missing bridge mapping does not satisfy a `never` line, and a physical router on the VLAN could return the packet.
-    assert lab.sh("node1", "echo never a c tcp/80 | pyovn check --well-behaved -").status == (2 if way == "unmapped vlan" else passes)
+    # A missing bridge mapping does not satisfy a `never` line, and a physical router on the VLAN could return the
+    # packet.
+    assert lab.sh("node1", "echo never a c tcp/80 | pyovn check --well-behaved -").status == (
+        2 if way == "unmapped vlan" else passes
+    )
 
 
 @pytest.mark.parametrize("senders", ["inport == @tenants", "(inport == @tenants || udp)"])
@@ -85,7 +92,9 @@ def test_inport_match_on_a_port_group_covers_only_the_senders_on_the_receiving_h
     lab = load(TENANTS.replace("router:", "  d: {switch: red, host: node2, address: 10.0.1.4}\nrouter:"))
     lab.vms["c"].serve(80)
     change(
-        lab, f"""pg-add tenants a d -- acl-add red to-lport 1000 '{senders} && outport == "c" && ip' drop -- lr-policy-add r1 1 ip drop"""
+        lab,
+        f"""pg-add tenants a d -- acl-add red to-lport 1000 '{senders} && outport == "c" && ip' drop """
+        """-- lr-policy-add r1 1 ip drop""",
     )
     assert verdicts(lab, source, "10.0.1.3") == (passes,) * 3
     assert lab.sh("node1", f"echo never {source} c tcp/80 | pyovn check --well-behaved -").status == passes
@@ -128,7 +137,9 @@ def test_verdict_is_unknown_if_load_balancers_disagree_on_the_replies_of_a_share
 
 
 def test_only_the_pairs_whose_path_uses_an_unverified_feature_are_unclear(lab):
-    change(lab, "lsp-add red d -- lsp-set-addresses d '02:00:00:00:00:09 10.0.1.9' -- lsp-set-options d ethtype=802.1ad")
+    change(
+        lab, "lsp-add red d -- lsp-set-addresses d '02:00:00:00:00:09 10.0.1.9' -- lsp-set-options d ethtype=802.1ad"
+    )
     assert lab.sh("node1", "echo must a c | pyovn check --no-hosts -").status == 0
     output = lab.sh("node1", "pyovn why --no-hosts --from a --to red icmp").out
     assert "passes   a  → c  icmp" in output and "unknown  a  → d  icmp" in output, output
@@ -164,7 +175,9 @@ def test_node_port_with_a_template_address_is_found_reachable(lab):
     assert "c@172.16.0.10" in lab.must("node1", "pyovn why --from internet --to any")
     change(lab, "remove Chassis_Template_Var node1 variables NODEIP")
     answer = lab.sh("node1", "pyovn why internet 172.16.0.10 tcp/30080").out
-    assert answer.startswith("no: load balancer nodeport has the VIP ^NODEIP:30080, but node1 has no template variable NODEIP"), answer
+    assert answer.startswith(
+        "no: load balancer nodeport has the VIP ^NODEIP:30080, but node1 has no template variable NODEIP"
+    ), answer
     change(lab, "set Chassis_Template_Var node1 variables:NODEIP=172.16.0.10")
     change(lab, """set Load_Balancer nodeport 'vips={"^NODEIP:30080"="^PODS"}'""")
     assert "node1 has no template variable PODS" in lab.sh("node1", "pyovn why internet 172.16.0.10 tcp/30080").out
@@ -182,8 +195,14 @@ def test_fix_for_a_missing_route_to_a_private_address_is_no_default_route(lab):
 
 
 def test_backend_that_calls_its_own_vip_sees_the_hairpin_address(lab):
-    change(lab, "lb-add own 10.96.0.1:80 10.0.1.2:80 -- ls-lb-add red own -- set load_balancer own options:hairpin_snat_ip=169.254.169.5")
-    change(lab, "acl-add red to-lport 1000 'ip4.src == 10.96.0.0/16' drop -- acl-add red from-lport 1000 ip allow-related")
+    change(
+        lab,
+        "lb-add own 10.96.0.1:80 10.0.1.2:80 -- ls-lb-add red own "
+        "-- set load_balancer own options:hairpin_snat_ip=169.254.169.5",
+    )
+    change(
+        lab, "acl-add red to-lport 1000 'ip4.src == 10.96.0.0/16' drop -- acl-add red from-lport 1000 ip allow-related"
+    )
     assert verdicts(lab, "a", "10.96.0.1")[:2] == (True, True)
 
 
@@ -218,7 +237,9 @@ def test_path_through_an_evpn_switch_is_unknown(lab):
 
 def test_yes_verdict_names_the_mac_binding_that_it_depends_on(lab):
     assert lab.sh("a", "ping -c 2 172.16.0.1").status == 0
-    mac = lab.must("node1", "ovn-sbctl --bare --columns=mac find MAC_Binding ip=172.16.0.1 logical_port=r1-outside").strip()
+    mac = lab.must(
+        "node1", "ovn-sbctl --bare --columns=mac find MAC_Binding ip=172.16.0.1 logical_port=r1-outside"
+    ).strip()
     assert f"the MAC binding of r1-outside: 172.16.0.1 has {mac}" in lab.must("node1", "pyovn why a 172.16.0.1")
 
 
@@ -266,7 +287,9 @@ def provider_switch(lab):
 
 @pytest.mark.parametrize("is_learned", [False, True])
 def test_vm_with_address_unknown_is_not_mistaken_for_the_physical_network(lab, is_learned):
-    change(lab, f"lsp-add {provider_switch(lab)} open -- lsp-set-addresses open '02:00:00:00:09:09 172.16.0.99' unknown")
+    change(
+        lab, f"lsp-add {provider_switch(lab)} open -- lsp-set-addresses open '02:00:00:00:09:09 172.16.0.99' unknown"
+    )
     lab.guest("node1", "open", "02:00:00:00:09:09", "172.16.0.99/24", port="open")
     assert not is_learned or lab.sh("a", "ping -c 3 172.16.0.1").status == 0
     output = lab.must("node1", "pyovn why a internet")
@@ -302,7 +325,11 @@ def test_pipeline_decides_for_a_gateway_router_behind_a_chassis_mac(lab):
 
 
 def test_no_verdict_names_a_stale_mac_binding_of_this_host(lab):
-    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- set Logical_Switch_Port outside-r2 options:nat-addresses=router")
+    change(
+        lab,
+        "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 "
+        "-- set Logical_Switch_Port outside-r2 options:nat-addresses=router",
+    )
     assert lab.sh("a", "ping -c 3 172.16.0.22").status == 0
     row = "$(ovn-sbctl --bare --columns=_uuid find MAC_Binding ip=172.16.0.22 logical_port=r1-outside)"
     lab.must("node1", f"""ovn-sbctl set MAC_Binding {row} 'mac="02:00:00:00:de:ad"'""")
@@ -343,7 +370,9 @@ def test_snat_that_starts_after_the_handshake_breaks_the_connection(lab):
 
 def test_snat_that_starts_after_the_handshake_breaks_a_connection_to_a_vip(lab):
     lab.must("c", "python3 -m http.server 8080 &")
-    change(lab, "lr-route-add r2 10.0.1.0/24 172.16.0.10 -- lb-add web 10.96.0.1:80 10.0.1.3:8080 -- ls-lb-add blue web")
+    change(
+        lab, "lr-route-add r2 10.0.1.0/24 172.16.0.10 -- lb-add web 10.96.0.1:80 10.0.1.3:8080 -- ls-lb-add blue web"
+    )
     lab.must("b", "curl -m 5 10.96.0.1")
     assert verdicts(lab, "b", "10.96.0.1") == (True, True, True)
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02")
@@ -370,7 +399,11 @@ def test_gateway_on_a_vlan_drops_a_connection_whose_replies_bypass_it(backend, a
     lab = load(VLAN_WITH_REMOTE_ROUTER)
     lab.must(backend, "python3 -m http.server 80 &")
     change(lab, "lsp-add-localnet-port red vlan outside -- set Logical_Switch_Port vlan tag_request=11")
-    change(lab, "set Logical_Router_Port r1-red options:reside-on-redirect-chassis=true -- acl-add red to-lport 1 ip allow-related")
+    change(
+        lab,
+        "set Logical_Router_Port r1-red options:reside-on-redirect-chassis=true "
+        "-- acl-add red to-lport 1 ip allow-related",
+    )
     change(lab, f"lb-add web 172.16.0.23:80 {address}:80 -- ls-lb-add red web")
     assert (lab.sh("a", "curl -m 3 172.16.0.23").status == 0, *verdicts(lab, "a", "172.16.0.23")[1:]) == (works,) * 3
 
@@ -379,19 +412,26 @@ def test_gateway_on_a_vlan_drops_a_connection_whose_replies_bypass_it(backend, a
 def test_nbctl_check_allows_removing_the_standby_gateway_but_not_the_active_one(lab, in_group):
     if in_group:
         change(lab, "ha-chassis-group-add edge -- lrp-del-gateway-chassis r1-outside node1")
-        change(lab, "--id=@group get HA_Chassis_Group edge -- set Logical_Router_Port r1-outside ha_chassis_group=@group")
+        change(
+            lab, "--id=@group get HA_Chassis_Group edge -- set Logical_Router_Port r1-outside ha_chassis_group=@group"
+        )
     add = "ha-chassis-group-add-chassis edge" if in_group else "lrp-set-gateway-chassis r1-outside"
     remove = "ha-chassis-group-remove-chassis edge" if in_group else "lrp-del-gateway-chassis r1-outside"
     # The gateway with the highest priority is down, so the priorities do not tell which one is active.
     change(lab, f"{add} down 30 -- {add} node1 20 -- {add} node2 10")
     lab.wait(10)
     lab.must("node1", "echo must a internet > expected")
-    assert [lab.sh("node1", f"ovn-nbctl --check=expected {remove} {host}").status for host in ("node1", "node2")] == [1, 0]
+    assert [lab.sh("node1", f"ovn-nbctl --check=expected {remove} {host}").status for host in ("node1", "node2")] == [
+        1,
+        0,
+    ]
 
 
 def test_why_reports_that_an_external_sender_reaches_the_vm_at_its_floating_ip(lab):
     change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3")
-    assert lab.must("node1", "pyovn why 172.16.0.1 10.0.1.3 tcp/80").startswith("yes: 172.16.0.1 reaches 10.0.1.3 at 172.16.0.22\n")
+    assert lab.must("node1", "pyovn why 172.16.0.1 10.0.1.3 tcp/80").startswith(
+        "yes: 172.16.0.1 reaches 10.0.1.3 at 172.16.0.22\n"
+    )
 
 
 def test_vm_with_a_distributed_floating_ip_reaches_a_forwarded_port_of_its_own_router(lab):
@@ -412,18 +452,29 @@ def test_nbctl_check_refuses_a_nat_address_or_vip_that_another_machine_or_router
     for is_learned in (False, True):
         assert not is_learned or lab.sh("a", "ping -c 2 172.16.0.1").status == 0
         assert bool(lab.must("node1", "ovn-sbctl find MAC_Binding ip=172.16.0.1 logical_port=r1-outside")) == is_learned
-        for claim in ("lr-nat-add r2 dnat_and_snat 172.16.0.1 10.0.2.77", "lb-add web 172.16.0.1:80 10.0.2.2:80 -- lr-lb-add r2 web"):
+        for claim in (
+            "lr-nat-add r2 dnat_and_snat 172.16.0.1 10.0.2.77",
+            "lb-add web 172.16.0.1:80 10.0.2.2:80 -- lr-lb-add r2 web",
+        ):
             assert "FAILED" in gate(lab, "must a internet", claim).err, claim
     refused = gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.77")
-    assert refused.status == 1 and "router r1 and router r2 both have the address 172.16.0.10" in refused.err, refused.err
+    assert refused.status == 1 and "router r1 and router r2 both have the address 172.16.0.10" in refused.err, (
+        refused.err
+    )
     assert gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.77 10.0.2.77").status == 0
     change(lab, "lrp-del-gateway-chassis r2-outside node2 -- set Logical_Router r2 options:chassis=node2")
-    assert "both have the address" in gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.77").err
+    assert (
+        "both have the address" in gate(lab, "must a internet", "lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.77").err
+    )
 
 
 @pytest.mark.parametrize("line", ["a new", "new 172.16.0.22", "new 172.16.0.23"])
 def test_vm_on_a_provider_network_that_has_not_started_reaches_the_routers_there(lab, line):
-    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.2 -- lr-nat-add r1 dnat_and_snat 172.16.0.23 10.0.1.3 c 02:00:00:00:09:02")
+    change(
+        lab,
+        "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.2 -- lr-nat-add r1 dnat_and_snat 172.16.0.23 10.0.1.3 c "
+        "02:00:00:00:09:02",
+    )
     change(lab, "lsp-add outside new -- lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77'")
     for command in (f"pyovn why --no-hosts {line}", f"echo must {line} | pyovn check --no-hosts -"):
         assert (done := lab.sh("node1", command)).status == 0, done.out
@@ -433,7 +484,12 @@ def test_nbctl_check_refuses_a_running_vm_that_takes_the_address_of_the_next_hop
     change(lab, "lsp-add outside new -- lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77'")
     lab.must("node2", "ovs-vsctl add-port br-int new -- set Interface new type=internal external_ids:iface-id=new")
     lab.wait(2)
-    assert gate(lab, "must a internet", "--dry-run lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77 172.16.0.78'").status == 0
+    assert (
+        gate(
+            lab, "must a internet", "--dry-run lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77 172.16.0.78'"
+        ).status
+        == 0
+    )
     refused = gate(lab, "must a internet", "lsp-set-addresses new '02:00:00:00:09:09 172.16.0.77 172.16.0.1'")
     assert refused.status == 1 and "that new has" in refused.err, refused.err
 
@@ -441,7 +497,9 @@ def test_nbctl_check_refuses_a_running_vm_that_takes_the_address_of_the_next_hop
 @pytest.mark.parametrize(("source", "status"), [("10.0.2.250", 0), ("10.9.2.250", 1)])
 def test_nbctl_check_refuses_health_checks_from_outside_the_subnet_of_the_backend(lab, source, status):
     change(lab, "lb-add web 10.96.0.1:80 10.0.2.2:80 -- ls-lb-add blue web")
-    check = """-- --id=@c create Load_Balancer_Health_Check 'vip="10.96.0.1:80"' -- set Load_Balancer web health_check=@c"""
+    check = (
+        """-- --id=@c create Load_Balancer_Health_Check 'vip="10.96.0.1:80"' -- set Load_Balancer web health_check=@c"""
+    )
     change(lab, f"{check} ip_port_mappings:10.0.2.2=b:10.0.2.251")
     lab.wait(20)
     outcome = gate(lab, "must b 10.96.0.1 tcp/80", f"set Load_Balancer web ip_port_mappings:10.0.2.2=b:{source}")
@@ -449,13 +507,19 @@ def test_nbctl_check_refuses_health_checks_from_outside_the_subnet_of_the_backen
 
 
 def test_nbctl_check_does_not_rely_on_logical_flows_that_upstream_northd_lacks(lab, ordinary_only):
-    change(lab, "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02 -- lb-add forward 172.16.0.23:80 10.0.1.3:80")
+    change(
+        lab,
+        "lr-nat-add r1 dnat_and_snat 172.16.0.22 10.0.1.3 c 02:00:00:00:09:02 "
+        "-- lb-add forward 172.16.0.23:80 10.0.1.3:80",
+    )
     line = "must internet 172.16.0.22 tcp/80"
     backend = "lr-lb-add r1 forward"
     assert gate(lab, "must internet 172.16.0.22 tcp/81", f"--dry-run {backend}").status == 0
     # Release 26.03.2 of upstream writes the same version as pyovn, so the databases do not tell which of them runs.
     lab.stop("node1", "ovn-northd")
-    assert "UNCLEAR  must internet" in (refused := gate(lab, line, backend)).err and "upstream's ovn-northd" in refused.err
+    assert (
+        "UNCLEAR  must internet" in (refused := gate(lab, line, backend)).err and "upstream's ovn-northd" in refused.err
+    )
     lab.must("node1", "ovn-nbctl set NB_Global . options:northd_internal_version=25.09.0-21.5.0-81.11")
     assert "FAILED   must internet" in gate(lab, line, backend).err
     assert "Reachability: lost" in lab.must("node1", f"ovn-nbctl --preview {backend}")
@@ -463,7 +527,9 @@ def test_nbctl_check_does_not_rely_on_logical_flows_that_upstream_northd_lacks(l
     assert "UNCLEAR" in gate(lab, "must a c", "lsp-set-addresses c '02:00:0a:00:01:03 10.0.1.9,10.0.1.3'").err
     lab.must("node1", """ovn-nbctl acl-add red to-lport 1 'outport == "c" && ip' drop""")
     acl = lab.must("node1", "ovn-nbctl --bare --columns=_uuid find ACL priority=1").strip()
-    redirect = f"-- --id=@g create Network_Function_Group name=g id=1 mode=inline -- set ACL {acl} network_function_group=@g"
+    redirect = (
+        f"-- --id=@g create Network_Function_Group name=g id=1 mode=inline -- set ACL {acl} network_function_group=@g"
+    )
     assert "FAILED" in gate(lab, "never a c tcp/80", f"--well-behaved {redirect}").err
 
 
@@ -472,7 +538,9 @@ def test_analysis_lists_every_logical_flow_that_upstream_northd_lacks():
     assert OUR_FLOWS.keys() - {("lr_in_arp_request", 200)} == OWN_FLOWS
 
 
-@pytest.mark.parametrize(("row", "key"), [("Logical_Switch_Port c options", 3000), ("Logical_Switch red other_config", 5000)])
+@pytest.mark.parametrize(
+    ("row", "key"), [("Logical_Switch_Port c options", 3000), ("Logical_Switch red other_config", 5000)]
+)
 def test_tunnel_key_that_is_too_large_for_vxlan_blocks_traffic_between_hosts(lab, row, key):
     change(lab, f"set NB_Global . options:vxlan_mode=false -- set {row}:requested-tnl-key={key}")
     assert verdicts(lab, "a", "10.0.1.3") == (True, True, True)
@@ -513,13 +581,18 @@ def test_verdict_is_unknown_for_a_bridged_redirect_from_a_host_without_a_chassis
 
 @pytest.mark.parametrize(("action", "connects"), [("allow-related", True), ("allow-stateless", False)])
 def test_backend_reaches_its_own_vip_only_if_the_returned_request_is_tracked(lab, action, connects):
-    change(lab, f"lb-add lb 10.0.9.9:80 10.0.1.2:80 tcp -- ls-lb-add red lb -- acl-add red to-lport 100 tcp.dst==80 {action}")
+    change(
+        lab,
+        f"lb-add lb 10.0.9.9:80 10.0.1.2:80 tcp -- ls-lb-add red lb -- acl-add red to-lport 100 tcp.dst==80 {action}",
+    )
     assert verdicts(lab, "a", "10.0.9.9") == (connects,) * 3
 
 
 def test_pipeline_decides_if_the_provider_switch_balances_packets_from_a_router_on_another_host(lab):
     change(
-        lab, "lb-add f 172.16.0.50:80 10.0.1.2:80 -- lr-lb-add r1 f -- lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.3 c 02:00:00:ff:00:21"
+        lab,
+        "lb-add f 172.16.0.50:80 10.0.1.2:80 -- lr-lb-add r1 f -- lr-nat-add r1 dnat_and_snat 172.16.0.21 10.0.1.3 c "
+        "02:00:00:ff:00:21",
     )
     assert verdicts(lab, "b", "172.16.0.50") == (True, True, True)
     change(lab, "ls-lb-add outside f")
@@ -527,10 +600,18 @@ def test_pipeline_decides_if_the_provider_switch_balances_packets_from_a_router_
 
 
 def test_hairpin_snat_ip_applies_only_to_the_services_of_its_own_load_balancer(lab):
-    change(lab, "lb-add own 10.96.0.1:80 10.0.1.2:80 -- lb-add other 10.96.0.1:81 10.0.1.2:80 -- lb-add dns 10.96.0.1:80 10.0.1.2:80 udp")
+    change(
+        lab,
+        "lb-add own 10.96.0.1:80 10.0.1.2:80 -- lb-add other 10.96.0.1:81 10.0.1.2:80 "
+        "-- lb-add dns 10.96.0.1:80 10.0.1.2:80 udp",
+    )
     change(lab, "ls-lb-add red own -- ls-lb-add red other -- ls-lb-add red dns")
     change(lab, "set load_balancer own options:hairpin_snat_ip=169.254.169.5")
-    change(lab, """acl-add red to-lport 1 'outport == "a" && ip' drop -- acl-add red to-lport 2 'ip4.src == 169.254.169.5' allow-related""")
+    change(
+        lab,
+        """acl-add red to-lport 1 'outport == "a" && ip' drop """
+        """-- acl-add red to-lport 2 'ip4.src == 169.254.169.5' allow-related""",
+    )
     assert verdicts(lab, "a", "10.96.0.1") == (True, True, True)
     assert verdicts(lab, "a", "10.96.0.1", 81) == (False, False, False)
     assert lab.sh("node1", "pyovn why a 10.96.0.1 udp/80").status == 1

@@ -22,10 +22,16 @@ def net():
     made.overlay()
     made.must("node1", "ovn-nbctl lr-add r1")
     for number, switch in ((1, "web"), (2, "db")):
-        made.must("node1", f"ovn-nbctl ls-add {switch} -- lrp-add r1 r1-{switch} 02:00:00:00:0{number}:01 10.0.{number}.1/24")
-        made.must("node1", f"ovn-nbctl lsp-add-router-port {switch} {switch}-r1 r1-{switch} -- lsp-add {switch} vm{number}")
+        made.must(
+            "node1", f"ovn-nbctl ls-add {switch} -- lrp-add r1 r1-{switch} 02:00:00:00:0{number}:01 10.0.{number}.1/24"
+        )
+        made.must(
+            "node1", f"ovn-nbctl lsp-add-router-port {switch} {switch}-r1 r1-{switch} -- lsp-add {switch} vm{number}"
+        )
         made.must("node1", f"ovn-nbctl lsp-set-addresses vm{number} '02:00:00:00:0{number}:02 10.0.{number}.2'")
-        made.guest(f"node{number}", f"vm{number}", f"02:00:00:00:0{number}:02", f"10.0.{number}.2/24", port=f"vm{number}")
+        made.guest(
+            f"node{number}", f"vm{number}", f"02:00:00:00:0{number}:02", f"10.0.{number}.2/24", port=f"vm{number}"
+        )
     made.must("node1", "ovn-nbctl --wait=hv sync")
     return made
 

@@ -12,29 +12,60 @@ pytestmark = pytest.mark.long
 
 SET_ROUTE = "lr-route-del r1 -- lr-route-add r1 0.0.0.0/0"
 GROUPS = "pg-add all vm1 vm2 vm3 -- acl-add all to-lport 1 'outport == @all && icmp4.type == 8' drop"
-ROUTER = '[[router]]\nname = "uplink"\ninterfaces = [{ address = "172.16.0.254/24", network = "physnet1" }]\ncomplete = true\n'
+ROUTER = (
+    '[[router]]\nname = "uplink"\ninterfaces = [{ address = "172.16.0.254/24", network = "physnet1" }]\n'
+    "complete = true\n"
+)
 SECOND_ROUTER = (
-    "lr-add r2 -- ls-add far -- lsp-add-localnet-port far far-ln physnet1 -- lrp-add r2 r2-far 02:00:00:00:09:01 172.16.0.2/24 -- "
-    "lsp-add-router-port far far-r2 r2-far -- lrp-set-gateway-chassis r2-far node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.254"
+    "lr-add r2 -- ls-add far -- lsp-add-localnet-port far far-ln physnet1 -- lrp-add r2 r2-far 02:00:00:00:09:01 "
+    "172.16.0.2/24 -- lsp-add-router-port far far-r2 r2-far -- lrp-set-gateway-chassis r2-far node1 "
+    "-- lr-route-add r2 0.0.0.0/0 172.16.0.254"
 )
 CASES = {
-    "narrow uplink": ("set Logical_Router_Port r1-outside networks=172.16.0.1/30", "1.1.1.1", "r1-outside has 172.16.0.1/30"),
-    "uplink without an address": ("clear Logical_Router_Port r1-outside networks", "1.1.1.1", "r1-outside has no address"),
-    "unused route table": ("lr-route-del r1 -- --route-table=blue lr-route-add r1 0.0.0.0/0 172.16.0.254", "1.1.1.1", "no port uses"),
+    "narrow uplink": (
+        "set Logical_Router_Port r1-outside networks=172.16.0.1/30",
+        "1.1.1.1",
+        "r1-outside has 172.16.0.1/30",
+    ),
+    "uplink without an address": (
+        "clear Logical_Router_Port r1-outside networks",
+        "1.1.1.1",
+        "r1-outside has no address",
+    ),
+    "unused route table": (
+        "lr-route-del r1 -- --route-table=blue lr-route-add r1 0.0.0.0/0 172.16.0.254",
+        "1.1.1.1",
+        "no port uses",
+    ),
     "misspelled gateway": (
-        "node1# ovn-nbctl set Gateway_Chassis $(ovn-nbctl --bare --columns=_uuid list Gateway_Chassis) chassis_name=nod1",
+        (
+            "node1# ovn-nbctl set Gateway_Chassis $(ovn-nbctl --bare --columns=_uuid list Gateway_Chassis) "
+            "chassis_name=nod1"
+        ),
         "1.1.1.1",
         "it is assigned to nod1",
     ),
-    "wrong VLAN": ("set Logical_Switch_Port outside-physical tag_request=7", "1.1.1.1", "uplink has 172.16.0.254 without a VLAN"),
+    "wrong VLAN": (
+        "set Logical_Switch_Port outside-physical tag_request=7",
+        "1.1.1.1",
+        "uplink has 172.16.0.254 without a VLAN",
+    ),
     "wrong next hop": (f"{SET_ROUTE} 172.16.0.253", "1.1.1.1", "is not an address of a physical router"),
     "floating IP for a subnet": (
         "node1# ovn-nbctl set NAT $(ovn-nbctl --bare --columns=_uuid list NAT) type=dnat_and_snat",
         "1.1.1.1",
         "only snat",
     ),
-    "routing policy": ("lr-policy-add r1 5 'ip4.src == 10.0.1.2' drop", "1.1.1.1", "the routing policy 5 of r1 drops it"),
-    "misspelled mapping": (f"node1# {SET}ovn-bridge-mappings=physnett1:br-ex", "1.1.1.1", "one to physnett1, which no port names"),
+    "routing policy": (
+        "lr-policy-add r1 5 'ip4.src == 10.0.1.2' drop",
+        "1.1.1.1",
+        "the routing policy 5 of r1 drops it",
+    ),
+    "misspelled mapping": (
+        f"node1# {SET}ovn-bridge-mappings=physnett1:br-ex",
+        "1.1.1.1",
+        "one to physnett1, which no port names",
+    ),
     "unplugged uplink": ("node1# ovs-vsctl del-port eth1", "1.1.1.1", "br-ex has no uplink"),
     "foreign tunnel endpoint": (f"node1# {SET}ovn-encap-ip=192.168.0.2", "10.0.2.2", "is not an address of this host"),
     "router port in two switches": (
@@ -43,12 +74,28 @@ CASES = {
         "10.0.2.2",
         "and works only in outside",
     ),
-    "MAC address of the health checks": ("set NB_Global . options:svc_monitor_mac='02:00:00:00:01:03'", "10.0.1.3", "NB_Global reserves"),
+    "MAC address of the health checks": (
+        "set NB_Global . options:svc_monitor_mac='02:00:00:00:01:03'",
+        "10.0.1.3",
+        "NB_Global reserves",
+    ),
     "disabled link of a gateway": ("lsp-set-enabled outside-r1 disabled", "172.16.0.254", "outside-r1 is disabled"),
-    "host address on a router port": ("set Logical_Router_Port r1-db networks=10.0.2.1/32", "10.0.2.2", "r1-db has 10.0.2.1/32"),
-    "gateway port on another host": ("lrp-set-gateway-chassis r1-db node1", "10.0.2.2", "all VMs of its switch are on node2"),
+    "host address on a router port": (
+        "set Logical_Router_Port r1-db networks=10.0.2.1/32",
+        "10.0.2.2",
+        "r1-db has 10.0.2.1/32",
+    ),
+    "gateway port on another host": (
+        "lrp-set-gateway-chassis r1-db node1",
+        "10.0.2.2",
+        "all VMs of its switch are on node2",
+    ),
     "second router without SNAT": (f"{SECOND_ROUTER} -- lr-nat-del r1", "172.16.0.2", "none of its NAT rules covers"),
-    "second router without a physical network": (f"{SECOND_ROUTER} -- lsp-del far-ln", "172.16.0.2", "172.16.0.2 belongs to router r2"),
+    "second router without a physical network": (
+        f"{SECOND_ROUTER} -- lsp-del far-ln",
+        "172.16.0.2",
+        "172.16.0.2 belongs to router r2",
+    ),
 }
 
 
@@ -57,7 +104,9 @@ def test_cause_is_named_and_its_fix_restores_the_traffic(mistake, address, words
     lab = lab_with(mistake)
     lab.nodes["node1"].shell.files.write("/root/outside.toml", ROUTER)
     answer = why(lab, f"--outside=/root/outside.toml vm1 {address}")
-    assert words in " ".join([answer["sentence"], *answer["notes"]]) and not (answer["reached"] and answer["certain"]), answer
+    assert words in " ".join([answer["sentence"], *answer["notes"]]) and not (
+        answer["reached"] and answer["certain"]
+    ), answer
     assert not pings(lab, address)
     type_in(lab, "\n".join(f"node1# {command}" for command in answer["remedy"]))
     lab.wait(6)
@@ -67,10 +116,14 @@ def test_cause_is_named_and_its_fix_restores_the_traffic(mistake, address, words
 def test_complete_segment_has_no_machine_for_a_deleted_floating_ip():
     lab = lab_with("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.2.2\nlr-nat-del r1 dnat_and_snat 172.16.0.2")
     machine = '[[machine]]\naddress = "172.16.0.3"\nnetwork = "physnet1"\n'
-    lab.nodes["node1"].shell.files.write("/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{machine}{ROUTER}')
+    lab.nodes["node1"].shell.files.write(
+        "/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{machine}{ROUTER}'
+    )
     for address, status in {"172.16.0.2": 1, "172.16.0.3": 0, "172.16.0.254": 0, "1.1.1.1": 0}.items():
         for senders in ("vm1", "web"):
-            assert lab.sh("node1", f"pyovn why --outside=/root/outside.toml {senders} {address} icmp").status == status, (senders, address)
+            assert (
+                lab.sh("node1", f"pyovn why --outside=/root/outside.toml {senders} {address} icmp").status == status
+            ), (senders, address)
     assert "--history" in why(lab, "--outside=/root/outside.toml vm1 172.16.0.2")["advice"][0]
 
 
@@ -89,8 +142,12 @@ def test_history_finds_the_change_that_took_a_gateway_away():
 
 def test_history_undoes_both_halves_of_a_replaced_route():
     lab = lab_with("lr-route-del r1\nlr-route-add r1 0.0.0.0/0 172.16.0.253")
-    lab.nodes["node1"].shell.files.write("/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{ROUTER}')
-    history = json.loads(lab.sh("node1", "pyovn why --json --history --outside=/root/outside.toml vm1 internet").out)["history"]
+    lab.nodes["node1"].shell.files.write(
+        "/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{ROUTER}'
+    )
+    history = json.loads(lab.sh("node1", "pyovn why --json --history --outside=/root/outside.toml vm1 internet").out)[
+        "history"
+    ]
     assert len(history["causes"]) == 2 and not history["closes"], history
     type_in(lab, f"node1# {history['remedy'][0]}")
     assert pings(lab, "1.1.1.1")
@@ -113,7 +170,9 @@ def test_floating_ip_with_the_port_of_another_vm_is_corrected():
 
 def test_pipeline_has_no_next_hop_that_a_complete_segment_lacks():
     lab = lab_with(f"{SET_ROUTE} 172.16.0.253")
-    lab.nodes["node1"].shell.files.write("/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{ROUTER}')
+    lab.nodes["node1"].shell.files.write(
+        "/root/outside.toml", f'[[segment]]\nnetworks = ["physnet1"]\ncomplete = true\n{ROUTER}'
+    )
     assert lab.sh("node1", "pyovn why --pipeline --no-preview --outside=/root/outside.toml vm1 internet").status == 1
 
 
@@ -149,7 +208,9 @@ def test_doctor_finds_a_device_that_is_named_after_an_unbound_port():
 
 
 def test_failing_backend_gets_a_tested_fix():
-    lab = lab_with("lb-add shop 10.96.0.1:80 10.0.1.3:80,10.0.2.2:80 -- ls-lb-add web shop -- acl-add db to-lport 5 tcp drop")
+    lab = lab_with(
+        "lb-add shop 10.96.0.1:80 10.0.1.3:80,10.0.2.2:80 -- ls-lb-add web shop -- acl-add db to-lport 5 tcp drop"
+    )
     answer = json.loads(lab.must("node1", "pyovn why --json vm1 10.96.0.1 tcp/80"))
     assert answer["always"] is False and "the traffic passes" in answer["effect"], answer
     type_in(lab, "\n".join(f"node1# {command}" for command in answer["remedy"]))
@@ -171,10 +232,22 @@ def test_mac_address_that_only_port_security_has_is_found_on_the_host():
 @pytest.mark.parametrize(
     ("rule", "words"),
     [
-        ("acl-add db to-lport 1 ip drop -- acl-add db from-lport 2 'outport == \"vm2\"' allow", "only a to-lport ACL can match outport"),
-        ("acl-add web from-lport 1 ip drop -- --apply-after-lb acl-add web from-lport 2 icmp allow", "has apply-after-lb"),
-        ("lr-policy-add r1 5 ip drop -- lr-policy-add r1 4 icmp allow", "routing policy 4 would allow it, but has a lower priority"),
-        ("lr-policy-add r1 5 ip drop -- lr-policy-add r1 6 'icmp && ip4.src == $web' allow", "there is no address set web"),
+        (
+            "acl-add db to-lport 1 ip drop -- acl-add db from-lport 2 'outport == \"vm2\"' allow",
+            "only a to-lport ACL can match outport",
+        ),
+        (
+            "acl-add web from-lport 1 ip drop -- --apply-after-lb acl-add web from-lport 2 icmp allow",
+            "has apply-after-lb",
+        ),
+        (
+            "lr-policy-add r1 5 ip drop -- lr-policy-add r1 4 icmp allow",
+            "routing policy 4 would allow it, but has a lower priority",
+        ),
+        (
+            "lr-policy-add r1 5 ip drop -- lr-policy-add r1 6 'icmp && ip4.src == $web' allow",
+            "there is no address set web",
+        ),
     ],
 )
 def test_rule_that_nearly_allows_the_traffic_is_named(rule, words):
@@ -192,8 +265,9 @@ def test_notes_and_clauses_name_the_rows_that_were_looked_for():
     assert not any("nat-addresses" in note for note in why(lab, question)["notes"])
     type_in(
         lab,
-        "ls-add ts -- lrp-add r1 r1-ts 02:00:00:00:08:01 100.88.0.1/24 -- lsp-add-router-port ts ts-r1 r1-ts -- lsp-add ts far -- "
-        "lsp-set-type far remote -- lr-route-del r1 -- set NB_Global . options:ic-route-learn=true options:ic-route-denylist=10.9.0.0/16",
+        "ls-add ts -- lrp-add r1 r1-ts 02:00:00:00:08:01 100.88.0.1/24 -- lsp-add-router-port ts ts-r1 r1-ts "
+        "-- lsp-add ts far -- lsp-set-type far remote -- lr-route-del r1 -- set NB_Global . "
+        "options:ic-route-learn=true options:ic-route-denylist=10.9.0.0/16",
     )
     assert "ic-route-denylist" in why(lab, "vm1 10.9.0.5")["sentence"]
     assert "ic-route-denylist" not in why(lab, "vm1 10.8.0.5")["sentence"]

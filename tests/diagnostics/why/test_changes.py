@@ -31,19 +31,32 @@ def random_change(plan: Plan, number: int) -> str:
     random = plan.random
     machine = plan.random.choice(plan.machines)
     new = f"new{number}"
-    return random.choice([
-        random_acl(plan), random_acl(plan), f"acl-del {random.choice(('ga', 'gb', 's1'))}", f"pg-set-ports ga {some_machines(plan)}",
-        f"lsp-set-enabled {machine.name} disabled", f"lsp-set-port-security {machine.name} 02:00:00:00:00:01", "lr-nat-del r1",
-        f"lsp-add s2 {new} -- lsp-set-addresses {new} '02:00:00:09:00:0{number} 10.0.2.5{number}'", "ls-lb-del s1",
-        f"lr-policy-add r1 {number + 1} 'ip4.dst == {IPv4Address(machine.v4)} && udp' drop",
-    ])  # fmt: skip
+    return random.choice(
+        [
+            random_acl(plan),
+            random_acl(plan),
+            f"acl-del {random.choice(('ga', 'gb', 's1'))}",
+            f"pg-set-ports ga {some_machines(plan)}",
+            f"lsp-set-enabled {machine.name} disabled",
+            f"lsp-set-port-security {machine.name} 02:00:00:00:00:01",
+            "lr-nat-del r1",
+            f"lsp-add s2 {new} -- lsp-set-addresses {new} '02:00:00:09:00:0{number} 10.0.2.5{number}'",
+            "ls-lb-del s1",
+            f"lr-policy-add r1 {number + 1} 'ip4.dst == {IPv4Address(machine.v4)} && udp' drop",
+        ]
+    )
 
 
 def answered(network: ReadNetwork) -> dict[tuple[str, str], list]:
     """The traffic that passes between each pair."""
-    groups = (find_group(network, text) for text in ("any", ",".join(["any", *balanced(network), *external_addresses(network)])))
+    groups = (
+        find_group(network, text)
+        for text in ("any", ",".join(["any", *balanced(network), *external_addresses(network)]))
+    )
     return {
-        (start.key, goal.key): [(-1, -1, *box[2:]) for box in part.answered if box[0] >> sender & 1 and box[1] >> target & 1]
+        (start.key, goal.key): [
+            (-1, -1, *box[2:]) for box in part.answered if box[0] >> sender & 1 and box[1] >> target & 1
+        ]
         for part in survey(network, *groups, SurveyTerms(ALL, on_hosts=False))
         for sender, start in part.senders.items()
         for target, goal in part.targets.items()
@@ -66,7 +79,9 @@ def test_watch_reports_the_changes_that_the_preview_predicted(seed: int, ordinar
         watched.follow(0)
         known = answered(watched)
         now = answered(read(lab))
-        assert {pair: describe(boxes) for pair, boxes in known.items()} == {pair: describe(boxes) for pair, boxes in now.items()}, change
+        assert {pair: describe(boxes) for pair, boxes in known.items()} == {
+            pair: describe(boxes) for pair, boxes in now.items()
+        }, change
         lost = [pair for pair, boxes in before.items() if subtract(boxes, now.get(pair, ()))]
         assert len(lost) == int(predicted[1] if predicted else 0), change
         before = now

@@ -47,9 +47,14 @@ def test_failed_expectation_lists_the_endpoint_pairs_and_the_row_that_causes_the
 
 
 def test_never_expectation_fails_or_is_unclear_if_it_holds_only_by_accident(net):
-    type_in(net, "lr-nat-del r1 -- lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4' -- pg-add nobody")
+    type_in(
+        net, "lr-nat-del r1 -- lsp-add db vm4 -- lsp-set-addresses vm4 '02:00:00:00:02:04 10.0.2.4' -- pg-add nobody"
+    )
     outcome = run(net, "never vm1 internet\nnever vm1 vm4\nnever vm1 vm5\nnever vm1 nobody\nnever r1-db vm1", "--json")
-    assert outcome.status == 2 and [each["result"] for each in json.loads(outcome.out)["results"]] == ["failed"] * 2 + ["unclear"] * 3
+    assert (
+        outcome.status == 2
+        and [each["result"] for each in json.loads(outcome.out)["results"]] == ["failed"] * 2 + ["unclear"] * 3
+    )
 
 
 BY_VM3 = """lr-policy-add r1 100 'ip4.src == 10.0.1.2 && ip4.dst == 10.0.2.2 && {}' reroute 10.0.1.3"""
@@ -62,16 +67,23 @@ DROP = "acl-add db to-lport 1 ip drop"
 @pytest.mark.parametrize(
     ("change", "line", "result"),
     [
-        (f"{BY_VM3.format('ip')} -- {SECURED}", "never vm1 vm2", "unclear"), (BY_VM3.format("ip"), "never vm1 vm2", "failed"),
+        (f"{BY_VM3.format('ip')} -- {SECURED}", "never vm1 vm2", "unclear"),
+        (BY_VM3.format("ip"), "never vm1 vm2", "failed"),
         (BY_VM3.format("ip"), "must vm1 vm2", "unclear"),
-        (BY_VM3.format("ip"), "never web vm2", "failed"), (f"{BY_VM3.format('udp.dst == 53')} -- {DROP}", "never any,-db db", "unclear"),
-        (f"{BY_VM3.format('udp')} -- {DROP}", "never vm1 vm2 tcp", "ok"), (f"{BY_VM3.format('ip')} -- {DROP}", "must web vm2", "failed"),
-        (BACK_BY_VM3, "must vm1 vm2", "unclear"), (BACK_BY_VM3, "never vm1 vm2", "failed"),
-        ("", "never vm1 10.0.2.22", "unclear"), (DROP, "never 10.0.1.33 vm2", "unclear"), ("", "never vm1 10.0.2.1 tcp", "ok"),
-        (DROP, "never 172.16.0.99 vm2", "ok"), ("acl-add web from-lport 1 ip drop", "never vm1 8.8.8.8", "ok"),
+        (BY_VM3.format("ip"), "never web vm2", "failed"),
+        (f"{BY_VM3.format('udp.dst == 53')} -- {DROP}", "never any,-db db", "unclear"),
+        (f"{BY_VM3.format('udp')} -- {DROP}", "never vm1 vm2 tcp", "ok"),
+        (f"{BY_VM3.format('ip')} -- {DROP}", "must web vm2", "failed"),
+        (BACK_BY_VM3, "must vm1 vm2", "unclear"),
+        (BACK_BY_VM3, "never vm1 vm2", "failed"),
+        ("", "never vm1 10.0.2.22", "unclear"),
+        (DROP, "never 10.0.1.33 vm2", "unclear"),
+        ("", "never vm1 10.0.2.1 tcp", "ok"),
+        (DROP, "never 172.16.0.99 vm2", "ok"),
+        ("acl-add web from-lport 1 ip drop", "never vm1 8.8.8.8", "ok"),
         (f"lb-add lb 10.0.2.99:80 10.0.2.2:80 -- lr-lb-add r1 lb -- {DROP}", "never vm1 10.0.2.99 tcp", "ok"),
     ],
-)  # fmt: skip
+)
 def test_expectation_is_reported_as_ok_failed_or_unclear_with_its_exit_status(net, change, line, result):
     type_in(net, change)
     outcome = run(net, line, "--json")
@@ -91,14 +103,21 @@ SHUT = """acl-add db to-lport 1 'outport == "vm2" && ip' drop -- acl-add db to-l
         (f"{SHUT} 'ip4.src == 10.0.1.2' allow", "vm3 vm2", "icmp from 10.0.1.2", "ok"),
         ("acl-add db to-lport 1 'tcp.dst == 22' drop", "vm1 vm2 tcp/22", "tcp/22 in fragments", "ok"),
         ("acl-add web from-lport 1 'ip4.dst == 1.0.0.0/8' drop", "vm1 internet", "icmp to 2.0.0.0", "failed"),
-        ("lb-add lb 172.16.0.6:2222 10.0.2.2:22 -- lr-lb-add r1 lb", "internet vm2 tcp/22",
-         "tcp/2222 from 1.1.1.1, to 172.16.0.6", "failed"),
-        ("", "any,-web,-db db", "icmp from 172.16.0.254", "ok"), ("", "vm2 64.0.0.0/2", "icmp to 64.0.0.0", "failed"),
+        (
+            "lb-add lb 172.16.0.6:2222 10.0.2.2:22 -- lr-lb-add r1 lb",
+            "internet vm2 tcp/22",
+            "tcp/2222 from 1.1.1.1, to 172.16.0.6",
+            "failed",
+        ),
+        ("", "any,-web,-db db", "icmp from 172.16.0.254", "ok"),
+        ("", "vm2 64.0.0.0/2", "icmp to 64.0.0.0", "failed"),
     ],
-)  # fmt: skip
+)
 def test_never_expectation_fails_for_spoofed_or_unusual_packets(net, change, line, shown, if_behaved):
     type_in(net, change)
-    (found,), (trusting,) = (json.loads(run(net, f"never {line}", f"--json {option}").out)["results"] for option in ("", "--well-behaved"))
+    (found,), (trusting,) = (
+        json.loads(run(net, f"never {line}", f"--json {option}").out)["results"] for option in ("", "--well-behaved")
+    )
     assert (found["result"], found["example"]["traffic"], trusting["result"]) == ("failed", shown, if_behaved)
     assert found["example"]["packet"] and (TRUSTED in trusting["not_examined"]) == (if_behaved == "ok")
 
@@ -108,19 +127,35 @@ def test_expectations_that_involve_a_lagging_host_are_unclear(net):
     network = read(net)
     for row in network.southbound.where(sb.ChassisPrivate, columns="name nb_cfg"):
         network.southbound.take([(sb.ChassisPrivate, row, replace(row, nb_cfg=row.nb_cfg - (row.name == "node2")))])
-    found = [check(network, each, True) for each in parse_expectations("", "must vm1 vm2\nnever vm1 vm2 udp\nmust vm1 internet")]
-    assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith("node2 has not applied")
+    found = [
+        check(network, each, True)
+        for each in parse_expectations("", "must vm1 vm2\nnever vm1 vm2 udp\nmust vm1 internet")
+    ]
+    assert [each.result for each in found] == ["unclear", "unclear", "ok"] and found[0].error.startswith(
+        "node2 has not applied"
+    )
 
 
 @pytest.mark.long
 def test_unknown_verdict_is_shown_by_check_by_the_why_table_and_by_the_lab_ping(net):
     type_in(net, f"{BY_VM3.format('ip')} -- {DROP}")
-    assert run(net, "never vm1 vm2").out.splitlines()[1:3] == ["   1  UNCLEAR  never vm1 vm2", "        unknown  vm1  → vm2  all"]
+    assert run(net, "never vm1 vm2").out.splitlines()[1:3] == [
+        "   1  UNCLEAR  never vm1 vm2",
+        "        unknown  vm1  → vm2  all",
+    ]
     table = net.sh("node1", "pyovn why web db")
     assert (table.status, table.out.splitlines()[:4]) == (
-        2, ["unknown: whether traffic passes from web to db", "", "  unknown  vm1  → vm2  all", "  blocked  vm3  → vm2  all"]
-    )  # fmt: skip
-    lab = load('[switch.a]\nsubnet = "10.0.1.0/24"\nvms = ["vm1", "vm3"]\n[switch.b]\nsubnet = "10.0.2.0/24"\nvms = ["vm2"]')
+        2,
+        [
+            "unknown: whether traffic passes from web to db",
+            "",
+            "  unknown  vm1  → vm2  all",
+            "  blocked  vm3  → vm2  all",
+        ],
+    )
+    lab = load(
+        '[switch.a]\nsubnet = "10.0.1.0/24"\nvms = ["vm1", "vm3"]\n[switch.b]\nsubnet = "10.0.2.0/24"\nvms = ["vm2"]'
+    )
     lab.router("r1", *lab.switches.values())
     lab.must("node1", f"ovn-nbctl {BY_VM3.format('ip')}")
     assert lab.vms["vm1"].ping(lab.vms["vm2"]).why.startswith("unknown: it goes to vm3")
@@ -129,13 +164,17 @@ def test_unknown_verdict_is_shown_by_check_by_the_why_table_and_by_the_lab_ping(
 @pytest.mark.parametrize(
     ("text", "message"),
     [
-        ("# nothing", "expected contains no expectations"), ("must a b\nallow a b", "expected:2: a line is"),
-        ("must 'a b", "expected:1: No closing"), ("never a b tpc/22", "expected:1: tpc/22: traffic is written as"),
+        ("# nothing", "expected contains no expectations"),
+        ("must a b\nallow a b", "expected:2: a line is"),
+        ("must 'a b", "expected:1: No closing"),
+        ("never a b tpc/22", "expected:1: tpc/22: traffic is written as"),
     ],
-)  # fmt: skip
+)
 def test_invalid_expectations_file_gets_a_one_line_error(net, text, message):
     outcome = run(net, text)
-    assert (outcome.status, outcome.out, outcome.err.count("\n")) == (2, "", 1) and outcome.err.startswith(f"pyovn check: {message}")
+    assert (outcome.status, outcome.out, outcome.err.count("\n")) == (2, "", 1) and outcome.err.startswith(
+        f"pyovn check: {message}"
+    )
 
 
 @pytest.mark.parametrize("encoding", ["utf-8", "utf-8-sig", "utf-16"])
@@ -158,7 +197,10 @@ def test_only_expectations_affected_by_a_change_are_checked_again(net):
 
     first = after("")
     steps = network.steps
-    assert after("acl-add db to-lport 2 'tcp.dst == 22' drop -- lr-route-add r1 10.7.0.0/16 10.0.2.7 -- ls-add other") == first
+    assert (
+        after("acl-add db to-lport 2 'tcp.dst == 22' drop -- lr-route-add r1 10.7.0.0/16 10.0.2.7 -- ls-add other")
+        == first
+    )
     assert after("create Address_Set name=banned -- acl-add db to-lport 3 'ip4.src == $banned' drop") == first
     assert network.steps == steps
     last = after("add Address_Set banned addresses 10.0.1.3")
@@ -184,9 +226,14 @@ def test_check_without_the_southbound_database_says_so_and_refuses_a_backend_tha
     type_in(net, "lsp-add web new -- lsp-set-addresses new '02:00:00:00:01:09 10.0.1.9'")
     type_in(net, "lb-add service 10.96.0.1:80 10.0.1.2:80 -- ls-lb-add db service")
     change = f"--may-exist lb-add service 10.96.0.1:80 10.0.1.2:80,{backend}:80"
-    done = net.sh("node1", f"echo must vm2 10.96.0.1 tcp/80 > expected && OVN_SB_DB=unix:/missing ovn-nbctl --check=expected {change}")
+    done = net.sh(
+        "node1",
+        f"echo must vm2 10.96.0.1 tcp/80 > expected && OVN_SB_DB=unix:/missing ovn-nbctl --check=expected {change}",
+    )
     assert done.status == status, done
-    assert ("new, whose port is not up" if status else "the southbound database (OVN_SB_DB) is unreachable") in done.out + done.err
+    assert (
+        "new, whose port is not up" if status else "the southbound database (OVN_SB_DB) is unreachable"
+    ) in done.out + done.err
 
 
 @pytest.mark.parametrize("command", ["echo must 10.0.1.2 vm1 | pyovn check -", "pyovn why web,-vm3 vm1"])

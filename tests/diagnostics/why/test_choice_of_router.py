@@ -48,7 +48,9 @@ def test_vm_uses_the_router_of_its_dhcp_options(lab, commands):
 
 def test_vm_uses_the_classless_routes_of_its_dhcp_options(lab):
     change(lab, SECOND_ROUTER)
-    configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 10.0.2.0/24,10.0.1.254}"'""")
+    configure(
+        lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 10.0.2.0/24,10.0.1.254}"'"""
+    )
     assert "switch red → router r2 → switch blue" in lab.must("node1", "pyovn why a b")
     assert "switch red → router r1" in lab.must("node1", "pyovn why a internet")
 
@@ -56,7 +58,9 @@ def test_vm_uses_the_classless_routes_of_its_dhcp_options(lab):
 def test_classless_route_through_a_vm_makes_the_answer_unknown(lab):
     change(lab, f"{SECOND_ROUTER} -- {ROUTE}")
     lab.vm("hop", "red", address="10.0.1.9")
-    configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 10.0.2.0/24,10.0.1.9}"'""")
+    configure(
+        lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{0.0.0.0/0,10.0.1.1, 10.0.2.0/24,10.0.1.9}"'"""
+    )
     assert answers(lab, "a", "b") == {UNKNOWN}
 
 
@@ -110,7 +114,11 @@ def test_preview_of_another_router_in_dhcp_covers_all_protocols(lab):
 def test_vm_without_a_default_route_reaches_only_the_prefixes_of_its_classless_routes(lab):
     change(lab, f"{SECOND_ROUTER} -- {ROUTE}")
     configure(lab, "a", "10.0.1.2", "10.0.1.1", """classless_static_route='"{10.0.2.0/24,10.0.1.254}"'""")
-    change(lab, f"remove DHCP_Options {lab.must('node1', 'ovn-nbctl get Logical_Switch_Port a dhcpv4_options').strip()} options router")
+    change(
+        lab,
+        f"remove DHCP_Options {lab.must('node1', 'ovn-nbctl get Logical_Switch_Port a dhcpv4_options').strip()} "
+        "options router",
+    )
     assert (answers(lab, "a", "b"), answers(lab, "a", "internet")) == ({YES}, {NO})
     lab.must("node1", json.loads(lab.sh("node1", "pyovn why --json --no-preview a internet").out)["remedy"][0])
     change(lab, "sync")
@@ -152,7 +160,13 @@ def test_vms_use_a_router_port_that_has_no_subnet(lab, has_dhcp):
 @pytest.mark.parametrize(
     ("commands", "is_committed"),
     [
-        (f"{SECOND_ROUTER} -- set Logical_Router_Port r2-red networks='\"fd00:9::1/64\"' ipv6_ra_configs:address_mode=slaac", False),
+        (
+            (
+                f"{SECOND_ROUTER} -- set Logical_Router_Port r2-red networks='\"fd00:9::1/64\"' "
+                "ipv6_ra_configs:address_mode=slaac"
+            ),
+            False,
+        ),
         ("set Logical_Router_Port r1-red ipv6_ra_configs:address_mode=dhcpv6_stateful", False),
         ("add Logical_Router_Port r1-red networks '\"fd00:9::1/64\"'", False),
         (f"{SECOND_ROUTER} -- set Logical_Router_Port r2-red networks='\"fd00:9::1/64\"'", True),
@@ -161,7 +175,9 @@ def test_vms_use_a_router_port_that_has_no_subnet(lab, has_dhcp):
 def test_check_refuses_other_router_advertisements_for_vms_that_need_an_ipv6_router(lab, commands, is_committed):
     change(lab, f"lsp-set-addresses a '{lab.vms['a'].mac} fd00:1::2' -- lsp-set-port-security a")
     change(
-        lab, """add Logical_Router_Port r1-red networks '"fd00:1::1/64"' -- add Logical_Router_Port r1-outside networks '"fd00:2::1/64"'"""
+        lab,
+        """add Logical_Router_Port r1-red networks '"fd00:1::1/64"' """
+        """-- add Logical_Router_Port r1-outside networks '"fd00:2::1/64"'""",
     )
     change(lab, "set Logical_Router_Port r1-red ipv6_ra_configs:address_mode=slaac")
     assert answers(lab, "a", "fd00:2::1") == {YES}
@@ -189,6 +205,8 @@ def test_check_refuses_a_dependency_of_a_port_that_only_one_family_needs(lab):
     for name, switch, number, last in (("a", "red", 1, 2), ("c", "blue", 2, 3)):
         change(lab, f"lsp-set-addresses {name} '{lab.vms[name].mac} 10.0.{number}.{last} fd00:{number}::{last}'")
         change(
-            lab, f"lrp-add r1 {switch}6 02:00:00:00:06:0{number} fd00:{number}::1/64 -- lsp-add-router-port {switch} to-{switch}6 {switch}6"
+            lab,
+            f"lrp-add r1 {switch}6 02:00:00:00:06:0{number} fd00:{number}::1/64 "
+            f"-- lsp-add-router-port {switch} to-{switch}6 {switch}6",
         )
     assert not commits(lab, "must a c", """set Logical_Router_Port red6 mac='"02:00:00:00:06:09"'""")

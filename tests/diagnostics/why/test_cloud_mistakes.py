@@ -1,4 +1,6 @@
-"""Tests that the answers follow real packets after mistakes that are typical of clouds, and that `ovn-nbctl --check` refuses them."""
+"""Tests that the answers follow real packets after mistakes that are typical of clouds, and that `ovn-nbctl --check`
+refuses them.
+"""
 
 from __future__ import annotations
 
@@ -41,7 +43,9 @@ def test_vip_is_not_mistaken_for_another_tenants_vm(net):
 
 
 def test_never_line_covers_both_the_vip_and_the_vm_with_an_address(net):
-    type_in(net, f"{TENANT_AT_VIP} -- {port('peer', '02:00:00:00:09:08 10.0.1.8', switch='tenant')} -- {ROUTED_BALANCER}")
+    type_in(
+        net, f"{TENANT_AT_VIP} -- {port('peer', '02:00:00:00:09:08 10.0.1.8', switch='tenant')} -- {ROUTED_BALANCER}"
+    )
     assert check(net, "never peer 10.0.1.100").status == check(net, "never vm1 10.0.1.100").status == 1
     assert check(net, "never internet 10.0.1.100").status == 0
 
@@ -49,7 +53,9 @@ def test_never_line_covers_both_the_vip_and_the_vm_with_an_address(net):
 def test_placeholder_port_of_a_vip_is_accepted_and_the_vip_stays_protected(net):
     line = "must web 10.0.2.100 tcp/80"
     placeholder = port("vip", "02:00:00:00:02:09 10.0.2.100")
-    type_in(net, "lb-add shop 10.0.2.100:80 10.0.2.2:80 -- ls-lb-add web shop -- ls-lb-add db shop -- lr-lb-add r1 shop")
+    type_in(
+        net, "lb-add shop 10.0.2.100:80 10.0.2.2:80 -- ls-lb-add web shop -- ls-lb-add db shop -- lr-lb-add r1 shop"
+    )
     committed = gate(net, line, f"--wait=hv {placeholder} -- lsp-set-enabled vip disabled")
     assert committed.status == 0, committed.err
     assert connects(net, "10.0.2.100") and check(net, line).status == 0
@@ -102,7 +108,10 @@ def test_only_a_neighbor_outside_can_forge_the_mac_address_of_health_checks(net)
 
 def test_check_refuses_a_port_that_takes_the_gateway_of_a_provider_network(net):
     options = dhcp(f"{SERVER} options:router=198.51.100.1", "198.51.100.0/24").replace("vm1", "public")
-    network = "ls-add vlan -- lsp-add-localnet-port vlan vlan-physical physnet1 -- set Logical_Switch_Port vlan-physical tag_request=7"
+    network = (
+        "ls-add vlan -- lsp-add-localnet-port vlan vlan-physical physnet1 "
+        "-- set Logical_Switch_Port vlan-physical tag_request=7"
+    )
     type_in(net, f"{network} -- {port('public', '02:00:00:00:04:09 198.51.100.9', switch='vlan')} {options}")
     assert net.must("node1", "pyovn why --no-hosts internet public").startswith("yes")
     thief = port("thief", "02:00:00:00:04:01 198.51.100.1", switch="vlan")
@@ -113,7 +122,9 @@ def test_check_refuses_a_port_that_takes_the_gateway_of_a_provider_network(net):
     assert answer.status == 2 and "thief" in answer.out
 
 
-@pytest.mark.parametrize("options", [f"{SERVER} options:router=10.0.1.9", f"{ROUTED} {ROUTES('10.0.1.9')}"], ids=["router", "route"])
+@pytest.mark.parametrize(
+    "options", [f"{SERVER} options:router=10.0.1.9", f"{ROUTED} {ROUTES('10.0.1.9')}"], ids=["router", "route"]
+)
 def test_routed_traffic_is_unknown_if_dhcp_names_a_missing_router(net, options):
     type_in(net, dhcp(options))
     for pair in ("vm1 vm2", "vm2 vm1"):
@@ -123,7 +134,9 @@ def test_routed_traffic_is_unknown_if_dhcp_names_a_missing_router(net, options):
     assert check(net, "must vm1 vm3").status == check(net, "must vm3 vm2").status == 0
 
 
-@pytest.mark.parametrize(("proxied", "status"), [("0a:58:a9:fe:01:01 169.254.1.1 fe80::1", 0), ("169.254.0.0/16", 0), ("169.254.1.2", 2)])
+@pytest.mark.parametrize(
+    ("proxied", "status"), [("0a:58:a9:fe:01:01 169.254.1.1 fe80::1", 0), ("169.254.0.0/16", 0), ("169.254.1.2", 2)]
+)
 def test_dhcp_may_name_a_router_for_which_an_arp_proxy_answers(net, proxied, status):
     proxy = f"""set Logical_Switch_Port web-r1 'options:arp_proxy="{proxied}"'"""
     type_in(net, f"{proxy} {dhcp(f'{SERVER} options:router=169.254.1.1')}")
@@ -182,18 +195,29 @@ def test_unbound_port_is_taken_to_be_on_the_gateway_chassis_of_its_switch(net):
 
 @pytest.mark.parametrize(("responder", "status"), [("reachable", 1), ("none", 0)])
 def test_check_refuses_a_vip_that_is_another_routers_address(net, responder, status):
-    switch = "ls-add uplink -- lsp-add-localnet-port uplink uplink-physical physnet1 -- lsp-add-router-port uplink uplink-r2 r2-uplink"
-    type_in(
-        net, f"lr-add r2 -- set Logical_Router r2 options:chassis=node2 -- lrp-add r2 r2-uplink 02:00:00:00:05:01 172.16.0.2/24 -- {switch}"
+    switch = (
+        "ls-add uplink -- lsp-add-localnet-port uplink uplink-physical physnet1 "
+        "-- lsp-add-router-port uplink uplink-r2 r2-uplink"
     )
-    balancer = f"lb-add shop 172.16.0.1:443 10.0.2.2:80 -- set Load_Balancer shop options:neighbor_responder={responder}"
+    type_in(
+        net,
+        "lr-add r2 -- set Logical_Router r2 options:chassis=node2 "
+        f"-- lrp-add r2 r2-uplink 02:00:00:00:05:01 172.16.0.2/24 -- {switch}",
+    )
+    balancer = (
+        f"lb-add shop 172.16.0.1:443 10.0.2.2:80 -- set Load_Balancer shop options:neighbor_responder={responder}"
+    )
     outcome = gate(net, "must vm1 internet", f"{balancer} -- lr-lb-add r2 shop")
     assert outcome.status == status, outcome.err
     assert gate(net, "must vm1 internet", "lb-add own 172.16.0.1:444 10.0.2.2:80 -- lr-lb-add r1 own").status == 0
 
 
 def test_gateway_port_may_have_a_mac_address_that_people_often_choose(net):
-    type_in(net, """set Logical_Router_Port r1-outside 'mac="0a:00:00:00:00:01"' -- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2""")
+    type_in(
+        net,
+        """set Logical_Router_Port r1-outside 'mac="0a:00:00:00:00:01"' """
+        """-- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2""",
+    )
     assert net.sh("outside", "nc -z -w 2 172.16.0.9 80").status == 0
     assert net.must("node1", "pyovn why internet vm1 tcp/80").startswith("yes")
 
@@ -202,13 +226,23 @@ def test_gateway_port_may_have_a_mac_address_that_people_often_choose(net):
     ("address", "setup", "commands"),
     [
         ("10.96.0.9", "lb-add shop 10.96.0.9:80 10.0.2.2:80 -- ls-lb-add web shop", "lb-del shop"),
-        ("172.16.0.9", f"lb-add shop 172.16.0.9:80 10.0.2.2:80 -- ls-lb-add web shop -- {RESOLVED}", "lb-del shop 172.16.0.9:80"),
-        ("172.16.0.9", f"lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 -- {RESOLVED}", "lr-nat-del r1 dnat_and_snat 172.16.0.9"),
+        (
+            "172.16.0.9",
+            f"lb-add shop 172.16.0.9:80 10.0.2.2:80 -- ls-lb-add web shop -- {RESOLVED}",
+            "lb-del shop 172.16.0.9:80",
+        ),
+        (
+            "172.16.0.9",
+            f"lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 -- {RESOLVED}",
+            "lr-nat-del r1 dnat_and_snat 172.16.0.9",
+        ),
         ("10.0.1.100", ROUTED_BALANCER, "--may-exist lb-add shop 10.0.1.100:80 10.0.22.2:80"),
     ],
     ids=["private VIP deleted", "external VIP deleted", "floating IP deleted", "mistyped backend"],
 )
-def test_check_refuses_a_change_that_leaves_the_traffic_of_a_vip_or_floating_ip_to_the_default_route(net, address, setup, commands):
+def test_check_refuses_a_change_that_leaves_the_traffic_of_a_vip_or_floating_ip_to_the_default_route(
+    net, address, setup, commands
+):
     type_in(net, setup)
     assert connects(net, address)
     refused = gate(net, f"must vm1 {address} tcp/80", commands)
@@ -232,7 +266,7 @@ def test_check_accepts_a_node_port_in_one_of_two_families(net):
         lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00:1::2' -- lr-route-add r1 ::/0 2001:db8::fe
         lr-nat-add r1 snat 2001:db8::1 fd00:1::/64
         lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1
-        """.strip(),
+        """.strip(),  # noqa: E501
     )
     for vip, backend in (("172.16.0.1", "10.0.1.2"), ("[2001:db8::1]", "[fd00:1::2]")):
         for number, status in ((30080, 0), (40000, 1)):
@@ -241,11 +275,15 @@ def test_check_accepts_a_node_port_in_one_of_two_families(net):
 
 
 @pytest.mark.parametrize(
-    "commands", ["lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2", "lb-add shop 172.16.0.9:80 10.0.1.2:80 -- lr-lb-add r1 shop"]
+    "commands",
+    ["lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.1.2", "lb-add shop 172.16.0.9:80 10.0.1.2:80 -- lr-lb-add r1 shop"],
 )
 def test_address_of_a_running_vm_on_a_provider_network_is_contested_if_a_router_gets_it(net, commands):
     type_in(net, PROVIDER_VM)
-    type_in(net, "node2# ovs-vsctl add-port br-int public -- set Interface public type=internal external_ids:iface-id=public")
+    type_in(
+        net,
+        "node2# ovs-vsctl add-port br-int public -- set Interface public type=internal external_ids:iface-id=public",
+    )
     try:
         refused = gate(net, "must internet public tcp/22", commands)
         assert refused.status == 1 and "public and router r1 both have the address 172.16.0.9" in refused.err

@@ -23,13 +23,21 @@ def sh(tmp_path_factory):
     if not os.path.exists(OVSDB_SERVER):
         pytest.skip("needs Debian's ovsdb-server")
     folder = tmp_path_factory.mktemp("cluster")
-    env = {"PATH": f"{BIN}:{os.environ['PATH']}", **dict.fromkeys(("OVN_RUNDIR", "OVN_DBDIR", "OVS_RUNDIR"), str(folder))}
+    env = {
+        "PATH": f"{BIN}:{os.environ['PATH']}",
+        **dict.fromkeys(("OVN_RUNDIR", "OVN_DBDIR", "OVS_RUNDIR"), str(folder)),
+    }
 
     def run(line):
-        return subprocess.run(line, shell=True, env=env, cwd=folder, capture_output=True, text=True, timeout=120, check=False)
+        return subprocess.run(
+            line, shell=True, env=env, cwd=folder, capture_output=True, text=True, timeout=120, check=False
+        )
 
     def is_connected(member):
-        return [run(f"ovsdb-client --timeout=1 wait unix:{member}.sock {name} connected").returncode == 0 for name in names.values()]
+        return [
+            run(f"ovsdb-client --timeout=1 wait unix:{member}.sock {name} connected").returncode == 0
+            for name in names.values()
+        ]
 
     names = {"nb": "OVN_Northbound", "sb": "OVN_Southbound"}
     servers = []
@@ -40,7 +48,9 @@ def sh(tmp_path_factory):
         (folder / f"ovn{short}_db.sock").symlink_to("1.sock")
     try:
         for member in (1, 2):
-            words = f"-vconsole:off --unixctl={member}.ctl --remote=punix:{member}.sock nb{member}.db sb{member}.db".split()
+            words = (
+                f"-vconsole:off --unixctl={member}.ctl --remote=punix:{member}.sock nb{member}.db sb{member}.db".split()
+            )
             servers.append(subprocess.Popen([OVSDB_SERVER, *words], env=env, cwd=folder))
         eventually(lambda: all(is_connected(2)))
         eventually(lambda: run("ovn-nbctl --may-exist ls-add net -- --may-exist lsp-add net a").returncode == 0)

@@ -75,7 +75,10 @@ def test_answer_is_no_if_the_other_tenant_would_drop_the_request_anyway(net):
     type_in(net, TENANT)
     type_in(net, "acl-add tenant to-lport 1 tcp drop")
     assert why(net, "--no-hosts vm1 far tcp/22").status == NO
-    results = [net.sh("node1", f"echo never vm1 far {each} | pyovn check --no-hosts --well-behaved -").status for each in ("tcp", "udp")]
+    results = [
+        net.sh("node1", f"echo never vm1 far {each} | pyovn check --no-hosts --well-behaved -").status
+        for each in ("tcp", "udp")
+    ]
     assert results == [YES, UNKNOWN]
 
 
@@ -96,4 +99,6 @@ def test_answer_for_a_link_local_address_needs_a_link_local_source(net):
         done = why(net, f"--no-hosts vm1 {target}")
         assert done.status == UNKNOWN and "link-local" in done.out, done.out
     source = "--no-hosts vm1@fe80::ff:fe00:102"
-    assert [why(net, f"{source} {target}").status for target in ("near@fe80::ff:fe00:109", "vm2@fe80::ff:fe00:202")] == [YES, NO]
+    assert [
+        why(net, f"{source} {target}").status for target in ("near@fe80::ff:fe00:109", "vm2@fe80::ff:fe00:202")
+    ] == [YES, NO]

@@ -9,15 +9,24 @@ from tests.diagnostics.why.test_routed_addresses import NO, UNKNOWN, YES, status
 
 ALLOW = "acl-add db to-lport 5 'tcp.dst == 80' allow-related"
 FLOATING = "lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2"
-STALE = "--id=@nat create NAT type=dnat_and_snat external_ip=172.16.0.9 logical_ip=10.0.2.{} -- add Logical_Router r1 nat @nat"
+STALE = (
+    "--id=@nat create NAT type=dnat_and_snat external_ip=172.16.0.9 logical_ip=10.0.2.{} "
+    "-- add Logical_Router r1 nat @nat"
+)
 BALANCER = "lb-add {0} 10.9.9.9:{1} 10.0.2.{2}:80 -- ls-lb-add web {0}"
 SECOND_PORT = "ls-add z -- lrp-add r1 r1-z 02:00:00:00:09:01 10.0.2.9/24 -- lsp-add-router-port z z-r1 r1-z"
 CONFLICTS = {
     "ACLs": (f"{ALLOW} -- acl-add db to-lport 5 tcp drop", "vm1 vm2 tcp/80"),
-    "routing policies": ("lr-policy-add r1 5 'ip4.src == 10.0.1.2' allow -- lr-policy-add r1 5 tcp drop", "vm1 vm2 tcp/80"),
+    "routing policies": (
+        "lr-policy-add r1 5 'ip4.src == 10.0.1.2' allow -- lr-policy-add r1 5 tcp drop",
+        "vm1 vm2 tcp/80",
+    ),
     "routes": (SECOND_PORT, "vm1 vm2 tcp/80"),
     "NAT rules": (f"{FLOATING} -- {STALE.format(77)}", "internet 172.16.0.9 tcp/80"),
-    "load balancers": (f"{BALANCER.format('good', 80, 2)} -- {BALANCER.format('stale', 80, 77)}", "vm1 10.9.9.9 tcp/80"),
+    "load balancers": (
+        f"{BALANCER.format('good', 80, 2)} -- {BALANCER.format('stale', 80, 77)}",
+        "vm1 10.9.9.9 tcp/80",
+    ),
 }
 
 
@@ -30,7 +39,11 @@ def test_answer_is_unknown_if_two_rules_of_one_priority_disagree(net, kind):
 
 
 def test_rules_of_one_priority_do_not_affect_packets_on_which_they_agree(net):
-    type_in(net, f"{ALLOW} -- acl-add db to-lport 5 'tcp.dst >= 80 && tcp.dst <= 81' allow -- acl-add db to-lport 5 'tcp.dst == 22' drop")
+    type_in(
+        net,
+        f"{ALLOW} -- acl-add db to-lport 5 'tcp.dst >= 80 && tcp.dst <= 81' allow "
+        "-- acl-add db to-lport 5 'tcp.dst == 22' drop",
+    )
     type_in(net, f"{BALANCER.format('good', 80, 2)} -- {BALANCER.format('stale', 81, 77)}")
     type_in(net, f"{FLOATING} -- lr-nat-add r1 dnat_and_snat 172.16.0.10 10.0.2.2")
     for question in ("vm1 vm2 tcp/80", "vm1 10.9.9.9 tcp/80", "internet 172.16.0.10 tcp/80"):
@@ -38,7 +51,9 @@ def test_rules_of_one_priority_do_not_affect_packets_on_which_they_agree(net):
     assert statuses(net, "vm1 vm2 tcp/22") == {NO}
 
 
-@pytest.mark.parametrize("addresses", [("172.16.0.9", "192.168.77.1"), ("192.168.77.1", "172.16.0.9"), ("172.16.0.9", "172.16.0.10")])
+@pytest.mark.parametrize(
+    "addresses", [("172.16.0.9", "192.168.77.1"), ("192.168.77.1", "172.16.0.9"), ("172.16.0.9", "172.16.0.10")]
+)
 def test_answer_is_unknown_if_two_rules_translate_one_source(net, addresses):
     for address in addresses:
         type_in(net, f"lr-nat-add r1 dnat_and_snat {address} 10.0.2.2")

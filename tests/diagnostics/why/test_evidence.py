@@ -50,7 +50,13 @@ def test_order_of_the_doubts_does_not_matter(verdict):
 
 def test_deciding_evidence_gives_the_row_and_the_fix_and_a_doubt_takes_them_away():
     no = judged(PASSES, [DROP, Evidence("the port is disabled")])
-    assert (no.verdict, no.sentence, no.row, no.remedy, no.notes) == (NO, DROP.sentence, DROP.row, DROP.remedy, ("the port is disabled",))
+    assert (no.verdict, no.sentence, no.row, no.remedy, no.notes) == (
+        NO,
+        DROP.sentence,
+        DROP.row,
+        DROP.remedy,
+        ("the port is disabled",),
+    )
     unknown = judged(no, [Evidence("a router may forward it", fate=Fate.UNKNOWN, missing="its routes")])
     assert (unknown.verdict, unknown.row, unknown.remedy, unknown.missing) == (UNKNOWN, None, (), ("its routes",))
     assert unknown.notes[0] == "according to the logical flows: an ACL drops it"
@@ -78,7 +84,12 @@ def test_no_of_the_twin_has_a_row_and_a_fix_that_works():
     net.vms["d2"].serve(80)
     net.wait(2)
     answer = json.loads(net.sh("node1", "pyovn why --json w3 d2 tcp/80").out)
-    assert (answer["reached"], answer["certain"], answer["row"]["name"], answer["row"]["column"]) == (False, True, "r1-db", "options")
+    assert (answer["reached"], answer["certain"], answer["row"]["name"], answer["row"]["column"]) == (
+        False,
+        True,
+        "r1-db",
+        "options",
+    )
     command, _, hosts = answer["remedy"][0].partition("  # on ")
     for number, host in enumerate(hosts.partition(";")[0].split(", ")):
         net.must(host, command.replace("MAC", f"02:00:00:00:77:0{number}"))

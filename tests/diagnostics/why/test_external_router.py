@@ -38,7 +38,9 @@ def lab():
         pytest.param(OTHER_ROUTER, "udp/53", UNKNOWN, id="DHCP names another router"),
         pytest.param(OWN_ROUTES, "udp/53", NO, id="DHCP has routes through the switch's own ports"),
         pytest.param("lrp-set-gateway-chassis r2-blue node2", "udp/53", UNKNOWN, id="the VLAN is a provider network"),
-        pytest.param("set Logical_Switch blue other_config:vlan-passthru=true", "udp/53", UNKNOWN, id="an unverified feature"),
+        pytest.param(
+            "set Logical_Switch blue other_config:vlan-passthru=true", "udp/53", UNKNOWN, id="an unverified feature"
+        ),
         pytest.param(UNKNOWN_ADDRESSES, "udp/53", NO, id="a VM ignores a flooded copy"),
     ],
 )
@@ -61,7 +63,11 @@ def test_never_line_is_unclear_although_the_request_would_get_no_reply(lab, opti
 
 
 def test_never_line_lists_the_paths_through_an_external_router_and_through_a_vm(lab):
-    change(lab, "lsp-add red hop -- lsp-set-addresses hop '02:00:00:00:09:01 10.0.1.99' -- lr-route-add r1 10.0.3.0/24 10.0.1.99")
+    change(
+        lab,
+        "lsp-add red hop -- lsp-set-addresses hop '02:00:00:00:09:01 10.0.1.99' "
+        "-- lr-route-add r1 10.0.3.0/24 10.0.1.99",
+    )
     change(lab, "ls-add far -- lsp-add far d -- lsp-set-addresses d '02:00:00:00:09:02 10.0.3.5'")
     alone = [unknown_targets(lab, target) for target in "bd"]
     assert alone == [{"b"}, {"d"}]
@@ -75,4 +81,6 @@ def unknown_targets(lab, targets):
 
 def test_answer_for_a_further_address_of_a_vm_is_like_that_for_its_own(lab):
     change(lab, "lsp-set-port-security b")
-    assert {lab.sh("node1", f"pyovn why --no-preview a {target}").status for target in ("b", "b@10.0.2.141")} == {UNKNOWN}
+    assert {lab.sh("node1", f"pyovn why --no-preview a {target}").status for target in ("b", "b@10.0.2.141")} == {
+        UNKNOWN
+    }

@@ -59,7 +59,9 @@ def decoded(monkeypatch):
         return row
 
     monkeypatch.setattr(database_file, "make", lambda *arguments: noted(make(*arguments)))
-    monkeypatch.setattr(database_file, "row_from_json", lambda *arguments, **more: noted(row_from_json(*arguments, **more)))
+    monkeypatch.setattr(
+        database_file, "row_from_json", lambda *arguments, **more: noted(row_from_json(*arguments, **more))
+    )
     return uuids
 
 
@@ -70,7 +72,9 @@ def append_flows(path, flows):
 
 def assert_same_as_when_read_whole(path):
     whole, _ = read_records(sb.SCHEMA, str(path))
-    expected = {row.uuid: columns_of(row.new) for row in rows_in_database(tables_of(sb), whole) if row.table is sb.LogicalFlow}
+    expected = {
+        row.uuid: columns_of(row.new) for row in rows_in_database(tables_of(sb), whole) if row.table is sb.LogicalFlow
+    }
     store = read_database(sb, str(path))
     found = {}
     for table, column in ((sb.DatapathBinding, "logical_datapath"), (sb.LogicalDPGroup, "logical_dp_group")):
@@ -145,7 +149,11 @@ def test_flow_with_a_repeated_key_ends_the_question_with_one_line(tmp_path, caps
     database, _ = read_records(sb.SCHEMA, str(paths[1]))
     paths[1].write_bytes(database_file.snapshot(database, 0, "test"))
     port = next(row for row in database.tables["Port_Binding"].rows.values() if row.logical_port == "web2")
-    flow = {"pipeline": "ingress", "logical_datapath": ["uuid", port.datapath], "tags": ["map", [["key", "a"], ["key", "b"]]]}
+    flow = {
+        "pipeline": "ingress",
+        "logical_datapath": ["uuid", port.datapath],
+        "tags": ["map", [["key", "a"], ["key", "b"]]],
+    }
     append_flows(paths[1], {NEW_FLOW: flow})
     assert why.main([f"--nb={paths[0]}", f"--sb={paths[1]}", "web2", "web3"]) == 2
     output = capsys.readouterr()
@@ -179,8 +187,16 @@ def assert_same_as_with_all_flows(northbound, commands):
     for preview in previews:
         for number, command in enumerate(commands):
             # Give new rows the same UUIDs in both previews.
-            preview.stores[0].database.new_uuid = map(f"f{number}{{:06x}}-0000-4000-8000-000000000000".format, count()).__next__
-            nbctl.run(shlex.split(command), {}, out=StringIO(), err=StringIO(), connect=lambda _, preview=preview: PreviewClient(preview))
+            preview.stores[0].database.new_uuid = map(
+                f"f{number}{{:06x}}-0000-4000-8000-000000000000".format, count()
+            ).__next__
+            nbctl.run(
+                shlex.split(command),
+                {},
+                out=StringIO(),
+                err=StringIO(),
+                connect=lambda _, preview=preview: PreviewClient(preview),
+            )
         networks = preview.networks()
         difference = flow_difference(networks, preview.southbound, preview.is_compiled)
         results.append((difference, [flows_in(network.southbound.fetch) for network in networks]))

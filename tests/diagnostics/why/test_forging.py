@@ -1,4 +1,5 @@
-"""Tests `never` lines against forged frames: no frame arrives where a line holds, and every counterexample packet does arrive.
+"""Tests `never` lines against forged frames: no frame arrives where a line holds, and every counterexample packet does
+arrive.
 
 `PYOVN_FORGED_SEEDS=0:100` runs more random networks.
 """
@@ -42,15 +43,29 @@ def is_foreseen(arrival, packet) -> bool:
     protocol = protocol_of(packet)
     get = lambda *fields: next((packet[field] for field in fields if field in packet), 0)  # noqa: E731
     values = [
-        protocol, get("tcp.src", "udp.src", "icmp4.type", "icmp6.type"), get("tcp.dst", "udp.dst"), get("eth.src"), get("eth.dst"),
-        get("vlan.tci"), get("ip4.src", "ip6.src"), get("ip4.dst", "ip6.dst"), get("ip6.label"), get("ip.dscp") << 2 | get("ip.ecn"),
-        get("ip.ttl"), get("tcp.flags"),
-    ]  # fmt: skip
+        protocol,
+        get("tcp.src", "udp.src", "icmp4.type", "icmp6.type"),
+        get("tcp.dst", "udp.dst"),
+        get("eth.src"),
+        get("eth.dst"),
+        get("vlan.tci"),
+        get("ip4.src", "ip6.src"),
+        get("ip4.dst", "ip6.dst"),
+        get("ip6.label"),
+        get("ip.dscp") << 2 | get("ip.ecn"),
+        get("ip.ttl"),
+        get("tcp.flags"),
+    ]
     for box in arrival.packets.boxes if arrival.packets.ipv6 == six else ():
-        fits = all(each.has(value) if isinstance(each, RangeSet) else each >> value & 1 for each, value in zip(box[2:], values))
+        fits = all(
+            each.has(value) if isinstance(each, RangeSet) else each >> value & 1 for each, value in zip(box[2:], values)
+        )
         for element in members(box[SENDER]) if fits and box[-2] & (~1 if get("ip.frag") else 1) else ():
             fields = arrival.attack.fields_of(arrival.attack.spoofers[element])
-            sent = [number_in(fields[at], (element, 0, *values)) for at in (slot.ETH_SRC, slot.IPV6_SRC if six else slot.NW_SRC)]
+            sent = [
+                number_in(fields[at], (element, 0, *values))
+                for at in (slot.ETH_SRC, slot.IPV6_SRC if six else slot.NW_SRC)
+            ]
             if sent == [values[3], values[6]]:
                 return True
     return False
@@ -63,9 +78,12 @@ def test_never_expectation_agrees_with_spoofed_frames_and_its_counterexamples_ar
     context = f"seed {seed}: {site.commands}"
     pairs = site.random.sample(list(permutations(sorted(site.guests), 2)), PAIRS)
     for sender in sorted({sender for sender, _ in pairs}):
-        deliveries = [(packet, site.receivers(sender, packet)) for packet in (site.random_packet(sender) for _ in range(FRAMES))]
+        deliveries = [
+            (packet, site.receivers(sender, packet)) for packet in (site.random_packet(sender) for _ in range(FRAMES))
+        ]
         counts["frames"] += FRAMES
-        # Read the databases only now: b1's second address is only in MAC_Binding, and only after these frames were sent.
+        # Read the databases only now: b1's second address is only in MAC_Binding, and only after these frames were
+        # sent.
         network = read(site.lab)
         for target in sorted({name for _, names in deliveries for name in names}):
             ends = (ends_in(find_group(network, name, True)) for name in (sender, target))
@@ -86,12 +104,15 @@ def test_never_expectation_agrees_with_spoofed_frames_and_its_counterexamples_ar
 
 def is_of(packet, traffic: str) -> bool:
     name, _, port = traffic.partition("/")
-    return name == "all" or (any(field.startswith(name) for field in packet) and (not port or packet[f"{name}.dst"] == int(port)))
+    return name == "all" or (
+        any(field.startswith(name) for field in packet) and (not port or packet[f"{name}.dst"] == int(port))
+    )
 
 
 def is_shown(site, sender, target, result, context) -> bool:
-    """Send the counterexample of a failed line, and assert that it arrives. Returns False if the lab lacks the sender or the VLAN that it
-    needs.
+    """Send the counterexample of a failed line, and assert that it arrives.
+
+    Returns False if the lab lacks the sender or the VLAN that it needs.
     """
     example = result.example
     if result.result != "failed" or not example.packet or any("behind" in line for line in example.depends):
@@ -113,7 +134,10 @@ def test_never_expectation_fails_if_a_link_local_address_is_reachable_through_a_
 
 @pytest.fixture(scope="module")
 def tenants():
-    """Four gateway routers with SNAT, each with one VM and its own switch on the same physical network. `v1` has a floating IP."""
+    """Four gateway routers with SNAT, each with one VM and its own switch on the same physical network.
+
+    `v1` has a floating IP.
+    """
     lab = load("hosts: 1")
     commands = []
     for n in range(1, 5):
@@ -147,11 +171,18 @@ def test_skipping_detours_from_outside_hides_no_traffic(seed, monkeypatch):
     def arriving():
         network = read(lab)
         found = []
-        for sender, well_behaved in product(("internet", "physical", "203.0.113.64/28", "198.51.100.0/24"), (False, True)):
+        for sender, well_behaved in product(
+            ("internet", "physical", "203.0.113.64/28", "198.51.100.0/24"), (False, True)
+        ):
             ends = (ends_in(find_group(network, name, True)) for name in (sender, target))
             arrived = list(arrivals(network, *ends, ExposureTerms(ALL, well_behaved)))
             for some in (arrived, [each for each in arrived if not each.doubt]):
-                found.append({(each.senders, each.targets, each.traffic) for each in lines(network, [Exposed(network, some)], BOXES)})
+                found.append(
+                    {
+                        (each.senders, each.targets, each.traffic)
+                        for each in lines(network, [Exposed(network, some)], BOXES)
+                    }
+                )
         return found
 
     cloud = plan_cloud(seed)

@@ -27,7 +27,9 @@ def lab():
 @pytest.mark.parametrize("target", ["b", "10.0.2.2"])
 def test_fix_publishes_the_port_of_a_vm_that_is_named_or_given_by_its_address(lab, target):
     done = lab.sh("node1", f"pyovn why internet {target} tcp/80")
-    assert done.out.startswith("no: b has only the address 10.0.2.2") and "the traffic passes in a test copy" in done.out, done.out
+    assert (
+        done.out.startswith("no: b has only the address 10.0.2.2") and "the traffic passes in a test copy" in done.out
+    ), done.out
     (fix,) = (line.partition("fix:")[2] for line in done.out.splitlines() if "lb-add" in line)
     lab.must("node1", f"{fix}; ovn-nbctl --wait=hv sync")
     assert lab.sh("node1", f"pyovn why internet {target} tcp/80").status == 0
@@ -48,7 +50,9 @@ def test_faulty_port_is_called_by_its_name_in_the_cloud(lab):
 
 def test_answers_are_unknown_if_the_southbound_database_is_empty(lab):
     change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.50 10.0.2.2")
-    lab.must("node1", "ovn-appctl -t ovn-northd pause; ovn-sbctl --all destroy Port_Binding -- --all destroy Logical_Flow")
+    lab.must(
+        "node1", "ovn-appctl -t ovn-northd pause; ovn-sbctl --all destroy Port_Binding -- --all destroy Logical_Flow"
+    )
     lab.must("node1", "ovn-sbctl " + " -- ".join(f"--all destroy {table}" for table in DERIVED_TABLES))
     for line in (
         "pyovn why internet 172.16.0.50",
@@ -77,7 +81,9 @@ lrp-set-gateway-chassis r3-outside node1 -- lr-nat-add r3 dnat_and_snat 172.16.0
         ("lb-add lb 10.0.1.2 172.16.0.10 -- ls-lb-add twin lb", True),
     ],
 )
-def test_floating_ip_of_another_tenant_with_the_same_address_is_followed_only_if_its_packets_can_leave(lab, commands, is_followed):
+def test_floating_ip_of_another_tenant_with_the_same_address_is_followed_only_if_its_packets_can_leave(
+    lab, commands, is_followed
+):
     change(lab, " -- ".join([*OTHER_TENANT.strip().splitlines(), commands]))
     network = read(lab)
     watch = watch_of(network, frozenset([find_end(network, "a")]), False)
@@ -102,17 +108,29 @@ def test_answer_is_unknown_for_a_vip_that_is_the_address_of_another_router(lab):
     assert lab.sh("node1", "echo must internet 172.16.0.11 tcp/2222 | pyovn check -").status == 2
 
 
-OWN_SWITCH = "lsp-del outside-r2 -- ls-add own -- lsp-add-router-port own own-r2 r2-outside -- lsp-add-localnet-port own wire2 outside"
+OWN_SWITCH = (
+    "lsp-del outside-r2 -- ls-add own -- lsp-add-router-port own own-r2 r2-outside "
+    "-- lsp-add-localnet-port own wire2 outside"
+)
 
 
 @pytest.mark.parametrize(
     ("commands", "question"),
     [
-        ("lr-nat-add r1 dnat_and_snat 172.16.0.50 10.0.1.2 -- lr-nat-add r2 dnat_and_snat 172.16.0.50 10.0.2.2", "a internet"),
-        ("lr-nat-add r1 dnat_and_snat 172.16.0.50 10.0.1.2 -- lr-nat-add r2 dnat_and_snat 172.16.0.50 10.0.2.2", "b internet"),
+        (
+            "lr-nat-add r1 dnat_and_snat 172.16.0.50 10.0.1.2 -- lr-nat-add r2 dnat_and_snat 172.16.0.50 10.0.2.2",
+            "a internet",
+        ),
+        (
+            "lr-nat-add r1 dnat_and_snat 172.16.0.50 10.0.1.2 -- lr-nat-add r2 dnat_and_snat 172.16.0.50 10.0.2.2",
+            "b internet",
+        ),
         (f"{OWN_SWITCH} -- lr-nat-add r2 dnat_and_snat 172.16.0.10 10.0.2.2", "a internet"),
         (
-            "lb-add x 172.16.0.50:81 10.0.1.2:80 -- lr-lb-add r1 x -- lb-add y 172.16.0.50:82 10.0.2.2:80 -- lr-lb-add r2 y",
+            (
+                "lb-add x 172.16.0.50:81 10.0.1.2:80 -- lr-lb-add r1 x -- lb-add y 172.16.0.50:82 10.0.2.2:80 "
+                "-- lr-lb-add r2 y"
+            ),
             "internet 172.16.0.50",
         ),
     ],

@@ -1,4 +1,6 @@
-"""Tests that `ovn-nbctl --check` tells harmless changes of DHCP options and port options from those that may cut off a VM."""
+"""Tests that `ovn-nbctl --check` tells harmless changes of DHCP options and port options from those that may cut off a
+VM.
+"""
 
 from __future__ import annotations
 
@@ -18,7 +20,10 @@ ROW = "DHCP_Options $(ovn-nbctl dhcp-options-list)"
 
 
 def dhcp(options, cidr="10.0.1.0/24", version=4):
-    return f"""-- --id=@d create DHCP_Options 'cidr="{cidr}"' {options} -- set Logical_Switch_Port vm1 dhcpv{version}_options=@d"""
+    return (
+        f"""-- --id=@d create DHCP_Options 'cidr="{cidr}"' {options} """
+        f"""-- set Logical_Switch_Port vm1 dhcpv{version}_options=@d"""
+    )
 
 
 def many_routes(count):
@@ -35,7 +40,11 @@ CASES = {
     "first options with a wrong prefix length": ("", dhcp(ROUTED, "10.0.0.0/16"), 1),
     "first options with a netmask": ("", dhcp(f"{ROUTED} options:netmask=255.0.0.0"), 1),
     "first options with a TTL": ("", dhcp(f"{ROUTED} options:default_ttl=1"), 1),
-    "another DNS server and lease time": (dhcp(ROUTED), f"set {ROW} options:dns_server=10.0.1.3 options:lease_time=600", 0),
+    "another DNS server and lease time": (
+        dhcp(ROUTED),
+        f"set {ROW} options:dns_server=10.0.1.3 options:lease_time=600",
+        0,
+    ),
     "an equivalent row": (dhcp(ROUTED), dhcp(f"{ROUTED} options:dns_server=10.0.1.3"), 0),
     "a row with another router": (dhcp(ROUTED), dhcp(f"{SERVER} options:router=10.0.1.9"), 1),
     "another router": (dhcp(ROUTED), f"set {ROW} options:router=10.0.1.9", 1),
@@ -45,7 +54,11 @@ CASES = {
     "routes that fill the option": (dhcp(ROUTED), f"set {ROW} {many_routes(30)}", 0),
     "routes that overflow the option": (dhcp(ROUTED), f"set {ROW} {many_routes(31)}", 1),
     "a route without a next hop": (dhcp(ROUTED), f"set {ROW} {ROUTES('10.0.1.1, 10.50.0.0/24,0.0.0.0')}", 1),
-    "a search domain with too long a label": (dhcp(ROUTED), f"""set {ROW} 'options:domain_search_list="\\"{"a" * 64}.org\\""'""", 1),
+    "a search domain with too long a label": (
+        dhcp(ROUTED),
+        f"""set {ROW} 'options:domain_search_list="\\"{"a" * 64}.org\\""'""",
+        1,
+    ),
     "a route removed": (dhcp(f"{ROUTED} {ROUTES('10.0.1.1')}"), f"remove {ROW} options classless_static_route", 1),
     "another MTU": (dhcp(ROUTED), f"set {ROW} options:mtu=9000", 1),
     "no lease time": (dhcp(ROUTED), f"remove {ROW} options lease_time", 1),
@@ -63,16 +76,32 @@ CASES = {
     ),
     "options deleted": (dhcp(ROUTED), f"destroy {ROW}", 1),
     "first router advertisements": ("", ADVERTISE, 0),
-    "a search domain in router advertisements": (ADVERTISE, "set Logical_Router_Port r1-web ipv6_ra_configs:dnssl=example.org", 0),
+    "a search domain in router advertisements": (
+        ADVERTISE,
+        "set Logical_Router_Port r1-web ipv6_ra_configs:dnssl=example.org",
+        0,
+    ),
     "another address mode": (ADVERTISE, ADVERTISE.replace("slaac", "dhcpv6_stateful"), 1),
     "router advertisements removed": (ADVERTISE, "clear Logical_Router_Port r1-web ipv6_ra_configs", 1),
     "activation strategy": ("lsp-set-options vm1 requested-chassis=node1", ACTIVATION, 0),
     "activation strategy during a migration": ("lsp-set-options vm1 requested-chassis=node1,node2", ACTIVATION, 1),
-    "start of a migration": ("lsp-set-options vm1 requested-chassis=node1", "lsp-set-options vm1 requested-chassis=node1,node2", 0),
-    "migration in reverse order": ("lsp-set-options vm1 requested-chassis=node1", "lsp-set-options vm1 requested-chassis=node2,node1", 1),
+    "start of a migration": (
+        "lsp-set-options vm1 requested-chassis=node1",
+        "lsp-set-options vm1 requested-chassis=node1,node2",
+        0,
+    ),
+    "migration in reverse order": (
+        "lsp-set-options vm1 requested-chassis=node1",
+        "lsp-set-options vm1 requested-chassis=node2,node1",
+        1,
+    ),
     "its own host requested": ("", "lsp-set-options vm1 requested-chassis=node1", 0),
     "another host requested": ("", "lsp-set-options vm1 requested-chassis=node2", 1),
-    "host name, multicast and rate": ("", "lsp-set-options vm1 hostname=shop mcast_flood_reports=true qos_min_rate=1000000", 0),
+    "host name, multicast and rate": (
+        "",
+        "lsp-set-options vm1 hostname=shop mcast_flood_reports=true qos_min_rate=1000000",
+        0,
+    ),
     "interface version": ("", "lsp-set-options vm1 iface-id-ver=2", 1),
 }
 

@@ -16,16 +16,25 @@ def test_gateway_that_has_moved_without_an_announcement_is_doubted_until_its_bri
     lab.must("node1", "ovn-nbctl set-connection ptcp:6641")
     lab.must("node1", "ovn-sbctl --all destroy MAC_Binding")
     assert pings(lab, "1.1.1.1") and lab.sh("outside", ping).status == 0
-    lab.must("node1", "ovn-nbctl --wait=hv lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside node2")
+    lab.must(
+        "node1",
+        "ovn-nbctl --wait=hv lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside node2",
+    )
     question += " --sb=tcp:192.168.0.1:6642"
     assert lab.sh("outside", ping).status == 1
     answer = lab.sh("node2", question)
-    assert answer.status == 2 and "sends the frames for r1-outside to its uplink" in answer.out and not faults(lab, "node2")
+    assert (
+        answer.status == 2
+        and "sends the frames for r1-outside to its uplink" in answer.out
+        and not faults(lab, "node2")
+    )
     lab.must("node2", "ovs-appctl fdb/flush br-ex")
     assert lab.sh("node2", question).status == 0
 
 
-@pytest.mark.xfail(strict=True, reason="no database shows that a machine outside still remembers a router's former MAC address")
+@pytest.mark.xfail(
+    strict=True, reason="no database shows that a machine outside still remembers a router's former MAC address"
+)
 def test_router_with_an_unannounced_new_mac_address_is_not_reached_for_certain():
     lab = lab_with("set Logical_Router r1 options:disable_garp_rarp=true")
     assert lab.sh("outside", "ping -c 1 -W 1 172.16.0.1").status == 0
@@ -50,10 +59,13 @@ def test_port_that_was_switched_over_before_its_vm_is_not_reached_for_certain():
 
 def test_vm_whose_port_has_another_mac_address_may_still_be_its_own_backend():
     lab = lab_with(
-        "lb-add own 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add db own -- lsp-set-port-security vm2 '02:00:00:00:02:02 10.0.2.2' -- "
-        "lsp-set-addresses vm2 '02:00:00:00:02:42 10.0.2.2'"
+        "lb-add own 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add db own -- lsp-set-port-security vm2 '02:00:00:00:02:02 "
+        "10.0.2.2' -- lsp-set-addresses vm2 '02:00:00:00:02:42 10.0.2.2'"
     )
-    assert lab.sh("node2", "ip netns exec vm2 curl -m 3 10.0.9.9").status == 0 and not why(lab, "vm2 10.0.9.9 tcp/80")["certain"]
+    assert (
+        lab.sh("node2", "ip netns exec vm2 curl -m 3 10.0.9.9").status == 0
+        and not why(lab, "vm2 10.0.9.9 tcp/80")["certain"]
+    )
     answer = why(lab, "vm2 vm1")
     assert answer["certain"] and not answer["reached"]
 

@@ -54,7 +54,9 @@ class Northbound(ReadOnlyClient):
     def run(self, *commands):
         for command in commands:
             output = StringIO()
-            assert nbctl.run(shlex.split(command), {}, out=output, err=output, connect=lambda target: self) == 0, output.getvalue()
+            assert nbctl.run(shlex.split(command), {}, out=output, err=output, connect=lambda target: self) == 0, (
+                output.getvalue()
+            )
 
     def commit(self, command):
         """Run a command; returns the id that `pyovn undo` gives to its transaction."""
@@ -104,32 +106,71 @@ def harmless(dice, number):
     switch = dice.choice(("web", "db"))
     name = f"x{number}"
     address = f"02:00:00:01:{number >> 8:02x}:{number & 255:02x} 10.9.{number >> 8}.{number & 255}"
-    return dice.choice((
-        f"ls-add r-{name} -- lsp-add r-{name} {name}",
-        f"lsp-add spare {name} -- lsp-set-addresses {name} '{address}'",
-        f"lsp-add web {name} -- lsp-set-addresses {name} '{address}'",
-        f"acl-add web to-lport {2000 + number} 'udp.dst == {number + 1}' drop",
-        f"lr-route-add r1 192.168.{number >> 8}.{number & 255}/32 172.16.0.254",
-        f"set Logical_Switch_Port vm1 external_ids:{name}={switch}",
-        f"create Address_Set name={name} addresses=10.8.0.1",
-    ))  # fmt: skip
+    return dice.choice(
+        (
+            f"ls-add r-{name} -- lsp-add r-{name} {name}",
+            f"lsp-add spare {name} -- lsp-set-addresses {name} '{address}'",
+            f"lsp-add web {name} -- lsp-set-addresses {name} '{address}'",
+            f"acl-add web to-lport {2000 + number} 'udp.dst == {number + 1}' drop",
+            f"lr-route-add r1 192.168.{number >> 8}.{number & 255}/32 172.16.0.254",
+            f"set Logical_Switch_Port vm1 external_ids:{name}={switch}",
+            f"create Address_Set name={name} addresses=10.8.0.1",
+        )
+    )
 
 
 BREAKS = (
-    (DROP, "vm1 vm2", ['+ ACL  priority=1000 direction=to-lport match="outport == \\"vm2\\" && ip" action=drop, in Logical_Switch db']),
+    (
+        DROP,
+        "vm1 vm2",
+        [
+            (
+                '+ ACL  priority=1000 direction=to-lport match="outport == \\"vm2\\" '
+                '&& ip" action=drop, in Logical_Switch db'
+            )
+        ],
+    ),
     (NO_ROUTER, "vm1 vm2 tcp/80", ["~ Logical_Router r1  enabled=false (was [])"]),
-    ("lsp-del vm2", "vm1 vm2", ['- Logical_Switch_Port vm2  addresses=["02:00:00:00:02:02 10.0.2.2"], in Logical_Switch db']),
-    ("lsp-del vm2", "vm1 10.0.2.2", ['- Logical_Switch_Port vm2  addresses=["02:00:00:00:02:02 10.0.2.2"], in Logical_Switch db']),
-    ("lr-route-del r1 0.0.0.0/0", "vm1 internet",
-     ['- Logical_Router_Static_Route  ip_prefix="0.0.0.0/0" nexthop="172.16.0.254", in Logical_Router r1']),
-    ("lsp-set-options db-r1 router-port=r1-bd", "vm1 vm2",
-     ["~ Logical_Switch_Port db-r1  options-={router-port=r1-db} options+={router-port=r1-bd}, in Logical_Switch db"]),
-    ("lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.9'", "vm1 internet udp/53",
-     ['~ Logical_Switch_Port vm1  port_security+=["02:00:00:00:01:02 10.0.1.9"], in Logical_Switch web']),
-    ("pg-add shut vm2 vm3 -- acl-add shut to-lport 5 'outport == @shut' drop", "vm1 vm2",
-     ["+ Port_Group shut", '+ ACL  priority=5 direction=to-lport match="outport == @shut" action=drop, in Port_Group shut',
-      "~ Port_Group shut  ports+=Logical_Switch_Port vm2"]),
-)  # fmt: skip
+    (
+        "lsp-del vm2",
+        "vm1 vm2",
+        ['- Logical_Switch_Port vm2  addresses=["02:00:00:00:02:02 10.0.2.2"], in Logical_Switch db'],
+    ),
+    (
+        "lsp-del vm2",
+        "vm1 10.0.2.2",
+        ['- Logical_Switch_Port vm2  addresses=["02:00:00:00:02:02 10.0.2.2"], in Logical_Switch db'],
+    ),
+    (
+        "lr-route-del r1 0.0.0.0/0",
+        "vm1 internet",
+        ['- Logical_Router_Static_Route  ip_prefix="0.0.0.0/0" nexthop="172.16.0.254", in Logical_Router r1'],
+    ),
+    (
+        "lsp-set-options db-r1 router-port=r1-bd",
+        "vm1 vm2",
+        [
+            (
+                "~ Logical_Switch_Port db-r1  options-={router-port=r1-db} options+={router-port=r1-bd}, in "
+                "Logical_Switch db"
+            )
+        ],
+    ),
+    (
+        "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.9'",
+        "vm1 internet udp/53",
+        ['~ Logical_Switch_Port vm1  port_security+=["02:00:00:00:01:02 10.0.1.9"], in Logical_Switch web'],
+    ),
+    (
+        "pg-add shut vm2 vm3 -- acl-add shut to-lport 5 'outport == @shut' drop",
+        "vm1 vm2",
+        [
+            "+ Port_Group shut",
+            '+ ACL  priority=5 direction=to-lport match="outport == @shut" action=drop, in Port_Group shut',
+            "~ Port_Group shut  ports+=Logical_Switch_Port vm2",
+        ],
+    ),
+)
 
 
 def seeds(count):
@@ -261,12 +302,18 @@ def test_change_from_yes_to_unknown_is_a_break(db):
 
 @pytest.mark.long
 def test_loss_of_one_address_family_is_a_break(db):
-    db.run("lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'")
+    db.run(
+        "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' "
+        "-- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'"
+    )
     name = db.commit("acl-add web to-lport 5 ip4 drop")
     assert names(db.history("vm1 vm3")) == [name]
     later = db.commit("acl-add web to-lport 6 ip6 drop")
     history = db.history("vm1 vm3")
-    assert (names(history), history["effect"].split(";")[0]) == ([later], "in a test copy, vm1 reaches vm3, by IPv6 only")
+    assert (names(history), history["effect"].split(";")[0]) == (
+        [later],
+        "in a test copy, vm1 reaches vm3, by IPv6 only",
+    )
 
 
 @pytest.mark.long
@@ -282,10 +329,14 @@ def test_traffic_that_passes_or_has_not_found_has_no_cause(db):
     db.run("lsp-add db late -- lsp-set-addresses late '02:00:00:00:02:07 10.0.2.7' -- lsp-set-enabled late disabled")
     history = db.history("vm1 late")
     assert (history["result"], history["causes"]) == ("not found", [])
-    assert history["notes"] == ["the answer is no better in any state of the log; to look further back, name a backup by --backup=FILE"]
+    assert history["notes"] == [
+        "the answer is no better in any state of the log; to look further back, name a backup by --backup=FILE"
+    ]
 
 
-@pytest.mark.parametrize("question", ["vm1 vm9", "web db", "vm1 vm2 tcp/1-9", "--backup=/nonexistent vm1 vm2", "--history=other vm1 vm2"])
+@pytest.mark.parametrize(
+    "question", ["vm1 vm9", "web db", "vm1 vm2 tcp/1-9", "--backup=/nonexistent vm1 vm2", "--history=other vm1 vm2"]
+)
 def test_invalid_question_gets_one_line(db, question):
     status, text = db.why(question if "--history" in question else f"--history {question}")
     assert (status, text.count("\n"), text[:11]) == (2, 1, "pyovn why: ")
@@ -305,7 +356,9 @@ def test_undo_that_conflicts_or_closes_other_traffic_is_not_offered(db):
     assert not history["remedy"] and any("vm4" in line for line in history["closes"])
     db.run("lsp-set-port-security vm4 02:00:00:00:01:04")
     history = db.history()
-    assert not history["remedy"] and "port_security of Logical_Switch_Port vm4 has changed since" in history["advice"][0]
+    assert (
+        not history["remedy"] and "port_security of Logical_Switch_Port vm4 has changed since" in history["advice"][0]
+    )
 
 
 def test_backup_is_compared_if_the_log_was_compacted(db):
@@ -315,7 +368,11 @@ def test_backup_is_compared_if_the_log_was_compacted(db):
     db.file.compact("compacted")
     assert db.history()["result"] == "not found"
     history = db.history(f"--backup={backup} vm1 vm2")
-    assert (names(history), rows(history), history["remedy"]) == ([""], ["~ Logical_Router r1  enabled=false (was [])"], [])
+    assert (names(history), rows(history), history["remedy"]) == (
+        [""],
+        ["~ Logical_Router r1  enabled=false (was [])"],
+        [],
+    )
 
 
 @pytest.mark.long
@@ -332,7 +389,13 @@ def test_backup_with_other_uuids_is_reduced_to_two_independent_breaks(db, tmp_pa
 def clustered(standalone, *, converted_at=0):
     """The records of a standalone file as a Raft log, perhaps with a schema conversion before one of them."""
     schema, first, *later = decode(standalone, "").records
-    header = {"server_id": "s", "name": nb.SCHEMA, "prev_term": 1, "prev_index": 1, "prev_data": [without_ephemeral(schema), first]}
+    header = {
+        "server_id": "s",
+        "name": nb.SCHEMA,
+        "prev_term": 1,
+        "prev_index": 1,
+        "prev_data": [without_ephemeral(schema), first],
+    }
     entries = [[None, record] for record in later]
     if converted_at:
         entries.insert(converted_at, [schema | {"version": "7.0.0"}, None])
@@ -345,9 +408,15 @@ def clustered(standalone, *, converted_at=0):
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("form", "is_torn"),
-    [(gzip.compress, False), (clustered, False), (lambda data: clustered(data, converted_at=1), False),
-     (lambda data: gzip.compress(clustered(data)), False), (lambda data: data[:-9], True), (lambda data: clustered(data)[:-9], True)],
-)  # fmt: skip
+    [
+        (gzip.compress, False),
+        (clustered, False),
+        (lambda data: clustered(data, converted_at=1), False),
+        (lambda data: gzip.compress(clustered(data)), False),
+        (lambda data: data[:-9], True),
+        (lambda data: clustered(data)[:-9], True),
+    ],
+)
 def test_clustered_gzipped_converted_and_torn_files(db, tmp_path, form, is_torn):
     name = db.commit(NO_ROUTER)
     db.run("ls-add last")
@@ -390,7 +459,10 @@ def test_change_that_fails_only_with_these_hosts_is_found(net):
 @pytest.mark.long
 def test_earlier_states_have_the_present_holder_of_a_virtual_port(net):
     virtual = "lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:02:09 10.0.2.9' -- lsp-set-type vip virtual"
-    rules = """acl-add db to-lport 1 'outport == "vip"' drop -- lsp-set-options vip virtual-ip=10.0.2.9 virtual-parents=vm2"""
+    rules = (
+        """acl-add db to-lport 1 'outport == "vip"' drop """
+        """-- lsp-set-options vip virtual-ip=10.0.2.9 virtual-parents=vm2"""
+    )
     type_in(net, f"{virtual} -- {rules}\nnode2# ip netns exec vm2 ip addr add 10.0.2.9/24 dev vm2")
     net.must("node1", "ip netns exec vm1 ping -c 2 -W 1 10.0.2.9")
     type_in(net, NO_ROUTER)
@@ -407,7 +479,9 @@ def test_fault_of_a_host_is_not_blamed_on_a_transaction(net):
 
 @pytest.mark.long
 def test_earlier_unknown_that_only_hides_the_fault_of_a_host_is_not_a_better_state(net):
-    dhcp = "cidr=10.0.1.0/24 options='lease_time=3600 router=10.0.1.9 server_id=10.0.1.1 server_mac=\"02:00:00:00:01:01\"'"
+    dhcp = (
+        "cidr=10.0.1.0/24 options='lease_time=3600 router=10.0.1.9 server_id=10.0.1.1 server_mac=\"02:00:00:00:01:01\"'"
+    )
     type_in(net, f"--id=@wrong create DHCP_Options {dhcp} -- set Logical_Switch_Port vm1 dhcpv4_options=@wrong")
     assert net.sh("node1", "pyovn why vm1 vm2").out.startswith("unknown")
     type_in(net, "lsp-set-dhcpv4-options vm1\nnode2# ovs-vsctl remove Interface vm2 external_ids iface-id")
@@ -420,15 +494,24 @@ def test_earlier_unknown_that_only_hides_the_fault_of_a_host_is_not_a_better_sta
 def test_change_that_unbinds_a_port_is_found_if_its_host_reports_the_interface(net, option):
     type_in(net, f"lsp-set-options vm2 {option}\nls-add other")
     history = in_lab(net, options="--no-preview vm1 vm2")
-    assert rows(history) == [f"~ Logical_Switch_Port vm2  options+={{{option}}}, in Logical_Switch db"] and history["remedy"]
+    assert (
+        rows(history) == [f"~ Logical_Switch_Port vm2  options+={{{option}}}, in Logical_Switch db"]
+        and history["remedy"]
+    )
 
 
 @pytest.mark.long
 def test_change_that_unbinds_a_port_is_the_first_suspect_if_no_host_reports_the_interface(net):
-    type_in(net, "lsp-set-options vm2 requested-chassis=node7\nls-add other\nnode2# ovs-vsctl remove Interface vm2 external_ids iface-id")
+    type_in(
+        net,
+        "lsp-set-options vm2 requested-chassis=node7\nls-add other\n"
+        "node2# ovs-vsctl remove Interface vm2 external_ids iface-id",
+    )
     history = in_lab(net, options="vm1 vm2")
     assert history["result"] == "depends on hosts"
-    assert history["suspects"][0]["changes"] == ["~ Logical_Switch_Port vm2  options+={requested-chassis=node7}, in Logical_Switch db"]
+    assert history["suspects"][0]["changes"] == [
+        "~ Logical_Switch_Port vm2  options+={requested-chassis=node7}, in Logical_Switch db"
+    ]
 
 
 @pytest.mark.long

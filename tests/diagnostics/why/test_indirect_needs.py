@@ -1,4 +1,6 @@
-"""Tests the rows that traffic relies on although its packets do not meet them: the parent of a nested port, and health checks."""
+"""Tests the rows that traffic relies on although its packets do not meet them: the parent of a nested port, and health
+checks.
+"""
 
 from __future__ import annotations
 
@@ -39,7 +41,12 @@ def test_check_refuses_a_change_that_unbinds_the_parent_of_a_nested_port(lab, co
 
 @pytest.mark.parametrize(
     "commands",
-    ["lsp-set-options a requested-chassis=node1,node2", "lsp-set-addresses a unknown", "lsp-del a -- lsp-add blue a", "lsp-del c"],
+    [
+        "lsp-set-options a requested-chassis=node1,node2",
+        "lsp-set-addresses a unknown",
+        "lsp-del a -- lsp-add blue a",
+        "lsp-del c",
+    ],
 )
 def test_check_accepts_a_change_that_leaves_the_parent_bound(lab, commands):
     accepted = gate(lab, "must nested b", commands)
@@ -67,9 +74,15 @@ def test_answer_is_no_if_a_nested_port_requests_another_host_than_its_parents(la
 )
 def test_check_refuses_health_checks_from_an_address_that_the_backend_cannot_answer(lab, backend, source, reason):
     vip, free = ("[fd01::99]", "[fd00::fa]") if ":" in backend else ("10.96.0.1", "10.0.2.250")
-    change(lab, "lsp-set-addresses b '02:00:00:00:02:02 10.0.2.2 fd00::2' -- add Logical_Router_Port r2-blue networks '\"fd00::1/64\"'")
+    change(
+        lab,
+        "lsp-set-addresses b '02:00:00:00:02:02 10.0.2.2 fd00::2' "
+        "-- add Logical_Router_Port r2-blue networks '\"fd00::1/64\"'",
+    )
     change(lab, f"lsp-set-port-security b -- lb-add web '{vip}:80' '{backend}:80' -- ls-lb-add blue web")
-    check = f"""-- --id=@c create Load_Balancer_Health_Check 'vip="{vip}:80"' -- set Load_Balancer web health_check=@c"""
+    check = (
+        f"""-- --id=@c create Load_Balancer_Health_Check 'vip="{vip}:80"' -- set Load_Balancer web health_check=@c"""
+    )
     line = f"must b {vip.strip('[]')} tcp/80"
     mapping = f"""'ip_port_mappings:"{backend}"="b:%s"'"""
     lab.must("node1", f"echo {line} | pyovn check -")
@@ -79,8 +92,16 @@ def test_check_refuses_health_checks_from_an_address_that_the_backend_cannot_ans
 
 
 def test_disabled_router_is_the_cause_if_its_peer_has_lost_it(lab):
-    change(lab, "lrp-add r1 to-r2 02:00:00:00:08:01 10.0.8.1/30 peer=to-r1 -- lrp-add r2 to-r1 02:00:00:00:08:02 10.0.8.2/30 peer=to-r2")
-    change(lab, "lr-route-add r1 10.0.2.0/24 10.0.8.2 -- lr-route-add r2 10.0.1.0/24 10.0.8.1 -- set Logical_Router r2 enabled=false")
+    change(
+        lab,
+        "lrp-add r1 to-r2 02:00:00:00:08:01 10.0.8.1/30 peer=to-r1 "
+        "-- lrp-add r2 to-r1 02:00:00:00:08:02 10.0.8.2/30 peer=to-r2",
+    )
+    change(
+        lab,
+        "lr-route-add r1 10.0.2.0/24 10.0.8.2 -- lr-route-add r2 10.0.1.0/24 10.0.8.1 "
+        "-- set Logical_Router r2 enabled=false",
+    )
     assert lab.sh("node1", "pyovn why --no-preview a b").out.startswith("no: router r2 is disabled")
 
 
@@ -89,12 +110,17 @@ def test_answer_claims_no_loss_if_the_other_ecmp_route_is_unknown(lab):
     change(lab, "--ecmp lr-route-add r1 198.51.100.0/24 172.16.0.11")
     change(lab, "--ecmp lr-route-add r1 198.51.100.0/24 172.16.0.1")
     done = lab.sh("node1", "pyovn why a 198.51.100.9 tcp/80")
-    assert done.out.startswith("yes: a reaches 198.51.100.9, at least sometimes\n") and "perhaps not always: " in done.out, done.out
+    assert (
+        done.out.startswith("yes: a reaches 198.51.100.9, at least sometimes\n") and "perhaps not always: " in done.out
+    ), done.out
     assert "only sometimes" not in lab.sh("node1", "echo must a 198.51.100.9 tcp/80 | pyovn check -").out
 
 
 def test_check_names_a_vm_that_leaves_the_group_of_a_line(net):
-    net.must("node1", "ovn-nbctl --wait=sb pg-add clients vm1 vm3; printf 'must vm1 vm3\\nnever internet @clients\\n' > expected")
+    net.must(
+        "node1",
+        "ovn-nbctl --wait=sb pg-add clients vm1 vm3; printf 'must vm1 vm3\\nnever internet @clients\\n' > expected",
+    )
     done = net.sh("node1", "ovn-nbctl --check=expected pg-set-ports clients vm1")
     assert done.status == 0 and "vm3, which would no longer be in the groups of line 2" in done.err, done
 

@@ -22,7 +22,7 @@ hosts = 3
 switch = { red = { subnet = "10.0.0.0/24" } }
 vm = { a = { switch = "red", host = "node1" }, b = { switch = "red", host = "node2" }, c = { switch = "red", host = "node2" } }
 router = { r1 = { switches = ["red"], outside = "172.16.0.10/24", gateway = "node3" } }
-"""
+"""  # noqa: E501
 NO_SESSION = "has no session with the southbound database"
 
 
@@ -30,7 +30,11 @@ def network(*, with_bfd=False):
     """With BFD, node1 is a standby gateway, so that it has a session with each other host."""
     net = load(TOPOLOGY)
     if with_bfd:
-        net.must("node1", "ovn-nbctl --wait=hv lrp-set-gateway-chassis r1-outside node3 20 -- lrp-set-gateway-chassis r1-outside node1 10")
+        net.must(
+            "node1",
+            "ovn-nbctl --wait=hv lrp-set-gateway-chassis r1-outside node3 20 "
+            "-- lrp-set-gateway-chassis r1-outside node1 10",
+        )
     net.wait(10)
     return net
 
@@ -89,7 +93,9 @@ def test_watched_line_follows_a_heartbeat():
     net = network()
     (line,) = parse_expectations("", "must a b")
     northbound, southbound = servers(net)
-    watched = WatchedNetwork(northbound, ServedDatabase(southbound.client, "OVN_Southbound", NodeSystem(net.nodes["node1"]).now))
+    watched = WatchedNetwork(
+        northbound, ServedDatabase(southbound.client, "OVN_Southbound", NodeSystem(net.nodes["node1"]).now)
+    )
     net.wait(200)
     assert any("nothing shows" in limit for limit in check(watched, line, True).not_examined)
     net.must("node1", CHECK_COMMAND)
@@ -162,7 +168,9 @@ def test_yes_stays_where_nothing_shows_liveness_and_the_printed_command_settles_
     status, text = why(net, "a internet")
     assert status == 0 and line in text, text
     assert json.loads(why(net, "--json a internet")[1])["unchecked"] == line
-    assert f"Not examined:\n  {SAMPLED}\n  whether node1, node3 are alive; `" in net.must("node1", "echo must a internet | pyovn check -")
+    assert f"Not examined:\n  {SAMPLED}\n  whether node1, node3 are alive; `" in net.must(
+        "node1", "echo must a internet | pyovn check -"
+    )
     doctor = net.sh("node1", "pyovn doctor")
     assert doctor.status == 0 and "nothing shows whether these hosts are alive: node2, node3" in doctor.out, doctor.out
     net.sh("node1", CHECK_COMMAND)

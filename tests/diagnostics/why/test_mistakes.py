@@ -17,7 +17,13 @@ from tests.integration import needs
 
 pytestmark = [pytest.mark.long, pytest.mark.essential]
 
-SAMPLE = ("misspelt iface-id", "no snat", "port group that denies", "reply past the load balancer", "hosts with other tunnels")
+SAMPLE = (
+    "misspelt iface-id",
+    "no snat",
+    "port group that denies",
+    "reply past the load balancer",
+    "hosts with other tunnels",
+)
 """The mistakes that every run tests with real daemons. Set PYOVN_MISTAKES=all to test all of them."""
 
 
@@ -28,7 +34,10 @@ def works(net: Network, line: str) -> bool:
 
 
 def holds(net: Network, mistake: Mistake, *, is_certain: bool = True) -> bool:
-    """Whether the mistake's question holds as a `must` line of `pyovn check`. It may be unclear only if the answer is unknown."""
+    """Whether the mistake's question holds as a `must` line of `pyovn check`.
+
+    It may be unclear only if the answer is unknown.
+    """
     outcome = net.sh("node1", f"echo must {mistake.question} | pyovn check -")
     assert not outcome.err and outcome.status in ((0, 1) if is_certain else (0, 1, 2)), outcome
     return not outcome.status
@@ -54,5 +63,7 @@ def test_why_identifies_the_same_misconfigurations_with_real_daemons():
     names = [each.name for each in ALL_MISTAKES if each.name in SAMPLE or os.environ.get("PYOVN_MISTAKES") == "all"]
     namespaces = "unshare", "--mount", "--net", "--pid", "--uts", "--fork", "--kill-child", "--mount-proc"
     command = [*namespaces, sys.executable, "-m", "tests.diagnostics.why.trial", *names]
-    done = subprocess.run(command, cwd=Path(__file__).parents[3], capture_output=True, text=True, timeout=60 * len(names), check=False)
+    done = subprocess.run(
+        command, cwd=Path(__file__).parents[3], capture_output=True, text=True, timeout=60 * len(names), check=False
+    )
     assert (done.stdout.splitlines(), done.returncode) == ([f"ok: {name}" for name in names], 0), done.stderr

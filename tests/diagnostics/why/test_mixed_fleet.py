@@ -1,4 +1,6 @@
-"""Tests `never` lines for an unbound port, which may start on a host with upstream's ovn-controller or on one with pyovn's."""
+"""Tests `never` lines for an unbound port, which may start on a host with upstream's ovn-controller or on one with
+pyovn's.
+"""
 
 from __future__ import annotations
 
@@ -15,14 +17,20 @@ UNCLEAR = 2
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("direction", "match", "pair"),
-    [("to-lport", "outport == @guests || outport == @nobody", "vm1 new"), ("from-lport", "inport == {@guests, @nobody}", "new vm1")],
+    [
+        ("to-lport", "outport == @guests || outport == @nobody", "vm1 new"),
+        ("from-lport", "inport == {@guests, @nobody}", "new vm1"),
+    ],
 )
 def test_allow_acl_with_an_empty_port_group_counts_while_any_host_would_apply_it(direction, match, pair):
     lab = in_lab()
     type_in(lab, f"{PORTS} -- acl-add web {direction} 1 ip drop -- acl-add web {direction} 2 '({match}) && udp' allow")
 
     def statuses():
-        return [lab.sh("node1", f"echo never {pair} {traffic} | pyovn check --well-behaved -").status for traffic in ("udp", "tcp")]
+        return [
+            lab.sh("node1", f"echo never {pair} {traffic} | pyovn check --well-behaved -").status
+            for traffic in ("udp", "tcp")
+        ]
 
     assert statuses() == [FAILS, HOLDS]
     for host, status in (("node2", UNCLEAR), ("node1", HOLDS)):

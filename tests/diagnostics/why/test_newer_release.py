@@ -64,10 +64,27 @@ def northbound(*, is_newer=True):
     rows = [
         insert("NB_Global"),
         insert("Logical_Switch_Port", "a", name="a", addresses="02:00:00:00:00:01 10.0.0.1"),
-        insert("Logical_Switch_Port", "b", name="b", addresses="02:00:00:00:00:02 10.0.0.2", options=["map", [["neutron:own", "1"]]]),
+        insert(
+            "Logical_Switch_Port",
+            "b",
+            name="b",
+            addresses="02:00:00:00:00:02 10.0.0.2",
+            options=["map", [["neutron:own", "1"]]],
+        ),
         insert("Logical_Switch", name="s", ports=named("a", "b")),
-        insert("Logical_Router_Static_Route", "r", ip_prefix="10.9.0.0/16", nexthop="discard", options=settings(override_connected="true")),
-        insert("Logical_Router", name="r", static_routes=named("r"), options=settings(dynamic_routing_redistribute="hub-spoke")),
+        insert(
+            "Logical_Router_Static_Route",
+            "r",
+            ip_prefix="10.9.0.0/16",
+            nexthop="discard",
+            options=settings(override_connected="true"),
+        ),
+        insert(
+            "Logical_Router",
+            name="r",
+            static_routes=named("r"),
+            options=settings(dynamic_routing_redistribute="hub-spoke"),
+        ),
     ]
     if is_newer:
         tables = schema["tables"]
@@ -96,7 +113,10 @@ def compiled(file):
 
 
 def southbound(file, *, is_newer=True):
-    """The southbound database for a northbound file. The newer one has a flow in a table that pyovn's pipeline lacks."""
+    """The southbound database for a northbound file.
+
+    The newer one has a flow in a table that pyovn's pipeline lacks.
+    """
     schema = schema_of(sb).to_json()
     if is_newer:
         schema["version"] = "21.11.0"
@@ -156,7 +176,11 @@ def test_unknown_options_count_only_once_a_newer_northd_has_written_its_version(
     network = network_of(database, how, tmp_path)
     assert (network.newer_release, all_not_understood(network)) == ("", [])
     options = ["map", [["northd_internal_version", "26.09.0-21.8.0-83.15"]]]
-    network = network_of(commit(database, {"op": "update", "table": "NB_Global", "where": [], "row": {"options": options}}), how, tmp_path)
+    network = network_of(
+        commit(database, {"op": "update", "table": "NB_Global", "where": [], "row": {"options": options}}),
+        how,
+        tmp_path,
+    )
     assert (network.newer_release, len(all_not_understood(network))) == ("OVN 26.09.0", 2)
 
 
@@ -173,10 +197,15 @@ def test_rows_of_a_known_release_cost_no_request():
 @pytest.mark.parametrize(
     ("version", "is_newer"),
     [
-        (INTERNAL_VERSION, False), ("26.03.7-21.8.0-82.14", False), ("25.09.90-21.5.0-80.9", False), ("", False), ("rubbish", False),
-        ("26.03.90-21.11.0-84.15", True), ("27.03.0-22.0.0-90.1", True),
+        (INTERNAL_VERSION, False),
+        ("26.03.7-21.8.0-82.14", False),
+        ("25.09.90-21.5.0-80.9", False),
+        ("", False),
+        ("rubbish", False),
+        ("26.03.90-21.11.0-84.15", True),
+        ("27.03.0-22.0.0-90.1", True),
     ],
-)  # fmt: skip
+)
 def test_a_correction_of_the_known_release_is_not_newer(version, is_newer):
     assert bool(newer_release(nb.SCHEMA, Origin(schema_version=nb.VERSION, writer_version=version))) == is_newer
 
@@ -230,7 +259,8 @@ def test_an_unknown_value_is_an_error_only_in_the_known_release(is_newer, tmp_pa
 
 def test_a_preview_names_the_option_that_it_cannot_examine(files, capsys):
     inspected(
-        inspection.preview, [f"--nb={files[0]}", "lb-add", "l", "10.0.0.9", "10.0.0.2", "--", "set", "Load_Balancer", "l", "options:new=1"]
+        inspection.preview,
+        [f"--nb={files[0]}", "lb-add", "l", "10.0.0.9", "10.0.0.2", "--", "set", "Load_Balancer", "l", "options:new=1"],
     )
     assert "the effect of options:new is not examined" in capsys.readouterr().out
 
@@ -245,8 +275,14 @@ def test_a_replica_keeps_a_row_that_its_class_cannot_hold():
     database = northbound()
     copy = Copy(nb.SCHEMA, tables_of(nb), dict.fromkeys(tables_of(nb), EVERYTHING))
     copy.requests(database.schema, conditional=True)
-    rows = {table: transact_json(database, [{"op": "select", "table": table, "where": []}])[0]["rows"] for table in tables_of(nb)}
-    updates = {table: {row["_uuid"][1]: {"initial": row} for row in some} for table, some in json.loads(json.dumps(rows)).items()}
+    rows = {
+        table: transact_json(database, [{"op": "select", "table": table, "where": []}])[0]["rows"]
+        for table in tables_of(nb)
+    }
+    updates = {
+        table: {row["_uuid"][1]: {"initial": row} for row in some}
+        for table, some in json.loads(json.dumps(rows)).items()
+    }
     store = scratch(nb, copy.replace_all(updates, form="update2"))
     assert [row.outport for row in store.rows(nb.NetworkFunction).values()] == [NO_UUID]
     assert all(problem.is_idle for problem in Finder(store).find("OVN 26.09.0"))

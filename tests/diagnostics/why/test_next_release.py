@@ -1,4 +1,7 @@
-"""The tools, the hosts and ovn-northd with the databases that upstream's main branch has compiled. `reach/next_release.py` records them."""
+"""The tools, the hosts and ovn-northd with the databases that upstream's main branch has compiled.
+
+`reach/next_release.py` records them.
+"""
 
 import tarfile
 
@@ -24,7 +27,11 @@ SSH = "ip4.src == 10.0.1.3 && ip4.dst == 10.0.2.2 && ip.ttl == 9 && tcp.flags ==
         ("--pipeline vm1 internet", 0, "the connection works"),
         ("--pipeline vm1 10.96.0.1 tcp/80", 0, "the connection works"),
         ("--pipeline vm1 vm3@10.0.1.3 tcp/80", 0, "the connection works"),
-        ("vm1 vm2 tcp/22", 1, "passes in a test copy of the network; the copy was compiled with the rules of OVN 26.03"),
+        (
+            "vm1 vm2 tcp/22",
+            1,
+            "passes in a test copy of the network; the copy was compiled with the rules of OVN 26.03",
+        ),
     ],
 )
 def test_why_answers_as_for_the_known_release(question, status, said, capsys):
@@ -123,7 +130,10 @@ def test_flow_that_does_not_parse_is_counted_and_reported_while_it_exists():
 def test_northd_does_not_take_over_a_newer_database_with_features_that_it_lacks(caplog):
     lab = lab_with("")
     lab.must("node1", f"{NORTHD} pause")
-    route = "--id=@r create Logical_Router_Static_Route ip_prefix=10.9.0.0/16 nexthop=discard options:override-connected=true"
+    route = (
+        "--id=@r create Logical_Router_Static_Route ip_prefix=10.9.0.0/16 nexthop=discard "
+        "options:override-connected=true"
+    )
     newer = "set NB_Global . options:northd_internal_version=26.09.0-21.11.0-82.14"
     lab.must("node1", f"ovn-nbctl {newer} -- {route} -- add Logical_Router r1 static_routes @r && {NORTHD} resume")
     lab.wait(1)

@@ -1,5 +1,6 @@
-"""A flow that does not parse, or an option of a newer release, gives the true verdict or *unknown*. PYOVN_SEEDS=FIRST:END chooses other
-random clouds.
+"""A flow that does not parse, or an option of a newer release, gives the true verdict or *unknown*.
+
+PYOVN_SEEDS=FIRST:END chooses other random clouds.
 """
 
 from __future__ import annotations
@@ -26,32 +27,48 @@ from tests.diagnostics.why.small_network import type_in
 
 SEEDS = range(*map(int, os.environ.get("PYOVN_SEEDS", "0:6").split(":")))
 DAMAGES = (
-    ("match", "{} && future.field == 1"), ("match", "future({})"), ("match", "({}) && future.src == $some_set"), ("match", "{} <=> 1"),
-    ("actions", "future_action; {}"), ("actions", "reg0[3] = future(); {}"), ("actions", "next(pipeline=ingress, table=99); {}"),
-)  # fmt: skip
+    ("match", "{} && future.field == 1"),
+    ("match", "future({})"),
+    ("match", "({}) && future.src == $some_set"),
+    ("match", "{} <=> 1"),
+    ("actions", "future_action; {}"),
+    ("actions", "reg0[3] = future(); {}"),
+    ("actions", "next(pipeline=ingress, table=99); {}"),
+)
 
 
 def verdicts(network, source, target, traffic):
     """The results of `why`, a table, `must` and `never`. None stands for *unknown*."""
-    question = Question(network, find_end(network, source), find_end(network, target), kind_of(traffic_of([traffic])[0]))
+    question = Question(
+        network, find_end(network, source), find_end(network, target), kind_of(traffic_of([traffic])[0])
+    )
     answers = decide(question), table_of(network, source, target, SurveyTerms(traffic_of([traffic])))
     lines = parse_expectations("", f"must {source} {target} {traffic}\nnever {source} {target} {traffic}")
     results = (check(network, line, True).result for line in lines)
-    return [*(each.reached if each.certain else None for each in answers), *(None if each == "unclear" else each for each in results)]
+    return [
+        *(each.reached if each.certain else None for each in answers),
+        *(None if each == "unclear" else each for each in results),
+    ]
 
 
 def changed(fetch, uuid, change):
     """A database in which one row is read as `change(row)`."""
 
     def fetch_changed(table, conditions, columns):
-        return [[change(row) if row.uuid == uuid else row for row in rows] for rows in fetch(table, conditions, columns)]
+        return [
+            [change(row) if row.uuid == uuid else row for row in rows] for rows in fetch(table, conditions, columns)
+        ]
 
     return fetch_changed
 
 
 def of_newer_release(fetch):
     def fetch_newer(table, conditions, columns):
-        return [[Origin(schema_version="7.99.0", writer_version="26.09.0")]] if table is Origin else fetch(table, conditions, columns)
+        return (
+            [[Origin(schema_version="7.99.0", writer_version="26.09.0")]]
+            if table is Origin
+            else fetch(table, conditions, columns)
+        )
 
     return fetch_newer
 
@@ -68,7 +85,9 @@ def traced(network, source, target, traffic):
 
     with pytest.MonkeyPatch.context() as patch:
         patch.setattr(answering, "_sent", record)
-        decide(Question(network, find_end(network, source), find_end(network, target), kind_of(traffic_of([traffic])[0])))
+        decide(
+            Question(network, find_end(network, source), find_end(network, target), kind_of(traffic_of([traffic])[0]))
+        )
     return seen
 
 
@@ -82,18 +101,30 @@ def test_damaged_flow_or_unknown_option_on_the_path_gives_the_true_verdict_or_un
     north = whole.northbound.fetch
     south = whole.southbound.fetch
     for _ in range(4):
-        question = *random.sample([*(each.name for each in plan.machines), "internet"], 2), random.choice(("icmp", "tcp/80"))
+        question = (
+            *random.sample([*(each.name for each in plan.machines), "internet"], 2),
+            random.choice(("icmp", "tcp/80")),
+        )
         truth = verdicts(whole, *question)
         tables = traced(whole, *question)
         deciding = [table for table in tables if table.actions != "next;"]
         for table in [*random.sample(deciding, min(2, len(deciding))), *tables[-1:]]:
             column, damage = random.choice(DAMAGES)
             text = {column: damage.format(getattr(table, column))}
-            found = verdicts(ReadNetwork(north, changed(south, table.uuid, lambda row, text=text: replace(row, **text))), *question)
-            assert all(new in (old, None) for old, new in zip(truth, found) if old is not None), (question, text, truth, found)
+            found = verdicts(
+                ReadNetwork(north, changed(south, table.uuid, lambda row, text=text: replace(row, **text))), *question
+            )
+            assert all(new in (old, None) for old, new in zip(truth, found) if old is not None), (
+                question,
+                text,
+                truth,
+                found,
+            )
             doubted += found != truth
         for table in tables[:1]:
-            with_option = changed(north, table.datapath.northbound, lambda row: replace(row, other_config={"future": "1"}))
+            with_option = changed(
+                north, table.datapath.northbound, lambda row: replace(row, other_config={"future": "1"})
+            )
             found = verdicts(ReadNetwork(of_newer_release(with_option), south), *question)
             assert all(new in (old, None) for old, new in zip(truth, found)), (question, truth, found)
             # The internet's packets for a private address never get to the switch.
@@ -102,7 +133,9 @@ def test_damaged_flow_or_unknown_option_on_the_path_gives_the_true_verdict_or_un
 
 
 def answer_in(network, source, target, traffic="icmp"):
-    return decide(Question(network, find_end(network, source), find_end(network, target), kind_of(traffic_of([traffic])[0])))
+    return decide(
+        Question(network, find_end(network, source), find_end(network, target), kind_of(traffic_of([traffic])[0]))
+    )
 
 
 def as_newer(net):
@@ -114,7 +147,10 @@ ROUTE = (
     "--id=@r create Logical_Router_Static_Route ip_prefix={} nexthop=discard options:override-connected=true"
     " -- add Logical_Router r1 static_routes @r"
 )
-ACL = "--id=@a create ACL direction=to-lport priority=1 action=drop 'match=\"{}\"' options:future=1 -- add Logical_Switch db acls @a"
+ACL = (
+    "--id=@a create ACL direction=to-lport priority=1 action=drop 'match=\"{}\"' options:future=1 "
+    "-- add Logical_Switch db acls @a"
+)
 ALLOW = "acl-add db to-lport 9 ip allow-related"
 
 
@@ -143,11 +179,19 @@ def test_unknown_option_counts_only_on_the_path_and_only_in_a_newer_release(net,
 
 
 def test_unknown_dhcp_option_of_a_newer_release_is_not_called_invalid(net):
-    options = "options:router=10.0.2.1 options:server_id=10.0.2.1 options:lease_time=3600 options:server_mac='\"02:00:00:00:00:99\"'"
-    type_in(
-        net, f"--id=@d create DHCP_Options cidr=10.0.2.0/24 {options} options:future=1 -- set Logical_Switch_Port vm2 dhcpv4_options=@d"
+    options = (
+        "options:router=10.0.2.1 options:server_id=10.0.2.1 options:lease_time=3600 "
+        "options:server_mac='\"02:00:00:00:00:99\"'"
     )
-    assert [answer_to(network, ["vm2", "dhcp"], [], ()).verdict for network in (read(net), as_newer(net))] == [NO, UNKNOWN]
+    type_in(
+        net,
+        f"--id=@d create DHCP_Options cidr=10.0.2.0/24 {options} options:future=1 "
+        "-- set Logical_Switch_Port vm2 dhcpv4_options=@d",
+    )
+    assert [answer_to(network, ["vm2", "dhcp"], [], ()).verdict for network in (read(net), as_newer(net))] == [
+        NO,
+        UNKNOWN,
+    ]
 
 
 def test_mistyped_match_is_ignored_in_a_known_release_but_not_in_a_newer_one(net):

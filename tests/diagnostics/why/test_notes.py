@@ -17,20 +17,34 @@ from tests.diagnostics.why.small_network import in_lab, type_in
 
 def with_tunnel(net, **columns):
     """The answer on node1, with `columns` set in the Interface row of its tunnel."""
-    plain = {"external_ids": {}, "error": [], "mtu": 1500, "options": {}, "status": {"tunnel_egress_iface": "ens3"}, "bfd_status": {}}
-    interfaces = [plain | {"external_ids": {"iface-id": "vm1"}}, plain | {"options": {"remote_ip": "192.168.0.2"}} | columns]
+    plain = {
+        "external_ids": {},
+        "error": [],
+        "mtu": 1500,
+        "options": {},
+        "status": {"tunnel_egress_iface": "ens3"},
+        "bfd_status": {},
+    }
+    interfaces = [
+        plain | {"external_ids": {"iface-id": "vm1"}},
+        plain | {"options": {"remote_ip": "192.168.0.2"}} | columns,
+    ]
     network = read(net)
     return explain(
         Question(
-            network, find_end(network, "vm1"), find_end(network, "vm2"), PacketKind(), interfaces=typed_rows(vswitch.Interface, interfaces)
+            network,
+            find_end(network, "vm1"),
+            find_end(network, "vm2"),
+            PacketKind(),
+            interfaces=typed_rows(vswitch.Interface, interfaces),
         )
     )
 
 
 def test_small_underlay_mtu_gets_a_note(net):
     assert with_tunnel(net).notes == (
-        "packets above 1442 bytes do not fit through the tunnels: the tunnel adds 58 bytes, and ens3 of node1 has the MTU 1500; "
-        "set the MTU 1442 in the VMs",
+        "packets above 1442 bytes do not fit through the tunnels: the tunnel adds 58 bytes, and ens3 of node1 has the "
+        "MTU 1500; set the MTU 1442 in the VMs",
     )
     assert with_tunnel(net, mtu=1558).notes == ()
 
@@ -43,14 +57,22 @@ def test_why_reports_a_missing_provider_bridge_on_the_local_host(net):
     network = read(net)
     interfaces = [{"name": "vm1", "external_ids": {"iface-id": "vm1"}}]
     found = explain(
-        Question(network, find_end(network, "vm1"), INTERNET, PacketKind(), interfaces=typed_rows(vswitch.Interface, interfaces))
+        Question(
+            network,
+            find_end(network, "vm1"),
+            INTERNET,
+            PacketKind(),
+            interfaces=typed_rows(vswitch.Interface, interfaces),
+        )
     )
     assert found.sentence == "node1 has no bridge br-ex for the physical network physnet1"
 
 
 def test_why_notes_that_gateway_mtu_limits_the_packet_size(net):
     type_in(net, "set Logical_Router_Port r1-outside options:gateway_mtu=1400")
-    assert "above 1400 bytes do not fit through a gateway_mtu: router port r1-outside has" in net.must("node1", "pyovn why vm1 internet")
+    assert "above 1400 bytes do not fit through a gateway_mtu: router port r1-outside has" in net.must(
+        "node1", "pyovn why vm1 internet"
+    )
 
 
 def test_why_notes_a_host_that_has_not_applied_the_latest_changes(net):
@@ -67,7 +89,8 @@ def test_drop_on_a_host_that_is_behind_is_unknown(net):
     net.stop("node2", "ovn-controller")
     net.sh("node1", "ovn-nbctl --wait=hv --timeout=2 acl-add db to-lport 1 icmp drop")
     ping, behind, current = (
-        net.sh("node1", line) for line in ("ip netns exec vm1 ping -c 2 -W 1 10.0.2.2", "pyovn why vm1 vm2", "pyovn why vm1 vm2 udp/53")
+        net.sh("node1", line)
+        for line in ("ip netns exec vm1 ping -c 2 -W 1 10.0.2.2", "pyovn why vm1 vm2", "pyovn why vm1 vm2 udp/53")
     )
     tables = [net.sh("node1", f"pyovn why --from vm1 --to {target} icmp").out for target in ("any", "vm2,vm3")]
     questions = "vm1,vm3 vm2 icmp", "vm1 vm2,vm3 udp/53"
@@ -106,12 +129,16 @@ def test_host_whose_controller_has_exited_may_still_forward_without_tunnels():
 
 def test_floating_ip_on_a_host_whose_controller_has_exited_is_unknown():
     net = in_lab()
-    type_in(net, "lsp-set-options vm2 requested-chassis=node2 -- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 vm2 02:00:00:00:03:09")
+    type_in(
+        net,
+        "lsp-set-options vm2 requested-chassis=node2 -- lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2 vm2 "
+        "02:00:00:00:03:09",
+    )
     net.must("node2", "ovn-appctl -t ovn-controller exit")
     outcome = net.sh("node1", "pyovn why internet 172.16.0.9")
-    assert net.must("outside", "ping -c 2 -W 1 172.16.0.9") and outcome.out.startswith("unknown: vm2 may only be on host node2"), (
-        outcome.out
-    )
+    assert net.must("outside", "ping -c 2 -W 1 172.16.0.9") and outcome.out.startswith(
+        "unknown: vm2 may only be on host node2"
+    ), outcome.out
 
 
 def test_port_without_an_ip_address_gets_a_note(net):

@@ -1,4 +1,6 @@
-"""Tests the answers for other availability zones, and for the address that a node of ovn-kubernetes shares with its gateway router."""
+"""Tests the answers for other availability zones, and for the address that a node of ovn-kubernetes shares with its
+gateway router.
+"""
 
 from __future__ import annotations
 
@@ -79,13 +81,17 @@ def test_answer_is_unknown_if_a_policy_sends_packets_for_another_zone_to_the_phy
 
 def test_address_of_a_remote_port_can_be_the_sender(zones):
     addresses = "lsp-set-addresses pod '02:00:00:00:01:09 10.0.1.9'"
-    type_in(zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far")
+    type_in(
+        zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far"
+    )
     assert statuses(zones, "10.0.1.9 vm1") == {YES}
 
 
 def test_port_group_matches_a_remote_port_as_the_input_port(zones):
     addresses = "lsp-set-addresses pod '02:00:00:00:01:09 10.0.1.9'"
-    type_in(zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far")
+    type_in(
+        zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far"
+    )
     type_in(zones, "pg-add pods pod -- acl-add web to-lport 1 'inport == @pods && ip' drop")
     assert statuses(zones, "10.0.1.9 vm1") == {NO}
 
@@ -97,9 +103,15 @@ def test_answer_is_unknown_for_a_vip_that_the_zone_of_the_sender_may_translate(z
 
 def test_answer_is_unknown_if_only_the_reply_to_another_zone_bypasses_the_load_balancer(zones):
     router = "lr-add r2 -- set Logical_Router r2 options:chassis=node1"
-    link = "lrp-add r1 r1-r2 02:00:00:00:06:01 100.64.0.1/30 peer=r2-r1 -- lrp-add r2 r2-r1 02:00:00:00:06:02 100.64.0.2/30 peer=r1-r2"
+    link = (
+        "lrp-add r1 r1-r2 02:00:00:00:06:01 100.64.0.1/30 peer=r2-r1 "
+        "-- lrp-add r2 r2-r1 02:00:00:00:06:02 100.64.0.2/30 peer=r1-r2"
+    )
     type_in(zones, f"{router} -- {link} -- lr-route-add r2 10.0.0.0/16 100.64.0.1")
-    type_in(zones, "lb-add local 172.18.0.11:30090 10.0.1.2:80 -- lr-lb-add r2 local -- lr-route-add r1 172.18.0.11/32 100.64.0.2")
+    type_in(
+        zones,
+        "lb-add local 172.18.0.11:30090 10.0.1.2:80 -- lr-lb-add r2 local -- lr-route-add r1 172.18.0.11/32 100.64.0.2",
+    )
     assert statuses(zones, "vm2 172.18.0.11 tcp/30090") == {NO}
     assert statuses(zones, "10.0.9.5 172.18.0.11 tcp/30090") == {UNKNOWN}
 
@@ -111,15 +123,26 @@ def test_answer_is_unknown_for_the_internet_if_the_sender_is_in_another_zone(zon
 @pytest.mark.long
 def test_must_line_is_unclear_if_one_backend_works_and_the_other_is_unknown(zones):
     type_in(zones, "lb-add service 10.96.0.10:80 10.0.1.2:80,10.0.1.77:80 -- ls-lb-add db service")
-    assert "only sometimes" in why(zones, "vm2 10.96.0.10 tcp/80") and check(zones, "must vm2 10.96.0.10 tcp/80").status == NO
-    type_in(zones, "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1 -- lr-lb-add r1 service")
+    assert (
+        "only sometimes" in why(zones, "vm2 10.96.0.10 tcp/80")
+        and check(zones, "must vm2 10.96.0.10 tcp/80").status == NO
+    )
+    type_in(
+        zones,
+        "lrp-del-gateway-chassis r1-outside node1 -- set Logical_Router r1 options:chassis=node1 "
+        "-- lr-lb-add r1 service",
+    )
     assert "at least sometimes" in why(zones, "10.0.9.5 10.96.0.10 tcp/80")
     assert check(zones, "must 10.0.9.5 10.96.0.10 tcp/80").status == UNKNOWN
 
 
 def test_answers_say_that_other_zones_are_not_examined(zones):
-    assert why(zones, "vm1 10.0.9.5").startswith("yes: vm1 reaches 10.0.9.5, unless another availability zone drops it\n")
-    assert all("in another availability zone" in check(zones, f"must {ends}").out for ends in ("vm1 10.0.9.5", "10.0.9.5 vm1"))
+    assert why(zones, "vm1 10.0.9.5").startswith(
+        "yes: vm1 reaches 10.0.9.5, unless another availability zone drops it\n"
+    )
+    assert all(
+        "in another availability zone" in check(zones, f"must {ends}").out for ends in ("vm1 10.0.9.5", "10.0.9.5 vm1")
+    )
     assert "zone" not in check(zones, "must vm1 vm2").out
     assert "other availability zones" in check(zones, "never internet vm1", "--well-behaved").out
 
@@ -240,7 +263,9 @@ def test_check_refuses_to_divert_or_translate_traffic_for_another_zone_or_behind
 def test_answer_is_unknown_for_traffic_that_the_host_of_a_gateway_router_may_accept(node):
     assert statuses(node, "internet 172.16.0.1 tcp/22") == {UNKNOWN}
     assert "its host may share the address 172.16.0.1" in why(node, "internet 172.16.0.1 tcp/22")
-    assert [check(node, f"never {sender} 172.16.0.1 tcp/22").status for sender in ("internet", "physical")] == [UNKNOWN] * 2
+    assert [check(node, f"never {sender} 172.16.0.1 tcp/22").status for sender in ("internet", "physical")] == [
+        UNKNOWN
+    ] * 2
     assert statuses(node, "internet 172.16.0.1 tcp/30080") == statuses(node, "internet 172.16.0.1 icmp") == {YES}
     type_in(node, "remove Logical_Router r1 options snat-ct-zone")
     assert statuses(node, "internet 172.16.0.1 tcp/22") == {NO}
@@ -271,13 +296,17 @@ def test_acls_do_not_apply_to_the_pipelines_that_run_in_another_zone(zones, acl)
 
 
 def test_acls_of_a_transit_switch_apply_at_the_local_port_without_conntrack(zones):
-    type_in(zones, "acl-add transit to-lport 1 'ip4.dst == 10.0.1.2' drop -- acl-add transit from-lport 1 ip4 allow-related")
+    type_in(
+        zones, "acl-add transit to-lport 1 'ip4.dst == 10.0.1.2' drop -- acl-add transit from-lport 1 ip4 allow-related"
+    )
     assert statuses(zones, "vm1 10.0.9.5 tcp/80") == statuses(zones, "10.0.9.5 vm1 tcp/80") == {NO}
 
 
 def test_acls_apply_only_to_the_local_senders_of_a_list(zones):
     addresses = "lsp-set-addresses pod '02:00:00:00:01:09 10.0.1.9'"
-    type_in(zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far")
+    type_in(
+        zones, f"lsp-add web pod -- lsp-set-type pod remote -- {addresses} -- lsp-set-options pod requested-chassis=far"
+    )
     type_in(zones, "acl-add web from-lport 1 'ip4.dst == 10.0.1.2' drop")
     result = check(zones, "must 10.0.1.9,vm3 vm1 tcp/80")
     assert result.status == NO
@@ -288,13 +317,19 @@ def test_acls_apply_only_to_the_local_senders_of_a_list(zones):
 def test_check_refuses_a_new_port_with_the_tunnel_key_of_a_port_on_the_path(zones, key, status):
     keyed = "set Logical_Switch_Port {} options:requested-tnl-key={}".format
     type_in(zones, f"{keyed('transit-r1', 1)} -- {keyed('to-far', 2)}")
-    new = f"lsp-add transit new -- lsp-set-type new remote -- lsp-set-options new requested-chassis=farther -- {keyed('new', key)}"
+    new = (
+        "lsp-add transit new -- lsp-set-type new remote -- lsp-set-options new requested-chassis=farther "
+        f"-- {keyed('new', key)}"
+    )
     outcome = zones.sh("node1", f"echo must vm1 10.0.9.5 | ovn-nbctl --check=- {new}")
     assert outcome.status == status, outcome.err
 
 
 def user_defined_network(name, mac="02:00:00:00:03:01"):
-    """The commands for a further network of an ovn-kubernetes node. Its gateway router has the MAC and IP address of r1."""
+    """The commands for a further network of an ovn-kubernetes node.
+
+    Its gateway router has the MAC and IP address of r1.
+    """
     commands = f"""
         lr-add {name} -- set Logical_Router {name} options:chassis=node1
         lrp-add {name} {name}-outside {mac} 172.16.0.1/24 169.254.0.11/32
@@ -304,13 +339,16 @@ def user_defined_network(name, mac="02:00:00:00:03:01"):
         ls-add pods -- lrp-add {name} {name}-pods 02:00:00:00:09:01 10.128.1.1/24 -- lsp-add-router-port pods pods-{name} {name}-pods
         lsp-add pods pod -- lsp-set-addresses pod '02:00:00:00:09:05 10.128.1.5'
         lb-add further 172.16.0.1:30099 10.128.1.5:80 -- lr-lb-add {name} further
-    """
+    """  # noqa: E501
     return " -- ".join(map(str.strip, commands.strip().splitlines()))
 
 
 def test_template_node_port_of_another_network_does_not_attract_the_hosts_own_traffic(node):
     variables = "create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.1"
-    template = """set Load_Balancer further 'vips={"^NODEIP:30099"="10.128.1.5:80"}' options:template=true options:address-family=ipv4"""
+    template = (
+        """set Load_Balancer further 'vips={"^NODEIP:30099"="10.128.1.5:80"}' options:template=true """
+        """options:address-family=ipv4"""
+    )
     type_in(node, f"{user_defined_network('blue')}\n{variables} -- {template}")
     assert node.sh("node1", "pyovn why --no-hosts internet 172.16.0.1 tcp/30099").status == YES
     assert statuses(node, "internet 172.16.0.1 tcp/22") == {UNKNOWN}
@@ -344,11 +382,17 @@ def test_node_ports_enter_at_the_gateway_router_of_their_network(node, name):
     assert check(node, "never internet pod", "--no-hosts").status == NO
     assert gate(node, "must internet 172.16.0.1 tcp/30080", "lr-lb-del r1 node-port").status == 1
     type_in(node, "acl-add pods to-lport 1 tcp drop")
-    assert node.sh("node1", "pyovn why --no-hosts internet 172.16.0.1 tcp/30099").out.startswith("no: ACL to-lport 1 of switch pods")
+    assert node.sh("node1", "pyovn why --no-hosts internet 172.16.0.1 tcp/30099").out.startswith(
+        "no: ACL to-lport 1 of switch pods"
+    )
 
 
 def test_packets_from_outside_need_snat_for_a_backend_in_another_zone(zones):
-    type_in(zones, GATEWAY_ROUTER.replace("10.0.2.2:80", "10.0.9.5:80") + "set Logical_Router r1 options:lb_force_snat_ip=router_ip")
+    type_in(
+        zones,
+        GATEWAY_ROUTER.replace("10.0.2.2:80", "10.0.9.5:80")
+        + "set Logical_Router r1 options:lb_force_snat_ip=router_ip",
+    )
     question = "internet 172.16.0.1 tcp/30080"
     change = "set Load_Balancer node-port options:skip_snat=true"
     assert statuses(zones, question) == {YES}
@@ -372,14 +416,24 @@ def test_answer_is_unknown_for_an_address_on_the_physical_network_that_another_z
 
 def test_answer_names_a_template_node_port_without_backends_on_this_node(node):
     type_in(node, """create Chassis_Template_Var chassis=node1 variables:NODEIP=172.16.0.1 'variables:BACKENDS=""'""")
-    type_in(node, """set Load_Balancer node-port 'vips={"^NODEIP:30080"="^BACKENDS"}' options:template=true options:address-family=ipv4""")
-    assert why(node, "internet 172.16.0.1 tcp/30080").startswith("no: load balancer node-port has no backends for 172.16.0.1:30080")
+    type_in(
+        node,
+        """set Load_Balancer node-port 'vips={"^NODEIP:30080"="^BACKENDS"}' options:template=true """
+        """options:address-family=ipv4""",
+    )
+    assert why(node, "internet 172.16.0.1 tcp/30080").startswith(
+        "no: load balancer node-port has no backends for 172.16.0.1:30080"
+    )
 
 
 @pytest.mark.long
 def test_replies_through_a_transit_router_are_unknown_and_need_its_tunnel_key(zones):
     type_in(zones, TRANSIT_ROUTER)
-    type_in(zones, "ls-add pods -- lrp-add between between-pods 02:00:00:00:07:01 10.0.7.1/24 -- lr-route-add r1 10.0.7.0/24 100.65.0.1")
+    type_in(
+        zones,
+        "ls-add pods -- lrp-add between between-pods 02:00:00:00:07:01 10.0.7.1/24 "
+        "-- lr-route-add r1 10.0.7.0/24 100.65.0.1",
+    )
     type_in(zones, "lsp-add-router-port pods pods-between between-pods -- lsp-add pods pod -- lsp-set-type pod remote")
     type_in(zones, "lsp-set-addresses pod '02:00:00:00:07:05 10.0.7.5' -- lsp-set-options pod requested-chassis=far")
     assert statuses(zones, "vm1 10.0.7.5 tcp/80") == {UNKNOWN}

@@ -41,18 +41,26 @@ def previewed(net, commands):
 @pytest.mark.parametrize(
     ("commands", "expected"),
     [
-        ("acl-add db to-lport 9 'ip4.src == 10.0.1.2 && tcp.dst == 22' drop", ["lost for 1 pair", "lost vm1 → vm2 tcp/22"]),
-        ("lr-policy-add r1 5 'ip4.dst == 1.0.0.0/8' drop", ["lost for 3 pairs", "lost vm1, vm2, vm3 → the internet all"]),
+        (
+            "acl-add db to-lport 9 'ip4.src == 10.0.1.2 && tcp.dst == 22' drop",
+            ["lost for 1 pair", "lost vm1 → vm2 tcp/22"],
+        ),
+        (
+            "lr-policy-add r1 5 'ip4.dst == 1.0.0.0/8' drop",
+            ["lost for 3 pairs", "lost vm1, vm2, vm3 → the internet all"],
+        ),
         (
             "lb-add l 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add web l",
             [
-                "gained for 2 pairs", "gained vm1, vm3 → 10.0.9.9 tcp/80", "Behind load balancers and other addresses:",
+                "gained for 2 pairs",
+                "gained vm1, vm3 → 10.0.9.9 tcp/80",
+                "Behind load balancers and other addresses:",
                 "+ vm2 at 10.0.2.2:80 vm1, vm3 → 10.0.9.9 tcp/80",
             ],
         ),
         ("set Logical_Switch db external_ids:owner=me", ["no change found"]),
     ],
-)  # fmt: skip
+)
 def test_preview_shows_reachability_changes_and_commits_nothing(net, ordinary_only, commands, expected):
     before = rows_of(net)
     assert reachability(net.must("node1", f"ovn-nbctl --wait=hv --preview {commands}")) == expected
@@ -71,7 +79,10 @@ def test_preview_reports_changed_load_balancer_backends(net, ordinary_only):
     type_in(net, PUBLIC)
     found = previewed(net, "--may-exist lb-add l 172.16.0.30:80 10.0.2.2:5432")
     outside = [(each["change"], each["receiver"]) for each in found["behind"] if "internet" in each["line"]["senders"]]
-    assert (found["verdict"], outside) == ("changed", [("lost", "vm3 at 10.0.1.3:80"), ("gained", "vm2 at 10.0.2.2:5432")])
+    assert (found["verdict"], outside) == (
+        "changed",
+        [("lost", "vm3 at 10.0.1.3:80"), ("gained", "vm2 at 10.0.2.2:5432")],
+    )
 
 
 @pytest.mark.essential
@@ -79,15 +90,28 @@ def test_preview_reports_changed_load_balancer_backends(net, ordinary_only):
     ("before", "commands", "change", "sender", "target", "how"),
     [
         ("", "lr-policy-add r1 10 'ip4.dst == 192.168.50.0/24' drop", "lost", "vm1", "physical", "to 192.168.50."),
-        ("acl-add db to-lport 1 ip drop", "acl-add db to-lport 2 'udp.src == 53' allow", "gained", "vm1", "vm2", "from port 53"),
+        (
+            "acl-add db to-lport 1 ip drop",
+            "acl-add db to-lport 2 'udp.src == 53' allow",
+            "gained",
+            "vm1",
+            "vm2",
+            "from port 53",
+        ),
         (
             "acl-add db to-lport 1 ip drop -- acl-add db to-lport 2 'ip4.src == 10.0.1.2' allow-related "
             "-- lsp-set-port-security vm3 '02:00:00:00:01:03 10.0.1.3'",
-            "lsp-set-port-security vm3", "gained", "vm3", "vm2", "from ",
+            "lsp-set-port-security vm3",
+            "gained",
+            "vm3",
+            "vm2",
+            "from ",
         ),
     ],
-)  # fmt: skip
-def test_preview_reports_reachability_changes_for_spoofed_packets(net, *, before, commands, change, sender, target, how):
+)
+def test_preview_reports_reachability_changes_for_spoofed_packets(
+    net, *, before, commands, change, sender, target, how
+):
     type_in(net, before)
     lines = [each["line"] for each in previewed(net, commands)["reachability"] if each["change"] == f"{change} unusual"]
     assert any(sender in line["senders"] and target in line["targets"] and how in line["how"] for line in lines), lines
@@ -101,7 +125,11 @@ def test_port_security_for_a_vms_own_addresses_allows_no_new_traffic(net):
 @pytest.mark.parametrize(
     ("commands", "said", "problem"),
     [
-        ("lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside nodeX", "new gateway host", "nodeX"),
+        (
+            "lrp-del-gateway-chassis r1-outside node1 -- lrp-set-gateway-chassis r1-outside nodeX",
+            "new gateway host",
+            "nodeX",
+        ),
         ("lsp-set-options outside-physical network_name=typo", "the physical network typo", "no host maps"),
         ("set Logical_Switch_Port outside-physical tag_request=77", "VLAN tag 77", ""),
         ("--may-exist lr-route-add r1 0.0.0.0/0 172.16.0.99", "a next hop at 172.16.0.99", ""),
@@ -136,7 +164,12 @@ def test_frames_change_only_where_the_preview_predicts(seed, record_property):
     for number in range(CHANGES):
         name = random.choice(sorted(site.lab.vms))
         own = " ".join([site.macs[name], *site.addresses[name], *[SECOND] * (name == "b1")])
-        others = f"lsp-set-port-security {name}", f"lsp-set-port-security {name} '{own}'", f"pg-set-ports g {name}", f"acl-del {name[0]}"
+        others = (
+            f"lsp-set-port-security {name}",
+            f"lsp-set-port-security {name} '{own}'",
+            f"pg-set-ports g {name}",
+            f"acl-del {name[0]}",
+        )
         commands = random.choice([site.random_rule(2 + number), site.random_rule(50 + number), random.choice(others)])
         found = previewed(site.lab, commands)
         site.change(commands)
@@ -144,7 +177,14 @@ def test_frames_change_only_where_the_preview_predicts(seed, record_property):
         counts[found["verdict"]] += 1
         for (sender, packet), old, new in zip(frames, before, after):
             for target in new ^ old if site.is_genuine(sender, packet) else new - old:
-                assert found["left_out"] or is_listed(found, sender, target), (sender, target, packet, old, new, site.commands)
+                assert found["left_out"] or is_listed(found, sender, target), (
+                    sender,
+                    target,
+                    packet,
+                    old,
+                    new,
+                    site.commands,
+                )
                 counts["frames that differ"] += 1
     record_property("counts", dict(counts))
     assert any(after)
@@ -155,8 +195,14 @@ def test_frames_change_only_where_the_preview_predicts(seed, record_property):
     ("commands", "protocols"),
     [
         ("acl-add db to-lport 9 'ip4 && tcp.dst == {22, 80}' drop", "tcp/22,80"),
-        ("acl-add db to-lport 9 'udp.src < 2000' drop -- lr-policy-add r1 9 '(tcp && ip4.src == 10.0.1.2)' drop", "all"),
-        ("acl-add db to-lport 9 'udp.src < 2000' drop -- acl-add db to-lport 8 '(tcp && ip4.src == 10.0.1.2)' drop", "tcp udp"),
+        (
+            "acl-add db to-lport 9 'udp.src < 2000' drop -- lr-policy-add r1 9 '(tcp && ip4.src == 10.0.1.2)' drop",
+            "all",
+        ),
+        (
+            "acl-add db to-lport 9 'udp.src < 2000' drop -- acl-add db to-lport 8 '(tcp && ip4.src == 10.0.1.2)' drop",
+            "tcp udp",
+        ),
         ("acl-add db to-lport 9 'tcp.dst == 22 || icmp' drop", "all"),
         ("acl-add db to-lport 9 '!(tcp.dst == 22)' drop", "tcp"),
         ("acl-add db to-lport 9 'tcp.dst >= 23' drop", "tcp"),
@@ -168,7 +214,9 @@ def test_preview_follows_only_the_protocols_that_the_changed_flows_require(net, 
     type_in(net, "acl-add db to-lport 1 'udp.dst == 1' drop")
     followed = set()
     monkeypatch.setattr(
-        difference, "SurveyTerms", lambda traffic, **terms: followed.add(describe(traffic)) or SurveyTerms(traffic, **terms)
+        difference,
+        "SurveyTerms",
+        lambda traffic, **terms: followed.add(describe(traffic)) or SurveyTerms(traffic, **terms),
     )
     found = previewed(net, commands)
     assert followed == {protocols}
@@ -227,17 +275,24 @@ def test_nbctl_check_commits_only_changes_that_break_no_expectation(net, command
     before = rows_of(net)
     outcome = net.sh("node1", f"printf '{EXPECTED}' > expected; ovn-nbctl --check=expected {commands}")
     assert (outcome.status, outcome.out, rows_of(net) == before) == (bool(said), "", bool(said)), outcome.err
-    assert said in outcome.err and outcome.err.endswith("1 line of expected would newly fail; nothing was committed\n") == bool(said)
+    assert said in outcome.err and outcome.err.endswith(
+        "1 line of expected would newly fail; nothing was committed\n"
+    ) == bool(said)
 
 
 NAMED = "set Logical_Switch_Port vm1 'external_ids:\"neutron:port_name\"=shop'"
 ANY_ADDRESS = "lsp-del vm1\nlsp-add outside vm1 -- lsp-set-addresses vm1 '02:00:00:00:01:02 172.16.0.9' unknown"
-DUAL = "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' -- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'"
-FLOATING = "--id=@n create NAT type=dnat_and_snat external_ip=172.16.0.7 logical_ip=10.0.1.2 -- set Logical_Router r1 nat=@n"
+DUAL = (
+    "lsp-set-addresses vm1 '02:00:00:00:01:02 10.0.1.2 fd00::2' "
+    "-- lsp-set-addresses vm3 '02:00:00:00:01:03 10.0.1.3 fd00::3'"
+)
+FLOATING = (
+    "--id=@n create NAT type=dnat_and_snat external_ip=172.16.0.7 logical_ip=10.0.1.2 -- set Logical_Router r1 nat=@n"
+)
 BALANCED = "lb-add lb 10.0.9.9:443 10.0.2.2:80 -- ls-lb-add web lb"
 GROUP = (
-    "clear Logical_Router_Port r1-outside gateway_chassis -- --id=@c create HA_Chassis chassis_name=node1 priority=5 -- "
-    "--id=@g create HA_Chassis_Group name=g ha_chassis=@c -- set Logical_Router_Port r1-outside ha_chassis_group=@g"
+    "clear Logical_Router_Port r1-outside gateway_chassis -- --id=@c create HA_Chassis chassis_name=node1 priority=5 "
+    "-- --id=@g create HA_Chassis_Group name=g ha_chassis=@c -- set Logical_Router_Port r1-outside ha_chassis_group=@g"
 )
 
 
@@ -245,7 +300,12 @@ GROUP = (
 @pytest.mark.parametrize(
     ("setup", "line", "commands", "said"),
     [
-        ("", "vm1 internet", "static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:be:ef", "MAC address 02:00:00:00:be:ef"),
+        (
+            "",
+            "vm1 internet",
+            "static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:be:ef",
+            "MAC address 02:00:00:00:be:ef",
+        ),
         ("", "vm1 vm2", "static-mac-binding-add r1-outside 172.16.0.254 02:00:00:00:be:ef", ""),
         (NAMED, "shop vm2", "set Logical_Switch_Port vm1 name=other", "the iface-id other instead of vm1"),
         ("", "vm1 vm2", "set Logical_Switch_Port web-r1 name=other", ""),
@@ -259,16 +319,33 @@ GROUP = (
             "set NAT $(ovn-nbctl get Logical_Router r1 nat | tr -d '[]') external_ip=8.0.0.1",
             "would need a route to 8.0.0.1",
         ),
-        (BALANCED, "vm1 10.0.9.9 tcp/443", "--may-exist lb-add lb 10.0.9.9:443 10.0.2.2:81", "vm2 to listen on port 81"),
+        (
+            BALANCED,
+            "vm1 10.0.9.9 tcp/443",
+            "--may-exist lb-add lb 10.0.9.9:443 10.0.2.2:81",
+            "vm2 to listen on port 81",
+        ),
         (BALANCED, "vm1 10.0.9.9 tcp/443", "--may-exist lb-add lb 10.0.9.9:443 10.0.2.2:80,10.0.1.3:80", ""),
         (DUAL, "vm1 vm3", "acl-add web to-lport 9 ip4 drop", "lose its path by IPv4"),
         ("", "vm1 vm3", f"{DUAL} -- acl-add web to-lport 9 ip6 drop", ""),
-        ("lrp-set-gateway-chassis r1-outside node1 5", "vm1 internet", "lrp-set-gateway-chassis r1-outside node2 4", ""),
-        ("lrp-set-gateway-chassis r1-outside node1 5", "vm1 internet", "lrp-set-gateway-chassis r1-outside node2 5", "new gateway host"),
+        (
+            "lrp-set-gateway-chassis r1-outside node1 5",
+            "vm1 internet",
+            "lrp-set-gateway-chassis r1-outside node2 4",
+            "",
+        ),
+        (
+            "lrp-set-gateway-chassis r1-outside node1 5",
+            "vm1 internet",
+            "lrp-set-gateway-chassis r1-outside node2 5",
+            "new gateway host",
+        ),
         (GROUP, "vm1 internet", "ha-chassis-group-add-chassis g node2 4", ""),
     ],
 )
-def test_nbctl_check_refuses_a_new_external_dependency_only_on_the_path_of_a_must_expectation(net, setup, line, commands, said):
+def test_nbctl_check_refuses_a_new_external_dependency_only_on_the_path_of_a_must_expectation(
+    net, setup, line, commands, said
+):
     type_in(net, setup)
     net.must("node1", f"echo must {line} > expected; pyovn check --no-hosts expected")
     outcome = net.sh("node1", f"ovn-nbctl --check=expected {commands}")
@@ -277,14 +354,20 @@ def test_nbctl_check_refuses_a_new_external_dependency_only_on_the_path_of_a_mus
 
 @pytest.mark.parametrize(
     ("meanwhile", "status", "repeats"),
-    [("acl-add db to-lport 1 tcp drop", 1, 1), ("ls-add other", 0, 1), ("set Logical_Switch db external_ids:revision=2", 0, 0)],
+    [
+        ("acl-add db to-lport 1 tcp drop", 1, 1),
+        ("ls-add other", 0, 1),
+        ("set Logical_Switch db external_ids:revision=2", 0, 0),
+    ],
 )
 def test_nbctl_check_runs_again_after_a_concurrent_commit(net, monkeypatch, meanwhile, status, repeats):
     type_in(net, "pg-add g vm2 -- acl-add g to-lport 2 tcp allow")
     others = [meanwhile]
     guards = foresight._unchanged
     monkeypatch.setattr(
-        foresight, "_unchanged", lambda tables: (others and net.must("node1", f"ovn-nbctl {others.pop()}")) or guards(tables)
+        foresight,
+        "_unchanged",
+        lambda tables: (others and net.must("node1", f"ovn-nbctl {others.pop()}")) or guards(tables),
     )
     done = net.sh("node1", "echo must vm1 vm2 tcp/80 | ovn-nbctl --check=- pg-del g")
     assert (done.status, done.err.count("checking again")) == (status, repeats)

@@ -1,4 +1,6 @@
-"""Tests for the commands as real processes: with a running ovn-northd, on files, on a server of another release, and with --watch."""
+"""Tests for the commands as real processes: with a running ovn-northd, on files, on a server of another release, and
+with --watch.
+"""
 
 from __future__ import annotations
 
@@ -32,7 +34,10 @@ class Central:
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder
-        self.env = {"PATH": f"{BIN}:{os.environ['PATH']}", **dict.fromkeys(("OVN_RUNDIR", "OVN_DBDIR", "OVS_RUNDIR"), str(folder))}
+        self.env = {
+            "PATH": f"{BIN}:{os.environ['PATH']}",
+            **dict.fromkeys(("OVN_RUNDIR", "OVN_DBDIR", "OVS_RUNDIR"), str(folder)),
+        }
 
     def start(self) -> None:
         self.daemon = subprocess.Popen([BIN / "ovn-central", "--pidfile", "-vconsole:off"], env=self.env)
@@ -44,7 +49,9 @@ class Central:
         self.daemon.wait()
 
     def sh(self, line: str) -> subprocess.CompletedProcess[str]:
-        return subprocess.run(line, shell=True, env=self.env, cwd=self.folder, capture_output=True, text=True, timeout=120, check=False)
+        return subprocess.run(
+            line, shell=True, env=self.env, cwd=self.folder, capture_output=True, text=True, timeout=120, check=False
+        )
 
     def ask(self, request: str, command: str = "pyovn/why") -> str:
         client = blocking.connect(f"unix:{self.folder}/ovn-central.{self.daemon.pid}.ctl")
@@ -67,16 +74,29 @@ def test_why_prints_the_same_via_northd_via_the_database_servers_and_from_files(
     remotes = [f"unix:{central.folder}/ovn{name}_db.sock" for name in ("nb", "sb")]
     status, text, is_final = json.loads(central.ask(json.dumps([remotes, ["vm1", "internet"], ["no-hosts"], []])))
     assert status == 0 and is_final and "passes:  all\n" in text
-    for options in ("--no-hosts", "--no-hosts --direct", "--nb=ovnnb_db.db", "--no-hosts --nb=ovnnb_db.db --sb=ovnsb_db.db"):
+    for options in (
+        "--no-hosts",
+        "--no-hosts --direct",
+        "--nb=ovnnb_db.db",
+        "--no-hosts --nb=ovnnb_db.db --sb=ovnsb_db.db",
+    ):
         done = central.sh(f"pyovn why {options} vm1 internet")
         assert (done.returncode, done.stdout, done.stderr) == (0, text, ""), options
-    declined = [remotes, ["any", "any"], [], []], [["unix:a", "unix:b"], ["vm1", "vm2"], [], []], [remotes, 7, 7, 7], "nonsense"
+    declined = (
+        [remotes, ["any", "any"], [], []],
+        [["unix:a", "unix:b"], ["vm1", "vm2"], [], []],
+        [remotes, 7, 7, 7],
+        "nonsense",
+    )
     assert [central.ask(json.dumps(each)) for each in declined] == [""] * 4
 
 
 def test_preview_works_on_a_file_without_an_nb_global_row(central):
     switch = """'["OVN_Northbound", {"op": "insert", "table": "Logical_Switch", "row": {"name": "old"}}]'"""
-    central.sh(f"python -m pyovn.schemas schemas; ovsdb-tool create new.db schemas/ovn-nb.ovsschema; ovsdb-tool transact new.db {switch}")
+    central.sh(
+        "python -m pyovn.schemas schemas; ovsdb-tool create new.db schemas/ovn-nb.ovsschema; "
+        f"ovsdb-tool transact new.db {switch}"
+    )
     done = central.sh("pyovn preview --nb=new.db lsp-add old new")
     assert done.returncode == 0 and "+ Logical_Switch_Port new" in done.stdout, done.stderr
 
@@ -86,7 +106,9 @@ def watching(central, lines):
     """Run `pyovn check --watch` on these expectations. Gives a function that waits for the next report."""
     (central.folder / "expected").write_text(lines)
     command = ["timeout", "300", BIN / "pyovn", "check", "--watch", "--no-hosts", "--json", central.folder / "expected"]
-    with subprocess.Popen(command, env=central.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True) as watcher:
+    with subprocess.Popen(
+        command, env=central.env, stdout=subprocess.PIPE, stderr=subprocess.DEVNULL, text=True
+    ) as watcher:
         try:
             yield lambda: [(each["line"], each["result"]) for each in json.loads(watcher.stdout.readline())["results"]]
         finally:
@@ -105,7 +127,10 @@ def test_check_watch_continues_after_a_database_server_restart(central):
 
 
 def test_check_watch_reports_a_line_that_passes_in_one_family_when_that_changes(central):
-    ports = (f"lsp-add dual d{each} -- lsp-set-addresses d{each} '02:00:00:00:07:0{each} 10.0.7.{each} fd00:7::{each}'" for each in (1, 2))
+    ports = (
+        f"lsp-add dual d{each} -- lsp-set-addresses d{each} '02:00:00:00:07:0{each} 10.0.7.{each} fd00:7::{each}'"
+        for each in (1, 2)
+    )
     central.sh(f"ovn-nbctl --wait=sb ls-add dual -- {' -- '.join(ports)} -- acl-add dual to-lport 1 'ip6 && tcp' drop")
     with watching(central, "must d1 d2 tcp/80\n") as report:
         assert report() == [(1, "ok")]
@@ -119,7 +144,9 @@ def test_check_watch_reports_a_line_that_passes_in_one_family_when_that_changes(
 def test_map_marks_the_path_on_the_right_one_of_two_switches_with_the_same_name(central):
     web = central.sh("ovn-nbctl get Logical_Switch web _uuid").stdout.strip()
     twin = central.sh("ovn-nbctl --wait=sb create Logical_Switch name=web").stdout.strip()
-    with subprocess.Popen([BIN / "pyovn", "map", "--port=0"], env=central.env, stdout=subprocess.PIPE, text=True) as server:
+    with subprocess.Popen(
+        [BIN / "pyovn", "map", "--port=0"], env=central.env, stdout=subprocess.PIPE, text=True
+    ) as server:
         browser = HTTPConnection(urlsplit(server.stdout.readline()).netloc)
 
         def get(path):
@@ -129,7 +156,11 @@ def test_map_marks_the_path_on_the_right_one_of_two_switches_with_the_same_name(
         try:
             assert any(web in get("/state")["picture"] or time.sleep(0.1) for _ in range(600))
             places = get("/why?from=vm1&to=internet&traffic=icmp")["places"]
-            assert len(places) == 4 and places[0] == web and all(f'"{each}"' in get("/state")["picture"] for each in places)
+            assert (
+                len(places) == 4
+                and places[0] == web
+                and all(f'"{each}"' in get("/state")["picture"] for each in places)
+            )
         finally:
             browser.close()
             server.terminate()
@@ -180,7 +211,9 @@ def test_preview_by_northd_uses_the_rows_that_nbctl_read_and_not_its_own_replica
     central.sh("ovn-nbctl --wait=sb acl-add db to-lport 9 udp drop && cp ovnnb_db.db earlier.db")
     central.sh("ovn-nbctl --wait=sb acl-del db -- acl-add db to-lport 9 tcp drop")
     socket = central.folder / "earlier.sock"
-    with subprocess.Popen([BIN / "ovsdb-server", f"--remote=punix:{socket}", central.folder / "earlier.db"], env=central.env) as server:
+    with subprocess.Popen(
+        [BIN / "ovsdb-server", f"--remote=punix:{socket}", central.folder / "earlier.db"], env=central.env
+    ) as server:
         try:
             eventually(lambda: not central.sh(f"ovn-nbctl --db=unix:{socket} ls-list").returncode)
             forked, compiled = previewed(central, f"--db=unix:{socket} --preview acl-del db", True)
@@ -192,7 +225,15 @@ def test_preview_by_northd_uses_the_rows_that_nbctl_read_and_not_its_own_replica
 
 
 def test_northd_declines_previews_for_other_releases_and_databases(central):
-    trial = {"tables": {"NB_Global": []}, "operations": [], "preview": "some", "check": "", "expected": "", "json": 0, "well_behaved": 0}
+    trial = {
+        "tables": {"NB_Global": []},
+        "operations": [],
+        "preview": "some",
+        "check": "",
+        "expected": "",
+        "json": 0,
+        "well_behaved": 0,
+    }
     declined = ["0.1", "", trial], [pyovn.__version__, "unix:other", trial], [pyovn.__version__, "", trial]
     assert [central.ask(json.dumps(each), "pyovn/preview") for each in declined] == [""] * 3
     with pytest.raises(blocking.CallError, match="ended with status 1"):

@@ -26,7 +26,9 @@ class Terminal(Northbound):
         self.events.append(("progress", text))
 
     def run(self, *options):
-        assert ask.run(["--nb=file", *options, "a", "b", "tcp/80"], {}, out=self, err=self, connect=None, host=self) == 1
+        assert (
+            ask.run(["--nb=file", *options, "a", "b", "tcp/80"], {}, out=self, err=self, connect=None, host=self) == 1
+        )
         return self.events
 
 

@@ -30,7 +30,9 @@ RELEASES = sorted((Path(__file__).parents[2] / "histories" / "releases").glob("*
 def unpacked(archive, folder):
     with tarfile.open(archive) as files:
         for name in ("nb.db", "sb.db"):
-            (folder / name).write_bytes(files.extractfile(next(each for each in files if each.name.endswith(name))).read())
+            (folder / name).write_bytes(
+                files.extractfile(next(each for each in files if each.name.endswith(name))).read()
+            )
     return folder / "nb.db", folder / "sb.db"
 
 
@@ -44,10 +46,12 @@ def oldest(tmp_path_factory):
 @pytest.mark.parametrize(
     ("question", "said"),
     [
-        ("web2 10.96.0.1 tcp/80", "web2 reaches 10.96.0.1"), ("db2 172.16.0.20", "db2 reaches 172.16.0.20"),
-        ("web3 db2 tcp/5432", "ACL to-lport 1001 of port group sg drops it"), ("web2@10.0.1.9 web3", "port_security of web2"),
+        ("web2 10.96.0.1 tcp/80", "web2 reaches 10.96.0.1"),
+        ("db2 172.16.0.20", "db2 reaches 172.16.0.20"),
+        ("web3 db2 tcp/5432", "ACL to-lport 1001 of port group sg drops it"),
+        ("web2@10.0.1.9 web3", "port_security of web2"),
     ],
-)  # fmt: skip
+)
 def test_why_analyzes_the_logical_flows_of_the_oldest_supported_ovn_release(oldest, question, said):
     assert answer(*oldest, *question.split()).sentence.startswith(said)
 
@@ -55,10 +59,16 @@ def test_why_analyzes_the_logical_flows_of_the_oldest_supported_ovn_release(olde
 @pytest.mark.parametrize("archive", RELEASES, ids=lambda path: path.name)
 def test_flows_of_each_release_parse_and_each_dropping_stage_has_an_explanation(archive, tmp_path):
     flows = read_database(sb, str(unpacked(archive, tmp_path)[1])).rows(sb.LogicalFlow).values()
-    assert not [flow for flow in flows if actions_of(flow.actions, Pipeline[flow.pipeline.upper()], flow.table_id)[1] is NEVER]
+    assert not [
+        flow for flow in flows if actions_of(flow.actions, Pipeline[flow.pipeline.upper()], flow.table_id)[1] is NEVER
+    ]
     parts = {part for flow in flows for part in conjuncts(flow.match) if not {"$", "@", "^"} & set(part)}
     assert not [part for part in parts if _plain(part) is NEVER and "ct_label." not in part]
-    dropping = {flow.external_ids["stage-name"] for flow in flows if "drop" in flow.actions and "stage-hint" in flow.external_ids}
+    dropping = {
+        flow.external_ids["stage-name"]
+        for flow in flows
+        if "drop" in flow.actions and "stage-hint" in flow.external_ids
+    }
     assert dropping and {name for name in dropping if stage_named(name) not in DROPS} == set()
 
 
@@ -69,7 +79,11 @@ def torn(data):
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("damage", "warning"),
-    [(gzip.compress, ""), (torn, "was cut short"), (lambda data: gzip.compress(data)[:-4], "compressed data is cut short")],
+    [
+        (gzip.compress, ""),
+        (torn, "was cut short"),
+        (lambda data: gzip.compress(data)[:-4], "compressed data is cut short"),
+    ],
     ids=["gzipped", "torn", "gzipped and cut"],
 )
 def test_every_diagnostic_command_reads_database_files(tmp_path, capsys, damage, warning):
@@ -81,7 +95,9 @@ def test_every_diagnostic_command_reads_database_files(tmp_path, capsys, damage,
 
     def run_nbctl(*words):
         out = io.StringIO()
-        status = nbctl.run([f"--db={northbound}", *words], {"OVN_SB_DB": str(southbound)}, out=out, err=out, connect=connect)
+        status = nbctl.run(
+            [f"--db={northbound}", *words], {"OVN_SB_DB": str(southbound)}, out=out, err=out, connect=connect
+        )
         print(out.getvalue())
         return status
 
@@ -103,17 +119,24 @@ def test_every_diagnostic_command_reads_database_files(tmp_path, capsys, damage,
 def test_ovn_nbctl_problems_reads_the_files_of_each_release(archive, tmp_path):
     out = io.StringIO()
     files = unpacked(archive, tmp_path)
-    assert nbctl.run([f"--db={files[0]}", "problems"], {"OVN_SB_DB": str(files[1])}, out=out, err=out, connect=connect) == 0, out.getvalue()
+    assert (
+        nbctl.run([f"--db={files[0]}", "problems"], {"OVN_SB_DB": str(files[1])}, out=out, err=out, connect=connect)
+        == 0
+    ), out.getvalue()
 
 
 @pytest.mark.parametrize(
     ("damage", "said"),
     [
-        (lambda data: data[:300], "is cut off"), (lambda data: gzip.compress(data)[:300], "is cut off"), (lzma.compress, "unpack it"),
-        (lambda data: gzip.compress(data)[:-8] + bytes(8), "is damaged"), (lambda data: b"", "is empty"),
-        (lambda data: b"ACL table\n_uuid action\n", "ovsdb-client backup"), (lambda data: b"{}", "such as a schema"),
+        (lambda data: data[:300], "is cut off"),
+        (lambda data: gzip.compress(data)[:300], "is cut off"),
+        (lzma.compress, "unpack it"),
+        (lambda data: gzip.compress(data)[:-8] + bytes(8), "is damaged"),
+        (lambda data: b"", "is empty"),
+        (lambda data: b"ACL table\n_uuid action\n", "ovsdb-client backup"),
+        (lambda data: b"{}", "such as a schema"),
     ],
-)  # fmt: skip
+)
 @pytest.mark.parametrize("archive", [DATA / "22.03.tar.xz", RELEASES[-1]], ids=["clustered", "standalone"])
 def test_error_for_an_unreadable_file_names_the_cause(tmp_path, archive, damage, said):
     path = unpacked(archive, tmp_path)[0]

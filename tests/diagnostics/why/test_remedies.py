@@ -37,22 +37,36 @@ def connects(net, vm, address):
 def test_suggested_fix_allows_only_the_requested_l4_port_between_the_two_vms(net, mistake):
     type_in(net, mistake)
     found = asked(net, "vm1 vm2 tcp/80")
-    assert found["effect"].startswith("the traffic passes in a test copy of the network") and not connects(net, "vm1", "10.0.2.2")
+    assert found["effect"].startswith("the traffic passes in a test copy of the network") and not connects(
+        net, "vm1", "10.0.2.2"
+    )
     type_in(net, "\n".join(f"node1# {command}" for command in found["remedy"]))
-    assert connects(net, "vm1", "10.0.2.2") and not connects(net, "vm3", "10.0.2.2") and not connects(net, "vm2", "10.0.1.2")
-    assert all("if they forge" in line or "for unusual packets" in line for line in found["opens"]) and found["closes"] == []
+    assert (
+        connects(net, "vm1", "10.0.2.2")
+        and not connects(net, "vm3", "10.0.2.2")
+        and not connects(net, "vm2", "10.0.1.2")
+    )
+    assert (
+        all("if they forge" in line or "for unusual packets" in line for line in found["opens"])
+        and found["closes"] == []
+    )
 
 
 def test_fix_lists_the_traffic_that_it_opens_to_spoofing_senders(net):
     type_in(net, "acl-add db to-lport 5 ip drop")
-    assert any("vm3" in line and "forge a source address such as 10.0.1.2; port" in line for line in asked(net, "vm1 vm2 tcp/80")["opens"])
+    assert any(
+        "vm3" in line and "forge a source address such as 10.0.1.2; port" in line
+        for line in asked(net, "vm1 vm2 tcp/80")["opens"]
+    )
 
 
 def test_fix_for_an_external_sender_publishes_only_the_requested_l4_port(net):
     found = asked(net, "internet vm2 tcp/80")
     assert found["remedy"] == ["ovn-nbctl lb-add vm2-tcp-80 172.16.0.2:80 10.0.2.2:80 tcp -- lr-lb-add r1 vm2-tcp-80"]
     type_in(net, f"node1# {found['remedy'][0]}")
-    assert [net.sh("outside", command).status for command in ("nc -z -w1 172.16.0.2 80", "ping -c1 -W1 172.16.0.2")] == [0, 1]
+    assert [
+        net.sh("outside", command).status for command in ("nc -z -w1 172.16.0.2 80", "ping -c1 -W1 172.16.0.2")
+    ] == [0, 1]
 
 
 def test_broad_fix_lists_all_traffic_that_it_allows(net):
@@ -61,7 +75,12 @@ def test_broad_fix_lists_all_traffic_that_it_allows(net):
 
 
 def test_fix_is_tested_and_complete_in_a_large_network(net, ordinary_only):
-    type_in(net, "ls-add crowd " + " ".join(f"-- lsp-add crowd p{number}" for number in range(210)) + " -- acl-add web to-lport 9 ip drop")
+    type_in(
+        net,
+        "ls-add crowd "
+        + " ".join(f"-- lsp-add crowd p{number}" for number in range(210))
+        + " -- acl-add web to-lport 9 ip drop",
+    )
     assert "effect:  not tested" in net.sh("node1", "pyovn why --no-preview vm1 vm3 tcp/80").out
     found = asked(net, "vm1 vm3 tcp/80")
     assert len(found["remedy"]) == 2 and found["effect"].startswith("the traffic passes in a test copy")
@@ -89,8 +108,12 @@ def test_verdict_is_printed_before_the_fix_is_tested(net, monkeypatch):
 
 @pytest.mark.parametrize("address", ["10.0.1.3", "10.0.1.9"])
 def test_fix_does_not_move_a_vm_into_another_tenants_network(net, address):
-    router = "lr-add r2 -- lrp-add r2 r2-other 02:00:00:00:09:01 10.0.1.1/24 -- lsp-add-router-port other other-r2 r2-other"
-    type_in(net, f"ls-add other -- {router} -- lsp-add other far -- lsp-set-addresses far '02:00:00:00:09:02 {address}'")
+    router = (
+        "lr-add r2 -- lrp-add r2 r2-other 02:00:00:00:09:01 10.0.1.1/24 -- lsp-add-router-port other other-r2 r2-other"
+    )
+    type_in(
+        net, f"ls-add other -- {router} -- lsp-add other far -- lsp-set-addresses far '02:00:00:00:09:02 {address}'"
+    )
     answer = asked(net, "--no-hosts vm3 far")
     assert not answer["remedy"] and "separate networks with the same addresses" in answer["sentence"], answer
 
@@ -130,7 +153,7 @@ DUAL_STACK = """
 add Logical_Router_Port r1-db networks '"2001:db8:2::1/64"' -- add Logical_Router_Port r1-outside networks '"2001:db8::1/64"'
 lr-route-add r1 ::/0 2001:db8::fe -- lsp-set-addresses vm2 '02:00:00:00:02:02 10.0.2.2 2001:db8:2::2'
 lr-nat-add r1 dnat_and_snat 172.16.0.9 10.0.2.2
-"""
+"""  # noqa: E501
 
 
 @pytest.mark.parametrize("address", ["10.0.2.2", "2001:db8:2::2"])
@@ -148,7 +171,9 @@ def test_fix_for_the_internet_has_all_its_servers_or_a_placeholder_for_its_sende
     found = asked(net, question.format(address))
     commands = found["remedy"]
     servers = [] if question.startswith("internet") else [f".dst {condition}" for condition in PUBLIC.values()]
-    assert commands and all(any(words in command for words in (".src == CIDR", *(servers or ["CIDR"]))) for command in commands), found
+    assert commands and all(
+        any(words in command for words in (".src == CIDR", *(servers or ["CIDR"]))) for command in commands
+    ), found
     assert not any(sample in command for sample in INTERNET.addresses for command in commands)
     assert any("CIDR" in note for note in found["notes"]) == any("CIDR" in command for command in commands)
 
@@ -224,13 +249,20 @@ def test_disabled_router_is_the_cause_for_a_sender_outside(net):
 
 
 def test_host_that_refuses_a_port_is_named_on_other_hosts_too(net, ordinary_only):
-    type_in(net, """set Logical_Switch_Port vm2 'external_ids:"neutron:revision_number"=1' options:requested-chassis=node1""")
+    type_in(
+        net,
+        """set Logical_Switch_Port vm2 'external_ids:"neutron:revision_number"=1' options:requested-chassis=node1""",
+    )
     assert asked(net, "vm1 vm2")["remedy"] == ["openstack port set --host node2 vm2"]
 
 
 def test_port_that_only_reserves_a_vip_is_not_blamed_for_a_missing_listener(net):
     type_in(net, "lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:02:09 10.0.2.9'")
-    type_in(net, """lb-add service 10.0.2.9:80 10.0.2.2:80 -- ls-lb-add db service -- acl-add db to-lport 5 'outport == "vip"' drop""")
+    type_in(
+        net,
+        """lb-add service 10.0.2.9:80 10.0.2.2:80 -- ls-lb-add db service """
+        """-- acl-add db to-lport 5 'outport == "vip"' drop""",
+    )
     assert asked(net, "--no-preview vm1 10.0.2.9 tcp/99")["sentence"].endswith("for tcp/80, not for tcp/99")
 
 

@@ -1,4 +1,7 @@
-"""The rows around a changed one show how it was meant, and the log shows a deleted one. Each fix then restores the traffic."""
+"""The rows around a changed one show how it was meant, and the log shows a deleted one.
+
+Each fix then restores the traffic.
+"""
 
 import json
 
@@ -35,7 +38,10 @@ def apply(lab, answer):
 CASES = {
     "renamed port": (ATTACHED.format(1) + "set Logical_Switch_Port vm1 name=mv1", "vm1 10.0.2.2", "mv1 name=vm1"),
     "localnet port with two mapped networks": (
-        f"node2# ovs-vsctl add-br br-other\nnode2# {SET}ovn-bridge-mappings=physnet1:br-ex,other:br-other\nlsp-del outside-physical",
+        (
+            f"node2# ovs-vsctl add-br br-other\nnode2# {SET}ovn-bridge-mappings=physnet1:br-ex,other:br-other\n"
+            "lsp-del outside-physical"
+        ),
         "vm1 1.1.1.1",
         "outside-physnet1 physnet1",
     ),
@@ -49,7 +55,11 @@ CASES = {
         "vm1 10.0.2.2",
         "ip4.src == 10.0.1.2",
     ),
-    "ACL before the internet": ("acl-add web from-lport 1 'inport == \"vm1\" && ip' drop", "vm1 internet", "ip4.dst != {10.0.0.0/8"),
+    "ACL before the internet": (
+        "acl-add web from-lport 1 'inport == \"vm1\" && ip' drop",
+        "vm1 internet",
+        "ip4.dst != {10.0.0.0/8",
+    ),
     "floating IP of the type snat": (FLOATING.replace("dnat_and_snat", "snat"), "vm1 172.16.0.2", "type=dnat_and_snat"),
     "floating IP of another VM": (
         f"{FLOATING.replace('10.0.2.2', '10.0.1.3')} vm2 02:00:00:00:0f:02 -- "
@@ -63,7 +73,10 @@ CASES = {
         "clear Logical_Switch_Port far-ln tag_request",
     ),
     "bridge of one segment": (
-        f"lsp-set-options outside-physical network_name=rack1\nnode1# {SET}ovn-bridge-mappings=physnet1:br-ex,rack1:br-e",
+        (
+            "lsp-set-options outside-physical network_name=rack1\n"
+            f"node1# {SET}ovn-bridge-mappings=physnet1:br-ex,rack1:br-e"
+        ),
         "vm1 1.1.1.1",
         "physnet1:br-ex,rack1:br-ex",
     ),
@@ -120,7 +133,10 @@ def test_name_without_an_interface_is_refused_with_advice():
 
 
 def test_port_of_a_subnet_that_two_tenants_have_gets_no_switch():
-    twin = "lr-add r2 -- ls-add twin -- lrp-add r2 r2-twin 02:00:00:00:09:01 10.0.1.1/24 -- lsp-add-router-port twin twin-r2 r2-twin"
+    twin = (
+        "lr-add r2 -- ls-add twin -- lrp-add r2 r2-twin 02:00:00:00:09:01 10.0.1.1/24 "
+        "-- lsp-add-router-port twin twin-r2 r2-twin"
+    )
     (fix,) = asked(lab_with(ATTACHED.format(1) + f"lsp-del vm1 -- {twin}"), "vm1@10.0.1.2 vm2")["remedy"]
     assert "lsp-add SWITCH vm1" in fix and "may be" not in fix
 
@@ -138,14 +154,20 @@ def test_localnet_port_in_two_switches_leaves_the_one_without_an_uplink():
 @pytest.mark.parametrize(("others", "backends"), [(1, "IP:PORT"), (2, "10.0.2.2:80")])
 def test_emptied_balancer_gets_the_backends_on_which_several_others_agree(others, backends):
     siblings = [f"lb-add other{number} 10.0.{number}.1:81 10.0.2.2:80" for number in range(1, others + 1)]
-    lab = lab_with(" -- ".join([*siblings, "lb-add shop 172.16.0.1:81 10.0.2.2:80", "lr-lb-add r1 shop", "clear Load_Balancer shop vips"]))
+    lab = lab_with(
+        " -- ".join(
+            [*siblings, "lb-add shop 172.16.0.1:81 10.0.2.2:80", "lr-lb-add r1 shop", "clear Load_Balancer shop vips"]
+        )
+    )
     assert asked(lab, "172.16.0.254 172.16.0.1 tcp/81")["remedy"] == [f"ovn-nbctl lb-add shop 172.16.0.1:81 {backends}"]
 
 
 def test_floating_ip_in_another_subnet_is_only_advice_while_vms_can_use_it():
     lab = lab_with(FLOATING.replace("16.0.2", "16.1.2"))
     answer = asked(lab, "vm1 172.16.0.2")
-    assert not answer["remedy"] and "external_ip=172.16.0.2" in answer["advice"][0] and "172.16.1.2" in answer["closes"][0]
+    assert (
+        not answer["remedy"] and "external_ip=172.16.0.2" in answer["advice"][0] and "172.16.1.2" in answer["closes"][0]
+    )
     apply(lab, asked(lab, "--no-preview vm1 172.16.0.2"))
     assert pings(lab, "172.16.0.2")
 
@@ -182,24 +204,35 @@ def test_stated_router_shows_the_physical_network_that_a_port_should_name():
 
 
 def test_free_router_port_does_not_go_to_another_tenant_with_its_subnet():
-    lab = lab_with("lsp-del web-r1 -- ls-add twin -- lsp-add twin other -- lsp-set-addresses other '02:00:00:00:09:02 10.0.1.9'")
+    lab = lab_with(
+        "lsp-del web-r1 -- ls-add twin -- lsp-add twin other -- lsp-set-addresses other '02:00:00:00:09:02 10.0.1.9'"
+    )
     answer = asked(lab, "--no-hosts other vm2")
     assert answer["blanks"] == ["SWITCH"] and "another tenant" in answer["remedy"][0]
 
 
 def test_missing_next_hop_beside_vms_may_be_a_missing_localnet_port():
-    lab = lab_with("lsp-del outside-physical -- lsp-add outside other -- lsp-set-addresses other '02:00:00:00:09:02 172.16.0.9'")
+    lab = lab_with(
+        "lsp-del outside-physical -- lsp-add outside other -- lsp-set-addresses other '02:00:00:00:09:02 172.16.0.9'"
+    )
     answer = asked(lab, "vm1 1.1.1.1", "")
-    assert "switch outside has no port to a physical network" in answer["sentence"] and "localnet" not in " ".join(answer["remedy"])
+    assert "switch outside has no port to a physical network" in answer["sentence"] and "localnet" not in " ".join(
+        answer["remedy"]
+    )
 
 
 def test_vm_with_a_stated_route_reaches_its_neighbor_without_its_router():
     lab = lab_with("lsp-set-type web-r1 localnet")
-    assert pings(lab, "10.0.1.3") and asked(lab, "vm1 vm3", GUEST.replace("vm2", "vm1").replace("10.0.2.", "10.0.1."))["reached"]
+    assert (
+        pings(lab, "10.0.1.3")
+        and asked(lab, "vm1 vm3", GUEST.replace("vm2", "vm1").replace("10.0.2.", "10.0.1."))["reached"]
+    )
 
 
 def test_path_through_a_port_of_two_routers_is_unknown():
-    lab = lab_with("lr-add r2\nnode1# ovn-nbctl add Logical_Router r2 ports $(ovn-nbctl get Logical_Router_Port r1-db _uuid)")
+    lab = lab_with(
+        "lr-add r2\nnode1# ovn-nbctl add Logical_Router r2 ports $(ovn-nbctl get Logical_Router_Port r1-db _uuid)"
+    )
     answer = asked(lab, "vm1 vm2")
     assert not (answer["reached"] and answer["certain"]), answer
 

@@ -14,7 +14,7 @@ pytestmark = pytest.mark.ci_only
 
 SEPARATE_UPLINK = """
 lsp-del outside-r2 -- ls-add uplink -- lsp-add-router-port uplink uplink-r2 r2-outside -- lsp-add-localnet-port uplink wire outside
-"""
+"""  # noqa: E501
 """Gives the second router its own switch on the physical network, as Incus and ovn-kubernetes do."""
 FORWARD = "lb-add forward 198.51.100.9:80 10.0.2.2:80 -- lr-lb-add r2 forward"
 FLOATING_IP = "lr-nat-add r2 dnat_and_snat 198.51.100.9 10.0.2.2"
@@ -90,9 +90,15 @@ def apply_fix(lab, question):
 
 @pytest.mark.long
 def test_answer_names_a_wrong_static_mac_binding(lab):
-    change(lab, "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 -- static-mac-binding-add r1-outside 172.16.0.22 02:00:00:00:09:09")
+    change(
+        lab,
+        "lr-nat-add r2 dnat_and_snat 172.16.0.22 10.0.2.2 "
+        "-- static-mac-binding-add r1-outside 172.16.0.22 02:00:00:00:09:09",
+    )
     assert statuses(lab, "a 172.16.0.22 tcp/80") == {NO}
-    assert apply_fix(lab, "a 172.16.0.22")["sentence"].startswith("a static MAC binding of r1-outside has 02:00:00:00:09:09")
+    assert apply_fix(lab, "a 172.16.0.22")["sentence"].startswith(
+        "a static MAC binding of r1-outside has 02:00:00:00:09:09"
+    )
     lab.must("a", "ping -c 3 -W 1 172.16.0.22")
 
 
@@ -128,8 +134,14 @@ def test_check_refuses_a_change_that_turns_an_unknown_answer_into_no(lab):
 
 
 def test_address_that_nat_translates_to_itself_is_not_ambiguous(lab):
-    addresses = "add Logical_Router_Port r2-blue networks 198.51.100.1/24 -- lsp-set-addresses b '02:00:00:00:02:02 198.51.100.9'"
-    change(lab, f"{addresses} -- lsp-set-port-security b -- --stateless lr-nat-add r2 dnat_and_snat 198.51.100.9 198.51.100.9")
+    addresses = (
+        "add Logical_Router_Port r2-blue networks 198.51.100.1/24 "
+        "-- lsp-set-addresses b '02:00:00:00:02:02 198.51.100.9'"
+    )
+    change(
+        lab,
+        f"{addresses} -- lsp-set-port-security b -- --stateless lr-nat-add r2 dnat_and_snat 198.51.100.9 198.51.100.9",
+    )
     assert statuses(lab, "internet 198.51.100.9 tcp/80") == {YES}
     assert statuses(lab, "a 198.51.100.9 tcp/80") == {UNKNOWN}
 
@@ -142,7 +154,9 @@ def test_check_accepts_a_sender_that_reaches_the_same_next_hop_through_another_s
     assert "behind wire" in lab.sh("node1", "ovn-nbctl --check=expected pg-set-ports clients a b").err
 
 
-@pytest.mark.parametrize("ends", ["internet 203.0.113.5", "internet 203.0.113.0/24", "internet 203.0.0.0/16", "203.0.113.5 internet"])
+@pytest.mark.parametrize(
+    "ends", ["internet 203.0.113.5", "internet 203.0.113.0/24", "internet 203.0.0.0/16", "203.0.113.5 internet"]
+)
 def test_never_line_is_unclear_for_a_public_address_that_a_route_sends_to_a_vm(net, ends):
     net.must("node1", "ovn-nbctl --wait=hv lr-route-add r1 203.0.113.0/24 10.0.1.2")
     done = net.sh("node1", f"echo never {ends} tcp/80 | pyovn check -")
@@ -151,7 +165,12 @@ def test_never_line_is_unclear_for_a_public_address_that_a_route_sends_to_a_vm(n
 
 @pytest.mark.parametrize(
     ("targets", "status"),
-    [("172.16.0.8/29", NO), ("172.16.0.20/32", NO), ("172.16.0.32/29", YES), ("172.16.0.8/29,172.16.0.32/29,-172.16.0.8/30", YES)],
+    [
+        ("172.16.0.8/29", NO),
+        ("172.16.0.20/32", NO),
+        ("172.16.0.32/29", YES),
+        ("172.16.0.8/29,172.16.0.32/29,-172.16.0.8/30", YES),
+    ],
     ids=["floating IP", "VIP", "neither", "excluded"],
 )
 def test_never_line_for_a_subnet_covers_its_nat_addresses_and_vips(net, targets, status):
@@ -172,7 +191,9 @@ def test_answer_is_unknown_if_a_physical_router_may_return_the_packets_for_a_vip
 
 @pytest.mark.parametrize("name", ["internet", "r1-outside", "10.9.9.9"])
 def test_address_after_a_name_that_is_no_vm_stands_for_itself(lab, name):
-    done, plain = (lab.sh("node1", f"echo never a {target} | pyovn check -") for target in (f"{name}@8.8.8.8", "8.8.8.8"))
+    done, plain = (
+        lab.sh("node1", f"echo never a {target} | pyovn check -") for target in (f"{name}@8.8.8.8", "8.8.8.8")
+    )
     assert done.status == plain.status == NO
 
 
@@ -206,7 +227,9 @@ def test_port_range_breaks_only_the_traffic_to_a_floating_ip(lab):
 
 @pytest.mark.parametrize("target", ["172.16.0.254", "10.50.0.5", "10.96.0.1"], ids=["neighbor", "routed", "VIP"])
 def test_check_refuses_to_take_snat_from_traffic_to_a_private_address_outside(net, target):
-    type_in(net, "lb-add api 10.96.0.1:443 172.16.0.254:443 -- ls-lb-add web api -- lr-nat-add r1 snat 172.16.0.1 10.0.1.2")
+    type_in(
+        net, "lb-add api 10.96.0.1:443 172.16.0.254:443 -- ls-lb-add web api -- lr-nat-add r1 snat 172.16.0.1 10.0.1.2"
+    )
     line = f"must vm1,vm3 {target} tcp/443"
     assert gate(net, line, "--dry-run lr-nat-del r1 snat 10.0.1.2").status == 0
     refused = gate(net, line, "lr-nat-del r1 snat 10.0.0.0/16")
@@ -240,6 +263,8 @@ def test_answer_stays_unknown_if_a_wrong_mac_binding_leads_to_the_physical_route
 
 
 def test_check_accepts_the_loss_of_snat_for_a_backend_that_has_a_floating_ip(lab):
-    change(lab, f"{ON_LINK_FLOATING_IP} b 02:00:00:00:00:22 -- lb-add web 172.16.0.30:80 10.0.2.2:8080 -- lr-lb-add r2 web")
+    change(
+        lab, f"{ON_LINK_FLOATING_IP} b 02:00:00:00:00:22 -- lb-add web 172.16.0.30:80 10.0.2.2:8080 -- lr-lb-add r2 web"
+    )
     outcome = gate(lab, "must b 10.50.0.5 tcp/443", "lr-nat-del r2 snat")
     assert outcome.status == 0, outcome.err

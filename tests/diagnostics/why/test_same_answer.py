@@ -21,8 +21,9 @@ QUESTIONS = 8
 TRAFFIC = ("icmp", "tcp/80", "tcp/22", "udp/53")
 NAMED = nb.LogicalSwitch, nb.LogicalRouter, nb.LoadBalancer
 OTHER_TENANT = (
-    "ls-add other -- lr-add other-r -- lrp-add other-r other-p 02:00:00:77:00:01 10.77.0.1/24 -- lsp-add-router-port other other-q other-p"
-    " -- lsp-add other stranger -- lsp-set-addresses stranger '02:00:00:77:00:02 10.77.0.2' -- acl-add other to-lport 9 ip drop"
+    "ls-add other -- lr-add other-r -- lrp-add other-r other-p 02:00:00:77:00:01 10.77.0.1/24 -- lsp-add-router-port "
+    "other other-q other-p -- lsp-add other stranger -- lsp-set-addresses stranger '02:00:00:77:00:02 10.77.0.2' "
+    "-- acl-add other to-lport 9 ip drop"
 )
 
 
@@ -53,12 +54,17 @@ def gist(answer, uuids=()):
     return answer["reached"], answer["certain"], answer["always"], row["table"], identity, row["column"]
 
 
-@pytest.fixture(scope="module", params=[pytest.param(seed, marks=[pytest.mark.long] * (seed != SEEDS[0])) for seed in SEEDS])
+@pytest.fixture(
+    scope="module", params=[pytest.param(seed, marks=[pytest.mark.long] * (seed != SEEDS[0])) for seed in SEEDS]
+)
 def cloud(request):
     """A lab whose ports have Neutron's marks, and random questions about it."""
     plan = plan_cloud(request.param)
     lab = bring_up(plan)
-    marks = (f"set Logical_Switch_Port {each.name} 'external_ids:\"neutron:device_id\"={instance_id(each)}'" for each in plan.machines)
+    marks = (
+        f"set Logical_Switch_Port {each.name} 'external_ids:\"neutron:device_id\"={instance_id(each)}'"
+        for each in plan.machines
+    )
     lab.must("node1", f"ovn-nbctl --wait=hv {' -- '.join(marks)}")
     lab.wait(10)
     parties = list(map(party_of, plan.machines))
@@ -90,7 +96,11 @@ def test_names_ids_and_addresses_agree(cloud):
     lab, questions = cloud
     for sender, target, traffic in questions:
         by_name = [(sender.whole[at], target.whole[at]) for at in (0, -1)]
-        by_address = [(sender.single[0], target.single[0]), (sender.single[-1], target.single[0]), (sender.whole[0], target.single[0])]
+        by_address = [
+            (sender.single[0], target.single[0]),
+            (sender.single[-1], target.single[0]),
+            (sender.whole[0], target.single[0]),
+        ]
         by_address += [] if sender is INTERNET else [(sender.single[0], target.single[-1])]
         for pairs in (by_name, by_address):
             assert len({gist(in_lab(lab, [*pair, traffic])) for pair in pairs}) == 1, (pairs, traffic)
@@ -108,7 +118,9 @@ def verdict_in_table(table):
 
 def results_of(lab, *lines):
     lab.must("node1", f"printf '%s\\n' {shlex.join(lines)} >lines")
-    return [each["result"] for each in json.loads(lab.sh("node1", "pyovn check --json --well-behaved lines").out)["results"]]
+    return [
+        each["result"] for each in json.loads(lab.sh("node1", "pyovn check --json --well-behaved lines").out)["results"]
+    ]
 
 
 def test_single_answers_tables_and_expectations_agree(cloud):
@@ -119,13 +131,33 @@ def test_single_answers_tables_and_expectations_agree(cloud):
         assert len(set(nevers)) == 1, (forms, traffic)
         if sender is INTERNET:
             # A sender outside uses the floating IP, which a table lists as a target of its own.
-            assert len(set(results_of(lab, *(f"must {start} {target.single[0]} {traffic}" for start in ("internet", "1.1.1.1"))))) == 1
+            assert (
+                len(
+                    set(
+                        results_of(
+                            lab, *(f"must {start} {target.single[0]} {traffic}" for start in ("internet", "1.1.1.1"))
+                        )
+                    )
+                )
+                == 1
+            )
             continue
         answer = in_lab(lab, [*forms[0], traffic])
         if answer["always"] is None:
             continue
-        verdict = "unknown" if not answer["certain"] else "no" if not answer["reached"] else "yes" if answer["always"] else "sometimes"
-        assert {verdict_in_table(in_lab(lab, ["--packets", *form, traffic])) for form in forms} == {verdict}, (forms, traffic)
+        verdict = (
+            "unknown"
+            if not answer["certain"]
+            else "no"
+            if not answer["reached"]
+            else "yes"
+            if answer["always"]
+            else "sometimes"
+        )
+        assert {verdict_in_table(in_lab(lab, ["--packets", *form, traffic])) for form in forms} == {verdict}, (
+            forms,
+            traffic,
+        )
         musts = results_of(lab, *(f"must {start} {goal} {traffic}" for start, goal in forms))
         assert set(musts) == {{"yes": "ok", "unknown": "unclear"}.get(verdict, "failed")}, (forms, traffic)
         assert nevers[0] != "ok" or not answer["reached"], (forms, traffic)
@@ -136,12 +168,17 @@ def test_renaming_another_tenant_and_removing_marks_change_nothing(cloud):
 
     def gists():
         uuids = {(row.__table__, row.name): row.uuid for table in NAMED for row in lab.rows(table)}
-        return [gist(in_lab(lab, [sender.whole[0], target.whole[0], traffic]), uuids) for sender, target, traffic in questions]
+        return [
+            gist(in_lab(lab, [sender.whole[0], target.whole[0], traffic]), uuids)
+            for sender, target, traffic in questions
+        ]
 
     before = gists()
     named = [row for table in NAMED for row in lab.rows(table)]
     renaming = " -- ".join(f"set {row.__table__} {row.uuid} name=row{number}" for number, row in enumerate(named))
-    unmarking = " -- ".join(f"clear Logical_Switch_Port {row.uuid} external_ids" for row in lab.rows(nb.LogicalSwitchPort))
+    unmarking = " -- ".join(
+        f"clear Logical_Switch_Port {row.uuid} external_ids" for row in lab.rows(nb.LogicalSwitchPort)
+    )
     for change in (OTHER_TENANT, unmarking, renaming):
         lab.must("node1", f"ovn-nbctl --wait=hv {change}")
         assert gists() == before, change

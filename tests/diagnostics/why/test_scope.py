@@ -34,7 +34,11 @@ def changed(northbound, command):
     """A preview of a command; None if it is refused."""
     preview = Preview(northbound.database(nb, ""), scratch(sb))
     output = StringIO()
-    return None if nbctl.run(shlex.split(command), {}, out=output, err=output, connect=lambda _: PreviewClient(preview)) else preview
+    return (
+        None
+        if nbctl.run(shlex.split(command), {}, out=output, err=output, connect=lambda _: PreviewClient(preview))
+        else preview
+    )
 
 
 def pairs_in(preview):
@@ -74,13 +78,22 @@ def random_change(northbound, random):
     switch = next(row for row in rows(nb.LogicalSwitch) if port.uuid in row.ports)
     router = random.choice(rows(nb.LogicalRouter))
     own = [word for row in ports for word in row.addresses[0].split()[1:]]
-    virtual = [row.external_ip for row in rules] + [vip.rpartition(":")[0].strip("[]") for row in rows(nb.LoadBalancer) for vip in row.vips]
+    virtual = [row.external_ip for row in rules] + [
+        vip.rpartition(":")[0].strip("[]") for row in rows(nb.LoadBalancer) for vip in row.vips
+    ]
     address = random.choice([each for each in (*own, *virtual, "1.1.1.1") if "." in each or each.count(":") > 1])
     family = "ip6" if ":" in address else "ip4"
-    hops = [text.partition("/")[0] for row in rows(nb.LogicalRouterPort) for text in row.networks if (":" in text) == (":" in address)]
+    hops = [
+        text.partition("/")[0]
+        for row in rows(nb.LogicalRouterPort)
+        for text in row.networks
+        if (":" in text) == (":" in address)
+    ]
     prefix = address if family == "ip6" or random.random() < 0.6 else f"{address.rpartition('.')[0]}.0/24"
     direction, field = random.choice((("to-lport", "outport"), ("from-lport", "inport")))
-    traffic = random.choice(("tcp.dst == 80", "tcp.dst == 8080", "udp.dst >= 5000 && udp.dst <= 6000", "udp", f"icmp{family[2]}", family))
+    traffic = random.choice(
+        ("tcp.dst == 80", "tcp.dst == 8080", "udp.dst >= 5000 && udp.dst <= 6000", "udp", f"icmp{family[2]}", family)
+    )
     condition = f"{family}.{random.choice(('src', 'dst'))} == {prefix} && {traffic}"
     action = random.choice(("drop", "allow-related", "allow-related"))
     changes = [
@@ -88,7 +101,10 @@ def random_change(northbound, random):
         f"acl-add {switch.uuid} {direction} 3000 '{condition}' {action}",
         f"lr-policy-add {router.uuid} 3000 '{condition}' {random.choice(('drop', 'allow'))}",
         f"lr-route-add {router.uuid} {prefix} {random.choice([*hops, 'discard'])}",
-        f"lr-nat-add {router.uuid} dnat_and_snat {random.choice(virtual or own).rpartition('.')[0]}.222 {port.addresses[0].split()[1]}",
+        (
+            f"lr-nat-add {router.uuid} dnat_and_snat {random.choice(virtual or own).rpartition('.')[0]}.222 "
+            f"{port.addresses[0].split()[1]}"
+        ),
         f"lsp-set-port-security {port.name}",
     ]
     for group in rows(nb.PortGroup)[:3]:
@@ -114,22 +130,29 @@ def test_random_change_has_the_same_effects_as_among_all_pairs(kind, seed, recor
 
 
 def tenants(count):
-    """Tenants with a router, two VMs and a floating IP, on one provider network. Only a VM's own tenant may reach it."""
+    """Tenants with a router, two VMs and a floating IP, on one provider network.
+
+    Only a VM's own tenant may reach it.
+    """
     northbound = Northbound("ls-add public -- lsp-add-localnet-port public uplink physnet")
     for at in range(1, count + 1):
         northbound.add(
             f"lr-add r{at} -- ls-add s{at} -- lrp-add r{at} in{at} 02:00:00:01:{at:02x}:01 10.0.{at}.1/24",
-            f"lsp-add-router-port s{at} s{at}-r in{at} -- lrp-add r{at} gw{at} 02:00:00:02:{at:02x}:01 172.16.{at}.1/16",
+            f"lsp-add-router-port s{at} s{at}-r in{at} "
+            f"-- lrp-add r{at} gw{at} 02:00:00:02:{at:02x}:01 172.16.{at}.1/16",
             f"lsp-add-router-port public public-r{at} gw{at} -- lrp-set-gateway-chassis gw{at} h1",
             f"lr-route-add r{at} 0.0.0.0/0 172.16.0.1",
-            f"lr-nat-add r{at} snat 172.16.{at}.1 10.0.{at}.0/24 -- lr-nat-add r{at} dnat_and_snat 172.16.{at}.2 10.0.{at}.2",
+            f"lr-nat-add r{at} snat 172.16.{at}.1 10.0.{at}.0/24 "
+            f"-- lr-nat-add r{at} dnat_and_snat 172.16.{at}.2 10.0.{at}.2",
             f"acl-add s{at} to-lport 1 ip drop -- acl-add s{at} from-lport 1 ip allow-related",
             f"acl-add s{at} to-lport 2 'ip4.src == 10.0.{at}.0/24' allow-related",
         )
         for vm in (2, 3):
             name = f"vm{at}-{vm}"
             address = f"'02:00:00:03:{at:02x}:0{vm} 10.0.{at}.{vm}'"
-            northbound.add(f"lsp-add s{at} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}")
+            northbound.add(
+                f"lsp-add s{at} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}"
+            )
     return northbound
 
 
@@ -141,7 +164,12 @@ TENANT_KINDS = {
     "only a floating IP": [FLOATING_IP],
     "no NAT": [],
     "no port security": [SNAT, "lsp-set-port-security vm{at}-2"],
-    "unknown addresses": [SNAT, FLOATING_IP, "lsp-set-port-security vm{at}-2", "add Logical_Switch_Port vm{at}-2 addresses unknown"],
+    "unknown addresses": [
+        SNAT,
+        FLOATING_IP,
+        "lsp-set-port-security vm{at}-2",
+        "add Logical_Switch_Port vm{at}-2 addresses unknown",
+    ],
     "load balancer": [SNAT, "lb-add lb{at} 172.16.{at}.5:80 10.0.0.2:8080", "lr-lb-add r{at} lb{at}"],
     "exempted addresses": [
         "--id=@set create Address_Set name=near{at} addresses=172.16.0.0/16"
@@ -152,12 +180,16 @@ TENANT_KINDS = {
 
 
 def same_subnet(kinds):
-    """A tenant of each of these kinds, all with the VMs 10.0.0.2 and 10.0.0.3, on one provider network. Only SSH may come in."""
+    """A tenant of each of these kinds, all with the VMs 10.0.0.2 and 10.0.0.3, on one provider network.
+
+    Only SSH may come in.
+    """
     northbound = Northbound("ls-add public -- lsp-add-localnet-port public uplink physnet")
     for at, kind in enumerate(kinds, 1):
         northbound.add(
             f"lr-add r{at} -- ls-add s{at} -- lrp-add r{at} in{at} 02:00:00:01:{at:02x}:01 10.0.0.1/24",
-            f"lsp-add-router-port s{at} s{at}-r in{at} -- lrp-add r{at} gw{at} 02:00:00:02:{at:02x}:01 172.16.{at}.1/16",
+            f"lsp-add-router-port s{at} s{at}-r in{at} "
+            f"-- lrp-add r{at} gw{at} 02:00:00:02:{at:02x}:01 172.16.{at}.1/16",
             f"lsp-add-router-port public public-r{at} gw{at} -- lrp-set-gateway-chassis gw{at} h1",
             f"lr-route-add r{at} 0.0.0.0/0 172.16.0.1",
             f"acl-add s{at} to-lport 1 ip drop -- acl-add s{at} from-lport 1 ip allow-related",
@@ -166,7 +198,9 @@ def same_subnet(kinds):
         for vm in (2, 3):
             name = f"vm{at}-{vm}"
             address = f"'02:00:00:03:{at:02x}:0{vm} 10.0.0.{vm}'"
-            northbound.add(f"lsp-add s{at} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}")
+            northbound.add(
+                f"lsp-add s{at} {name} -- lsp-set-addresses {name} {address} -- lsp-set-port-security {name} {address}"
+            )
         for command in TENANT_KINDS[kind]:
             northbound.add(command.format(at=at))
     return northbound
@@ -174,10 +208,19 @@ def same_subnet(kinds):
 
 def random_rule(random):
     """An ACL or routing policy for the first tenant of `same_subnet`."""
-    address = random.choice(("10.0.0.2", "10.0.0.3", "10.0.0.0/24", "172.16.1.2", "172.16.2.1", "172.16.2.2", "{10.0.0.2, 172.16.3.1}"))
+    address = random.choice(
+        ("10.0.0.2", "10.0.0.3", "10.0.0.0/24", "172.16.1.2", "172.16.2.1", "172.16.2.2", "{10.0.0.2, 172.16.3.1}")
+    )
     limit = f"ip4.{random.choice(('src', 'src', 'dst'))} == {address}"
-    traffic = random.choice(("tcp.dst == 22", "tcp.dst == 23", "20 < tcp.dst < 30", "(udp.dst == 53 || tcp.dst == 80)", "icmp4", "ip4"))
-    forms = [f"{limit} && {traffic}", traffic, f"({limit} || ip6.src == fd00::2) && {traffic}", f"!({limit}) && {traffic}"]
+    traffic = random.choice(
+        ("tcp.dst == 22", "tcp.dst == 23", "20 < tcp.dst < 30", "(udp.dst == 53 || tcp.dst == 80)", "icmp4", "ip4")
+    )
+    forms = [
+        f"{limit} && {traffic}",
+        traffic,
+        f"({limit} || ip6.src == fd00::2) && {traffic}",
+        f"!({limit}) && {traffic}",
+    ]
     condition = random.choice(forms)
     action = random.choice(("drop", "allow-related"))
     vm = f"vm1-{random.choice((2, 3))}"
@@ -219,7 +262,9 @@ OTHER_RULES = [
 @pytest.mark.parametrize("rule", [*SOURCE_RULES, *RULES_WITHOUT_SOURCE, *OTHER_RULES])
 def test_rule_among_tenants_with_the_same_subnet_has_the_same_effects_as_among_all_pairs(rule):
     command = f"acl-add s1 {rule}"
-    assert assert_same_as_for_all_pairs(changed(same_subnet(["floating IP", "floating IP", "no NAT"]), command), command)
+    assert assert_same_as_for_all_pairs(
+        changed(same_subnet(["floating IP", "floating IP", "no NAT"]), command), command
+    )
 
 
 @pytest.mark.parametrize("rule", [*SOURCE_RULES, *RULES_WITHOUT_SOURCE])
@@ -249,7 +294,9 @@ def test_fix_between_two_tenants_opens_the_same_as_among_all_pairs():
 @pytest.mark.long
 def test_route_to_another_tenant_is_followed_through_its_router():
     command = "lr-route-add r2 10.0.2.3 172.16.1.1"
-    assert ("gained unusual", False, "", "vm2-2", "physical", "all") in assert_same_as_for_all_pairs(changed(tenants(2), command), command)
+    assert ("gained unusual", False, "", "vm2-2", "physical", "all") in assert_same_as_for_all_pairs(
+        changed(tenants(2), command), command
+    )
 
 
 def with_virtual_port(northbound):

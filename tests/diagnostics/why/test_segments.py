@@ -1,4 +1,6 @@
-"""Tests for a logical switch with several localnet ports, of which each host maps one, as in Neutron's routed provider networks."""
+"""Tests for a logical switch with several localnet ports, of which each host maps one, as in Neutron's routed provider
+networks.
+"""
 
 from __future__ import annotations
 
@@ -22,8 +24,9 @@ router:
 """
 RACKS = {1: ("node1", "node2"), 2: ("node3",)}
 GATEWAY = (
-    "lrp-add r out 02:00:00:00:09:01 198.18.2.10/24 -- lsp-add-router-port provider to-r out -- lrp-set-gateway-chassis out node3"
-    " -- lr-route-add r 0.0.0.0/0 198.18.2.1 -- lr-nat-add r dnat_and_snat 198.18.2.20 10.0.1.2"
+    "lrp-add r out 02:00:00:00:09:01 198.18.2.10/24 -- lsp-add-router-port provider to-r out "
+    "-- lrp-set-gateway-chassis out node3 -- lr-route-add r 0.0.0.0/0 198.18.2.1 "
+    "-- lr-nat-add r dnat_and_snat 198.18.2.20 10.0.1.2"
 )
 FAR = "192.0.2.7"
 FLOATING = "198.18.2.20"
@@ -41,15 +44,29 @@ CUTS = [
 
 def configure(lab, name, address, router, *options):
     """Give a VM an address in a /24 and a default route, and give its port DHCP options that say the same."""
-    lab.must(name, f"ip addr flush dev {name} && ip addr add {address}/24 dev {name} && ip route replace default via {router}")
-    settings = (f"router={router}", f"server_id={router}", "server_mac='\"02:00:00:00:00:99\"'", "lease_time=3600", *options)
-    row = f"create DHCP_Options cidr={address.rpartition('.')[0]}.0/24 {' '.join(f'options:{each}' for each in settings)}"
+    lab.must(
+        name,
+        f"ip addr flush dev {name} && ip addr add {address}/24 dev {name} && ip route replace default via {router}",
+    )
+    settings = (
+        f"router={router}",
+        f"server_id={router}",
+        "server_mac='\"02:00:00:00:00:99\"'",
+        "lease_time=3600",
+        *options,
+    )
+    row = (
+        f"create DHCP_Options cidr={address.rpartition('.')[0]}.0/24 {' '.join(f'options:{each}' for each in settings)}"
+    )
     change(lab, f"-- --id=@row {row} -- set Logical_Switch_Port {name} dhcpv4_options=@row")
 
 
 @pytest.fixture
 def lab():
-    """Each rack has a physical network and a subnet. The machine `outside` routes between them, and has the address `FAR`."""
+    """Each rack has a physical network and a subnet.
+
+    The machine `outside` routes between them, and has the address `FAR`.
+    """
     made = load(PLAN)
     made.machine("outside")
     for rack, hosts in RACKS.items():
@@ -58,7 +75,9 @@ def lab():
         change(made, f"lsp-add-localnet-port provider wire{rack} rack{rack}")
         for host in hosts:
             made.must(
-                host, f"ovs-vsctl add-br br-ex -- add-port br-ex eth1 -- set open . external_ids:ovn-bridge-mappings=rack{rack}:br-ex"
+                host,
+                "ovs-vsctl add-br br-ex -- add-port br-ex eth1 -- set open . "
+                f"external_ids:ovn-bridge-mappings=rack{rack}:br-ex",
             )
     made.must("outside", f"ip addr add {FAR}/32 dev lo && sysctl -w net.ipv4.ip_forward=1")
     for name, rack, last in (("a", 1, 11), ("b", 2, 11), ("c", 1, 12)):
@@ -69,7 +88,9 @@ def lab():
 def passes(lab, source, address):
     """Whether a real ping is answered."""
     host, option = ("outside", f"-I {FAR}") if source == "internet" else (source, "")
-    return any(lab.sh(host, f"ping -c 1 -W 3 {option} {address.replace('internet', FAR)}").status == 0 for _ in range(2))
+    return any(
+        lab.sh(host, f"ping -c 1 -W 3 {option} {address.replace('internet', FAR)}").status == 0 for _ in range(2)
+    )
 
 
 def answers(lab, source, address):
@@ -84,7 +105,9 @@ def commits(lab, line, commands, prefix=""):
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("commands", ["sync", "lsp-set-enabled wire1 disabled", "lsp-set-enabled wire2 disabled", "lsp-del wire2"])
+@pytest.mark.parametrize(
+    "commands", ["sync", "lsp-set-enabled wire1 disabled", "lsp-set-enabled wire2 disabled", "lsp-del wire2"]
+)
 def test_answers_follow_the_localnet_port_that_the_host_maps(lab, commands):
     change(lab, f"{GATEWAY} -- lsp-add-localnet-port provider aaa unmapped")
     change(lab, commands)
@@ -131,7 +154,11 @@ def test_traffic_within_a_subnet_is_unknown_if_the_hosts_use_different_segments(
 
 
 def test_answer_is_unknown_if_a_host_maps_several_segments_of_the_switch(lab):
-    assert not commits(lab, "must b internet", "lsp-add-localnet-port provider twin rack2 -- set Logical_Switch_Port twin tag_request=9")
+    assert not commits(
+        lab,
+        "must b internet",
+        "lsp-add-localnet-port provider twin rack2 -- set Logical_Switch_Port twin tag_request=9",
+    )
     lab.must("node3", "ovs-vsctl add-br br-two -- set open . external_ids:ovn-bridge-mappings=rack1:br-two,rack2:br-ex")
     change(lab, "sync")
     assert answers(lab, "b", "internet") == answers(lab, "internet", "b") == {UNKNOWN}

@@ -1,4 +1,6 @@
-"""Besides the trace, a *no* gets its cause from the checks of `problems`, from the removal of a row, and from the database's log."""
+"""Besides the trace, a *no* gets its cause from the checks of `problems`, from the removal of a row, and from the
+database's log.
+"""
 
 import json
 
@@ -19,7 +21,10 @@ from tests.northd.random_rows import random_history
 
 pytestmark = [pytest.mark.long, pytest.mark.essential]
 
-IGNORED_POLICY = "--id=@p create Logical_Router_Policy priority=10 'match=\"ip4.dst == 1.1.1.1\"' action=reroute nexthop=172.16.0.254"
+IGNORED_POLICY = (
+    "--id=@p create Logical_Router_Policy priority=10 'match=\"ip4.dst == 1.1.1.1\"' action=reroute "
+    "nexthop=172.16.0.254"
+)
 SECOND_SUBNET = "add Logical_Router_Port r1-db networks '\"1.1.1.9/24\"'"
 OTHER_ROUTER = "lr-add r2 -- lrp-add r2 r2-far 02:00:00:00:09:01 172.16.0.2/24"
 
@@ -29,7 +34,11 @@ def why(net, question):
 
 
 def test_fault_that_problems_reports_explains_a_no(net):
-    type_in(net, f"lr-route-del r1 -- lr-route-add r1 0.0.0.0/0 10.0.1.99 -- {IGNORED_POLICY} -- add Logical_Router r1 policies @p")
+    type_in(
+        net,
+        f"lr-route-del r1 -- lr-route-add r1 0.0.0.0/0 10.0.1.99 -- {IGNORED_POLICY} "
+        "-- add Logical_Router r1 policies @p",
+    )
     (problem,) = (each for each in problems(net) if each["table"] == "Logical_Router_Policy")
     answer = why(net, "--no-history vm1 1.1.1.1")
     assert problem["text"] in answer["sentence"] and answer["remedy"] == [problem["fix"]], answer
@@ -41,7 +50,10 @@ def test_fault_near_the_path_does_not_replace_the_fix_that_works(net):
     unrelated = IGNORED_POLICY.replace("1.1.1.1", "9.9.9.9")
     type_in(net, f"lr-route-del r1 -- {unrelated} -- add Logical_Router r1 policies @p")
     answer = why(net, "--no-history vm1 1.1.1.1")
-    assert answer["remedy"] == ["ovn-nbctl lr-route-add r1 0.0.0.0/0 172.16.0.254"] and answer["row"]["table"] == "Logical_Router", answer
+    assert (
+        answer["remedy"] == ["ovn-nbctl lr-route-add r1 0.0.0.0/0 172.16.0.254"]
+        and answer["row"]["table"] == "Logical_Router"
+    ), answer
     assert answer["guesses"] == ["172.16.0.254 is a guess: the router has no other likely neighbor"]
 
 
@@ -56,10 +68,16 @@ def test_port_in_two_switches_leaves_the_one_without_its_subnet(net, port, other
 @pytest.mark.parametrize(
     ("mistake", "words"),
     [
-        (f"{OTHER_ROUTER} -- lr-route-add r1 9.0.0.0/8 172.16.0.254 r2-far", "its output_port r2-far is not a port of this router"),
+        (
+            f"{OTHER_ROUTER} -- lr-route-add r1 9.0.0.0/8 172.16.0.254 r2-far",
+            "its output_port r2-far is not a port of this router",
+        ),
         ("lrp-add r1 r1-web2 02:00:00:00:09:01 10.0.1.1/24", "has 10.0.1.1 in 10.0.1.0/24, like r1-web"),
         ("lsp-set-type web-r1 ''", "has options:router-port, but not the type router"),
-        ("lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.2 vm2 02:00:00:00:0f:02", "names the port vm2, but vm1 has 10.0.1.2"),
+        (
+            "lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.2 vm2 02:00:00:00:0f:02",
+            "names the port vm2, but vm1 has 10.0.1.2",
+        ),
     ],
 )
 def test_problems_has_the_faults_that_need_no_packet(net, mistake, words):
@@ -70,11 +88,13 @@ def test_problems_has_the_faults_that_need_no_packet(net, mistake, words):
 def test_floating_ip_for_a_reserved_address_needs_a_virtual_port(net):
     type_in(
         net,
-        "lsp-add web vip -- lsp-set-addresses vip '02:00:00:00:01:09 10.0.1.9' -- lr-nat-add r1 dnat_and_snat 172.16.0.2 10.0.1.9 -- "
-        "lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2 10.0.1.9'",
+        "lsp-add web vip -- lsp-set-addresses vip '02:00:00:00:01:09 10.0.1.9' -- lr-nat-add r1 dnat_and_snat "
+        "172.16.0.2 10.0.1.9 -- lsp-set-port-security vm1 '02:00:00:00:01:02 10.0.1.2 10.0.1.9'",
     )
     answer = why(net, "--no-preview 172.16.0.254 172.16.0.2")
-    assert "type=virtual" in answer["remedy"][0] and "virtual-parents=vm1" in answer["remedy"][0] and answer["guesses"], answer
+    assert (
+        "type=virtual" in answer["remedy"][0] and "virtual-parents=vm1" in answer["remedy"][0] and answer["guesses"]
+    ), answer
 
 
 def test_router_without_a_way_out_gets_no_route(net):
@@ -118,7 +138,9 @@ def test_deleted_row_comes_from_the_log_unless_that_is_turned_off():
     assert without_log["blanks"] == ["ROUTER", "MAC", "IP/LENGTH"] and "history" not in without_log
     answer = why(lab, "vm1 vm2")
     assert (answer["row"]["name"], answer["row"]["column"]) == ("r1", "ports") and not answer["blanks"]
-    assert answer["sentence"] == without_log["sentence"] and "lrp-del r1-db" in answer["history"]["causes"][0]["comment"]
+    assert (
+        answer["sentence"] == without_log["sentence"] and "lrp-del r1-db" in answer["history"]["causes"][0]["comment"]
+    )
     type_in(lab, f"node1# {answer['remedy'][0]}")
     assert pings(lab, "10.0.2.2")
 
@@ -141,10 +163,11 @@ def test_checks_find_the_same_on_demand_as_in_the_whole_database(seed):
 
 
 TENANT = (
-    "lr-add r2 -- lrp-add r2 r2-outside 02:00:00:00:09:02 172.16.0.9/24 -- lsp-add-router-port outside outside-r2 r2-outside -- "
-    "lrp-set-gateway-chassis r2-outside node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.254 -- lr-nat-add r2 snat 172.16.0.9 10.9.0.0/24 -- "
-    "ls-add shop -- lrp-add r2 r2-shop 02:00:00:00:09:01 10.9.0.1/24 -- lsp-add-router-port shop shop-r2 r2-shop -- "
-    "lsp-add shop other -- lsp-set-addresses other '02:00:00:00:09:05 10.9.0.5'"
+    "lr-add r2 -- lrp-add r2 r2-outside 02:00:00:00:09:02 172.16.0.9/24 -- lsp-add-router-port outside outside-r2 "
+    "r2-outside -- lrp-set-gateway-chassis r2-outside node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.254 -- lr-nat-add r2 "
+    "snat 172.16.0.9 10.9.0.0/24 -- ls-add shop -- lrp-add r2 r2-shop 02:00:00:00:09:01 10.9.0.1/24 "
+    "-- lsp-add-router-port shop shop-r2 r2-shop -- lsp-add shop other "
+    "-- lsp-set-addresses other '02:00:00:00:09:05 10.9.0.5'"
 )
 
 

@@ -1,4 +1,7 @@
-"""The databases show that no host has claimed a port, but not why. The tools say only that, and name the hosts that may be the cause."""
+"""The databases show that no host has claimed a port, but not why.
+
+The tools say only that, and name the hosts that may be the cause.
+"""
 
 import json
 

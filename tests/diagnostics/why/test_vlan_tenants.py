@@ -30,7 +30,11 @@ def lab():
     for name in lab.vms:
         lab.must(name, "python3 -m http.server 80 &")
     change(lab, "lsp-add-localnet-port db vlan outside -- set Logical_Switch_Port vlan tag_request=12")
-    change(lab, "set Logical_Router_Port r1-db options:reside-on-redirect-chassis=true -- acl-add db to-lport 1 ip allow-related")
+    change(
+        lab,
+        "set Logical_Router_Port r1-db options:reside-on-redirect-chassis=true "
+        "-- acl-add db to-lport 1 ip allow-related",
+    )
     return lab
 
 
@@ -63,7 +67,10 @@ def test_load_balancer_on_a_vlan_switch_drops_replies_that_only_the_gateway_host
         works = lab.sh(source, f"curl -m 3 {address}").status == 0
         assert (works, *verdicts(lab, source, address)[1:]) == (source == "w1",) * 3
     # The frames for the router are flooded, so the host of w3 has seen the request when it routes the reply.
-    assert [lab.sh(*each).status for each in (("d2", "ping -c 2 10.0.1.4"), ("node1", "pyovn why d2 w3 icmp"))] == [0, 0]
+    assert [lab.sh(*each).status for each in (("d2", "ping -c 2 10.0.1.4"), ("node1", "pyovn why d2 w3 icmp"))] == [
+        0,
+        0,
+    ]
     assert lab.sh("d2", "curl -m 3 10.0.1.4").status != 0
     assert "from the second packet on" in lab.sh("node1", "pyovn why d2 w3 tcp/80").out
     answer = lab.sh("node1", "pyovn why w3 d2 tcp/80").out
@@ -86,7 +93,11 @@ def test_missing_uplink_makes_the_verdict_unknown_for_a_detour_through_the_gatew
 @pytest.mark.parametrize("kind", ["virtual options:virtual-ip=10.0.2.9 options:virtual-parents=d2", "'\"\"'"])
 def test_doctor_accepts_the_mac_binding_of_a_vm_that_holds_the_address_of_another_port(lab, kind):
     set_chassis_macs(lab)
-    change(lab, f"lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:00:09 10.0.2.9' -- set Logical_Switch_Port vip type={kind}")
+    change(
+        lab,
+        "lsp-add db vip -- lsp-set-addresses vip '02:00:00:00:00:09 10.0.2.9' "
+        f"-- set Logical_Switch_Port vip type={kind}",
+    )
     mac = lab.must("node1", "ovn-nbctl lsp-get-addresses d2").split()[0]
     datapath = "datapath=$(ovn-sbctl get Port_Binding r1-db datapath)"
     lab.must("node1", f"""ovn-sbctl create MAC_Binding logical_port=r1-db ip=10.0.2.9 'mac="{mac}"' {datapath}""")
@@ -138,10 +149,22 @@ def test_check_refuses_to_cut_off_a_physical_machine_on_the_vlan(lab, outage):
 @pytest.mark.long
 def test_answer_is_unknown_if_two_vlans_have_the_subnet_of_a_physical_machine(lab):
     set_chassis_macs(lab)
-    change(lab, "ls-add other -- lsp-add-localnet-port other vlan2 outside -- set Logical_Switch_Port vlan2 tag_request=13")
-    for name, switch, address in (("in", "other", "02:00:00:00:01:01 10.0.2.1/24"), ("out", "outside", "02:00:00:00:01:02 172.16.0.11/24")):
-        change(lab, f"--may-exist lr-add r2 -- lrp-add r2 {name} {address} -- lsp-add-router-port {switch} to-{name} {name}")
-    change(lab, "lrp-set-gateway-chassis out node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.1 -- lr-nat-add r2 snat 172.16.0.11 10.0.2.0/24")
+    change(
+        lab, "ls-add other -- lsp-add-localnet-port other vlan2 outside -- set Logical_Switch_Port vlan2 tag_request=13"
+    )
+    for name, switch, address in (
+        ("in", "other", "02:00:00:00:01:01 10.0.2.1/24"),
+        ("out", "outside", "02:00:00:00:01:02 172.16.0.11/24"),
+    ):
+        change(
+            lab,
+            f"--may-exist lr-add r2 -- lrp-add r2 {name} {address} -- lsp-add-router-port {switch} to-{name} {name}",
+        )
+    change(
+        lab,
+        "lrp-set-gateway-chassis out node1 -- lr-route-add r2 0.0.0.0/0 172.16.0.1 "
+        "-- lr-nat-add r2 snat 172.16.0.11 10.0.2.0/24",
+    )
     done = lab.sh("node1", "pyovn why 10.0.2.77 internet tcp/80")
     assert done.status == 2 and "10.0.2.77 may be behind vlan or vlan2" in done.out
     assert lab.sh("node1", "echo must 10.0.2.77 internet tcp/80 | pyovn check -").status == 2
@@ -163,8 +186,14 @@ def test_doctor_reports_a_host_that_sends_from_the_mac_address_of_a_centralized_
 @pytest.mark.parametrize("sender", ["10.0.2.77", "192.168.50.5"])
 def test_machine_on_a_vlan_with_a_physical_gateway_reaches_the_tenant_through_that_vlan(lab, sender):
     set_chassis_macs(lab)
-    options = "options:router=10.0.2.254 options:server_id=10.0.2.254 options:lease_time=3600 options:server_mac='\"02:00:00:00:00:99\"'"
-    change(lab, f"--id=@dhcp create DHCP_Options cidr=10.0.2.0/24 {options} -- set Logical_Switch_Port d2 dhcpv4_options=@dhcp")
+    options = (
+        "options:router=10.0.2.254 options:server_id=10.0.2.254 options:lease_time=3600 "
+        "options:server_mac='\"02:00:00:00:00:99\"'"
+    )
+    change(
+        lab,
+        f"--id=@dhcp create DHCP_Options cidr=10.0.2.0/24 {options} -- set Logical_Switch_Port d2 dhcpv4_options=@dhcp",
+    )
     change(lab, "lr-route-add r1 192.0.0.0/8 10.0.2.254 -- lr-nat-add r1 dnat_and_snat 172.16.0.24 10.0.1.4")
     assert "assumed to enter through vlan" in lab.must("node1", f"pyovn why {sender} w3 tcp/80")
     assert "gateway chassis" not in lab.must("node1", f"pyovn why w3 {sender} tcp/80")
@@ -183,7 +212,11 @@ def test_answer_is_unknown_if_the_reply_leaves_by_another_physical_network(lab):
 @pytest.mark.long
 def test_fix_does_not_remove_a_load_balancer_that_the_traffic_needs(lab):
     set_chassis_macs(lab)
-    change(lab, "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lb-add other 10.0.9.9:80 10.0.1.4:80 -- ls-lb-add db lb -- ls-lb-add db other")
+    change(
+        lab,
+        "lb-add lb 10.0.1.100:80 10.0.1.4:80 -- lb-add other 10.0.9.9:80 10.0.1.4:80 -- ls-lb-add db lb "
+        "-- ls-lb-add db other",
+    )
     done = lab.sh("node1", "pyovn why d2 10.0.1.100 tcp/80")
     assert done.status == 1 and "ls-lb-add db" not in done.out and "ls-lb-del" not in done.out
 
@@ -191,7 +224,10 @@ def test_fix_does_not_remove_a_load_balancer_that_the_traffic_needs(lab):
 @pytest.mark.long
 def test_offline_backend_is_not_blamed_on_a_probe_source_that_a_localport_reserves(lab):
     change(lab, "lsp-add web hm -- lsp-set-type hm localport -- lsp-set-addresses hm '02:00:00:00:00:05 10.0.1.5'")
-    check = """--id=@check create Load_Balancer_Health_Check vip='"10.0.9.9:81"' options:interval=1 options:failure_count=1"""
+    check = (
+        """--id=@check create Load_Balancer_Health_Check vip='"10.0.9.9:81"' options:interval=1 """
+        """options:failure_count=1"""
+    )
     change(lab, "lb-add lb 10.0.9.9:81 10.0.1.3:81 -- ls-lb-add web lb")
     change(lab, f"{check} -- set Load_Balancer lb health_check=@check ip_port_mappings:10.0.1.3=w2:10.0.1.5")
     lab.wait(10)
@@ -212,7 +248,11 @@ def test_machine_on_a_vlan_with_a_physical_gateway_gets_no_wrong_answer_for_a_vi
 
 def add_external_port(lab):
     set_chassis_macs(lab)
-    change(lab, "ha-chassis-group-add g -- ha-chassis-group-add-chassis g node1 1 -- lr-nat-add r1 dnat_and_snat 172.16.0.88 10.0.2.88")
+    change(
+        lab,
+        "ha-chassis-group-add g -- ha-chassis-group-add-chassis g node1 1 "
+        "-- lr-nat-add r1 dnat_and_snat 172.16.0.88 10.0.2.88",
+    )
     change(lab, "lsp-add db xp -- lsp-set-type xp external -- lsp-set-addresses xp '02:00:00:00:00:88 10.0.2.88'")
     change(lab, "--id=@g get HA_Chassis_Group g -- set Logical_Switch_Port xp ha_chassis_group=@g")
 
@@ -258,7 +298,10 @@ def test_packets_of_an_external_port_enter_by_the_localnet_port_and_miss_its_acl
     for target in ("d2", "w3", "internet"):
         done = lab.sh("node1", f"pyovn why xp {target} tcp/80")
         assert done.status == 0 and f"xp reaches {target}".replace("internet", "the internet") in done.out, done.out
-        lines = (f"echo {line} {target} tcp/80 | pyovn check -" for line in ("must xp", "never xp", "never switch:db,-d1,-d2"))
+        lines = (
+            f"echo {line} {target} tcp/80 | pyovn check -"
+            for line in ("must xp", "never xp", "never switch:db,-d1,-d2")
+        )
         assert [lab.sh("node1", line).status for line in lines] == [0, 1, 1]
     change(lab, "acl-add web to-lport 1000 'ip4.src == 10.0.2.88' drop")
     assert lab.sh("node1", "echo never xp w3 | pyovn check --well-behaved -").status == 0
@@ -273,7 +316,10 @@ def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
     # OVN applies no ACL at an external port.
     change(lab, """acl-add db to-lport 1000 'outport == "xp" && ip' drop""")
     for source in ("d2", "w3", "internet"):
-        lines = (f"pyovn why {source} xp tcp/80", *(f"echo {word} {source} xp tcp/80 | pyovn check -" for word in ("must", "never")))
+        lines = (
+            f"pyovn why {source} xp tcp/80",
+            *(f"echo {word} {source} xp tcp/80 | pyovn check -" for word in ("must", "never")),
+        )
         assert [lab.sh("node1", line).status for line in lines] == [0, 0, 1]
     lab.must("node1", "echo must d2 xp tcp/80 > expected")
     assert lab.sh("node1", "ovn-nbctl --check=expected lsp-set-enabled vlan disabled").status == 1
@@ -284,7 +330,9 @@ def test_packets_for_an_external_port_arrive_by_the_localnet_port(lab):
 
 @pytest.mark.long
 def test_traffic_from_outside_to_an_external_port_on_the_same_network_is_unknown(lab):
-    change(lab, "lsp-add outside xq -- lsp-set-type xq external -- lsp-set-addresses xq '02:00:00:00:00:89 172.16.0.89'")
+    change(
+        lab, "lsp-add outside xq -- lsp-set-type xq external -- lsp-set-addresses xq '02:00:00:00:00:89 172.16.0.89'"
+    )
     change(lab, "ha-chassis-group-add g -- ha-chassis-group-add-chassis g node1 1")
     change(lab, "--id=@g get HA_Chassis_Group g -- set Logical_Switch_Port xq ha_chassis_group=@g")
     change(lab, "acl-add outside to-lport 1000 ip drop")
@@ -307,7 +355,11 @@ def test_never_line_from_another_tenant_to_a_vlan_holds_if_an_acl_drops_the_traf
     change(lab, "lr-add r2 -- ls-add other -- lsp-add other o -- lsp-set-addresses o '02:00:00:00:09:02 10.0.9.2'")
     change(lab, "lrp-add r2 in2 02:00:00:00:09:01 10.0.9.1/24 -- lsp-add-router-port other other-r2 in2")
     change(lab, "lrp-add r2 out2 02:00:00:00:09:03 172.16.0.12/24 -- lsp-add-router-port outside outside-r2 out2")
-    change(lab, "lrp-set-gateway-chassis out2 node2 -- lr-route-add r2 0.0.0.0/0 172.16.0.1 -- lr-nat-add r2 snat 172.16.0.12 10.0.9.0/24")
+    change(
+        lab,
+        "lrp-set-gateway-chassis out2 node2 -- lr-route-add r2 0.0.0.0/0 172.16.0.1 "
+        "-- lr-nat-add r2 snat 172.16.0.12 10.0.9.0/24",
+    )
     line = f"echo never o d1 tcp/22 | pyovn check {option} -"
     assert lab.sh("node1", line).status == 2
     change(lab, """acl-add db to-lport 1000 'outport == "d1" && ip' drop""")

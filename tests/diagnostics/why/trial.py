@@ -1,4 +1,7 @@
-"""Misconfigures a network, runs `pyovn why`, and applies its fixes. As a program, it tests the named mistakes with real daemons."""
+"""Misconfigures a network, runs `pyovn why`, and applies its fixes.
+
+As a program, it tests the named mistakes with real daemons.
+"""
 
 from __future__ import annotations
 
@@ -54,7 +57,11 @@ def apply_fixes(net: Cloud, mistake: Mistake, found: dict) -> None:
     for _ in range(MAX_REMEDIES):
         command, _, host = filled(found["remedy"][0]).partition("  # on ")
         type_in(net, f"{host or 'node1'}# {command}")
-        found = ask(net, mistake, lambda new, old=found: new["reached"] or (new["remedy"] != old["remedy"] and new["row"] == old["row"]))
+        found = ask(
+            net,
+            mistake,
+            lambda new, old=found: new["reached"] or (new["remedy"] != old["remedy"] and new["row"] == old["row"]),
+        )
         if found["reached"]:
             return
     raise AssertionError(gist(found))

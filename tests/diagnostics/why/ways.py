@@ -22,7 +22,10 @@ class _WithNorthd(HostAccess):
 
 
 def through_northd(lab, words, output, *, may_decline=False):
-    """Ask the lab's ovn-northd, as the command on a real central node does. It declines questions that need the twin."""
+    """Ask the lab's ovn-northd, as the command on a real central node does.
+
+    It declines questions that need the twin.
+    """
     host = _WithNorthd(lab)
     with lab.lock:
         status = ask.run(words, {}, out=output, err=output, connect=lab.nodes["node1"].connect, host=host)
@@ -32,7 +35,13 @@ def through_northd(lab, words, output, *, may_decline=False):
 
 def through_sockets(sockets, words, output):
     """Ask through real Unix sockets, which `lab_sockets.serving` has opened."""
-    return ask.run([f"--nb={sockets.northbound}", f"--sb={sockets.southbound}", *words], {}, out=output, err=output, connect=connect)
+    return ask.run(
+        [f"--nb={sockets.northbound}", f"--sb={sockets.southbound}", *words],
+        {},
+        out=output,
+        err=output,
+        connect=connect,
+    )
 
 
 def in_lab(lab, words):

@@ -25,7 +25,7 @@ lrp-add r r-s 00:00:00:00:00:fe 10.0.0.254/24 -- lsp-add-router-port s s-r r-s
 lrp-add r r-t 00:00:00:00:01:fe 10.0.1.254/24 -- lsp-add-router-port t t-r r-t
 lrp-add r r-public 00:00:00:00:02:fe 203.0.113.1/24 -- lsp-add-router-port public public-r r-public
 lsp-add-localnet-port public uplink physnet -- lrp-set-gateway-chassis r-public h1
-"""
+"""  # noqa: E501
 
 
 class Cloud:
@@ -45,7 +45,9 @@ class Cloud:
         run_ctl(nbctl, self.databases[nb], ["init"])
         self._compiler = Northd(*map(Local, self.databases.values()))
         self.change(" -- ".join(NETWORK.strip().splitlines()))
-        self.on_hosts("chassis-add h1 geneve 192.0.2.1 -- set Chassis h1 other_config:ovn-bridge-mappings=physnet:br-ex")
+        self.on_hosts(
+            "chassis-add h1 geneve 192.0.2.1 -- set Chassis h1 other_config:ovn-bridge-mappings=physnet:br-ex"
+        )
         self.on_hosts(" -- ".join(f"lsp-bind {port} h1" for port in ("a", "b", "c", "d", "cr-r-public")))
         for command in commands:
             self.change(command)
@@ -71,8 +73,9 @@ class Cloud:
         return b"".join(map(encode, [schema_of(module).to_json(), *self.logs[module][:length]]))
 
     def member(self, module, length=None, *, committed=None, then=(), compacted_ms=None):
-        """The file of a cluster member that has the first transactions as entries 1 to `length` of term 1, and knows that `committed`
-        of them are committed. `then` has further records. A member that has compacted its file has them in its snapshot.
+        """The file of a cluster member that has the first transactions as entries 1 to `length` of term 1, and knows
+        that `committed` of them are committed. `then` has further records. A member that has compacted its file has
+        them in its snapshot.
         """
         transactions = self.logs[module][:length]
         header = {

@@ -1,7 +1,8 @@
 """Writes the databases of a cluster with 250 nodes to a directory: `python -m tests.diagnostics.zones.large DIRECTORY`.
 
-Each node has 30 pods, 1,000 services, and address sets with the pods of 100 namespaces. Only three nodes are compiled. The others are
-copies of the third with their own names, addresses and UUIDs, and their southbound files, which no question may read, are hard links.
+Each node has 30 pods, 1,000 services, and address sets with the pods of 100 namespaces. Only three nodes are compiled.
+The others are copies of the third with their own names, addresses and UUIDs, and their southbound files, which no
+question may read, are hard links.
 """
 
 import re

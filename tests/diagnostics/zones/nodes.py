@@ -1,4 +1,7 @@
-"""Database files of a small cluster in which each node is a zone, as in ovn-kubernetes. Node N has the pod shop_podN at 10.244.N.3."""
+"""Database files of a small cluster in which each node is a zone, as in ovn-kubernetes.
+
+Node N has the pod shop_podN at 10.244.N.3.
+"""
 
 import io
 import shlex
@@ -14,7 +17,13 @@ from pyovn.ovsdb.storage.record import snapshot
 from pyovn.programs.subcommands import graph, inspection, why
 from pyovn.schemas import nb, sb
 
-COMMANDS = {"why": why.main, "check": why.check, "problems": inspection.problems, "preview": inspection.preview, "graph": graph.main}
+COMMANDS = {
+    "why": why.main,
+    "check": why.check,
+    "problems": inspection.problems,
+    "preview": inspection.preview,
+    "graph": graph.main,
+}
 
 
 class _Client:
@@ -36,9 +45,15 @@ def run_ctl(program, database, commands):
 def _northbound(me, others):
     yield f"set NB_Global . name=n{me} -- ls-add n{me} -- lr-add cluster -- ls-add transit -- ls-add join"
     yield f"lsp-add n{me} shop_pod{me} -- lsp-set-addresses shop_pod{me} '0a:58:0a:f4:{me:02x}:03 10.244.{me}.3'"
-    yield f"lrp-add cluster rtos-n{me} 0a:58:0a:f4:{me:02x}:01 10.244.{me}.1/24 -- lsp-add-router-port n{me} stor-n{me} rtos-n{me}"
+    yield (
+        f"lrp-add cluster rtos-n{me} 0a:58:0a:f4:{me:02x}:01 10.244.{me}.1/24 "
+        f"-- lsp-add-router-port n{me} stor-n{me} rtos-n{me}"
+    )
     yield "lrp-add cluster rtoj 0a:58:64:40:00:01 100.64.0.1/16 -- lsp-add-router-port join jtor rtoj"
-    yield f"lrp-add cluster rtots-n{me} 0a:58:64:58:00:{me:02x} 100.88.0.{me}/16 -- lsp-add-router-port transit tstor-n{me} rtots-n{me}"
+    yield (
+        f"lrp-add cluster rtots-n{me} 0a:58:64:58:00:{me:02x} 100.88.0.{me}/16 "
+        f"-- lsp-add-router-port transit tstor-n{me} rtots-n{me}"
+    )
     yield "set Logical_Switch transit other_config:requested-tnl-key=16711683 other_config:interconn-ts=transit"
     yield f"set Logical_Switch_Port tstor-n{me} options:requested-tnl-key={me}"
     for other in others:
@@ -62,7 +77,11 @@ def node_files(me, nodes=(1, 2), northbound=(), southbound=(), *, time_ms=0):
     compiler = Northd(*map(Local, databases))
     compiler.tick(0.0)
     machines = [row.logical_port for row in databases[1].tables["Port_Binding"].rows.values() if not row.type]
-    run_ctl(sbctl, databases[1], [*(f"lsp-bind {port} n{me} -- set Port_Binding {port} up=true" for port in machines), *southbound])
+    run_ctl(
+        sbctl,
+        databases[1],
+        [*(f"lsp-bind {port} n{me} -- set Port_Binding {port} up=true" for port in machines), *southbound],
+    )
     compiler.tick(1.0)
     return [snapshot(database, time_ms, "") for database in databases]
 

@@ -65,16 +65,32 @@ def test_fix_names_its_zone_and_is_tested_across_zones(three, capsys):
 def test_fix_and_preview_in_one_zone_say_that_the_others_are_left_out(tmp_path, capsys):
     cluster(tmp_path, [("acl-add n1 from-lport 1 tcp drop",)], [])
     one = f"--nb={tmp_path}/ovnkube-node-x1_nbdb --sb={tmp_path}/ovnkube-node-x1_sbdb"
-    assert json.loads(run(capsys, f"why {one} --json shop_pod1 10.244.2.3 tcp/22")[1])["effect"].endswith("compared only in this zone")
-    assert json.loads(run(capsys, f"why --nb={tmp_path} --json shop_pod1 shop_pod2 tcp/22")[1])["effect"].count("compared only") == 1
-    assert "VMs of other availability zones" in run(capsys, f"preview {one} lr-route-del cluster")[1].partition("Not examined:")[2]
+    assert json.loads(run(capsys, f"why {one} --json shop_pod1 10.244.2.3 tcp/22")[1])["effect"].endswith(
+        "compared only in this zone"
+    )
+    assert (
+        json.loads(run(capsys, f"why --nb={tmp_path} --json shop_pod1 shop_pod2 tcp/22")[1])["effect"].count(
+            "compared only"
+        )
+        == 1
+    )
+    assert (
+        "VMs of other availability zones"
+        in run(capsys, f"preview {one} lr-route-del cluster")[1].partition("Not examined:")[2]
+    )
     (tmp_path / "lines").write_text("must shop_pod1 10.244.2.3")
-    assert "the part of line 1 that is in another" in run(capsys, f"preview {one} --check={tmp_path}/lines ls-add new")[1]
+    assert (
+        "the part of line 1 that is in another" in run(capsys, f"preview {one} --check={tmp_path}/lines ls-add new")[1]
+    )
 
 
 @pytest.mark.parametrize(
     ("command", "status"),
-    [("preview --nb={} ls-add new", 1), ("why --nb={} --history shop_pod1 shop_pod2", 2), ("check --nb={} --watch {}", 2)],
+    [
+        ("preview --nb={} ls-add new", 1),
+        ("why --nb={} --history shop_pod1 shop_pod2", 2),
+        ("check --nb={} --watch {}", 2),
+    ],
 )
 def test_command_for_one_zone_refuses_several(three, command, status, tmp_path, capsys):
     (tmp_path / "lines").write_text("must shop_pod1 shop_pod2")
@@ -107,7 +123,11 @@ def test_path_that_leaves_several_zones_is_unknown_and_one_zone_keeps_its_status
 def test_table_of_one_zone_says_that_its_paths_are_incomplete(three, capsys):
     one = f"--nb={three}/ovnkube-node-x1_nbdb --sb={three}/ovnkube-node-x1_sbdb"
     status, text = run(capsys, f"why {one} shop_pod1 10.244.2.3 tcp/22,23")
-    assert (status, text.splitlines()[0].endswith("unless another availability zone drops it"), "zone of n2" in text) == (0, True, True)
+    assert (
+        status,
+        text.splitlines()[0].endswith("unless another availability zone drops it"),
+        "zone of n2" in text,
+    ) == (0, True, True)
     found = json.loads(run(capsys, f"why {one} --json shop_pod1 10.244.2.3 tcp/22,23")[1])
     assert (len(found["incomplete"]), found["missing_zones"]) == (1, [])
 
@@ -155,14 +175,39 @@ SET = "create Address_Set name=shop external_ids:k8s.ovn.org/owner-type=Namespac
     ("northbound", "southbound", "status", "problem"),
     [
         ("lsp-del tstor-n1", "", 1, "zone n2: Logical_Switch transit: it has no remote port for tstor-n1 of zone n1"),
-        ("set Logical_Switch_Port tstor-n1 options:requested-tnl-key=9", "", 2, "it has the tunnel key 9, but 1 in zone n1"),
-        ("set Logical_Switch transit other_config:requested-tnl-key=16711684", "", 2, "its switch has the tunnel key 16711684"),
-        ("lsp-set-addresses tstor-n1 '0a:58:64:58:00:09 100.88.0.1/16'", "", 1, "it has the addresses 0a:58:64:58:00:09"),
+        (
+            "set Logical_Switch_Port tstor-n1 options:requested-tnl-key=9",
+            "",
+            2,
+            "it has the tunnel key 9, but 1 in zone n1",
+        ),
+        (
+            "set Logical_Switch transit other_config:requested-tnl-key=16711684",
+            "",
+            2,
+            "its switch has the tunnel key 16711684",
+        ),
+        (
+            "lsp-set-addresses tstor-n1 '0a:58:64:58:00:09 100.88.0.1/16'",
+            "",
+            1,
+            "it has the addresses 0a:58:64:58:00:09",
+        ),
         ("lsp-set-options tstor-n1 requested-tnl-key=1", "", 1, "it is not bound to a host"),
-        ("set Address_Set shop addresses=[]", "", 0, "zone n2: Address_Set shop: unlike in zone n1, this set for shop lacks 10.244.1.3"),
-        ("", "--id=@e create Encap type=geneve ip=192.168.0.7 chassis_name=n1 -- set Chassis n1 encaps=@e", 2, "endpoint 192.168.0.7, but"),
+        (
+            "set Address_Set shop addresses=[]",
+            "",
+            0,
+            "zone n2: Address_Set shop: unlike in zone n1, this set for shop lacks 10.244.1.3",
+        ),
+        (
+            "",
+            "--id=@e create Encap type=geneve ip=192.168.0.7 chassis_name=n1 -- set Chassis n1 encaps=@e",
+            2,
+            "endpoint 192.168.0.7, but",
+        ),
     ],
-)  # fmt: skip
+)
 def test_zones_that_disagree_are_reported(tmp_path, capsys, *, northbound, southbound, status, problem):
     write(tmp_path, 1, files(1, (1, 2), (SET,)))
     write(tmp_path, 2, node_files(2, (1, 2), filter(None, [SET, northbound]), filter(None, [southbound])))
@@ -200,7 +245,11 @@ def test_missing_remote_chassis_is_not_replaced_by_another_node(tmp_path, capsys
 @pytest.mark.long
 @pytest.mark.parametrize(
     ("bound", "cause"),
-    [((), "no host is the gateway of rtos-n1"), (("cr-rtos-n1",), "has not claimed cr-stor-n1"), (("cr-rtos-n1", "cr-stor-n1"), "")],
+    [
+        ((), "no host is the gateway of rtos-n1"),
+        (("cr-rtos-n1",), "has not claimed cr-stor-n1"),
+        (("cr-rtos-n1", "cr-stor-n1"), ""),
+    ],
 )
 def test_answers_and_tables_agree_on_the_chassisredirect_port_of_a_switch(bound, cause, tmp_path, capsys):
     cluster(tmp_path, [("lrp-set-gateway-chassis rtos-n1 n1",), tuple(f"lsp-bind {port} n1" for port in bound)], [])
@@ -214,7 +263,10 @@ def test_answers_and_tables_agree_on_the_chassisredirect_port_of_a_switch(bound,
 def test_missing_return_route_comes_before_the_snat_rule_to_which_the_reply_strays(tmp_path, capsys):
     gateway = (
         "lr-add GR -- set Logical_Router GR options:chassis=n2 -- lrp-add GR gtoj 0a:58:64:40:00:02 100.64.0.2/16",
-        "lsp-add-router-port join jtog gtoj -- lr-route-add GR 10.244.0.0/16 100.64.0.1 -- lr-nat-add GR snat 172.18.0.2 10.244.2.0/24",
+        (
+            "lsp-add-router-port join jtog gtoj -- lr-route-add GR 10.244.0.0/16 100.64.0.1 "
+            "-- lr-nat-add GR snat 172.18.0.2 10.244.2.0/24"
+        ),
         "--policy=src-ip lr-route-add cluster 10.244.2.0/24 100.64.0.2 -- lr-route-del cluster 10.244.1.0/24",
     )
     cluster(tmp_path, [], [gateway, ("lsp-bind gtoj n2 -- lsp-bind jtog n2",)])
@@ -224,12 +276,19 @@ def test_missing_return_route_comes_before_the_snat_rule_to_which_the_reply_stra
 
 def layer2(me, other):
     """A switch with a pod on each node."""
-    own, remote = (f"lsp-add flat vm{n} -- lsp-set-addresses vm{n} '02:00:00:00:00:0{n} 10.9.0.{n}'" for n in (me, other))
+    own, remote = (
+        f"lsp-add flat vm{n} -- lsp-set-addresses vm{n} '02:00:00:00:00:0{n} 10.9.0.{n}'" for n in (me, other)
+    )
     return (
         "ls-add flat -- set Logical_Switch flat other_config:requested-tnl-key=16711690",
-        own, f"lsp-set-options vm{me} requested-tnl-key={me}",
-        remote, f"lsp-set-type vm{other} remote -- lsp-set-options vm{other} requested-tnl-key={other} requested-chassis=n{other}",
-    )  # fmt: skip
+        own,
+        f"lsp-set-options vm{me} requested-tnl-key={me}",
+        remote,
+        (
+            f"lsp-set-type vm{other} remote -- lsp-set-options vm{other} requested-tnl-key={other} "
+            f"requested-chassis=n{other}"
+        ),
+    )
 
 
 @pytest.mark.long
@@ -260,12 +319,16 @@ def test_vms_with_one_name_are_told_apart_by_their_zones(tmp_path, capsys):
 @pytest.mark.long
 def test_zone_that_has_a_vip_on_the_physical_network_is_loaded(tmp_path, capsys):
     uplink = (
-        "ls-add ext -- lsp-add-localnet-port ext uplink physnet -- lrp-add cluster out 02:00:00:00:09:0{0} 203.0.113.{0}/24 "
-        "-- lsp-add-router-port ext in out -- lrp-set-gateway-chassis out n{0} -- lr-nat-add cluster snat 203.0.113.{0} 10.244.{0}.0/24"
+        "ls-add ext -- lsp-add-localnet-port ext uplink physnet -- lrp-add cluster out 02:00:00:00:09:0{0} "
+        "203.0.113.{0}/24 -- lsp-add-router-port ext in out -- lrp-set-gateway-chassis out n{0} "
+        "-- lr-nat-add cluster snat 203.0.113.{0} 10.244.{0}.0/24"
     ).format
     balancer = "lb-add web 203.0.113.9:80 10.244.2.3:80 -- lr-lb-add cluster web -- acl-add n2 to-lport 1 tcp drop"
     cluster(tmp_path, [(uplink(1),)], [(uplink(2), balancer)])
-    assert "no: ACL to-lport 1 of switch n2" in run(capsys, f"why --nb={tmp_path} --no-hosts --no-preview shop_pod1 203.0.113.9 tcp/80")[1]
+    assert (
+        "no: ACL to-lport 1 of switch n2"
+        in run(capsys, f"why --nb={tmp_path} --no-hosts --no-preview shop_pod1 203.0.113.9 tcp/80")[1]
+    )
 
 
 RECORDED = Path(__file__).parents[1] / "clouds/recordings/kubernetes/databases/27"
@@ -274,7 +337,12 @@ RECORDED = Path(__file__).parents[1] / "clouds/recordings/kubernetes/databases/2
 @pytest.mark.long
 def test_network_policy_selects_a_pod_of_another_node_by_a_label(capsys):
     status, text = run(capsys, f"why --nb={RECORDED} shop/client-n2 shop/web-n1 tcp/80")
-    assert (status, "pod client-n2 pyovn/pod=client-n2" in text, "ipBlock" in text, "the traffic passes" in text) == (1, True, False, True)
+    assert (status, "pod client-n2 pyovn/pod=client-n2" in text, "ipBlock" in text, "the traffic passes" in text) == (
+        1,
+        True,
+        False,
+        True,
+    )
 
 
 @pytest.mark.long
@@ -298,7 +366,10 @@ def test_node_port_of_another_node_is_unknown_where_a_node_forwards_the_packet(q
 @pytest.mark.long
 def test_pipeline_runs_within_a_zone_but_not_across_zones(capsys):
     assert "the connection works" in run(capsys, f"why --nb={RECORDED} --pipeline shop/client-n2 shop/web-n2 tcp/80")[1]
-    assert "passes another availability zone" in run(capsys, f"why --nb={RECORDED} --pipeline shop/client-n1 shop/web-n2 tcp/80")[1]
+    assert (
+        "passes another availability zone"
+        in run(capsys, f"why --nb={RECORDED} --pipeline shop/client-n1 shop/web-n2 tcp/80")[1]
+    )
 
 
 @pytest.mark.long
@@ -306,7 +377,9 @@ def test_map_answers_across_zones_with_the_boxes_of_its_picture():
     network = all_zones(question_run(), parse_options([f"--nb={RECORDED}"], map_command.OPTIONS, zones=True))
     drawn, boxes = network.drawn()
     view = View(*network.stores, is_live=False, drawn=drawn)
-    found = map_command.ZoneQuestions(None, view, network, boxes)._answer(["shop/client-n1", "shop/web-n2", "tcp/80"], [], tests_fix=False)
+    found = map_command.ZoneQuestions(None, view, network, boxes)._answer(
+        ["shop/client-n1", "shop/web-n2", "tcp/80"], [], tests_fix=False
+    )
     titles = {place.id: place.title for place in view.seen().places}
     shown = [titles[box] for box in dict.fromkeys(json.loads(view.answer(found))["places"])]
     assert shown == ["n1", "ovn_cluster_router (n1)", "transit_switch", "ovn_cluster_router (n2)", "n2"]
@@ -319,7 +392,9 @@ def test_map_of_several_zones_says_that_it_does_not_follow_their_servers(tmp_pat
     assert place.start("ovsdb-server", "--remote=punix:db.sock", "ovnkube-node-x1_nbdb").returncode == 0
     zones = f"--nb=unix:{tmp_path}/db.sock", f"--nb={tmp_path}/ovnkube-node-x2_nbdb"
     streams = {"stdout": subprocess.PIPE, "stderr": subprocess.STDOUT}
-    with subprocess.Popen([program, "map", *zones, f"--ovs=unix:{tmp_path}/none", "--port=0"], text=True, **streams) as process:
+    with subprocess.Popen(
+        [program, "map", *zones, f"--ovs=unix:{tmp_path}/none", "--port=0"], text=True, **streams
+    ) as process:
         first = process.stdout.readline()
         process.terminate()
     place.end()

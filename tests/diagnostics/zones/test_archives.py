@@ -57,12 +57,16 @@ def xz(data):
 
 
 def both(pattern, *nodes):
-    return {pattern.format(me=me, db=db): data for me, files in enumerate(nodes, 1) for db, data in zip(("nb", "sb"), files)}
+    return {
+        pattern.format(me=me, db=db): data for me, files in enumerate(nodes, 1) for db, data in zip(("nb", "sb"), files)
+    }
 
 
 def openshift():
     store = tar(both("ovnk_database_store/ovnkube-node-{me}_{db}db", node(1), node(2, DROP)), gzip.compress)
-    return tar({"must-gather.local.1/image/network_logs/ovnk_database_store.tar.gz": store, "timestamp": b"1"}, gzip.compress)
+    return tar(
+        {"must-gather.local.1/image/network_logs/ovnk_database_store.tar.gz": store, "timestamp": b"1"}, gzip.compress
+    )
 
 
 def continuous_integration():
@@ -76,7 +80,9 @@ def sosreports():
     """OpenStack's must-gather appends one compressed tar file to another."""
     logs = tar({"podlogs/0.log": b"text"}, xz)
     reports = [tar(both("sosreport/var/lib/ovn-ic/etc/ovn{db}_db.db", files), xz) for files in (node(1), node(2, DROP))]
-    return tar({f"sos-reports/sosreport-{me}-UntarWithArg-i.tar.xz": logs + report for me, report in enumerate(reports)})
+    return tar(
+        {f"sos-reports/sosreport-{me}-UntarWithArg-i.tar.xz": logs + report for me, report in enumerate(reports)}
+    )
 
 
 def clustered(files):
@@ -85,7 +91,9 @@ def clustered(files):
         for name, data in zip("ns", files):
             Path(folder, "standalone").write_bytes(data)
             tool = Path(sys.executable).with_name("ovsdb-tool")
-            subprocess.run([tool, "create-cluster", name, "standalone", "unix:raft"], cwd=folder, check=True, timeout=60)
+            subprocess.run(
+                [tool, "create-cluster", name, "standalone", "unix:raft"], cwd=folder, check=True, timeout=60
+            )
         return [Path(folder, name).read_bytes() for name in "ns"]
 
 
@@ -107,7 +115,9 @@ def test_text_selects_one_of_several_copies(tmp_path, capsys):
 @pytest.mark.parametrize(
     "members",
     [
-        lambda files: {"must-gather.tar": tar({"rhoso-data.tar.xz": tar(both("ovn/ovn{db}_db.db", clustered(files)), xz)})},
+        lambda files: {
+            "must-gather.tar": tar({"rhoso-data.tar.xz": tar(both("ovn/ovn{db}_db.db", clustered(files)), xz)})
+        },
         lambda files: {name: gzip.compress(data) for name, data in both("leader_{db}db.gz", clustered(files)).items()},
         lambda files: both("ovn{db}_db.0101120000.backup", files),
     ],
@@ -124,7 +134,11 @@ def test_directory_with_one_zone_is_answered_like_its_files(members, tmp_path, c
 @pytest.mark.parametrize(("cut", "said"), [(slice(500, None), "lacks its beginning"), (slice(-500), "is cut off")])
 def test_zone_whose_southbound_database_is_cut_is_compiled(cut, said, tmp_path, capsys):
     tail = "sos_strings/ovn_central/var.lib.ovn.ovnsb_db.db.tailed"
-    members = {"var/lib/ovn/ovnnb_db.db": node(1)[0], "var/lib/ovn/ovnsb_db.db": f"../../../{tail}", tail: node(1)[1][cut]}
+    members = {
+        "var/lib/ovn/ovnnb_db.db": node(1)[0],
+        "var/lib/ovn/ovnsb_db.db": f"../../../{tail}",
+        tail: node(1)[1][cut],
+    }
     (tmp_path / "sos.tar").write_bytes(tar(members))
     status, text = run(capsys, f"why --nb={tmp_path}/sos.tar shop_pod1 10.244.2.3")
     assert (status, said in text, " on n1" in text) == (0, True, False), text
@@ -258,7 +272,7 @@ case "$*" in
     zcat "$RECORDED/$4-$(basename "$9").gz" ;;
 *) exit 1 ;;
 esac
-"""
+"""  # noqa: E501
 
 
 @pytest.mark.long
@@ -279,7 +293,13 @@ def test_damaged_archive_gives_databases_or_a_refusal(tmp_path):
     members = {"d/ovnnb_db.db": node(1)[0][:3000], "ü" * 90: b"text", "inner.zip": zipped({"a": tar({"b": b"c"})})}
     random = Random(0)
     outcomes = set()
-    for whole in (tar(members), tar(members, gzip.compress), tar(members, xz), zipped(members), tar({"a": zipped(members)})):
+    for whole in (
+        tar(members),
+        tar(members, gzip.compress),
+        tar(members, xz),
+        zipped(members),
+        tar({"a": zipped(members)}),
+    ):
         for _ in range(300):
             data = bytearray(whole[: random.choice((len(whole), random.randrange(len(whole))))] or whole)
             for _ in range(random.randrange(4)):

@@ -77,7 +77,10 @@ def test_conversion_to_a_standalone_file_keeps_uncommitted_entries_like_upstream
 
 def central_and_nodes(tmp_path, *, nodes):
     """The databases of some nodes, beside the former central one of the nodes n1 and n2."""
-    ports = "lsp-add s k8s-n1 -- lsp-add s k8s-n2 -- lsp-add s shop_gone -- lsp-set-addresses shop_gone '00:00:00:00:00:09 10.0.0.9'"
+    ports = (
+        "lsp-add s k8s-n1 -- lsp-add s k8s-n2 -- lsp-add s shop_gone "
+        "-- lsp-set-addresses shop_gone '00:00:00:00:00:09 10.0.0.9'"
+    )
     files = {"ovn/ovnnb_db.db": Cloud(ports).file(nb)}
     for me in nodes:
         northbound = [f"lsp-add n{me} k8s-n{me}"]
@@ -134,7 +137,9 @@ def test_sparse_file_does_not_hide_the_databases(dropped, form, tmp_path):
         for offset in range(8):
             file.seek(offset << 34)
             file.write(b"login")
-    subprocess.run(["tar", "-cSf", "a.tar", *form.split(), "lastlog", "ovnnb_db.db"], cwd=tmp_path, check=True, timeout=60)
+    subprocess.run(
+        ["tar", "-cSf", "a.tar", *form.split(), "lastlog", "ovnnb_db.db"], cwd=tmp_path, check=True, timeout=60
+    )
     search = Search(str(tmp_path / "a.tar"), len)
     assert ([file.read() for file in search.found], search.notes) == ([dropped[0].file(nb)], [])
 

@@ -1,4 +1,5 @@
-"""Databases that were copied at different moments. An answer is true for the newest committed northbound state, or unknown.
+"""Databases that were copied at different moments. An answer is true for the newest committed northbound state, or
+unknown.
 
 `PYOVN_SEEDS=50 pytest tests/diagnostics/zones/test_moments.py -k busy` tries more clusters.
 """
@@ -37,7 +38,8 @@ VIP = "lb-add web 10.9.0.1:22 10.0.0.2:22 -- ls-lb-add s web"
 WAY_OUT = "lr-route-add r 0.0.0.0/0 203.0.113.254 -- lr-nat-add r snat 203.0.113.1 10.0.0.0/16"
 NEW_SNAT = "--id=@n create NAT type=snat external_ip=203.0.113.1 logical_ip=10.0.0.0/16"
 LIMITED_SNAT = (
-    f"lr-nat-del r -- --id=@s create Address_Set name=some addresses=10.9.9.9 -- {NEW_SNAT} {{}}=@s -- add Logical_Router r nat @n"
+    f"lr-nat-del r -- --id=@s create Address_Set name=some addresses=10.9.9.9 -- {NEW_SNAT} {{}}=@s "
+    "-- add Logical_Router r nat @n"
 )
 
 CHANGES = {
@@ -47,7 +49,10 @@ CHANGES = {
     "ACL's action": (NAMED_DROP, "set ACL x action=allow", "a b", "ACL"),
     "ACL's priority": (f"{NAMED_DROP} -- acl-add s to-lport 500 ip allow", "set ACL x priority=100", "a b", "ACL"),
     "first stateful ACL": (
-        "acl-add s from-lport 1 'inport == \"b\" && ip' drop -- --name=x acl-add s from-lport 2 'inport == \"a\"' allow",
+        (
+            "acl-add s from-lport 1 'inport == \"b\" && ip' drop "
+            "-- --name=x acl-add s from-lport 2 'inport == \"a\"' allow"
+        ),
         "set ACL x action=allow-related",
         "a b",
         "ACL",
@@ -55,7 +60,12 @@ CHANGES = {
     "member of a port group": (GROUP, "pg-set-ports g a b", "a b", "Port_Group g"),
     "member of a port group's address set": (GROUP_SET, "pg-set-ports bad c", "c b", "Port_Group bad"),
     "member of an address set": (SET, "add Address_Set bad addresses 10.0.0.1", "a b", "Address_Set bad"),
-    "default_acl_drop": ("acl-add s to-lport 1 udp allow", "set NB_Global . options:default_acl_drop=true", "a b", "default_acl_drop"),
+    "default_acl_drop": (
+        "acl-add s to-lport 1 udp allow",
+        "set NB_Global . options:default_acl_drop=true",
+        "a b",
+        "default_acl_drop",
+    ),
     "port disabled": ("", "lsp-set-enabled b disabled", "a b", "Logical_Switch_Port b"),
     "port deleted": ("", "lsp-del b", "a 10.0.0.2", "Logical_Switch_Port b"),
     "port's address": ("", "lsp-set-addresses c '00:00:00:00:01:01 10.7.0.1'", "a c", "Logical_Switch_Port c"),
@@ -67,7 +77,12 @@ CHANGES = {
     "policy": ("", "lr-policy-add r 10 'tcp.dst == 22' drop", "a c", "Logical_Router_Policy"),
     "floating IP": (WAY_OUT, "lr-nat-add r dnat_and_snat 203.0.113.5 10.0.0.1", "internet 203.0.113.5", "NAT"),
     "floating IP of a VM": (WAY_OUT, "lr-nat-add r dnat_and_snat 203.0.113.5 10.0.0.1", "internet a", "NAT"),
-    "NAT rule's match": (WAY_OUT, f"lr-nat-del r -- {NEW_SNAT} match=udp -- add Logical_Router r nat @n", "a internet", "NAT"),
+    "NAT rule's match": (
+        WAY_OUT,
+        f"lr-nat-del r -- {NEW_SNAT} match=udp -- add Logical_Router r nat @n",
+        "a internet",
+        "NAT",
+    ),
     "NAT rule's allowed addresses": (WAY_OUT, LIMITED_SNAT.format("allowed_ext_ips"), "a internet", "NAT"),
     "NAT rule's exempted addresses": (WAY_OUT, LIMITED_SNAT.format("exempted_ext_ips"), "a internet", "NAT"),
     "member of a NAT rule's address set": (
@@ -79,7 +94,9 @@ CHANGES = {
     "load balancer": ("", VIP, "a 10.9.0.1", "Load_Balancer"),
     "backend": (VIP, 'set Load_Balancer web \'vips:"10.9.0.1:22"="10.0.0.77:22"\'', "a 10.9.0.1", "Load_Balancer"),
 }
-"""For each kind of change: the commands before it, its own, the ends of a question that it concerns, and the row that it names."""
+"""For each kind of change: the commands before it, its own, the ends of a question that it concerns, and the row that
+it names.
+"""
 
 
 def two_moments(before, change):
@@ -116,10 +133,10 @@ def test_change_that_the_packets_do_not_meet_leaves_the_answer(ends, traffic):
 
 
 BEHIND_A_TRANSIT_SWITCH = (
-    "lsp-del t-r -- lrp-del r-t -- ls-add join -- lr-add far -- lr-route-add r 10.0.1.0/24 10.5.0.2 -- lr-route-add far 0.0.0.0/0 10.5.0.1"
-    " -- lrp-add far far-t 00:00:00:00:01:fe 10.0.1.254/24 -- lsp-add-router-port t t-far far-t"
-    " -- lrp-add r r-join 00:00:00:00:05:01 10.5.0.1/24 -- lrp-add far far-join 00:00:00:00:05:02 10.5.0.2/24"
-    " -- lsp-add-router-port join join-r r-join"
+    "lsp-del t-r -- lrp-del r-t -- ls-add join -- lr-add far -- lr-route-add r 10.0.1.0/24 10.5.0.2 -- lr-route-add "
+    "far 0.0.0.0/0 10.5.0.1 -- lrp-add far far-t 00:00:00:00:01:fe 10.0.1.254/24 -- lsp-add-router-port t t-far far-t"
+    " -- lrp-add r r-join 00:00:00:00:05:01 10.5.0.1/24 -- lrp-add far far-join 00:00:00:00:05:02 10.5.0.2/24 "
+    "-- lsp-add-router-port join join-r r-join"
 )
 FLOATING_IP = f"{WAY_OUT} -- lr-nat-add r dnat_and_snat 203.0.113.5 10.0.1.1"
 LINKS = {
@@ -132,8 +149,18 @@ LINKS = {
         "a 10.9.0.1",
         "t-r",
     ),
-    "way in": (f"{FLOATING_IP} -- lsp-del uplink", "lsp-add-localnet-port public uplink physnet", "internet c", "uplink"),
-    "way out": (f"{WAY_OUT} -- lsp-del public-r", "lsp-add-router-port public public-r r-public", "c internet", "public-r"),
+    "way in": (
+        f"{FLOATING_IP} -- lsp-del uplink",
+        "lsp-add-localnet-port public uplink physnet",
+        "internet c",
+        "uplink",
+    ),
+    "way out": (
+        f"{WAY_OUT} -- lsp-del public-r",
+        "lsp-add-router-port public public-r r-public",
+        "c internet",
+        "public-r",
+    ),
 }
 """Like `CHANGES`, for ports that the packets do not get to without the change."""
 
@@ -142,7 +169,15 @@ LINKS = {
 def test_link_that_the_southbound_file_lacks_makes_the_answer_unknown(kind, tmp_path, capsys):
     before, change, ends, port = LINKS[kind]
     old, new = two_moments(before, change)
-    store(tmp_path, {"nb.db": new[0], "sb.db": old[1], "must": f"must {ends} tcp/22".encode(), "never": f"never {ends} tcp/22".encode()})
+    store(
+        tmp_path,
+        {
+            "nb.db": new[0],
+            "sb.db": old[1],
+            "must": f"must {ends} tcp/22".encode(),
+            "never": f"never {ends} tcp/22".encode(),
+        },
+    )
     files = f"--nb={tmp_path}/nb.db --sb={tmp_path}/sb.db"
     for command in (f"why {ends} tcp/22", f"check {tmp_path}/must"):
         status, text = run(capsys, f"{command} {files}")
@@ -154,7 +189,9 @@ def test_link_that_the_southbound_file_lacks_makes_the_answer_unknown(kind, tmp_
 
 
 def test_link_that_is_not_on_the_way_leaves_a_no_certain():
-    old, new = two_moments("lsp-del uplink -- lr-policy-add r 10 tcp drop", "lsp-add-localnet-port public uplink physnet")
+    old, new = two_moments(
+        "lsp-del uplink -- lr-policy-add r 10 tcp drop", "lsp-add-localnet-port public uplink physnet"
+    )
     found = asked(new[0], old[1], "a c")
     assert (found.reached, found.certain) == (False, True)
 
@@ -240,7 +277,9 @@ def differing(northbound, southbound):
 @pytest.mark.parametrize("is_skipped", [False, True])
 def test_router_port_with_a_malformed_network_may_be_skipped(is_skipped):
     """Upstream's ovn-northd skips such a port."""
-    old, new = two_moments("", "lrp-add r p 00:00:00:00:09:01 10.8.0.1/24 -- set Logical_Router_Port p networks=10.8.0.1")
+    old, new = two_moments(
+        "", "lrp-add r p 00:00:00:00:09:01 10.8.0.1/24 -- set Logical_Router_Port p networks=10.8.0.1"
+    )
     southbound = old[1] if is_skipped else new[1]
     assert differing(database_from(nb, new[0], "nb"), database_from(sb, southbound, "sb")) == []
 
@@ -255,13 +294,17 @@ def test_databases_of_every_release_agree(archive, tmp_path):
     assert differing(read_database(nb, f"{tmp_path}/nb.db"), read_database(sb, f"{tmp_path}/sb.db")) == []
 
 
-@pytest.mark.parametrize("path", sorted(TESTS.glob("diagnostics/clouds/**/*ovnnb_db.db.gz")), ids=lambda path: "/".join(path.parts[-4:]))
+@pytest.mark.parametrize(
+    "path", sorted(TESTS.glob("diagnostics/clouds/**/*ovnnb_db.db.gz")), ids=lambda path: "/".join(path.parts[-4:])
+)
 def test_databases_of_every_cloud_agree(path):
     assert differing(read_database(nb, str(path)), read_database(sb, str(path).replace("ovnnb", "ovnsb"))) == []
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", ["lent balancers", "virtual ports", "link-local addresses that are given", "random router 1", "random 2"])
+@pytest.mark.parametrize(
+    "name", ["lent balancers", "virtual ports", "link-local addresses that are given", "random router 1", "random 2"]
+)
 def test_databases_of_unusual_networks_agree(name):
     compiled = differential.followed(differential.recorded(name)[0])
     assert differing(Local(compiled.nb), Local(compiled.sb)) == []
@@ -306,7 +349,14 @@ def test_members_of_a_busy_cluster_give_true_or_unknown_answers(seed, tmp_path, 
             length = random.randint(first[module], len(cloud.logs[module]))
             committed = max(first[module], length - random.choice((0, 0, 1)))
             compacted_ms = cloud.now_ms + 1 if committed == length and random.random() < 0.3 else None
-            store(tmp_path, {f"copies/{number}/{name}": cloud.member(module, length, committed=committed, compacted_ms=compacted_ms)})
+            store(
+                tmp_path,
+                {
+                    f"copies/{number}/{name}": cloud.member(
+                        module, length, committed=committed, compacted_ms=compacted_ms
+                    )
+                },
+            )
             if module is nb:
                 lengths.append(length)
                 known.append(committed)

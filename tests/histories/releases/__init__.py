@@ -2,7 +2,8 @@
 
     PYOVN_REFERENCE=DIRECTORY python -m tests.histories.releases VERSION
 
-adds the files that the upstream programs in DIRECTORY produce for `NETWORK` (see `__main__.py`). The 22.03 sample has a simpler network.
+adds the files that the upstream programs in DIRECTORY produce for `NETWORK` (see `__main__.py`). The 22.03 sample has a
+simpler network.
 """
 
 from __future__ import annotations

@@ -37,7 +37,7 @@ ovn-nbctl --wait=sb sync
 ovn-nbctl --wait=sb remove Logical_Switch sw1 other_config requested-tnl-key -- clear Logical_Switch_Port vm7 options
 ovn-sbctl lsp-bind vm0 hv0 -- lsp-bind vm7 hv1 -- lsp-bind cr-rp1 hv0
 ovn-sbctl --id=@d get Datapath_Binding lr0 -- create MAC_Binding logical_port=rp0 ip=10.0.0.9 mac='"02:00:00:00:00:09"' datapath=@d
-"""
+"""  # noqa: E501
 
 with central() as node:
     node.shell(NETWORK)

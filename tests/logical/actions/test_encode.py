@@ -51,7 +51,9 @@ def test_packet_in_userdata_equals_the_recording_from_upstream(text: str, expect
     assert [(a.userdata.hex("."), ",pause" if a.pause else "") for a in found] == recorded
 
 
-@pytest.mark.parametrize(("text", "expected", "lines"), [case for case in ENCODED if "uses group" in str(case)], ids=lambda t: str(t)[:60])
+@pytest.mark.parametrize(
+    ("text", "expected", "lines"), [case for case in ENCODED if "uses group" in str(case)], ids=lambda t: str(t)[:60]
+)
 def test_openflow_groups_equal_the_recording_from_upstream(text: str, expected: str, lines: list[str]) -> None:
     groups = Numbers()
     encoded(text, groups)
@@ -70,13 +72,17 @@ def _match_for(text: str) -> Match:
 
 def _as_open_vswitch_prints(actions: tuple[openflow.Action, ...], match: Match) -> str:
     message = encode(FlowMod(match=match, actions=actions), OF15, 1)
-    printed = subprocess.run([program("ovs-ofctl"), "ofp-print", message.hex()], capture_output=True, text=True, timeout=PATIENCE_S)
+    printed = subprocess.run(
+        [program("ovs-ofctl"), "ofp-print", message.hex()], capture_output=True, text=True, timeout=PATIENCE_S
+    )
     shown = printed.stdout.partition("actions=")[2].strip() or printed.stdout + printed.stderr
-    # Remove the parentheses, because the recording from upstream's test program has plain `dec_ttl` for an empty list of controllers.
+    # Remove the parentheses, because the recording from upstream's test program has plain `dec_ttl` for an empty list
+    # of controllers.
     return shown.replace("dec_ttl()", "dec_ttl")
 
 
-# Cases that cannot be compared: notes are padded on the wire, upstream's test sets up no meter, and no packet is both IPv4 and IPv6.
+# Cases that cannot be compared: notes are padded on the wire, upstream's test sets up no meter, and no packet is both
+# IPv4 and IPv6.
 NOT_COMPARED = re.compile(r"note|meter=|ip6.src\[|learn|probability")
 
 
@@ -95,11 +101,20 @@ def test_ovs_ofctl_prints_the_encoded_actions_as_recorded_from_upstream() -> Non
 
 def test_routers_and_switches_use_different_zone_registers() -> None:
     switch, router = (EncodeEnvironment(lambda name: 1, is_switch=flag) for flag in (True, False))
-    for text, register in (("ct_next(dnat);", "reg11"), ("ct_next(snat);", "reg12"), ("ct_commit;", "reg11"), ("ct_lb_mark;", "reg11")):
+    for text, register in (
+        ("ct_next(dnat);", "reg11"),
+        ("ct_next(snat);", "reg12"),
+        ("ct_commit;", "reg11"),
+        ("ct_lb_mark;", "reg11"),
+    ):
         actions = parse_actions(text).actions
         for where, expected in ((switch, "reg13"), (router, register)):
             (ct,) = encode_all(actions, where)
-            assert isinstance(ct, openflow.Ct) and isinstance(ct.zone, openflow.Subfield) and ct.zone.field.name == expected
+            assert (
+                isinstance(ct, openflow.Ct)
+                and isinstance(ct.zone, openflow.Subfield)
+                and ct.zone.field.name == expected
+            )
 
 
 def test_ct_recirculates_to_the_next_table_of_the_pipeline() -> None:

@@ -31,7 +31,9 @@ def test_actions_parse_as_recorded(text: str, expected: list[str]) -> None:
     assert (format_expression(needs) if needs is not None else None) == said(expected, "has prereqs ")
 
 
-@pytest.mark.parametrize("text", [text for text, expected in cases("actions.txt") if expected[0].startswith(WORDS)], ids=lambda t: t[:60])
+@pytest.mark.parametrize(
+    "text", [text for text, expected in cases("actions.txt") if expected[0].startswith(WORDS)], ids=lambda t: t[:60]
+)
 def test_printed_actions_parse_back(text: str) -> None:
     actions, _ = parse_actions(text, PLACE)
     assert parse_actions(format_actions(actions), PLACE).actions == actions

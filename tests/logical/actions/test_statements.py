@@ -20,7 +20,11 @@ TEXTS = [text for text, _ in cases("actions.txt")]
 
 def encoded(text: str) -> Actions:
     return encode_statements(
-        read_statements(text, Pipeline.INGRESS, TABLE), Pipeline.INGRESS, TABLE, ACTION_PORTS.get, lambda: environment(Numbers())
+        read_statements(text, Pipeline.INGRESS, TABLE),
+        Pipeline.INGRESS,
+        TABLE,
+        ACTION_PORTS.get,
+        lambda: environment(Numbers()),
     )
 
 
@@ -43,5 +47,8 @@ def test_encoding_statement_by_statement_equals_encoding_the_whole_action_list(t
 
 def test_cached_statements_resolve_port_names_again_on_each_encoding() -> None:
     statements = read_statements('outport = "lsp1"; output;', Pipeline.INGRESS, TABLE)
-    loads = [encode_statements(statements, Pipeline.INGRESS, TABLE, {"lsp1": key}.get, lambda: environment(Numbers()))[0] for key in (5, 6)]
+    loads = [
+        encode_statements(statements, Pipeline.INGRESS, TABLE, {"lsp1": key}.get, lambda: environment(Numbers()))[0]
+        for key in (5, 6)
+    ]
     assert loads[0] != loads[1]

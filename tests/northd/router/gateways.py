@@ -18,12 +18,20 @@ def at_a_gateway_router(*rules: NAT, options: dict[str, str] | None = None) -> l
 
 
 def at_a_gateway_port(*rules: NAT, **columns: object) -> list[Table]:
-    """A router with these NAT rules. Its gateway port `out`, 172.16.0.1, connects to a physical network through `sw-out`."""
+    """A router with these NAT rules.
+
+    Its gateway port `out`, 172.16.0.1, connects to a physical network through `sw-out`.
+    """
     out = router_port("out", MAC, "172.16.0.1/24", **{"gateway_chassis": ("gc",), **columns})
     nat = tuple(sorted(rule.uuid for rule in rules))
     wire = port("wire", "unknown", type="localnet", options={"network_name": "outside"})
     around = switch(towards("sw-out", "out"), wire)
-    return [*router(out, nat=nat), *around, GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1), *rules]
+    return [
+        *router(out, nat=nat),
+        *around,
+        GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1),
+        *rules,
+    ]
 
 
 def snat(**columns: object) -> NAT:
@@ -33,7 +41,9 @@ def snat(**columns: object) -> NAT:
 
 def floating(**columns: object) -> NAT:
     """A `dnat_and_snat` rule between 10.0.0.3 and the external address 172.16.0.3."""
-    return NAT("floating", **{"type": "dnat_and_snat", "logical_ip": "10.0.0.3", "external_ip": "172.16.0.3", **columns})
+    return NAT(
+        "floating", **{"type": "dnat_and_snat", "logical_ip": "10.0.0.3", "external_ip": "172.16.0.3", **columns}
+    )
 
 
 def distributed(**columns: object) -> NAT:

@@ -30,23 +30,38 @@ def rows(said: dict[str, str], *networks: str, **columns: Any) -> list[Table]:
         ({"address_mode": "slaac", "mtu": "1280"}, 'addr_mode = "slaac", slla = MAC, mtu = 1280'),
         ({"address_mode": "slaac", "mtu": "1279"}, 'addr_mode = "slaac", slla = MAC'),
         ({"address_mode": "slaac", "router_preference": "MEDIUM"}, 'addr_mode = "slaac", slla = MAC'),
-        ({"address_mode": "slaac", "router_preference": "LOW"}, 'addr_mode = "slaac", slla = MAC, router_preference = "LOW"'),
+        (
+            {"address_mode": "slaac", "router_preference": "LOW"},
+            'addr_mode = "slaac", slla = MAC, router_preference = "LOW"',
+        ),
         (
             {"address_mode": "dhcpv6_stateless", "rdnss": "fd00::9", "dnssl": "a.b", "route_info": "HIGH-fd07::/48"},
             'addr_mode = "dhcpv6_stateless", slla = MAC, rdnss = fd00::9, dnssl = "a.b", route_info = "HIGH-fd07::/48"',
         ),
     ],
-)  # fmt: skip
+)
 def test_router_solicitation_flows_use_the_configured_ra_options(said: dict[str, str], parts: str) -> None:
     advert = f"reg0[5] = put_nd_ra_opts({parts.replace('MAC', MAC)}, prefix = fd00::/64); next;"
     check(rows(said), Stage.LR_IN_ND_RA_OPTIONS, f'50 inport == "lrp" && ip6.dst == ff02::2 && nd_rs -> {advert}')
-    back = f"eth.dst = eth.src; eth.src = {MAC}; ip6.dst = ip6.src; ip6.src = {OWN}; outport = inport; flags.loopback = 1; output;"
-    check(rows(said), Stage.LR_IN_ND_RA_RESPONSE, f'50 inport == "lrp" && ip6.dst == ff02::2 && nd_ra && reg0[5] -> {back}')
+    back = (
+        f"eth.dst = eth.src; eth.src = {MAC}; ip6.dst = ip6.src; ip6.src = {OWN}; outport = inport; "
+        "flags.loopback = 1; output;"
+    )
+    check(
+        rows(said),
+        Stage.LR_IN_ND_RA_RESPONSE,
+        f'50 inport == "lrp" && ip6.dst == ff02::2 && nd_ra && reg0[5] -> {back}',
+    )
 
 
 @pytest.mark.parametrize(
     "quiet",
-    [rows({}), rows({"address_mode": "none"}), rows({"address_mode": "slaac"}, "10.0.0.1/24"), rows({"address_mode": "slaac"}, peer="x")],
+    [
+        rows({}),
+        rows({"address_mode": "none"}),
+        rows({"address_mode": "slaac"}, "10.0.0.1/24"),
+        rows({"address_mode": "slaac"}, peer="x"),
+    ],
 )
 def test_port_that_cannot_advertise_gets_no_router_advertisement_flows(quiet: list[Table]) -> None:
     check(quiet, Stage.LR_IN_ND_RA_OPTIONS)
@@ -92,10 +107,18 @@ def test_delegated_prefix_is_written_back_until_its_option_is_removed(left: str)
     pair.load([nb.NBGlobal("global"), *rows({}, options={"prefix": "true", "prefix_delegation": "true"})])
     binding = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")
     assert binding.options["ipv6_prefix"] == "true"
-    pair.hear(Update(sb.PortBinding, by_uuid(binding.uuid), {"options": {**binding.options, "ipv6_ra_pd_list": "1:aef0::/64"}}), now=1.0)
+    pair.hear(
+        Update(
+            sb.PortBinding, by_uuid(binding.uuid), {"options": {**binding.options, "ipv6_ra_pd_list": "1:aef0::/64"}}
+        ),
+        now=1.0,
+    )
     assert pair.northbound(nb.LogicalRouterPort)[0].ipv6_prefix == ("aef0::/64",)
     after = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")
     assert after.options["ipv6_ra_pd_list"] == "1:aef0::/64"
     pair.say(Update(nb.LogicalRouterPort, by_uuid("lrp"), {"options": {left: "true"}}), now=2.0)
     assert pair.northbound(nb.LogicalRouterPort)[0].ipv6_prefix == ()
-    assert next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp").options["ipv6_ra_pd_list"] == "1:"
+    assert (
+        next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp").options["ipv6_ra_pd_list"]
+        == "1:"
+    )

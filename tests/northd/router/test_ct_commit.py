@@ -24,13 +24,20 @@ def test_gateway_router_commits_in_the_snat_and_dnat_conntrack_zones() -> None:
     check_among(rows, Stage.LR_IN_DEFRAG, "10 ip && (!ct.trk || !ct.rpl) -> ct_next(dnat);")
     check_among(rows, Stage.LR_IN_DNAT, "10 ip && ct.new -> ct_commit_to_zone(dnat);")
     check_among(rows, Stage.LR_OUT_SNAT, "10 ip && ct.new -> ct_commit_to_zone(snat);")
-    zones = ("10 ip && (!ct.trk || !ct.rpl) && flags.unsnat_not_tracked == 1 -> ct_next(snat);", "10 ip && flags.unsnat_new == 1 -> next;")
+    zones = (
+        "10 ip && (!ct.trk || !ct.rpl) && flags.unsnat_not_tracked == 1 -> ct_next(snat);",
+        "10 ip && flags.unsnat_new == 1 -> next;",
+    )
     check(rows, Stage.LR_OUT_POST_UNDNAT, *zones)
 
 
 def test_gateway_port_commits_connections_only_on_the_gateway_chassis() -> None:
-    check_among(at_a_port(), Stage.LR_IN_DNAT, f'10 ip && ct.new && inport == "out" && {HERE} -> ct_commit_to_zone(dnat);')
-    check_among(at_a_port(), Stage.LR_OUT_SNAT, f'10 ip && ct.new && outport == "out" && {HERE} -> ct_commit_to_zone(snat);')
+    check_among(
+        at_a_port(), Stage.LR_IN_DNAT, f'10 ip && ct.new && inport == "out" && {HERE} -> ct_commit_to_zone(dnat);'
+    )
+    check_among(
+        at_a_port(), Stage.LR_OUT_SNAT, f'10 ip && ct.new && outport == "out" && {HERE} -> ct_commit_to_zone(snat);'
+    )
 
 
 @pytest.mark.parametrize(

@@ -22,7 +22,9 @@ ON = {"dynamic-routing": "true"}
         ("connected-as-host,odd", None, "connected connected-as-host"),
     ],
 )
-def test_redistribute_option_of_a_port_overrides_that_of_its_router(router_says: str, port_says: str | None, expected: str) -> None:
+def test_redistribute_option_of_a_port_overrides_that_of_its_router(
+    router_says: str, port_says: str | None, expected: str
+) -> None:
     said = {} if port_says is None else {"dynamic-routing-redistribute": port_says}
     options = {"dynamic-routing-redistribute": router_says}
     port = router_port("lrp", MAC, "10.0.0.1/24", options=said)
@@ -44,7 +46,12 @@ NO_LEARNING = {"dynamic-routing-no-learning": "true"}
         (PLACED, {}, False, {**ON, "dynamic-routing-vrf-name": "vrf"}),
         ({**ON, **NO_LEARNING}, {}, False, NO_LEARNING),
         ({**ON, **NO_LEARNING}, {"dynamic-routing-no-learning": "false"}, False, {}),
-        (ON, {"dynamic-routing-redistribute-local-only": "true"}, False, {"dynamic-routing-redistribute-local-only": "true"}),
+        (
+            ON,
+            {"dynamic-routing-redistribute-local-only": "true"},
+            False,
+            {"dynamic-routing-redistribute-local-only": "true"},
+        ),
     ],
 )
 def test_dynamic_routing_options_are_copied_to_the_port_binding(
@@ -56,7 +63,9 @@ def test_dynamic_routing_options_are_copied_to_the_port_binding(
     assert binding_options(db, port, is_redirect=is_redirect) == expected
 
 
-@pytest.mark.parametrize(("table", "told"), [("7", True), ("4294967295", True), ("0", False), ("-1", False), ("odd", False), ("", False)])
+@pytest.mark.parametrize(
+    ("table", "told"), [("7", True), ("4294967295", True), ("0", False), ("-1", False), ("odd", False), ("", False)]
+)
 def test_valid_vrf_id_is_copied_to_the_datapath_binding(table: str, told: bool) -> None:
     assert datapath_ids({"dynamic-routing-vrf-id": table}) == ({"dynamic-routing-vrf-id": table} if told else {})
 

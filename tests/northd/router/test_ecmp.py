@@ -20,7 +20,9 @@ SYMMETRIC = {"ecmp_symmetric_reply": "true"}
 
 def rows(*routes: dict[str, Any], prefix: str = "1.0.0.0/24", **columns: Any) -> list[Table]:
     """A router with a port at 172.16.0.1 and these routes to one prefix."""
-    made = [LogicalRouterStaticRoute(f"route-{number}", ip_prefix=prefix, **route) for number, route in enumerate(routes)]
+    made = [
+        LogicalRouterStaticRoute(f"route-{number}", ip_prefix=prefix, **route) for number, route in enumerate(routes)
+    ]
     held = tuple(route.uuid for route in made)
     return [*router(router_port("out", MAC, "172.16.0.1/24", "fd16::1/64"), static_routes=held, **columns), *made]
 
@@ -57,7 +59,9 @@ def test_ecmp_group_hashes_only_the_selection_fields_common_to_all_routes(
     chosen = f'{PICKS} select(values=(1, 2); hash_fields="{all_protocols}");'
     check_among(found, Stage.LR_IN_IP_ROUTING, f"196 {TO} -> {chosen}")
     if tcp:
-        check_among(found, Stage.LR_IN_IP_ROUTING, f'197 {TO} && tcp -> {PICKS} select(values=(1, 2); hash_fields="{tcp}");')
+        check_among(
+            found, Stage.LR_IN_IP_ROUTING, f'197 {TO} && tcp -> {PICKS} select(values=(1, 2); hash_fields="{tcp}");'
+        )
 
 
 def test_route_whose_output_port_is_on_another_router_gets_its_flow_on_that_router() -> None:
@@ -85,9 +89,18 @@ def test_single_route_with_symmetric_reply_forms_an_ecmp_group() -> None:
 @pytest.mark.parametrize(
     ("columns", "actions"),
     [
-        (via("172.16.0.8"), 'reg0 = 172.16.0.8; reg5 = 172.16.0.1; eth.src = MAC; outport = "out"; flags.loopback = 1; reg9[9] = 1'),
-        (via("fd16::8"), 'xxreg0 = fd16::8; xxreg1 = fd16::1; eth.src = MAC; outport = "out"; flags.loopback = 1; reg9[9] = 0'),
-        (via("", output_port="out"), 'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = MAC; outport = "out"; flags.loopback = 1; reg9[9] = 1'),
+        (
+            via("172.16.0.8"),
+            'reg0 = 172.16.0.8; reg5 = 172.16.0.1; eth.src = MAC; outport = "out"; flags.loopback = 1; reg9[9] = 1',
+        ),
+        (
+            via("fd16::8"),
+            'xxreg0 = fd16::8; xxreg1 = fd16::1; eth.src = MAC; outport = "out"; flags.loopback = 1; reg9[9] = 0',
+        ),
+        (
+            via("", output_port="out"),
+            'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = MAC; outport = "out"; flags.loopback = 1; reg9[9] = 1',
+        ),
     ],
 )
 def test_single_route_gets_a_direct_flow_without_an_ecmp_group(columns: dict[str, Any], actions: str) -> None:
@@ -98,7 +111,10 @@ def test_single_route_gets_a_direct_flow_without_an_ecmp_group(columns: dict[str
 def test_static_route_with_origin_connected_gets_a_higher_priority_and_no_ecmp_group() -> None:
     found = rows(*(via(f"172.16.0.{number}", options={"origin": "connected"}) for number in (8, 9)))
     for number in (8, 9):
-        to = f'reg0 = 172.16.0.{number}; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; reg9[9] = 1; next;'
+        to = (
+            f'reg0 = 172.16.0.{number}; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; '
+            "reg9[9] = 1; next;"
+        )
         check_among(found, Stage.LR_IN_IP_ROUTING, f"198 ip4.dst == 1.0.0.0/24 -> ip.ttl--; reg8[0..15] = 0; {to}")
 
 

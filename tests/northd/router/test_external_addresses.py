@@ -36,15 +36,23 @@ def test_all_gateway_ports_in_the_nat_address_subnet_answer_arp() -> None:
         router_port(name, MAC, f"{address}/16", gateway_chassis=(f"gc-{name}",))
         for name, address in (("out", "172.16.0.1"), ("more", "172.16.9.1"), ("else", "172.17.0.1"))
     )
-    gateways = [GatewayChassis(f"gc-{name}", name=f"{name}-hv1", chassis_name="hv1", priority=1) for name in ("out", "more", "else")]
+    gateways = [
+        GatewayChassis(f"gc-{name}", name=f"{name}-hv1", chassis_name="hv1", priority=1)
+        for name in ("out", "more", "else")
+    ]
     rows = [*router(*ports, nat=("floating",)), *gateways, floating()]
-    found = {flow.match.split('"')[1] for flow in flows(rows) if flow.stage is Stage.LR_IN_IP_INPUT and flow.priority == 92}
+    found = {
+        flow.match.split('"')[1] for flow in flows(rows) if flow.stage is Stage.LR_IN_IP_INPUT and flow.priority == 92
+    }
     assert found == {"out", "more"}
 
 
 def test_ipv6_nat_address_answers_solicitations() -> None:
     asks = "ip6.dst == {fd02::2, ff02::1:ff00:2} && nd_ns && nd.target == fd02::2"
-    answer = "eth.src = xreg0[0..47]; ip6.src = nd.target; nd.tll = xreg0[0..47]; outport = inport; flags.loopback = 1; output;"
+    answer = (
+        "eth.src = xreg0[0..47]; ip6.src = nd.target; nd.tll = xreg0[0..47]; outport = inport; "
+        "flags.loopback = 1; output;"
+    )
     rows = at_a_gateway_router(snat(logical_ip="fd01::/64", external_ip="fd02::2"))
     check_among(rows, Stage.LR_IN_IP_INPUT, f"90 {asks} -> nd_na {{ {answer} }};")
 
@@ -75,7 +83,9 @@ def test_switch_forwards_arp_requests_for_a_nat_address_to_the_router() -> None:
 
 def test_snat_to_the_router_ports_own_address_adds_no_duplicate_arp_flows() -> None:
     rows = at_a_gateway_port(snat(external_ip="172.16.0.1"))
-    found = [flow for flow in flows(rows) if "arp.tpa == 172.16.0.1" in flow.match and flow.stage is Stage.LS_IN_L2_LKUP]
+    found = [
+        flow for flow in flows(rows) if "arp.tpa == 172.16.0.1" in flow.match and flow.stage is Stage.LS_IN_L2_LKUP
+    ]
     assert sorted(flow.priority for flow in found) == [80, 90]
     # Packets to this address may be SNAT replies, so they are dropped only in a late stage, after unSNAT.
     dropped = [shown(flow) for flow in flows(rows) if flow.match == "ip4.dst == {172.16.0.1}"]
@@ -107,14 +117,24 @@ def requests_on_switches(rows: list[Table]) -> set[str]:
 
 
 @pytest.mark.parametrize(("gateway_port", "sides"), [(None, {"sw-out", "sw-in"}), ("out", {"sw-out"})])
-def test_arp_requests_go_only_to_the_gateway_port_that_a_nat_rule_names(gateway_port: str | None, sides: set[str]) -> None:
+def test_arp_requests_go_only_to_the_gateway_port_that_a_nat_rule_names(
+    gateway_port: str | None, sides: set[str]
+) -> None:
     holder, *others = at_a_gateway_port(floating(gateway_port=gateway_port))
-    inner = [router_port("in", "00:00:00:00:ff:02", "10.0.0.1/24"), towards("sw-in", "in"), LogicalSwitch("inner", ports=("sw-in",))]
+    inner = [
+        router_port("in", "00:00:00:00:ff:02", "10.0.0.1/24"),
+        towards("sw-in", "in"),
+        LogicalSwitch("inner", ports=("sw-in",)),
+    ]
     assert requests_on_switches([replace(holder, ports=("in", "out")), *others, *inner]) == sides
 
 
-@pytest.mark.parametrize(("address", "options"), [("192.0.2.3", {}), ("172.16.0.3", {"neighbor_responder": "none"}), ("172.16.0.3", {})])
-def test_arp_requests_are_sent_to_the_router_when_the_nat_address_is_also_a_vip(address: str, options: dict[str, str]) -> None:
+@pytest.mark.parametrize(
+    ("address", "options"), [("192.0.2.3", {}), ("172.16.0.3", {"neighbor_responder": "none"}), ("172.16.0.3", {})]
+)
+def test_arp_requests_are_sent_to_the_router_when_the_nat_address_is_also_a_vip(
+    address: str, options: dict[str, str]
+) -> None:
     holder, *others = at_a_gateway_port(floating(external_ip=address))
     forwarding = LoadBalancer("lb", vips={f"{address}:80": "10.0.0.3:80"}, options=options)
     assert requests_on_switches([replace(holder, load_balancer=("lb",)), *others, forwarding]) == {"sw-out"}

@@ -58,4 +58,6 @@ def test_unsnat_flows_exist_even_for_networks_beyond_the_highest_network_id() ->
 
 
 def test_distributed_router_ignores_force_snat() -> None:
-    check(router(router_port("out", MAC, "172.16.0.1/24"), options={"lb_force_snat_ip": "router_ip"}), Stage.LR_IN_UNSNAT)
+    check(
+        router(router_port("out", MAC, "172.16.0.1/24"), options={"lb_force_snat_ip": "router_ip"}), Stage.LR_IN_UNSNAT
+    )

@@ -18,7 +18,11 @@ def test_only_the_gateway_chassis_accepts_frames_for_the_gateway_port() -> None:
     rows = at_a_gateway_port()
     taken = f'50 eth.dst == {MAC} && inport == "out" && {HERE} -> xreg0[0..47] = {MAC}; next;'
     check_among(rows, Stage.LR_IN_ADMISSION, taken)
-    check_among(rows, Stage.LR_IN_LOOKUP_NEIGHBOR, f'120 inport == "out" && (nd_na || nd_ns) && eth.mcast && !{HERE} -> reg9[2] = 1; next;')
+    check_among(
+        rows,
+        Stage.LR_IN_LOOKUP_NEIGHBOR,
+        f'120 inport == "out" && (nd_na || nd_ns) && eth.mcast && !{HERE} -> reg9[2] = 1; next;',
+    )
     check_among(rows, Stage.LS_IN_L2_LKUP, f'50 eth.dst == {MAC} && {HERE} -> outport = "sw-out"; output;')
 
 
@@ -32,9 +36,13 @@ def test_bridged_redirect_sends_packets_to_the_mac_of_the_gateway_port() -> None
     check_among(rows, Stage.LR_IN_ARP_RESOLVE, f'50 outport == "out" && !{HERE} -> eth.dst = {MAC}; next;')
 
 
-@pytest.mark.parametrize(("kind", "known"), [("bridged", ["xxreg0"]), ("Bridged", ["xxreg0"]), ("overlay", ["reg0", "xxreg0"])])
+@pytest.mark.parametrize(
+    ("kind", "known"), [("bridged", ["xxreg0"]), ("Bridged", ["xxreg0"]), ("overlay", ["reg0", "xxreg0"])]
+)
 def test_bridged_redirect_omits_the_static_ipv4_resolution_flows_for_vms(kind: str, known: list[str]) -> None:
-    out = router_port("out", MAC, "172.16.0.1/24", "fd00::1/64", gateway_chassis=("gc",), options={"redirect-type": kind})
+    out = router_port(
+        "out", MAC, "172.16.0.1/24", "fd00::1/64", gateway_chassis=("gc",), options={"redirect-type": kind}
+    )
     around = switch(towards("sw-out", "out"), port("vm", "00:00:00:00:00:09 172.16.0.9 fd00::9"))
     rows = [*router(out), *around, GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1)]
     found = [flow.match for flow in flows(rows) if flow.stage is Stage.LR_IN_ARP_RESOLVE and "00:09" in flow.actions]
@@ -51,7 +59,10 @@ def test_port_with_reside_on_redirect_chassis_gets_frames_only_on_the_gateway_ch
 
 def test_gateway_router_ignores_the_gateway_chassis_of_its_ports() -> None:
     out = router_port("out", MAC, "172.16.0.1/24", gateway_chassis=("gc",))
-    rows = [*router(out, options={"chassis": "hv1"}), GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1)]
+    rows = [
+        *router(out, options={"chassis": "hv1"}),
+        GatewayChassis("gc", name="out-hv1", chassis_name="hv1", priority=1),
+    ]
     assert not [flow for flow in flows(rows) if "cr-out" in flow.match]
 
 

@@ -28,7 +28,9 @@ def routes(pair: Pair, word: str) -> list[str]:
     """The flows of the routing stages whose match or actions contain `word`."""
     stages = ("lr_in_ip_routing", "lr_in_ip_routing_ecmp")
     found = [row for row in pair.southbound(sb.LogicalFlow) if row.external_ids["stage-name"] in stages]
-    return sorted(f"{row.priority} {row.match} -> {row.actions}" for row in found if word in f"{row.match} {row.actions}")
+    return sorted(
+        f"{row.priority} {row.match} -> {row.actions}" for row in found if word in f"{row.match} {row.actions}"
+    )
 
 
 def compiled(*more: Table, **options: str) -> Pair:
@@ -46,7 +48,9 @@ CASES = {
     "IPv6": ("fd09::/64", "fd00::9", "514 ip6", "xxreg1 = fd00::1"),
     "IPv4 over IPv6": ("172.16.0.0/24", "fe80::9", "194 ip4", "xxreg1 = fe80::200:ff:fe00:ff01"),
 }
-"""Each case: the prefix, the next hop, the flow's priority and IP version, and the expected source address assignment."""
+"""Each case: the prefix, the next hop, the flow's priority and IP version, and the expected source address
+assignment.
+"""
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -57,7 +61,10 @@ def test_learned_route_gets_a_routing_flow(case: str) -> None:
     priority, ip = rank.split()
     register = "xxreg0" if ":" in hop else "reg0"
     assert routes(pair, prefix) == [
-        f"{priority} reg7 == 0 && {ip}.dst == {prefix} -> {START}{register} = {hop}; {source}; {END}reg9[9] = {int(':' not in hop)}; next;"
+        (
+            f"{priority} reg7 == 0 && {ip}.dst == {prefix} -> {START}{register} = {hop}; {source}; "
+            f"{END}reg9[9] = {int(':' not in hop)}; next;"
+        )
     ]
 
 
@@ -65,19 +72,26 @@ def test_learned_route_via_a_port_without_addresses_sets_no_source_address() -> 
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *router(router_port("out", MAC), options=ON)])
     learn(pair, "172.16.0.0/24", "10.0.0.9")
-    assert routes(pair, "172.16.0.0") == [f"194 reg7 == 0 && ip4.dst == 172.16.0.0/24 -> {START}reg0 = 10.0.0.9; {END}reg9[9] = 1; next;"]
+    assert routes(pair, "172.16.0.0") == [
+        f"194 reg7 == 0 && ip4.dst == 172.16.0.0/24 -> {START}reg0 = 10.0.0.9; {END}reg9[9] = 1; next;"
+    ]
 
 
 def test_several_learned_routes_form_their_own_ecmp_group() -> None:
     pair = compiled()
     learn(pair, "172.16.0.0/24", "10.0.0.8", "10.0.0.9")
     assert routes(pair, "172.16.0.0") == [
-        "194 reg7 == 0 && ip4.dst == 172.16.0.0/24 -> ip.ttl--; flags.loopback = 1; reg8[0..15] = 1; reg8[16..31] = select(1, 2);"
+        (
+            "194 reg7 == 0 && ip4.dst == 172.16.0.0/24 -> ip.ttl--; flags.loopback = 1; reg8[0..15] = 1; "
+            "reg8[16..31] = select(1, 2);"
+        )
     ]
     assert len(routes(pair, "reg8[0..15] == 1 && reg8[16..31]")) == 2
 
 
-@pytest.mark.parametrize(("prefix", "hop"), [("nowhere", "10.0.0.9"), ("172.16.0.0/24", "10.0.0.0/24"), ("172.16.0.0/24", "")])
+@pytest.mark.parametrize(
+    ("prefix", "hop"), [("nowhere", "10.0.0.9"), ("172.16.0.0/24", "10.0.0.0/24"), ("172.16.0.0/24", "")]
+)
 def test_invalid_learned_route_is_kept_but_gets_no_flow(prefix: str, hop: str) -> None:
     pair = compiled()
     before = routes(pair, "")

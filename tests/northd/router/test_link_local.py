@@ -35,7 +35,9 @@ ROUTE = LogicalRouterStaticRoute("route", ip_prefix="::/0", nexthop="fe80::1")
     ("physical", "gateway", "chosen", "proposed"),
     [("c", "", "c", "c"), ("ac", "c", "c", "c"), ("bc", "", "b", "PORT"), ("", "", "a", "PORT")],
 )
-def test_route_leaves_towards_a_physical_network_and_is_reported(physical: str, gateway: str, chosen: str, proposed: str) -> None:
+def test_route_leaves_towards_a_physical_network_and_is_reported(
+    physical: str, gateway: str, chosen: str, proposed: str
+) -> None:
     db = engine([*network(physical, gateway, static_routes=("route",)), ROUTE])
     assert configured_route(db, "route").port.name == chosen
     (problem,) = db.items(PROBLEMS)
@@ -51,7 +53,8 @@ def test_policy_leaves_towards_a_physical_network_and_is_reported() -> None:
 
 
 @pytest.mark.parametrize(
-    ("ports", "route"), [("a", ROUTE), ("abc", replace(ROUTE, output_port="a")), ("abc", replace(ROUTE, nexthop="fd00:1::9"))]
+    ("ports", "route"),
+    [("a", ROUTE), ("abc", replace(ROUTE, output_port="a")), ("abc", replace(ROUTE, nexthop="fd00:1::9"))],
 )
 def test_route_with_only_one_possible_port_is_not_reported(ports: str, route: LogicalRouterStaticRoute) -> None:
     db = engine([*network("c", ports=ports, static_routes=("route",)), route])

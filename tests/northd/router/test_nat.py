@@ -40,8 +40,10 @@ def test_gateway_port_of_a_nat_rule_is_chosen_by_external_ip_or_the_gateway_port
     ]
     chassis = GatewayChassis("gc", name="gc", chassis_name="hv1", priority=1)
     cases: tuple[tuple[dict[str, str], str], ...] = (
-        ({}, "a"), ({"external_ip": "172.17.0.9"}, "b"), ({"gateway_port": "b"}, "b"),
-    )  # fmt: skip
+        ({}, "a"),
+        ({"external_ip": "172.17.0.9"}, "b"),
+        ({"gateway_port": "b"}, "b"),
+    )
     for columns, expected in cases:
         rule = snat(**columns)
         found = nat(engine([*router(*ports, nat=("snat",)), chassis, rule]), "snat")
@@ -53,10 +55,12 @@ def test_gateway_port_of_a_nat_rule_is_chosen_by_external_ip_or_the_gateway_port
 @pytest.mark.parametrize(
     "rule",
     [
-        distributed(external_mac="nonsense"), snat(allowed_ext_ips="a", exempted_ext_ips="b"), floating(logical_ip="10.0.0.0/24"),
+        distributed(external_mac="nonsense"),
+        snat(allowed_ext_ips="a", exempted_ext_ips="b"),
+        floating(logical_ip="10.0.0.0/24"),
         snat(gateway_port="elsewhere"),
     ],
-)  # fmt: skip
+)
 def test_contradictory_nat_rule_is_ignored(rule: NAT) -> None:
     assert facts(rule) is None
 

@@ -22,9 +22,15 @@ AT_VM = 'is_chassis_resident("vm")'
         (snat(), f"25 ip && ip4.src == 10.0.0.0/24 && {NEW} -> ct_snat(172.16.0.2);"),
         (floating(), f"33 ip && ip4.src == 10.0.0.3 && {NEW} -> ct_snat(172.16.0.3);"),
         (floating(options={"stateless": "true"}), "33 ip && ip4.src == 10.0.0.3 -> ip4.src=172.16.0.3; next;"),
-        (floating(external_port_range="5000-6000"), f"33 ip && ip4.src == 10.0.0.3 && {NEW} -> ct_snat(172.16.0.3,5000-6000);"),
+        (
+            floating(external_port_range="5000-6000"),
+            f"33 ip && ip4.src == 10.0.0.3 && {NEW} -> ct_snat(172.16.0.3,5000-6000);",
+        ),
         (snat(match="tcp", priority=40), f"340 ip && ip4.src == 10.0.0.0/24 && (tcp) && {NEW} -> ct_snat(172.16.0.2);"),
-        (snat(logical_ip="fd01::/64", external_ip="fd02::2"), f"65 ip && ip6.src == fd01::/64 && {NEW} -> ct_snat(fd02::2);"),
+        (
+            snat(logical_ip="fd01::/64", external_ip="fd02::2"),
+            f"65 ip && ip6.src == fd01::/64 && {NEW} -> ct_snat(fd02::2);",
+        ),
     ],
 )
 def test_gateway_router_gets_an_snat_flow_for_each_kind_of_nat_rule(rule: NAT, expected: str) -> None:
@@ -35,10 +41,16 @@ def test_gateway_router_gets_an_snat_flow_for_each_kind_of_nat_rule(rule: NAT, e
     ("rule", "expected"),
     [
         (snat(), f"153 ip && ip4.src == 10.0.0.0/24 && {OUT} && {NEW} -> ct_snat(172.16.0.2);"),
-        (snat(options={"stateless": "true"}), f"153 ip && ip4.src == 10.0.0.0/24 && {OUT} && {NEW} -> ct_snat(172.16.0.2);"),
+        (
+            snat(options={"stateless": "true"}),
+            f"153 ip && ip4.src == 10.0.0.0/24 && {OUT} && {NEW} -> ct_snat(172.16.0.2);",
+        ),
         (
             distributed(),
-            f'161 ip && ip4.src == 10.0.0.3 && outport == "out" && {AT_VM} && {NEW} -> eth.src = 00:00:00:00:00:99; ct_snat(172.16.0.3);',
+            (
+                f'161 ip && ip4.src == 10.0.0.3 && outport == "out" && {AT_VM} '
+                f"&& {NEW} -> eth.src = 00:00:00:00:00:99; ct_snat(172.16.0.3);"
+            ),
         ),
     ],
 )
@@ -59,9 +71,21 @@ def test_allowed_and_exempted_external_ips_restrict_nat() -> None:
 
 
 def test_dnat_flows_rewrite_destinations() -> None:
-    check(at_a_gateway_router(floating()), Stage.LR_IN_DNAT, "100 ip && ip4.dst == 172.16.0.3 -> flags.loopback = 1; ct_dnat(10.0.0.3);")
-    check(at_a_gateway_port(floating()), Stage.LR_IN_DNAT, f"100 ip && ip4.dst == 172.16.0.3 && {IN} -> ct_dnat(10.0.0.3);")
-    check(at_a_gateway_port(distributed()), Stage.LR_IN_DNAT, '100 ip && ip4.dst == 172.16.0.3 && inport == "out" -> ct_dnat(10.0.0.3);')
+    check(
+        at_a_gateway_router(floating()),
+        Stage.LR_IN_DNAT,
+        "100 ip && ip4.dst == 172.16.0.3 -> flags.loopback = 1; ct_dnat(10.0.0.3);",
+    )
+    check(
+        at_a_gateway_port(floating()),
+        Stage.LR_IN_DNAT,
+        f"100 ip && ip4.dst == 172.16.0.3 && {IN} -> ct_dnat(10.0.0.3);",
+    )
+    check(
+        at_a_gateway_port(distributed()),
+        Stage.LR_IN_DNAT,
+        '100 ip && ip4.dst == 172.16.0.3 && inport == "out" -> ct_dnat(10.0.0.3);',
+    )
     check(at_a_gateway_port(snat()), Stage.LR_IN_DNAT)
 
 
@@ -82,7 +106,10 @@ def test_gateway_router_with_nat_tracks_all_connections() -> None:
 def test_traffic_between_nat_addresses_uses_egress_loopback() -> None:
     match = f'ip4.dst == 172.16.0.3 && outport == "out" && {AT_VM}'
     forget = "".join(f"reg{number} = 0; " for number in range(10))
-    again = f'ct_clear; inport = outport; outport = ""; eth.dst <-> eth.src; flags = 0; flags.loopback = 1; {forget}reg9[0] = 1; '
+    again = (
+        'ct_clear; inport = outport; outport = ""; eth.dst <-> eth.src; flags = 0; flags.loopback = 1; '
+        f"{forget}reg9[0] = 1; "
+    )
     expected = f"100 {match} -> clone {{ {again}next(pipeline=ingress, table=0); }};"
     check(at_a_gateway_port(distributed()), Stage.LR_OUT_EGR_LOOP, expected)
 
@@ -146,4 +173,8 @@ def test_icmp_payloads_are_translated_if_every_chassis_supports_it() -> None:
     errors = f"101 {came} && icmp4.type == {{3, 11, 12}} -> icmp4.inner_ip4.src = 10.0.0.3; ip4.dst=10.0.0.3; next;"
     check([*at_a_gateway_port(rule), able], Stage.LR_IN_DNAT, errors, plain)
     check([*at_a_gateway_port(rule), able, Chassis("hv9", name="hv9", encaps=("e",))], Stage.LR_IN_DNAT, plain)
-    check([*at_a_gateway_port(floating(options={"stateless": "true", "stateless_icmp_helper": "false"})), able], Stage.LR_IN_DNAT, plain)
+    check(
+        [*at_a_gateway_port(floating(options={"stateless": "true", "stateless_icmp_helper": "false"})), able],
+        Stage.LR_IN_DNAT,
+        plain,
+    )

@@ -40,21 +40,28 @@ def test_policy_actions_become_flows(columns: dict[str, object], actions: str) -
     check(rows(**columns), Stage.LR_IN_POLICY, f"10 {WHO} -> {actions}")
 
 
-@pytest.mark.parametrize("columns", [
-    {"action": "reroute", "nexthops": ("10.9.9.9",)},
-    {"action": "reroute", "nexthops": ("nonsense",)},
-    {"action": "reroute", "nexthops": ("172.16.0.8", "172.16.0.9"), "output_port": "out"},
-    {"action": "jump", "jump_chain": "missing"},
-    {"action": "jump"},
-    {"action": "allow", "nexthop": "172.16.0.8"},
-])  # fmt: skip
+@pytest.mark.parametrize(
+    "columns",
+    [
+        {"action": "reroute", "nexthops": ("10.9.9.9",)},
+        {"action": "reroute", "nexthops": ("nonsense",)},
+        {"action": "reroute", "nexthops": ("172.16.0.8", "172.16.0.9"), "output_port": "out"},
+        {"action": "jump", "jump_chain": "missing"},
+        {"action": "jump"},
+        {"action": "allow", "nexthop": "172.16.0.8"},
+    ],
+)
 def test_policy_without_a_usable_next_hop_or_jump_target_gets_no_flow(columns: dict[str, object]) -> None:
     check(rows(**columns), Stage.LR_IN_POLICY)
 
 
 @pytest.mark.parametrize(("mark", "actions"), [("8", "pkt.mark = 8; "), ("0", ""), ("0x8", ""), ("99999999999", "")])
 def test_policy_sets_pkt_mark(mark: str, actions: str) -> None:
-    check(rows(action="allow", options={"pkt_mark": mark}), Stage.LR_IN_POLICY, f"10 {WHO} -> {actions}reg8[0..15] = 0; next;")
+    check(
+        rows(action="allow", options={"pkt_mark": mark}),
+        Stage.LR_IN_POLICY,
+        f"10 {WHO} -> {actions}reg8[0..15] = 0; next;",
+    )
 
 
 def test_policy_chains_get_numeric_ids() -> None:

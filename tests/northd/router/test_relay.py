@@ -18,11 +18,16 @@ def test_router_relays_multicast_only_if_enabled() -> None:
     rows = router(end, options=RELAY)
     check_among(rows, Stage.LR_IN_IP_INPUT, "82 ip4.mcast || ip6.mcast -> next;")
     check_among(rows, Stage.LR_IN_IP_ROUTING, "10450 ip4.mcast || ip6.mcast -> drop;")
-    check_among(rows, Stage.LR_OUT_DELIVERY, f'110 (ip4.mcast || ip6.mcast) && outport == "end" -> eth.src = {MAC}; output;')
+    check_among(
+        rows, Stage.LR_OUT_DELIVERY, f'110 (ip4.mcast || ip6.mcast) && outport == "end" -> eth.src = {MAC}; output;'
+    )
 
 
 def test_mcast_flood_port_gets_all_multicast() -> None:
-    rows: list[Any] = [PortKey("end", 1), *router(router_port("end", MAC, "10.0.0.1/24", options={"mcast_flood": "true"}), options=RELAY)]
+    rows: list[Any] = [
+        PortKey("end", 1),
+        *router(router_port("end", MAC, "10.0.0.1/24", options={"mcast_flood": "true"}), options=RELAY),
+    ]
     check_among(
         rows,
         Stage.LR_IN_IP_ROUTING,

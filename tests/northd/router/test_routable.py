@@ -14,7 +14,9 @@ OTHER = "00:00:00:00:ff:02"
 
 
 def rows(**options: Any) -> list[Table]:
-    """A gateway port with a NAT rule and a VIP that have `add_route`, and another router on its switch with these options."""
+    """A gateway port with a NAT rule and a VIP that have `add_route`, and another router on its switch with these
+    options.
+    """
     found = at_a_gateway_port(floating(options={"add_route": "true"}))
     kept = [row for row in found if not isinstance(row, LogicalRouter) and row.uuid != "sw"]
     (own,) = [row for row in found if isinstance(row, LogicalRouter)]
@@ -23,13 +25,21 @@ def rows(**options: Any) -> list[Table]:
     other = LogicalRouter("other", name="other", ports=("side",), options=options)
     ports = tuple(sorted([*switch.ports, "sw-side"]))
     return [
-        *kept, replace(own, load_balancer=("lb",)), replace(switch, ports=ports), balancer, other,
-        router_port("side", OTHER, "172.16.0.9/24"), towards("sw-side", "side"),
-    ]  # fmt: skip
+        *kept,
+        replace(own, load_balancer=("lb",)),
+        replace(switch, ports=ports),
+        balancer,
+        other,
+        router_port("side", OTHER, "172.16.0.9/24"),
+        towards("sw-side", "side"),
+    ]
 
 
 def test_neighboring_routers_get_routes_to_addresses_with_add_route() -> None:
-    to = f'reg0 = ip4.dst; reg5 = 172.16.0.9; eth.src = {OTHER}; outport = "side"; flags.loopback = 1; reg9[9] = 1; next;'
+    to = (
+        f'reg0 = ip4.dst; reg5 = 172.16.0.9; eth.src = {OTHER}; outport = "side"; flags.loopback = 1; '
+        "reg9[9] = 1; next;"
+    )
     for address in ("172.16.0.3", "172.17.0.1"):
         check_among(rows(), Stage.LR_IN_IP_ROUTING, f"262 ip4.dst == {address}/32 -> ip.ttl--; reg8[0..15] = 0; {to}")
 

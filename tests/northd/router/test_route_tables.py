@@ -18,10 +18,15 @@ def chosen(pair: Pair) -> dict[str, str]:
 
 
 def choosing() -> Pair:
-    """A router with a route in a table named `main`, a port that uses table `b`, and a second port that later uses table `a`."""
+    """A router with a route in a table named `main`, a port that uses table `b`, and a second port that later uses
+    table `a`.
+    """
     pair = Pair()
     route = nb.LogicalRouterStaticRoute("0e000000-route", ip_prefix="1.0.0.0/8", nexthop="10.0.0.9", route_table="main")
-    ports = [router_port("one", MAC, "10.0.0.1/24", options={"route_table": "b"}), router_port("two", MAC, "10.0.1.1/24")]
+    ports = [
+        router_port("one", MAC, "10.0.0.1/24", options={"route_table": "b"}),
+        router_port("two", MAC, "10.0.1.1/24"),
+    ]
     pair.load([nb.NBGlobal("global"), *router(*ports, static_routes=(route.uuid,)), route])
     pair.say(Update(nb.LogicalRouterPort, by_uuid("two"), {"options": {"route_table": "a"}}))
     return pair
@@ -36,7 +41,9 @@ def test_route_table_keeps_its_id_when_another_table_is_removed() -> None:
 
 def test_route_table_named_main_is_distinct_from_the_default_table() -> None:
     flows = (row for row in choosing().southbound(sb.LogicalFlow) if row.external_ids.get("stage-hint") == "0e000000")
-    assert [row.match for row in flows if row.external_ids["stage-name"] == "lr_in_ip_routing"] == ["reg7 == 2 && ip4.dst == 1.0.0.0/8"]
+    assert [row.match for row in flows if row.external_ids["stage-name"] == "lr_in_ip_routing"] == [
+        "reg7 == 2 && ip4.dst == 1.0.0.0/8"
+    ]
 
 
 def test_new_northd_keeps_the_route_table_ids() -> None:
@@ -48,8 +55,17 @@ def test_new_northd_keeps_the_route_table_ids() -> None:
 
 def test_new_northd_keeps_the_id_of_a_route_table_with_only_ecmp_routes() -> None:
     pair = Pair()
-    routes = [nb.LogicalRouterStaticRoute(f"route{n}", ip_prefix="1.0.0.0/8", nexthop=f"10.0.0.{n}", route_table="z") for n in (8, 9)]
-    pair.load([nb.NBGlobal("global"), *router(router_port("one", MAC, "10.0.0.1/24"), static_routes=("route8", "route9")), *routes])
+    routes = [
+        nb.LogicalRouterStaticRoute(f"route{n}", ip_prefix="1.0.0.0/8", nexthop=f"10.0.0.{n}", route_table="z")
+        for n in (8, 9)
+    ]
+    pair.load(
+        [
+            nb.NBGlobal("global"),
+            *router(router_port("one", MAC, "10.0.0.1/24"), static_routes=("route8", "route9")),
+            *routes,
+        ]
+    )
     idle = Insert(nb.LogicalRouterStaticRoute, {"route_table": "a"}, uuid="idle")
     pair.say(idle, Insert(nb.LogicalRouter, {"static_routes": ("idle",)}))
     assert not differs(pair)

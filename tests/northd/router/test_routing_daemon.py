@@ -19,7 +19,10 @@ BOTH = 'clone { outport = "daemon"; output; }; outport = "side"; output;'
 def rows(**options: Any) -> list[Table]:
     """A router port that redirects BGP and BFD to the port `daemon` on its switch."""
     said = {"routing-protocol-redirect": "daemon", "routing-protocols": "BGP,BFD", **options}
-    return [*router(router_port("lrp", MAC, "10.0.0.1/24", options=said)), *switch(towards("side", "lrp"), port("daemon", "unknown"))]
+    return [
+        *router(router_port("lrp", MAC, "10.0.0.1/24", options=said)),
+        *switch(towards("side", "lrp"), port("daemon", "unknown")),
+    ]
 
 
 def test_routing_daemon_receives_the_traffic_of_the_router_port() -> None:
@@ -38,6 +41,8 @@ def test_arp_replies_and_ipv6_advertisements_from_the_routing_daemon_port_are_dr
         check_among(rows(), Stage.LS_IN_CHECK_PORT_SEC, f'80 inport == "daemon" && {answer} -> reg0[15] = 1; next;')
 
 
-@pytest.mark.parametrize("options", [{"routing-protocols": "RIP"}, {"routing-protocols": ""}, {"routing-protocol-redirect": "nobody"}])
+@pytest.mark.parametrize(
+    "options", [{"routing-protocols": "RIP"}, {"routing-protocols": ""}, {"routing-protocol-redirect": "nobody"}]
+)
 def test_redirect_without_a_protocol_or_a_vm_port_gets_no_flows(options: dict[str, str]) -> None:
     assert not any("== 179" in flow.match or "&& nd_ra" in flow.match for flow in flows(rows(**options)))

@@ -40,15 +40,21 @@ def choosing() -> Pair:
         nb.LogicalRouterPolicy(f"0c00000{number}-chained", priority=number, match="ip4", action="drop", chain=name)
         for number, name in enumerate("abc")
     ]
-    held = {"static_routes": tuple(row.uuid for row in routes), "policies": tuple(sorted(row.uuid for row in (*policies, *chained)))}
-    pair.load([nb.NBGlobal("global"), *router(router_port("out", MAC, "10.0.0.1/24"), **held), *routes, *policies, *chained])
+    held = {
+        "static_routes": tuple(row.uuid for row in routes),
+        "policies": tuple(sorted(row.uuid for row in (*policies, *chained))),
+    }
+    pair.load(
+        [nb.NBGlobal("global"), *router(router_port("out", MAC, "10.0.0.1/24"), **held), *routes, *policies, *chained]
+    )
     return pair
 
 
 STAGES = {
-    "lr_in_ip_routing_ecmp": r"reg8\[0\.\.15\] == ([1-9]\d*)", "lr_in_policy_ecmp": r"reg8\[0\.\.15\] == ([1-9]\d*)",
+    "lr_in_ip_routing_ecmp": r"reg8\[0\.\.15\] == ([1-9]\d*)",
+    "lr_in_policy_ecmp": r"reg8\[0\.\.15\] == ([1-9]\d*)",
     "lr_in_policy": r"reg9\[16\.\.31\] == ([1-9]\d*) && ",
-}  # fmt: skip
+}
 
 
 def numbers(pair: Pair, stage: str) -> dict[str, int]:
@@ -66,7 +72,9 @@ def numbers(pair: Pair, stage: str) -> dict[str, int]:
         ("lr_in_policy", less("policies", "0c000000-chained"), {"0c000000"}),
     ],
 )
-def test_ecmp_groups_and_policy_chains_keep_their_ids_when_another_is_removed(stage: str, change: Operation, gone: set[str]) -> None:
+def test_ecmp_groups_and_policy_chains_keep_their_ids_when_another_is_removed(
+    stage: str, change: Operation, gone: set[str]
+) -> None:
     pair = choosing()
     before = numbers(pair, stage)
     assert set(before.values()) == {1, 2, 3}
@@ -79,13 +87,20 @@ def test_ecmp_groups_and_policy_chains_keep_their_ids_when_another_is_removed(st
 
 def test_next_hops_keep_the_member_ids_from_another_northd() -> None:
     pair = choosing()
-    stage = (row for row in pair.southbound(sb.LogicalFlow) if row.external_ids["stage-name"] == "lr_in_ip_routing_ecmp")
+    stage = (
+        row for row in pair.southbound(sb.LogicalFlow) if row.external_ids["stage-name"] == "lr_in_ip_routing_ecmp"
+    )
     flows = [row for row in stage if "reg8[16..31]" in row.match and " || " not in row.match]
     assert len(flows) == 6
     there = Local(pair.sb_database)
     other = {" == 1": " == 2", " == 2": " == 1"}
     swapped = {row.uuid: row.match[:-5] + other[row.match[-5:]] for row in flows if "reg8[0..15] == 2" not in row.match}
-    assert there.transact([Update(sb.LogicalFlow, by_uuid(uuid), {"match": match}) for uuid, match in swapped.items()]).error is None
+    assert (
+        there.transact(
+            [Update(sb.LogicalFlow, by_uuid(uuid), {"match": match}) for uuid, match in swapped.items()]
+        ).error
+        is None
+    )
     successor = Northd(Local(pair.nb_database), there)
     successor.tick(0.0)
     assert successor.transactions == 0

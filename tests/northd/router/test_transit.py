@@ -14,7 +14,10 @@ MAC = "00:00:00:00:ff:01"
 
 
 def asking_for(wanted_on: str, **options: str) -> Pair:
-    """A router whose port requests the chassis `wanted_on`. The chassis `far` is in another zone, and `near` is local."""
+    """A router whose port requests the chassis `wanted_on`.
+
+    The chassis `far` is in another zone, and `near` is local.
+    """
     pair = Pair()
     for name in ("far", "near"):
         encap = Insert(sb.Encap, {"type": "geneve", "ip": name, "chassis_name": name}, uuid_name="encap")
@@ -33,7 +36,9 @@ def chassis(pair: Pair, name: str) -> sb.Chassis:
     ("wanted_on", "options", "kind"),
     [("far", {}, "remote"), ("near", {}, "patch"), ("nowhere", {}, "patch"), ("far", {"chassis": "near"}, "l3gateway")],
 )
-def test_port_of_another_zone_is_bound_to_its_remote_chassis(wanted_on: str, options: dict[str, str], kind: str) -> None:
+def test_port_of_another_zone_is_bound_to_its_remote_chassis(
+    wanted_on: str, options: dict[str, str], kind: str
+) -> None:
     pair = asking_for(wanted_on, **options)
     (row,) = pair.southbound(sb.PortBinding)
     there = chassis(pair, "far").uuid if kind == "remote" else None
@@ -50,7 +55,11 @@ def test_transit_router_port_is_remote_or_patch_depending_on_the_zone_of_its_cha
 @pytest.mark.parametrize(("wanted_on", "told"), [("far", "flood_remote; "), ("near", "")])
 def test_neighbor_replies_are_flooded_to_other_zones(wanted_on: str, told: str) -> None:
     rows = asking_for(wanted_on).southbound(sb.LogicalFlow)
-    lookups = {row.match: row.actions for row in rows if row.external_ids["stage-name"] == Stage.LR_IN_LOOKUP_NEIGHBOR.stage_name}
+    lookups = {
+        row.match: row.actions
+        for row in rows
+        if row.external_ids["stage-name"] == Stage.LR_IN_LOOKUP_NEIGHBOR.stage_name
+    }
     assert lookups["arp.op == 2"] == f"reg9[2] = lookup_arp(inport, arp.spa, arp.sha); {told}next;"
     assert lookups["nd_na"] == f"reg9[2] = lookup_nd(inport, nd.target, nd.tll); {told}next;"
     assert "flood_remote" not in lookups["nd_ns"]

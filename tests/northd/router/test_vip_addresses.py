@@ -44,7 +44,12 @@ def test_neighbor_responder_option_selects_the_vips_that_get_arp_and_nd_replies(
 
 
 def test_affinity_of_a_template_load_balancer_uses_ipv6_syntax() -> None:
-    balancer = LoadBalancer("lb", name="lb", vips={"^vip:80": "10.0.0.9:8080"}, options={"template": "true", "affinity_timeout": "60"})
-    rows = [*router(router_port("out", MAC, "10.0.0.1/24"), load_balancer=("lb",), options={"chassis": "hv1"}), balancer]
+    balancer = LoadBalancer(
+        "lb", name="lb", vips={"^vip:80": "10.0.0.9:8080"}, options={"template": "true", "affinity_timeout": "60"}
+    )
+    rows = [
+        *router(router_port("out", MAC, "10.0.0.1/24"), load_balancer=("lb",), options={"chassis": "hv1"}),
+        balancer,
+    ]
     chosen = "150 reg9[6] == 1 && ct.new && ip6.dst == ^vip && xxreg1 == 10.0.0.9 && reg2[0..15] == 8080"
     check_among(rows, Stage.LR_IN_DNAT, f"{chosen} -> ct_lb_mark(backends=[10.0.0.9]:8080);")

@@ -26,14 +26,25 @@ ALL = [f"lives 10.0.0.2 {MACS[2]}", f"lives fd00::2 {MACS[2]}", f"side 10.0.0.1 
 )
 def test_mac_bindings_of_vms_and_routers_are_advertised_to_evpn(vni: str, kinds: str, expected: list[str]) -> None:
     ports = [
-        towards("side", "lrp"), port("lives", f"{MACS[2]} 10.0.0.2 fd00::2 fe80::2", f"{MACS[3]} 10.0.0.3"),
-        port("local", f"{MACS[4]} 10.0.0.4", type="localport"), port("nobody", "unknown"),
-    ]  # fmt: skip
+        towards("side", "lrp"),
+        port("lives", f"{MACS[2]} 10.0.0.2 fd00::2 fe80::2", f"{MACS[3]} 10.0.0.3"),
+        port("local", f"{MACS[4]} 10.0.0.4", type="localport"),
+        port("nobody", "unknown"),
+    ]
     config = {"dynamic-routing-vni": vni, "dynamic-routing-redistribute": kinds}
     pair = Pair()
-    pair.load([nb.NBGlobal("global"), *switch(*ports, other_config=config), *router(router_port("lrp", MACS[1], "10.0.0.1/24"))])
+    pair.load(
+        [
+            nb.NBGlobal("global"),
+            *switch(*ports, other_config=config),
+            *router(router_port("lrp", MACS[1], "10.0.0.1/24")),
+        ]
+    )
     names = {row.uuid: row.logical_port for row in pair.southbound(sb.PortBinding)}
-    assert sorted(f"{names[row.logical_port]} {row.ip} {row.mac}" for row in pair.southbound(sb.AdvertisedMACBinding)) == expected
+    assert (
+        sorted(f"{names[row.logical_port]} {row.ip} {row.mac}" for row in pair.southbound(sb.AdvertisedMACBinding))
+        == expected
+    )
     assert {row.datapath for row in pair.southbound(sb.AdvertisedMACBinding)} <= {
         row.uuid for row in pair.southbound(sb.DatapathBinding) if row.nb_uuid == "sw"
     }

@@ -18,7 +18,12 @@ def announced(pair: Pair) -> list[str]:
     names = {row.uuid: row.logical_port for row in pair.southbound(sb.PortBinding)}
     routers = {row.uuid: row.external_ids["name"] for row in pair.southbound(sb.DatapathBinding)}
     found = (
-        [routers[row.datapath], names[row.logical_port], row.ip_prefix, *([names[row.tracked_port]] if row.tracked_port else [])]
+        [
+            routers[row.datapath],
+            names[row.logical_port],
+            row.ip_prefix,
+            *([names[row.tracked_port]] if row.tracked_port else []),
+        ]
         for row in pair.southbound(sb.AdvertisedRoute)
     )
     return sorted(" ".join(words) for words in found)
@@ -31,12 +36,17 @@ def compiled(*rows: Table | Iterable[Table]) -> Pair:
     return pair
 
 
-def router(name: str, *ports: nb.LogicalRouterPort, kinds: str | None = None, chassis: str = "", **holds: tuple[str, ...]) -> list[Table]:
+def router(
+    name: str, *ports: nb.LogicalRouterPort, kinds: str | None = None, chassis: str = "", **holds: tuple[str, ...]
+) -> list[Table]:
     """A router with its ports. If `kinds` is given, it has dynamic routing and redistributes these kinds of routes."""
     options = {} if kinds is None else {"dynamic-routing": "true", "dynamic-routing-redistribute": kinds}
     if chassis:
         options["chassis"] = chassis
-    return [nb.LogicalRouter(name, name=name, ports=tuple(sorted(port.uuid for port in ports)), options=options, **holds), *ports]
+    return [
+        nb.LogicalRouter(name, name=name, ports=tuple(sorted(port.uuid for port in ports)), options=options, **holds),
+        *ports,
+    ]
 
 
 def switch(*ports: nb.LogicalSwitchPort) -> list[Table]:
@@ -59,7 +69,10 @@ QUIET = router_port("a", MACS[1], "10.0.0.1/24", options={"dynamic-routing-redis
 
 CASES: dict[str, tuple[list[Table | Iterable[Table]], list[str]]] = {
     "nothing": ([router("r", A, kinds="")], []),
-    "networks": ([router("r", A, B, kinds="connected")], ["r a 10.0.0.0/24", "r a fd00::/64", "r b 10.0.0.0/24", "r b 10.2.0.2"]),
+    "networks": (
+        [router("r", A, B, kinds="connected")],
+        ["r a 10.0.0.0/24", "r a fd00::/64", "r b 10.0.0.0/24", "r b 10.2.0.2"],
+    ),
     "a port's own option": ([router("r", QUIET, B, kinds="connected")], ["r b 10.0.0.0/24", "r b 10.2.0.2"]),
     "routes": ([router("r", A, kinds="static", static_routes=ROUTES), ROUTE, DISCARD, OWN], ["r a 172.16.0.0/24"]),
     "static routes with origin connected": (
@@ -68,13 +81,25 @@ CASES: dict[str, tuple[list[Table | Iterable[Table]], list[str]]] = {
     ),
     "connected-as-host on a switch": (
         [
-            router("r", A, kinds="connected-as-host"), router("other", B),
+            router("r", A, kinds="connected-as-host"),
+            router("other", B),
             switch(
-                towards("sw-a", "a"), towards("sw-b", "b"), port("vm", f"{MACS[3]} 10.0.0.3 fe80::3", f"{MACS[4]} 10.0.0.4"),
-                port("virtual", f"{MACS[5]} 10.0.0.5", type="virtual"), port("unknown", "unknown"),
+                towards("sw-a", "a"),
+                towards("sw-b", "b"),
+                port("vm", f"{MACS[3]} 10.0.0.3 fe80::3", f"{MACS[4]} 10.0.0.4"),
+                port("virtual", f"{MACS[5]} 10.0.0.5", type="virtual"),
+                port("unknown", "unknown"),
             ),
         ],
-        ["r a 10.0.0.1 a", "r a 10.0.0.2 b", "r a 10.0.0.3 vm", "r a 10.0.0.4 vm", "r a 10.2.0.2 b", "r a 169.254.0.2 b", "r a fd00::1 a"],
+        [
+            "r a 10.0.0.1 a",
+            "r a 10.0.0.2 b",
+            "r a 10.0.0.3 vm",
+            "r a 10.0.0.4 vm",
+            "r a 10.2.0.2 b",
+            "r a 169.254.0.2 b",
+            "r a fd00::1 a",
+        ],
     ),
     "connected-as-host with a peer router": (
         [
@@ -83,7 +108,7 @@ CASES: dict[str, tuple[list[Table | Iterable[Table]], list[str]]] = {
         ],
         ["r a 10.0.0.2 b"],
     ),
-}  # fmt: skip
+}
 
 
 GATEWAY = nb.GatewayChassis("gc", name="gc", chassis_name="hv", priority=1)
@@ -108,7 +133,9 @@ CASES |= {
     ),
     "VIPs of a group": (
         [
-            router("r", A, kinds="lb"), router("other", AT_GATEWAY, load_balancer_group=("lbg",)), *BESIDE,
+            router("r", A, kinds="lb"),
+            router("other", AT_GATEWAY, load_balancer_group=("lbg",)),
+            *BESIDE,
             nb.LoadBalancerGroup("lbg", name="lbg", load_balancer=("lb",)),
         ],
         ["r a 8.8.8.8 b", "r a fd08::8 b"],
@@ -123,10 +150,15 @@ CASES |= {
         ["r a 8.8.8.8 b", "r a fd08::8 b", "r b 8.8.8.8 b", "r b fd08::8 b"],
     ),
     "the route with a tracked port wins": (
-        [router("r", A, kinds="static,nat", static_routes=("same",)), SAME, router("other", AT_GATEWAY, nat=("nat",)), *BESIDE],
+        [
+            router("r", A, kinds="static,nat", static_routes=("same",)),
+            SAME,
+            router("other", AT_GATEWAY, nat=("nat",)),
+            *BESIDE,
+        ],
         ["r a 9.9.9.9 b"],
     ),
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("case", CASES)
@@ -147,8 +179,9 @@ def test_route_of_a_distributed_nat_rule_has_the_vms_port_as_tracked_port() -> N
     pair = compiled(
         GATEWAY,
         router("r", router_port("a", MACS[1], "10.0.0.1/24", gateway_chassis=("gc",)), kinds="nat", nat=("nat",)),
-        switch(towards("sw-a", "a"), port("vm", MACS[3]), wire), nb.NAT("nat", logical_port="vm", **rule),
-    )  # fmt: skip
+        switch(towards("sw-a", "a"), port("vm", MACS[3]), wire),
+        nb.NAT("nat", logical_port="vm", **rule),
+    )
     assert announced(pair) == ["r a 9.9.9.9 vm"]
     pair.say(Update(nb.NAT, by_uuid("nat"), {"logical_port": "nobody"}))
     assert announced(pair) == ["r a 9.9.9.9"]

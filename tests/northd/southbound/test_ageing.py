@@ -13,17 +13,26 @@ MAC = "00:00:00:00:ff:01"
 
 
 def learned(text: str = "10", *addresses: str, **options: str) -> Pair:
-    """A router with MAC bindings and a switch with an FDB entry, all time-stamped at 100 s. `text` is the router's threshold."""
+    """A router with MAC bindings and a switch with an FDB entry, all time-stamped at 100 s.
+
+    `text` is the router's threshold.
+    """
     pair = Pair()
-    pair.load([
-        nb.NBGlobal("global", options=options),
-        *router(router_port("out", MAC, "172.16.0.1/24"), options={"mac_binding_age_threshold": text}),
-        *switch(port("vm", "unknown"), other_config={"fdb_age_threshold": "20"}),
-    ], now=100.0)  # fmt: skip
+    pair.load(
+        [
+            nb.NBGlobal("global", options=options),
+            *router(router_port("out", MAC, "172.16.0.1/24"), options={"mac_binding_age_threshold": text}),
+            *switch(port("vm", "unknown"), other_config={"fdb_age_threshold": "20"}),
+        ],
+        now=100.0,
+    )
     bindings = {row.type: row for row in pair.southbound(sb.DatapathBinding)}
     seen = {"timestamp": 100_000, "mac": "00:00:00:00:00:09"}
     owner = {"logical_port": "out", "datapath": bindings["logical-router"].uuid}
-    pair.hear(*(Insert(sb.MACBinding, {**seen, **owner, "ip": address}) for address in addresses or ("172.16.0.9",)), now=100.0)
+    pair.hear(
+        *(Insert(sb.MACBinding, {**seen, **owner, "ip": address}) for address in addresses or ("172.16.0.9",)),
+        now=100.0,
+    )
     place = {"dp_key": bindings["logical-switch"].tunnel_key, "port_key": 1}
     pair.hear(Insert(sb.FDB, {**seen, **place}), now=100.0)
     return pair
@@ -56,7 +65,9 @@ def test_refreshed_mac_binding_does_not_expire() -> None:
     assert counts(pair) == (0, 1)
 
 
-@pytest.mark.parametrize(("text", "left"), [("172.16.0.0/24:0;10", 1), ("172.16.0.0/24:10", 0), ("nonsense", 1), ("", 1), ("0", 1)])
+@pytest.mark.parametrize(
+    ("text", "left"), [("172.16.0.0/24:0;10", 1), ("172.16.0.0/24:10", 0), ("nonsense", 1), ("", 1), ("0", 1)]
+)
 def test_mac_binding_expires_by_the_threshold_of_its_prefix(text: str, left: int) -> None:
     pair = learned(text)
     pair.northd.tick(111.0)

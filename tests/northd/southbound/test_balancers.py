@@ -12,13 +12,18 @@ SERVICES = tuple(f"lb-{number}" for number in range(3))
 def grouped(*others: nb.LogicalSwitch) -> Pair:
     """A switch with a group of three load balancers, and the switches in `others`."""
     pair = Pair()
-    pair.load([
-        nb.NBGlobal("global"),
-        *(nb.LoadBalancer(name, name=name, vips={f"172.16.0.{number}:80": "10.0.0.2:80"}) for number, name in enumerate(SERVICES)),
-        nb.LoadBalancerGroup("lbg", name="lbg", load_balancer=SERVICES),
-        nb.LogicalSwitch("ls", name="ls", load_balancer_group=("lbg",)),
-        *others,
-    ])  # fmt: skip
+    pair.load(
+        [
+            nb.NBGlobal("global"),
+            *(
+                nb.LoadBalancer(name, name=name, vips={f"172.16.0.{number}:80": "10.0.0.2:80"})
+                for number, name in enumerate(SERVICES)
+            ),
+            nb.LoadBalancerGroup("lbg", name="lbg", load_balancer=SERVICES),
+            nb.LogicalSwitch("ls", name="ls", load_balancer_group=("lbg",)),
+            *others,
+        ]
+    )
     return pair
 
 
@@ -62,16 +67,21 @@ def test_datapath_group_of_another_northd_is_reused() -> None:
 
 def test_load_balancer_that_changes_its_datapaths_leaves_the_shared_group_intact() -> None:
     pair = Pair()
-    pair.load([
-        nb.NBGlobal("global"),
-        *(nb.LoadBalancer(name, name=name, vips={"172.16.0.1:80": "10.0.0.2:80"}) for name in SERVICES[:2]),
-        nb.LoadBalancerGroup("lbg", name="lbg", load_balancer=SERVICES[:1]),
-        nb.LogicalSwitch("ls", name="ls", load_balancer=SERVICES[:1], load_balancer_group=("lbg",)),
-    ])  # fmt: skip
+    pair.load(
+        [
+            nb.NBGlobal("global"),
+            *(nb.LoadBalancer(name, name=name, vips={"172.16.0.1:80": "10.0.0.2:80"}) for name in SERVICES[:2]),
+            nb.LoadBalancerGroup("lbg", name="lbg", load_balancer=SERVICES[:1]),
+            nb.LogicalSwitch("ls", name="ls", load_balancer=SERVICES[:1], load_balancer_group=("lbg",)),
+        ]
+    )
     for alone in ((), SERVICES[:1], ()):
         pair.say(Update(nb.LogicalSwitch, by_uuid("ls"), {"load_balancer": alone}))
         assert len(groups(pair)) == 1
     pair.say(Insert(nb.LogicalSwitch, {"name": "more", "load_balancer_group": ("lbg",)}))
     pair.say(Update(nb.LogicalSwitch, by_uuid("ls"), {"load_balancer": SERVICES[1:2]}))
     members = {str(row.uuid): len(row.datapaths) for row in pair.southbound(sb.LogicalDPGroup)}
-    assert {row.name: members[row.ls_datapath_group or ""] for row in pair.southbound(sb.LoadBalancer)} == {"lb-0": 2, "lb-1": 1}
+    assert {row.name: members[row.ls_datapath_group or ""] for row in pair.southbound(sb.LoadBalancer)} == {
+        "lb-0": 2,
+        "lb-1": 1,
+    }

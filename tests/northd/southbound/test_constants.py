@@ -14,7 +14,9 @@ def test_dhcp_option_and_rbac_rows_are_created_in_the_southbound() -> None:
     assert {row.name for row in pair.southbound(sb.DHCPv6Options)} == {name for name, _, _ in DHCPV6}
     (role,) = pair.southbound(sb.RBACRole)
     tables = {row.uuid: row.table for row in pair.southbound(sb.RBACPermission)}
-    assert {table: tables[uuid] for table, uuid in role.permissions.items()} == {table: table for table, *_ in PERMISSIONS}
+    assert {table: tables[uuid] for table, uuid in role.permissions.items()} == {
+        table: table for table, *_ in PERMISSIONS
+    }
 
 
 def test_dhcp_option_names_are_unique() -> None:

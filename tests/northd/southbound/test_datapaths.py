@@ -24,16 +24,23 @@ def test_datapath_bindings_get_names_and_tunnel_keys() -> None:
 
 def test_router_options_are_copied_to_the_external_ids_of_its_datapath() -> None:
     options = {
-        "always_learn_from_arp_request": "false", "mac_binding_age_threshold": "10.0.0.0/8:60;30", "snat-ct-zone": "0",
-        "ct-zone-limit": "0", "disable_garp_rarp": "true",
-    }  # fmt: skip
+        "always_learn_from_arp_request": "false",
+        "mac_binding_age_threshold": "10.0.0.0/8:60;30",
+        "snat-ct-zone": "0",
+        "ct-zone-limit": "0",
+        "disable_garp_rarp": "true",
+    }
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *router(options=options)])
     (row,) = pair.southbound(sb.DatapathBinding)
     assert row.external_ids == {
-        "always_learn_from_arp_request": "false", "disable_garp_rarp": "true", "logical-router": "lr", "mac_binding_age_threshold": "30",
-        "name": "lr", "snat-ct-zone": "0",
-    }  # fmt: skip
+        "always_learn_from_arp_request": "false",
+        "disable_garp_rarp": "true",
+        "logical-router": "lr",
+        "mac_binding_age_threshold": "30",
+        "name": "lr",
+        "snat-ct-zone": "0",
+    }
 
 
 def test_disabled_router_has_no_datapath() -> None:
@@ -55,9 +62,14 @@ VXLAN = (sb.Encap("e", type="vxlan", ip="192.0.2.1", chassis_name="hv"), sb.Chas
         ({"requested-tnl-key": "5000"}, VXLAN, 1),
     ],
 )
-def test_requested_tunnel_key_is_used_unless_it_does_not_fit_vxlan(config: dict[str, str], chassis: tuple[Table, ...], key: int) -> None:
+def test_requested_tunnel_key_is_used_unless_it_does_not_fit_vxlan(
+    config: dict[str, str], chassis: tuple[Table, ...], key: int
+) -> None:
     pair = Pair()
-    put(pair.sb_database, {table: [row for row in chassis if type(row).__table__ == table] for table in ("Encap", "Chassis")})
+    put(
+        pair.sb_database,
+        {table: [row for row in chassis if type(row).__table__ == table] for table in ("Encap", "Chassis")},
+    )
     pair.load([nb.NBGlobal("global"), *switch(other_config=config)])
     (row,) = pair.southbound(sb.DatapathBinding)
     assert row.tunnel_key == key

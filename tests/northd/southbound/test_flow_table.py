@@ -1,4 +1,6 @@
-"""Tests of ovn-northd's `FlowTable`: equal logical flows share one row with a datapath group, and existing rows that match are kept."""
+"""Tests of ovn-northd's `FlowTable`: equal logical flows share one row with a datapath group, and existing rows that
+match are kept.
+"""
 
 from __future__ import annotations
 
@@ -22,7 +24,11 @@ def placed(*datapaths: str, flow: Flow = FLOW) -> tuple[Placed, ...]:
 
 def asked(table: FlowTable) -> list[Operation]:
     """The pending operations of the `FlowTable`, with bulk inserts split into single rows."""
-    return [one for operation in table.operations() for one in (operation.inserts() if isinstance(operation, InsertRows) else (operation,))]
+    return [
+        one
+        for operation in table.operations()
+        for one in (operation.inserts() if isinstance(operation, InsertRows) else (operation,))
+    ]
 
 
 def follow(table: FlowTable, operations: list[Operation]) -> None:
@@ -48,7 +54,11 @@ def made(*datapaths: str) -> tuple[FlowTable, list[Operation]]:
 def test_flow_of_several_datapaths_uses_a_group() -> None:
     _, (single,) = made("a")
     assert isinstance(single, Insert) and single.table is LogicalFlow and "logical_dp_group" not in single.row
-    assert single.row["external_ids"] == {"source": "test_flow_table.py:16", "stage-hint": "01234567", "stage-name": "ls_in_l2_lkup"}
+    assert single.row["external_ids"] == {
+        "source": "test_flow_table.py:18",
+        "stage-hint": "01234567",
+        "stage-name": "ls_in_l2_lkup",
+    }
     _, (group, flow) = made("a", "b")
     assert isinstance(group, Insert) and group.table is LogicalDPGroup and len(group.row["datapaths"]) == 2
     assert isinstance(flow, Insert) and flow.row["logical_dp_group"] == group.uuid

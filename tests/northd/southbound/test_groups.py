@@ -14,7 +14,14 @@ MAC = "00:00:00:00:00:01"
 
 def compiled(rows: Iterable[Table]) -> Pair:
     pair = Pair()
-    pair.load([nb.NBGlobal("global", options={"svc_monitor_mac": "0a:00:00:00:00:02", "svc_monitor_mac_dst": "0a:00:00:00:00:01"}), *rows])
+    pair.load(
+        [
+            nb.NBGlobal(
+                "global", options={"svc_monitor_mac": "0a:00:00:00:00:02", "svc_monitor_mac_dst": "0a:00:00:00:00:01"}
+            ),
+            *rows,
+        ]
+    )
     return pair
 
 
@@ -32,8 +39,10 @@ def test_port_group_gets_a_row_per_switch_and_two_address_sets() -> None:
     assert [(row.name, row.ports) for row in pair.southbound(sb.PortGroup)] == [("1_pg", ("vm",))]
     sets = {row.name: row.addresses for row in pair.southbound(sb.AddressSet)}
     assert sets == {
-        "pg_ip4": ("10.0.0.2",), "pg_ip6": ("fd00::2",), "svc_monitor_mac": ("0a:00:00:00:00:01", "0a:00:00:00:00:02"),
-    }  # fmt: skip
+        "pg_ip4": ("10.0.0.2",),
+        "pg_ip6": ("fd00::2",),
+        "svc_monitor_mac": ("0a:00:00:00:00:01", "0a:00:00:00:00:02"),
+    }
 
 
 def test_address_set_is_copied_to_the_southbound() -> None:
@@ -44,8 +53,11 @@ def test_address_set_is_copied_to_the_southbound() -> None:
 
 def test_router_addresses_are_not_in_the_address_sets_of_a_port_group() -> None:
     rows = [
-        *switch(towards("side", "end"), port("fixed", f"{MAC} 10.0.0.9", type="router", options={"router-port": "end"})),
-        *router(router_port("end", MAC, "10.0.0.1/24")), nb.PortGroup("pg", name="pg", ports=("fixed", "side")),
-    ]  # fmt: skip
+        *switch(
+            towards("side", "end"), port("fixed", f"{MAC} 10.0.0.9", type="router", options={"router-port": "end"})
+        ),
+        *router(router_port("end", MAC, "10.0.0.1/24")),
+        nb.PortGroup("pg", name="pg", ports=("fixed", "side")),
+    ]
     sets = {row.name: row.addresses for row in compiled(rows).southbound(sb.AddressSet)}
     assert (sets["pg_ip4"], sets["pg_ip6"]) == (("10.0.0.9",), ())

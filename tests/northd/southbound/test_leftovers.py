@@ -49,7 +49,10 @@ def test_learned_mac_is_not_inherited_when_tunnel_keys_are_reused() -> None:
     pair.hear(Insert(sb.FDB, {"mac": MAC, "dp_key": 1, "port_key": 1}))
     assert pair.southbound(sb.FDB)
     pair.load([nb.LogicalSwitch("next", ports=("new",)), port("new", "unknown")])
-    assert [row.tunnel_key for table in (sb.DatapathBinding, sb.PortBinding) for row in pair.southbound(table)] == [1, 1]
+    assert [row.tunnel_key for table in (sb.DatapathBinding, sb.PortBinding) for row in pair.southbound(table)] == [
+        1,
+        1,
+    ]
     assert not pair.southbound(sb.FDB)
 
 

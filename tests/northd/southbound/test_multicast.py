@@ -27,26 +27,41 @@ def heard(pair: Pair, address: str, *names: str) -> None:
     ports = tuple(sorted(row.uuid for row in pair.southbound(sb.PortBinding) if row.logical_port in names))
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "10.0.0.1", "chassis_name": "hv1"}, uuid_name="encap")
     chassis = Insert(sb.Chassis, {"name": "hv1", "encaps": (Named("encap"),)}, uuid_name="chassis")
-    row = {"address": address, "datapath": datapath.uuid, "chassis": Named("chassis"), "chassis_name": "hv1", "ports": ports}
+    row = {
+        "address": address,
+        "datapath": datapath.uuid,
+        "chassis": Named("chassis"),
+        "chassis_name": "hv1",
+        "ports": ports,
+    }
     pair.hear(encap, chassis, Insert(sb.IGMPGroup, row))
 
 
 def relayed(**options: Any) -> Pair:
     """A switch with multicast snooping, attached to a router with `mcast_relay`."""
     pair = Pair()
-    pair.load([
-        nb.NBGlobal("global"), *switch(port("vm"), port("other", **options), towards("side", "end"), other_config=SNOOPING),
-        *router(router_port("end", MAC, "10.0.0.1/24"), options={"mcast_relay": "true"}),
-    ])  # fmt: skip
+    pair.load(
+        [
+            nb.NBGlobal("global"),
+            *switch(port("vm"), port("other", **options), towards("side", "end"), other_config=SNOOPING),
+            *router(router_port("end", MAC, "10.0.0.1/24"), options={"mcast_relay": "true"}),
+        ]
+    )
     return pair
 
 
 def test_multicast_snooping_settings_are_clamped_to_their_ranges() -> None:
     pair = Pair()
-    pair.load([nb.NBGlobal("global"), *switch(other_config={"mcast_idle_timeout": "5", "mcast_query_interval": "9999"})])
+    pair.load(
+        [nb.NBGlobal("global"), *switch(other_config={"mcast_idle_timeout": "5", "mcast_query_interval": "9999"})]
+    )
     (row,) = pair.southbound(sb.IPMulticast)
     assert (row.enabled, row.querier, row.idle_timeout, row.query_interval) == (False, True, 15, 3600)
-    pair.load(switch(other_config={"mcast_idle_timeout": "-1", "mcast_query_interval": "none", "mcast_table_size": "4294967297"}))
+    pair.load(
+        switch(
+            other_config={"mcast_idle_timeout": "-1", "mcast_query_interval": "none", "mcast_table_size": "4294967297"}
+        )
+    )
     (row,) = pair.southbound(sb.IPMulticast)
     assert (row.idle_timeout, row.query_interval, row.table_size) == (3600, 1800, 1)
 

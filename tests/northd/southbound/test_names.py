@@ -9,7 +9,9 @@ from tests.northd.stores import Pair
 
 def test_southbound_dns_row_keeps_its_uuid_and_has_lower_case_values() -> None:
     pair = Pair()
-    row = nb.DNS("0dd5d0d5-0000-4000-8000-000000000001", records={"VM": "FD00::2"}, options={"ovn-owned": "true", "note": "x"})
+    row = nb.DNS(
+        "0dd5d0d5-0000-4000-8000-000000000001", records={"VM": "FD00::2"}, options={"ovn-owned": "true", "note": "x"}
+    )
     pair.load([nb.NBGlobal("global"), row, *switch(dns_records=(row.uuid,))])
     (found,) = pair.southbound(sb.DNS)
     assert (str(found.uuid), found.records, found.options) == (str(row.uuid), {"VM": "fd00::2"}, {"ovn-owned": "true"})

@@ -1,4 +1,6 @@
-"""Tests that a Port_Binding is replaced when its port moves to another switch, or changes between VM, container and virtual port."""
+"""Tests that a Port_Binding is replaced when its port moves to another switch, or changes between VM, container and
+virtual port.
+"""
 
 from __future__ import annotations
 
@@ -19,11 +21,18 @@ OTHER = port_kind("localport", "vm")
 @pytest.mark.parametrize(
     ("before", "after", "expected"),
     [
-        (MACHINE, MACHINE, False), (MACHINE, CONTAINER, True), (CONTAINER, MACHINE, True), (MACHINE, OTHER, False), (OTHER, VIRTUAL, True),
-        (VIRTUAL, MACHINE, True), (VIRTUAL, VIRTUAL, False),
+        (MACHINE, MACHINE, False),
+        (MACHINE, CONTAINER, True),
+        (CONTAINER, MACHINE, True),
+        (MACHINE, OTHER, False),
+        (OTHER, VIRTUAL, True),
+        (VIRTUAL, MACHINE, True),
+        (VIRTUAL, VIRTUAL, False),
     ],
-)  # fmt: skip
-def test_binding_is_released_only_for_changes_between_vm_container_and_virtual_ports(before: str, after: str, expected: bool) -> None:
+)
+def test_binding_is_released_only_for_changes_between_vm_container_and_virtual_ports(
+    before: str, after: str, expected: bool
+) -> None:
     assert needs_release(before, after) is expected
 
 

@@ -20,15 +20,27 @@ def bindings(rows: Iterable[Table]) -> dict[str, sb.PortBinding]:
 
 
 def test_vm_port_binding_gets_addresses_port_security_and_neutron_name() -> None:
-    row = bindings(switch(port("vm", f"{MAC} 10.0.0.2", port_security=(MAC,), external_ids={"neutron:port_name": "blue"})))["vm"]
-    assert (row.type, row.mac, row.port_security, row.up, row.tunnel_key) == ("", (f"{MAC} 10.0.0.2",), (MAC,), False, 1)
+    row = bindings(
+        switch(port("vm", f"{MAC} 10.0.0.2", port_security=(MAC,), external_ids={"neutron:port_name": "blue"}))
+    )["vm"]
+    assert (row.type, row.mac, row.port_security, row.up, row.tunnel_key) == (
+        "",
+        (f"{MAC} 10.0.0.2",),
+        (MAC,),
+        False,
+        1,
+    )
     assert row.external_ids == {"name": "blue", "neutron:port_name": "blue"}
 
 
 def test_connected_router_and_switch_ports_become_patch_ports_that_name_each_other() -> None:
     rows = bindings([*switch(towards("side", "end")), *router(router_port("end", MAC, "10.0.0.1/24"))])
     assert (rows["side"].type, rows["side"].options) == ("patch", {"peer": "end"})
-    assert (rows["end"].type, rows["end"].options, rows["end"].mac) == ("patch", {"peer": "side"}, (f"{MAC} 10.0.0.1/24",))
+    assert (rows["end"].type, rows["end"].options, rows["end"].mac) == (
+        "patch",
+        {"peer": "side"},
+        (f"{MAC} 10.0.0.1/24",),
+    )
 
 
 def test_router_port_addresses_are_normalized_in_the_port_binding() -> None:
@@ -42,7 +54,12 @@ def test_router_port_addresses_are_normalized_in_the_port_binding() -> None:
 
 def test_gateway_router_ports_are_bound_to_its_chassis() -> None:
     wire = port("wire", "unknown", type="localnet", options={"network_name": "net"})
-    rows = bindings([*switch(towards("side", "end"), wire), *router(router_port("end", MAC, "10.0.0.1/24"), options={"chassis": "gw"})])
+    rows = bindings(
+        [
+            *switch(towards("side", "end"), wire),
+            *router(router_port("end", MAC, "10.0.0.1/24"), options={"chassis": "gw"}),
+        ]
+    )
     assert rows["side"].type == rows["end"].type == "l3gateway"
     assert rows["side"].options == {"l3gateway-chassis": "gw", "peer": "end"}
     assert rows["side"].nat_addresses == (f"{MAC} 10.0.0.1",), "the address is announced on the physical network"
@@ -68,5 +85,7 @@ def test_requested_chassis_matches_name_or_hostname() -> None:
 def test_chassisredirect_binding_copies_parent_and_tag() -> None:
     side = port("side", "router", type="router", options={"router-port": "end"}, parent_name="vm", tag_request=5)
     end = router_port("end", MAC, "10.0.0.1/24", gateway_chassis=("gc",))
-    rows = bindings([*switch(side), *router(end), nb.GatewayChassis("gc", name="end-hv1", chassis_name="hv1", priority=1)])
+    rows = bindings(
+        [*switch(side), *router(end), nb.GatewayChassis("gc", name="end-hv1", chassis_name="hv1", priority=1)]
+    )
     assert {(rows[name].parent_port, rows[name].tag) for name in ("side", "cr-side")} == {("vm", 5)}

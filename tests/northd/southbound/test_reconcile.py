@@ -31,8 +31,11 @@ def test_missing_row_is_inserted_with_its_initial_columns() -> None:
     assert isinstance(insert, Insert)
     assert insert.uuid == made_uuid("Port_Binding", "p")
     assert insert.row == {
-        "up": False, "logical_port": "p", "datapath": made_uuid("Datapath_Binding", "sw"), "options": {"a": "1", "b": "2"},
-    }  # fmt: skip
+        "up": False,
+        "logical_port": "p",
+        "datapath": made_uuid("Datapath_Binding", "sw"),
+        "options": {"a": "1", "b": "2"},
+    }
 
 
 def test_row_with_the_desired_contents_is_kept_whatever_its_uuid() -> None:
@@ -49,13 +52,20 @@ def test_inserted_row_is_compared_again_when_it_appears_in_the_replica() -> None
         made = reconciler([SET], [])
         (insert,) = made.operations()
         made.saw(there(sb.AddressSet(made_uuid("Address_Set", "s"), name="s", addresses=came)))
-        assert isinstance(insert, Insert) and [update.row for update in made.operations() if isinstance(update, Update)] == missing
+        assert (
+            isinstance(insert, Insert)
+            and [update.row for update in made.operations() if isinstance(update, Update)] == missing
+        )
 
 
 def test_undesired_and_duplicate_rows_are_deleted() -> None:
     old = sb.AddressSet("old", name="old")
     twins = [sb.AddressSet(uuid, name="s", addresses=("10.0.0.1",)) for uuid in ("one", "two")]
-    gone = [operation.where[0].value for operation in reconciler([SET], [old, *twins]).operations() if isinstance(operation, Delete)]
+    gone = [
+        operation.where[0].value
+        for operation in reconciler([SET], [old, *twins]).operations()
+        if isinstance(operation, Delete)
+    ]
     assert sorted(gone) == ["old", "two"]
 
 
@@ -80,7 +90,9 @@ def test_conflict_between_desired_rows_is_resolved_independently_of_order() -> N
 
 
 def test_reference_uses_the_uuid_of_the_existing_row() -> None:
-    group = wanted(sb.MulticastGroup, ("sw", "g"), datapath=Key(sb.DatapathBinding, "sw"), name="g", tunnel_key=32768, ports=())
+    group = wanted(
+        sb.MulticastGroup, ("sw", "g"), datapath=Key(sb.DatapathBinding, "sw"), name="g", tunnel_key=32768, ports=()
+    )
     held = reconciler([group], [sb.DatapathBinding("theirs", nb_uuid="sw")])
     insert = next(operation for operation in held.operations() if isinstance(operation, Insert))
     assert insert.row["datapath"] == "theirs"
@@ -102,7 +114,9 @@ def test_reference_set_omits_a_row_until_that_row_is_in_the_desired_state() -> N
     held = reconciler([group], [sb.MulticastGroup("group", datapath="sw", name="g")])
     assert held.operations() == []
     held.want(Difference((wanted(sb.PortBinding, "p", logical_port="p"),), ()))
-    assert Update(sb.MulticastGroup, by_uuid("group"), {"ports": (made_uuid("Port_Binding", "p"),)}) in held.operations()
+    assert (
+        Update(sb.MulticastGroup, by_uuid("group"), {"ports": (made_uuid("Port_Binding", "p"),)}) in held.operations()
+    )
 
 
 def test_of_duplicate_rbac_permissions_the_one_in_the_ovn_controller_role_is_updated() -> None:

@@ -22,7 +22,12 @@ def rows(users: bool = True, **columns: Any) -> list[Table]:
     """A router with a BFD session and, if `users` is set, a route and a policy that use it."""
     route = nb.LogicalRouterStaticRoute("route", ip_prefix="1.0.0.0/24", nexthop="172.16.0.9", bfd="bfd")
     policy = nb.LogicalRouterPolicy(
-        "policy", priority=1, match="ip4", action="reroute", nexthops=("172.16.0.8", "172.16.0.9"), bfd_sessions=("bfd",)
+        "policy",
+        priority=1,
+        match="ip4",
+        action="reroute",
+        nexthops=("172.16.0.8", "172.16.0.9"),
+        bfd_sessions=("bfd",),
     )
     session = nb.BFD("bfd", **{"logical_port": "out", "dst_ip": "172.16.0.9", **columns})
     held = {"static_routes": ("route",), "policies": ("policy",)} if users else {}
@@ -70,7 +75,9 @@ def test_bfd_session_gets_a_southbound_row() -> None:
 
 
 @pytest.mark.parametrize(("status", "expected"), [("down", (False, 1)), ("init", (True, 2)), ("up", (True, 2))])
-def test_bfd_status_is_written_back_and_decides_which_next_hops_are_used(status: str, expected: tuple[bool, int]) -> None:
+def test_bfd_status_is_written_back_and_decides_which_next_hops_are_used(
+    status: str, expected: tuple[bool, int]
+) -> None:
     pair = compiled(rows())
     says(pair, status)
     assert ways(pair) == expected
@@ -100,7 +107,9 @@ def test_incoming_bfd_packets_go_to_ovn_controller_and_outgoing_ones_keep_their_
     found = rows()
     check_among(found, Stage.LR_IN_IP_INPUT, "110 ip4.dst == 172.16.0.1 && udp.dst == 3784 -> handle_bfd_msg(); ")
     to = f'reg0 = ip4.dst; reg5 = 172.16.0.1; eth.src = {MAC}; outport = "out"; flags.loopback = 1; reg9[9] = 1; next;'
-    check_among(found, Stage.LR_IN_IP_ROUTING, f"199 ip4.dst == 172.16.0.0/24 && udp.dst == 3784 -> reg8[0..15] = 0; {to}")
+    check_among(
+        found, Stage.LR_IN_IP_ROUTING, f"199 ip4.dst == 172.16.0.0/24 && udp.dst == 3784 -> reg8[0..15] = 0; {to}"
+    )
 
 
 def test_bfd_row_names_the_chassis_that_has_bound_its_gateway_port() -> None:
@@ -114,7 +123,9 @@ def test_bfd_row_names_the_chassis_that_has_bound_its_gateway_port() -> None:
 
 @pytest.mark.parametrize(("standby", "expected"), [("absent", "down"), ("hv2", "up")])
 @pytest.mark.parametrize("kind", ["gateway_chassis", "ha_chassis_group"])
-def test_session_goes_down_with_its_chassis_unless_another_can_take_over(kind: str, standby: str, expected: str) -> None:
+def test_session_goes_down_with_its_chassis_unless_another_can_take_over(
+    kind: str, standby: str, expected: str
+) -> None:
     member = nb.GatewayChassis if kind == "gateway_chassis" else nb.HAChassis
     members = [member(name, chassis_name=name) for name in sorted(("hv1", standby))]
     if kind == "gateway_chassis":
@@ -140,10 +151,14 @@ def test_session_of_a_gateway_router_goes_down_with_its_chassis() -> None:
     assert ways(pair) == (False, 1)
 
 
-@pytest.mark.xfail(reason="ovn-northd cannot tell a dead standby gateway from one that is about to take over", strict=True)
+@pytest.mark.xfail(
+    reason="ovn-northd cannot tell a dead standby gateway from one that is about to take over", strict=True
+)
 def test_session_goes_down_if_its_registered_standby_never_takes_over() -> None:
     members = [nb.GatewayChassis(name, name=name, chassis_name=name) for name in ("hv1", "hv2")]
-    pair = compiled([*(replace(row, gateway_chassis=("hv1", "hv2")) if row.uuid == "out" else row for row in rows()), *members])
+    pair = compiled(
+        [*(replace(row, gateway_chassis=("hv1", "hv2")) if row.uuid == "out" else row for row in rows()), *members]
+    )
     for name in ("hv2", "hv1"):
         binds(pair, name, "cr-out")
     says(pair, "up")

@@ -19,17 +19,31 @@ FAR = router_port("far", MAC, "10.1.0.1/24")
 
 
 def network() -> list[Table]:
-    """A router with a gateway port and the switch `near-sw`, a second router that leads on to `far-sw`, and an unconnected `alone-sw`."""
-    ports = [port("vm-near"), towards("a", "near"), towards("b", "far-side"), port("vm-far"), towards("c", "far"), port("vm-alone")]
+    """A router with a gateway port and the switch `near-sw`, a second router that leads on to `far-sw`, and an
+    unconnected `alone-sw`.
+    """
+    ports = [
+        port("vm-near"),
+        towards("a", "near"),
+        towards("b", "far-side"),
+        port("vm-far"),
+        towards("c", "far"),
+        port("vm-alone"),
+    ]
     return [
         NBGlobal("global"),
-        LogicalRouter("lr", name="lr", ports=("near", "out")), OUT, NEAR,
-        LogicalRouter("lr2", name="lr2", ports=("far", "far-side")), FAR_SIDE, FAR,
+        LogicalRouter("lr", name="lr", ports=("near", "out")),
+        OUT,
+        NEAR,
+        LogicalRouter("lr2", name="lr2", ports=("far", "far-side")),
+        FAR_SIDE,
+        FAR,
         LogicalSwitch("near-sw", name="near-sw", ports=("a", "b", "vm-near")),
         LogicalSwitch("far-sw", name="far-sw", ports=("c", "vm-far")),
         LogicalSwitch("alone-sw", name="alone-sw", ports=("vm-alone",)),
-        GatewayChassis("gc", name="gc", chassis_name="hv1", priority=1), *ports,
-    ]  # fmt: skip
+        GatewayChassis("gc", name="gc", chassis_name="hv1", priority=1),
+        *ports,
+    ]
 
 
 @pytest.mark.parametrize(

@@ -20,8 +20,8 @@ def rows(proxy: str) -> list[Table]:
 
 def reply(mac: str) -> str:
     return (
-        f"eth.dst = eth.src; eth.src = {mac}; arp.op = 2; /* ARP reply */ arp.tha = arp.sha; arp.sha = {mac}; arp.tpa <-> arp.spa; "
-        "outport = inport; flags.loopback = 1; output;"
+        f"eth.dst = eth.src; eth.src = {mac}; arp.op = 2; /* ARP reply */ arp.tha = arp.sha; arp.sha = {mac}; "
+        "arp.tpa <-> arp.spa; outport = inport; flags.loopback = 1; output;"
     )
 
 
@@ -29,15 +29,23 @@ def test_proxy_replies_with_the_router_mac_unless_a_mac_is_configured() -> None:
     asked = "reg0[18] == 0 && arp.op == 1 && arp.tpa == {169.254.0.0/24}"
     check_among(rows("169.254.0.0/24"), Stage.LS_IN_ARP_RSP, f"30 {asked} -> {reply(MAC)}")
     check_among(rows(f"{OWN} 169.254.0.0/24"), Stage.LS_IN_ARP_RSP, f"30 {asked} -> {reply(OWN)}")
-    check_among(rows(f"{OWN} 169.254.0.0/24"), Stage.LS_IN_L2_LKUP, f'50 eth.dst == {{ {OWN}, {MAC} }} -> outport = "side"; output;')
+    check_among(
+        rows(f"{OWN} 169.254.0.0/24"),
+        Stage.LS_IN_L2_LKUP,
+        f'50 eth.dst == {{ {OWN}, {MAC} }} -> outport = "side"; output;',
+    )
 
 
 def test_unicast_arp_request_to_a_port_bypasses_the_arp_proxy() -> None:
     check_among(
-        rows("169.254.0.0/24"), Stage.LS_IN_ARP_RSP, "50 arp.tpa == 10.0.0.2 && arp.op == 1 && eth.dst == 00:00:00:00:00:01 -> next;"
+        rows("169.254.0.0/24"),
+        Stage.LS_IN_ARP_RSP,
+        "50 arp.tpa == 10.0.0.2 && arp.op == 1 && eth.dst == 00:00:00:00:00:01 -> next;",
     )
 
 
-@pytest.mark.parametrize(("text", "ok"), [("nonsense", False), ("", False), ("10.0.0.1", True), (OWN, True), (f"{OWN} fd00::/64", True)])
+@pytest.mark.parametrize(
+    ("text", "ok"), [("nonsense", False), ("", False), ("10.0.0.1", True), (OWN, True), (f"{OWN} fd00::/64", True)]
+)
 def test_arp_proxy_option_is_parsed(text: str, ok: bool) -> None:
     assert (parse_proxy(text) is not None) is ok

@@ -14,12 +14,20 @@ REPLY = (
 
 
 def test_arp_request_for_a_port_is_answered() -> None:
-    check(switch(port("vm", f"{MAC} 10.0.0.2")), Stage.LS_IN_ARP_RSP, f"50 {ARP} -> {REPLY}", f'100 {ARP} && inport == "vm" -> next;')
+    check(
+        switch(port("vm", f"{MAC} 10.0.0.2")),
+        Stage.LS_IN_ARP_RSP,
+        f"50 {ARP} -> {REPLY}",
+        f'100 {ARP} && inport == "vm" -> next;',
+    )
 
 
 def test_neighbor_solicitation_for_a_port_is_answered() -> None:
     asked = "nd_ns_mcast && ip6.dst == ff02::1:ff00:2 && nd.target == fd00::2"
-    answer = f"eth.src = {MAC}; ip6.src = fd00::2; nd.target = fd00::2; nd.tll = {MAC}; outport = inport; flags.loopback = 1; output;"
+    answer = (
+        f"eth.src = {MAC}; ip6.src = fd00::2; nd.target = fd00::2; nd.tll = {MAC}; outport = inport; "
+        "flags.loopback = 1; output;"
+    )
     check(
         switch(port("vm", f"{MAC} fd00::2")),
         Stage.LS_IN_ARP_RSP,
@@ -38,4 +46,6 @@ def test_virtual_external_unknown_and_vlan_passthru_ports_get_no_arp_responder_f
 def test_only_the_chassis_of_the_port_answers_on_a_localnet() -> None:
     rows = switch(port("vm", f"{MAC} 10.0.0.2"), port("wire", "unknown", type="localnet"))
     where = '((flags.localnet == 1 && is_chassis_resident("vm")) || flags.localnet == 0)'
-    assert [flow.match for flow in flows(rows) if flow.stage is Stage.LS_IN_ARP_RSP and flow.priority == 50] == [f"{ARP} && {where}"]
+    assert [flow.match for flow in flows(rows) if flow.stage is Stage.LS_IN_ARP_RSP and flow.priority == 50] == [
+        f"{ARP} && {where}"
+    ]

@@ -18,9 +18,10 @@ NOWHERE = '50 outport == "none" && remote_outport == "none" ->'
 
 def test_evpn_switch_looks_up_macs_in_the_local_and_the_remote_fdb() -> None:
     check_among(
-        switch(other_config=EVPN), Stage.LS_IN_L2_LKUP,
+        switch(other_config=EVPN),
+        Stage.LS_IN_L2_LKUP,
         "0 1 -> outport = get_fdb(eth.dst); remote_outport = get_remote_fdb(eth.dst); next;",
-    )  # fmt: skip
+    )
 
 
 def test_fdb_prefer_local_option_chooses_between_the_local_and_the_remote_entry() -> None:
@@ -49,7 +50,10 @@ def test_evpn_traffic_skips_conntrack() -> None:
     [
         ({"dynamic-routing-redistribute": "ip"}, []),
         ({"dynamic-routing-vni": "odd"}, ["vni"]),
-        ({**EVPN, "dynamic-routing-bridge-ifname": "b" * 16, "dynamic-routing-advertise-ifname": "a" * 17}, ["bridge-ifname", "vni"]),
+        (
+            {**EVPN, "dynamic-routing-bridge-ifname": "b" * 16, "dynamic-routing-advertise-ifname": "a" * 17},
+            ["bridge-ifname", "vni"],
+        ),
         ({**EVPN, "dynamic-routing-vxlan-ifname": f"vxlan0,{'v' * 16}"}, ["vni", "vxlan-ifname"]),
         ({**EVPN, "dynamic-routing-vxlan-ifname": f"vxlan0,{'v' * 17}"}, ["vni"]),
         ({**LOCAL_FIRST, "dynamic-routing-arp-prefer-local": "true"}, ["arp-prefer-local", "vni"]),

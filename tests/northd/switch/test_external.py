@@ -21,7 +21,8 @@ def test_external_port_reaches_the_router_only_on_its_chassis() -> None:
         ROWS,
         Stage.LS_IN_EXTERNAL_PORT,
         f"100 {sender} && {elsewhere} && arp.tpa == 10.0.0.1 && arp.op == 1 -> drop;",
-        f"100 {sender} && {elsewhere} && nd_ns && ip6.dst == {{{lla}, ff02::1:ff00:ff01}} && nd.target == {lla} -> drop;",
+        f"100 {sender} && {elsewhere} && nd_ns && ip6.dst == {{{lla}, ff02::1:ff00:ff01}} "
+        f"&& nd.target == {lla} -> drop;",
         f"100 {sender} && eth.dst == {ROUTER_MAC} && {elsewhere} -> drop;",
     )
 

@@ -37,5 +37,8 @@ def test_switch_with_only_router_ports_does_not_flood_router_arp_requests() -> N
 
 
 def test_disabled_router_port_gets_no_arp_requests() -> None:
-    rows = [*switch(towards("sw-lr", "lr-sw")), *router(router_port("lr-sw", "00:00:00:00:ff:01", "10.0.0.1/24", enabled=False))]
+    rows = [
+        *switch(towards("sw-lr", "lr-sw")),
+        *router(router_port("lr-sw", "00:00:00:00:ff:01", "10.0.0.1/24", enabled=False)),
+    ]
     assert not [flow for flow in flows(rows) if flow.stage is LOOKUP and flow.priority == 80]

@@ -47,6 +47,8 @@ def test_only_the_first_of_two_switches_with_the_same_name_gets_the_mirror_port(
     other = port("other", mirror_rules=("mirror",))
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *rows(), twin, other])
-    first, second = (row.uuid for name in ("sw", "sw2") for row in pair.southbound(sb.DatapathBinding) if row.nb_uuid == name)
+    first, second = (
+        row.uuid for name in ("sw", "sw2") for row in pair.southbound(sb.DatapathBinding) if row.nb_uuid == name
+    )
     copies = [row for row in pair.southbound(sb.PortBinding) if row.type == "mirror"]
     assert [row.datapath for row in copies] == [first] and first != second

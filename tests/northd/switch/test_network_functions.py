@@ -23,30 +23,52 @@ ALWAYS_THERE = ("100 reg8[21] == 1 && eth.mcast -> next;", "1 reg8[21] == 1 -> d
 
 
 def redirecting(
-    direction: str = "from-lport", *, action: str = "allow-related", checks: tuple[str, ...] = (), fallback: str | None = None,
-    now: str | None = None, options: dict[str, str] | None = None,
-) -> list[Table]:  # fmt: skip
-    """A switch whose ACL redirects to a group of two functions. Those in `checks` have health checks, and `now` is the active one."""
+    direction: str = "from-lport",
+    *,
+    action: str = "allow-related",
+    checks: tuple[str, ...] = (),
+    fallback: str | None = None,
+    now: str | None = None,
+    options: dict[str, str] | None = None,
+) -> list[Table]:
+    """A switch whose ACL redirects to a group of two functions.
+
+    Those in `checks` have health checks, and `now` is the active one.
+    """
     ends = [port(f"{name}-{end}") for name in ("f1", "f2") for end in ("in", "out")]
     functions = []
     for number, name in ((11, "f1"), (12, "f2")):
         check_ = "hc" if name in checks else None
-        functions.append(nb.NetworkFunction(name, name=name, id=number, inport=f"{name}-in", outport=f"{name}-out", health_check=check_))
+        functions.append(
+            nb.NetworkFunction(
+                name, name=name, id=number, inport=f"{name}-in", outport=f"{name}-out", health_check=check_
+            )
+        )
     return [
         nb.NBGlobal("global", options=PROBED if options is None else options),
         *switch(port("vm"), *ends, acls=("acl",)),
         nb.ACL("acl", priority=1, direction=direction, match="ip4", action=action, network_function_group="g"),
-        nb.NetworkFunctionHealthCheck("hc", name="hc", options={"interval": "5"}), *functions,
+        nb.NetworkFunctionHealthCheck("hc", name="hc", options={"interval": "5"}),
+        *functions,
         nb.NetworkFunctionGroup(
-            "g", name="g", id=7, mode="inline", network_function=("f1", "f2"), fallback=fallback, network_function_active=now
+            "g",
+            name="g",
+            id=7,
+            mode="inline",
+            network_function=("f1", "f2"),
+            fallback=fallback,
+            network_function_active=now,
         ),
-    ]  # fmt: skip
+    ]
 
 
 def found(**status: str) -> list[Table]:
     """Service_Monitor rows with the given status for each named function."""
     monitor = {"ip": "169.254.0.2", "port": 0, "protocol": "icmp"}
-    return [sb.ServiceMonitor(f"m-{name}", logical_port=f"{name}-out", status=said, **monitor) for name, said in status.items()]
+    return [
+        sb.ServiceMonitor(f"m-{name}", logical_port=f"{name}-out", status=said, **monitor)
+        for name, said in status.items()
+    ]
 
 
 @pytest.mark.parametrize(
@@ -63,13 +85,21 @@ def test_requests_and_replies_are_redirected_through_the_active_network_function
     check(rows, choose, NO_MEMBER, f"99 {REQUEST} == 7 -> reg0[22..29] = 11; next;")
     kept = "reg5[16..31] = ct_label.tun_if_id; next;"
     check(
-        rows, Stage.LS_IN_NETWORK_FUNCTION, *ALWAYS_THERE, f'99 {into_first} -> outport = "f1-in"; output;',
-        f'100 inport == "f1-in" -> {kept}', f'100 inport == "f1-out" -> {kept}',
-    )  # fmt: skip
+        rows,
+        Stage.LS_IN_NETWORK_FUNCTION,
+        *ALWAYS_THERE,
+        f'99 {into_first} -> outport = "f1-in"; output;',
+        f'100 inport == "f1-in" -> {kept}',
+        f'100 inport == "f1-out" -> {kept}',
+    )
     check(
-        rows, Stage.LS_OUT_NETWORK_FUNCTION, *ALWAYS_THERE, f'99 {into_second} -> outport = "f1-out"; reg8[23] = 1; {SEND_ON}',
-        '100 outport == "f1-in" -> next;', '100 outport == "f1-out" -> next;',
-    )  # fmt: skip
+        rows,
+        Stage.LS_OUT_NETWORK_FUNCTION,
+        *ALWAYS_THERE,
+        f'99 {into_second} -> outport = "f1-out"; reg8[23] = 1; {SEND_ON}',
+        '100 outport == "f1-in" -> next;',
+        '100 outport == "f1-out" -> next;',
+    )
     past = f"next(pipeline=egress, table={Stage.LS_OUT_NETWORK_FUNCTION.number + 1});"
     check_among(rows, Stage.LS_OUT_PRE_ACL, f'110 inport == "f1-in" -> {past}')
     allowed = "ct_mark.blocked = 0; ct_mark.allow_established = reg0[20]; ct_label.acl_id = reg2[16..31]; "
@@ -80,15 +110,21 @@ def test_requests_and_replies_are_redirected_through_the_active_network_function
 @pytest.mark.parametrize(
     ("action", "expected"),
     [
-        ("allow-related", [
-            "1001 reg0[7] == 1 && (ip4) -> reg8[16] = 1; reg8[21] = 1; reg8[22] = 1; reg0[22..29] = 7; next;",
-            "1001 reg0[8] == 1 && (ip4) -> reg8[16] = 1; reg0[1] = 1; reg8[21] = 1; reg8[22] = 1; reg0[22..29] = 7; next;",
-        ]),
+        (
+            "allow-related",
+            [
+                "1001 reg0[7] == 1 && (ip4) -> reg8[16] = 1; reg8[21] = 1; reg8[22] = 1; reg0[22..29] = 7; next;",
+                (
+                    "1001 reg0[8] == 1 && (ip4) -> reg8[16] = 1; reg0[1] = 1; reg8[21] = 1; reg8[22] = 1; "
+                    "reg0[22..29] = 7; next;"
+                ),
+            ],
+        ),
         ("allow", []),
         ("drop", ["1001 (ip4) -> reg8[17] = 1; next;"]),
         ("reject", ["1001 (ip4) -> reg8[18] = 1; next;"]),
     ],
-)  # fmt: skip
+)
 def test_only_allowed_stateful_traffic_is_redirected(action: str, expected: list[str]) -> None:
     assert sorted(shown(flow) for flow in flows(redirecting(action=action)) if flow.hint == "acl") == expected
 
@@ -124,11 +160,19 @@ def test_only_fail_open_bypasses_the_group_when_no_function_is_healthy() -> None
 
 
 def test_child_ports_are_used_for_a_network_function_on_another_switch() -> None:
-    children = [port("c-in", parent_name="f1-in", tag_request=1), port("c-out", parent_name="f1-out", tag_request=1), port("guest")]
+    children = [
+        port("c-in", parent_name="f1-in", tag_request=1),
+        port("c-out", parent_name="f1-out", tag_request=1),
+        port("guest"),
+    ]
     other = nb.LogicalSwitch("other", name="other", ports=("c-in", "c-out", "guest"))
     group = nb.PortGroup("pg", name="pg", ports=("guest",), acls=("acl",))
     rows = [*redirecting(), *children, other, group]
-    check_among(rows, Stage.LS_IN_NETWORK_FUNCTION, *(f'99 {REQUEST} == 11 -> outport = "{name}"; output;' for name in ("f1-in", "c-in")))
+    check_among(
+        rows,
+        Stage.LS_IN_NETWORK_FUNCTION,
+        *(f'99 {REQUEST} == 11 -> outport = "{name}"; output;' for name in ("f1-in", "c-in")),
+    )
 
 
 def test_active_function_is_written_back_and_monitored() -> None:

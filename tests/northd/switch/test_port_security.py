@@ -27,7 +27,9 @@ def test_vlan_passthru_admits_tagged_frames() -> None:
 
 
 def test_frames_from_a_disabled_port_are_dropped() -> None:
-    check_among(switch(port("vm", enabled=False)), Stage.LS_IN_CHECK_PORT_SEC, '100 inport == "vm" -> reg0[15] = 1; next;')
+    check_among(
+        switch(port("vm", enabled=False)), Stage.LS_IN_CHECK_PORT_SEC, '100 inport == "vm" -> reg0[15] = 1; next;'
+    )
 
 
 def test_path_mtu_errors_from_tunnels_are_returned_to_the_inner_sender() -> None:
@@ -40,5 +42,7 @@ def test_path_mtu_errors_from_tunnels_are_returned_to_the_inner_sender() -> None
     rows = [*switch(towards("sw-lr", "lr-sw")), *router(router_port("lr-sw", MAC, "10.0.0.1/24"))]
     lookup = f"next(pipeline=ingress,table={Stage.LS_IN_L2_LKUP.number});"
     check_among(
-        rows, Stage.LS_IN_CHECK_PORT_SEC, f"120 {TOO_BIG} && eth.dst == {MAC} && flags.tunnel_rx == 1 -> outport <-> inport; {lookup}"
+        rows,
+        Stage.LS_IN_CHECK_PORT_SEC,
+        f"120 {TOO_BIG} && eth.dst == {MAC} && flags.tunnel_rx == 1 -> outport <-> inport; {lookup}",
     )

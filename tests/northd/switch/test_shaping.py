@@ -14,7 +14,9 @@ SHAPED = {"qos_max_rate": "1000"}
 
 def test_rate_limited_port_uses_its_queue_on_ingress_and_towards_the_localnet_port() -> None:
     rows = [*QUEUE, *switch(port("vm", options=SHAPED), port("wire", type="localnet"))]
-    check_among(rows, Stage.LS_IN_CHECK_PORT_SEC, '70 inport == "vm" -> set_queue(7); reg0[15] = check_in_port_sec(); next;')
+    check_among(
+        rows, Stage.LS_IN_CHECK_PORT_SEC, '70 inport == "vm" -> set_queue(7); reg0[15] = check_in_port_sec(); next;'
+    )
     check_among(rows, Stage.LS_OUT_APPLY_PORT_SEC, '110 outport == "wire" && inport == "vm" -> set_queue(7); output;')
 
 

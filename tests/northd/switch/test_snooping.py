@@ -25,17 +25,22 @@ def test_igmp_and_mld_are_sent_to_the_controller_only_with_mcast_snoop() -> None
 
 def test_unregistered_multicast_goes_to_relay_routers_and_flood_ports() -> None:
     rows: list[Any] = [
-        PortKey("all", 1), PortKey("side", 2),
-        *switch(port("all", options={"mcast_flood": "true"}), towards("side", "end"), other_config={"mcast_snoop": "true"}),
+        PortKey("all", 1),
+        PortKey("side", 2),
+        *switch(
+            port("all", options={"mcast_flood": "true"}), towards("side", "end"), other_config={"mcast_snoop": "true"}
+        ),
         *router(router_port("end", MAC, "10.0.0.1/24"), options={"mcast_relay": "true"}),
-    ]  # fmt: skip
+    ]
     copy = 'clone { outport = "_MC_mrouter_flood"; output; }; '
     check_among(rows, Stage.LS_IN_L2_LKUP, f'80 ip4.mcast || ip6.mcast -> {copy}outport ="_MC_static"; output;')
 
 
 def test_igmp_reports_from_other_zones_are_copied_to_ovn_controller() -> None:
     rows = switch(port("afar", type="remote"), other_config={"mcast_snoop": "true", "interconn-ts": "ts"})
-    check_among(rows, Stage.LS_OUT_PRE_LB, '120 inport == "afar" && igmp && flags.igmp_loopback == 0 -> clone { igmp; }; next;')
+    check_among(
+        rows, Stage.LS_OUT_PRE_LB, '120 inport == "afar" && igmp && flags.igmp_loopback == 0 -> clone { igmp; }; next;'
+    )
 
 
 def test_port_to_a_router_with_mcast_flood_gets_a_copy_of_flooded_multicast() -> None:

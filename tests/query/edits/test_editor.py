@@ -1,4 +1,6 @@
-"""Tests of `Editor`, the state machine of ovn-ic and ovn-controller-vtep: it writes only while connected, and isolates refused edits."""
+"""Tests of `Editor`, the state machine of ovn-ic and ovn-controller-vtep: it writes only while connected, and isolates
+refused edits.
+"""
 
 import logging
 
@@ -17,7 +19,10 @@ from tests.northd.differential import new_database
 
 
 def named(db, ref):
-    """Yields the edit that renames an address set to its `external_ids:asks`. A duplicate name makes the database refuse it."""
+    """Yields the edit that renames an address set to its `external_ids:asks`.
+
+    A duplicate name makes the database refuse it.
+    """
     row = db.get(nb.AddressSet, ref)
     yield from differing(row, name=row.external_ids.get("asks", row.name))
 
@@ -33,7 +38,9 @@ class World:
         self.editor = Editor(stores, tables, each((nb.AddressSet, named)), log=logging.getLogger("editor"))
 
     def ask(self, **wishes):
-        self.client.transact([Insert(nb.AddressSet, {"name": name, "external_ids": {"asks": asks}}) for name, asks in wishes.items()])
+        self.client.transact(
+            [Insert(nb.AddressSet, {"name": name, "external_ids": {"asks": asks}}) for name, asks in wishes.items()]
+        )
 
     def row(self, name):
         return by_uuid(next(iter(self.client.find(nb.AddressSet, "name", name))).uuid)

@@ -19,11 +19,15 @@ def after(*edits: Edit) -> tuple[list[nb.LogicalSwitch], list[str]]:
     """Apply edits to a database with one switch and one port, and return the switches and the port names."""
     store = Local(new_database(nb))
     columns = {"name": "sw", "other_config": {"a": "1"}, "ports": (PORT,)}
-    made = store.transact([Insert(nb.LogicalSwitchPort, {"name": "p"}, uuid=PORT), Insert(nb.LogicalSwitch, columns, uuid=SWITCH)])
+    made = store.transact(
+        [Insert(nb.LogicalSwitchPort, {"name": "p"}, uuid=PORT), Insert(nb.LogicalSwitch, columns, uuid=SWITCH)]
+    )
     assert made.error is None
     outcome = store.transact(list(operations(edits)))
     assert outcome.error is None, outcome.error
-    return list(store.rows(nb.LogicalSwitch).values()), sorted(row.name for row in store.rows(nb.LogicalSwitchPort).values())
+    return list(store.rows(nb.LogicalSwitch).values()), sorted(
+        row.name for row in store.rows(nb.LogicalSwitchPort).values()
+    )
 
 
 @pytest.mark.parametrize(
@@ -39,7 +43,9 @@ def after(*edits: Edit) -> tuple[list[nb.LogicalSwitch], list[str]]:
         (Put(nb.LogicalSwitch, SWITCH, "ports", (new(nb.LogicalSwitchPort, name="q"),)), "sw", {"a": "1"}, ["q"]),
     ],
 )
-def test_each_kind_of_edit_changes_its_row_as_specified(edit: Edit, name: str, config: dict[str, str], ports: list[str]) -> None:
+def test_each_kind_of_edit_changes_its_row_as_specified(
+    edit: Edit, name: str, config: dict[str, str], ports: list[str]
+) -> None:
     (row,), names = after(edit)
     assert (row.name, row.other_config, names) == (name, config, ports)
 
@@ -58,7 +64,14 @@ def test_new_row_is_refused_if_a_row_with_the_same_unique_columns_exists() -> No
 def test_edits_are_generated_only_for_columns_and_keys_that_differ() -> None:
     assert list(differing(HELD, name="sw", ports=(PORT,))) == []
     assert list(differing(HELD, name="x", other_config={})) == [
-        Put(nb.LogicalSwitch, SWITCH, "name", "x"), Put(nb.LogicalSwitch, SWITCH, "other_config", ()),
-    ]  # fmt: skip
-    assert list(differing_key(HELD, "other_config", "a", "1")) == list(differing_key(HELD, "other_config", "b", None)) == []
-    assert list(differing_key(HELD, "other_config", "a", None)) == [PutKey(nb.LogicalSwitch, SWITCH, "other_config", "a", None)]
+        Put(nb.LogicalSwitch, SWITCH, "name", "x"),
+        Put(nb.LogicalSwitch, SWITCH, "other_config", ()),
+    ]
+    assert (
+        list(differing_key(HELD, "other_config", "a", "1"))
+        == list(differing_key(HELD, "other_config", "b", None))
+        == []
+    )
+    assert list(differing_key(HELD, "other_config", "a", None)) == [
+        PutKey(nb.LogicalSwitch, SWITCH, "other_config", "a", None)
+    ]

@@ -31,8 +31,14 @@ def store():
 
 
 def missing(store, *names):
-    """The groups of operations to write: an insert for each missing meter in `names`, and a rename that is refused as a duplicate."""
-    wrong = [[Update(sb.Meter, by_uuid(uuid_of(store, "gone")), {"name": "taken"})]] if store.find(sb.Meter, "name", "gone") else []
+    """The groups of operations to write: an insert for each missing meter in `names`, and a rename that is refused as a
+    duplicate.
+    """
+    wrong = (
+        [[Update(sb.Meter, by_uuid(uuid_of(store, "gone")), {"name": "taken"})]]
+        if store.find(sb.Meter, "name", "gone")
+        else []
+    )
     return [*(meter(name) for name in names if not store.find(sb.Meter, "name", name)), *wrong]
 
 
@@ -55,7 +61,9 @@ def test_other_rows_are_written_and_the_refusal_is_logged_once(store, caplog):
     writer = writer_of(store)
     run(writer, store, 0.0, *"abcdefgh")
     assert names_of(store) == {"taken", "gone", *"abcdefgh"}
-    assert [text.partition(":")[0] for text in caplog.messages] == [f"OVNSB commit failed, Meter {uuid_of(store, 'gone')}"]
+    assert [text.partition(":")[0] for text in caplog.messages] == [
+        f"OVNSB commit failed, Meter {uuid_of(store, 'gone')}"
+    ]
     sent = writer.count
     assert sent < 16
     assert writer.due(0.0) == 1.0
@@ -155,7 +163,12 @@ class Distant:
 
 def binding_of_deleted_router(number):
     datapath = "00000000-0000-4000-8000-00000000dead"
-    return [Insert(sb.MACBinding, {"logical_port": f"r{number}", "ip": "192.0.2.1", "mac": "02:00:00:00:00:01", "datapath": datapath})]
+    return [
+        Insert(
+            sb.MACBinding,
+            {"logical_port": f"r{number}", "ip": "192.0.2.1", "mac": "02:00:00:00:00:01", "datapath": datapath},
+        )
+    ]
 
 
 def round_trips_until_ready(writer, now):

@@ -1,4 +1,6 @@
-"""Builds frames between hosts 1 to 255 of 10.0.0.0/24 or fc00::/120, so that one test can cover both address families."""
+"""Builds frames between hosts 1 to 255 of 10.0.0.0/24 or fc00::/120, so that one test can cover both
+address families.
+"""
 
 from __future__ import annotations
 
@@ -25,7 +27,9 @@ def ip(family: int, src: int, dst: int, protocol: int, payload: bytes) -> bytes:
 
 def _whole(family: int, src: int, dst: int, protocol: int, payload: bytes, *, at: int) -> bytes:
     """Like `ip`, but fill in the transport checksum at offset `at` of the payload."""
-    covered = pseudo_header(NETWORK[family] | src, NETWORK[family] | dst, protocol, len(payload)) if protocol != 1 else 0
+    covered = (
+        pseudo_header(NETWORK[family] | src, NETWORK[family] | dst, protocol, len(payload)) if protocol != 1 else 0
+    )
     payload = payload[:at] + checksum(payload, covered).to_bytes(2, "big") + payload[at + 2 :]
     return ip(family, src, dst, protocol, payload)
 
@@ -35,9 +39,13 @@ def udp(family: int, src: int, dst: int, sport: int, dport: int) -> bytes:
     return _whole(family, src, dst, 17, pack(">HHHH", sport, dport, 28, 0) + bytes(range(20)), at=6)
 
 
-def tcp(family: int, src: int, dst: int, ports: tuple[int, int], flags: int, *, seq: int = 1, ack: int = 1, size: int = 0) -> bytes:
+def tcp(
+    family: int, src: int, dst: int, ports: tuple[int, int], flags: int, *, seq: int = 1, ack: int = 1, size: int = 0
+) -> bytes:
     """A frame with a TCP segment that has `size` bytes of payload."""
-    return _whole(family, src, dst, 6, pack(">HHIIBBHHH", *ports, seq, ack, 0x50, flags, 60000, 0, 0) + bytes(size), at=16)
+    return _whole(
+        family, src, dst, 6, pack(">HHIIBBHHH", *ports, seq, ack, 0x50, flags, 60000, 0, 0) + bytes(size), at=16
+    )
 
 
 def icmp(family: int, src: int, dst: int, kind: tuple[int, int], rest: bytes) -> bytes:

@@ -1,4 +1,6 @@
-"""Conntrack commits in the switch: NAT finds a free tuple if one exists, and a packet whose commit fails is dropped and counted."""
+"""Conntrack commits in the switch: NAT finds a free tuple if one exists, and a packet whose commit fails is dropped and
+counted.
+"""
 
 from __future__ import annotations
 
@@ -46,9 +48,11 @@ COMMITS = {
     "with NAT": ["udp actions=ct(commit,zone=1,nat(src=10.0.0.9),table=1)", "table=1 actions=2"],
     "after a look-up": ["udp actions=ct(zone=1,table=1)", "table=1,udp,ct_state=+trk+new actions=ct(commit,zone=1),2"],
     "before another zone": [
-        "udp actions=ct(zone=1,table=1)", "table=1,udp actions=ct(commit,zone=1),ct(zone=2,table=2)", "table=2,udp actions=2",
+        "udp actions=ct(zone=1,table=1)",
+        "table=1,udp actions=ct(commit,zone=1),ct(zone=2,table=2)",
+        "table=2,udp actions=2",
     ],
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("rules", COMMITS.values(), ids=COMMITS)
@@ -106,7 +110,9 @@ def test_dnat_also_translates_the_source_port_if_the_reply_tuple_collides(family
     def request(target):
         if protocol == "icmp":
             return icmp(family, CLIENT, target, (ECHO[family], 0), b"\1\2\0\1ping")
-        return udp(family, CLIENT, target, 40000, 80) if protocol == "udp" else tcp(family, CLIENT, target, (40000, 80), 2)
+        return (
+            udp(family, CLIENT, target, 40000, 80) if protocol == "udp" else tcp(family, CLIENT, target, (40000, 80), 2)
+        )
 
     arrived = {target: board.send("p1", request(target))[0][1] for target in (first, VIP)}
     assert arrived[VIP][5] & (SNAT | DNAT) == SNAT | DNAT

@@ -31,10 +31,11 @@ def translating(kind: str) -> Board:
     report_state = "move:NXM_NX_CT_STATE[0..15]->NXM_OF_ETH_DST[0..15],output:2"
     for family, nat in zip(("ip", "ipv6"), TRANSLATIONS[kind]):
         rules = (
-            f"{family},ct_state=-trk actions=ct(table=1,zone=5,nat)", f"table=1,priority=1,{family} actions={report_state}",
+            f"{family},ct_state=-trk actions=ct(table=1,zone=5,nat)",
+            f"table=1,priority=1,{family} actions={report_state}",
             f"table=1,priority=2,{family},ct_state=+new actions=ct(commit,zone=5,{nat},table=2)",
             f"table=2,{family} actions={report_state}",
-        )  # fmt: skip
+        )
         assert board.ask(*map(parse_rule, rules)) == []
     return board
 
@@ -65,8 +66,12 @@ def answer(family: int, out: bytes) -> bytes:
 @pytest.mark.parametrize("family", [4, 6])
 @pytest.mark.parametrize("kind", TRANSLATIONS)
 @pytest.mark.parametrize("is_second", [False, True])
-def test_icmp_error_payload_is_translated_back(is_second: bool, kind: str, family: int, protocol: str, quoted: int) -> None:
-    """With `is_second`, another client has used the same port or ICMP identifier before, and may have the same address after NAT."""
+def test_icmp_error_payload_is_translated_back(
+    is_second: bool, kind: str, family: int, protocol: str, quoted: int
+) -> None:
+    """With `is_second`, another client has used the same port or ICMP identifier before, and may have the same address
+    after NAT.
+    """
     board = translating(kind)
     header = HEADER[family]
     if is_second:
@@ -79,6 +84,10 @@ def test_icmp_error_payload_is_translated_back(is_second: bool, kind: str, famil
         ((_, delivered),) = board.send("p1", error)
         assert delivered[L3 + header + 8 :] == sent[L3 : L3 + header + quoted]
         assert int.from_bytes(delivered[4:6], "big") & (RELATED | REPLY) == RELATED | (REPLY - way)
-        covered = 0 if family == 4 else int.from_bytes(delivered[L3 + 8 : L3 + header], "big") + 58 + len(delivered) - L3 - header
+        covered = (
+            0
+            if family == 4
+            else int.from_bytes(delivered[L3 + 8 : L3 + header], "big") + 58 + len(delivered) - L3 - header
+        )
         assert checksum(delivered[L3 + header :], covered) in (0, 0xFFFF)
         sent = answer(family, out)

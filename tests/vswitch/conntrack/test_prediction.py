@@ -1,4 +1,6 @@
-"""TCP header prediction leaves the same state as the general TCP tracking, or declines the segment and changes nothing."""
+"""TCP header prediction leaves the same state as the general TCP tracking, or declines the segment and
+changes nothing.
+"""
 
 from __future__ import annotations
 
@@ -31,16 +33,22 @@ def conversation(random: Random) -> list[tuple[bool, bytes]]:
     windows = (random.choice((1000, 60000, 60000)),) * 12 + (0, 0, 1, 500, 65535)
     usual = FLAGS + random.choice(((), (), (SYN,) * 9, (SYN, SYN | ACK, RST, FIN)))
     handshake = [(False, SYN), (True, SYN | ACK), (False, ACK)] * (random.random() < 0.9)
-    for at, (is_reply, flags) in enumerate([*handshake, (False, ACK), *((random.random() < 0.5, random.choice(usual)) for _ in range(16))]):
+    for at, (is_reply, flags) in enumerate(
+        [*handshake, (False, ACK), *((random.random() < 0.5, random.choice(usual)) for _ in range(16))]
+    ):
         errors = ERRORS if at > 3 else (0,)
-        sequence, acknowledgment = (numbers[side] + random.choice(errors) & NUMBERS for side in (is_reply, not is_reply))
+        sequence, acknowledgment = (
+            numbers[side] + random.choice(errors) & NUMBERS for side in (is_reply, not is_reply)
+        )
         sack = b"\1\1\5\x0a" + pack(">II", acknowledgment, acknowledgment + 9 & NUMBERS)
         options = SYN_OPTIONS if flags & SYN else random.choice((b"", TIMESTAMPS) * 5 + (sack,))
         size = 0 if flags & SYN else random.choice((0, 0, 1, 900, 1400))
         header = pack(">4xIIBBH4x", sequence, acknowledgment, 20 + len(options) << 2, flags, random.choice(windows))
         segments += [(is_reply, header + options + bytes(size))] * random.choice((1,) * 12 + (2, 5))
         numbers[is_reply] += (
-            size + bool(flags & (SYN | FIN)) if sequence == numbers[is_reply] & NUMBERS and (at < 2 or not flags & SYN) else 0
+            size + bool(flags & (SYN | FIN))
+            if sequence == numbers[is_reply] & NUMBERS and (at < 2 or not flags & SYN)
+            else 0
         )
     return segments
 
@@ -69,7 +77,10 @@ def advance(tracker: Conntrack, entries: list[CtEntry], is_reply: bool, data: by
 
 
 def state_of(entries: list[CtEntry]) -> list[tuple[object, ...]]:
-    return [(each.state, each.expires, each.replied, each.assured, each.version, copy_conversation(each.tcp)) for each in entries]
+    return [
+        (each.state, each.expires, each.replied, each.assured, each.version, copy_conversation(each.tcp))
+        for each in entries
+    ]
 
 
 @pytest.mark.parametrize("family", [4, 6])
@@ -84,7 +95,9 @@ def test_tcp_header_prediction_leaves_the_same_state_as_full_tcp_tracking(family
             fast.policies = general.policies = POLICIES if now > 5 and not seed % 5 else {}
             frame = ip(family, 1, 2, 6, data) + bytes(seed % 3)
             before = fast_entries[0].state
-            is_predicted = advance_usual(fast, [(each, is_reply, 0) for each in fast_entries], layout, frame, float(now))
+            is_predicted = advance_usual(
+                fast, [(each, is_reply, 0) for each in fast_entries], layout, frame, float(now)
+            )
             predicted[before] += is_predicted
             advance(general, general_entries, is_reply, data, float(now))
             if not is_predicted:

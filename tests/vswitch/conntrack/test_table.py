@@ -24,7 +24,16 @@ FIN = 1
 SYN = 2
 RST = 4
 ACK = 16
-BITS = {"new": NEW, "est": ESTABLISHED, "rel": RELATED, "rpl": REPLY, "inv": INVALID, "trk": TRACKED, "snat": SNAT, "dnat": DNAT}
+BITS = {
+    "new": NEW,
+    "est": ESTABLISHED,
+    "rel": RELATED,
+    "rpl": REPLY,
+    "inv": INVALID,
+    "trk": TRACKED,
+    "snat": SNAT,
+    "dnat": DNAT,
+}
 
 
 class Step(NamedTuple):
@@ -65,50 +74,102 @@ SEQUENCES: dict[str, list[Step]] = {
     "no connection is stored without a commit": [Step(OUT, "new", commit=False), Step(BACK, "new", commit=False)],
     "an unanswered connection ends": [Step(OUT, "new"), Step(BACK, "new", at=30.0)],
     "each packet renews an answered connection": [
-        Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(OUT, "est", at=30.0), Step(OUT, "est", at=149.0), Step(OUT, "new", at=269.0),
+        Step(OUT, "new"),
+        Step(BACK, "est rpl", at=1.0),
+        Step(OUT, "est", at=30.0),
+        Step(OUT, "est", at=149.0),
+        Step(OUT, "new", at=269.0),
     ],
-    "a single UDP query and answer keep the short timeout": [Step(OUT, "new"), Step(BACK, "est rpl", at=1.0), Step(BACK, "new", at=31.0)],
-    "other protocols last ten minutes": [Step(TUNNEL, "new"), Step(TUNNEL_BACK, "est rpl", at=599.0), Step(TUNNEL, "new", at=1199.0)],
+    "a single UDP query and answer keep the short timeout": [
+        Step(OUT, "new"),
+        Step(BACK, "est rpl", at=1.0),
+        Step(BACK, "new", at=31.0),
+    ],
+    "other protocols last ten minutes": [
+        Step(TUNNEL, "new"),
+        Step(TUNNEL_BACK, "est rpl", at=599.0),
+        Step(TUNNEL, "new", at=1199.0),
+    ],
     "ping": [Step(PING, "new"), Step(PONG, "est rpl"), Step(PING, "est")],
     "an echo reply starts no connection": [Step(PONG, "inv")],
     "tcp": [
-        Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl"),
-        Step(segment(FIN | ACK), "est"), Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"),
+        Step(segment(SYN), "new"),
+        Step(answer(SYN | ACK), "est rpl"),
+        Step(segment(ACK), "est"),
+        Step(answer(ACK), "est rpl"),
+        Step(segment(FIN | ACK), "est"),
+        Step(answer(FIN | ACK), "est rpl"),
+        Step(segment(ACK), "est"),
     ],
     "an established TCP connection lasts five days": [
-        Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(answer(ACK), "est rpl", at=431000.0),
+        Step(segment(SYN), "new"),
+        Step(answer(SYN | ACK), "est rpl"),
+        Step(segment(ACK), "est"),
+        Step(answer(ACK), "est rpl", at=431000.0),
     ],
     "a tuple is reused after a close": [
-        Step(segment(SYN), "new"), Step(answer(SYN | ACK), "est rpl"), Step(segment(FIN | ACK), "est"),
-        Step(answer(FIN | ACK), "est rpl"), Step(segment(ACK), "est"), Step(segment(SYN), "new"),
+        Step(segment(SYN), "new"),
+        Step(answer(SYN | ACK), "est rpl"),
+        Step(segment(FIN | ACK), "est"),
+        Step(answer(FIN | ACK), "est rpl"),
+        Step(segment(ACK), "est"),
+        Step(segment(SYN), "new"),
     ],
-    "a refused connection ends at once": [Step(segment(SYN), "new"), Step(answer(RST | ACK), "est rpl"), Step(answer(RST | ACK), "inv")],
+    "a refused connection ends at once": [
+        Step(segment(SYN), "new"),
+        Step(answer(RST | ACK), "est rpl"),
+        Step(answer(RST | ACK), "inv"),
+    ],
     "a TCP connection is picked up in midstream": [Step(segment(ACK), "new"), Step(answer(ACK), "est rpl")],
     "a retransmitted SYN": [Step(segment(SYN), "new"), Step(segment(SYN), "new"), Step(segment(ACK), "inv")],
     "simultaneous open": [Step(segment(SYN), "new"), Step(answer(SYN), "est rpl"), Step(segment(SYN | ACK), "est")],
     "a SYN-ACK without a SYN": [Step(answer(SYN | ACK), "inv")],
     "impossible flags": [Step(segment(SYN | FIN), "inv"), Step(segment(0), "inv")],
-    "a protocol without ports": [Step(TUNNEL, "new"), Step(ipv4(B, A, 50, b""), "new"), Step(TUNNEL_BACK, "est rpl"), Step(TUNNEL, "est")],
+    "a protocol without ports": [
+        Step(TUNNEL, "new"),
+        Step(ipv4(B, A, 50, b""), "new"),
+        Step(TUNNEL_BACK, "est rpl"),
+        Step(TUNNEL, "est"),
+    ],
     "not IP": [Step(b"\2" * 12 + b"\x08\x06" + bytes(28), "inv")],
     "port 0": [Step(udp(A, B, 0, 53), "new")],
     "a reset with an inexact number does not end the connection": [
-        *HANDSHAKE, Step(answer(RST, seq=999), "est rpl"), Step(answer(ACK), "est rpl", at=200.0), Step(segment(ACK), "est", at=450.0),
+        *HANDSHAKE,
+        Step(answer(RST, seq=999), "est rpl"),
+        Step(answer(ACK), "est rpl", at=200.0),
+        Step(segment(ACK), "est", at=450.0),
     ],
-    "a reset with the right number ends the connection": [*HANDSHAKE, Step(answer(RST), "est rpl"), Step(segment(ACK), "new", at=10.0)],
+    "a reset with the right number ends the connection": [
+        *HANDSHAKE,
+        Step(answer(RST), "est rpl"),
+        Step(segment(ACK), "new", at=10.0),
+    ],
     "a reset with an old number is invalid": [*HANDSHAKE, Step(answer(RST, seq=1), "inv")],
     "a handshake after a half close": [
-        *HANDSHAKE, Step(segment(FIN | ACK), "est"), Step(answer(ACK), "est rpl"), Step(segment(SYN), "est"), *HANDSHAKE[1:],
+        *HANDSHAKE,
+        Step(segment(FIN | ACK), "est"),
+        Step(answer(ACK), "est rpl"),
+        Step(segment(SYN), "est"),
+        *HANDSHAKE[1:],
         Step(answer(ACK), "est rpl", at=9000.0),
     ],
     "the server's side cannot open the connection again": [*HANDSHAKE, Step(answer(SYN), "inv")],
-    "unacknowledged data expire after five minutes": [*HANDSHAKE, Step(segment(ACK, size=9), "est"), Step(answer(ACK), "new", at=300.0)],
+    "unacknowledged data expire after five minutes": [
+        *HANDSHAKE,
+        Step(segment(ACK, size=9), "est"),
+        Step(answer(ACK), "new", at=300.0),
+    ],
     "a repeated SYN does not renew its connection": [
-        Step(segment(SYN), "new"), Step(segment(SYN), "new", at=100.0), Step(answer(SYN | ACK), "inv", at=120.0),
+        Step(segment(SYN), "new"),
+        Step(segment(SYN), "new", at=100.0),
+        Step(answer(SYN | ACK), "inv", at=120.0),
     ],
     "a reset with a wrong checksum changes nothing": [
-        *HANDSHAKE, Step(answer(RST)[:-1] + b"\1", "inv"), Step(segment(ACK), "est", at=9000.0),
+        *HANDSHAKE,
+        Step(answer(RST)[:-1] + b"\1", "inv"),
+        Step(segment(ACK), "est", at=9000.0),
     ],
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("name", SEQUENCES)
@@ -236,11 +297,15 @@ def test_a_packet_that_passes_a_zone_twice_is_tracked_once() -> None:
     assert (names(reset.flow[slot.CT_STATE]), ends(reset)) == ("new snat", (C, 1000, B, 80))
 
 
-@pytest.mark.parametrize("want", [Nat("src", number(C)), Nat("src", number(C), 0, 4000, 5000), Nat("src", number(C), number(C) + 99)])
+@pytest.mark.parametrize(
+    "want", [Nat("src", number(C)), Nat("src", number(C), 0, 4000, 5000), Nat("src", number(C), number(C) + 99)]
+)
 def test_snat_gives_a_source_the_same_translation_for_all_destinations(want: Nat) -> None:
     tracker = Conntrack()
     pass_through(tracker, udp("10.0.0.7", B, 1000, 53), want)
-    assert len({ends(pass_through(tracker, udp(A, f"10.0.0.{host}", 1000, 53), want))[:2] for host in range(2, 20)}) == 1
+    assert (
+        len({ends(pass_through(tracker, udp(A, f"10.0.0.{host}", 1000, 53), want))[:2] for host in range(2, 20)}) == 1
+    )
     entry.flush(tracker, lambda connection: True)
     assert not tracker.by_source and not tracker.unassured and not tracker.clients
 

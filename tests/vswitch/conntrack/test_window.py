@@ -70,7 +70,10 @@ def test_ip_options_are_not_read_as_the_tcp_header() -> None:
 
 
 def test_sequence_checking_accepts_an_ack_slightly_ahead_of_the_data() -> None:
-    assert ct_state_of(connected(4, checks_sequence=True), tcp(4, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 9)) & ESTABLISHED
+    assert (
+        ct_state_of(connected(4, checks_sequence=True), tcp(4, 1, 2, PORTS, ACK, seq=NEXT, ack=THEIRS + 9))
+        & ESTABLISHED
+    )
 
 
 def test_syn_ack_with_a_wrong_ack_number_is_invalid_even_without_sequence_checking() -> None:

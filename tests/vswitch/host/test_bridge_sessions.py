@@ -56,7 +56,9 @@ def test_passive_controller_socket_offers_the_openflow_versions_of_the_bridge(tm
     try:
         host.boot()
         target = f"punix:{host.folder}/br0.controller"
-        host.vsctl("add-br", "br0", "--", "set", "bridge", "br0", "protocols=OpenFlow13", "--", "set-controller", "br0", target)
+        host.vsctl(
+            "add-br", "br0", "--", "set", "bridge", "br0", "protocols=OpenFlow13", "--", "set-controller", "br0", target
+        )
         with socket.socket(socket.AF_UNIX) as made:
             made.settimeout(PATIENCE_S)
             made.connect(str(host.folder / "br0.controller"))
@@ -140,12 +142,16 @@ def without_collector():
 
 
 @pytest.mark.usefixtures("without_collector")
-@pytest.mark.parametrize("ending", ["client closes", "bad message", "bridge is deleted", "controller is removed", "snooper closes"])
+@pytest.mark.parametrize(
+    "ending", ["client closes", "bad message", "bridge is deleted", "controller is removed", "snooper closes"]
+)
 def test_ended_session_and_its_open_bundle_are_freed_without_the_garbage_collector(tmp_path, ending):
     board = make_board("p1")
     target = f"unix:{tmp_path}/controller"
     with closing(Loop()) as loop, socket.socket(socket.AF_UNIX) as listener:
-        process = SimpleNamespace(loop=loop, network=Network(loop, str(tmp_path)), paths=SimpleNamespace(rundir=str(tmp_path)), options={})
+        process = SimpleNamespace(
+            loop=loop, network=Network(loop, str(tmp_path)), paths=SimpleNamespace(rundir=str(tmp_path)), options={}
+        )
         process.link = partial(Process.link, process)
         sessions = Sessions(process, board.switch, Worker(loop, bool, has_thread=False))
         sessions.offer("br0")
@@ -170,7 +176,9 @@ def test_ended_session_and_its_open_bundle_are_freed_without_the_garbage_collect
             client = socket.socket(socket.AF_UNIX)
             client.connect(f"{tmp_path}/br0.snoop" if ending == "snooper closes" else f"{tmp_path}/br0.mgmt")
         with client:
-            client.sendall(encode(of.Hello((OF15,)), OF15, 1) + encode(of.BundleAdd(1, parse_rule("actions=1")), OF15, 2))
+            client.sendall(
+                encode(of.Hello((OF15,)), OF15, 1) + encode(of.BundleAdd(1, parse_rule("actions=1")), OF15, 2)
+            )
             if ending == "snooper closes":
                 run_until(lambda: session_objects() > before)
             else:

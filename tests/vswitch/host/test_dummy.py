@@ -60,13 +60,26 @@ def hosts(tmp_path: Path) -> Iterator[list[Host]]:
 def test_tunnel_connects_dummy_hosts(hosts: list[Host]) -> None:
     wire = f"unix:{hosts[0].folder}/wire.sock"
     for number, (host, end) in enumerate(zip(hosts, (f"pstream=p{wire}", f"stream={wire}")), 1):
-        host.vsctl("add-br", "phys", "--", "add-port", "phys", "wire", "--", "set", "Interface", "wire", f"options:{end}")
+        host.vsctl(
+            "add-br", "phys", "--", "add-port", "phys", "wire", "--", "set", "Interface", "wire", f"options:{end}"
+        )
         assert host.ask("netdev-dummy/ip4addr", "phys", f"192.0.2.{number}/24") == "OK\n"
         tunnel = ["type=geneve", f"options:remote_ip=192.0.2.{3 - number}", "options:key=7"]
         host.vsctl("add-br", "inner", "--", "add-port", "inner", "tunnel", "--", "set", "Interface", "tunnel", *tunnel)
-        host.vsctl("add-port", "inner", "vm", "--", "set", "Interface", "vm", "options:tx_pcap=vm.pcap", "options:rxq_pcap=sent.pcap")
+        host.vsctl(
+            "add-port",
+            "inner",
+            "vm",
+            "--",
+            "set",
+            "Interface",
+            "vm",
+            "options:tx_pcap=vm.pcap",
+            "options:rxq_pcap=sent.pcap",
+        )
     eventually(lambda: hosts[1].ask("netdev-dummy/conn-state", "wire") == "wire: connected\n")
-    # The other host's MAC address is unknown, so the first packet only triggers ARP. Send a second packet, which goes through.
+    # The other host's MAC address is unknown, so the first packet only triggers ARP. Send a second packet, which goes
+    # through.
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)
     eventually(lambda: "192.0.2.2" in hosts[0].ask("tnl/neigh/show"))
     hosts[0].ask("netdev-dummy/receive", "vm", FRAME)
@@ -80,7 +93,10 @@ def test_tunnel_connects_dummy_hosts(hosts: list[Host]) -> None:
     assert hosts[0].run("ovs-ofctl", "add-flow", "inner", "ip,actions=ct(table=1)").returncode == 0
     assert hosts[0].run("ovs-ofctl", "add-flow", "inner", "table=1,actions=tunnel").returncode == 0
     whole = udp.build(udp.Udp(1, 2, bytes(100)), 1, 2)
-    parts = (ipv4.Ipv4(1, 2, ipv4.UDP, data, ident=7, fragment=word) for data, word in ((whole[:64], 0x2000), (whole[64:], 8)))
+    parts = (
+        ipv4.Ipv4(1, 2, ipv4.UDP, data, ident=7, fragment=word)
+        for data, word in ((whole[:64], 0x2000), (whole[64:], 8))
+    )
     fragments = [FRAME[:28] + ipv4.build(each).hex() for each in parts]
     hosts[0].ask("netdev-dummy/receive", "vm", *fragments)
     eventually(lambda: hosts[1].seen("vm.pcap")[-2:] == fragments)
@@ -118,7 +134,10 @@ def test_netdev_dummy_commands_inject_frames_and_set_the_admin_state(hosts: list
     for words, problem in WRONG:
         assert problem in host.ask(*words)
     assert host.seen("p2") == []
-    key = "eth(src=02:00:00:00:00:01,dst=ff:ff:ff:ff:ff:ff),eth_type(0x0800),ipv4(src=1.1.1.1,dst=2.2.2.2,proto=17,ttl=9),udp(src=1,dst=2)"
+    key = (
+        "eth(src=02:00:00:00:00:01,dst=ff:ff:ff:ff:ff:ff),eth_type(0x0800),ipv4(src=1.1.1.1,dst=2.2.2.2,proto=17,"
+        "ttl=9),udp(src=1,dst=2)"
+    )
     host.ask("netdev-dummy/receive", "p1", key, "--len", "100", key, "--len", "60")
     assert [len(frame) // 2 for frame in host.seen("p2")] == [100, 60]
     host.ask("netdev-dummy/set-admin-state", "p1", "down")

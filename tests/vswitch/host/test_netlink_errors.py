@@ -1,4 +1,7 @@
-"""Netlink errors do not crash ovs-vswitchd, and temporary errors have no lasting effect. A mock socket replaces the kernel module."""
+"""Netlink errors do not crash ovs-vswitchd, and temporary errors have no lasting effect.
+
+A mock socket replaces the kernel module.
+"""
 
 import errno
 import os
@@ -16,7 +19,10 @@ from pyovn.vswitch.model.frozen_state import FrozenState
 
 
 class Socket:
-    """A mock netlink socket. `send` fails with the errno in `error`, if set; `recv` returns or raises the items of `replies`."""
+    """A mock netlink socket.
+
+    `send` fails with the errno in `error`, if set; `recv` returns or raises the items of `replies`.
+    """
 
     def __init__(self, always_readable):
         self.error = 0

@@ -53,7 +53,10 @@ def test_busy_ports_get_equal_time_and_a_single_busy_port_gets_all_of_it():
         senders = {name: stack.enter_context(closing(Sender())) for name in FRAME_S}
 
         def shares():
-            """Run the scheduler for 0.5 s, and return each port's share of that time. Each loop iteration also costs a little time."""
+            """Run the scheduler for 0.5 s, and return each port's share of that time.
+
+            Each loop iteration also costs a little time.
+            """
             before = {name: port.rx_packets for name, port in ports.items()}
             began = loop.now()
             while loop.now() < began + 0.5:
@@ -61,7 +64,9 @@ def test_busy_ports_get_equal_time_and_a_single_busy_port_gets_all_of_it():
                 loop.run(lambda: True)
                 intake.turn(loop.now())
                 board.switch.tick(loop.now())
-            return [(port.rx_packets - before[name]) * FRAME_S[name] / (loop.now() - began) for name, port in ports.items()]
+            return [
+                (port.rx_packets - before[name]) * FRAME_S[name] / (loop.now() - began) for name, port in ports.items()
+            ]
 
         # A port that starts sending later gets no credit for its idle time.
         for name, expected in (("scanner", [1, 0, 0]), ("stream", [1 / 2, 1 / 2, 0]), ("other", [1 / 3] * 3)):
@@ -92,11 +97,17 @@ class Backlog(Sender):
     [(20_000, 0.0, 0.001, 500 + MAX_LATE), (2000, 0.0, 0.00001, 2000), (MAX_LATE, 3.0, 0.001, MAX_LATE)],
     ids=["flood of expensive frames", "burst of cheap frames", "pause of the daemon"],
 )
-def test_received_frames_are_dropped_only_if_the_backlog_is_both_long_and_old(monkeypatch, count, age_s, frame_s, forwarded):
+def test_received_frames_are_dropped_only_if_the_backlog_is_both_long_and_old(
+    monkeypatch, count, age_s, frame_s, forwarded
+):
     board = make_board("p1", "p2")
     board.ask(parse_rule("actions=output:2"))
     port = board.switch.ofproto.ingress_ports["p1"].port
-    with closing(Loop()) as loop, closing(Intake(loop, board.switch, board.switch.take)) as intake, closing(Backlog(count)) as source:
+    with (
+        closing(Loop()) as loop,
+        closing(Intake(loop, board.switch, board.switch.take)) as intake,
+        closing(Backlog(count)) as source,
+    ):
         loop.clock = lambda: board.now + port.rx_packets * frame_s
         arrived = loop.now() - age_s
         monkeypatch.setattr(rx, "packet_age", lambda descriptor: loop.now() - arrived)
@@ -117,7 +128,11 @@ def test_backlog_of_slow_to_process_frames_is_drained_within_seconds(monkeypatch
     board.ask(parse_rule("actions=output:2"))
     port = board.switch.ofproto.ingress_ports["p1"].port
     count = 20_000
-    with closing(Loop()) as loop, closing(Intake(loop, board.switch, board.switch.take)) as intake, closing(Backlog(count)) as source:
+    with (
+        closing(Loop()) as loop,
+        closing(Intake(loop, board.switch, board.switch.take)) as intake,
+        closing(Backlog(count)) as source,
+    ):
         loop.clock = lambda: board.now + port.rx_packets * 0.015 + port.rx_dropped * drop_s
         arrived = loop.now()
         monkeypatch.setattr(rx, "packet_age", lambda descriptor: loop.now() - arrived)
@@ -136,7 +151,10 @@ def test_a_socket_reports_the_age_of_its_last_packet():
         assert packet_age(sock.fileno()) == 0
 
         def is_stamped_on_arrival():
-            """Whether a new packet has an arrival timestamp. Timestamping starts only shortly after the first `packet_age` call."""
+            """Whether a new packet has an arrival timestamp.
+
+            Timestamping starts only shortly after the first `packet_age` call.
+            """
             began = time.time()
             sock.sendto(b"", sock.getsockname())
             select.select([sock], [], [], 30)
@@ -148,7 +166,9 @@ def test_a_socket_reports_the_age_of_its_last_packet():
 
 
 class Host:
-    """An `Intake` (the slow path's scheduler) whose upcalls are plain labels, each of which takes one millisecond to serve."""
+    """An `Intake` (the slow path's scheduler) whose upcalls are plain labels, each of which takes one millisecond to
+    serve.
+    """
 
     def __init__(self, stack):
         self.board = make_board("p1")

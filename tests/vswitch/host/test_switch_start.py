@@ -1,4 +1,6 @@
-"""Startup of `ovs-vswitchd`: its bridges exist when `--detach` returns, and of two processes on one database only one forwards."""
+"""Startup of `ovs-vswitchd`: its bridges exist when `--detach` returns, and of two processes on one database only one
+forwards.
+"""
 
 from __future__ import annotations
 
@@ -14,7 +16,14 @@ from tests.waiting import eventually
 
 pytestmark = pytest.mark.long
 
-OTHER = ("--enable-dummy", "--detach", "--no-chdir", "--pidfile=other.pid", "--log-file=other.log", "--unixctl=other.ctl")
+OTHER = (
+    "--enable-dummy",
+    "--detach",
+    "--no-chdir",
+    "--pidfile=other.pid",
+    "--log-file=other.log",
+    "--unixctl=other.ctl",
+)
 
 
 @pytest.fixture

@@ -54,19 +54,25 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if not backends:
         remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, Blank("IP:PORT"), need=AddBackend())
         is_literal = vip in row.vips and not row.vips[vip]
-        return Evidence(f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ())
+        return Evidence(
+            f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ()
+        )
     fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
     return unprobed(question, row, fact) or Evidence(fact, decided)
 
 
 def empty_template(question: Question, leg: Leg) -> Evidence | None:
-    """The cause if a load balancer has matched the packet but has not translated it, because its variable for the backends is empty."""
+    """The cause if a load balancer has matched the packet but has not translated it, because its variable for the
+    backends is empty.
+    """
     steps = (step for step in leg.tables if step.stage in STAGES and _NO_BACKENDS.search(step.actions))
     return next((without_backend(question, leg, step) for step in steps), None)
 
 
 def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Evidence | None:
-    """The cause if one of these load balancers has a VIP for the packet's L4 port, but a template variable of the host is wrong."""
+    """The cause if one of these load balancers has a VIP for the packet's L4 port, but a template variable of the host
+    is wrong.
+    """
     network = question.network
     traffic = question.traffic
     chassis = question.network.chassis(step.host)
@@ -76,12 +82,18 @@ def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.Lo
             for vip in (each for each in row.vips if each.endswith(f":{traffic.port}")):
                 used_names = template_names(f"{vip} {row.vips[vip]}")
                 if chassis and used_names and (cause := _wrong_variable(question, step, chassis.name, vip, used_names)):
-                    return replace(cause, sentence=f"{balancer_title(question, row)} has the VIP {vip}, but {cause.sentence}")
+                    return replace(
+                        cause, sentence=f"{balancer_title(question, row)} has the VIP {vip}, but {cause.sentence}"
+                    )
     return None
 
 
-def _wrong_variable(question: Question, step: TraceStep, chassis: str, vip: str, names: Collection[str]) -> Evidence | None:
-    """The cause if a host lacks one of these variables, or if the one that stands for a VIP's address is no address of its router."""
+def _wrong_variable(
+    question: Question, step: TraceStep, chassis: str, vip: str, names: Collection[str]
+) -> Evidence | None:
+    """The cause if a host lacks one of these variables, or if the one that stands for a VIP's address is no address of
+    its router.
+    """
     network = question.network
     address = destination_of(step)
     values = network.template_variables(step.host, step.datapath.uuid)[0]
@@ -94,7 +106,9 @@ def _wrong_variable(question: Question, step: TraceStep, chassis: str, vip: str,
     is_own = any(value in ips_of(port) for port in network.ports(step.datapath.uuid))
     if step.datapath.is_router and not is_own and value != address and (":" in value) == question.ipv6:
         return Evidence(
-            f"on {chassis}, {own} is {value}, and not {address}", decided, (_define(question, chassis, own, _as_asked(address)),)
+            f"on {chassis}, {own} is {value}, and not {address}",
+            decided,
+            (_define(question, chassis, own, _as_asked(address)),),
         )
     return None
 
@@ -116,18 +130,26 @@ def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | No
     row = used(question, leg)
     if row is None:
         return None
-    fitting = [(vip, backends) for vip, backends in vips_of(question.network, row) if address in map(without_port, backends.split(","))]
+    fitting = [
+        (vip, backends)
+        for vip, backends in vips_of(question.network, row)
+        if address in map(without_port, backends.split(","))
+    ]
     if not fitting:
         return None
     vip, backends = fitting[0]
     others = ",".join(each for each in backends.split(",") if without_port(each) != address) or Blank("IP:PORT")
     decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
     remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others)
-    return Evidence(f"no port has the address {address}, a backend of {balancer_title(question, row)}", decided, (remedy,))
+    return Evidence(
+        f"no port has the address {address}, a backend of {balancer_title(question, row)}", decided, (remedy,)
+    )
 
 
 def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
-    """The VIPs of a load balancer whose IP address is the destination that the user asked about, each with its backends."""
+    """The VIPs of a load balancer whose IP address is the destination that the user asked about, each with its
+    backends.
+    """
     address = question.goal.addresses[0]
     return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
 
@@ -150,26 +172,33 @@ def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
     back = routed_back(leg.stray) if rows and is_outside and leg.stray else RoutedBack([], [])
     if fitting := [row for row in rows if _services(question, row) & {"all", str(traffic)}]:
         cause = _unmet(question, leg, fitting[0])
-        if back.possible and {table.datapath.uuid for table in leg.tables} & set(translating(question.network, address)):
+        if back.possible and {table.datapath.uuid for table in leg.tables} & set(
+            translating(question.network, address)
+        ):
             sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
             yield replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
         elif not any(back) and not _is_lost_before(question, leg, cause):
             yield cause
     elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
-        # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its management port.
+        # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its
+        # management port.
         yield from _unserved(question, leg, rows)
 
 
 def _is_lost_before(question: Question, leg: Leg, cause: Evidence) -> bool:
-    """Whether a packet is dropped on its way to a router that has its VIP. If the `cause` is that a switch lacks the load balancer, the
-    VIP must be in a subnet of that router, and not of the sender's own.
+    """Whether a packet is dropped on its way to a router that has its VIP.
+
+    If the `cause` is that a switch lacks the load balancer, the VIP must be in a subnet of that router, and not of the
+    sender's own.
     """
     network = question.network
     visited = {step.datapath.uuid for step in leg.tables}
     routers = [each for each in translating(network, leg.destination) if network.datapath(each).is_router]
     if not leg.resolved or leg.departed or not routers or not visited.isdisjoint(routers):
         return False
-    return bool(cause.row and cause.row.table == "Load_Balancer") or not set(_routers_around(question)).isdisjoint(routers)
+    return bool(cause.row and cause.row.table == "Load_Balancer") or not set(_routers_around(question)).isdisjoint(
+        routers
+    )
 
 
 def _routers_around(question: Question) -> list[str]:
@@ -180,8 +209,9 @@ def _routers_around(question: Question) -> list[str]:
 
 
 def emptied_balancers(question: Question) -> Iterator[Evidence]:
-    """The faults of the load balancers without any VIP that are on a request's path, or on a router of its destination's subnet. The
-    backends are known if several others have the same ones for that L4 port, as the NodePorts of different nodes do.
+    """The faults of the load balancers without any VIP that are on a request's path, or on a router of its
+    destination's subnet. The backends are known if several others have the same ones for that L4 port, as the NodePorts
+    of different nodes do.
     """
     network = question.network
     goal = question.goal
@@ -199,7 +229,10 @@ def emptied_balancers(question: Question) -> Iterator[Evidence]:
     vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
     own = {str(each) for _, each in router_addresses(network)}
     alike = [
-        backends for row in rows for key, backends in row.vips.items() if key.endswith(f":{traffic.port}") and without_port(key) in own
+        backends
+        for row in rows
+        for key, backends in row.vips.items()
+        if key.endswith(f":{traffic.port}") and without_port(key) in own
     ]
     backends = (
         Guess(alike[0], "IP:PORT", "other load balancers have these backends for that port")
@@ -215,11 +248,25 @@ def emptied_balancers(question: Question) -> Iterator[Evidence]:
 
 
 def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The cause if traffic that a VIP does not serve is lost at a port without a VM, which only reserves the address."""
-    port = question.network.port_at(leg.tables[-1].packet[OUTPORT]) if leg.tables and leg.resolved and not leg.arrived else None
-    if port is None or port.kind not in MACHINES or port.chassis or leg.seen_destination not in ips_of(port) or not question.on_hosts:
+    """The cause if traffic that a VIP does not serve is lost at a port without a VM, which only reserves
+    the address.
+    """
+    port = (
+        question.network.port_at(leg.tables[-1].packet[OUTPORT])
+        if leg.tables and leg.resolved and not leg.arrived
+        else None
+    )
+    if (
+        port is None
+        or port.kind not in MACHINES
+        or port.chassis
+        or leg.seen_destination not in ips_of(port)
+        or not question.on_hosts
+    ):
         return
-    attached = question.northbound.among(nb.LoadBalancer, "_uuid", sorted(balancers_of(question.network, port.datapath)))
+    attached = question.northbound.among(
+        nb.LoadBalancer, "_uuid", sorted(balancers_of(question.network, port.datapath))
+    )
     rows = [row for row in attached if _vips(question, row) and leg.seen_destination in map(without_port, row.vips)]
     if rows and not any(_services(question, row) & {"all", str(question.traffic)} for row in rows):
         yield from _unserved(question, leg, rows)
@@ -238,9 +285,14 @@ def _unserved(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iter
             str(own) == address for _, own in router_addresses(question.network)
         ):
             return
-        yield Evidence(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided)
+        yield Evidence(
+            f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided
+        )
     else:
-        fact = f"{balancer_title(question, row)} has {address} for {' and '.join(sorted(_services(question, row)))}, not for {traffic}"
+        fact = (
+            f"{balancer_title(question, row)} has {address} for {' and '.join(sorted(_services(question, row)))}, "
+            f"not for {traffic}"
+        )
         yield Evidence(fact, decided, (_more(question, leg, row),) if traffic.port else ())
 
 
@@ -249,12 +301,17 @@ def _protocol(row: nb.LoadBalancer) -> str:
 
 
 def _services(question: Question, row: nb.LoadBalancer) -> set[str]:
-    """The protocols and ports, such as `tcp/80`, that a load balancer serves on the destination address that the user asked about."""
-    return {"all" if plain_address(vip) else f"{_protocol(row)}/{vip.rpartition(':')[2]}" for vip in _vips(question, row)}
+    """The protocols and ports, such as `tcp/80`, that a load balancer serves on the destination address that the user
+    asked about.
+    """
+    return {
+        "all" if plain_address(vip) else f"{_protocol(row)}/{vip.rpartition(':')[2]}" for vip in _vips(question, row)
+    }
 
 
 def _home(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None:
-    """The datapath to which a load balancer must be attached to handle this packet; None if that may be any of several routers.
+    """The datapath to which a load balancer must be attached to handle this packet; None if that may be any of several
+    routers.
 
     That is the sender's logical switch, or its router if the sender is external or if the VIP needs an ARP reply.
     """
@@ -267,7 +324,9 @@ def _home(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None
     routers = list(dict.fromkeys(port.datapath for port, _ in sides))
     if backends and distances(network, switch.uuid).keys().isdisjoint(backends):
         # Only the physical network leads from the sender to the backends, so their own router must translate the VIP.
-        routers = [each for each in _routers_around(question) if not distances(network, each).keys().isdisjoint(backends)] or routers
+        routers = [
+            each for each in _routers_around(question) if not distances(network, each).keys().isdisjoint(backends)
+        ] or routers
     if len(routers) < 2:
         return network.datapath(routers[0]) if routers else switch
     # Tenants can have the same private addresses, so the backends are the weakest sign.
@@ -293,10 +352,18 @@ def _attached(question: Question, home: Datapath, row: nb.LoadBalancer, fact: st
 
 
 def _is_foreign(question: Question, home: Datapath, row: nb.LoadBalancer) -> bool:
-    """Whether only the switches and routers of other tenants have a load balancer. Its backends' addresses may exist here too."""
+    """Whether only the switches and routers of other tenants have a load balancer.
+
+    Its backends' addresses may exist here too.
+    """
     network = question.network
     addresses = set(map(without_port, _vips(question, row)))
-    holders = {each for address in addresses for each in translating(network, address) if row.uuid in balancers_of(network, each)}
+    holders = {
+        each
+        for address in addresses
+        for each in translating(network, address)
+        if row.uuid in balancers_of(network, each)
+    }
     return bool(holders) and holders.isdisjoint(tenant_of(network, home.uuid))
 
 
@@ -307,49 +374,71 @@ def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:
     fact = f"{leg.destination} is {balancer_title(question, row)}"
     decided = Row("Load_Balancer", name, "vips", row.uuid)
     if home is None:
-        return Evidence(f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", Blank("ROUTER"), name),))
+        return Evidence(
+            f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", Blank("ROUTER"), name),)
+        )
     unanswered = Evidence(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
     if not leg.resolved and not home.is_router:
         return unanswered
-    cause = next((undefined_template(question, step, [row]) for step in reversed(leg.tables) if step.datapath is home), None)
+    cause = next(
+        (undefined_template(question, step, [row]) for step in reversed(leg.tables) if step.datapath is home), None
+    )
     cause = cause or _attached(question, home, row, f"{fact}, which {place(home)} does not have")
     cause = cause or by_stateless(question, home, f"{fact}, which the packet does not reach")
     if cause is None and leg.port.kind in PHYSICAL:
         cause = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")
-    return cause or (Evidence(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered)
+    return cause or (
+        Evidence(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered
+    )
 
 
 def is_mistranslated(question: Question) -> bool:
     """Whether NAT has given the reply a source address that the request never had as its destination."""
     there = question.there
     back = question.back
-    return there is not None and back is not None and back.resolved and back.seen_source not in map(destination_of, there.tables)
+    return (
+        there is not None
+        and back is not None
+        and back.resolved
+        and back.seen_source not in map(destination_of, there.tables)
+    )
 
 
 def wrong_reply_source(question: Question, back: Leg) -> Iterator[Evidence]:
-    """Causes for a reply whose source is not the requested address, because it bypassed the load balancer or NAT rule."""
+    """Causes for a reply whose source is not the requested address, because it bypassed the load balancer
+    or NAT rule.
+    """
     if back.is_understood or question.there is None:
         return
     row = used(question, question.there)
     switch = question.network.datapath(question.there.port.datapath)
-    fact = f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
+    fact = (
+        f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
+    )
     cause = None
     if row is not None and not is_mistranslated(question):
         name = question.balancer_name(row)
         fact = f"{fact}: it bypasses {balancer_title(question, row)}"
         if question.there.port.kind not in PHYSICAL:
             cause = _attached(question, switch, row, f"{fact}, which {place(switch)} does not have")
-        cause = cause or by_stateless(question, switch, fact) or Evidence(fact, Row("Load_Balancer", name, "vips", row.uuid))
+        cause = (
+            cause
+            or by_stateless(question, switch, fact)
+            or Evidence(fact, Row("Load_Balancer", name, "vips", row.uuid))
+        )
     yield cause or by_nat(question, question.there, fact)
 
 
 def hairpin(question: Question, there: Leg) -> Evidence:
-    """The cause for a packet that a router has sent back to its sender with the sender's own source address. Only a load balancer on a
-    logical switch rewrites the source of such packets.
+    """The cause for a packet that a router has sent back to its sender with the sender's own source address.
+
+    Only a load balancer on a logical switch rewrites the source of such packets.
     """
     row = used(question, there)
     fact = f"it returns to its sender with the sender's own address {there.seen_source}"
-    return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(question, there, fact)
+    return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(
+        question, there, fact
+    )
 
 
 def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
@@ -365,5 +454,9 @@ def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
         return nbctl("lb-add", question.balancer_name(row), vip, backends, need=need)
     name = f"{question.balancer_name(row)}-{traffic.protocol}"
     home = _home(question, leg, row)
-    attach = "ls-lb-add" if home and not home.is_router else "lr-lb-add", question.record(home) if home else Blank("ROUTER"), name
+    attach = (
+        "ls-lb-add" if home and not home.is_router else "lr-lb-add",
+        question.record(home) if home else Blank("ROUTER"),
+        name,
+    )
     return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach, need=need)

@@ -15,7 +15,15 @@ from pyovn.diagnostics.explain.causes.neighbors import closed_port, no_router, u
 from pyovn.diagnostics.explain.causes.outside import only_for_snat
 from pyovn.diagnostics.explain.causes.permissions import by_acl, by_port_security
 from pyovn.diagnostics.explain.causes.route_commands import destination_of, network_of
-from pyovn.diagnostics.explain.causes.routes import by_policy, chosen_hop, looping, nowhere_translated, strayed, unresolved, unrouted
+from pyovn.diagnostics.explain.causes.routes import (
+    by_policy,
+    chosen_hop,
+    looping,
+    nowhere_translated,
+    strayed,
+    unresolved,
+    unrouted,
+)
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.stages import REFUSING, Drop, drop_reason
@@ -36,7 +44,9 @@ def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Evidence:
 
 def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a packet to the router's own address, where no service runs."""
-    port = next((port for port in question.network.ports(last.datapath.uuid) if leg.seen_destination in ips_of(port)), None)
+    port = next(
+        (port for port in question.network.ports(last.datapath.uuid) if leg.seen_destination in ips_of(port)), None
+    )
     if port is None or leg is question.back:
         return only_for_snat(question, leg, last) or _unexplained(question, last)
     row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
@@ -67,13 +77,20 @@ def dropped(question: Question, leg: Leg) -> Evidence:
         return looping(question, leg)
     if found := empty_template(question, leg) or (taken_by_probes(question, leg, last) if last else None):
         return found
-    asking = next((table for table in leg.tables if table.stage == Stage.LR_IN_ARP_REQUEST and not table.packet[slot.ETH_DST]), None)
+    asking = next(
+        (table for table in leg.tables if table.stage == Stage.LR_IN_ARP_REQUEST and not table.packet[slot.ETH_DST]),
+        None,
+    )
     if leg.resolved and asking is not None:
         return blaming_inner_vip(question, leg, unresolved(question, leg, asking))
     if leg.resolved and leg.departed:
         return _blaming_translation(question, leg, strayed(question, leg, leg.departed))
     is_refused = last is not None and not leg.departed and last.stage in REFUSING
-    if last is not None and (leg.resolved or is_refused) and (reason := drop_reason(last.stage, last.match, last.actions)):
+    if (
+        last is not None
+        and (leg.resolved or is_refused)
+        and (reason := drop_reason(last.stage, last.match, last.actions))
+    ):
         cause = _EXPLAIN[reason](question, leg, last)
         return _blaming_translation(question, leg, cause) if reason is Drop.ROUTE else cause
     if last is None or not leg.resolved:
@@ -82,7 +99,9 @@ def dropped(question: Question, leg: Leg) -> Evidence:
 
 
 def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
-    """The cause that names the last route or policy, if the switch after it cannot deliver a packet to that next hop."""
+    """The cause that names the last route or policy, if the switch after it cannot deliver a packet to that
+    next hop.
+    """
     routers = [step.datapath for step in leg.tables if step.datapath.is_router]
     steps = [step for step in leg.tables if routers and step.datapath is routers[-1]]
     chosen = chosen_hop(question, leg, steps) if last.stage == Stage.LS_IN_L2_LKUP else None
@@ -90,7 +109,9 @@ def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence | None
 
 
 def _blaming_translation(question: Question, leg: Leg, cause: Evidence) -> Evidence:
-    """The rule that has sent a request astray by translating it to a VIP, or to an address that is in no subnet; otherwise `cause`."""
+    """The rule that has sent a request astray by translating it to a VIP, or to an address that is in no subnet;
+    otherwise `cause`.
+    """
     found = blaming_inner_vip(question, leg, cause)
     if found is cause and cause.is_lost and not network_of(question, leg.seen_destination):
         return nowhere_translated(question, leg) or cause
@@ -102,12 +123,21 @@ def _unexplained(question: Question, last: TraceStep) -> Evidence:
     if not last.uuid:
         return Evidence(f"{place(last.datapath)} has no flow for it")
     if last.stage == Stage.LR_IN_ARP_RESOLVE and destination_of(last) in last.match:
-        fact = f"{place(last.datapath)} drops a packet for its own address {destination_of(last)}, which it cannot translate to another"
+        fact = (
+            f"{place(last.datapath)} drops a packet for its own address {destination_of(last)}, which it cannot "
+            "translate to another"
+        )
         return Evidence(fact, Row("Logical_Router", called(last.datapath), "nat", last.datapath.northbound))
     has_own_source = last.stage == Stage.LR_IN_IP_INPUT and last.match.startswith("ip4.src == {")
     if has_own_source and (port := question.northbound.hinted(nb.LogicalRouterPort, last.hint)):
-        fact = f"its source is the address or the broadcast address of the router port {port.name}, which has {', '.join(port.networks)}"
-        return Evidence(f"{place(last.datapath)} drops it, because {fact}", Row("Logical_Router_Port", port.name, "networks", port.uuid))
+        fact = (
+            f"its source is the address or the broadcast address of the router port {port.name}, which has "
+            f"{', '.join(port.networks)}"
+        )
+        return Evidence(
+            f"{place(last.datapath)} drops it, because {fact}",
+            Row("Logical_Router_Port", port.name, "networks", port.uuid),
+        )
     reason = f"{last.description} ({last.match})" if last.description else last.match
     row = Row("Logical_Flow", last.stage_name, "match", last.uuid)
     return Evidence(f"{place(last.datapath)} drops it in {last.stage_name}: {reason}", row)

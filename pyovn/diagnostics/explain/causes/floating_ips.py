@@ -16,12 +16,16 @@ from pyovn.schemas import nb
 
 
 def misplaced_floating_ips(question: Question) -> Iterator[Evidence]:
-    """The fault if no row has the destination, and the routers of its subnet have exactly one floating IP that cannot work there: it is
-    in none of its router's subnets, or is the address of another router.
+    """The fault if no row has the destination, and the routers of its subnet have exactly one floating IP that cannot
+    work there: it is in none of its router's subnets, or is the address of another router.
     """
     goal = question.goal
     northbound = question.northbound
-    if not question.is_for_bare_address or is_inside_address(question.network, goal) or (question.there and question.there.arrived):
+    if (
+        not question.is_for_bare_address
+        or is_inside_address(question.network, goal)
+        or (question.there and question.there.arrived)
+    ):
         return
     address = goal.addresses[0]
     found = list[nb.NAT]()
@@ -35,6 +39,11 @@ def misplaced_floating_ips(question: Question) -> Iterator[Evidence]:
                 found.append(rule)
     if len(found) == 1:
         (rule,) = found
-        fact = f"the {rule.type} rule for {rule.external_ip} may be meant for it, because its router cannot answer for that address"
+        fact = (
+            f"the {rule.type} rule for {rule.external_ip} may be meant for it, because its router cannot answer "
+            "for that address"
+        )
         meant = Guess(address, "IP", "it is the address that was asked about")
-        yield Evidence(fact, rule_row(rule, "external_ip"), (nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(meant)),))
+        yield Evidence(
+            fact, rule_row(rule, "external_ip"), (nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(meant)),)
+        )

@@ -1,4 +1,7 @@
-"""Explains packet loss due to the `ip_port_mappings` of load balancers. `northd/problems/balancers.py` has the checks."""
+"""Explains packet loss due to the `ip_port_mappings` of load balancers.
+
+`northd/problems/balancers.py` has the checks.
+"""
 
 from __future__ import annotations
 
@@ -21,14 +24,17 @@ from pyovn.schemas import nb
 
 
 def unprobed(question: Question, row: nb.LoadBalancer, fact: str) -> Evidence | None:
-    """The cause if the backends of a load balancer with a health check cannot be online. `fact` says that they are offline."""
+    """The cause if the backends of a load balancer with a health check cannot be online.
+
+    `fact` says that they are offline.
+    """
     fault = known_fault(question, row, "ip_port_mappings")
     return fault and replace(fault, sentence=f"{fact}; {fault.sentence}")
 
 
 def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
-    """The cause if a switch has answered ARP for the next hop, because that address is the source of health checks, or has the
-    MAC address of their source.
+    """The cause if a switch has answered ARP for the next hop, because that address is the source of health checks, or
+    has the MAC address of their source.
     """
     if "svc_monitor_mac" not in match_uses(last.match).address_sets:
         return None
@@ -45,12 +51,20 @@ def taken_by_probes(question: Question, leg: Leg, last: TraceStep) -> Evidence |
             return Evidence(fact, Row("Logical_Router_Port", port.name, "mac"), (remedy,))
     mac = format_mac(last.packet[slot.ETH_DST])
     remedy = nbctl("remove", "NB_Global", ".", "options", "svc_monitor_mac", "svc_monitor_mac_dst")
-    names = [called(port) for port in question.network.ports(last.datapath.uuid) if last.packet[slot.ETH_DST] in macs_in(port.addresses)]
-    fact = f"{names[0] if names else 'its next hop'} has the MAC address {mac}, which NB_Global reserves for health checks"
+    names = [
+        called(port)
+        for port in question.network.ports(last.datapath.uuid)
+        if last.packet[slot.ETH_DST] in macs_in(port.addresses)
+    ]
+    fact = (
+        f"{names[0] if names else 'its next hop'} has the MAC address {mac}, which NB_Global reserves for health checks"
+    )
     return Evidence(fact, Row("NB_Global", ".", "options"), (remedy,))
 
 
 def _mappings(question: Question, condition: list[object]) -> dict[str, Mapping[str, str]]:
-    """The `ip_port_mappings` of the load balancers that meet a condition, which may be empty, and have a health check, by UUID."""
+    """The `ip_port_mappings` of the load balancers that meet a condition, which may be empty, and have a health check,
+    by UUID.
+    """
     (rows,) = question.northbound.fetch(nb.LoadBalancer, [condition], ("_uuid", "ip_port_mappings", "health_check"))
     return {row.uuid: row.ip_port_mappings for row in rows if row.health_check}

@@ -22,7 +22,14 @@ from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_within
 from pyovn.diagnostics.network.hosts import all_hosts, host_at, is_mapped
-from pyovn.diagnostics.network.liveness import CHECK_COMMAND, WITHOUT_SWITCH, doubtful_hosts, is_starting, tunnel_fate, witnesses_of_death
+from pyovn.diagnostics.network.liveness import (
+    CHECK_COMMAND,
+    WITHOUT_SWITCH,
+    doubtful_hosts,
+    is_starting,
+    tunnel_fate,
+    witnesses_of_death,
+)
 from pyovn.diagnostics.network.view import ANY_HOST, PHYSICAL, bridge_mappings
 from pyovn.diagnostics.network.words import atom, called, nbctl, nearest
 from pyovn.diagnostics.outside.segments import joined, physical_ports
@@ -54,20 +61,37 @@ def host_faults(question: Question, leg: Leg) -> Iterator[Evidence]:
 def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for gateway ports and distributed floating IPs that are not bound to a host."""
     network = question.network
-    takers = [network.port(name) for table in leg.tables if table.packet[HOST] == ANY_HOST for name in RESIDENT.findall(table.match)]
+    takers = [
+        network.port(name)
+        for table in leg.tables
+        if table.packet[HOST] == ANY_HOST
+        for name in RESIDENT.findall(table.match)
+    ]
     # A switch outputs in the table that chooses the port, and the egress pipeline sees only the distributed port.
-    chosen = [network.port(name) for table in leg.tables if table.stage == Stage.LS_IN_L2_LKUP for name in _chosen_ports(table)]
+    chosen = [
+        network.port(name)
+        for table in leg.tables
+        if table.stage == Stage.LS_IN_L2_LKUP
+        for name in _chosen_ports(table)
+    ]
     for port in dict.fromkeys((*takers, *chosen, *(network.port_at(table.packet[OUTPORT]) for table in leg.tables))):
         if port is None or port.chassis:
             continue
         if port.kind in GATEWAYS:
             yield _no_gateway(question, port)
-        elif port in takers and port is not question.goal.port and (rule := question.northbound.one(nb.NAT, "logical_port", port.name)):
+        elif (
+            port in takers
+            and port is not question.goal.port
+            and (rule := question.northbound.one(nb.NAT, "logical_port", port.name))
+        ):
             # The port's host may have kept its flows.
             yield from (cause for cause in port_faults(question, port) if not cause.is_lost and not port.kind)
             decided = Row("NAT", f"{rule.type} {rule.external_ip}", "logical_port", rule.uuid)
             fact = f"{rule.external_ip} is served by the host of {port.name}, but that port is not bound to a host"
-            home = next((Guess(each.name, "PORT", "it has the logical_ip") for each in owners(network, rule.logical_ip)), Blank("PORT"))
+            home = next(
+                (Guess(each.name, "PORT", "it has the logical_ip") for each in owners(network, rule.logical_ip)),
+                Blank("PORT"),
+            )
             if home != port.name:
                 yield Evidence(fact, decided, (nbctl("set", "NAT", rule.uuid, "logical_port=" + atom(home)),))
             else:
@@ -77,12 +101,18 @@ def _gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
 def _chosen_ports(table: TraceStep) -> Iterator[str]:
     """The names that the actions of an ingress table assign to `outport`."""
     for action in actions_of(table.actions, Pipeline.INGRESS, table.number)[0]:
-        if isinstance(action, Load) and isinstance(action.value, str) and subfield_of(action.target).field.slot == OUTPORT:
+        if (
+            isinstance(action, Load)
+            and isinstance(action.value, str)
+            and subfield_of(action.target).field.slot == OUTPORT
+        ):
             yield action.value
 
 
 def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | None = None) -> Iterator[Evidence]:
-    """The causes if no host serves a gateway port, or if that host is not on the physical network of the port's `switch`."""
+    """The causes if no host serves a gateway port, or if that host is not on the physical network of the port's
+    `switch`.
+    """
     network = question.network
     gateway = network.port(PortOptions.chassis_redirect_port(port.options)) or port
     if not question.on_hosts or gateway.kind not in GATEWAYS:
@@ -94,7 +124,10 @@ def gateway_faults(question: Question, port: LogicalPort, switch: Datapath | Non
 
 
 def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
-    """The cause if a VM sends to a gateway port on another host. The fix moves the gateway only if all VMs of its switch share a host."""
+    """The cause if a VM sends to a gateway port on another host.
+
+    The fix moves the gateway only if all VMs of its switch share a host.
+    """
     network = question.network
     side = question.network.peer(port)
     column = Row("Logical_Router_Port", port.name, "gateway_chassis")
@@ -105,7 +138,11 @@ def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
         return Evidence(fact, column)
     remedy = _renamed_member(question, column, hosts) or (
         nbctl(
-            "lrp-set-gateway-chassis", port.name, hosts[0].name, HIGHEST, guess="it is a guess that the port is meant to be a gateway port"
+            "lrp-set-gateway-chassis",
+            port.name,
+            hosts[0].name,
+            HIGHEST,
+            guess="it is a guess that the port is meant to be a gateway port",
         ),
     )
     return Evidence(f"{fact}, but all VMs of its switch are on {hosts[0].title}", column, remedy)
@@ -113,8 +150,12 @@ def distant_gateway(question: Question, port: LogicalPort) -> Evidence:
 
 def _no_gateway(question: Question, port: LogicalPort) -> Evidence:
     network = question.network
-    side = None if network.datapath(port.datapath).is_router else network.port(PortOptions.distributed_port(port.options))
-    if (peer := side and network.peer(side)) and (gateway := network.port(PortOptions.chassis_redirect_port(peer.options))):
+    side = (
+        None if network.datapath(port.datapath).is_router else network.port(PortOptions.distributed_port(port.options))
+    )
+    if (peer := side and network.peer(side)) and (
+        gateway := network.port(PortOptions.chassis_redirect_port(peer.options))
+    ):
         # The chassisredirect port of a switch follows that of its router.
         host = host_at(network, network.host_of(gateway))
         return half_claimed(peer.name, port.name, host) if host else _no_gateway(question, gateway)
@@ -123,14 +164,19 @@ def _no_gateway(question: Question, port: LogicalPort) -> Evidence:
     fault = without_host([Gateway(column, record, is_stranded(question.network, port))], wanted, hosts)
     fault = replace(fault, remedy=_renamed_member(question, column, hosts) or fault.remedy)
     reasons = doubtful_hosts(question.network)
-    if any(host.name in wanted and reasons.get(question.network.host_number(host.uuid)) == WITHOUT_SWITCH for host in hosts):
+    if any(
+        host.name in wanted and reasons.get(question.network.host_number(host.uuid)) == WITHOUT_SWITCH for host in hosts
+    ):
         # A switch that has lost its ovn-controller still forwards with its old flows.
         return replace(fault, fate=Fate.PERHAPS_LOST)
     return replace(fault, fate=lost_if(not wanted or is_registered(wanted, hosts) or needs_tunnel(question)))
 
 
 def _renamed_member(question: Question, column: Row, hosts: list[Host]) -> tuple[str, ...]:
-    """The fix if the name of a Gateway_Chassis row shows which host it had. `lrp-set-gateway-chassis` would collide with that name."""
+    """The fix if the name of a Gateway_Chassis row shows which host it had.
+
+    `lrp-set-gateway-chassis` would collide with that name.
+    """
     row = question.northbound.named(nb.LogicalRouterPort, column.name) if column.column == "gateway_chassis" else None
     for member in question.northbound.among(nb.GatewayChassis, "_uuid", row.gateway_chassis) if row else ():
         for host in hosts:
@@ -187,7 +233,11 @@ def uplink_hosts(question: Question, leg: Leg) -> Iterator[int]:
 
 def _around_tunnels(question: Question, leg: Leg) -> list[tuple[TraceStep, TraceStep]]:
     """The tables before and after each tunnel that a packet crosses."""
-    moves = ((one, other) for one, other in pairwise(leg.tables) if one.packet[HOST] != other.packet[HOST] and one.host and other.host)
+    moves = (
+        (one, other)
+        for one, other in pairwise(leg.tables)
+        if one.packet[HOST] != other.packet[HOST] and one.host and other.host
+    )
     return [(one, other) for one, other in moves if not _enters_from_localnet(question, one, other)]
 
 
@@ -199,18 +249,25 @@ def _large_keys(question: Question, leg: Leg) -> Iterator[Evidence]:
         port = network.port_at(after.packet[OUTPORT])
         if datapath is None or port is None or not is_vxlan(network, before.host, after.host):
             continue
-        binding = network.southbound.one(sb.PortBinding, "logical_port", PortOptions.chassis_redirect_port(port.options) or port.name)
+        binding = network.southbound.one(
+            sb.PortBinding, "logical_port", PortOptions.chassis_redirect_port(port.options) or port.name
+        )
         if binding and (fault := large_datapath_key(datapath) or large_port_key(binding, datapath)):
             yield fault
 
 
 def _crossings(question: Question, leg: Leg) -> Iterator[tuple[int, list[LogicalPort]]]:
-    """The hosts on which a packet leaves for a physical network or enters from it again, each with the switch's localnet ports."""
+    """The hosts on which a packet leaves for a physical network or enters from it again, each with the switch's
+    localnet ports.
+    """
     localnets = question.network.localnets
     for at, (before, after) in enumerate(pairwise(leg.tables)):
         if _enters_from_localnet(question, before, after):
             yield before.host, localnets(before.datapath.uuid) or localnets(after.datapath.uuid)
-            yield next((table.host for table in leg.tables[at + 1 :] if table.host), ANY_HOST), localnets(after.datapath.uuid)
+            yield (
+                next((table.host for table in leg.tables[at + 1 :] if table.host), ANY_HOST),
+                localnets(after.datapath.uuid),
+            )
 
 
 def _physical(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -218,7 +275,11 @@ def _physical(question: Question, leg: Leg) -> Iterator[Evidence]:
     first = next((table.host for table in leg.tables if table.host), ANY_HOST)
     needed = [(first, [leg.port])] if leg.port.kind == "localnet" else []
     needed += _crossings(question, leg)
-    needed += [(leg.tables[-1].host, [leg.departed])] if leg.arrived and leg.departed and leg.departed.kind == "localnet" else []
+    needed += (
+        [(leg.tables[-1].host, [leg.departed])]
+        if leg.arrived and leg.departed and leg.departed.kind == "localnet"
+        else []
+    )
     for number, ports in needed:
         yield from _without_bridge(question, number, ports[0].datapath)
 
@@ -235,20 +296,31 @@ def _without_bridge(question: Question, number: int, switch: str) -> Iterator[Ev
 
 
 def _stated_network(question: Question, switch: str, host: Host) -> str:
-    """The physical network of a host on which a stated router has an address in a subnet of a switch; empty unless there is one."""
+    """The physical network of a host on which a stated router has an address in a subnet of a switch; empty unless
+    there is one.
+    """
     network = question.network
-    used = [str(own) for _, own in network.routers(switch)] + [own for port in network.ports(switch, "") for own in ips_of(port)]
+    used = [str(own) for _, own in network.routers(switch)] + [
+        own for port in network.ports(switch, "") for own in ips_of(port)
+    ]
     interfaces = [own for router in network.outside.router for own in router.interfaces]
-    stated = {joined(network, own.network) for own in interfaces if any(is_within(address, own.address) for address in used)}
+    stated = {
+        joined(network, own.network) for own in interfaces if any(is_within(address, own.address) for address in used)
+    }
     return min((name for name in host.mappings if {joined(network, name)} == stated), default="")
 
 
 def _missing_bridge(question: Question, host: Host, network: str) -> Evidence:
-    """A bridge has an interface of its own name. Only a name that both this machine and another host use is proposed."""
+    """A bridge has an interface of its own name.
+
+    Only a name that both this machine and another host use is proposed.
+    """
     usual = {other.mappings.get(network) for other in all_hosts(question.network)}
     cause = missing_bridge(host, network, [row.name for row in question.interfaces if row.name in usual])
     # A bridge that serves another physical network too is right if the user has stated that both are one segment.
-    alike = [bridge for name, bridge in host.mappings.items() if name != network and _is_one_segment(question, name, network)]
+    alike = [
+        bridge for name, bridge in host.mappings.items() if name != network and _is_one_segment(question, name, network)
+    ]
     for bridge in nearest(host.mappings[network], alike, 0.8)[:1]:
         return replace(cause, remedy=(mapping_fix(host.title, host.mappings | {network: bridge}),))
     return cause
@@ -259,19 +331,25 @@ def _is_one_segment(question: Question, one: str, other: str) -> bool:
 
 
 def _has_bridge(question: Question, host: int, port: LogicalPort) -> bool:
-    """Whether a host has its mapped bridge. Upstream's ovn-controller does not report a missing one, so check the local interfaces too."""
+    """Whether a host has its mapped bridge.
+
+    Upstream's ovn-controller does not report a missing one, so check the local interfaces too.
+    """
     bridge = bridge_mappings(question.network.chassis(host)).get(PortOptions.network_name(port.options))
     is_missing = _is_here(question, host) and all(row.name != bridge for row in question.interfaces)
     return is_mapped(question.network, host, port) and not is_missing
 
 
 def _is_here(question: Question, host: int) -> bool:
-    """Whether `pyovn why` is running on `host`. That is assumed if an endpoint that is bound to `host` has an interface on this
-    machine.
+    """Whether `pyovn why` is running on `host`.
+
+    That is assumed if an endpoint that is bound to `host` has an interface on this machine.
     """
     plugged = {InterfaceIds.iface_id(row.external_ids) for row in question.interfaces}
     ports = (question.start.port, question.goal.port)
-    return any(port.chassis and port.name in plugged and question.network.host_of(port) == host for port in filter(None, ports))
+    return any(
+        port.chassis and port.name in plugged and question.network.host_of(port) == host for port in filter(None, ports)
+    )
 
 
 def own_tunnel(question: Question, near: int, far: int) -> vswitch.Interface | None:
@@ -316,9 +394,15 @@ def _bfd(question: Question, near: int, far: int, first: Host, second: Host) -> 
         return
     ends = " and ".join(f"{host.title} ({some_of(sorted(host.ips))})" for host in (first, second))
     types = "/".join(sorted(first.types))
-    fact = f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
-    yield Evidence(fact, Row("Chassis", second.title, "encaps"), (command("ovs-appctl", "bfd/show", host=first.title),), fate)
+    fact = (
+        f"BFD is down on the tunnel between {ends}: a host is down, its address is wrong, or a firewall drops {types}"
+    )
+    yield Evidence(
+        fact, Row("Chassis", second.title, "encaps"), (command("ovs-appctl", "bfd/show", host=first.title),), fate
+    )
     if is_new:
         yield Evidence("the BFD session may merely be starting; ask again in a few seconds", fate=Fate.PERHAPS_LOST)
     elif fate is not Fate.LOST:
-        yield Evidence(f"only one host reports that, and nothing shows that it is alive; `{CHECK_COMMAND}` checks that", fate=fate)
+        yield Evidence(
+            f"only one host reports that, and nothing shows that it is alive; `{CHECK_COMMAND}` checks that", fate=fate
+        )

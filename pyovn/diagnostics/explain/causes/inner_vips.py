@@ -1,4 +1,7 @@
-"""Explains the loss of a packet that a load balancer or NAT rule has translated to another VIP. OVN does not balance it again."""
+"""Explains the loss of a packet that a load balancer or NAT rule has translated to another VIP.
+
+OVN does not balance it again.
+"""
 
 from __future__ import annotations
 
@@ -18,16 +21,31 @@ from pyovn.schemas import nb
 
 
 def blaming_inner_vip(question: Question, leg: Leg, cause: Evidence) -> Evidence:
-    """The reason why a request went astray, if that is a translation to a VIP; otherwise `cause`. The fate stays that of `cause`."""
+    """The reason why a request went astray, if that is a translation to a VIP; otherwise `cause`.
+
+    The fate stays that of `cause`.
+    """
     if leg is not question.there or leg.seen_destination == leg.destination or not question.traffic.port:
         return cause
     vip = with_port(leg.seen_destination, leg.tables[-1].packet[slot.TP_DST])
-    inner = next((row for row in _nearby(question, leg) if vip in row.vips and (row.protocol or "tcp") == question.traffic.protocol), None)
+    inner = next(
+        (
+            row
+            for row in _nearby(question, leg)
+            if vip in row.vips and (row.protocol or "tcp") == question.traffic.protocol
+        ),
+        None,
+    )
     found = _translation(question, leg, vip, inner.vips[vip] or Blank("IP:PORT")) if inner else None
     if inner is None or found is None:
         return cause
-    fact = f"{found.sentence} to {vip}, a VIP of {balancer_title(question, inner)}, and OVN does not balance a translated packet again"
-    return replace(found, sentence=fact if cause.is_lost else f"{fact}; {cause.sentence}", fate=cause.fate, missing=cause.missing)
+    fact = (
+        f"{found.sentence} to {vip}, a VIP of {balancer_title(question, inner)}, and OVN does not balance a "
+        "translated packet again"
+    )
+    return replace(
+        found, sentence=fact if cause.is_lost else f"{fact}; {cause.sentence}", fate=cause.fate, missing=cause.missing
+    )
 
 
 def _nearby(question: Question, leg: Leg) -> list[nb.LoadBalancer]:
@@ -35,12 +53,15 @@ def _nearby(question: Question, leg: Leg) -> list[nb.LoadBalancer]:
     network = question.network
     routers = {table.datapath.uuid for table in leg.tables if table.datapath.is_router}
     datapaths = routers | {side.datapath for router in routers for side in network.peers(router)}
-    return question.northbound.among(nb.LoadBalancer, "_uuid", sorted({uuid for each in datapaths for uuid in balancers_of(network, each)}))
+    return question.northbound.among(
+        nb.LoadBalancer, "_uuid", sorted({uuid for each in datapaths for uuid in balancers_of(network, each)})
+    )
 
 
 def _translation(question: Question, leg: Leg, vip: str, backends: str) -> Evidence | None:
-    """The row that has translated the packet to `vip`, with the command that sends it to the `backends` instead. The caller must
-    complete the sentence.
+    """The row that has translated the packet to `vip`, with the command that sends it to the `backends` instead.
+
+    The caller must complete the sentence.
     """
     traffic = question.traffic
     outer = with_port(leg.destination, traffic.port)
@@ -49,7 +70,9 @@ def _translation(question: Question, leg: Leg, vip: str, backends: str) -> Evide
         listed = row.vips.get(outer, "").split(",")
         direct = ",".join(backends if each == vip else each for each in listed)
         remedy = (nbctl("--may-exist", "lb-add", name, outer, direct),) if vip in listed else ()
-        return Evidence(f"{balancer_title(question, row)} forwards it", Row("Load_Balancer", name, "vips", row.uuid), remedy)
+        return Evidence(
+            f"{balancer_title(question, row)} forwards it", Row("Load_Balancer", name, "vips", row.uuid), remedy
+        )
     for table in leg.tables:
         if table.stage == Stage.LR_IN_DNAT and (rule := question.of_router(table, nb.NAT, "nat")):
             name = f"{leg.destination}-{traffic.protocol}-{traffic.port}"

@@ -47,18 +47,23 @@ def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
 
 
 def stale_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """Causes for the MAC bindings of a packet that differ from the ARP or ND reply that OVN or one of its VMs would send."""
+    """Causes for the MAC bindings of a packet that differ from the ARP or ND reply that OVN or one of its VMs would
+    send.
+    """
     for binding in used_bindings(question, leg):
         # Any parent may hold the address of a virtual port that is not bound.
-        is_unclaimed = any(port.kind == "virtual" and not port.chassis for port in owners(question.network, str(binding.address)))
+        is_unclaimed = any(
+            port.kind == "virtual" and not port.chassis for port in owners(question.network, str(binding.address))
+        )
         answers = set() if is_unclaimed else _answers(leg, binding)
         if answers and binding.address.mac not in answers:
             yield _stale(question, binding, min(answers))
 
 
 def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The causes for the MAC bindings of a machine outside that has another MAC address. The user may have stated that address, or, for a
-    static binding, a router on that network may have learned it.
+    """The causes for the MAC bindings of a machine outside that has another MAC address.
+
+    The user may have stated that address, or, for a static binding, a router on that network may have learned it.
     """
     network = question.network
     for binding in used_bindings(question, leg) if leg.arrived else ():
@@ -77,12 +82,17 @@ def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
 
 
 def _stated_macs(question: Question, leg: Leg, switch: str, binding: UsedBinding) -> set[int]:
-    """The MAC addresses that the user has stated for a next hop. One that a complete segment lacks can only stand for a stated router."""
+    """The MAC addresses that the user has stated for a next hop.
+
+    One that a complete segment lacks can only stand for a stated router.
+    """
     network = question.network
     hop = binding.address
     interfaces = [own for router in stated_routers(network, switch) for own in router.interfaces]
     is_absent = any(absent_from_segment(network, port).has(hop.ip) for port in network.localnets(switch))
-    is_alias = is_absent and not (hop.ip in own_addresses(network, switch) or translating(network, str(hop)) or owners(network, str(hop)))
+    is_alias = is_absent and not (
+        hop.ip in own_addresses(network, switch) or translating(network, str(hop)) or owners(network, str(hop))
+    )
     # A router on another switch of the segment may have the address.
     is_alias = is_alias and not _answers(leg, binding)
     macs = {parse_mac(own.mac) or 0 for own in interfaces if is_alias or address_of(own.address).ip == hop.ip}
@@ -90,7 +100,9 @@ def _stated_macs(question: Question, leg: Leg, switch: str, binding: UsedBinding
 
 
 def _answers(leg: Leg, binding: UsedBinding) -> set[int]:
-    """The MAC addresses that the router would learn without the binding, except those of machines that are only assumed to exist."""
+    """The MAC addresses that the router would learn without the binding, except those of machines that are only assumed
+    to exist.
+    """
     assert leg.context is not None and leg.journey is not None
     port, address, step = binding
     packets = entering(step.datapath, step.packet[INPORT], step.packet[HOST], leg.journey.steps[-1].boxes)
@@ -109,7 +121,9 @@ def _stale(question: Question, binding: UsedBinding, right: int, *, is_stated: b
             if is_stated:
                 remedy = nbctl("--may-exist", "static-mac-binding-add", port.name, row.ip, format_mac(right))
             return Evidence(f"a static MAC binding of {port.name} {fact}", decided, (remedy,))
-    learned = next(row for row in question.southbound.where(sb.MACBinding, "logical_port", port.name) if _has(row, address))
+    learned = next(
+        row for row in question.southbound.where(sb.MACBinding, "logical_port", port.name) if _has(row, address)
+    )
     decided = Row("MAC_Binding", learned.ip, "mac", learned.uuid)
     remedy = command("ovn-sbctl", "destroy", "MAC_Binding", learned.uuid)
     return Evidence(f"a stale MAC binding of {port.name} {fact}", decided, (remedy,))
@@ -117,4 +131,8 @@ def _stale(question: Question, binding: UsedBinding, right: int, *, is_stated: b
 
 def _has(row: sb.MACBinding | sb.StaticMACBinding, address: PortAddress) -> bool:
     listed = parse_address(row.ip)
-    return listed is not None and (listed.ip, listed.ipv6, parse_mac(row.mac)) == (address.ip, address.ipv6, address.mac)
+    return listed is not None and (listed.ip, listed.ipv6, parse_mac(row.mac)) == (
+        address.ip,
+        address.ipv6,
+        address.mac,
+    )

@@ -1,5 +1,5 @@
-"""Explains faults of a VM's port that disconnect it for all traffic and that the logical flows do not show, such as a missing port
-binding.
+"""Explains faults of a VM's port that disconnect it for all traffic and that the logical flows do not show, such as a
+missing port binding.
 """
 
 from __future__ import annotations
@@ -51,7 +51,9 @@ def _subject(port: LogicalPort, row: nb.LogicalSwitchPort) -> ports.Port:
 def disabled(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     if row.enabled is False and port.kind != "external":
         yield Evidence(
-            f"{called(port)} is disabled", _of(row, "enabled"), (nbctl("lsp-set-enabled", port.name, "enabled", need=EnablePort(port)),)
+            f"{called(port)} is disabled",
+            _of(row, "enabled"),
+            (nbctl("lsp-set-enabled", port.name, "enabled", need=EnablePort(port)),),
         )
 
 
@@ -63,11 +65,18 @@ def no_addresses(question: Question, port: LogicalPort, row: nb.LogicalSwitchPor
     if "dynamic" in listed:
         switch = question.network.datapath(port.datapath)
         subnet = next((str(own.network) for _, own in question.routers(switch) if own.version == 4), Blank("SUBNET"))
-        fact = f"{called(port)} was assigned no dynamic address: switch {called(switch)} has no other_config:subnet, or it is full"
+        fact = (
+            f"{called(port)} was assigned no dynamic address: switch {called(switch)} has no "
+            "other_config:subnet, or it is full"
+        )
         remedy = nbctl("set", "Logical_Switch", question.record(switch), "other_config:subnet=" + subnet)
         yield Evidence(fact, Row("Logical_Switch", called(switch), "other_config", switch.northbound), (remedy,))
     else:
-        fact = f"the addresses of {port.name} do not begin with a MAC address ({listed})" if listed else f"{called(port)} has no addresses"
+        fact = (
+            f"the addresses of {port.name} do not begin with a MAC address ({listed})"
+            if listed
+            else f"{called(port)} has no addresses"
+        )
         secured = port.security if addresses_in(port.security) and "/" not in "".join(port.security) else ()
         remedy = nbctl(
             "lsp-set-addresses",
@@ -140,19 +149,24 @@ def _on_absent_host(question: Question, port: LogicalPort, row: nb.LogicalSwitch
     wanted = REQUESTED(row.options)
     hosts = all_hosts(question.network)
     others = question.northbound.where(nb.LogicalSwitchPort, columns="options")
-    if fault := changed_hostname(wanted, hosts, Counter(name for each in others for name in REQUESTED(each.options).split(","))):
+    if fault := changed_hostname(
+        wanted, hosts, Counter(name for each in others for name in REQUESTED(each.options).split(","))
+    ):
         return replace(fault, sentence=f"{fault.sentence}, including {called(port)}")
     column = Row(ports.TABLE, row.name, "options", row.uuid)
     fix = nbctl("remove", ports.TABLE, row.name, "options", REQUESTED)
     subject = f"{called(port)} may only be on host"
     was_up = is_stranded(question.network, port)
     return replace(
-        unclaimed(subject, wanted.split(","), hosts, column=column, fix=fix, was_up=was_up), fate=lost_if(needs_tunnel(question))
+        unclaimed(subject, wanted.split(","), hosts, column=column, fix=fix, was_up=was_up),
+        fate=lost_if(needs_tunnel(question)),
     )
 
 
 def _on_wrong_host(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence | None:
-    """The cause if the port's interface is on a host that it does not request: on this one, or on one that reports that."""
+    """The cause if the port's interface is on a host that it does not request: on this one, or on one that reports
+    that.
+    """
     if not REQUESTED(row.options):
         return None
     hosts = all_hosts(question.network)
@@ -174,9 +188,16 @@ def is_plugged_here(question: Question, port: LogicalPort) -> bool:
 def unplugged_localport(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the sender is on this host, and a port that each host serves by itself has no interface here."""
     sender = question.start.port
-    if port.kind == "localport" and sender and is_plugged_here(question, sender) and not is_plugged_here(question, port):
+    if (
+        port.kind == "localport"
+        and sender
+        and is_plugged_here(question, sender)
+        and not is_plugged_here(question, port)
+    ):
         host = host_name(question, question.network.host_of(sender))
-        remedy = ports.interface_fix(Blank("DEVICE"), {InterfaceIds.iface_id: port.name}).but(need=PlugLocalPort(host), is_northbound=True)
+        remedy = ports.interface_fix(Blank("DEVICE"), {InterfaceIds.iface_id: port.name}).but(
+            need=PlugLocalPort(host), is_northbound=True
+        )
         yield Evidence(f"{called(port)} has no interface on {host}", _of(row, "type"), (remedy,))
 
 
@@ -190,7 +211,9 @@ def _in_vm(question: Question, row: nb.LogicalSwitchPort, parent: str) -> Iterat
     names = {each.name for each in question.northbound.where(nb.LogicalSwitchPort, "type", "")} - {row.name}
     near = next((Guess(name, "VM", "its name is similar") for name in nearest(parent, sorted(names), 0.5)), Blank("VM"))
     remedy = set_port(row.name, "parent_name", near)
-    yield Evidence(f"{row.name} is a container in {parent}, and there is no port {parent}", _of(row, "parent_name"), (remedy,))
+    yield Evidence(
+        f"{row.name} is a container in {parent}, and there is no port {parent}", _of(row, "parent_name"), (remedy,)
+    )
 
 
 def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort) -> Iterator[Evidence]:
@@ -198,16 +221,20 @@ def _left_out(question: Question, row: nb.LogicalSwitchPort, parent: LogicalPort
     host = host_at(question.network, question.network.host_of(parent))
     subject = ports.Port(row.name, row.options, row.uuid)
     if host and (fault := ports.requested_elsewhere(subject, host, all_hosts(question.network), parent.name)):
-        # Upstream's ovn-controller may keep the flows of the released port, so that traffic within its host still passes.
-        is_far = any(end.port and end.port.chassis not in ("", parent.chassis) for end in (question.start, question.goal))
+        # Upstream's ovn-controller may keep the flows of the released port, so that traffic within its host still
+        # passes.
+        is_far = any(
+            end.port and end.port.chassis not in ("", parent.chassis) for end in (question.start, question.goal)
+        )
         yield replace(fault, fate=lost_if(is_far))
     elif row.tag:
         yield Evidence(f"{row.name} is a container in {parent.name}, and no host has bound it", _of(row, "parent_name"))
 
 
 def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Evidence:
-    """The cause if no host has claimed the port. Looks for a local interface with a wrong `iface-id-ver`, or a missing or misspelled
-    `iface-id`.
+    """The cause if no host has claimed the port.
+
+    Looks for a local interface with a wrong `iface-id-ver`, or a missing or misspelled `iface-id`.
     """
     iface_ids = {each.name: InterfaceIds.iface_id(each.external_ids) for each in question.interfaces}
     broken = next((each for each in question.interfaces if iface_ids[each.name] == port.name), None)
@@ -217,7 +244,9 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
         wanted = REQUESTED(row.options)
         requested = f" Is this host {wanted}, which options:requested-chassis names?" if wanted else ""
         reason = broken.error or f"is ovn-controller running, and the interface on its bridge?{requested}"
-        fact = f"{called(port)} is not bound to a host, although interface {broken.name} on this host names it: {reason}"
+        fact = (
+            f"{called(port)} is not bound to a host, although interface {broken.name} on this host names it: {reason}"
+        )
         return Evidence(fact, Row("Interface", broken.name, "error" if broken.error else "external_ids"))
     # Ignore interfaces whose `iface-id` names an existing port, because that is not a misspelling.
     iface_ids = {name: iface_id for name, iface_id in iface_ids.items() if question.network.port(iface_id) is None}
@@ -225,25 +254,36 @@ def _unplugged(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort)
     for each in question.interfaces:
         if parse_mac(InterfaceIds.attached_mac(each.external_ids)) in macs_in(port.addresses):
             return ports.unplugged(_subject(port, row), each.name, InterfaceIds.iface_id(each.external_ids))
-    device = port.name if port.name in iface_ids else next((name for name in iface_ids if iface_ids[name] in near[:1]), "")
+    device = (
+        port.name if port.name in iface_ids else next((name for name in iface_ids if iface_ids[name] in near[:1]), "")
+    )
     if device:
         guess = Guess(device, "DEVICE", "its name or its iface-id is similar to the port's name")
         return ports.unplugged(_subject(port, row), guess, iface_ids[device])
-    return ports.on_lagging_host(_subject(port, row), lagging_hosts(question.network)) or ports.unplugged(_subject(port, row))
+    return ports.on_lagging_host(_subject(port, row), lagging_hosts(question.network)) or ports.unplugged(
+        _subject(port, row)
+    )
 
 
 def not_up(question: Question, port: LogicalPort, row: nb.LogicalSwitchPort) -> Iterator[Evidence]:
     """The cause if the port is bound, but not yet up."""
     if question.on_hosts and port.kind == "" and port.chassis and row.up is False:
         yield Evidence(
-            f"{called(port)} is bound to a host, but is not up yet", _of(row, "up"), (command("ovn-nbctl", "--wait=hv", "sync"),)
+            f"{called(port)} is bound to a host, but is not up yet",
+            _of(row, "up"),
+            (command("ovn-nbctl", "--wait=hv", "sync"),),
         )
 
 
 def duplicate_addresses(question: Question) -> Iterator[Evidence]:
-    """The causes if the path depends on an IP or MAC address that two ports of a switch have. Either may get the packets."""
+    """The causes if the path depends on an IP or MAC address that two ports of a switch have.
+
+    Either may get the packets.
+    """
     ends = [end.port for end in (question.start, question.goal)]
-    for duplicate in dict.fromkeys(each for journey in question.journeys for each, _ in duplicates_on(question.network, journey)):
+    for duplicate in dict.fromkeys(
+        each for journey in question.journeys for each, _ in duplicates_on(question.network, journey)
+    ):
         # Suggest a change to the port that is neither a router's nor in the question.
         kept, other = sorted(duplicate.ports, key=lambda port: (port.kind not in PAIRED, [*ends, port].index(port)))
         cause = replace(duplicate.faults[duplicate.ports.index(kept)], fate=Fate.PERHAPS_LOST)

@@ -62,7 +62,9 @@ def _without_route(question: Question, leg: Leg, row: nb.DHCPOptions) -> Evidenc
         settings.append("options:classless_static_route=" + atom(f"{{{routes}}}"))
     decided = Row("DHCP_Options", row.cidr, "options", row.uuid)
     remedy = nbctl("set", "DHCP_Options", row.uuid, *settings)
-    return Evidence(f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,))
+    return Evidence(
+        f"DHCP gives {leg.port.name} no router, so it has no route to {leg.destination}", decided, (remedy,)
+    )
 
 
 def unanswered(question: Question, leg: Leg) -> Evidence:
@@ -77,7 +79,11 @@ def unanswered(question: Question, leg: Leg) -> Evidence:
         if gateway and gateway.chassis not in ("", leg.port.chassis) and not question.network.localnets(switch.uuid):
             return distant_gateway(question, side)
     is_gateway = leg.next_hop != leg.destination
-    cause = missing_router(question, switch, leg.next_hop, is_next_hop=True) or _moved_gateway(question, leg) if is_gateway else None
+    cause = (
+        missing_router(question, switch, leg.next_hop, is_next_hop=True) or _moved_gateway(question, leg)
+        if is_gateway
+        else None
+    )
     return cause or _not_beside(question, leg, leg.next_hop)
 
 
@@ -117,18 +123,37 @@ def _not_beside(question: Question, leg: Leg, address: str) -> Evidence:
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
     member = row.uuid if row else Blank("PORT")
     target = Guess(question.record(switch), "SWITCH", "it is the sender's switch")
-    words = "remove", "Logical_Switch", question.record(other), "ports", member, "--", "add", "Logical_Switch", target, "ports", member
+    words = (
+        "remove",
+        "Logical_Switch",
+        question.record(other),
+        "ports",
+        member,
+        "--",
+        "add",
+        "Logical_Switch",
+        target,
+        "ports",
+        member,
+    )
     return Evidence(fact, decided, (nbctl(*words, joins=True),))
 
 
 def no_such_address(question: Question, switch: Datapath, address: str) -> Evidence:
-    """The cause for an address that no port has. It is uncertain if some port has only a MAC address in the databases."""
+    """The cause for an address that no port has.
+
+    It is uncertain if some port has only a MAC address in the databases.
+    """
     ports = question.network.ports(switch.uuid)
     ends = (question.start.port, question.goal.port)
-    decided = Row("Logical_Router" if switch.is_router else "Logical_Switch", called(switch), "ports", switch.northbound)
+    decided = Row(
+        "Logical_Router" if switch.is_router else "Logical_Switch", called(switch), "ports", switch.northbound
+    )
     if question.network.localnets(switch.uuid) and lacks_localnet(question, switch):
         return without_localnet(question, switch)
-    if found := in_port_security(question, switch, address) or missing_router(question, switch, address, is_next_hop=False):
+    if found := in_port_security(question, switch, address) or missing_router(
+        question, switch, address, is_next_hop=False
+    ):
         return found
     undescribed = [port for port in ports if not port.kind and missing_guest(question.network, port)]
     if names := [port.name for port in undescribed if port.addresses and not ips_of(port) and port not in ends]:
@@ -144,7 +169,9 @@ def no_such_address(question: Question, switch: Datapath, address: str) -> Evide
 
 
 def unlisted_machine(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
-    """The cause if a request leaves for a neighbor on a segment whose machines the user has all listed, and is for none of them."""
+    """The cause if a request leaves for a neighbor on a segment whose machines the user has all listed, and is for none
+    of them.
+    """
     network = question.network
     address = leg.seen_destination
     if question.goal.port or address != leg.destination or is_inside_address(network, question.goal):
@@ -162,7 +189,9 @@ def _only_secured(port: LogicalPort, entries: list[str], fact: str) -> Evidence:
 
 
 def in_port_security(question: Question, switch: Datapath, address: str) -> Evidence | None:
-    """The cause if no port of a switch has an address, but a VM there is allowed to use it, and may answer ARP for it."""
+    """The cause if no port of a switch has an address, but a VM there is allowed to use it, and may answer
+    ARP for it.
+    """
     ports = question.network.ports(switch.uuid)
     wanted = parse_address(address)
     if wanted is None or any(address in ips_of(port) for port in ports):
@@ -179,12 +208,19 @@ def closed_port(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     port = question.network.port_at(last.packet[INPORT if last.stage == Stage.LR_IN_ADMISSION else OUTPORT])
     row = question.northbound.named(nb.LogicalRouterPort, port.name) if port else None
     found = disabled_router(question, row) or unattached(question, leg, port) if port and row else None
-    if found is None and port is not None and PortOptions.chassis_redirect_port in port.options and last.stage == Stage.LR_IN_ADMISSION:
+    if (
+        found is None
+        and port is not None
+        and PortOptions.chassis_redirect_port in port.options
+        and last.stage == Stage.LR_IN_ADMISSION
+    ):
         if cause := next(gateway_faults(question, port), None):
             return cause
         return distant_gateway(question, port)
     direction = "in" if last.stage == Stage.LR_IN_ADMISSION else "out"
-    return found or Evidence(f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}")
+    return found or Evidence(
+        f"{place(last.datapath)} lets no packets {direction} through the port {port and port.name}"
+    )
 
 
 def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
@@ -200,7 +236,10 @@ def unknown(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     for port in question.network.ports(last.datapath.uuid, ""):
         if entries := [each for each in port.security if each.lower().startswith(mac)]:
             return _only_secured(
-                port, entries, f"no port of switch {name} has the MAC address {mac}; only the port_security of {called(port)} lists it"
+                port,
+                entries,
+                f"no port of switch {name} has the MAC address {mac}; "
+                f"only the port_security of {called(port)} lists it",
             )
     for step in [step for step in leg.tables if step.stage == Stage.LR_IN_ARP_RESOLVE][-1:]:
         hop = text_of(step.next_hop(ipv6=question.ipv6), ipv6=question.ipv6)
@@ -214,4 +253,6 @@ def _other_mac(side: LogicalPort, port: LogicalPort) -> Evidence:
     """The cause if a switch's router port has a different MAC address than its peer."""
     advertised, own = (format_mac(mac_in(each.addresses)) for each in (side, port))
     fact = f"{side.name} has the MAC address {advertised}, but its router port {port.name} has {own}"
-    return Evidence(fact, Row("Logical_Switch_Port", side.name, "addresses"), (nbctl("lsp-set-addresses", side.name, "router"),))
+    return Evidence(
+        fact, Row("Logical_Switch_Port", side.name, "addresses"), (nbctl("lsp-set-addresses", side.name, "router"),)
+    )

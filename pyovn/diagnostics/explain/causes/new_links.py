@@ -1,4 +1,6 @@
-"""The values that a fix proposes for a new link: a name, a MAC address, a gateway chassis, a physical network and an IP address."""
+"""The values that a fix proposes for a new link: a name, a MAC address, a gateway chassis, a physical network and an IP
+address.
+"""
 
 from __future__ import annotations
 
@@ -37,7 +39,9 @@ def mac_for(address: str) -> str:
 def gateway_host(question: Question, switch: str) -> str:
     """A host to propose as the gateway on a switch, if possible one that maps its physical network."""
     networks = {PortOptions.network_name(port.options) for port in question.network.localnets(switch)}
-    hosts = sorted((networks.isdisjoint(bridge_mappings(row)), row.name) for row in question.southbound.where(sb.Chassis))
+    hosts = sorted(
+        (networks.isdisjoint(bridge_mappings(row)), row.name) for row in question.southbound.where(sb.Chassis)
+    )
     if not hosts:
         return Blank("HOST")
     return Guess(hosts[0][1], "HOST", "no row shows which host should be the gateway")
@@ -58,8 +62,10 @@ def localnet_to(question: Question, switch: Datapath, segment: Segment) -> Fix:
 
 
 def known_segment(question: Question, ports: Sequence[nb.LogicalRouterPort]) -> Segment | None:
-    """The segment on which a stated router or another switch has the subnet of these ports. The second is a guess, because tenants may
-    have the same subnet. The hosts' mappings are no evidence: they show neither a VLAN nor that a switch is meant for a physical network.
+    """The segment on which a stated router or another switch has the subnet of these ports.
+
+    The second is a guess, because tenants may have the same subnet. The hosts' mappings are no evidence: they show
+    neither a VLAN nor that a switch is meant for a physical network.
     """
     network = question.network
 
@@ -70,7 +76,11 @@ def known_segment(question: Question, ports: Sequence[nb.LogicalRouterPort]) -> 
     localnets = [port for each in physical_ports(network) for port in network.localnets(each)]
     interfaces = [own for router in network.outside.router for own in router.interfaces]
     stated = {(own.network, own.vlan) for own in interfaces if is_near(own.address.partition("/")[0])}
-    shared = {network.segment(port) for port in localnets if any(is_near(str(own)) for _, own in network.routers(port.datapath))}
+    shared = {
+        network.segment(port)
+        for port in localnets
+        if any(is_near(str(own)) for _, own in network.routers(port.datapath))
+    }
     for segments in (stated, shared):
         usable = sorted(each for each in segments if each[0] in mapped)
         if not usable:
@@ -100,13 +110,20 @@ def lost_address(question: Question, switch: Datapath, subnet: Subnet, router: n
     return next((Guess(address, "IP", "it is the first free address") for address in free), Blank("IP"))
 
 
-def _expected_addresses(question: Question, switch: Datapath, router: nb.LogicalRouter | None) -> Iterator[tuple[str, str]]:
-    """The addresses that other rows expect a router to have, each with the reason. If a physical router is stated on the switch, the
-    next hops of routes may be further addresses of that one.
+def _expected_addresses(
+    question: Question, switch: Datapath, router: nb.LogicalRouter | None
+) -> Iterator[tuple[str, str]]:
+    """The addresses that other rows expect a router to have, each with the reason.
+
+    If a physical router is stated on the switch, the next hops of routes may be further addresses of that one.
     """
     network = question.network
     if router is not None:
-        yield from ((rule.external_ip, "the router's SNAT rule has it") for rule in rules_of(question, router) if rule.type == "snat")
+        yield from (
+            (rule.external_ip, "the router's SNAT rule has it")
+            for rule in rules_of(question, router)
+            if rule.type == "snat"
+        )
     for datapath in dict.fromkeys(port.datapath for port, _ in network.routers(switch.uuid)):
         other = question.northbound.row(nb.LogicalRouter, network.datapath(datapath).northbound)
         if other and not stated_gateways(network, switch.uuid):

@@ -1,8 +1,8 @@
 """The sources of the causes of a lost packet.
 
-The trace and the facts about the hosts and the outside decide the verdict. The other sources only give a loss a better row and fix,
-because a trace often ends at a consequence of the real fault. Two further sources need a copy of the databases, and so come later:
-the removal of a row (`cli/why/repair.py`) and the database's log (`cli/why/history.py`).
+The trace and the facts about the hosts and the outside decide the verdict. The other sources only give a loss a better
+row and fix, because a trace often ends at a consequence of the real fault. Two further sources need a copy of the
+databases, and so come later: the removal of a row (`cli/why/repair.py`) and the database's log (`cli/why/history.py`).
 """
 
 from __future__ import annotations
@@ -51,8 +51,13 @@ def causes(question: Question) -> Iterator[Evidence]:
 
 
 def is_forbidden(question: Question, cause: Evidence) -> bool:
-    """Whether an ACL or port security is the cause. Conntrack drops packets in the same stages, as a consequence of other faults."""
-    is_by_conntrack = cause.row is not None and cause.row.table in ("Logical_Switch", "NAT", "Load_Balancer") and not cause.remedy
+    """Whether an ACL or port security is the cause.
+
+    Conntrack drops packets in the same stages, as a consequence of other faults.
+    """
+    is_by_conntrack = (
+        cause.row is not None and cause.row.table in ("Logical_Switch", "NAT", "Load_Balancer") and not cause.remedy
+    )
     return any(leg.is_refused for leg in question.legs) and not is_by_conntrack
 
 
@@ -65,7 +70,13 @@ def is_of_host(cause: Evidence) -> bool:
 
 def _blaming(cause: Evidence, fault: Evidence) -> Evidence:
     """A loss with the row and the fix of the fault behind it."""
-    return replace(cause, sentence=f"{cause.sentence}; {fault.sentence}", row=fault.row, remedy=fault.remedy, is_fault=fault.is_fault)
+    return replace(
+        cause,
+        sentence=f"{cause.sentence}; {fault.sentence}",
+        row=fault.row,
+        remedy=fault.remedy,
+        is_fault=fault.is_fault,
+    )
 
 
 def _with_fault_beside_path(question: Question, cause: Evidence) -> Evidence:
@@ -79,8 +90,10 @@ def _with_fault_beside_path(question: Question, cause: Evidence) -> Evidence:
 
 
 def _with_known_faults(question: Question, cause: Evidence) -> list[Evidence]:
-    """`cause`, followed by the faults that the checks of `pyovn problems` find near the path. The best of them gives `cause` its row and
-    its fix, unless `cause` has a better fix itself. A test may still prefer another one.
+    """`cause`, followed by the faults that the checks of `pyovn problems` find near the path.
+
+    The best of them gives `cause` its row and its fix, unless `cause` has a better fix itself. A test may still prefer
+    another one.
     """
     faults = known_faults(question, chain(key_of(question, cause.row), rows_near(question)))
     faults = [fault for fault in faults if not _is_same_fault(cause, fault)]
@@ -120,9 +133,14 @@ def _is_same_fault(cause: Evidence, fault: Evidence) -> bool:
 
 
 def _after_stale_bindings(question: Question, found: list[Evidence]) -> Iterator[Evidence]:
-    """Put stale MAC bindings before the other causes. If the misdirected request is lost, the others are only its consequences."""
+    """Put stale MAC bindings before the other causes.
+
+    If the misdirected request is lost, the others are only its consequences.
+    """
     for leg in question.legs:
-        stale = [replace(cause, fate=found[0].fate, missing=found[0].missing) for cause in stale_bindings(question, leg)]
+        stale = [
+            replace(cause, fate=found[0].fate, missing=found[0].missing) for cause in stale_bindings(question, leg)
+        ]
         yield from stale
         if stale and leg is question.there and not leg.arrived:
             return

@@ -1,4 +1,7 @@
-"""Puts a negative answer into the words of the cloud that owns its row. A cloud reverts manual changes, so a fix must be made there."""
+"""Puts a negative answer into the words of the cloud that owns its row.
+
+A cloud reverts manual changes, so a fix must be made there.
+"""
 
 from __future__ import annotations
 
@@ -19,17 +22,27 @@ _NAMED = (nb.LogicalSwitch, nb.LogicalRouter, nb.LogicalSwitchPort, nb.LogicalRo
 
 
 def with_safe_fix(question: Question, found: Answer) -> Answer:
-    """The answer with its owner, with the owner's commands instead of northbound changes, and with the notes of its commands."""
+    """The answer with its owner, with the owner's commands instead of northbound changes, and with the notes of its
+    commands.
+    """
     cloud, subject = _owner_of_row(question, found.row)
     cloud = cloud or cloud_on_path(question)
-    # A command for the address that stands for `internet` would make the answer *yes* while all other servers stay unreachable.
+    # A command for the address that stands for `internet` would make the answer *yes* while all other servers stay
+    # unreachable.
     remedy = () if question.has_internet and any(map(_has_sample_address, found.remedy)) else offered(found.remedy)
     direct = northbound_changes(remedy)
     if cloud is not None and direct:
         fix = cloud.fix_for(question.network, direct[0])
-        advice = () if fix.commands else (fix.advice,) if fix.advice else (cloud.advice(direct), *guesses_of(direct), *notes_of(direct))
+        advice = (
+            ()
+            if fix.commands
+            else (fix.advice,)
+            if fix.advice
+            else (cloud.advice(direct), *guesses_of(direct), *notes_of(direct))
+        )
         owner = f"{subject}, in {cloud.title}" if subject else cloud.title
-        # The cloud's sentence names a fault. A *yes* has a fix if one of its backends or routes fails, and keeps its own sentence.
+        # The cloud's sentence names a fault. A *yes* has a fix if one of its backends or routes fails, and keeps its
+        # own sentence.
         sentence = fix.sentence if fix.sentence and not found.reached else found.sentence
         found = replace(found, sentence=sentence, owner=(owner,), advice=advice)
         remedy = fix.commands
@@ -42,7 +55,9 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
 
 
 def _has_sample_address(command: str) -> bool:
-    return isinstance(command, Fix) and any(word.partition("/")[0] in INTERNET.addresses for word in command.change or ())
+    return isinstance(command, Fix) and any(
+        word.partition("/")[0] in INTERNET.addresses for word in command.change or ()
+    )
 
 
 def _owner_of_row(question: Question, row: Row | None) -> tuple[Cloud | None, str]:
@@ -56,7 +71,9 @@ def _owner_of_row(question: Question, row: Row | None) -> tuple[Cloud | None, st
         name = elements(stored[0], "name")[0] if stored else row.name
     ids = ids_of(question.network, table, uuid=row.uuid, name=name)
     subject = describe(table, name, ids)
-    groups = question.northbound.where(nb.PortGroup, "acls", row.uuid, columns="name") if subject and table is nb.ACL else []
+    groups = (
+        question.northbound.where(nb.PortGroup, "acls", row.uuid, columns="name") if subject and table is nb.ACL else []
+    )
     holder = describe_holder(nb.PortGroup, groups[0].name, ids) if groups else ""
     return owner_of(name, ids), f"{subject} of {holder}" if holder else subject
 

@@ -41,7 +41,9 @@ HIGHEST = 32767
 PRIORITY_OFFSET = 1000
 """The amount that ovn-northd adds to an ACL's priority to get its logical flow's priority."""
 PUBLIC = {False: "!= {10.0.0.0/8, 172.16.0.0/12, 192.168.0.0/16}", True: "== 2000::/3"}
-"""For IPv4 and IPv6, the condition for an address on the internet. Each further excluded prefix would multiply the hosts' flows."""
+"""For IPv4 and IPv6, the condition for an address on the internet. Each further excluded prefix would multiply the
+hosts' flows.
+"""
 OPPOSITE = {"from-lport": "to-lport", "to-lport": "from-lport"}
 
 
@@ -56,7 +58,9 @@ class HeldAcl(Value, frozen=True):
     def title(self) -> str:
         """The ACL's name in messages, such as `ACL to-lport 1000 of switch web`."""
         if rule := describe(nb.ACL, "", self.row.external_ids):
-            holder = describe_holder(nb.LogicalSwitch if self.kind == "switch" else nb.PortGroup, self.holder, self.row.external_ids)
+            holder = describe_holder(
+                nb.LogicalSwitch if self.kind == "switch" else nb.PortGroup, self.holder, self.row.external_ids
+            )
             return f"{rule} of {holder}" if holder else rule
         return f"ACL {self.row.direction} {self.row.priority} of {self.kind} {self.holder}"
 
@@ -69,8 +73,8 @@ class HeldAcl(Value, frozen=True):
 def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
     """The ACL whose logical flow a packet has matched, or None.
 
-    Identical flows of several logical switches share one Logical_Flow row, so its stage hint may name another switch's ACL. The ACL
-    that is attached to this switch is preferred.
+    Identical flows of several logical switches share one Logical_Flow row, so its stage hint may name another switch's
+    ACL. The ACL that is attached to this switch is preferred.
     """
     northbound = question.northbound
     switch = table.datapath
@@ -82,7 +86,12 @@ def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
     priority = table.priority - PRIORITY_OFFSET
     if row is not None:
         for each in northbound.where(nb.ACL, "match", row.match):
-            if (each.priority, each.direction, each.action, each.tier) == (row.priority, row.direction, row.action, row.tier):
+            if (each.priority, each.direction, each.action, each.tier) == (
+                row.priority,
+                row.direction,
+                row.action,
+                row.tier,
+            ):
                 alike.append(each)
     elif 0 <= priority <= HIGHEST:
         # The stage hint may be stale (see `Question.of_router`), so find the ACL by its priority and match.
@@ -93,7 +102,9 @@ def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
         for group in northbound.where(nb.PortGroup, "acls", acl.uuid, columns="name"):
             if question.southbound.named(sb.PortGroup, f"{switch.key}_{group.name}"):
                 return HeldAcl(acl, "port group", group.name)
-        if any(each.uuid == switch.northbound for each in northbound.where(nb.LogicalSwitch, "acls", acl.uuid, columns="")):
+        if any(
+            each.uuid == switch.northbound for each in northbound.where(nb.LogicalSwitch, "acls", acl.uuid, columns="")
+        ):
             return HeldAcl(acl, "switch", switch.name)
     return HeldAcl(row, "switch", switch.name) if row else None
 
@@ -108,25 +119,41 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return _by_datapath(question, last, found) if leg is question.later else found
     if leg is question.back and leg.resolved:
         # Without an ACL, conntrack has dropped the reply. A stateless rule would let it bypass conntrack too.
-        need = _need(question, leg, last, acl.row if acl else nb.ACL(direction="from-lport" if last.is_ingress else "to-lport"))
+        need = _need(
+            question, leg, last, acl.row if acl else nb.ACL(direction="from-lport" if last.is_ingress else "to-lport")
+        )
         if found := by_stateless(question, last.datapath, f"{subject} the reply", need):
             return found
     if is_invalid and leg is question.later:
         return _by_datapath(question, last, _untracked_reply(question, last.datapath, subject))
     if is_invalid:
-        fact = f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has seen at this port"
+        fact = (
+            f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has "
+            "seen at this port"
+        )
         return Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
     broken = _unreadable(question, chosen)
     if broken and (fault := known_fault(question, broken, "match")):
-        fact = f"{subject} it{_when(question, leg)}, and the ACL {broken.priority} that may be meant to allow it does not parse"
+        fact = (
+            f"{subject} it{_when(question, leg)}, and the ACL {broken.priority} that may be meant to allow it "
+            "does not parse"
+        )
         decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
         return Evidence(f"{fact}: {broken.match}", decided, fault.remedy)
     row = acl.row if acl and acl.row.action in ("drop", "reject") else None
     if row is None and not _drops_by_default(question, last.datapath, chosen):
-        fact = f"{place(last.datapath)} drops it{_when(question, leg)} by a flow that no northbound ACL explains: {chosen.match}"
-        return Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound), fate=Fate.PERHAPS_LOST)
+        fact = (
+            f"{place(last.datapath)} drops it{_when(question, leg)} by a flow that no northbound ACL explains: "
+            f"{chosen.match}"
+        )
+        return Evidence(
+            fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound), fate=Fate.PERHAPS_LOST
+        )
     if unseen := unseen_sender(question, chosen, row, _need(question, leg, last, row) if row else None):
-        return replace(unseen, sentence=f"{subject if row else 'default_acl_drop drops'} it{_when(question, leg)}: {unseen.sentence}")
+        return replace(
+            unseen,
+            sentence=f"{subject if row else 'default_acl_drop drops'} it{_when(question, leg)}: {unseen.sentence}",
+        )
     if acl is None or row is None:
         return _by_default(question, leg, last)
     fact = acl.with_match(f"{subject} it{_when(question, leg)}")
@@ -143,13 +170,18 @@ def _untracked_reply(question: Question, switch: Datapath, subject: str) -> Evid
             decided = Row("ACL", f"{held.holder} {held.row.direction} {held.row.priority}", "action", held.row.uuid)
             remedy = nbctl("set", "ACL", held.row.uuid, "action=allow-related")
             return Evidence(f"{fact} through an allow-stateless ACL: {held.title}", decided, (remedy,))
-    return Evidence(f"{fact}, for example through an allow-stateless ACL", Row("Logical_Switch", called(switch), "acls", switch.northbound))
+    return Evidence(
+        f"{fact}, for example through an allow-stateless ACL",
+        Row("Logical_Switch", called(switch), "acls", switch.northbound),
+    )
 
 
 def _by_datapath(question: Question, last: TraceStep, cause: Evidence) -> Evidence:
     """Make the cause for an ACK that conntrack finds invalid uncertain, if the host has the userspace datapath."""
     chassis = question.network.chassis(
-        last.host if last.host != ANY_HOST else host_of_mac(question.network, last.datapath.uuid, last.packet[slot.ETH_DST])
+        last.host
+        if last.host != ANY_HOST
+        else host_of_mac(question.network, last.datapath.uuid, last.packet[slot.ETH_DST])
     )
     if chassis is None or ChassisConfig.datapath_type(chassis.other_config) != "netdev":
         return cause
@@ -161,7 +193,10 @@ def _by_datapath(question: Question, last: TraceStep, cause: Evidence) -> Eviden
 
 
 def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
-    """The cause if a localnet port has dropped a packet as invalid. That port uses conntrack only on a switch with a load balancer."""
+    """The cause if a localnet port has dropped a packet as invalid.
+
+    That port uses conntrack only on a switch with a load balancer.
+    """
     port = _port_at(question, leg, last)
     switch = last.datapath
     northbound = question.northbound
@@ -172,18 +207,26 @@ def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evide
     if not balancers:
         return None
     fact = (
-        f"{place(switch)} drops {'the reply' if leg is question.back else 'it from the second packet on'} as invalid: its load balancer "
-        f"makes {port.name} use conntrack, and one host sees only one direction of the connection there"
+        f"{place(switch)} drops {'the reply' if leg is question.back else 'it from the second packet on'} as invalid: "
+        f"its load balancer makes {port.name} use conntrack, and one host sees only one direction of the "
+        "connection there"
     )
-    remedy = nbctl("ls-lb-del", question.record(switch), *([question.balancer_name(balancers[0])] if len(balancers) == 1 else []))
+    remedy = nbctl(
+        "ls-lb-del", question.record(switch), *([question.balancer_name(balancers[0])] if len(balancers) == 1 else [])
+    )
     # Suggest no fix for traffic to a VIP of this switch, which needs the load balancer.
     steps = (step for step in question.there.tables if step.datapath is switch) if question.there else ()
     is_needed = any(step.stage == Stage.LS_IN_LB and step.hint for step in steps)
-    return Evidence(fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), () if is_needed else (remedy,))
+    return Evidence(
+        fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), () if is_needed else (remedy,)
+    )
 
 
 def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | None = None) -> Evidence | None:
-    """The cause if an `allow-stateless` ACL made the request bypass a switch's conntrack. `fact` describes the consequence."""
+    """The cause if an `allow-stateless` ACL made the request bypass a switch's conntrack.
+
+    `fact` describes the consequence.
+    """
     steps = question.there.tables if question.there else ()
     acls = (acl_behind(question, table) for table in steps if table.datapath is switch)
     row = next((acl.row for acl in acls if acl and acl.row.action == "allow-stateless"), None)
@@ -204,7 +247,11 @@ def _drops_by_default(question: Question, switch: Datapath, chosen: TraceStep) -
     """Whether `default_acl_drop` is set, and the last flow that evaluated ACLs is not that of a dropping one."""
     if 0 <= chosen.priority - PRIORITY_OFFSET <= HIGHEST and not lets_pass(chosen.actions):
         return False
-    roots = [row for row in question.northbound.where(nb.NBGlobal) if question.network.share_zone(row.uuid, switch.northbound)]
+    roots = [
+        row
+        for row in question.northbound.where(nb.NBGlobal)
+        if question.network.share_zone(row.uuid, switch.northbound)
+    ]
     return any(GlobalOptions.default_acl_drop(row.options) for row in roots)
 
 
@@ -214,7 +261,9 @@ def _by_default(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     options = {ACLOptions.apply_after_lb: "true"} if last.stage == Stage.LS_IN_ACL_AFTER_LB_ACTION else {}
     # `acl-add` treats ACLs that differ only in this option as duplicates, so vary the priority too.
     lowest = nb.ACL(direction="from-lport" if last.is_ingress else "to-lport", priority=len(options), options=options)
-    return Evidence(fact, Row("NB_Global", ".", "options"), (_allow(question, leg, last, HeldAcl(lowest, "switch", "")),))
+    return Evidence(
+        fact, Row("NB_Global", ".", "options"), (_allow(question, leg, last, HeldAcl(lowest, "switch", "")),)
+    )
 
 
 def _unreadable(question: Question, table: TraceStep) -> nb.ACL | None:
@@ -227,34 +276,43 @@ def _unreadable(question: Question, table: TraceStep) -> nb.ACL | None:
     for flow in flows.candidates(list(table.packet), [], network.port_number.names.__getitem__):
         if flow.priority > table.priority and is_unreadable(flow.match):
             rows = question.northbound.where(nb.ACL, "priority", flow.priority - PRIORITY_OFFSET)
-            fitting = [row for row in rows if row.direction == direction and row.match in flow.match and "allow" in row.action]
+            fitting = [
+                row for row in rows if row.direction == direction and row.match in flow.match and "allow" in row.action
+            ]
             if fitting:
                 return fitting[0]
     return None
 
 
 def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
-    """The port to which the ACLs of this trace step apply: `inport` in the ingress pipeline, `outport` in the egress pipeline."""
+    """The port to which the ACLs of this trace step apply: `inport` in the ingress pipeline, `outport` in the egress
+    pipeline.
+    """
     return question.network.port_at(table.packet[INPORT if table.is_ingress else OUTPORT]) or leg.port
 
 
 def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
     """The command that adds an ACL for just this traffic, with a higher priority than the ACL that dropped it."""
     acl = held.row
-    # If a reply was dropped, allow the request with a stateful ACL at the same port instead. That does not work on router ports, which
-    # have no conntrack state. Nor is it safe on a logical switch without stateful ACLs, where the first stateful ACL would let replies
-    # bypass all other ACLs.
+    # If a reply was dropped, allow the request with a stateful ACL at the same port instead. That does not work on
+    # router ports, which have no conntrack state. Nor is it safe on a logical switch without stateful ACLs, where the
+    # first stateful ACL would let replies bypass all other ACLs.
     port = _port_at(question, leg, last)
     is_reply = leg is question.back and leg.resolved
-    is_tracked = port.kind in MACHINES and any(each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath)
-    # But a stateless rule for the replies of the whole internet would be worse, and without a test, nothing adds a rule for the replies.
+    is_tracked = port.kind in MACHINES and any(
+        each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath
+    )
+    # But a stateless rule for the replies of the whole internet would be worse, and without a test, nothing adds a rule
+    # for the replies.
     is_tracked |= port.kind in MACHINES and (is_on_internet(question.network, question.goal) or not question.tests_fix)
     is_turned = is_reply and is_tracked
     side, far = ("inport", "dst") if (acl.direction == "from-lport") != is_turned else ("outport", "src")
     packet = last.packet.copy()
     if not is_reply and packet[slot.CT_MARK] and question.network.translates_acls():
         packet[slot.TP_DST] = packet[slot.CT_TP_DST]
-    traffic = match_for(question, packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned)
+    traffic = match_for(
+        question, packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned
+    )
     match = f"{side} == {quote(port.name)} && {traffic}"
     verdict = "allow-related" if is_tracked and traffic != "arp" else "allow"
     words = acl_above(question, last.datapath, held, is_turned=is_turned)
@@ -262,10 +320,15 @@ def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
 
 
 def acl_above(question: Question, switch: Datapath, held: HeldAcl, *, is_turned: bool = False) -> tuple[object, ...]:
-    """The arguments that add an ACL just above another, up to the match. With `is_turned`, it has the opposite direction."""
+    """The arguments that add an ACL just above another, up to the match.
+
+    With `is_turned`, it has the opposite direction.
+    """
     acl = held.row
     holder = question.record(switch) if held.kind == "switch" else held.holder
-    is_ambiguous = all(question.northbound.where(table, "name", holder, columns="") for table in (nb.LogicalSwitch, nb.PortGroup))
+    is_ambiguous = all(
+        question.northbound.where(table, "name", holder, columns="") for table in (nb.LogicalSwitch, nb.PortGroup)
+    )
     options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
     options += [f"--tier={acl.tier}"] if acl.tier else []
     options += ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl.options) and not is_turned else []
@@ -289,19 +352,30 @@ def _need(question: Question, leg: Leg, last: TraceStep, acl: nb.ACL) -> Allow |
     ports = question.network.port_at(packet[INPORT]), question.network.port_at(packet[OUTPORT])
     addresses = _in_rule(question, packet[source]), _in_rule(question, packet[destination])
     number = packet[slot.TP_SRC if is_reply else slot.TP_DST] if question.traffic.port else 0
-    return Allow(acl, *ports, 6 if question.ipv6 else 4, *addresses, question.traffic.protocol.removeprefix("ip/"), number, is_reply)
+    return Allow(
+        acl,
+        *ports,
+        6 if question.ipv6 else 4,
+        *addresses,
+        question.traffic.protocol.removeprefix("ip/"),
+        number,
+        is_reply,
+    )
 
 
 def make_room(table: str, row: nb.ACL | nb.LogicalRouterPolicy) -> tuple[str, ...]:
-    """The `ovn-nbctl` arguments that lower an ACL's or policy's priority by one, if it has the highest possible priority;
-    otherwise empty.
+    """The `ovn-nbctl` arguments that lower an ACL's or policy's priority by one, if it has the highest possible
+    priority; otherwise empty.
     """
     return ("set", table, row.uuid, f"priority={HIGHEST - 1}", "--") if row.priority == HIGHEST else ()
 
 
-def match_for(question: Question, packet: PacketFields, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False) -> str:
-    """A match on a packet's protocol, its server's L4 port, and the addresses in `sides` (`src`, `dst`). With `is_turned`, the match is
-    for the request that the packet replies to.
+def match_for(
+    question: Question, packet: PacketFields, sides: tuple[str, ...], *, is_reply: bool, is_turned: bool = False
+) -> str:
+    """A match on a packet's protocol, its server's L4 port, and the addresses in `sides` (`src`, `dst`).
+
+    With `is_turned`, the match is for the request that the packet replies to.
     """
     if packet[slot.ETH_TYPE] == ETH_ARP:
         return "arp"
@@ -309,9 +383,12 @@ def match_for(question: Question, packet: PacketFields, sides: tuple[str, ...], 
     protocol = packet[slot.NW_PROTO]
     source, target = (slot.IPV6_SRC, slot.IPV6_DST) if ipv6 else (slot.NW_SRC, slot.NW_DST)
     slots = {"src": target, "dst": source} if is_turned else {"src": source, "dst": target}
-    addresses = " && ".join(f"ip{6 if ipv6 else 4}.{side} == {_in_rule(question, packet[slots[side]])}" for side in sides)
+    addresses = " && ".join(
+        f"ip{6 if ipv6 else 4}.{side} == {_in_rule(question, packet[slots[side]])}" for side in sides
+    )
     if question.goal.key == INTERNET.key:
-        # The user has asked for all of its servers. Only the user can choose its clients, or the senders of stateless replies.
+        # The user has asked for all of its servers. Only the user can choose its clients, or the senders of stateless
+        # replies.
         addresses = addresses.replace(f".dst == {CIDR}", f".dst {PUBLIC[ipv6]}")
     if protocol in (ICMP, ICMPV6):
         kind = f".type == {packet[slot.TP_SRC]}" if is_reply and not is_turned else ""
@@ -343,7 +420,13 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     at = (slot.IPV6_SRC if ipv6 else slot.NW_SRC) if sends else (slot.IPV6_DST if ipv6 else slot.NW_DST)
     used = f"{mac} {text_of(packet[at], ipv6=ipv6)}"
     fact = f"port_security of {port.name} does not let it {'send from' if sends else 'receive for'} {used}"
-    remedy = nbctl("lsp-set-port-security", port.name, *port.security, used, need=AllowAddress(port, text_of(packet[at], ipv6=ipv6)))
+    remedy = nbctl(
+        "lsp-set-port-security",
+        port.name,
+        *port.security,
+        used,
+        need=AllowAddress(port, text_of(packet[at], ipv6=ipv6)),
+    )
     decided = Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else "")
     return Evidence(f"{fact}, only {' or '.join(port.security)}", decided, (remedy,))
 
@@ -357,7 +440,9 @@ def arp_blocked(question: Question, leg: Leg) -> Iterator[Evidence]:
         return
     listed = allowed_by(port.security)
     if listed and not any(each.covers(address) for each in listed) and leg.seen_destination in question.goal.addresses:
-        fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
+        fact = (
+            f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
+        )
         entry = f"{format_mac(listed[0].mac)} {address}"
         remedy = nbctl("lsp-set-port-security", port.name, *port.security, entry, need=AllowAddress(port, str(address)))
         yield Evidence(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))

@@ -1,4 +1,7 @@
-"""Finds the rows that contradict the physical routers which the user has stated. Without them, any next hop and VLAN is taken to work."""
+"""Finds the rows that contradict the physical routers which the user has stated.
+
+Without them, any next hop and VLAN is taken to work.
+"""
 
 from __future__ import annotations
 
@@ -50,14 +53,22 @@ def unlike_stated_routers(question: Question, leg: Leg) -> Iterator[Evidence]:
 
 
 def former_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The cause if a VM's gateway is taken to be a physical router, although its switch has a link to a router port that is gone or has
-    no address.
+    """The cause if a VM's gateway is taken to be a physical router, although its switch has a link to a router port
+    that is gone or has no address.
     """
     network = question.network
     port = leg.departed
-    if not leg.arrived or port is None or port.kind != "localnet" or port.datapath != leg.port.datapath or leg.port.kind:
+    if (
+        not leg.arrived
+        or port is None
+        or port.kind != "localnet"
+        or port.datapath != leg.port.datapath
+        or leg.port.kind
+    ):
         return
-    stated = [own.address.partition("/")[0] for router in stated_routers(network, port.datapath) for own in router.interfaces]
+    stated = [
+        own.address.partition("/")[0] for router in stated_routers(network, port.datapath) for own in router.interfaces
+    ]
     if leg.next_hop in (leg.destination, *stated) or is_provider_network(network, port.datapath):
         return
     peers = [peer_of(question, side) for side in sides_of(question, port.datapath)]
@@ -73,7 +84,10 @@ def on_other_vlan(question: Question, port: LogicalPort, hop: str) -> Iterator[E
         for own in router.interfaces:
             if joined(network, own.network) == joined(network, name) and own.address.partition("/")[0] == hop:
                 there = f"on VLAN {own.vlan}" if own.vlan else "without a VLAN"
-                fact = f"{called(port)} leads to {segment_name((name, vlan))}, but the physical router {router.name} has {hop} {there}"
+                fact = (
+                    f"{called(port)} leads to {segment_name((name, vlan))}, but the physical router {router.name} "
+                    f"has {hop} {there}"
+                )
                 words = ("set", f"tag_request={own.vlan}") if own.vlan else ("clear", "tag_request", "tag")
                 remedy = nbctl(words[0], "Logical_Switch_Port", port.name, *words[1:], joins=True)
                 yield Evidence(fact, Row("Logical_Switch_Port", port.name, "tag_request"), (remedy,))
@@ -88,7 +102,10 @@ def _private_on_internet(question: Question, leg: Leg, port: LogicalPort) -> Ite
     if leg is question.there and question.goal.port is None and missing and is_private(address):
         router, route = next(best_routes(network, first, address_of(address)))
         if route is None or not route.prefix.mask:
-            fact = f"no port, VIP or NAT rule has {address}, and the physical router {router.name} sends it to the internet"
+            fact = (
+                f"no port, VIP or NAT rule has {address}, and the physical router {router.name} sends it "
+                "to the internet"
+            )
             yield replace(nowhere_translated(question, leg) or Evidence(fact), fate=Fate.PERHAPS_LOST, missing=missing)
 
 
@@ -97,18 +114,36 @@ def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Ite
     network = question.network
     address = address_of(hop)
     ports = (each.name for each, _ in network.routers(port.datapath))
-    if hop in stated_machines(network) or any((address.ip, address.ipv6) in network.mac_bindings(name) for name in ports):
+    if hop in stated_machines(network) or any(
+        (address.ip, address.ipv6) in network.mac_bindings(name) for name in ports
+    ):
         return
     known = sorted({str(own) for own in external_gateways(network, port.datapath) if own.ipv6 == address.ipv6})
     subnets = [own for _, own in network.routers(port.datapath)]
     near = [each for each in known if any(own.covers(address_of(each)) for own in subnets)]
     for step in reversed(leg.tables):
-        route = question.of_router(step, nb.LogicalRouterStaticRoute, "static_routes") if step.stage in ROUTING else None
+        route = (
+            question.of_router(step, nb.LogicalRouterStaticRoute, "static_routes") if step.stage in ROUTING else None
+        )
         if route and route.nexthop == hop:
-            fact = f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}, is not an address of a physical router"
+            fact = (
+                f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}, is not an address of a "
+                "physical router"
+            )
             remedy = (
-                (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(near[0] if len(near) == 1 else Blank("NEXTHOP", near))),) if near else ()
+                (
+                    nbctl(
+                        "set",
+                        ROUTE,
+                        route.uuid,
+                        "nexthop=" + atom(near[0] if len(near) == 1 else Blank("NEXTHOP", near)),
+                    ),
+                )
+                if near
+                else ()
             )
             fact += f"; they have {some_of(known)}" if known else ""
-            yield Evidence(fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing_place(network, hop))
+            yield Evidence(
+                fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing_place(network, hop)
+            )
             return

@@ -118,17 +118,28 @@ def network_of(question: Question, destination: str, router: Datapath | None = N
 
 
 def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
-    """Suggest a next hop: the adjacent router nearest to the receiver, or the only external neighbor. Otherwise the placeholder NEXTHOP."""
+    """Suggest a next hop: the adjacent router nearest to the receiver, or the only external neighbor.
+
+    Otherwise the placeholder NEXTHOP.
+    """
     network = question.network
     receiver = question.receiver(leg)
     beside = list(_neighbors(question, router))
     if receiver is not None:
         far = distances(network, receiver.datapath)
         nearer = [(far[other], ip) for other, ip in beside if far.get(other, len(far)) < far.get(router.uuid, 0)]
-        return Guess(min(nearer)[1], "NEXTHOP", "that router is nearer to the receiver") if nearer else _any_hop(question, leg, router)
-    if not any(network.localnets(side.datapath) for side in network.peers(router.uuid)) and (hop := _gateway_router(question, leg, beside)):
+        return (
+            Guess(min(nearer)[1], "NEXTHOP", "that router is nearer to the receiver")
+            if nearer
+            else _any_hop(question, leg, router)
+        )
+    if not any(network.localnets(side.datapath) for side in network.peers(router.uuid)) and (
+        hop := _gateway_router(question, leg, beside)
+    ):
         return Guess(hop, "NEXTHOP", "it is the nearest gateway router")
-    outward = [port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)]
+    outward = [
+        port for port in network.ports(router.uuid) if (side := network.peer(port)) and network.localnets(side.datapath)
+    ]
     learned = set()
     for port in outward:
         for ip, ipv6 in network.mac_bindings(port.name):
@@ -138,7 +149,9 @@ def next_hop(question: Question, leg: Leg, router: Datapath) -> str:
     passed = {table.datapath.uuid for table in leg.tables}
     known = learned - {ip for _, ip in beside} if outward else {ip for other, ip in beside if other not in passed}
     known = {each for port in outward for each in _stated_gateways(question, port)} or known
-    usual = {str(hop) for side in map(network.peer, outward) if side for hop in physical_routers(network, side.datapath)}
+    usual = {
+        str(hop) for side in map(network.peer, outward) if side for hop in physical_routers(network, side.datapath)
+    }
     known = known & usual if len(known & usual) == 1 else known
     if len(known) > 1:
         # Of several neighbors, the one that no other route uses is probably meant.
@@ -170,15 +183,17 @@ def new_uplink(question: Question, router: Datapath) -> Fix:
 
 
 def has_way_out(question: Question, leg: Leg, router: Datapath) -> bool:
-    """Whether a router has a neighbor that could forward a packet: another router, a physical network, another zone, or a VM other
-    than the sender.
+    """Whether a router has a neighbor that could forward a packet: another router, a physical network, another zone, or
+    a VM other than the sender.
     """
     network = question.network
     for side in network.peers(router.uuid):
         if network.datapath(side.datapath).is_router:
             return True
         for port in network.ports(side.datapath):
-            if port.kind in (*OUTWARD, "switch") or (port.kind in PAIRED and (peer := network.peer(port)) and peer.datapath != router.uuid):
+            if port.kind in (*OUTWARD, "switch") or (
+                port.kind in PAIRED and (peer := network.peer(port)) and peer.datapath != router.uuid
+            ):
                 return True
             if not port.kind and port is not leg.port and _may_forward(question, port):
                 return True
@@ -186,17 +201,25 @@ def has_way_out(question: Question, leg: Leg, router: Datapath) -> bool:
 
 
 def _may_forward(question: Question, port: LogicalPort) -> bool:
-    """Whether a VM seems to be a router: it is stated as a guest with routes or addresses, or its port accepts other addresses."""
+    """Whether a VM seems to be a router: it is stated as a guest with routes or addresses, or its port accepts other
+    addresses.
+    """
     is_open = "unknown" in port.addresses or any("/" in entry for entry in port.security)
     return is_open or port.name in question.network.guests
 
 
 def _gateway_router(question: Question, leg: Leg, beside: list[tuple[str, str]]) -> str:
-    """The address of the adjacent router that has a packet's destination, or else of the gateway router on the sender's host."""
+    """The address of the adjacent router that has a packet's destination, or else of the gateway router on the sender's
+    host.
+    """
     network = question.network
     address = leg.seen_destination
     having = [ip for other, ip in beside if any(address in ips_of(port) for port in network.ports(other))]
-    local = [ip for other, ip in beside if any(port.chassis == leg.port.chassis != "" for port in network.ports(other, "l3gateway"))]
+    local = [
+        ip
+        for other, ip in beside
+        if any(port.chassis == leg.port.chassis != "" for port in network.ports(other, "l3gateway"))
+    ]
     found = having or local
     return found[0] if len(found) == 1 else ""
 
@@ -217,4 +240,6 @@ def _neighbors(question: Question, router: Datapath) -> Iterator[tuple[str, str]
         if beyond.is_router:
             yield from ((beyond.uuid, ip) for ip in ips_of(side) if (":" in ip) == question.ipv6)
         else:
-            yield from ((port.datapath, str(own.ip)) for port, own in question.routers(beyond) if port.datapath != router.uuid)
+            yield from (
+                (port.datapath, str(own.ip)) for port, own in question.routers(beyond) if port.datapath != router.uuid
+            )

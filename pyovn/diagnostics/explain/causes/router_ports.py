@@ -1,6 +1,7 @@
 """Explains a look-up that fails because a router port is missing, is attached to nothing, or has lost its subnet.
 
-The rows that are left do not show what a deleted row held, so these fixes have blanks. `cli/why/history.py` finds the row in the log.
+The rows that are left do not show what a deleted row held, so these fixes have blanks. `cli/why/history.py` finds the
+row in the log.
 """
 
 from __future__ import annotations
@@ -13,7 +14,16 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.needs import EnableRouter
 from pyovn.diagnostics.database.ports import Datapath
 from pyovn.diagnostics.explain.causes.new_links import lost_address, unused_name
-from pyovn.diagnostics.explain.causes.router_rows import Subnet, covers, free_ports, has_address, peer_of, router_of, sides_of, subnet_on
+from pyovn.diagnostics.explain.causes.router_rows import (
+    Subnet,
+    covers,
+    free_ports,
+    has_address,
+    peer_of,
+    router_of,
+    sides_of,
+    subnet_on,
+)
 from pyovn.diagnostics.explain.known import known_fault
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.addresses import is_within
@@ -29,10 +39,14 @@ def disabled_router(question: Question, port: nb.LogicalRouterPort) -> Evidence 
     router = router_of(question, port)
     if router is not None and router.enabled is False:
         remedy = nbctl("set", "Logical_Router", router.name, "enabled=true", need=EnableRouter(router.name))
-        return Evidence(f"router {router.name} is disabled", Row("Logical_Router", router.name, "enabled", router.uuid), (remedy,))
+        return Evidence(
+            f"router {router.name} is disabled", Row("Logical_Router", router.name, "enabled", router.uuid), (remedy,)
+        )
     if port.enabled is False:
         remedy = nbctl("lrp-set-enabled", port.name, "enabled")
-        return Evidence(f"the router port {port.name} is disabled", Row(PORT, port.name, "enabled", port.uuid), (remedy,))
+        return Evidence(
+            f"the router port {port.name} is disabled", Row(PORT, port.name, "enabled", port.uuid), (remedy,)
+        )
     return None
 
 
@@ -44,7 +58,9 @@ def missing_router(question: Question, switch: Datapath, address: str, *, is_nex
     is_gateway = is_next_hop or (subnet.num_addresses > 2 and ip_address(address) == subnet[1])
     for port in (port for _, port in sides if port and has_address(port, address)):
         is_narrow = not any(covers(port, str(each)) for each in (subnet[0], subnet[-1]))
-        return disabled_router(question, port) or (without_subnet(question, port, switch, subnet) if is_narrow else None)
+        return disabled_router(question, port) or (
+            without_subnet(question, port, switch, subnet) if is_narrow else None
+        )
     for port in (port for port in free_ports(question) if has_address(port, address)):
         return unlinked(question, port, switch)
     for side in (side for side, port in sides if port is None):
@@ -65,7 +81,10 @@ def _is_in(port: nb.LogicalRouterPort, subnet: Subnet) -> bool:
 
 
 def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | None = None) -> Evidence:
-    """The cause for a router port that no switch port of type router names. `switch` is the one on which it is missed."""
+    """The cause for a router port that no switch port of type router names.
+
+    `switch` is the one on which it is missed.
+    """
     naming = SwitchPortOptions.router_port, port.name
     for row in question.northbound.where(nb.LogicalSwitchPort, "options", naming):
         if fault := known_fault(question, row, "type"):
@@ -74,25 +93,39 @@ def unlinked(question: Question, port: nb.LogicalRouterPort, switch: Datapath | 
     if switch is None:
         remedy = nbctl("lsp-add-router-port", Blank("SWITCH"), link, port.name, joins=True)
         return Evidence(
-            f"no switch has a port for the router port {port.name}", Row(PORT, port.name, "name", port.uuid), (remedy,), is_fault=True
+            f"no switch has a port for the router port {port.name}",
+            Row(PORT, port.name, "name", port.uuid),
+            (remedy,),
+            is_fault=True,
         )
     for side in sides_of(question, switch.uuid):
         if peer_of(question, side) is None:
             return dangling(question, side)
-    record = Guess(question.record(switch), "SWITCH", f"it has the subnet of {port.name}, but so may another tenant's switch")
+    record = Guess(
+        question.record(switch), "SWITCH", f"it has the subnet of {port.name}, but so may another tenant's switch"
+    )
     remedy = nbctl("lsp-add-router-port", record, link, port.name, joins=True)
     decided = Row("Logical_Switch", called(switch), "ports", switch.northbound)
-    return Evidence(f"switch {called(switch)} has no port for the router port {port.name}", decided, (remedy,), is_fault=True)
+    return Evidence(
+        f"switch {called(switch)} has no port for the router port {port.name}", decided, (remedy,), is_fault=True
+    )
 
 
 def dangling(question: Question, side: nb.LogicalSwitchPort) -> Evidence:
     """The cause for a port of type `router` whose `router-port` is missing or does not exist."""
     fault = known_fault(question, side, "options", "name")
-    return fault or Evidence(f"{side.name} leads to no router", Row("Logical_Switch_Port", side.name, "options", side.uuid))
+    return fault or Evidence(
+        f"{side.name} leads to no router", Row("Logical_Switch_Port", side.name, "options", side.uuid)
+    )
 
 
-def without_subnet(question: Question, port: nb.LogicalRouterPort, switch: Datapath, subnet: Subnet, *, own: str = "") -> Evidence:
-    """The cause for a router port that lacks a subnet of its switch. `own` is the address that it should have, if that is known."""
+def without_subnet(
+    question: Question, port: nb.LogicalRouterPort, switch: Datapath, subnet: Subnet, *, own: str = ""
+) -> Evidence:
+    """The cause for a router port that lacks a subnet of its switch.
+
+    `own` is the address that it should have, if that is known.
+    """
     words: tuple[str, ...] = ()
     for text in port.networks:
         if is_within(text.partition("/")[0], str(subnet)):

@@ -50,7 +50,11 @@ def free_ports(question: Question) -> list[nb.LogicalRouterPort]:
     """The router ports that are not attached to anything."""
     sides = question.northbound.where(nb.LogicalSwitchPort, "type", "router")
     taken = {SwitchPortOptions.router_port(row.options) for row in sides}
-    return [row for row in question.northbound.where(nb.LogicalRouterPort) if row.name not in taken and not present(row.peer)]
+    return [
+        row
+        for row in question.northbound.where(nb.LogicalRouterPort)
+        if row.name not in taken and not present(row.peer)
+    ]
 
 
 def covers(port: nb.LogicalRouterPort, address: str) -> bool:
@@ -75,7 +79,11 @@ def dangling_sides(question: Question) -> list[tuple[nb.LogicalSwitchPort, Datap
     northbound = question.northbound
     existing = {row.name for row in northbound.where(nb.LogicalRouterPort, columns="name")}
     sides = [row for row in northbound.where(nb.LogicalSwitchPort, "type", "router") if wanted_by(row) not in existing]
-    return [(row, network.datapath(port.datapath)) for row in sorted(sides, key=wanted_by) if (port := network.port(row.name))]
+    return [
+        (row, network.datapath(port.datapath))
+        for row in sorted(sides, key=wanted_by)
+        if (port := network.port(row.name))
+    ]
 
 
 def wanted_by(side: nb.LogicalSwitchPort) -> str:
@@ -84,8 +92,8 @@ def wanted_by(side: nb.LogicalSwitchPort) -> str:
 
 
 def is_uplink(question: Question, port: nb.LogicalRouterPort, taken: Collection[str]) -> bool:
-    """Whether a router port's subnet has the external address of a NAT rule, or a gateway's default route leaves by it to a next hop
-    that is not `taken` by a router. A link-local next hop counts only with `output_port`.
+    """Whether a router port's subnet has the external address of a NAT rule, or a gateway's default route leaves by it
+    to a next hop that is not `taken` by a router. A link-local next hop counts only with `output_port`.
     """
     router = router_of(question, port)
     binding = question.network.port(port.name)

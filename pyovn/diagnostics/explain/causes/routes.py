@@ -13,7 +13,13 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.database.ports import GAP, Datapath, LogicalPort
 from pyovn.diagnostics.endpoints.lookup import guest_addresses, ips_of, owners
 from pyovn.diagnostics.explain.causes import route_commands as commands
-from pyovn.diagnostics.explain.causes.attachments import cut_off, lacks_localnet, unattached, with_missing_uplink, without_localnet
+from pyovn.diagnostics.explain.causes.attachments import (
+    cut_off,
+    lacks_localnet,
+    unattached,
+    with_missing_uplink,
+    without_localnet,
+)
 from pyovn.diagnostics.explain.causes.balancing import missing_backend
 from pyovn.diagnostics.explain.causes.machines import port_faults
 from pyovn.diagnostics.explain.causes.neighbors import in_port_security, no_such_address, unlisted_machine
@@ -57,7 +63,9 @@ def unused_routes(question: Question, leg: Leg, step: TraceStep) -> Evidence | N
     for route in (*commands.routes_for(question, step), *commands.source_routes_for(question, step)):
         if cause := unused_route(question, step.datapath, route):
             is_hop_wrong = cause.row == route_row(step.datapath, route)
-            return replace(cause, remedy=(commands.route_change(question, leg, step, route),)) if is_hop_wrong else cause
+            return (
+                replace(cause, remedy=(commands.route_change(question, leg, step, route),)) if is_hop_wrong else cause
+            )
     return None
 
 
@@ -69,16 +77,22 @@ def unused_routes_on_path(question: Question) -> Iterator[Evidence]:
 
 
 def _denied(question: Question, router: Datapath, destination: str) -> str:
-    """A clause about the option that keeps a router on a transit switch of ovn-ic from learning a route; empty if none does."""
+    """A clause about the option that keeps a router on a transit switch of ovn-ic from learning a route; empty if none
+    does.
+    """
     network = question.network
     for row in question.northbound.where(nb.NBGlobal, columns="options"):
-        entries = (GlobalOptions.ic_route_denylist(row.options) or GlobalOptions.ic_route_blacklist(row.options)).split(",")
+        entries = (GlobalOptions.ic_route_denylist(row.options) or GlobalOptions.ic_route_blacklist(row.options)).split(
+            ","
+        )
         covering = [entry.strip() for entry in entries if is_within(destination, entry.strip())]
         has_ic = GlobalOptions.ic_route_learn in row.options or GlobalOptions.ic_route_adv in row.options
         if not has_ic or not any(network.remote_ports(side.datapath) for side in network.peers(router.uuid)):
             continue
         if not GlobalOptions.ic_route_learn(row.options):
-            return "; ovn-ic learns no routes, because NB_Global lacks options:ic-route-learn=true" * is_private(destination)
+            return "; ovn-ic learns no routes, because NB_Global lacks options:ic-route-learn=true" * is_private(
+                destination
+            )
         if covering:
             return f"; ovn-ic learns no route within {covering[0]}, which is in options:ic-route-denylist of NB_Global"
     return ""
@@ -92,7 +106,9 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
     if cause := unused_routes(question, leg, last):
         return cause
     is_inside = question.receiver(leg) is not None or is_private(destination)
-    prefix = network_of(question, destination) or str(ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0"))
+    prefix = network_of(question, destination) or str(
+        ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0")
+    )
     hop = commands.next_hop(question, leg, router)
     words = "lr-route-add", question.record(router), prefix, hop
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)
@@ -101,7 +117,11 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
     cause = cut_off(question, leg) or _in_other_table(question, last, fact)
     if cause is None and not commands.has_way_out(question, leg, router):
         fact += ", and no port to a physical network or to another router"
-        return Evidence(fact, Row("Logical_Router", called(router), "ports", router.northbound), (commands.new_uplink(question, router),))
+        return Evidence(
+            fact,
+            Row("Logical_Router", called(router), "ports", router.northbound),
+            (commands.new_uplink(question, router),),
+        )
     return cause or Evidence(fact, decided, (remedy,))
 
 
@@ -112,7 +132,10 @@ def _in_other_table(question: Question, last: TraceStep, fact: str) -> Evidence 
     table = commands.route_table(question, last)
     routes = [row for row in commands.static_routes(question, router) if row.route_table not in ("", table)]
     names = [port.name for port in question.network.ports(router.uuid)] if routes else []
-    used = {RouterPortOptions.route_table(row.options) for row in question.northbound.among(nb.LogicalRouterPort, "name", names)}
+    used = {
+        RouterPortOptions.route_table(row.options)
+        for row in question.northbound.among(nb.LogicalRouterPort, "name", names)
+    }
     for route in routes:
         if route.route_table not in used and route.policy != "src-ip" and is_within(destination, route.ip_prefix):
             remedy = nbctl(
@@ -135,7 +158,9 @@ def by_policy(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return Evidence(f"a routing policy of {name} drops packets to {destination_of(last)}")
     decided = Row(POLICY, f"{name} {row.priority}", "match", row.uuid)
     remedy = commands.policy_exception(question, leg, last, row)
-    return Evidence(f"the routing policy {row.priority} of {name} drops it: {row.match}{_marker(leg, row)}", decided, (remedy,))
+    return Evidence(
+        f"the routing policy {row.priority} of {name} drops it: {row.match}{_marker(leg, row)}", decided, (remedy,)
+    )
 
 
 def _marker(leg: Leg, policy: nb.LogicalRouterPolicy) -> str:
@@ -169,16 +194,23 @@ def unresolved(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if chosen := chosen_hop(question, leg, here):
         if port is not None and hop in map(str, addresses_in(port.addresses)):
             return replace(chosen, sentence=f"the router itself has the address {chosen.sentence}")
-        return replace(chosen, sentence=with_missing_uplink(question, beyond, f"no port has the address {chosen.sentence}"))
+        return replace(
+            chosen, sentence=with_missing_uplink(question, beyond, f"no port has the address {chosen.sentence}")
+        )
     cause = next(port_faults(question, question.receiver(leg)), None) or no_such_address(question, beyond, address)
     is_nobody = cause.is_lost and not cause.remedy
     if not is_nobody:
         return cause
-    return nowhere_translated(question, leg) or only_for_snat(question, leg, last) or _by_own_subnet(question, here, port, cause)
+    return (
+        nowhere_translated(question, leg)
+        or only_for_snat(question, leg, last)
+        or _by_own_subnet(question, here, port, cause)
+    )
 
 
 def _by_own_subnet(question: Question, steps: list[TraceStep], port: LogicalPort | None, cause: Evidence) -> Evidence:
-    """`cause` with the subnet of a router port that has led a packet to a dead end, if that subnet wins over a static route.
+    """`cause` with the subnet of a router port that has led a packet to a dead end, if that subnet wins over a static
+    route.
 
     The subnet is blamed only if no VM uses it, because otherwise the address is just a free one.
     """
@@ -204,7 +236,11 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
         return found
     if GAP in port.options:
         return next(port_faults(question, port), None) or Evidence(port.options[GAP], fate=Fate.PERHAPS_LOST)
-    where = f"the physical network {segment_name(question.network.segment(port))}" if port.kind == "localnet" else called(port)
+    where = (
+        f"the physical network {segment_name(question.network.segment(port))}"
+        if port.kind == "localnet"
+        else called(port)
+    )
     decided = Row("Logical_Switch_Port", port.name, "addresses")
     missing = (missing_routes if port.kind in PHYSICAL else missing_guest)(question.network, port)
     what = "the reply" if leg is question.back else "it"
@@ -215,13 +251,21 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
         if back.possible:
             fact += f", and the databases do not show whether a router there has a route to {address}"
             return Evidence(fact, fate=Fate.PERHAPS_LOST, missing=missing)
-        hint = "" if question.is_from_internet else f"; `pyovn why internet {address} {question.traffic}` shows the way in"
+        hint = (
+            "" if question.is_from_internet else f"; `pyovn why internet {address} {question.traffic}` shows the way in"
+        )
         return Evidence(f"{fact}, and would not arrive even if a router there had a route to {address}{hint}")
     if missing and leg.seen_destination not in ips_of(port) and may_use(port, address_of(leg.seen_destination)):
-        return Evidence(f"{what} goes to {where}, whose VM may have {leg.seen_destination}", fate=Fate.PERHAPS_LOST, missing=missing)
+        return Evidence(
+            f"{what} goes to {where}, whose VM may have {leg.seen_destination}", fate=Fate.PERHAPS_LOST, missing=missing
+        )
     if not routed and leg.next_hop != leg.destination and leg.seen_destination not in ips_of(port):
         return _lost_gateway(question, leg, port) or _to_next_hop(leg, port, f"{what} goes to {where}", missing)
-    if port.kind in PHYSICAL and leg.seen_destination != leg.destination and (cause := nowhere_translated(question, leg)):
+    if (
+        port.kind in PHYSICAL
+        and leg.seen_destination != leg.destination
+        and (cause := nowhere_translated(question, leg))
+    ):
         return cause
     if port.kind in PHYSICAL and (cause := unlisted_machine(question, leg, port)):
         return cause
@@ -236,7 +280,11 @@ def strayed(question: Question, leg: Leg, port: LogicalPort) -> Evidence:
     if port.kind not in PHYSICAL:
         fact = f"{what} goes to {where}, which would have to forward it: to {chosen.sentence}"
         return replace(chosen, sentence=fact, fate=lost_if(not missing), missing=missing)
-    route = question.northbound.row(nb.LogicalRouterStaticRoute, chosen.row.uuid) if chosen.row and chosen.row.table == ROUTE else None
+    route = (
+        question.northbound.row(nb.LogicalRouterStaticRoute, chosen.row.uuid)
+        if chosen.row and chosen.row.table == ROUTE
+        else None
+    )
     if route and route.ip_prefix.endswith("/0") and receiver is not None:
         fact = f"{called(routed[-1].datapath)} has no better route to {leg.seen_destination} than to {where}"
         for router in stated_routers(question.network, port.datapath)[:1]:
@@ -254,7 +302,9 @@ def _is_refused_outside(question: Question, leg: Leg) -> bool:
 
 
 def _lost_gateway(question: Question, leg: Leg, port: LogicalPort) -> Evidence | None:
-    """The cause if a VM sends to a router whose logical port is broken, so that a machine outside or another VM is assumed instead."""
+    """The cause if a VM sends to a router whose logical port is broken, so that a machine outside or another VM is
+    assumed instead.
+    """
     network = question.network
     if leg.next_hop in (*map(str, external_gateways(network, port.datapath)), *guest_addresses(network, port)):
         return None
@@ -265,7 +315,9 @@ def _to_next_hop(leg: Leg, port: LogicalPort, fact: str, missing: str) -> Eviden
     """The cause for a packet that a VM sends to a router outside, or to another VM."""
     fact = f"{fact}, because {leg.source} uses the router {leg.next_hop}"
     if port.kind in PHYSICAL:
-        return Evidence(f"{fact}, which {'is assumed to have' if missing else 'has'} no route to {leg.seen_destination}")
+        return Evidence(
+            f"{fact}, which {'is assumed to have' if missing else 'has'} no route to {leg.seen_destination}"
+        )
     return Evidence(f"{fact}, and that VM would have to forward it", fate=lost_if(not missing), missing=missing)
 
 
@@ -282,7 +334,10 @@ def nowhere_translated(question: Question, leg: Leg) -> Evidence | None:
             port = question.network.port(row.logical_port or "")
             own = [each for each in ips_of(port) if (":" in each) == question.ipv6] if port else []
             remedy = nbctl(
-                "set", "NAT", row.uuid, "logical_ip=" + atom(Guess(own[0], "IP", "the rule's logical_port has it") if own else Blank("IP"))
+                "set",
+                "NAT",
+                row.uuid,
+                "logical_ip=" + atom(Guess(own[0], "IP", "the rule's logical_port has it") if own else Blank("IP")),
             )
             decided = Row("NAT", f"{row.type} {row.external_ip}", "logical_ip", row.uuid)
             return Evidence(f"{row.external_ip} is translated to {address}, which no port has", decided, (remedy,))
@@ -305,7 +360,9 @@ def chosen_hop(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidenc
             fact = f"{', '.join(policy.nexthops)}, to which policy {policy.priority} of {name} reroutes it"
             decided = Row(POLICY, f"{name} {policy.priority}", "nexthops", policy.uuid)
             return Evidence(fact, decided, (commands.policy_exception(question, leg, table, policy),))
-        if table.stage in ROUTING and (route := question.of_router(table, nb.LogicalRouterStaticRoute, "static_routes")):
+        if table.stage in ROUTING and (
+            route := question.of_router(table, nb.LogicalRouterStaticRoute, "static_routes")
+        ):
             fact = f"{route.nexthop}, the next hop of {name}'s route {route.ip_prefix}"
             return Evidence(fact, route_row(router, route), (commands.route_change(question, leg, table, route),))
     return None
@@ -313,9 +370,15 @@ def chosen_hop(question: Question, leg: Leg, tables: list[TraceStep]) -> Evidenc
 
 def looping(question: Question, leg: Leg) -> Evidence:
     """The cause for a routing loop."""
-    circle = {table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING}
+    circle = {
+        table.datapath: table for table in leg.tables[len(leg.tables) // 2 :] if table.stage == Stage.LR_IN_IP_ROUTING
+    }
     fact = f"it loops between {some_of(sorted(map(called, circle)))}"
-    routes = [(row, each) for each in circle if (row := question.of_router(circle[each], nb.LogicalRouterStaticRoute, "static_routes"))]
+    routes = [
+        (row, each)
+        for each in circle
+        if (row := question.of_router(circle[each], nb.LogicalRouterStaticRoute, "static_routes"))
+    ]
     if not routes:
         return Evidence(fact)
     for step in circle.values():

@@ -1,4 +1,6 @@
-"""Explains a drop that a `to-lport` ACL would prevent if the sender, a member of its port group, were on the receiver's host."""
+"""Explains a drop that a `to-lport` ACL would prevent if the sender, a member of its port group, were on the receiver's
+host.
+"""
 
 from __future__ import annotations
 
@@ -33,7 +35,12 @@ def unseen_sender(question: Question, table: TraceStep, dropping: nb.ACL | None,
     for acl in northbound.among(nb.ACL, "_uuid", sorted({uuid for holder in holders for uuid in holder.acls})):
         named = {group.name for group in groups}.intersection(sender_groups(acl))
         is_first = dropping is None or (acl.tier, -acl.priority) < (dropping.tier, -dropping.priority)
-        if named and is_first and acl.action.startswith("allow") and _matches_with_all_members(question, table, acl.match):
+        if (
+            named
+            and is_first
+            and acl.action.startswith("allow")
+            and _matches_with_all_members(question, table, acl.match)
+        ):
             return only_local_senders(acl, min(named), need)
     return None
 

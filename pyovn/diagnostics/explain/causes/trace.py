@@ -1,4 +1,7 @@
-"""Follows a packet and its reply, and yields the causes of their loss in the order of the path. These decide the verdict."""
+"""Follows a packet and its reply, and yields the causes of their loss in the order of the path.
+
+These decide the verdict.
+"""
 
 from __future__ import annotations
 
@@ -93,8 +96,8 @@ def _beyond_request(question: Question, there: Leg) -> Iterator[Evidence]:
 
 def _of_reply(question: Question, back: Leg) -> Iterator[Evidence]:
     yield from host_faults(question, back)
-    # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a reply from
-    # another address, as the VM itself would.
+    # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a
+    # reply from another address, as the VM itself would.
     is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
     is_translated = is_mistranslated(question)
     is_refused = is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)
@@ -111,7 +114,9 @@ def _has_strayed(question: Question, back: Leg) -> bool:
     """Whether a reply has left for a physical network, although its request has not passed one."""
     if back.arrived or back.departed is None or back.departed.kind not in PHYSICAL or question.there is None:
         return False
-    return not any(question.network.localnet_at(step.packet[at]) for step in question.there.tables for at in (INPORT, OUTPORT))
+    return not any(
+        question.network.localnet_at(step.packet[at]) for step in question.there.tables for at in (INPORT, OUTPORT)
+    )
 
 
 def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -124,13 +129,18 @@ def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
 def _dropped(question: Question, leg: Leg) -> Evidence:
     """The cause of a drop. It is not certain on a doubtful host, because that host may still have older flows."""
     cause = dropped(question, leg)
-    is_outdated = question.on_hosts and bool(leg.tables) and not leg.departed and leg.tables[-1].host in doubtful_hosts(question.network)
+    is_outdated = (
+        question.on_hosts
+        and bool(leg.tables)
+        and not leg.departed
+        and leg.tables[-1].host in doubtful_hosts(question.network)
+    )
     return replace(cause, fate=Fate.PERHAPS_LOST) if is_outdated else cause
 
 
 def no_common_path(question: Question) -> Iterator[Evidence]:
-    """The causes for which no packet can be sent at all: no physical network leads to the receiver, an endpoint has no IP address, or
-    the endpoints have no address family in common.
+    """The causes for which no packet can be sent at all: no physical network leads to the receiver, an endpoint has no
+    IP address, or the endpoints have no address family in common.
     """
     start = question.start
     goal = question.goal
@@ -138,12 +148,22 @@ def no_common_path(question: Question) -> Iterator[Evidence]:
         if goal.port:
             yield from behind_disabled_router(question, goal.port)
         for row in question.northbound.where(nb.LogicalSwitchPort, "type", "router"):
-            yield from port_faults(question, question.network.port(row.name)) if SwitchPortOptions.network_name in row.options else ()
+            yield from (
+                port_faults(question, question.network.port(row.name))
+                if SwitchPortOptions.network_name in row.options
+                else ()
+            )
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
-        reason = ": no connected switch has a port of type localnet" if goal.port or is_inside_address(question.network, goal) else ""
+        reason = (
+            ": no connected switch has a port of type localnet"
+            if goal.port or is_inside_address(question.network, goal)
+            else ""
+        )
         for switch in physical_ports(question.network):
             lost = [side.name for side in sides_of(question, switch) if peer_of(question, side) is None]
-            reason = f": {some_of(lost)} should lead to a router, but its router port does not exist" if lost else reason
+            reason = (
+                f": {some_of(lost)} should lead to a router, but its router port does not exist" if lost else reason
+            )
         yield Evidence(f"{outside}no physical network leads to {goal.name}{reason}")
     elif not start.addresses or not goal.addresses:
         yield Evidence(f"{(goal if start.addresses else start).name} has no IP address")
@@ -152,6 +172,8 @@ def no_common_path(question: Question) -> Iterator[Evidence]:
         fact = f"{start.name} has only an {kinds[0]} address, and {goal.name} only an {kinds[1]} one"
         port, missing = (goal.port, kinds[0]) if goal.port else (start.port, kinds[1])
         remedy = (
-            (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} " + Blank(missing.upper())),) if port and port.addresses else ()
+            (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} " + Blank(missing.upper())),)
+            if port and port.addresses
+            else ()
         )
         yield Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses") if port else None, remedy)

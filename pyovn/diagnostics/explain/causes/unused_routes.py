@@ -77,7 +77,9 @@ def without_way(question: Question, router: Datapath, route: nb.LogicalRouterSta
 
 
 def _has_next_hop(question: Question, router: Datapath, beyond: Datapath, hop: str) -> bool:
-    """Whether a next hop is on a switch or peer router, or the router's SNAT address shows that it is on its physical network."""
+    """Whether a next hop is on a switch or peer router, or the router's SNAT address shows that it is on its physical
+    network.
+    """
     network = question.network
     address = parse_address(hop)
     assert address is not None
@@ -103,7 +105,9 @@ def _session_row(session: nb.BFD, column: str) -> Row:
 
 
 def _corrected(session: nb.BFD, column: str, value: str, fact: str) -> Evidence:
-    return Evidence(fact, _session_row(session, column), (nbctl("set", "BFD", session.uuid, f"{column}=" + atom(value)),))
+    return Evidence(
+        fact, _session_row(session, column), (nbctl("set", "BFD", session.uuid, f"{column}=" + atom(value)),)
+    )
 
 
 def _without_session(question: Question, router: Datapath, route: nb.LogicalRouterStaticRoute) -> Evidence | None:
@@ -115,10 +119,17 @@ def _without_session(question: Question, router: Datapath, route: nb.LogicalRout
     remedy = nbctl("clear", ROUTE, route.uuid, "bfd", guess="it is a guess that the next hop works, and only lacks BFD")
     ports = _ports(question, router)
     port = next(
-        (each for each in ports if each.name == route.output_port or (not route.output_port and _leads_to(each, route.nexthop))), None
+        (
+            each
+            for each in ports
+            if each.name == route.output_port or (not route.output_port and _leads_to(each, route.nexthop))
+        ),
+        None,
     )
     if port and port.name != session.logical_port:
-        return _corrected(session, "logical_port", port.name, f"its BFD session is on {session.logical_port}, and not on {port.name}")
+        return _corrected(
+            session, "logical_port", port.name, f"its BFD session is on {session.logical_port}, and not on {port.name}"
+        )
     if session.status == "up":
         return None
     if port and not has_gateway(port):
@@ -163,15 +174,30 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
                 fact = f"the BFD session of {called(router)} is on {session.logical_port}, and not on {peer.name}"
                 yield _corrected(session, "logical_port", peer.name, fact)
             elif route.nexthop in own and session.dst_ip != route.nexthop:
-                yield _corrected(session, "dst_ip", route.nexthop, f"the BFD session of {peer.name} is with {session.dst_ip}")
+                yield _corrected(
+                    session, "dst_ip", route.nexthop, f"the BFD session of {peer.name} is with {session.dst_ip}"
+                )
             elif session.dst_ip in own and route.nexthop not in own:
-                fact = f"{called(router)} runs no session back, because its route {route.ip_prefix} has the next hop {route.nexthop}"
-                yield Evidence(fact, route_row(router, route), (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(session.dst_ip)),))
-    sessions = [row for row in northbound.where(nb.BFD, "logical_port", peer.name, columns=_SESSION) if row.dst_ip in own]
+                fact = (
+                    f"{called(router)} runs no session back, because its route {route.ip_prefix} has the next hop "
+                    f"{route.nexthop}"
+                )
+                yield Evidence(
+                    fact,
+                    route_row(router, route),
+                    (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(session.dst_ip)),),
+                )
+    sessions = [
+        row for row in northbound.where(nb.BFD, "logical_port", peer.name, columns=_SESSION) if row.dst_ip in own
+    ]
     if all(row.status == "admin_down" for row in sessions) and own:
         fact = f"no route of {called(router)} uses a BFD session with {own[0]}, so {peer.name} does not answer"
         routes = [route for route in static_routes(question, router) if route.nexthop in own]
         words = "--may-exist", "--bfd", "lr-route-add", question.record(router)
-        subnet = network_of(question, question.there.source, question.network.datapath(port.datapath)) if question.there else ""
+        subnet = (
+            network_of(question, question.there.source, question.network.datapath(port.datapath))
+            if question.there
+            else ""
+        )
         remedy = nbctl(*words, routes[0].ip_prefix if routes else subnet or Blank("SUBNET"), own[0], peer.name)
         yield Evidence(fact, Row("Logical_Router", called(router), "static_routes", router.northbound), (remedy,))

@@ -1,4 +1,5 @@
-"""Explains a loss by a fault between a router and its physical network, which the trace of the packet does not show by itself.
+"""Explains a loss by a fault between a router and its physical network, which the trace of the packet does not show by
+itself.
 
 Each port is checked along its chain: the router, its link to a switch, that switch's localnet port, and the VLAN.
 """
@@ -17,7 +18,14 @@ from pyovn.diagnostics.explain.causes.outside import without_gateway
 from pyovn.diagnostics.explain.causes.physical_routers import on_other_vlan
 from pyovn.diagnostics.explain.causes.route_commands import nat_rules, static_routes
 from pyovn.diagnostics.explain.causes.router_ports import disabled_router, unlinked
-from pyovn.diagnostics.explain.causes.router_rows import covers, free_ports, has_address, router_of, routes_of, subnet_of
+from pyovn.diagnostics.explain.causes.router_rows import (
+    covers,
+    free_ports,
+    has_address,
+    router_of,
+    routes_of,
+    subnet_of,
+)
 from pyovn.diagnostics.explain.causes.unused_routes import ROUTE, without_way
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -47,23 +55,31 @@ def _link_faults(question: Question, port: nb.LogicalRouterPort) -> Iterator[Evi
 
 
 def disabled_owner(question: Question) -> Iterator[Evidence]:
-    """The cause if a request for a NAT address is lost, and the router that has the rule is disabled, or its port for that address is."""
+    """The cause if a request for a NAT address is lost, and the router that has the rule is disabled, or its port for
+    that address is.
+    """
     northbound = question.northbound
     goal = question.goal
     if goal.port is not None or not goal.addresses or (question.there and question.there.arrived):
         return
     address = goal.addresses[0]
     routers = [
-        row for rule in northbound.where(nb.NAT, "external_ip", address) for row in northbound.where(nb.LogicalRouter, "nat", rule.uuid)
+        row
+        for rule in northbound.where(nb.NAT, "external_ip", address)
+        for row in northbound.where(nb.LogicalRouter, "nat", rule.uuid)
     ]
     ports = northbound.among(nb.LogicalRouterPort, "_uuid", [uuid for row in routers for uuid in row.ports])
     causes = [disabled_router(question, port) for port in ports if covers(port, address)]
     if all(causes):
-        yield from (replace(cause, sentence=f"{address} is a NAT address, but {cause.sentence}") for cause in causes if cause)
+        yield from (
+            replace(cause, sentence=f"{address} is a NAT address, but {cause.sentence}") for cause in causes if cause
+        )
 
 
 def cut_off_router(question: Question) -> Iterator[Evidence]:
-    """The causes if a request for a router's address, NAT address or VIP does not get to that router, which has lost its port."""
+    """The causes if a request for a router's address, NAT address or VIP does not get to that router, which has lost
+    its port.
+    """
     network = question.network
     there = question.there
     goal = question.goal
@@ -82,7 +98,9 @@ def cut_off_router(question: Question) -> Iterator[Evidence]:
                 yield replace(cause, sentence=f"{address} belongs to router {row.name}, but {cause.sentence}")
     for router in map(datapath_of, network.southbound.where(sb.DatapathBinding)):
         if router.is_router and router.northbound in owners - visited:
-            routes = [route for route in static_routes(question, router) if is_within(route.nexthop, str(subnet_of(address)))]
+            routes = [
+                route for route in static_routes(question, router) if is_within(route.nexthop, str(subnet_of(address)))
+            ]
             causes = (without_way(question, router, route) for route in routes)
             for cause in (each for each in causes if each and each.row and each.row.table != ROUTE):
                 yield replace(cause, sentence=f"{address} belongs to router {called(router)}, but {cause.sentence}")
@@ -103,26 +121,42 @@ def uplink_faults(question: Question) -> Iterator[Evidence]:
 
 
 def _without_gateways(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The causes for the ports on a path at which a router has NAT rules for a physical network, but no gateway chassis."""
+    """The causes for the ports on a path at which a router has NAT rules for a physical network, but no gateway
+    chassis.
+    """
     network = question.network
     steps = [step for step in leg.tables if step.datapath.is_router]
     for port in dict.fromkeys(network.port_at(step.packet[at]) for step in steps for at in (INPORT, OUTPORT)):
         side = network.peer(port) if port else None
-        row = question.northbound.named(nb.LogicalRouterPort, port.name) if port and side and network.localnets(side.datapath) else None
+        row = (
+            question.northbound.named(nb.LogicalRouterPort, port.name)
+            if port and side and network.localnets(side.datapath)
+            else None
+        )
         if port is None or side is None or row is None:
             continue
         router = network.datapath(port.datapath)
         if any(covers(row, rule.external_ip) for rule in nat_rules(question, router)):
             yield from filter(
-                None, [without_gateway(question, router.uuid, side.datapath, f"{called(router)} has a NAT rule at {port.name}")]
+                None,
+                [
+                    without_gateway(
+                        question, router.uuid, side.datapath, f"{called(router)} has a NAT rule at {port.name}"
+                    )
+                ],
             )
 
 
 def answered_without_gateway(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The cause if a router gets a ping from a physical network on the port for its NAT rules, but no host is the gateway there. Any
-    number of hosts may answer, and the physical switches may still send the ping to a former gateway.
+    """The cause if a router gets a ping from a physical network on the port for its NAT rules, but no host is the
+    gateway there. Any number of hosts may answer, and the physical switches may still send the ping to a former
+    gateway.
     """
-    if leg.arrived and leg.is_answered_by_router and any(question.network.localnet_at(step.packet[INPORT]) for step in leg.tables):
+    if (
+        leg.arrived
+        and leg.is_answered_by_router
+        and any(question.network.localnet_at(step.packet[INPORT]) for step in leg.tables)
+    ):
         for cause in _without_gateways(question, leg):
             port = question.northbound.named(nb.LogicalRouterPort, cause.row.name) if cause.row else None
             if port and has_address(port, leg.destination):

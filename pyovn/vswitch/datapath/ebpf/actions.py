@@ -28,7 +28,10 @@ from pyovn.vswitch.tunnel.encap import header_of
 _CHANGE = Struct("=3q")
 _LINK_SLOTS = frozenset((slot.PKT_MARK, slot.ETH_SRC, slot.ETH_DST, slot.VLAN_TCI))
 _IP_SLOTS = _LINK_SLOTS | {slot.NW_TOS, slot.NW_TTL, slot.TP_SRC, slot.TP_DST}
-_WRITABLE = {ETH_IPV4: _IP_SLOTS | {slot.NW_SRC, slot.NW_DST}, ETH_IPV6: _IP_SLOTS | {slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL}}
+_WRITABLE = {
+    ETH_IPV4: _IP_SLOTS | {slot.NW_SRC, slot.NW_DST},
+    ETH_IPV6: _IP_SLOTS | {slot.IPV6_SRC, slot.IPV6_DST, slot.IPV6_LABEL},
+}
 _NAT_KINDS = {"": nat.AS_COMMITTED, "src": nat.SNAT, "dst": nat.DNAT}
 _Masked: TypeAlias = tuple[int, int] | None
 _Subject: TypeAlias = dp.Output | dp.TunnelOutput | MeterState
@@ -46,14 +49,22 @@ class Step(NamedTuple):
     other: Steps | int
     arguments: bytes
     subject: _Subject | None
-    """The original output action, in case ovs-vswitchd has to send the packet itself, or the meter of a meter action."""
+    """The original output action, in case ovs-vswitchd has to send the packet itself, or the meter of a
+    meter action.
+    """
 
 
 Steps: TypeAlias = tuple[Step, ...]
 
 
 def _before(
-    kind: Kind, rest: Steps, number: int = 0, other: Steps | int = 0, arguments: bytes = b"", *, subject: _Subject | None = None
+    kind: Kind,
+    rest: Steps,
+    number: int = 0,
+    other: Steps | int = 0,
+    arguments: bytes = b"",
+    *,
+    subject: _Subject | None = None,
 ) -> Steps:
     """Prepend a step to the steps in `rest`."""
     return Step(kind, number, other, arguments, subject), *rest
@@ -68,7 +79,13 @@ def encode(actions: Sequence[DpAction], eth_type: int, ports: Mapping[str, int])
     for action in reversed(actions):
         if type(action) is dp.Ct:
             after = rest if action.then is None else _on_copy(_before(Kind.RECIRC, (), action.then.recirc_id), rest)
-            rest = _before(Kind.CT, after, 0, 0, _ct(action.zone, action.commit, action.force, (action.mark, action.label), action.nat))
+            rest = _before(
+                Kind.CT,
+                after,
+                0,
+                0,
+                _ct(action.zone, action.commit, action.force, (action.mark, action.label), action.nat),
+            )
         elif type(action) is dp.SetFields:
             rest = _set(action.slots, eth_type) + rest
         elif type(action) is dp.CtClear:
@@ -90,7 +107,14 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
             return _before(Kind.OUTPUT, rest, ports.get(port.name, 0), priority_of(queue), subject=action)
         case dp.TunnelOutput(max_len=0):
             number = ports.get(datapath_name(action.port), 0)
-            return _before(Kind.TUNNEL, rest, number, priority_of(action.queue), _encap_bytes(action, action.port.tunnel), subject=action)
+            return _before(
+                Kind.TUNNEL,
+                rest,
+                number,
+                priority_of(action.queue),
+                _encap_bytes(action, action.port.tunnel),
+                subject=action,
+            )
         case dp.Recirc(point, basis, chosen):
             step = (*(() if chosen is None else _choice(chosen, eth_type)), *_before(Kind.RECIRC, (), point.recirc_id))
             return _on_copy(step if basis is None else _before(Kind.HASH, step, basis), rest)
@@ -104,10 +128,14 @@ def _encode(action: DpAction, rest: Steps, eth_type: int, ports: Mapping[str, in
         case dp.Meter(meter) if len(meter.drop_buckets) <= MAX_BANDS:
             return _before(Kind.METER, rest, subject=meter)
         case dp.Controller(meter=MeterState() as meter, userdata=userdata) if len(meter.drop_buckets) <= MAX_BANDS:
-            return _before(Kind.METER, _before(Kind.USERSPACE, rest, userdata, subject=meter), other=True, subject=meter)
+            return _before(
+                Kind.METER, _before(Kind.USERSPACE, rest, userdata, subject=meter), other=True, subject=meter
+            )
         case dp.Sample(probability, _, userdata):
             return _before(Kind.USERSPACE, rest, userdata, int((1 - probability) * 0xFFFFFFFF))
-        case dp.Controller(meter=None, userdata=userdata) | dp.SlowPath(userdata=userdata) | dp.Snoop(userdata=userdata):
+        case (
+            dp.Controller(meter=None, userdata=userdata) | dp.SlowPath(userdata=userdata) | dp.Snoop(userdata=userdata)
+        ):
             return _before(Kind.PROTOCOL if isinstance(action, dp.SlowPath) else Kind.USERSPACE, rest, userdata)
     raise UnsupportedError
 
@@ -159,15 +187,20 @@ def _ct(zone: int, commit: bool, force: bool, marks: tuple[_Masked, _Masked], wa
         ct.label, ct.label_mask = [Label.from_buffer_copy(each.to_bytes(16)) for each in marks[1] or (0, 0)]
     if wanted is not None:
         # Clamp the range so that only the low 32 bits of its addresses vary.
-        addresses = min(max(wanted.first, wanted.last), wanted.first | 0xFFFFFFFF) - wanted.first + 1 if wanted.first else 0
+        addresses = (
+            min(max(wanted.first, wanted.last), wanted.first | 0xFFFFFFFF) - wanted.first + 1 if wanted.first else 0
+        )
         ports = wanted.first_port, max(wanted.first_port, wanted.last_port)
-        ct.nat = nat.Nat(address(wanted.first), min(addresses, 0xFFFFFFFF), *ports, _NAT_KINDS[wanted.kind], wanted.random)
+        ct.nat = nat.Nat(
+            address(wanted.first), min(addresses, 0xFFFFFFFF), *ports, _NAT_KINDS[wanted.kind], wanted.random
+        )
     return bytes(ct)
 
 
 def path_key(action: dp.TunnelOutput) -> Tuple | None:
-    """The tunnel's key in the route map `PATHS`. None if the eBPF program cannot encapsulate for this tunnel, so that ovs-vswitchd
-    must.
+    """The tunnel's key in the route map `PATHS`.
+
+    None if the eBPF program cannot encapsulate for this tunnel, so that ovs-vswitchd must.
     """
     config = action.port.tunnel
     if config is None or not config.port or len(header_of(action)) > len(bytes(Header())):
@@ -183,7 +216,7 @@ def _encap_bytes(action: dp.TunnelOutput, config: TunnelConfig | None) -> bytes:
     header = header_of(action)
     padded = Header.from_buffer_copy(header.ljust(len(bytes(Header())), b"\0"))
     has_checksum = config.has_checksum(action.family)
-    # The eBPF program cannot compute a UDP checksum. Over IPv6, a zero checksum must be configured explicitly (RFC 8926, 3.3), so
-    # ovs-vswitchd sends the IPv6 datagrams that need a checksum.
+    # The eBPF program cannot compute a UDP checksum. Over IPv6, a zero checksum must be configured explicitly (RFC
+    # 8926, 3.3), so ovs-vswitchd sends the IPv6 datagrams that need a checksum.
     flags = config.may_fragment, config.tos is None, has_checksum, config.ipsec or (has_checksum and action.family == 6)
     return bytes(Encap(ends, padded, len(header) - 8, config.tos or 0, config.ttl or 0, *flags))

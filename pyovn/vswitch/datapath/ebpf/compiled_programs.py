@@ -1,7 +1,8 @@
-"""Keeps the compiled eBPF programs in files, because compiling takes about a second, during which a restarting switch handles no misses.
+"""Keeps the compiled eBPF programs in files, because compiling takes about a second, during which a restarting switch
+handles no misses.
 
-A file has a checksum and then JSON. The checksum also covers everything that the compilation depends on, so a file of another version
-counts as damaged. A damaged file is replaced.
+A file has a checksum and then JSON. The checksum also covers everything that the compilation depends on, so a file of
+another version counts as damaged. A damaged file is replaced.
 """
 
 from __future__ import annotations
@@ -48,7 +49,10 @@ _AT_IMPORT = _fingerprint()
 
 
 def compiled(main: Callable[[Skb], int], directory: str) -> Image:
-    """The compiled program, from its file in `directory` if that is valid. An empty `directory` means that nothing is stored."""
+    """The compiled program, from its file in `directory` if that is valid.
+
+    An empty `directory` means that nothing is stored.
+    """
     if not directory:
         return _decoded(_compile(main))
     file = Path(directory, f"ebpf-{main.__name__}.cache")
@@ -71,7 +75,9 @@ def _compile(main: Callable[[Skb], int]) -> bytes:
     def work() -> str:
         image = compile_program(main, SHOT)
         map_names = [(at, declared.name) for at, declared in image.maps.items()]
-        return json.dumps([image.name, image.code.hex(), map_names, image.btf.hex(), image.functions.hex(), image.places])
+        return json.dumps(
+            [image.name, image.code.hex(), map_names, image.btf.hex(), image.functions.hex(), image.places]
+        )
 
     try:
         return result_of("pyovn-ebpf", work).encode()
@@ -88,7 +94,11 @@ def _read(file: Path) -> Image:
     with open(file, "rb", opener=lambda path, flags: os.open(path, flags | os.O_NOFOLLOW | os.O_NONBLOCK)) as opened:
         status = os.fstat(opened.fileno())
         # The program runs in the kernel and sees all packets, so nobody else may have written it.
-        if not stat.S_ISREG(status.st_mode) or status.st_uid != os.geteuid() or status.st_mode & (stat.S_IWGRP | stat.S_IWOTH):
+        if (
+            not stat.S_ISREG(status.st_mode)
+            or status.st_uid != os.geteuid()
+            or status.st_mode & (stat.S_IWGRP | stat.S_IWOTH)
+        ):
             raise ValueError(f"{file} is not a file that only this user can write")
         checksum = opened.read(_CHECKSUM_SIZE)
         content = opened.read(_MAX_SIZE)

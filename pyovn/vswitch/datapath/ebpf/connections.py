@@ -1,6 +1,8 @@
-"""Access from ovs-vswitchd to the connection table of the eBPF datapath. The table is an array map with one connection in each slot.
+"""Access from ovs-vswitchd to the connection table of the eBPF datapath. The table is an array map with one connection
+in each slot.
 
-This module reads the table through shared memory, and runs the eBPF program `upkeep` to find, add and delete connections.
+This module reads the table through shared memory, and runs the eBPF program `upkeep` to find, add and delete
+connections.
 """
 
 from __future__ import annotations
@@ -33,7 +35,9 @@ from pyovn.vswitch.datapath.python.provider import describe
 SLOT_SIZE = sizeof(connections.Connection)
 _EXISTS_AT = offsetof(connections.Connection, "exists")
 _RUNS_AT_ONCE, _DECODED_AT_ONCE = 8, 100
-"""The maximum work before yielding to the event loop: runs of the eBPF program `upkeep`, and connections decoded into Python objects."""
+"""The maximum work before yielding to the event loop: runs of the eBPF program `upkeep`, and connections decoded into
+Python objects.
+"""
 
 
 class KernelConnections:
@@ -53,7 +57,10 @@ class KernelConnections:
         self._policies[0] = _policy({})
 
     def adopt(self, slots: bytes) -> None:
-        """Fill a new connection table with the entries copied from an old table. No packet may have used the new table yet."""
+        """Fill a new connection table with the entries copied from an old table.
+
+        No packet may have used the new table yet.
+        """
         self._slots.memory[: len(slots)] = slots
         for first in range(0, len(slots) // SLOT_SIZE, SLOTS_AT_ONCE):
             self._run(Request(first, len(slots) // SLOT_SIZE - 1, ADOPT))
@@ -71,7 +78,9 @@ class KernelConnections:
         """
         for slots in self._walk(_request(FIND, wanted, now), self._slots_for(wanted.zone)):
             for position, slot in enumerate(slots, 1):
-                if (each := _entry(self._slots.memory, slot, now)) and matches(wanted, each.original, each.reply, each.mark, each.label):
+                if (each := _entry(self._slots.memory, slot, now)) and matches(
+                    wanted, each.original, each.reply, each.mark, each.label
+                ):
                     yield slot, each
                 if not position % _DECODED_AT_ONCE:
                     yield None
@@ -85,7 +94,9 @@ class KernelConnections:
         bucket = self._index[scaled(connections.digest_of(ends, self._settings.secret), self._index.length)]
         places = (entry.value & NUMBER for entry in bucket.entries if entry.value)
         found = ((self._slots[place >> 1], place & 1) for place in places)
-        return any(stored.tuples[direction] == ends and stored.state.value > now * SECOND for stored, direction in found)
+        return any(
+            stored.tuples[direction] == ends and stored.state.value > now * SECOND for stored, direction in found
+        )
 
     def flush(self, request: CtFlush) -> Iterator[None]:
         ending = _request(END, request)
@@ -100,8 +111,8 @@ class KernelConnections:
                 self._run(ending)
 
     def sweep(self, share: float) -> Iterator[object]:
-        """Delete the expired connections in the next fraction `share` of the table, so that the zone counts stay accurate. Yields where
-        the caller may pause.
+        """Delete the expired connections in the next fraction `share` of the table, so that the zone counts stay
+        accurate. Yields where the caller may pause.
         """
         first = self._hand
         length = self._slots.length
@@ -109,8 +120,8 @@ class KernelConnections:
         return self._walk(Request(task=END, until=time.monotonic_ns()), range(first, self._hand or length))
 
     def _walk(self, request: Request, slots: range) -> Iterator[list[int]]:
-        """Run the `upkeep` program over a range of the connection table, and yield the indexes of the found or deleted entries in
-        batches.
+        """Run the `upkeep` program over a range of the connection table, and yield the indexes of the found or deleted
+        entries in batches.
         """
         found: list[int] = []
         request.last = slots.stop - 1
@@ -132,7 +143,9 @@ class KernelConnections:
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
         default = self._settings.default_zone_limit
         asked = {zone: self._zones[zone] for zone in zones or zones_with(self._zones, "limit")}
-        return default, [ZoneLimit(zone, each.limit - 1 if each.limit else default, each.count.value) for zone, each in asked.items()]
+        return default, [
+            ZoneLimit(zone, each.limit - 1 if each.limit else default, each.count.value) for zone, each in asked.items()
+        ]
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
         if zone is None:
@@ -155,7 +168,11 @@ class KernelConnections:
 
 def zones_with(zones: SharedArray[connections.Zone], name: str) -> list[int]:
     """The numbers of the zones whose field `name` is nonzero."""
-    return list(compress(count(), memoryview(zones.memory).cast("I")[offsetof(connections.Zone, name) // 4 :: zones.stride // 4]))
+    return list(
+        compress(
+            count(), memoryview(zones.memory).cast("I")[offsetof(connections.Zone, name) // 4 :: zones.stride // 4]
+        )
+    )
 
 
 def _policy(timeouts: Mapping[str, int]) -> Policy:
@@ -166,12 +183,19 @@ def _policy(timeouts: Mapping[str, int]) -> Policy:
 
 
 def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
-    """Build the `upkeep` request for a flush filter. It selects all matching connections, and no others if `_is_exact(wanted)`."""
+    """Build the `upkeep` request for a flush filter.
+
+    It selects all matching connections, and no others if `_is_exact(wanted)`.
+    """
     value = connections.Connection()
     mask = connections.Connection()
     for direction, ends in enumerate((wanted.original, wanted.reply)):
         fields = {"src": ends.src, "dst": ends.dst, "sport": ends.src_port or None, "dport": ends.dst_port or None}
-        fields |= {"zone": wanted.zone, "family": wanted.family or None, "protocol": wanted.protocol or None} if not direction else {}
+        fields |= (
+            {"zone": wanted.zone, "family": wanted.family or None, "protocol": wanted.protocol or None}
+            if not direction
+            else {}
+        )
         for name, number in fields.items():
             for stored, bits in ((value, number), (mask, (1 << 128) - 1)) if number is not None else ():
                 setattr(stored.tuples[direction], name, address(bits) if name in ("src", "dst") else bits)
@@ -185,8 +209,9 @@ def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
 
 
 def _is_exact(wanted: CtFlush) -> bool:
-    """Whether the `upkeep` program alone can evaluate the flush filter. It cannot if ICMP matters, because ICMP fields are stored as
-    ports.
+    """Whether the `upkeep` program alone can evaluate the flush filter.
+
+    It cannot if ICMP matters, because ICMP fields are stored as ports.
     """
     both = wanted.original, wanted.reply
     if any(field is not None for ends in both for field in (ends.icmp_id, ends.icmp_type, ends.icmp_code)):
@@ -223,8 +248,15 @@ def pack(entries: Iterable[CtEntry]) -> bytes:
 def _slot(entry: CtEntry) -> connections.Connection:
     state = Atomic(int(entry.expires * SECOND) & ~STAGE | entry.state)
     label = Label.from_buffer_copy(entry.label.to_bytes(16))
-    stored = connections.Connection(state, (_tuple(entry.original), _tuple(entry.reply)), label, entry.mark, int(entry.began))
-    stored.exists, stored.is_replied, stored.is_assured, stored.nat = True, entry.replied, entry.assured, nat_bits(stored)
+    stored = connections.Connection(
+        state, (_tuple(entry.original), _tuple(entry.reply)), label, entry.mark, int(entry.began)
+    )
+    stored.exists, stored.is_replied, stored.is_assured, stored.nat = (
+        True,
+        entry.replied,
+        entry.assured,
+        nat_bits(stored),
+    )
     if entry.tcp is not None:
         for side, target in zip(entry.tcp.sides, stored.tcp.sides):
             _copy_numbers(side, target)

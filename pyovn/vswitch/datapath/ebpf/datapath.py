@@ -1,11 +1,13 @@
-"""The datapath interface on top of the eBPF program: installs megaflows as kernel flows, and converts upcalls to packets.
+"""The datapath interface on top of the eBPF program: installs megaflows as kernel flows, and converts upcalls to
+packets.
 
-Each port has a limited list of masks for each recirculation id, and senders can provoke many masks: one for each combination of
-prefix lengths. So the last `RESERVED_MASKS` entries of the list are reserved for *narrowed* flows. If a megaflow's mask does not
-fit, the kernel gets a narrowed flow, which matches whole fields instead of prefixes or, in the last entry, all bits.
+Each port has a limited list of masks for each recirculation id, and senders can provoke many masks: one for each
+combination of prefix lengths. So the last `RESERVED_MASKS` entries of the list are reserved for *narrowed* flows. If a
+megaflow's mask does not fit, the kernel gets a narrowed flow, which matches whole fields instead of prefixes or, in the
+last entry, all bits.
 
-A narrowed flow matches only packets of its megaflow, so it is always correct. But one megaflow can need many narrowed flows, and
-`flow-limit` does not count them, so the oldest are deleted once there are more than `MAX_NARROWED`.
+A narrowed flow matches only packets of its megaflow, so it is always correct. But one megaflow can need many narrowed
+flows, and `flow-limit` does not count them, so the oldest are deleted once there are more than `MAX_NARROWED`.
 """
 
 from __future__ import annotations
@@ -93,7 +95,9 @@ class _Installed:
         self.flows: dict[MaskedKey, tuple[KernelFlow, Actions]] = {}
         self.packets = self.octets = 0
         self.used = 0.0
-        """The time of the last hit. With `packets` and `octets`, it is the usage that has not been reported to the revalidator yet."""
+        """The time of the last hit. With `packets` and `octets`, it is the usage that has not been reported to the
+        revalidator yet.
+        """
 
 
 class EbpfDatapath:
@@ -124,8 +128,8 @@ class EbpfDatapath:
         self._quiet_until: dict[str, float] = {}
         """For each log line about a table without room, the earliest time to repeat it."""
         self._narrowed: OrderedDict[KernelFlow, tuple[_Installed, MaskedKey]] = OrderedDict()
-        """The flows that were installed with a more specific mask than their megaflow's, oldest first, each with its key in
-        `_Installed.flows`.
+        """The flows that were installed with a more specific mask than their megaflow's, oldest first, each with its
+        key in `_Installed.flows`.
         """
         self.inherited = list(self._flows.inherit())
         """The kernel flows that a previous ovs-vswitchd has left."""
@@ -133,8 +137,8 @@ class EbpfDatapath:
             self._actions.inherit(self._flows.first_action(flow))
         self._actions.reserve_spare_slots()
         kernel.inherited_ports = self._flows.inherited_ports | self._actions.inherited_ports
-        # Keep matching the previous process's generation of flows. If that process never got its OpenFlow flows, keep the generation
-        # that it had inherited instead.
+        # Keep matching the previous process's generation of flows. If that process never got its OpenFlow flows, keep
+        # the generation that it had inherited instead.
         settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
         settings.generation = settings.generation % 0xFFFF + 1
         self._generation: int = settings.generation
@@ -157,7 +161,10 @@ class EbpfDatapath:
         return DpPacket(b"", flow, self._kernel.names.get(keys.IN_PORT.read(key), ""), 0, 0, tunnel, _Handle(key, 0))
 
     def delete_inherited(self) -> Iterator[None]:
-        """Deactivate the flows of a previous ovs-vswitchd at once. The returned iterator frees their table entries in steps."""
+        """Deactivate the flows of a previous ovs-vswitchd at once.
+
+        The returned iterator frees their table entries in steps.
+        """
         self._kernel.settings.inherited_generation = 0
         return self._free_inherited()
 
@@ -178,7 +185,10 @@ class EbpfDatapath:
             self._tunnels.remove(port)
 
     def count_ports(self) -> None:
-        """Update the port counters from the megaflows. If many are in use, some keep their values from the last `dump`."""
+        """Update the port counters from the megaflows.
+
+        If many are in use, some keep their values from the last `dump`.
+        """
         for flows in islice(self._flows.perhaps_used(), _BLOCKS_AT_ONCE):
             self._collect_flows(flows)
 
@@ -200,7 +210,9 @@ class EbpfDatapath:
         if packet.recirc_id != recirc_id or not packet.frame:
             key = keys.RECIRC_ID.replaced(key, recirc_id)
         eth_type = keys.ETH_TYPE.read(key)
-        installed = self._installed.get(megaflow) or self._installed.setdefault(megaflow, _Installed(megaflow, eth_type))
+        installed = self._installed.get(megaflow) or self._installed.setdefault(
+            megaflow, _Installed(megaflow, eth_type)
+        )
         mask = keys.mask_of(megaflow.mask, eth_type, not recirc_id, packet.tunnel is not None)
         try:
             actions = self._install(installed, key, mask)
@@ -237,7 +249,10 @@ class EbpfDatapath:
         if self.wanted_sizes() is None:
             TABLE_FULL.count += 1
             level = logging.WARNING
-            text = "a table of the eBPF datapath is full, so more packets take the slow path; a higher other_config:flow-limit enlarges it"
+            text = (
+                "a table of the eBPF datapath is full, so more packets take the slow path; "
+                "a higher other_config:flow-limit enlarges it"
+            )
         else:
             GROWING.count += 1
             level = logging.INFO
@@ -249,7 +264,9 @@ class EbpfDatapath:
 
     def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: MaskedKey) -> None:
         if not NARROWED.count:
-            log.info("the eBPF datapath has too many masks, so some megaflows are cached for single addresses or connections")
+            log.info(
+                "the eBPF datapath has too many masks, so some megaflows are cached for single addresses or connections"
+            )
         NARROWED.count += 1
         self._narrowed[flow] = installed, place
         if len(self._narrowed) > MAX_NARROWED:
@@ -346,7 +363,8 @@ class EbpfDatapath:
         except UnsupportedError:
             return False
         except FullError:
-            # ovs-vswitchd now executes the actions one by one. If there is only one, waiting upcalls hold all reserved slots.
+            # ovs-vswitchd now executes the actions one by one. If there is only one, waiting upcalls hold all reserved
+            # slots.
             if len(actions) == 1 and not isinstance(actions[0], (Clone, Controller, Meter)):
                 REFUSED.count += 1
                 return True
@@ -369,7 +387,10 @@ class EbpfDatapath:
         return keys.stored(kept | self._generation << keys.GENERATION.shift | keys.metadata_of(flow))
 
     def take(self, upcall: Upcall, now: float) -> list[DpPacket]:
-        """Convert an upcall to packets for the slow path. There are none if the upcall only asks ovs-vswitchd to execute an action."""
+        """Convert an upcall to packets for the slow path.
+
+        There are none if the upcall only asks ovs-vswitchd to execute an action.
+        """
         key = upcall.key
         step = self._actions.steps.get(upcall.action)
         port = self._kernel.names.get(upcall.port)
@@ -386,7 +407,9 @@ class EbpfDatapath:
             frame = packet.frame
             tunnel = keys.read_metadata(key, packet.flow)
             userdata = 0 if step is None else step.number
-            packets.append(DpPacket(frame, packet.flow, port, keys.RECIRC_ID.read(key), userdata, tunnel, _Handle(key, upcall.mru)))
+            packets.append(
+                DpPacket(frame, packet.flow, port, keys.RECIRC_ID.read(key), userdata, tunnel, _Handle(key, upcall.mru))
+            )
         return packets
 
     def _help(self, upcall: Upcall, step: Step | None, now: float) -> None:
@@ -413,7 +436,11 @@ class EbpfDatapath:
 
     def _send_back(self, packet: Packet, upcall: Upcall) -> None:
         """Send a packet to its output port; a reassembled packet is fragmented again."""
-        for frame in fragment(packet, upcall.mru, secrets.randbits(32)) if upcall.mru and packet.layers.l4 >= 0 else (packet.frame,):
+        for frame in (
+            fragment(packet, upcall.mru, secrets.randbits(32))
+            if upcall.mru and packet.layers.l4 >= 0
+            else (packet.frame,)
+        ):
             self._upcalls.execute(frame, upcall.key, upcall.action, is_single=True)
 
     def _sizes(self) -> TableSizes:
@@ -478,4 +505,7 @@ def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
 def _count_sent(actions: Iterable[DpAction], packets: int, octets: int) -> None:
     for action in flattened(actions):
         if type(action) is Output or type(action) is TunnelOutput:
-            action.port.tx_packets, action.port.tx_bytes = action.port.tx_packets + packets, action.port.tx_bytes + octets
+            action.port.tx_packets, action.port.tx_bytes = (
+                action.port.tx_packets + packets,
+                action.port.tx_bytes + octets,
+            )

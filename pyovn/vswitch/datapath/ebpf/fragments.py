@@ -24,8 +24,8 @@ class KernelFragments:
     def whole(self, frame: bytes, number: int, rest: int, sent_ns: int) -> bytes | None:
         """Complete an upcall's frame with the last `rest` bytes of reassembly buffer `number`, and release the buffer.
 
-        Returns None if the buffer may have been reused. If the buffer holds the whole payload, only the frame's Ethernet header is
-        used.
+        Returns None if the buffer may have been reused. If the buffer holds the whole payload, only the frame's
+        Ethernet header is used.
         """
         datagram = self._datagrams[number]
         memory = self._contents.memory
@@ -43,7 +43,9 @@ class KernelFragments:
     def count(self, counters: Fragments) -> None:
         """Bring the counters of `dpctl/ipf-get-status` up to date."""
         increases = {(family, fate): self._fates[tally_of(family, fate)].take() for family in (4, 6) for fate in Fate}
-        counters.seen.update({(family, fate.name.lower().replace("_", " ")): count for (family, fate), count in increases.items()})
+        counters.seen.update(
+            {(family, fate.name.lower().replace("_", " ")): count for (family, fate), count in increases.items()}
+        )
         if counters.in_kernel or any(increases.values()):
             datagrams = (self._datagrams[number] for number in range(self._datagrams.length))
             now_ns = time.monotonic_ns()

@@ -1,6 +1,7 @@
 """The eBPF programs and maps, the devices that they are attached to, and the upcall TAP device.
 
-All of these stay in the kernel when ovs-vswitchd exits, and the next ovs-vswitchd takes them over if it uses the same map layout.
+All of these stay in the kernel when ovs-vswitchd exits, and the next ovs-vswitchd takes them over if it uses the same
+map layout.
 """
 
 from __future__ import annotations
@@ -23,7 +24,13 @@ from pyovn.vswitch.datapath.ebpf.compiled_programs import compiled
 from pyovn.vswitch.datapath.ebpf.fragments import KernelFragments
 from pyovn.vswitch.datapath.ebpf.program import programs, upcall, upkeep
 from pyovn.vswitch.datapath.ebpf.program.actions import ACTIONS
-from pyovn.vswitch.datapath.ebpf.program.connections import CONNECTION_INDEX, CONNECTIONS, SOURCE_INDEX, buckets_for, source_buckets_for
+from pyovn.vswitch.datapath.ebpf.program.connections import (
+    CONNECTION_INDEX,
+    CONNECTIONS,
+    SOURCE_INDEX,
+    buckets_for,
+    source_buckets_for,
+)
 from pyovn.vswitch.datapath.ebpf.program.flow_table import FLOW_INDEX, FLOWS, SHAPE, SHARDS, STATISTICS, Shape
 from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES_IN_USE
 from pyovn.vswitch.datapath.ebpf.program.settings import (
@@ -45,8 +52,8 @@ UPCALL_TAP_NAME = "ovs-uplink"
 LAYOUT = 7
 """The version of the map layout, which is part of the names of programs and maps.
 
-Increment it when the layout or meaning of any map changes, unless zeros are valid for a new map or field. A change to `Connection` also
-needs a conversion in `leftovers`.
+Increment it when the layout or meaning of any map changes, unless zeros are valid for a new map or field. A change to
+`Connection` also needs a conversion in `leftovers`.
 """
 PROGRAMS = (programs.receive, upkeep.upkeep)
 RELEASE = [int(each) for each in re.findall(r"\d+", platform.release())[:2]]
@@ -77,7 +84,10 @@ class Kernel:
     """The loaded eBPF programs and their maps. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
 
     def __init__(self, connection_slots: int, flow_slots: int, rundir: str = "") -> None:
-        """Load the programs, which are cached in `rundir`. Existing maps are reused, unless their table of connections is too small."""
+        """Load the programs, which are cached in `rundir`.
+
+        Existing maps are reused, unless their table of connections is too small.
+        """
         if platform.machine() not in ("x86_64", "aarch64"):
             raise NetdevError(f"the memory ordering of {platform.machine()} is not supported")
         if "PREEMPT_RT" in platform.version() and RELEASE >= [6, 12]:
@@ -94,7 +104,11 @@ class Kernel:
             self.upkeep = self.maps.load(upkeep_image)
             opened.callback(os.close, self.upkeep)
             self._image = replace(image, places=[])
-            self.settings, self.ports, self.devices = self.maps.array(SETTINGS)[0], self.maps.array(PORTS), self.maps.hash(DEVICES)
+            self.settings, self.ports, self.devices = (
+                self.maps.array(SETTINGS)[0],
+                self.maps.array(PORTS),
+                self.maps.hash(DEVICES),
+            )
             self.fragments = KernelFragments(self.maps)
             self.slots = self.maps.array(CONNECTIONS).length
             self._configure()
@@ -104,8 +118,8 @@ class Kernel:
         first_bytes = self.ports.memory[offsetof(Port, "name") :: self.ports.stride]
         stored = ((bytes(self.ports[number].name).rstrip(b"\0"), number) for number in compress(count(), first_bytes))
         self.numbers = {os.fsdecode(name): number for name, number in stored}
-        """Datapath port numbers by name, including those of a previous process. Port 0 is for packets that ovs-vswitchd itself
-        originates.
+        """Datapath port numbers by name, including those of a previous process. Port 0 is for packets that ovs-vswitchd
+        itself originates.
         """
         self.names = {0: "", **{number: name for name, number in self.numbers.items()}}
         self._last_number = max(self.names)
@@ -130,7 +144,9 @@ class Kernel:
         return self.maps.load(image)
 
     def load_with_new_flow_maps(self, sizes: TableSizes) -> int:
-        """Replace the maps of flows and actions by empty ones, and return a program that uses them, for `use_program`."""
+        """Replace the maps of flows and actions by empty ones, and return a program that uses them, for
+        `use_program`.
+        """
         self.maps.replace(_flow_lengths(sizes))
         return self._load(self._image)
 
@@ -140,7 +156,8 @@ class Kernel:
         os.close(old)
         hooks = {(device.ifindex, bpf.INGRESS) for device, _ in self.devices.items()}
         for ifindex, hook in ((self.settings.upcall_tap, bpf.EGRESS), *hooks):
-            # The device may be gone. Otherwise its packets take the slow path, because the old program is left without flows.
+            # The device may be gone. Otherwise its packets take the slow path, because the old program is left without
+            # flows.
             with suppress(OSError):
                 ingress_programs.exchange(program, ifindex, hook)
 
@@ -187,10 +204,17 @@ class Kernel:
         self.devices.remove(Device(ifindex))
 
     def add_port(self, name: str, ifindex: int = 0, mtu: int = 0) -> int:
-        """Add or update a port, and return its number. New ports get numbers round-robin, which delays the reuse of a number."""
+        """Add or update a port, and return its number.
+
+        New ports get numbers round-robin, which delays the reuse of a number.
+        """
         if name not in self.numbers:
             free = ((self._last_number + step) % MAX_PORTS for step in range(1, MAX_PORTS + 1))
-            if (number := next((each for each in free if each not in self.names and each not in self.inherited_ports), None)) is None:
+            if (
+                number := next(
+                    (each for each in free if each not in self.names and each not in self.inherited_ports), None
+                )
+            ) is None:
                 raise NetdevError(f"the datapath has {MAX_PORTS - 1} ports, which is the maximum")
             self.numbers[name] = number
             self.names[number] = name
@@ -209,7 +233,10 @@ class Kernel:
         port.ifindex, port.name[:] = 0, [0] * len(port.name)
 
     def close(self, *, is_final: bool) -> None:
-        """Close the file descriptors. Unless `is_final`, the eBPF program stays attached and keeps forwarding with its installed flows."""
+        """Close the file descriptors.
+
+        Unless `is_final`, the eBPF program stays attached and keeps forwarding with its installed flows.
+        """
         if is_final:
             for device, _ in list(self.devices.items()):
                 self.detach(device.ifindex)

@@ -1,5 +1,7 @@
-"""Maps the packet fields of `pyovn.packet.slot` to the fields of the eBPF program's flow key. A packet's key is kept as the bytes that the
-program has stored. Masks, and keys that are put together here, are big-endian numbers.
+"""Maps the packet fields of `pyovn.packet.slot` to the fields of the eBPF program's flow key.
+
+A packet's key is kept as the bytes that the program has stored. Masks, and keys that are put together here, are
+big-endian numbers.
 """
 
 from __future__ import annotations
@@ -68,22 +70,24 @@ def field(path: str) -> Field:
 _PATHS = {
     slot.PKT_MARK: "pkt_mark", slot.DP_HASH: "dp_hash", slot.TUN_TOS: "tunnel.tos", slot.TUN_TTL: "tunnel.ttl",
     slot.CT_STATE: "ct.state", slot.CT_ZONE: "ct.original.zone", slot.CT_MARK: "ct.mark", slot.CT_LABEL: "ct.label",
-    slot.CT_NW_PROTO: "ct.original.protocol", slot.CT_NW_SRC: "ct.original.src.low", slot.CT_NW_DST: "ct.original.dst.low",
-    slot.CT_IPV6_SRC: "ct.original.src", slot.CT_IPV6_DST: "ct.original.dst",
+    slot.CT_NW_PROTO: "ct.original.protocol", slot.CT_NW_SRC: "ct.original.src.low",
+    slot.CT_NW_DST: "ct.original.dst.low", slot.CT_IPV6_SRC: "ct.original.src", slot.CT_IPV6_DST: "ct.original.dst",
     slot.CT_TP_SRC: "ct.original.sport", slot.CT_TP_DST: "ct.original.dport",
     slot.ETH_SRC: "headers.eth_src", slot.ETH_DST: "headers.eth_dst", slot.ETH_TYPE: "headers.eth_type",
     slot.VLAN_TCI: "headers.outer_tag.tci", slot.VLAN_TCI1: "headers.inner_tag.tci",
     slot.MPLS_LSE: "mpls.0", slot.MPLS_LSE1: "mpls.1", slot.MPLS_LSE2: "mpls.2",
     slot.NW_SRC: "headers.ends.src.low", slot.NW_DST: "headers.ends.dst.low",
     slot.IPV6_SRC: "headers.ends.src", slot.IPV6_DST: "headers.ends.dst", slot.IPV6_LABEL: "headers.ipv6_label",
-    slot.NW_PROTO: "headers.ends.protocol", slot.NW_TOS: "headers.tos", slot.NW_TTL: "headers.ttl", slot.NW_FRAG: "frag",
-    slot.TP_SRC: "headers.ends.sport", slot.TP_DST: "headers.ends.dport", slot.TCP_FLAGS: "headers.tcp_flags",
-    slot.ARP_SHA: "neighbor.sha", slot.ARP_THA: "neighbor.tha", slot.ND_TARGET: "neighbor.target",
-    slot.ND_RESERVED: "neighbor.reserved", slot.ND_OPTIONS_TYPE: "nd_options_type",
+    slot.NW_PROTO: "headers.ends.protocol", slot.NW_TOS: "headers.tos", slot.NW_TTL: "headers.ttl",
+    slot.NW_FRAG: "frag", slot.TP_SRC: "headers.ends.sport", slot.TP_DST: "headers.ends.dport",
+    slot.TCP_FLAGS: "headers.tcp_flags", slot.ARP_SHA: "neighbor.sha", slot.ARP_THA: "neighbor.tha",
+    slot.ND_TARGET: "neighbor.target", slot.ND_RESERVED: "neighbor.reserved", slot.ND_OPTIONS_TYPE: "nd_options_type",
 }  # fmt: skip
 _IPV4_SLOTS = slot.NW_SRC, slot.NW_DST, slot.CT_NW_SRC, slot.CT_NW_DST
 _IPV6_SLOTS = slot.IPV6_SRC, slot.IPV6_DST, slot.CT_IPV6_SRC, slot.CT_IPV6_DST
-_IPV4_FIELDS, _IPV6_FIELDS = ({at: field(path) for at, path in _PATHS.items() if at not in other} for other in (_IPV6_SLOTS, _IPV4_SLOTS))
+_IPV4_FIELDS, _IPV6_FIELDS = (
+    {at: field(path) for at, path in _PATHS.items() if at not in other} for other in (_IPV6_SLOTS, _IPV4_SLOTS)
+)
 _METADATA = slot.PKT_MARK, slot.DP_HASH, *range(slot.CT_STATE, slot.CT_TP_DST + 1)
 
 IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE = map(field, ("in_port", "recirc_id", "generation", "headers.eth_type"))
@@ -91,16 +95,23 @@ _CT_FAMILY = field("ct.original.family")
 _TUNNEL = _SRC, _DST, _OPTIONS, _VNI, _FAMILY, _OPTION_BYTES, _IS_OAM = [
     field(f"tunnel.{name}") for name in ("src", "dst", "options", "vni", "family", "option_bytes", "is_oam")
 ]
-_ALWAYS, _WHOLE_TUNNEL = (sum(each.bits for each in some) for some in ((IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE), _TUNNEL))
+_ALWAYS, _WHOLE_TUNNEL = (
+    sum(each.bits for each in some) for some in ((IN_PORT, RECIRC_ID, GENERATION, ETH_TYPE), _TUNNEL)
+)
 _TOS = _IPV4_FIELDS[slot.TUN_TOS]
 _TTL = _IPV4_FIELDS[slot.TUN_TTL]
 _OUTER = field("tunnel")
-_IPV4_METADATA, _IPV6_METADATA = ([(at, fields[at]) for at in _METADATA if at in fields] for fields in (_IPV4_FIELDS, _IPV6_FIELDS))
+_IPV4_METADATA, _IPV6_METADATA = (
+    [(at, fields[at]) for at in _METADATA if at in fields] for fields in (_IPV4_FIELDS, _IPV6_FIELDS)
+)
 MAX_OPTION_BYTES = _OPTIONS.ones.bit_length() // 8
 
 
 def fields_for(eth_type: int) -> dict[int, Field]:
-    """The flow key's fields by their index in `PacketFields`, for an Ethernet type. IPv4 and IPv6 addresses occupy the same key fields."""
+    """The flow key's fields by their index in `PacketFields`, for an Ethernet type.
+
+    IPv4 and IPv6 addresses occupy the same key fields.
+    """
     return _IPV6_FIELDS if eth_type == ETH_IPV6 else _IPV4_FIELDS
 
 
@@ -118,8 +129,8 @@ def words_of(key: int) -> tuple[int, ...]:
 def mask_of(terms: Terms, eth_type: int, is_first_pass: bool, is_tunnelled: bool) -> int:
     """Convert a megaflow's mask, given as (index in `PacketFields`, bits), to a mask of the flow key.
 
-    A field that the flow key lacks needs no match, because it is constant for one port and recirculation id. The tunnel fields are
-    matched as a whole, because they determine the OpenFlow port.
+    A field that the flow key lacks needs no match, because it is constant for one port and recirculation id. The tunnel
+    fields are matched as a whole, because they determine the OpenFlow port.
     """
     fields = fields_for(eth_type)
     mask = _ALWAYS
@@ -138,7 +149,10 @@ def whole_fields(mask: int, eth_type: int) -> int:
 
 
 def read_metadata(key: bytes, flow: PacketFields) -> TunnelKey | None:
-    """Copy the key's metadata into a packet's fields. Returns the tunnel metadata, or None if the packet did not arrive by a tunnel."""
+    """Copy the key's metadata into a packet's fields.
+
+    Returns the tunnel metadata, or None if the packet did not arrive by a tunnel.
+    """
     for at, place in _IPV6_METADATA if flow[slot.ETH_TYPE] == ETH_IPV6 else _IPV4_METADATA:
         flow[at] = place.read(key)
     return _tunnel_in(key[_OUTER.start : _OUTER.end]) if _FAMILY.read(key) else None
@@ -166,5 +180,15 @@ def tunnel_part(tunnel: TunnelKey) -> int | None:
     if len(options) > MAX_OPTION_BYTES:
         return None
     padded = int.from_bytes(options.ljust(MAX_OPTION_BYTES, b"\0"))
-    values = tunnel.remote, tunnel.local, padded, tunnel.key, tunnel.family, len(options), tunnel.oam, tunnel.tos, tunnel.ttl
+    values = (
+        tunnel.remote,
+        tunnel.local,
+        padded,
+        tunnel.key,
+        tunnel.family,
+        len(options),
+        tunnel.oam,
+        tunnel.tos,
+        tunnel.ttl,
+    )
     return sum(value << each.shift for each, value in zip((*_TUNNEL, _TOS, _TTL), values, strict=True))

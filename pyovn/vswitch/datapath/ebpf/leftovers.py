@@ -1,5 +1,5 @@
-"""The state that an eBPF datapath has left in the kernel, whether from a previous process, an earlier release, or this process before
-it changed providers.
+"""The state that an eBPF datapath has left in the kernel, whether from a previous process, an earlier release, or this
+process before it changed providers.
 
 The maps are found through the eBPF program that is attached to the upcall TAP device. Connections and their
 limits are taken over from any map layout.
@@ -32,7 +32,10 @@ _TUNNEL_DEVICE = re.compile(r"(genev|vxlan)_sys_\d+")
 
 
 class Leftovers:
-    """The eBPF datapath state left in this network namespace. Empty while another ovs-vswitchd has the upcall TAP device open."""
+    """The eBPF datapath state left in this network namespace.
+
+    Empty while another ovs-vswitchd has the upcall TAP device open.
+    """
 
     def __init__(self, now: float) -> None:
         self._upcall_taps = [name for name in UPCALL_TAP_NAMES if netdev.is_unused_tap(name)]
@@ -47,14 +50,19 @@ class Leftovers:
     def _keep_tables(self, maps: dict[str, bpf.Map]) -> None:
         for name, kernel_map in maps.items():
             is_table = (name, kernel_map.value_size) == (record.MAP_NAME, record.RECORD.size)
-            if is_table or (name.endswith(CONNECTIONS.name) and kernel_map.value_size in (sizeof(Connection), old_slots.OLD_SIZE)):
+            if is_table or (
+                name.endswith(CONNECTIONS.name) and kernel_map.value_size in (sizeof(Connection), old_slots.OLD_SIZE)
+            ):
                 self._tables[name] = kernel_map
             else:
                 self._note_limits(name, kernel_map)
                 os.close(kernel_map.descriptor)
 
     def _note_limits(self, name: str, limit_map: bpf.Map) -> None:
-        """Read the conntrack limits from an old map. Since layout 5, `Zone` is unchanged and `Settings` has only grown at its end."""
+        """Read the conntrack limits from an old map.
+
+        Since layout 5, `Zone` is unchanged and `Settings` has only grown at its end.
+        """
         layout, declared = re.findall(rf"^(?:{ingress_programs.FAMILY}(\d+))?(.*)", name)[0]
         if int(layout or 0) >= 5 and declared == ZONES.name:
             zones = SharedArray(limit_map, Zone)
@@ -82,8 +90,8 @@ class Leftovers:
             return old_slots.converted(memory[:]) if table.value_size == old_slots.OLD_SIZE else memory[:]
 
     def remove_tunnel_devices(self, but: int = -1) -> None:
-        """Delete the kernel tunnel devices that have a pyovn eBPF program attached, unless it is the program with file descriptor
-        `but`.
+        """Delete the kernel tunnel devices that have a pyovn eBPF program attached, unless it is the program with file
+        descriptor `but`.
         """
         for ifindex, name in socket.if_nameindex() if self._upcall_taps else ():
             if _TUNNEL_DEVICE.fullmatch(name) and ingress_programs.detach(ifindex, but):

@@ -17,7 +17,12 @@ _SOL_PACKET = 263
 _PACKET_IGNORE_OUTGOING = 23
 _MARK = 0xFFFFF014
 """The offset at which a socket filter reads a packet's mark (SKF_AD_OFF + SKF_AD_MARK)."""
-_ONLY_MARKED: f.Program = ((f.LOAD_WORD, 0, 0, _MARK), (f.IF_EQUAL, 1, 0, 0), (f.RETURN, 0, 0, 0xFFFF), (f.RETURN, 0, 0, 0))
+_ONLY_MARKED: f.Program = (
+    (f.LOAD_WORD, 0, 0, _MARK),
+    (f.IF_EQUAL, 1, 0, 0),
+    (f.RETURN, 0, 0, 0xFFFF),
+    (f.RETURN, 0, 0, 0),
+)
 """Rejects the frames that ovs-vswitchd injects, which have no mark."""
 
 

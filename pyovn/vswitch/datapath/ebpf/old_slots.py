@@ -16,7 +16,15 @@ OLD_SIZE = 128
 _SIZE = sizeof(Connection)
 _ACKNOWLEDGED_AT = 112
 """The offset of the old field that the lock has replaced. All other fields have kept their offsets."""
-_UNASSURED = {Stage.TCP_SYN_SENT, Stage.TCP_SYN_RECV, Stage.UDP_SINGLE, Stage.ICMP_FIRST, Stage.ICMP_REPLY, Stage.SCTP_FIRST, Stage.OTHER}
+_UNASSURED = {
+    Stage.TCP_SYN_SENT,
+    Stage.TCP_SYN_RECV,
+    Stage.UDP_SINGLE,
+    Stage.ICMP_FIRST,
+    Stage.ICMP_REPLY,
+    Stage.SCTP_FIRST,
+    Stage.OTHER,
+}
 _ASSURES = bytes(stage not in _UNASSURED for stage in range(256))
 _NEW_STAGES = bytes(Stage.TCP_ESTABLISHED if stage == Stage.TCP_UNACK else stage for stage in range(256))
 

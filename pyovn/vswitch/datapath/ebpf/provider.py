@@ -47,22 +47,28 @@ log = logging.getLogger("bridge")
 TURN_S = 1.0
 GROWTH_RETRY_S = 60.0
 LOST_AFTER_TURNS = 10
-"""An upcall is lost if its frame has not been read after this many turns. Seconds would also count a stall, in which nothing is read."""
+"""An upcall is lost if its frame has not been read after this many turns. Seconds would also count a stall, in which
+nothing is read.
+"""
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
 DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
-"""The default and maximum size of the connection table: one entry per 64 KB and one per KB of the host's memory. An entry takes 264
-bytes.
+"""The default and maximum size of the connection table: one entry per 64 KB and one per KB of the host's memory. An
+entry takes 264 bytes.
 """
 FIRST_FLOW_SLOTS, MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 13, 1 << 16, min(_MEMORY >> 13, 1 << 22)
-"""The first size of the flow table, and the bounds of the size to which it may grow. An entry takes about 440 bytes, with its
-counters.
+"""The first size of the flow table, and the bounds of the size to which it may grow. An entry takes about 440 bytes,
+with its counters.
 """
 MAX_ACTION_SLOTS = 2 * MAX_FLOW_SLOTS
 """The bound of the size to which the table of actions may grow. An entry takes 112 bytes."""
 GROWTH_PAUSE_S = 0.016
-"""The pause after each share of time for copying flows. The table grows during bursts of misses, which need most of the core."""
+"""The pause after each share of time for copying flows. The table grows during bursts of misses, which need most of the
+core.
+"""
 _FIRST_WARNINGS = {
-    Reason.DROP_CONNTRACK_FULL: "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it",
+    Reason.DROP_CONNTRACK_FULL: (
+        "the conntrack table is full, so new connections are dropped; dpctl/ct-set-maxconns enlarges it"
+    ),
     Reason.CONNTRACK_EVICTED: entry.FIRST_EVICTION,
 }
 
@@ -76,7 +82,9 @@ class EbpfProvider:
         self._renew = context.renew
         tracker = self._tracker = context.switch.userspace.conntrack
         self._chosen_max = tracker.chosen_max
-        kernel = self._kernel = Kernel(min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), FIRST_FLOW_SLOTS, context.rundir)
+        kernel = self._kernel = Kernel(
+            min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), FIRST_FLOW_SLOTS, context.rundir
+        )
         self._ports = Ports(kernel, context)
         self._tunnels = Tunnels(kernel, context)
         self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels)
@@ -103,14 +111,18 @@ class EbpfProvider:
         self._links = context.links
         self._inlet = link_inlet(kernel, context.links)
         self._links.add_inlet(self._inlet)
-        self._repairing, self._recreating = Chore(context.worker, self._repair, interval_s=TURN_S), Chore(context.worker, self._recreate)
+        self._repairing, self._recreating = (
+            Chore(context.worker, self._repair, interval_s=TURN_S),
+            Chore(context.worker, self._recreate),
+        )
         self._growing = Chore(context.worker, self._grow)
         self._may_grow_at = 0.0
         self.datapath.max_sizes = self._max_sizes()
 
     def _max_sizes(self) -> TableSizes:
-        """The sizes to which the tables may grow. Flows get 25% more than `flow-limit`, because a deleted flow's entry rests for some
-        seconds.
+        """The sizes to which the tables may grow.
+
+        Flows get 25% more than `flow-limit`, because a deleted flow's entry rests for some seconds.
         """
         wanted = self._switch.ofproto.rounds.flow_limit * 5 // 4
         flows = max(MIN_FLOW_SLOTS, min(wanted, MAX_FLOW_SLOTS))
@@ -125,7 +137,10 @@ class EbpfProvider:
         try:
             program = await in_worker(self._kernel.load_with_new_flow_maps, sizes)
         except OSError as error:
-            log.warning("the tables of the eBPF datapath cannot grow (%s), so more packets may take the slow path", error.strerror)
+            log.warning(
+                "the tables of the eBPF datapath cannot grow (%s), so more packets may take the slow path",
+                error.strerror,
+            )
             self._may_grow_at = self._loop.now() + GROWTH_RETRY_S
             return
         await self._run_in_steps(self.datapath.fill_new_maps())
@@ -196,17 +211,24 @@ class EbpfProvider:
     def turn(self, now: float) -> None:
         tracker = self._tracker
         settings = self._kernel.settings
-        lacks_slots = tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots
+        lacks_slots = (
+            tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots
+        )
         if lacks_slots:
             self._renew()
             return
         self.datapath.max_sizes = self._max_sizes()
-        settings.vlan_limit, settings.usable_slots = self._switch.ofproto.vlan_limit, min(tracker.max_connections, self._kernel.slots)
+        settings.vlan_limit, settings.usable_slots = (
+            self._switch.ofproto.vlan_limit,
+            min(tracker.max_connections, self._kernel.slots),
+        )
         settings.checks_sequence = tracker.checks_sequence
         fragments = tracker.fragments
         settings.shortest_fragments[:] = (fragments.min_size[4], fragments.min_size[6])
         settings.max_fragments = fragments.max_waiting
-        settings.gathered_families = sum(1 << version for version, is_enabled in fragments.enabled.items() if is_enabled)
+        settings.gathered_families = sum(
+            1 << version for version, is_enabled in fragments.enabled.items() if is_enabled
+        )
         self._tunnels.ports.turn()
         if self._takeover.turn(now):
             self._long_work.append(self.datapath.delete_inherited())

@@ -1,8 +1,8 @@
 """The flows, masks, actions and meters of the eBPF datapath, which ovs-vswitchd writes in shared memory.
 
-There are no locks. An entry is complete before it becomes reachable, and its array slot is not reused until `REST_S` after it became
-unreachable. A `fence` precedes each store that makes an entry reachable. The eBPF programs need no barrier, because their loads
-depend on the address that they have just read.
+There are no locks. An entry is complete before it becomes reachable, and its array slot is not reused until `REST_S`
+after it became unreachable. A `fence` precedes each store that makes an entry reachable. The eBPF programs need no
+barrier, because their loads depend on the address that they have just read.
 """
 
 from __future__ import annotations
@@ -34,11 +34,13 @@ if TYPE_CHECKING:
     from mypy_extensions import u64
 
 REST_S = 5.0
-"""The grace period in seconds before a freed array entry is reused. An upcall that refers to an action is dropped if it has waited
-longer.
+"""The grace period in seconds before a freed array entry is reused. An upcall that refers to an action is dropped if it
+has waited longer.
 """
 MAX_SPARE_SLOTS = 4096
-"""A sixteenth of the table of actions, up to this many slots, is reserved for packets whose actions have no other room."""
+"""A sixteenth of the table of actions, up to this many slots, is reserved for packets whose actions have no
+other room.
+"""
 _ACTION: Final = Struct("=4I")
 _FLOW: Final = Struct("=II")
 """The start of a `flow_table.Flow`, which its values follow."""
@@ -49,7 +51,9 @@ _COUNTERS: Final = 3
 _BLOCK: Final = 64
 """The number of flows whose counters are compared at once."""
 _Untyped: TypeAlias = SharedArray[Any]
-"""A map whose entries contain arrays. These are declared as lists, but are ctypes arrays, which compiled code would refuse."""
+"""A map whose entries contain arrays. These are declared as lists, but are ctypes arrays, which compiled code would
+refuse.
+"""
 
 
 class FullError(Exception):
@@ -124,8 +128,9 @@ class ActionTable:
         """The output ports of a previous process's flows."""
 
     def place(self, steps: Steps) -> Actions:
-        """Write an action list to the kernel, or reuse an equal one. If no flow uses it, it stays valid until `REST_S` after the next
-        `tidy`.
+        """Write an action list to the kernel, or reuse an equal one.
+
+        If no flow uses it, it stays valid until `REST_S` after the next `tidy`.
         """
         placed = self._known.get(steps)
         if placed is None:
@@ -149,8 +154,8 @@ class ActionTable:
     def place_once(self, steps: Steps, awaited: Callable[[], set[int]]) -> Actions:
         """Write an action list to the reserved slots, for one packet that is injected at once.
 
-        The kernel executes an injected packet during the write. So these slots need no grace period, unless an upcall refers to them.
-        `awaited` returns the actions of the upcalls that are not served yet.
+        The kernel executes an injected packet during the write. So these slots need no grace period, unless an upcall
+        refers to them. `awaited` returns the actions of the upcalls that are not served yet.
         """
         if len(self._spare) < _size_of(steps):
             self.reclaim_spare_slots(awaited)
@@ -258,7 +263,10 @@ class ActionTable:
                 numbers.give_back(number)
 
     def recirc_ids(self, at: int) -> Iterator[int]:
-        """The recirculation ids in an action list. The branches for clones and for packets that exceed `check_pkt_len` come first."""
+        """The recirculation ids in an action list.
+
+        The branches for clones and for packets that exceed `check_pkt_len` come first.
+        """
         while at:
             action = self.array[at]
             if action.kind in (Kind.CLONE, Kind.CHECK_PKT_LEN):
@@ -382,7 +390,9 @@ class _FlowMaps:
         """Whether the counters of a block of slots have changed since the last call."""
         size = 8 * _COUNTERS * _BLOCK
         shard = 8 * _COUNTERS * self.array.length
-        counters = b"".join([self._memory[at : at + size] for at in range(block * size, flow_table.SHARDS * shard, shard)])
+        counters = b"".join(
+            [self._memory[at : at + size] for at in range(block * size, flow_table.SHARDS * shard, shard)]
+        )
         if self._seen.get(block) == counters:
             return False
         self._seen[block] = counters
@@ -433,7 +443,8 @@ class FlowTable:
     def put(self, key: MaskedKey, first_action: int, reserve: int) -> KernelFlow:
         """Add a flow, whose mask must cover the key's first word. Raises `FullError` if the flow table is full.
 
-        Raises `MasksFullError` if its mask does not fit, or would leave fewer than `reserve` free entries in the mask list.
+        Raises `MasksFullError` if its mask does not fit, or would leave fewer than `reserve` free entries in the mask
+        list.
         """
         mask, values = key
         known = self._by_bits.get(mask)
@@ -542,7 +553,10 @@ class FlowTable:
         return new_packets, new_octets, used_ns / 1e9
 
     def perhaps_used(self) -> Iterator[list[KernelFlow]]:
-        """The flows whose blocks of counters have changed since they were last yielded. The caller may pause after each list."""
+        """The flows whose blocks of counters have changed since they were last yielded.
+
+        The caller may pause after each list.
+        """
         for position, block in enumerate(list(self._blocks), 1):
             if len(self._maps) > 1 or self._maps[0].has_counted(block):
                 yield list(self._blocks.get(block, {}).values())
@@ -557,7 +571,10 @@ class FlowTable:
         return self._numbers.has_used(2)
 
     def add_maps(self, maps: Maps) -> Iterator[None]:
-        """Copy the flows to the new, larger maps of `maps`, in steps. The old and the new maps get all changes until `drop_old_maps`."""
+        """Copy the flows to the new, larger maps of `maps`, in steps.
+
+        The old and the new maps get all changes until `drop_old_maps`.
+        """
         larger = _FlowMaps(maps)
         self._maps.append(larger)
         for block in list(self._blocks):
@@ -577,7 +594,10 @@ class FlowTable:
             _enter(flow, larger, larger.free_entry(digest), digest, content)
 
     def drop_old_maps(self) -> Iterator[None]:
-        """Take the flows out of the old maps, in steps, and keep their counters. No device may use these maps any more."""
+        """Take the flows out of the old maps, in steps, and keep their counters.
+
+        No device may use these maps any more.
+        """
         old = self._maps.pop(0)
         self._numbers.length = self._maps[0].array.length
         for block in list(self._blocks):
@@ -585,7 +605,11 @@ class FlowTable:
                 if len(flow.entries) > 1:
                     old.clear_entry(flow.entries.pop(0)[1])
                     packets, octets, used_ns = old.counters(flow.number)
-                    flow.packets, flow.octets, flow.used_ns = flow.packets - packets, flow.octets - octets, max(flow.used_ns, used_ns)
+                    flow.packets, flow.octets, flow.used_ns = (
+                        flow.packets - packets,
+                        flow.octets - octets,
+                        max(flow.used_ns, used_ns),
+                    )
             yield None
 
     def sort_masks(self) -> None:
@@ -602,7 +626,9 @@ class FlowTable:
                 masks[0], masks[at] = mask_number, masks[0]
 
     def inherit(self) -> Iterator[KernelFlow]:
-        """Yield the flows of a previous process, and rebuild the mask lists, because that process may have died during a change."""
+        """Yield the flows of a previous process, and rebuild the mask lists, because that process may have died during
+        a change.
+        """
         lists: dict[int, list[int]] = {}
         first_words = set()
         maps = self._maps[0]

@@ -1,7 +1,8 @@
-"""The tunnels of the eBPF datapath. Each UDP port uses a kernel tunnel device if possible, or else the eBPF program and sockets.
+"""The tunnels of the eBPF datapath. Each UDP port uses a kernel tunnel device if possible, or else the eBPF program and
+sockets.
 
-Sockets of ovs-vswitchd handle GRE, the first packet on a path with unknown MTU, and oversized packets, whose senders get an error. With no
-tunnel device, the sockets also receive the first packet from each host.
+Sockets of ovs-vswitchd handle GRE, the first packet on a path with unknown MTU, and oversized packets, whose senders
+get an error. With no tunnel device, the sockets also receive the first packet from each host.
 """
 
 from __future__ import annotations
@@ -56,7 +57,10 @@ class Tunnels:
         self._encrypted: set[BridgePort] = set()
 
     def add(self, port: BridgePort) -> None:
-        """Start receiving a tunnel port's datagrams. Raises `PortPending`, or `DatapathError` if its UDP port is in use."""
+        """Start receiving a tunnel port's datagrams.
+
+        Raises `PortPending`, or `DatapathError` if its UDP port is in use.
+        """
         self.ports.add(port)
         if port.tunnel is not None and port.tunnel.ipsec:
             self._encrypted.add(port)
@@ -122,7 +126,8 @@ class Tunnels:
     def _receive(self, datagram: Datagram) -> Peer | None:
         """Decapsulate a tunnel datagram and inject its frame into the eBPF program.
 
-        Returns the `Peer` entry that lets the program decapsulate similar datagrams itself, or None if the datagram is invalid.
+        Returns the `Peer` entry that lets the program decapsulate similar datagrams itself, or None if the datagram is
+        invalid.
         """
         for kind, name in self._names.get(datagram.port, {}).items():
             with suppress(encap.TunnelError):
@@ -131,7 +136,9 @@ class Tunnels:
                 key = keys.tunnel_part(TunnelKey(*ends, datagram.tos, datagram.ttl, decoded.oam, decoded.options))
                 packet = Packet(decoded.frame, offload=left_open(decoded.frame))
                 if key is not None and encap.take_congestion(packet.flow, datagram.tos):
-                    self._kernel.upcalls.execute(packet.frame, keys.stored(key | number << keys.IN_PORT.shift), 0, offload=packet.offload)
+                    self._kernel.upcalls.execute(
+                        packet.frame, keys.stored(key | number << keys.IN_PORT.shift), 0, offload=packet.offload
+                    )
                     return Peer(number, kind is Kind.GENEVE)
         INVALID.count += 1
         return None
@@ -143,11 +150,17 @@ class Tunnels:
         datagrams = encap.datagrams(action, frames, now)
         port.tx_packets, port.tx_bytes = counted
         for unsent in self._sockets.send(datagrams)[:1]:
-            port.tx_packets, port.tx_bytes, port.tx_dropped = port.tx_packets - 1, port.tx_bytes - len(frames[0]), port.tx_dropped + 1
+            port.tx_packets, port.tx_bytes, port.tx_dropped = (
+                port.tx_packets - 1,
+                port.tx_bytes - len(frames[0]),
+                port.tx_dropped + 1,
+            )
             first = datagrams[0]
             header = encap.header_of(action)
             if (error := error_for(first, frames[0], len(header), unsent.mtu)) is not None:
-                self._receive(Datagram(action.remote, unsent.local, action.family, first.port, header + error, ttl=first.ttl))
+                self._receive(
+                    Datagram(action.remote, unsent.local, action.family, first.port, header + error, ttl=first.ttl)
+                )
         if (ends := path_key(action)) is not None:
             self.underlay.enter_path(ends)
 
@@ -163,7 +176,8 @@ class Tunnels:
 def _make_device(name: str, kind: Kind, udp_port: int) -> int | None:
     """Create a tunnel device, and return its ifindex; None if the kernel does not support its kind."""
     if netdev.read_link(name) is None:
-        # Check that the UDP port is free first, because creating and then deleting a device would trigger another attempt.
+        # Check that the UDP port is free first, because creating and then deleting a device would trigger another
+        # attempt.
         open_udp(udp_port).close()
     elif owner := netdev.owner_of(name):
         raise NetdevError(f"{os.strerror(errno.EBUSY)}: {name} is part of {owner}")

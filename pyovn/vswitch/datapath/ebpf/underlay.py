@@ -37,8 +37,8 @@ class Underlay:
         self._routes = Routes()
         self._policies = Policies()
         self._considered: set[tuple[bytes, int]] = set()
-        """The tunnel endpoints that need no further check until the host's configuration changes. A received endpoint is paired with
-        its input device.
+        """The tunnel endpoints that need no further check until the host's configuration changes. A received endpoint
+        is paired with its input device.
         """
         self._has_encrypted = False
         self._new_entries: list[Callable[[], None]] = []
@@ -47,7 +47,8 @@ class Underlay:
         self._entering = Chore(worker, self._enter)
         self._following = Chore(worker, self._follow_host, [*self._routes.filenos(), *self._policies.filenos()])
         self._polling = Chore(worker, self._look_at_paths, interval_s=PATH_MTU_S)
-        # Check the stored tunnel endpoints, because the host's routes may have changed since a previous process stored them.
+        # Check the stored tunnel endpoints, because the host's routes may have changed since a previous process stored
+        # them.
         self._check()
 
     def enter_path(self, ends: Tuple) -> None:
@@ -76,13 +77,17 @@ class Underlay:
             return Path(source, route.device, route.mtu)
         self._has_encrypted = True
         try:
-            return Path(source, 0, udp.path(ends.family, (str(ip_address(remote)), ends.dport), str(ip_address(route.source)))[0])
+            return Path(
+                source,
+                0,
+                udp.path(ends.family, (str(ip_address(remote)), ends.dport), str(ip_address(route.source)))[0],
+            )
         except OSError:
             return None
 
     def enter_peer(self, datagram: Datagram, peer: Peer) -> None:
-        """Add a `PEERS` entry for a datagram that the host has accepted, so that the eBPF program receives similar datagrams on the same
-        device.
+        """Add a `PEERS` entry for a datagram that the host has accepted, so that the eBPF program receives similar
+        datagrams on the same device.
         """
         ends = Tuple(address(datagram.remote), address(datagram.local), 0, datagram.port, 0, datagram.family)
         if not self._must_forget and self._is_new(ends, datagram.device):
@@ -111,7 +116,9 @@ class Underlay:
             await in_worker(self._check)
 
     async def _look_at_paths(self) -> None:
-        """Recheck the paths, because a path MTU expires without notification, and the IPsec overhead is known only after keying."""
+        """Recheck the paths, because a path MTU expires without notification, and the IPsec overhead is known only
+        after keying.
+        """
         if await in_worker(self._routes.widened) or self._has_encrypted:
             self._considered.clear()
             await in_worker(self._check)
@@ -128,7 +135,9 @@ class Underlay:
                 self._peers.remove(ends)
 
     def forget_peers(self) -> None:
-        """Clear the map of tunnel peers, so that the next tunnel packet from each host goes to the UDP socket of ovs-vswitchd."""
+        """Clear the map of tunnel peers, so that the next tunnel packet from each host goes to the UDP socket of
+        ovs-vswitchd.
+        """
         if not self._must_forget:
             self._must_forget = True
             self._worker.submit(self._forget_peers)

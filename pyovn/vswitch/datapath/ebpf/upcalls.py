@@ -1,6 +1,7 @@
 """The packets that pass between the eBPF program and ovs-vswitchd through the upcall TAP device.
 
-A frame on that device has an extra VLAN tag with the index of its *ticket*, a map entry that holds the frame's metadata.
+A frame on that device has an extra VLAN tag with the index of its *ticket*, a map entry that holds the frame's
+metadata.
 """
 
 from __future__ import annotations
@@ -27,11 +28,13 @@ _TAG_AT: Final = HEADER_SIZE + 12
 _TICKET: Final = Struct(f"=qqIIqII{keys.SIZE}s")
 """The layout of `upcall.Ticket`, the metadata of an upcall, up to the end of its flow key."""
 _KEPT_TICKETS: Final = 512
-"""The number of most recently read upcall tickets that stay reserved, because the kernel may split a long frame into several upcalls
-with the same ticket.
+"""The number of most recently read upcall tickets that stay reserved, because the kernel may split a long frame into
+several upcalls with the same ticket.
 """
 _READ_AT_ONCE: Final = 512
-"""The maximum number of upcalls read in one batch. The upcall TAP device is a FIFO, so it is drained into the scheduler's fair queues."""
+"""The maximum number of upcalls read in one batch. The upcall TAP device is a FIFO, so it is drained into the
+scheduler's fair queues.
+"""
 _PROTOCOL: Final = int(Reason.UPCALL_PROTOCOL)
 
 
@@ -55,7 +58,9 @@ class Upcall:
         """The frame; empty if part of a reassembled datagram was lost."""
         self.offload: Offload | None = None
         self.cost = 0
-        """The amount charged against the limits on pending upcalls. If the kernel split a frame, its first part carries the whole cost."""
+        """The amount charged against the limits on pending upcalls. If the kernel split a frame, its first part carries
+        the whole cost.
+        """
 
 
 @final
@@ -111,7 +116,9 @@ class Upcalls:
             new.frame, new.offload = offloads.read(header, data[HEADER_SIZE:_TAG_AT] + data[_TAG_AT + _TAG.size :])
             new.cost = upcall.cost_of(new.rest) if self._is_first(number) else 0
             if new.rest:
-                new.frame = (self._fragments.whole(new.frame, new.datagram, new.rest, new.sent_ns) or b"") if new.cost else b""
+                new.frame = (
+                    (self._fragments.whole(new.frame, new.datagram, new.rest, new.sent_ns) or b"") if new.cost else b""
+                )
             if new.action:
                 self._unserved.add(new)
             found.append(new)
@@ -130,7 +137,9 @@ class Upcalls:
     def _unread_tickets(self) -> list[tuple[int, int]]:
         """The number of each ticket whose frame has not been read, and the time when it was taken."""
         times: list[int] = self._tickets.words[:: self._tickets.stride // 8].tolist()
-        return [(number, sent_ns) for number, sent_ns in enumerate(times) if sent_ns > 0 and number not in self._is_read]
+        return [
+            (number, sent_ns) for number, sent_ns in enumerate(times) if sent_ns > 0 and number not in self._is_read
+        ]
 
     def _ticket(self, number: int) -> Upcall:
         return Upcall(_TICKET.unpack_from(self._tickets.memory, number * self._tickets.stride))
@@ -150,7 +159,10 @@ class Upcalls:
         return True
 
     def refund(self, served: Upcall, cost: int) -> None:
-        """Subtract a cost from the pending upcalls of an upcall's input port and destination. A negative cost adds to them."""
+        """Subtract a cost from the pending upcalls of an upcall's input port and destination.
+
+        A negative cost adds to them.
+        """
         if served.is_urgent:
             self._urgent.refund(0, cost)
         else:
@@ -158,8 +170,8 @@ class Upcalls:
         self._destinations.refund(served.destination, cost)
 
     def reclaim_tickets(self, until_ns: int) -> list[int]:
-        """Free the tickets that were taken until `until_ns` and whose frames have not arrived, and return their input ports. A late frame
-        is ignored.
+        """Free the tickets that were taken until `until_ns` and whose frames have not arrived, and return their input
+        ports. A late frame is ignored.
         """
         ports = []
         for number, sent_ns in self._unread_tickets():
@@ -171,13 +183,23 @@ class Upcalls:
         return ports
 
     def execute(
-        self, frame: bytes, key: bytes, action: int, mru: int = 0, *, is_single: bool = False, offload: Offload | None = None
+        self,
+        frame: bytes,
+        key: bytes,
+        action: int,
+        mru: int = 0,
+        *,
+        is_single: bool = False,
+        offload: Offload | None = None,
     ) -> bool:
-        """Inject a frame into the eBPF program, with the metadata in the flow key `key`. Returns False if the kernel refuses the frame.
+        """Inject a frame into the eBPF program, with the metadata in the flow key `key`. Returns False if the kernel
+        refuses the frame.
 
         Processing starts at the action with index `action` or, if that is 0, at the flow lookup.
         """
         number = self._sent = (self._sent + 1) % self._executions.length
-        _TICKET.pack_into(self._executions.memory, number * self._executions.stride, 0, is_single, 0, 0, 0, action, mru, key)
+        _TICKET.pack_into(
+            self._executions.memory, number * self._executions.stride, 0, is_single, 0, 0, 0, action, mru, key
+        )
         tagged = frame[:12] + _TAG.pack(_TAG_TYPE, number) + frame[12:]
         return self.tap.write(tagged, None if offload is None else offload._replace(start=offload.start + _TAG.size))

@@ -27,7 +27,9 @@ _TRANSPORT = {TCP: Key.TCP, UDP: Key.UDP, SCTP: Key.SCTP}
 _READ_ONLY = frozenset((slot.NW_PROTO, slot.NW_FRAG))
 _EVENTS = 1 << 0 | 1 << 1 | 1 << 2 | 1 << 7 | 1 << 10
 """The conntrack events that listeners get: new, related, destroy, mark and label."""
-_COMMIT, _FORCE_COMMIT = (attribute(kind, b"") + u32(CtAttr.EVENTMASK, _EVENTS) for kind in (CtAttr.COMMIT, CtAttr.FORCE_COMMIT))
+_COMMIT, _FORCE_COMMIT = (
+    attribute(kind, b"") + u32(CtAttr.EVENTMASK, _EVENTS) for kind in (CtAttr.COMMIT, CtAttr.FORCE_COMMIT)
+)
 _CT_CLEAR = attribute(Action.CT_CLEAR, b"")
 _POP_VLAN = attribute(Action.POP_VLAN, b"")
 _CT_ZONE = struct.Struct("=HHH2x")
@@ -64,7 +66,9 @@ class Encoder:
         self.pid = pid
         """The netlink port id of the socket for upcalls."""
         self.needs: dict[int, int] = {}
-        """The bits that a flow with these actions must match besides those that translation read, keyed by index in `PacketFields`."""
+        """The bits that a flow with these actions must match besides those that translation read, keyed by index in
+        `PacketFields`.
+        """
         self.priority = 0
 
     def encode(self, actions: Sequence[dp.DpAction]) -> bytes:
@@ -99,21 +103,31 @@ class Encoder:
     def _other(self, action: dp.DpAction) -> Iterator[bytes]:
         match action:
             case dp.Recirc(then, basis):
-                yield b"" if basis is None else attribute(Action.HASH, struct.pack("=II", self.kernel.hash_algorithm, basis))
+                yield (
+                    b""
+                    if basis is None
+                    else attribute(Action.HASH, struct.pack("=II", self.kernel.hash_algorithm, basis))
+                )
                 yield u32(Action.RECIRC, then.recirc_id)
             case dp.CheckPktLen(length, longer, other):
                 ways = (uapi.CHECK_PKT_LEN_ATTR_IF_GREATER, longer), (uapi.CHECK_PKT_LEN_ATTR_IF_LESS_EQUAL, other)
                 inside = b"".join(attribute(kind, u32(Action.RECIRC, point.recirc_id)) for kind, point in ways)
-                yield attribute(Action.CHECK_PKT_LEN, attribute(uapi.CHECK_PKT_LEN_ATTR_PKT_LEN, struct.pack("=H", length)) + inside)
+                yield attribute(
+                    Action.CHECK_PKT_LEN, attribute(uapi.CHECK_PKT_LEN_ATTR_PKT_LEN, struct.pack("=H", length)) + inside
+                )
             case dp.Meter(meter):
                 yield u32(Action.METER, self.kernel.meter_id(meter))
             case dp.Reshape():
                 yield self._reshape(action)
             case dp.Controller(meter=MeterState() as meter):
-                yield attribute(Action.CLONE, u32(Action.METER, self.kernel.meter_id(meter)) + _userspace(self.pid, action.userdata))
+                yield attribute(
+                    Action.CLONE, u32(Action.METER, self.kernel.meter_id(meter)) + _userspace(self.pid, action.userdata)
+                )
             case dp.Sample(probability, _, userdata):
                 inside = attribute(uapi.SAMPLE_ATTR_ACTIONS, _userspace(self.kernel.sample_pid, userdata))
-                yield attribute(Action.SAMPLE, u32(uapi.SAMPLE_ATTR_PROBABILITY, int(probability * 0xFFFFFFFF)) + inside)
+                yield attribute(
+                    Action.SAMPLE, u32(uapi.SAMPLE_ATTR_PROBABILITY, int(probability * 0xFFFFFFFF)) + inside
+                )
             case dp.Controller() | dp.SlowPath() | dp.Snoop():
                 yield _userspace(self.kernel.bfd_pid if isinstance(action, dp.SlowPath) else self.pid, action.userdata)
 
@@ -132,11 +146,18 @@ class Encoder:
             return encoded
         if flow[slot.VLAN_TCI1]:
             raise Unsupported
-        pushed = attribute(Action.PUSH_VLAN, struct.pack(">HH", ETH_VLAN, flow[slot.VLAN_TCI])) if flow[slot.VLAN_TCI] else b""
+        pushed = (
+            attribute(Action.PUSH_VLAN, struct.pack(">HH", ETH_VLAN, flow[slot.VLAN_TCI]))
+            if flow[slot.VLAN_TCI]
+            else b""
+        )
         return encoded + (_POP_VLAN if tag else b"") + pushed
 
     def _reshape(self, action: dp.Reshape) -> bytes:
-        """Encode a VLAN pop. Any other push or pop of a VLAN tag or MPLS label raises `Unsupported`, so that ovs-vswitchd executes it."""
+        """Encode a VLAN pop.
+
+        Any other push or pop of a VLAN tag or MPLS label raises `Unsupported`, so that ovs-vswitchd executes it.
+        """
         for at, value in reshaped(self.flow, action).items():
             self.flow[at] = value
         if action.shape is dp.Shape.POP_VLAN:
@@ -150,7 +171,12 @@ class Encoder:
             encoded += attribute(Action.SET, u32(Key.PRIORITY, priority))
         if type(action) is dp.TunnelOutput:
             is_ip = self.flow[slot.ETH_TYPE] in _NETWORK
-            encoded += _tunnel(action, action.port.tunnel, self.flow[slot.NW_TOS] if is_ip else 0, self.flow[slot.NW_TTL] if is_ip else 0)
+            encoded += _tunnel(
+                action,
+                action.port.tunnel,
+                self.flow[slot.NW_TOS] if is_ip else 0,
+                self.flow[slot.NW_TTL] if is_ip else 0,
+            )
         if number := self.kernel.port_number(action.port):
             encoded += u32(Action.TRUNC, max(action.max_len, 14)) if action.max_len else b""
             encoded += u32(Action.OUTPUT, number)
@@ -166,15 +192,21 @@ class Encoder:
             if (policy := self.kernel.timeout_policy(action.zone, self.flow)) is not None:
                 self.needs[slot.NW_PROTO] = -1
                 pieces.append(attribute(CtAttr.TIMEOUT, policy + b"\0") if policy else b"")
-        pieces.append(_ct_changes(action.mark, action.label, action.helper, action.nat, 4 if eth_type == ETH_IPV4 else 16))
-        return joined([(Action.CT, b"".join(pieces))], b"" if action.then is None else u32(Action.RECIRC, action.then.recirc_id))
+        pieces.append(
+            _ct_changes(action.mark, action.label, action.helper, action.nat, 4 if eth_type == ETH_IPV4 else 16)
+        )
+        return joined(
+            [(Action.CT, b"".join(pieces))], b"" if action.then is None else u32(Action.RECIRC, action.then.recirc_id)
+        )
 
 
 @clearable_cache(4096)
 def _tunnel(action: dp.TunnelOutput, config: TunnelConfig | None, inner_tos: int, inner_ttl: int) -> bytes:
     """The action that sets the outer headers."""
     assert config is not None
-    size, source, target = (4, Tunnel.IPV4_SRC, Tunnel.IPV4_DST) if action.family == 4 else (16, Tunnel.IPV6_SRC, Tunnel.IPV6_DST)
+    size, source, target = (
+        (4, Tunnel.IPV4_SRC, Tunnel.IPV4_DST) if action.family == 4 else (16, Tunnel.IPV6_SRC, Tunnel.IPV6_DST)
+    )
     tos, ttl = outer_of(config, inner_tos, inner_ttl)
     parts: list[tuple[int, bytes]] = [(target, action.remote.to_bytes(size, "big")), (Tunnel.TTL, bytes((ttl,)))]
     if config.gre.keyed or action.port.kind not in (Kind.GRE, Kind.IP6GRE):
@@ -183,7 +215,11 @@ def _tunnel(action: dp.TunnelOutput, config: TunnelConfig | None, inner_tos: int
         parts.append((source, action.local.to_bytes(size, "big")))
     if tos:
         parts.append((Tunnel.TOS, bytes((tos,))))
-    flags = (Tunnel.DONT_FRAGMENT, not config.may_fragment), (Tunnel.CSUM, config.has_checksum(action.family)), (Tunnel.OAM, action.oam)
+    flags = (
+        (Tunnel.DONT_FRAGMENT, not config.may_fragment),
+        (Tunnel.CSUM, config.has_checksum(action.family)),
+        (Tunnel.OAM, action.oam),
+    )
     parts += [(kind, b"") for kind, is_set in flags if is_set]
     if config.port:
         parts.append((Tunnel.TP_DST, config.port.to_bytes(2, "big")))
@@ -194,8 +230,9 @@ def _tunnel(action: dp.TunnelOutput, config: TunnelConfig | None, inner_tos: int
 
 @clearable_cache(4096)
 def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, bool, _Slots]:
-    """Encode field changes. Returns the encoded actions, whether they set an L4 port, and the changes for which the module has no
-    action.
+    """Encode field changes.
+
+    Returns the encoded actions, whether they set an L4 port, and the changes for which the module has no action.
     """
     left = {at: (keep, value) for at, keep, value in slots}
     kinds = [Key.SKB_MARK, Key.ETHERNET]
@@ -216,7 +253,10 @@ def _set_masked(slots: _Slots, eth_type: int, protocol: int) -> tuple[bytes, boo
 @clearable_cache(4096)
 def _ct_changes(mark: _Masked, label: _Masked, helper: str, nat: dp.Nat | None, address_size: int) -> bytes:
     encoded = b""
-    for kind, key, at, given in ((CtAttr.MARK, Key.CT_MARK, slot.CT_MARK, mark), (CtAttr.LABELS, Key.CT_LABELS, slot.CT_LABEL, label)):
+    for kind, key, at, given in (
+        (CtAttr.MARK, Key.CT_MARK, slot.CT_MARK, mark),
+        (CtAttr.LABELS, Key.CT_LABELS, slot.CT_LABEL, label),
+    ):
         if given is not None and given[1]:
             encoded += attribute(kind, b"".join(LAYOUTS[key].pack({at: part}) for part in given))
     if helper:

@@ -1,4 +1,6 @@
-"""Linux's connection tracking, by ctnetlink (linux/netfilter/nfnetlink_conntrack.h and nfnetlink_cttimeout.h) and ovs_ct_limit."""
+"""Linux's connection tracking, by ctnetlink (linux/netfilter/nfnetlink_conntrack.h and nfnetlink_cttimeout.h) and
+ovs_ct_limit.
+"""
 
 from __future__ import annotations
 
@@ -53,9 +55,22 @@ _FILTER = 25
 _IP_FLAGS, _PROTO_FLAGS = {1: 1 << 0, 2: 1 << 1}, {1: 1 << 3, 2: 1 << 4, 3: 1 << 5}
 """The flag in `_FILTER` that enables the comparison of each address or protocol attribute."""
 _ENDS = {ICMP: (4, 5), ICMPV6: (7, 8)}
-"""The netlink attributes for the ICMP identifier and type. The code's attribute follows the type's. Ports use attributes 2 and 3."""
+"""The netlink attributes for the ICMP identifier and type. The code's attribute follows the type's. Ports use
+attributes 2 and 3.
+"""
 _TIMEOUT_NAME, _TIMEOUT_L3PROTO, _TIMEOUT_L4PROTO, _TIMEOUT_DATA = range(1, 5)
-_TCP_STATES = ("CLOSED", "SYN_SENT", "SYN_RECV", "ESTABLISHED", "FIN_WAIT_1", "CLOSE_WAIT", "LAST_ACK", "TIME_WAIT", "CLOSING", "SYN_SENT")
+_TCP_STATES = (
+    "CLOSED",
+    "SYN_SENT",
+    "SYN_RECV",
+    "ESTABLISHED",
+    "FIN_WAIT_1",
+    "CLOSE_WAIT",
+    "LAST_ACK",
+    "TIME_WAIT",
+    "CLOSING",
+    "SYN_SENT",
+)
 _TCP_TIMEOUTS = "syn_sent syn_recv established fin_wait close_wait last_ack time_wait close syn_sent2 retransmit unack"
 _TIMEOUT_KEYS = {
     TCP: tuple(f"tcp_{state}" for state in _TCP_TIMEOUTS.split()),
@@ -114,7 +129,10 @@ def _connection(attrs: Mapping[int, bytes]) -> Connection:
 
 
 def _filter(wanted: CtFlush) -> bytes:
-    """The attributes that make the kernel filter a dump by IPv4 addresses, protocol, ports and mark. Linux before 5.8 ignores them."""
+    """The attributes that make the kernel filter a dump by IPv4 addresses, protocol, ports and mark.
+
+    Linux before 5.8 ignores them.
+    """
     tuples = b""
     flags = b""
     for kind, ends in ((_TUPLE_ORIG, wanted.original), (_TUPLE_REPLY, wanted.reply)):
@@ -124,11 +142,16 @@ def _filter(wanted: CtFlush) -> bytes:
         proto = {_PROTO_NUM: bytes((wanted.protocol,))} if wanted.protocol else {}
         proto |= {at: each.to_bytes(2, "big") for at, each in ports.items() if each is not None}
         if ip or proto:
-            tuples += _nest(kind, {part | _NESTED: _joined(found) for part, found in ((_TUPLE_IP, ip), (_TUPLE_PROTO, proto)) if found})
+            tuples += _nest(
+                kind,
+                {part | _NESTED: _joined(found) for part, found in ((_TUPLE_IP, ip), (_TUPLE_PROTO, proto)) if found},
+            )
             flags += u32(kind, sum(_IP_FLAGS[at] for at in ip) + sum(_PROTO_FLAGS[at] for at in proto))
     mark = {} if wanted.mark is None else {_MARK: wanted.mark[0] & wanted.mark[1], _MARK_MASK: wanted.mark[1]}
     return (
-        tuples + (flags and attribute(_FILTER | _NESTED, flags)) + _joined({kind: each.to_bytes(4, "big") for kind, each in mark.items()})
+        tuples
+        + (flags and attribute(_FILTER | _NESTED, flags))
+        + _joined({kind: each.to_bytes(4, "big") for kind, each in mark.items()})
     )
 
 
@@ -158,7 +181,8 @@ class KernelConnections:
     def _entries(self, wanted: CtFlush) -> Iterator[list[dict[int, bytes]]]:
         """Yield conntrack entries in batches: all that match `wanted`, and possibly others of the same zone.
 
-        The zone is checked here, because kernels before 6.8 ignore it in a dump, and a flush would then affect all zones.
+        The zone is checked here, because kernels before 6.8 ignore it in a dump, and a flush would then affect all
+        zones.
         """
         zone = attribute(_ZONE, wanted.zone.to_bytes(2, "big")) if wanted.zone else b""
         for family in (wanted.family,) if wanted.family or not wanted.protocol else (4, 6):
@@ -176,22 +200,34 @@ class KernelConnections:
         yield _be(dict(attributes(self._netfilter.request(_CT_STATISTICS, 0, _head(0))[4:]))[_STATISTICS_ENTRIES])
 
     def has(self, key: Key, now: float) -> bool:
-        body = _head(key.family) + attribute(_TUPLE_ORIG | _NESTED, _tuple(key)) + attribute(_ZONE, key.zone.to_bytes(2, "big"))
+        body = (
+            _head(key.family)
+            + attribute(_TUPLE_ORIG | _NESTED, _tuple(key))
+            + attribute(_ZONE, key.zone.to_bytes(2, "big"))
+        )
         return isinstance(self._netfilter.send([(_CT_GET, 0, body)]).get(0), bytes)
 
     def flush(self, request: CtFlush) -> Iterator[None]:
         takes_all = request == CtFlush(zone=request.zone)
         for entries in self._entries(request):
-            self._netfilter.send([_deletion(found) for found in entries if takes_all or matches(request, *_connection(found)[:4])])
+            self._netfilter.send(
+                [_deletion(found) for found in entries if takes_all or matches(request, *_connection(found)[:4])]
+            )
             yield
 
     def _limit(self, command: int, zones: Sequence[int], limit: int = 0) -> bytes:
-        listed = attribute(uapi.CT_LIMIT_ATTR_ZONE_LIMIT, b"".join(_LIMIT.pack(zone, limit, 0) for zone in zones)) if zones else b""
+        listed = (
+            attribute(uapi.CT_LIMIT_ATTR_ZONE_LIMIT, b"".join(_LIMIT.pack(zone, limit, 0) for zone in zones))
+            if zones
+            else b""
+        )
         return self._families.request(self._families.channel.family("ovs_ct_limit"), command, listed)
 
     def limits(self, zones: Sequence[int]) -> tuple[int, list[ZoneLimit]]:
         reply = self._limit(uapi.CT_LIMIT_CMD_GET, [uapi.ZONE_LIMIT_DEFAULT_ZONE, *zones] if zones else [])
-        default, *found = (ZoneLimit(*each) for each in _LIMIT.iter_unpack(parsed(reply)[uapi.CT_LIMIT_ATTR_ZONE_LIMIT]))
+        default, *found = (
+            ZoneLimit(*each) for each in _LIMIT.iter_unpack(parsed(reply)[uapi.CT_LIMIT_ATTR_ZONE_LIMIT])
+        )
         return default.limit, found if zones else sorted(found)
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
@@ -199,7 +235,11 @@ class KernelConnections:
         try:
             self._limit(command, [uapi.ZONE_LIMIT_DEFAULT_ZONE if zone is None else zone], limit or 0)
         except OSError as error:
-            log.warning("the kernel refuses the limit of conntrack zone %s (%s)", "default" if zone is None else zone, error.strerror)
+            log.warning(
+                "the kernel refuses the limit of conntrack zone %s (%s)",
+                "default" if zone is None else zone,
+                error.strerror,
+            )
 
     def set_timeouts(self, policies: Mapping[int, Mapping[str, int]]) -> None:
         """Replace the kernel's timeout policies. A policy that connections still use cannot be deleted, and stays."""
@@ -209,10 +249,14 @@ class KernelConnections:
             for family, protocol in _KINDS:
                 self._set_timeouts((zone, family, protocol), [seconds.get(key) for key in _TIMEOUT_KEYS[protocol]])
         unused = (old[kind] for kind in old.keys() - self._policies.keys())
-        self._netfilter.send([(_TIMEOUT_DELETE, 0, _head(0) + attribute(_TIMEOUT_NAME, name + b"\0")) for name in unused])
+        self._netfilter.send(
+            [(_TIMEOUT_DELETE, 0, _head(0) + attribute(_TIMEOUT_NAME, name + b"\0")) for name in unused]
+        )
 
     def _set_timeouts(self, kind: tuple[int, int, int], seconds: Sequence[int | None]) -> None:
-        data = b"".join(attribute(at, struct.pack(">I", each)) for at, each in enumerate(seconds, 1) if each is not None)
+        data = b"".join(
+            attribute(at, struct.pack(">I", each)) for at, each in enumerate(seconds, 1) if each is not None
+        )
         if not data:
             return
         name = b"pyovn_%d_%d_%d" % kind
@@ -226,7 +270,9 @@ class KernelConnections:
             log.warning("the kernel refuses the timeout policy of conntrack zone %d (%s)", zone, error.strerror)
 
     def timeout_policy(self, zone: int, flow: PacketFields) -> bytes | None:
-        """The name of the timeout policy for a packet: empty if its protocol has none, and None if the zone has no policy at all."""
+        """The name of the timeout policy for a packet: empty if its protocol has none, and None if the zone has no
+        policy at all.
+        """
         if not self._policies or not any((zone, *kind) in self._policies for kind in _KINDS):
             return None
         return self._policies.get((zone, 4 if flow[slot.ETH_TYPE] == ETH_IPV4 else 6, flow[slot.NW_PROTO]), b"")

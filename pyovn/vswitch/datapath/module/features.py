@@ -18,22 +18,28 @@ _NEEDED = {
     "nat": attribute(Action.CT, attribute(CtAttr.NAT, b"")),
     "ct_clear": attribute(Action.CT_CLEAR, b""),
     "clone": attribute(Action.CLONE, u32(Action.TRUNC, 64)),
-    "check_pkt_len": attribute(Action.CHECK_PKT_LEN, attribute(uapi.CHECK_PKT_LEN_ATTR_PKT_LEN, struct.pack("=H", 1500)) + _BRANCHES),
+    "check_pkt_len": attribute(
+        Action.CHECK_PKT_LEN, attribute(uapi.CHECK_PKT_LEN_ATTR_PKT_LEN, struct.pack("=H", 1500)) + _BRANCHES
+    ),
 }
-"""The actions that the module must support for OVN's packets to stay in the kernel. Linux has had them since 5.2, if it is built with
-NAT.
+"""The actions that the module must support for OVN's packets to stay in the kernel. Linux has had them since 5.2, if it
+is built with NAT.
 """
 
 
 def check_actions(families: Families) -> None:
-    """Raise `OSError` if the module lacks a required action. Meters and timeout policies are only tried when they are used."""
+    """Raise `OSError` if the module lacks a required action.
+
+    Meters and timeout policies are only tried when they are used.
+    """
     if missing := [name for name, action in _NEEDED.items() if not _takes(families, action)]:
         raise OSError(errno.EOPNOTSUPP, f"the module lacks the actions {', '.join(missing)}")
 
 
 def best_hash_algorithm(families: Families) -> int:
-    """Prefer the symmetric hash, which is computed from the headers. The other algorithm may use the sending socket's hash, which changes
-    at retransmissions.
+    """Prefer the symmetric hash, which is computed from the headers.
+
+    The other algorithm may use the sending socket's hash, which changes at retransmissions.
     """
     is_symmetric = _takes(families, attribute(Action.HASH, struct.pack("=II", uapi.HASH_ALG_SYM_L4, 0)))
     return uapi.HASH_ALG_SYM_L4 if is_symmetric else uapi.HASH_ALG_L4
@@ -41,7 +47,9 @@ def best_hash_algorithm(families: Families) -> int:
 
 def _takes(families: Families, action: bytes) -> bool:
     try:
-        families.channel.request(*families.execution(_FRAME, u32(Key.SKB_MARK, 0), action, attribute(PacketAttr.PROBE, b"")))
+        families.channel.request(
+            *families.execution(_FRAME, u32(Key.SKB_MARK, 0), action, attribute(PacketAttr.PROBE, b""))
+        )
     except OSError:
         return False
     return True

@@ -1,5 +1,5 @@
-"""The flow table of the openvswitch module: the flows installed for megaflows, with their counters, and the flows that a previous
-process has left.
+"""The flow table of the openvswitch module: the flows installed for megaflows, with their counters, and the flows that
+a previous process has left.
 """
 
 from __future__ import annotations
@@ -25,7 +25,9 @@ from pyovn.vswitch.datapath.module.uapi import Action, Cmd, FlowAttr
 log = logging.getLogger("dpif_netlink")
 
 _MAGIC = b"pyo"
-"""The prefix of the UFIDs that pyovn assigns. The next byte is the generation of the process that installed the flow."""
+"""The prefix of the UFIDs that pyovn assigns. The next byte is the generation of the process that installed
+the flow.
+"""
 _STATS = struct.Struct("=QQ")
 _USED = struct.Struct("=Q")
 _UFID_HEADER = attribute(FlowAttr.UFID, bytes(16))[:4]
@@ -37,9 +39,14 @@ _TEMPORARY = (errno.ENOMEM, errno.ENOBUFS, errno.EAGAIN, errno.EINTR)
 
 @final
 class KernelFlow:
-    """A kernel flow. `Megaflow.handle` maps UFIDs to these. A megaflow has several if the kernel matches on more bits than the megaflow."""
+    """A kernel flow.
 
-    def __init__(self, megaflow: Megaflow, key: bytes, port: str, mask: KernelMask, *, is_successor: bool = False) -> None:
+    `Megaflow.handle` maps UFIDs to these. A megaflow has several if the kernel matches on more bits than the megaflow.
+    """
+
+    def __init__(
+        self, megaflow: Megaflow, key: bytes, port: str, mask: KernelMask, *, is_successor: bool = False
+    ) -> None:
         self.megaflow = megaflow
         self.key = key
         self.port = port
@@ -74,13 +81,17 @@ class FlowTable:
             self.inherited[_name(attrs)] = None
             self.inherited_meters.update(_arguments(attrs.get(FlowAttr.ACTIONS, b""), Action.METER))
             self.inherited_ports.update(_arguments(attrs.get(FlowAttr.ACTIONS, b""), Action.OUTPUT))
-            self.inherited_ports.update(number_in(data) for kind, data in attributes(attrs[FlowAttr.KEY]) if kind == uapi.Key.IN_PORT)
+            self.inherited_ports.update(
+                number_in(data) for kind, data in attributes(attrs[FlowAttr.KEY]) if kind == uapi.Key.IN_PORT
+            )
             generations.add(ufid[len(_MAGIC)] if ufid is not None and ufid.startswith(_MAGIC) else 0)
         self.generation = min(set(range(256)) - generations, default=1)
 
     def put(self, flow: KernelFlow, actions: bytes) -> None:
-        """Install a flow at the next `flush`. The flow may already be in `flows`, if several of its packets were queued or if another
-        tool deleted it from the kernel.
+        """Install a flow at the next `flush`.
+
+        The flow may already be in `flows`, if several of its packets were queued or if another tool deleted it from the
+        kernel.
         """
         megaflow = flow.megaflow
         masked = blake2b(flow.mask.apply(flow.key), digest_size=12).digest()
@@ -97,14 +108,18 @@ class FlowTable:
         return self._families.message(self._families.flow, command, _UFID_HEADER + ufid + _ONLY_STATS + rest, flags)
 
     def flush(self) -> dict[int, bool]:
-        """Send the waiting requests. For each packet that the kernel refused to execute, returns its position in `waiting` and whether
-        the kernel also refused the packet's flow.
+        """Send the waiting requests.
+
+        For each packet that the kernel refused to execute, returns its position in `waiting` and whether the kernel
+        also refused the packet's flow.
         """
         requests, puts, self.waiting, self._puts = self.waiting, self._puts, [], {}
         replies = self._families.channel.send(requests).items()
         if not replies:
             return {}
-        errors = {at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)}
+        errors = {
+            at: error for at, error in replies if isinstance(error, OSError) and not isinstance(error, FileExistsError)
+        }
         for at in errors.keys() & puts.keys():
             REFUSED.count += 1
             if _is_temporary(errors[at]) or self.flows[puts[at]].is_successor:
@@ -113,7 +128,10 @@ class FlowTable:
             self.flows[puts[at]].megaflow.is_slow = True
             if errors[at].errno not in self._logged:
                 self._logged.add(errors[at].errno)
-                log.warning("the kernel refuses a flow (%s), so its packets take the slow path; dmesg may say why", errors[at].strerror)
+                log.warning(
+                    "the kernel refuses a flow (%s), so its packets take the slow path; dmesg may say why",
+                    errors[at].strerror,
+                )
         return {at: at - 1 in puts and at - 1 in errors for at in errors if at not in puts}
 
     def change(self, modified: Sequence[tuple[bytes, bytes]], deleted: Sequence[bytes]) -> list[Usage]:
@@ -140,23 +158,26 @@ class FlowTable:
             if flow is not None and FlowAttr.STATS in found and FlowAttr.USED in found:
                 packets, length = _STATS.unpack(found[FlowAttr.STATS])
                 used = _USED.unpack(found[FlowAttr.USED])[0] / 1000
-                # Ignore a dump that is older than a reply already seen. Otherwise, lower counts mean that the flow was recreated and
-                # counts from zero.
+                # Ignore a dump that is older than a reply already seen. Otherwise, lower counts mean that the flow was
+                # recreated and counts from zero.
                 if packets > flow.packets or used > flow.used:
                     old = (flow.packets, flow.bytes) if packets >= flow.packets else (0, 0)
                     flow.packets, flow.bytes, flow.used = packets, length, max(used, flow.used)
                     yield Usage(flow.megaflow, packets - old[0], length - old[1], used)
 
     def inherited_uses(self) -> Iterator[tuple[bytes, bytes, tuple[int, ...], float]]:
-        """For each inherited flow that has been used: its UFID or key attribute, masked key, recirculation ids and time of last use."""
+        """For each inherited flow that has been used: its UFID or key attribute, masked key, recirculation ids and time
+        of last use.
+        """
         for found in self._families.dump(self._families.flow):
             if (named := _name(found)) in self.inherited and FlowAttr.USED in found:
                 ids = tuple(_arguments(found.get(FlowAttr.ACTIONS, b""), Action.RECIRC))
                 yield named, found[FlowAttr.KEY], ids, _USED.unpack(found[FlowAttr.USED])[0] / 1000
 
     def delete_at_flush(self, named: bytes) -> None:
-        """Queue the deletion of a previous process's flow, just before its replacement is installed. `delete_inherited` deletes it once
-        more.
+        """Queue the deletion of a previous process's flow, just before its replacement is installed.
+
+        `delete_inherited` deletes it once more.
         """
         self.waiting.append(self._families.message(self._families.flow, Cmd.DEL, named))
 
@@ -167,8 +188,13 @@ class FlowTable:
         self.delete_again()
 
     def delete_again(self) -> None:
-        """Retry failed deletions. A flow that was reinstalled meanwhile is deleted too, and its next packet installs it again."""
-        replies = self._families.channel.send([self._families.message(self._families.flow, Cmd.DEL, named) for named in self._undeleted])
+        """Retry failed deletions.
+
+        A flow that was reinstalled meanwhile is deleted too, and its next packet installs it again.
+        """
+        replies = self._families.channel.send(
+            [self._families.message(self._families.flow, Cmd.DEL, named) for named in self._undeleted]
+        )
         self._undeleted = [named for at, named in enumerate(self._undeleted) if _is_temporary(replies.get(at))]
 
 

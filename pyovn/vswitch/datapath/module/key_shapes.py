@@ -1,7 +1,7 @@
 """Reads and masks the kernel's flow keys without walking their attributes.
 
-A key has about twenty attributes, but a host's keys come in few *shapes*: the same attributes at the same offsets. Each shape is analysed
-once. After that, reading a key takes two calls of `struct`, and its mask comes from a cache.
+A key has about twenty attributes, but a host's keys come in few *shapes*: the same attributes at the same offsets. Each
+shape is analysed once. After that, reading a key takes two calls of `struct`, and its mask comes from a cache.
 """
 
 from __future__ import annotations
@@ -21,7 +21,9 @@ from pyovn.vswitch.datapath.module.keys import LAYOUTS, NATIVE, is_matchable, ma
 from pyovn.vswitch.datapath.module.uapi import Key
 
 MAX_SHAPES = 64
-"""The maximum number of cached key layouts per key length. VMs choose the headers of their packets, so the cache must be bounded."""
+"""The maximum number of cached key layouts per key length. VMs choose the headers of their packets, so the cache must
+be bounded.
+"""
 _HEADER = 4
 _CODES = {1: "B", 2: "H", 4: "I"}
 _TAG_PRESENT = slot.VLAN_PRESENT >> 8
@@ -31,8 +33,9 @@ _FRAGMENTS = (0, slot.FRAG_ANY, slot.FRAG_ANY | slot.FRAG_LATER)
 
 @final
 class ParsedKey:
-    """The packet fields and metadata of a kernel flow key. If it has more VLAN tags than `vlan_limit`, the next tag's type is the
-    Ethernet type.
+    """The packet fields and metadata of a kernel flow key.
+
+    If it has more VLAN tags than `vlan_limit`, the next tag's type is the Ethernet type.
     """
 
     def __init__(self, key: bytes, vlan_limit: int) -> None:
@@ -45,12 +48,17 @@ class ParsedKey:
         self.in_port = flow[slot.IN_PORT]
         self.recirc_id = flow[slot.RECIRC_ID]
         flow[slot.IN_PORT] = flow[slot.RECIRC_ID] = 0
-        self.tunnel: TunnelKey | None = parse_tunnel(key[shape.tunnel_start : shape.tunnel_end]) if shape.tunnel_end else None
+        self.tunnel: TunnelKey | None = (
+            parse_tunnel(key[shape.tunnel_start : shape.tunnel_end]) if shape.tunnel_end else None
+        )
 
 
 @final
 class _Reader:
-    """Reads the fields of a key that have one byte order. They are given as (index in `PacketFields`, first byte, end)."""
+    """Reads the fields of a key that have one byte order.
+
+    They are given as (index in `PacketFields`, first byte, end).
+    """
 
     def __init__(self, fields: list[tuple[int, int, int]], order: str) -> None:
         codes = "<" if order == "little" else ">"
@@ -72,8 +80,9 @@ class _Reader:
 
 @final
 class KernelMask:
-    """A mask for the flow keys that have one layout of attributes (`KeyShape`). `matched` has the offset and the mask of each run of
-    matched bytes.
+    """A mask for the flow keys that have one layout of attributes (`KeyShape`).
+
+    `matched` has the offset and the mask of each run of matched bytes.
     """
 
     def __init__(self, attributes: bytes, matched: list[tuple[int, bytes]]) -> None:
@@ -89,8 +98,8 @@ class KernelMask:
         self._prefix = blake2b(attributes, digest_size=16).digest()
 
     def apply(self, key: bytes) -> bytes:
-        """The masked key, which is the same for all packets of a flow, even if they differ in attributes that the mask lacks. It begins
-        with a digest of the mask.
+        """The masked key, which is the same for all packets of a flow, even if they differ in attributes that the mask
+        lacks. It begins with a digest of the mask.
         """
         return self._prefix + (int.from_bytes(b"".join(self._unpack(key))) & self._bits).to_bytes(self._size)
 
@@ -133,7 +142,9 @@ def shape_of(key: bytes, vlan_limit: int) -> KeyShape:
 
 
 def _structure(key: bytes, first: int, last: int) -> Iterator[tuple[int, bytes]]:
-    """The offsets and masks of the bits that define a shape: the attribute headers, and the tag-present bit of each VLAN tag."""
+    """The offsets and masks of the bits that define a shape: the attribute headers, and the tag-present bit of each
+    VLAN tag.
+    """
     for kind, start, end in attribute_spans(key, first, last):
         yield start - _HEADER, b"\xff" * _HEADER
         if kind == Key.VLAN:
@@ -144,11 +155,16 @@ def _structure(key: bytes, first: int, last: int) -> Iterator[tuple[int, bytes]]
             yield from ((inner - _HEADER, b"\xff" * _HEADER) for _, inner, _ in attribute_spans(key, start, end))
 
 
-def _fields(key: bytes, first: int, last: int, tags: tuple[int, ...]) -> Iterator[tuple[int, slice, Literal["big", "little"]]]:
+def _fields(
+    key: bytes, first: int, last: int, tags: tuple[int, ...]
+) -> Iterator[tuple[int, slice, Literal["big", "little"]]]:
     spans = {kind: (start, end) for kind, start, end in attribute_spans(key, first, last)}
     for kind, (start, end) in spans.items():
         if (layout := LAYOUTS.get(kind)) is not None:
-            yield from ((at, slice(start + low, start + high), NATIVE if layout.is_native else "big") for at, low, high in layout.fields)
+            yield from (
+                (at, slice(start + low, start + high), NATIVE if layout.is_native else "big")
+                for at, low, high in layout.fields
+            )
         elif kind == Key.MPLS:
             yield from ((at, slice(label, label + 4), "big") for at, label in zip(LABELS, range(start, end, 4)))
     if tags and Key.VLAN in spans and key[spans[Key.VLAN][0]] & _TAG_PRESENT:
@@ -160,17 +176,25 @@ def _fields(key: bytes, first: int, last: int, tags: tuple[int, ...]) -> Iterato
 
 @lru_cache(maxsize=4096)
 def kernel_mask(shape: KeyShape, bits: tuple[tuple[int, int], ...], is_first_pass: bool) -> KernelMask | None:
-    """The kernel mask for a megaflow's (field index, bits) pairs. None if the kernel cannot match these bits in keys with this layout."""
+    """The kernel mask for a megaflow's (field index, bits) pairs.
+
+    None if the kernel cannot match these bits in keys with this layout.
+    """
     wanted = dict(bits)
     if not is_matchable(shape.example, wanted):
         return None
     mask = mask_for(shape.example, wanted, is_first_pass=is_first_pass)
-    return KernelMask(mask, list(_masked_attributes(shape.example, 0, len(shape.example), mask, (Key.ENCAP, Key.TUNNEL))))
+    return KernelMask(
+        mask, list(_masked_attributes(shape.example, 0, len(shape.example), mask, (Key.ENCAP, Key.TUNNEL)))
+    )
 
 
-def _masked_attributes(key: bytes, first: int, last: int, mask: bytes, nested: tuple[int, ...]) -> Iterator[tuple[int, bytes]]:
-    """The offset and mask of the matched bytes of each attribute. In a tunnel, they include the header, because its attributes are
-    optional, and a flag is only a header.
+def _masked_attributes(
+    key: bytes, first: int, last: int, mask: bytes, nested: tuple[int, ...]
+) -> Iterator[tuple[int, bytes]]:
+    """The offset and mask of the matched bytes of each attribute.
+
+    In a tunnel, they include the header, because its attributes are optional, and a flag is only a header.
     """
     masks = dict(attributes(mask))
     for kind, start, end in attribute_spans(key, first, last):

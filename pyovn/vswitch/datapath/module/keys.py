@@ -19,8 +19,9 @@ _NETWORK: Final = "big"
 
 
 class Layout(NamedTuple):
-    """The structure of a key attribute: its size, and its fields as (index in `PacketFields`, first byte, end). The fields are in
-    network order unless `is_native`.
+    """The structure of a key attribute: its size, and its fields as (index in `PacketFields`, first byte, end).
+
+    The fields are in network order unless `is_native`.
     """
 
     size: int
@@ -51,7 +52,9 @@ LAYOUTS = {
     **dict.fromkeys((Key.TCP, Key.UDP, Key.SCTP), _layout((slot.TP_SRC, 2), (slot.TP_DST, 2))),
     **dict.fromkeys((Key.ICMP, Key.ICMPV6), _layout((slot.TP_SRC, 1), (slot.TP_DST, 1))),
     Key.TCP_FLAGS: _layout((slot.TCP_FLAGS, 2)),
-    Key.ARP: _layout((slot.NW_SRC, 4), (slot.NW_DST, 4), (slot.NW_PROTO, 2), (slot.ARP_SHA, 6), (slot.ARP_THA, 6), padding=2),
+    Key.ARP: _layout(
+        (slot.NW_SRC, 4), (slot.NW_DST, 4), (slot.NW_PROTO, 2), (slot.ARP_SHA, 6), (slot.ARP_THA, 6), padding=2
+    ),
     Key.ND: _layout((slot.ND_TARGET, 16), (slot.ARP_SHA, 6), (slot.ARP_THA, 6)),
     Key.SKB_MARK: _layout((slot.PKT_MARK, 4), is_native=True),
     Key.DP_HASH: _layout((slot.DP_HASH, 4), is_native=True),
@@ -71,9 +74,15 @@ _ORIGINAL_TUPLE = frozenset(range(slot.CT_NW_PROTO, slot.CT_TP_DST + 1))
 def parse_tunnel(data: bytes) -> TunnelKey:
     """Read the tunnel attribute of a key."""
     attrs = dict(attributes(data))
-    family, ends = (6, (Tunnel.IPV6_SRC, Tunnel.IPV6_DST)) if Tunnel.IPV6_DST in attrs else (4, (Tunnel.IPV4_SRC, Tunnel.IPV4_DST))
-    remote, local, key, tos, ttl = (int.from_bytes(attrs.get(kind, b""), "big") for kind in (*ends, Tunnel.ID, Tunnel.TOS, Tunnel.TTL))
-    return TunnelKey(family, remote, local, key, tos, ttl, Tunnel.OAM in attrs, tuple(_options(attrs.get(Tunnel.GENEVE_OPTS, b""))))
+    family, ends = (
+        (6, (Tunnel.IPV6_SRC, Tunnel.IPV6_DST)) if Tunnel.IPV6_DST in attrs else (4, (Tunnel.IPV4_SRC, Tunnel.IPV4_DST))
+    )
+    remote, local, key, tos, ttl = (
+        int.from_bytes(attrs.get(kind, b""), "big") for kind in (*ends, Tunnel.ID, Tunnel.TOS, Tunnel.TTL)
+    )
+    return TunnelKey(
+        family, remote, local, key, tos, ttl, Tunnel.OAM in attrs, tuple(_options(attrs.get(Tunnel.GENEVE_OPTS, b"")))
+    )
 
 
 def _options(data: bytes) -> Iterator[tuple[int, int, bytes]]:
@@ -90,8 +99,8 @@ def with_recirc_id(key: bytes, number: int) -> bytes:
 
 
 def mask_for(key: bytes, bits: Mapping[int, int], *, is_first_pass: bool) -> bytes:
-    """Encode a mask for `bits`, which is keyed by index in `PacketFields`, plus the prerequisites that the kernel requires. VLAN tags,
-    MPLS labels and tunnels match exactly.
+    """Encode a mask for `bits`, which is keyed by index in `PacketFields`, plus the prerequisites that the kernel
+    requires. VLAN tags, MPLS labels and tunnels match exactly.
     """
     wanted = {**bits, slot.NW_FRAG: -1, slot.CT_STATE: bits.get(slot.CT_STATE, 0) & _CT_STATES}
     if not _TRANSPORT.isdisjoint(bits):
@@ -121,7 +130,11 @@ def _masks(found: Mapping[int, bytes], wanted: dict[int, int]) -> Iterator[bytes
 def _tunnel_mask(found: Mapping[int, bytes], bits: Mapping[int, int]) -> bytes:
     """Encode the mask of a key's tunnel. A flag is matched if its attribute is present in the mask."""
     whole = {Tunnel.ID: 8, Tunnel.OAM: 0, Tunnel.TOS: 1}
-    whole |= dict.fromkeys((Tunnel.IPV6_SRC, Tunnel.IPV6_DST), 16) if Tunnel.IPV6_DST in found else {Tunnel.IPV4_SRC: 4, Tunnel.IPV4_DST: 4}
+    whole |= (
+        dict.fromkeys((Tunnel.IPV6_SRC, Tunnel.IPV6_DST), 16)
+        if Tunnel.IPV6_DST in found
+        else {Tunnel.IPV4_SRC: 4, Tunnel.IPV4_DST: 4}
+    )
     # Match the options even if there are none. Otherwise the flow would match packets with any options.
     whole[Tunnel.GENEVE_OPTS] = len(found.get(Tunnel.GENEVE_OPTS, b""))
     ttl = attribute(Tunnel.TTL, bytes((bits.get(slot.TUN_TTL, 0) & 0xFF,)))
@@ -138,7 +151,12 @@ def is_matchable(key: bytes, bits: Mapping[int, int]) -> bool:
 
 
 def metadata_key(flow: PacketFields) -> bytes:
-    """The flow key for a packet that ovs-vswitchd generated. It holds only metadata, because the kernel parses the headers itself."""
+    """The flow key for a packet that ovs-vswitchd generated.
+
+    It holds only metadata, because the kernel parses the headers itself.
+    """
     kinds = (Key.SKB_MARK, Key.CT_STATE, Key.CT_ZONE, Key.CT_MARK, Key.CT_LABELS)
     values = ((kind, at, flow[at]) for kind in kinds for at, _, _ in LAYOUTS[kind].fields)
-    return b"".join(attribute(kind, LAYOUTS[kind].pack({at: value})) for kind, at, value in values if value or kind == Key.SKB_MARK)
+    return b"".join(
+        attribute(kind, LAYOUTS[kind].pack({at: value})) for kind, at, value in values if value or kind == Key.SKB_MARK
+    )

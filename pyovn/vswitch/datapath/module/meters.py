@@ -43,12 +43,23 @@ class Meters:
         if meter not in self._meters:
             number = next(filterfalse(self.taken.__contains__, count()))
             bands = b"".join(
-                attribute(0, u32(BandAttr.TYPE, uapi.METER_BAND_TYPE_DROP) + u32(BandAttr.RATE, rate) + u32(BandAttr.BURST, burst))
-                for rate, burst in ((bucket.band.rate, min(int(bucket.capacity), 0xFFFFFFFF)) for bucket in meter.drop_buckets)
+                attribute(
+                    0,
+                    u32(BandAttr.TYPE, uapi.METER_BAND_TYPE_DROP)
+                    + u32(BandAttr.RATE, rate)
+                    + u32(BandAttr.BURST, burst),
+                )
+                for rate, burst in (
+                    (bucket.band.rate, min(int(bucket.capacity), 0xFFFFFFFF)) for bucket in meter.drop_buckets
+                )
             )
             unit = b"" if meter.flags & MeterFlag.PKTPS else attribute(MeterAttr.KBPS, b"")
             try:
-                self._request(uapi.METER_CMD_SET, number, unit + attribute(MeterAttr.CLEAR, b"") + attribute(MeterAttr.BANDS, bands))
+                self._request(
+                    uapi.METER_CMD_SET,
+                    number,
+                    unit + attribute(MeterAttr.CLEAR, b"") + attribute(MeterAttr.BANDS, bands),
+                )
             except OSError:
                 raise Unsupported from None
             self._meters[meter] = _Meter(number, [(0, 0)] * (1 + len(meter.drop_buckets)))
@@ -57,14 +68,18 @@ class Meters:
         return self._meters[meter].number
 
     def count(self, used: Container[MeterState]) -> None:
-        """Add the kernel's counters to the OpenFlow meters. Delete each kernel meter that is not in `used` and has been idle since the
-        last call.
+        """Add the kernel's counters to the OpenFlow meters.
+
+        Delete each kernel meter that is not in `used` and has been idle since the last call.
         """
         for meter, ours in list(self._meters.items()):
             with suppress(OSError):
                 found = parsed(self._request(uapi.METER_CMD_GET, ours.number))
                 bands = (dict(attributes(band))[BandAttr.STATS] for _, band in attributes(found[MeterAttr.BANDS]))
-                before, ours.last_counts = ours.last_counts, [_STATS.unpack(stats) for stats in (found[MeterAttr.STATS], *bands)]
+                before, ours.last_counts = (
+                    ours.last_counts,
+                    [_STATS.unpack(stats) for stats in (found[MeterAttr.STATS], *bands)],
+                )
                 counters: list[MeterState | Bucket] = [meter, *meter.drop_buckets]
                 for counted, old, new in zip(counters, before, ours.last_counts):
                     counted.packets += new[0] - old[0]

@@ -78,15 +78,19 @@ class ModuleProvider:
                 delete_datapath(families)
             raise
         self._for_flows, self._families = families, Families()
-        """The sockets of the loop and of the worker. Two threads cannot share one, because each reads all waiting replies."""
+        """The sockets of the loop and of the worker. Two threads cannot share one, because each reads all waiting
+        replies.
+        """
         self._families.ifindex = families.ifindex
         self._tunnels = TunnelPorts(context, self._open_tunnel, self._close_tunnel)
         self.datapath = ModuleDatapath(families, context, best_hash_algorithm(families), self._tunnels)
-        # Give the datapath's local port an upcall socket: packets that ovs-vswitchd generated arrive there if they miss after a
-        # recirculation.
-        families.request(families.vport, Cmd.SET, u32(Vport.PORT_NO, 0) + u32(Vport.UPCALL_PID, self.datapath.spare_pid))
-        # Open vSwitch's ovs-dpctl switches the datapath to per-CPU upcalls whenever it runs. Register a socket for that mode too, so that
-        # upcalls still arrive until `_check` switches back.
+        # Give the datapath's local port an upcall socket: packets that ovs-vswitchd generated arrive there if they miss
+        # after a recirculation.
+        families.request(
+            families.vport, Cmd.SET, u32(Vport.PORT_NO, 0) + u32(Vport.UPCALL_PID, self.datapath.spare_pid)
+        )
+        # Open vSwitch's ovs-dpctl switches the datapath to per-CPU upcalls whenever it runs. Register a socket for that
+        # mode too, so that upcalls still arrive until `_check` switches back.
         self._dispatch(_BY_CPU + u32(Dp.PER_CPU_PIDS, self.datapath.spare_pid))
         self._dispatch(_BY_PORT)
         self._taps: set[str] = set()
@@ -134,8 +138,8 @@ class ModuleProvider:
         return {port.number for port in self.datapath.ports.values()}
 
     async def close_device(self, name: str, *, delete: bool) -> None:
-        """Stop using a device. The vport of a device that is not internal is always removed, so that a renamed device returns to the
-        host.
+        """Stop using a device. The vport of a device that is not internal is always removed, so that a renamed device
+        returns to the host.
         """
         self._links.pop(name, None)
         if (port := self.datapath.ports.get(name)) is not None:
@@ -162,7 +166,9 @@ class ModuleProvider:
         await in_worker(vports.delete_device, name)
 
     async def link(self, name: str) -> LinkState | None:
-        """The state of a port's device. An internal port in another namespace keeps its last known state, and counts as up."""
+        """The state of a port's device. An internal port in another namespace keeps its last known state, and counts as
+        up.
+        """
         port = self.datapath.ports.get(name)
         return None if port is None else await in_worker(self._read_link, name, port)
 
@@ -173,7 +179,9 @@ class ModuleProvider:
         if attrs is None:
             return None
         if not port.is_internal:
-            state = netdev.read_link(name) if _name_in(attrs) == name and vports.is_attached(self._families, name) else None
+            state = (
+                netdev.read_link(name) if _name_in(attrs) == name and vports.is_attached(self._families, name) else None
+            )
             return state if state is not None and state.ifindex == port.ifindex else None
         index = number_in(attrs[Vport.IFINDEX])
         if Vport.NETNSID not in attrs and (state := netdev.read_link(_name_in(attrs))) is not None:

@@ -38,22 +38,68 @@ class PacketAttr:
 class Key:
     """OVS_KEY_ATTR_*."""
 
-    ENCAP, PRIORITY, IN_PORT, ETHERNET, VLAN, ETHERTYPE, IPV4, IPV6, TCP, UDP, ICMP, ICMPV6, ARP, ND, SKB_MARK, TUNNEL = range(1, 17)
-    SCTP, TCP_FLAGS, DP_HASH, RECIRC_ID, MPLS, CT_STATE, CT_ZONE, CT_MARK, CT_LABELS, CT_ORIG_TUPLE_IPV4, CT_ORIG_TUPLE_IPV6 = range(17, 28)
+    (
+        ENCAP,
+        PRIORITY,
+        IN_PORT,
+        ETHERNET,
+        VLAN,
+        ETHERTYPE,
+        IPV4,
+        IPV6,
+        TCP,
+        UDP,
+        ICMP,
+        ICMPV6,
+        ARP,
+        ND,
+        SKB_MARK,
+        TUNNEL,
+    ) = range(1, 17)
+    (
+        SCTP,
+        TCP_FLAGS,
+        DP_HASH,
+        RECIRC_ID,
+        MPLS,
+        CT_STATE,
+        CT_ZONE,
+        CT_MARK,
+        CT_LABELS,
+        CT_ORIG_TUPLE_IPV4,
+        CT_ORIG_TUPLE_IPV6,
+    ) = range(17, 28)
     IPV6_EXTHDRS = 32
 
 
 class Tunnel:
     """OVS_TUNNEL_KEY_ATTR_*."""
 
-    ID, IPV4_SRC, IPV4_DST, TOS, TTL, DONT_FRAGMENT, CSUM, OAM, GENEVE_OPTS, TP_SRC, TP_DST, VXLAN_OPTS, IPV6_SRC, IPV6_DST = range(14)
+    (
+        ID,
+        IPV4_SRC,
+        IPV4_DST,
+        TOS,
+        TTL,
+        DONT_FRAGMENT,
+        CSUM,
+        OAM,
+        GENEVE_OPTS,
+        TP_SRC,
+        TP_DST,
+        VXLAN_OPTS,
+        IPV6_SRC,
+        IPV6_DST,
+    ) = range(14)
     ERSPAN_OPTS = 15
 
 
 class Action:
     """OVS_ACTION_ATTR_*."""
 
-    OUTPUT, USERSPACE, SET, PUSH_VLAN, POP_VLAN, SAMPLE, RECIRC, HASH, PUSH_MPLS, POP_MPLS, SET_MASKED, CT, TRUNC = range(1, 14)
+    OUTPUT, USERSPACE, SET, PUSH_VLAN, POP_VLAN, SAMPLE, RECIRC, HASH, PUSH_MPLS, POP_MPLS, SET_MASKED, CT, TRUNC = (
+        range(1, 14)
+    )
     CT_CLEAR = 16
     METER, CLONE, CHECK_PKT_LEN = range(19, 22)
 

@@ -1,8 +1,9 @@
 """Reads the module's upcalls from their sockets and classifies them for the scheduler.
 
-Each port has its own socket, so that a flood causes drops only on the port that it comes from. A socket is a FIFO, so ovs-vswitchd
-drains it faster than it could process the upcalls. It reads only each upcall's input port and destination, and drops the upcall if
-too many are already waiting for that port or destination. The limits are the same as in the eBPF datapath.
+Each port has its own socket, so that a flood causes drops only on the port that it comes from. A socket is a FIFO, so
+ovs-vswitchd drains it faster than it could process the upcalls. It reads only each upcall's input port and destination,
+and drops the upcall if too many are already waiting for that port or destination. The limits are the same as in the
+eBPF datapath.
 """
 
 from __future__ import annotations
@@ -88,11 +89,16 @@ class Upcall:
             at = end
         self.port = 0
         self.destination: Hashable = b""
-        """For a tunnel packet, a tuple of the sending host's address, OVN's logical ports and the Ethernet destination."""
+        """For a tunnel packet, a tuple of the sending host's address, OVN's logical ports and the Ethernet
+        destination.
+        """
         self._classify()
 
     def _classify(self) -> None:
-        """Find the input port and the destination. The kernel writes the tunnel before the port, so the scan stops at the port."""
+        """Find the input port and the destination.
+
+        The kernel writes the tunnel before the port, so the scan stops at the port.
+        """
         key = self.key
         tunnel = b""
         at = 0

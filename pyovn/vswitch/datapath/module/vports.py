@@ -1,7 +1,8 @@
-"""The ports of the kernel's datapath. Each has its own socket for upcalls, so that a flood on one port cannot crowd out the others.
+"""The ports of the kernel's datapath. Each has its own socket for upcalls, so that a flood on one port cannot crowd out
+the others.
 
-The module holds its own lock while it waits for the RTNL lock to create or delete a port, and changes to flows need the module's lock.
-So these commands are sent only after the RTNL lock has been seen free.
+The module holds its own lock while it waits for the RTNL lock to create or delete a port, and changes to flows need the
+module's lock. So these commands are sent only after the RTNL lock has been seen free.
 """
 
 from __future__ import annotations
@@ -57,7 +58,10 @@ def find(families: Families, name: str) -> dict[int, bytes] | None:
 
 
 def attach(families: Families, name: str, pid: int, number: int, *, is_internal: bool) -> tuple[int, int]:
-    """Take over an existing vport, or create one with this number. Returns the port number and ifindex, or raises `OSError`."""
+    """Take over an existing vport, or create one with this number.
+
+    Returns the port number and ifindex, or raises `OSError`.
+    """
     kind = uapi.VPORT_TYPE_INTERNAL if is_internal else uapi.VPORT_TYPE_NETDEV
     attrs = find(families, name)
     if attrs is not None and (number_in(attrs[Vport.TYPE]) != kind or not (is_internal or is_attached(families, name))):
@@ -72,8 +76,9 @@ def attach(families: Families, name: str, pid: int, number: int, *, is_internal:
 
 
 def is_attached(families: Families, name: str) -> bool:
-    """Whether the device with this name belongs to the datapath. The vport alone does not show this, because it outlives a deleted or
-    moved device for a moment.
+    """Whether the device with this name belongs to the datapath.
+
+    The vport alone does not show this, because it outlives a deleted or moved device for a moment.
     """
     with unless_missing(), closing(Netlink()) as netlink:
         return links.get(netlink, links.by_name(name)).attributes.get(links.IFLA_MASTER) == U32.pack(families.ifindex)
@@ -94,7 +99,12 @@ def make_tunnel_device(name: str, kind: Kind, udp_port: int) -> None:
         Kind.GENEVE: (b"geneve", {_GENEVE_PORT: port, _GENEVE_COLLECT_METADATA: b"", _GENEVE_UDP_ZERO_CSUM6_RX: b"\1"}),
         Kind.VXLAN: (
             b"vxlan",
-            {_VXLAN_LEARNING: b"\0", _VXLAN_PORT: port, _VXLAN_COLLECT_METADATA: b"\1", _VXLAN_UDP_ZERO_CSUM6_RX: b"\1"},
+            {
+                _VXLAN_LEARNING: b"\0",
+                _VXLAN_PORT: port,
+                _VXLAN_COLLECT_METADATA: b"\1",
+                _VXLAN_UDP_ZERO_CSUM6_RX: b"\1",
+            },
         ),
         Kind.GRE: (b"gretap", {_GRE_COLLECT_METADATA: b""}),
         Kind.IP6GRE: (b"ip6gretap", {_GRE_COLLECT_METADATA: b""}),
@@ -104,7 +114,9 @@ def make_tunnel_device(name: str, kind: Kind, udp_port: int) -> None:
     driver, settings = kinds[kind]
     info = links.link_info(driver, b"".join(attribute(*each) for each in settings.items()))
     with closing(Netlink()) as netlink, suppress(FileExistsError):
-        netlink.request(links.RTM_NEWLINK, links.by_name(name) + u32(links.IFLA_MTU, _TUNNEL_MTU) + info, CREATE | EXCLUSIVE)
+        netlink.request(
+            links.RTM_NEWLINK, links.by_name(name) + u32(links.IFLA_MTU, _TUNNEL_MTU) + info, CREATE | EXCLUSIVE
+        )
     try:
         netdev.set_mtu(name, _TUNNEL_MTU)
         netdev.set_up(name)

@@ -1,13 +1,13 @@
 """The exact-match cache. One entry replaces all megaflows and conntrack passes for one direction of a connection.
 
-An entry is recorded from the processing of a packet, and applies only to the same headers. Nothing invalidates an entry; instead each
-packet checks that the megaflows still exist, and that the connections have the same version.
+An entry is recorded from the processing of a packet, and applies only to the same headers. Nothing invalidates an
+entry; instead each packet checks that the megaflows still exist, and that the connections have the same version.
 
-An entry covers only the usual result of a meter: a rate limit admits the packet, and the meter of a `Controller` action, as for a logged
-ACL, refuses the copy. A packet with the other result goes through the megaflows.
+An entry covers only the usual result of a meter: a rate limit admits the packet, and the meter of a `Controller`
+action, as for a logged ACL, refuses the copy. A packet with the other result goes through the megaflows.
 
-A `Pattern` is an entry that ignores the L4 port bits that its megaflows do not read. It serves the first packets of new connections of the
-same two hosts, and creates their entries.
+A `Pattern` is an entry that ignores the L4 port bits that its megaflows do not read. It serves the first packets of new
+connections of the same two hosts, and creates their entries.
 """
 
 from __future__ import annotations
@@ -59,7 +59,9 @@ from pyovn.vswitch.tunnel import encap
 MAX_PATTERNS = 32
 """The maximum number of patterns for one direction between two hosts."""
 MAX_ENTRIES, LIFE_S = 8192, 10.0
-"""A port's entries are dropped when it has `MAX_ENTRIES`, and all entries every `LIFE_S` seconds. Later packets recreate them."""
+"""A port's entries are dropped when it has `MAX_ENTRIES`, and all entries every `LIFE_S` seconds. Later packets
+recreate them.
+"""
 MAX_CHAINS = 2 * MAX_ENTRIES
 """The whole cache is cleared when it has this many `Chain`s, which bounds the time that clearing takes."""
 
@@ -89,7 +91,9 @@ class Trail:
     received: bytes
     offload: Offload | None
     passes: list[tuple[Megaflow, int]] = field(default_factory=list)
-    """The megaflows that the packet passed, each with the number of bytes by which the frame had grown at that point."""
+    """The megaflows that the packet passed, each with the number of bytes by which the frame had grown at
+    that point.
+    """
     visits: Visits = field(default_factory=Visits)
     meters: list[MeterUse] = field(default_factory=list)
     sent: bytes = b""
@@ -106,8 +110,8 @@ class Chain:
     longest: int
     """The maximum frame length for which the chain is valid; 0 for any length."""
     allows_patterns: bool
-    """Whether the megaflows set no addresses or L4 ports except by NAT, and do not match on `dp_hash`, so that a `Pattern` may use
-    them.
+    """Whether the megaflows set no addresses or L4 ports except by NAT, and do not match on `dp_hash`, so that a
+    `Pattern` may use them.
     """
     has_one_choice: bool
     """Whether each NAT action of the megaflows has only one possible result."""
@@ -125,7 +129,9 @@ class Entry:
 
     __slots__ = ("absent", "chain", "found", "rewriting", "source")
 
-    def __init__(self, source: BridgePort, chain: Chain, rewriting: Rewriting, found: list[Visit], absent: Sequence[Key] = ()) -> None:
+    def __init__(
+        self, source: BridgePort, chain: Chain, rewriting: Rewriting, found: list[Visit], absent: Sequence[Key] = ()
+    ) -> None:
         self.source = source
         self.chain = chain
         self.rewriting = rewriting
@@ -134,7 +140,9 @@ class Entry:
 
 
 class Pattern(NamedTuple):
-    """A template for the cache entries of all connections between two hosts whose L4 ports equal `ports` under `masks`."""
+    """A template for the cache entries of all connections between two hosts whose L4 ports equal `ports`
+    under `masks`.
+    """
 
     ports: tuple[int, int]
     masks: tuple[int, int]
@@ -144,7 +152,10 @@ class Pattern(NamedTuple):
 
 
 class ExactMatchCache:
-    """Creates and uses exact-match entries, and owns their chains and patterns. The entries themselves are in each port's `PortCache`."""
+    """Creates and uses exact-match entries, and owns their chains and patterns.
+
+    The entries themselves are in each port's `PortCache`.
+    """
 
     def __init__(self, ofproto: Ofproto) -> None:
         self.is_enabled = True
@@ -157,15 +168,21 @@ class ExactMatchCache:
         self._clear_at = 0.0
 
     def follow(self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], trail: Trail) -> None:
-        """Cache the path of a packet that has just been sent, as an entry and as a pattern, if later packets will be treated the same."""
+        """Cache the path of a packet that has just been sent, as an entry and as a pattern, if later packets will be
+        treated the same.
+        """
         visits = trail.visits
         chain = self._chain_of(trail) if self.is_enabled and not visits.is_unique else None
         if chain is None or chain.exit is None:
             return
         if len(pair := visits.made or [each for each, _, _ in visits.found]) == 2:
             join(*pair)
-        is_fresh = all(each.version == version for each, _, version in visits.found) and tracker.by_key.keys().isdisjoint(visits.absent)
-        tracking = repetition_of(visits) if chain.allows_patterns and (chain.has_one_choice or not visits.made) else None
+        is_fresh = all(
+            each.version == version for each, _, version in visits.found
+        ) and tracker.by_key.keys().isdisjoint(visits.absent)
+        tracking = (
+            repetition_of(visits) if chain.allows_patterns and (chain.has_one_choice or not visits.made) else None
+        )
         if not (is_fresh or tracking) or (how := _rewriting_of(trail)) is None:
             return
         if is_fresh:
@@ -173,7 +190,9 @@ class ExactMatchCache:
         sport, dport = _read_ports(trail.key[-4:])
         if tracking and how.protocol in (TCP, UDP) and sport != dport:
             masks = _port_masks(chain, visits)
-            self._keep_pattern(trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, Entry(source, chain, how, [])))
+            self._keep_pattern(
+                trail.key, Pattern((sport & masks[0], dport & masks[1]), masks, tracking, Entry(source, chain, how, []))
+            )
 
     def _keep(self, entries: dict[bytes, Entry], key: bytes, entry: Entry) -> None:
         if not entries:
@@ -186,13 +205,22 @@ class ExactMatchCache:
         if len(self._patterns) >= MAX_ENTRIES:
             self._patterns.clear()
         known = self._patterns.setdefault((pattern.entry.source, key[:-4]), [])
-        known[:] = [each for each in known[1 - MAX_PATTERNS :] if each.entry.chain.exit is not None and each[:3] != pattern[:3]]
+        known[:] = [
+            each for each in known[1 - MAX_PATTERNS :] if each.entry.chain.exit is not None and each[:3] != pattern[:3]
+        ]
         known.append(pattern)
 
     def forward_by_pattern(
-        self, tracker: Conntrack, source: BridgePort, entries: dict[bytes, Entry], received: tuple[bytes, bytes, Offload | None], now: float
+        self,
+        tracker: Conntrack,
+        source: BridgePort,
+        entries: dict[bytes, Entry],
+        received: tuple[bytes, bytes, Offload | None],
+        now: float,
     ) -> bool:
-        """Like `forward`, for a frame without an exact-match entry: use a `Pattern` from another connection between the same hosts."""
+        """Like `forward`, for a frame without an exact-match entry: use a `Pattern` from another connection between the
+        same hosts.
+        """
         key, frame, offload = received
         ports = sport, dport = _read_ports(key[-4:])
         if sport == dport:
@@ -227,7 +255,10 @@ class ExactMatchCache:
         return False
 
     def _chain_of(self, trail: Trail) -> Chain | None:
-        """Find or create the chain for the trail's megaflows, and list it in their `handle`. Returns None if one is not installed."""
+        """Find or create the chain for the trail's megaflows, and list it in their `handle`.
+
+        Returns None if one is not installed.
+        """
         passes = tuple(trail.passes)
         chain = self._chains.get(passes)
         if chain is None and all(megaflow in self._ofproto.changes.every for megaflow, _ in passes):
@@ -240,7 +271,8 @@ class ExactMatchCache:
         return chain
 
     def forward(self, tracker: Conntrack, entry: Entry, frame: bytes, offload: Offload | None, now: float) -> bool:
-        """Forward a frame that matches an exact-match entry. Returns False if the frame must go through the megaflows instead.
+        """Forward a frame that matches an exact-match entry. Returns False if the frame must go through the megaflows
+        instead.
 
         In that case nothing has changed, except the TCP state described in `advance_all`.
         """
@@ -269,7 +301,9 @@ class ExactMatchCache:
             for connection, is_reply, _ in passes:
                 advance_datagram(tracker, connection, is_reply, now)
         elif passes and not advance_usual(tracker, passes, how.layout, frame, now):
-            if read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) is None or not advance_all(tracker, passes, _SEGMENT, now):
+            if read_segment(_SEGMENT, frame, how.tcp_at, _end_of(how, frame)) is None or not advance_all(
+                tracker, passes, _SEGMENT, now
+            ):
                 return False
         if chain.meters:
             _charge_meters(chain, size, now)
@@ -290,13 +324,21 @@ class ExactMatchCache:
             port.tx_bytes += len(frame)
             self._ofproto.effects.append(make_transmit((port.name, frame, offload, output.queue)))
         else:
-            self._ofproto.effects += encap.datagrams(output, [frame] if offload is None else whole_frames(frame, offload), now)
+            self._ofproto.effects += encap.datagrams(
+                output, [frame] if offload is None else whole_frames(frame, offload), now
+            )
         return True
 
     def forward_alike(
-        self, tracker: Conntrack, entries: dict[bytes, Entry], received: Sequence[bytes | OffloadedFrame], prefix: bytes, now: float
+        self,
+        tracker: Conntrack,
+        entries: dict[bytes, Entry],
+        received: Sequence[bytes | OffloadedFrame],
+        prefix: bytes,
+        now: float,
     ) -> int:
-        """Forward in one batch the leading frames that are UDP datagrams with the same headers and length, and return their number.
+        """Forward in one batch the leading frames that are UDP datagrams with the same headers and length, and return
+        their number.
 
         `prefix` is the key prefix of the tunnel that they arrived through, or empty.
         """
@@ -313,7 +355,8 @@ class ExactMatchCache:
         length = len(first)
         headers = read(first)
         is_checked = offload is None and bool(entry.found or entry.absent)
-        # Precompute the checksum test of `_is_intact`. The UDP length needs no check, because it equals that of the first frame.
+        # Precompute the checksum test of `_is_intact`. The UDP length needs no check, because it equals that of the
+        # first frame.
         covered = slice(how.addresses.start, end := _end_of(how, first))
         right_sum = -(UDP + end - how.offloaded[0]) % 0xFFFF
         for got in islice(received, 1, None):
@@ -335,7 +378,9 @@ class ExactMatchCache:
         if isinstance(output, Output):
             output.port.tx_packets += len(frames)
             output.port.tx_bytes += sum(map(len, frames))
-            self._ofproto.effects += [make_transmit((output.port.name, frame, offload, output.queue)) for frame in frames]
+            self._ofproto.effects += [
+                make_transmit((output.port.name, frame, offload, output.queue)) for frame in frames
+            ]
         elif output is not None and frames:
             self._ofproto.effects += encap.datagrams(
                 output, frames if offload is None else [completed(each, offload) for each in frames], now
@@ -395,7 +440,9 @@ def _is_intact(how: Rewriting, frame: bytes) -> bool:
 
 
 def _stays_absent(tracker: Conntrack, entry: Entry, frame: bytes) -> bool:
-    """Whether the entry's failed conntrack lookups give the same result for this frame: still no connection, and for TCP a plain ACK."""
+    """Whether the entry's failed conntrack lookups give the same result for this frame: still no connection, and for
+    TCP a plain ACK.
+    """
     at = entry.rewriting.tcp_at
     return tracker.by_key.keys().isdisjoint(entry.absent) and (not at or kind_of(frame[at + 13]) == ACK)
 
@@ -439,7 +486,8 @@ def _is_cacheable(action: DpAction) -> bool:
 def _analysed(passes: tuple[tuple[Megaflow, int], ...], meters: list[MeterUse]) -> Chain:
     actions = [action for megaflow, _ in passes for action in flattened(megaflow.actions)]
     exits = [action for action in actions if isinstance(action, Output | TunnelOutput)]
-    # Take the written fields from the actions, because a field that was set to its old value shows no change in the frame.
+    # Take the written fields from the actions, because a field that was set to its old value shows no change in the
+    # frame.
     written = {at for action in actions if isinstance(action, SetFields) for at, _, _ in action.slots}
     read = {at for megaflow, _ in passes for at, _ in megaflow.mask}
     is_fixed = all(at in FIXED or not is_header(at) for at in read | written) and slot.TUN_TTL not in read
@@ -456,11 +504,21 @@ def _analysed(passes: tuple[tuple[Megaflow, int], ...], meters: list[MeterUse]) 
     if any(each.nat and each.nat.first_port and each.nat.kind == "dst" for each in tracks):
         # Match the whole destination port: DNAT to a port leaves the packet's port unchanged only if the two are equal.
         bits[slot.TP_DST] = 0xFFFF
-    return Chain(passes, way, longest, allows_patterns, all(has_one_choice(each.nat) for each in tracks), tuple(bits.values()), meters)
+    return Chain(
+        passes,
+        way,
+        longest,
+        allows_patterns,
+        all(has_one_choice(each.nat) for each in tracks),
+        tuple(bits.values()),
+        meters,
+    )
 
 
 def _port_masks(chain: Chain, visits: Visits) -> tuple[int, int]:
-    """The masks for a packet's source and destination port: the bits that its megaflows read directly or in the ct original tuple."""
+    """The masks for a packet's source and destination port: the bits that its megaflows read directly or in the ct
+    original tuple.
+    """
     source, target, first_source, first_target = chain.port_bits
     if any(is_reply for _, is_reply, _ in visits.found):
         first_source = first_target = first_source | first_target

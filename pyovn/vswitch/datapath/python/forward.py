@@ -85,8 +85,8 @@ def receive_frame(dp: DatapathState, interface: str, frame: bytes, now: float, o
         return
     packet = Packet(frame, 0, dp.ofproto.vlan_limit, offload)
     if offload is not None and not is_of(offload, frame, packet.flow[slot.NW_PROTO], packet.layers.l4):
-        # The offload offsets do not point at the transport checksum. Finish the offload now, or it could later overwrite headers that the
-        # megaflows have checked.
+        # The offload offsets do not point at the transport checksum. Finish the offload now, or it could later
+        # overwrite headers that the megaflows have checked.
         for whole in whole_frames(frame, offload):
             receive_frame(dp, interface, whole, now)
         return
@@ -129,8 +129,8 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
             count_unknown_source(dp.ofproto, datagram.family, datagram.remote, now)
         return
     if arrival is not None and is_one_packet(frame):
-        # Check the segments strictly: `size` describes the VM's own UDP segments, and if these also look like tunnel headers,
-        # misreading them could leak data between networks.
+        # Check the segments strictly: `size` describes the VM's own UDP segments, and if these also look like tunnel
+        # headers, misreading them could leak data between networks.
         offload = left_open(frame, size)
         second = datagram._replace(payload=payload[size : 2 * size])
         if offload is None or is_cut_fine(frame, offload) or arrival_of(dp.tunnels_from, {}, second) is not None:
@@ -149,7 +149,9 @@ def receive_datagram(dp: DatapathState, datagram: Datagram, now: float) -> None:
         _receive_inner(dp, datagram, arrival, frame, offload, now=now)
 
 
-def _receive_inner(dp: DatapathState, datagram: Datagram, arrival: Arrival, frame: bytes, offload: Offload | None, *, now: float) -> None:
+def _receive_inner(
+    dp: DatapathState, datagram: Datagram, arrival: Arrival, frame: bytes, offload: Offload | None, *, now: float
+) -> None:
     """Process the inner frame of a tunnel's datagrams."""
     port = arrival.port
     got = arrival.got
@@ -239,13 +241,16 @@ def _set_fields(dp: DatapathState, packet: Packet, action: SetFields, now: float
     return True
 
 
-def _output(dp: DatapathState, packet: Packet, action: Output, now: float, depth: int, *, is_last: bool = False) -> bool:
+def _output(
+    dp: DatapathState, packet: Packet, action: Output, now: float, depth: int, *, is_last: bool = False
+) -> bool:
     port = action.port
     frame, offload = packet.outgoing() if is_last else (packet.frame, packet.offload)
     if dp.trail is not None:
         dp.trail.sent = frame
     if action.max_len or packet.reassembled or (offload is not None and packet.flow[slot.ETH_TYPE] in MPLS_TYPES):
-        # Send whole frames, because truncation and refragmentation need them, and the kernel does not segment frames with MPLS labels.
+        # Send whole frames, because truncation and refragmentation need them, and the kernel does not segment frames
+        # with MPLS labels.
         for whole in _frames_of(packet):
             part = whole[: action.max_len or None]
             _count_sent(port, part)
@@ -263,14 +268,18 @@ def _count_sent(port: BridgePort, frame: bytes) -> None:
 
 def _frames_of(packet: Packet) -> list[bytes]:
     """The frames to send: segments, or fragments of the size that the packet arrived in."""
-    return fragment(packet, *packet.reassembled) if packet.reassembled and packet.layers.l4 >= 0 else packet.whole_frames()
+    return (
+        fragment(packet, *packet.reassembled) if packet.reassembled and packet.layers.l4 >= 0 else packet.whole_frames()
+    )
 
 
 def _tunnel_output(dp: DatapathState, packet: Packet, action: TunnelOutput, now: float, depth: int) -> bool:
     frames = _frames_of(packet)
     if dp.trail is not None:
         dp.trail.sent = packet.frame
-    dp.ofproto.effects.extend(encap.datagrams(action, [each[: action.max_len] for each in frames] if action.max_len else frames, now))
+    dp.ofproto.effects.extend(
+        encap.datagrams(action, [each[: action.max_len] for each in frames] if action.max_len else frames, now)
+    )
     return True
 
 
@@ -294,7 +303,10 @@ def _ct(dp: DatapathState, packet: Packet, action: Ct, now: float, depth: int) -
 
 
 def _reassemble(dp: DatapathState, packet: Packet, zone: int, now: float) -> bool:
-    """Store a fragment. As in Linux, the fragment that completes a datagram becomes the whole packet; for the others, return False."""
+    """Store a fragment.
+
+    As in Linux, the fragment that completes a datagram becomes the whole packet; for the others, return False.
+    """
     tracker = dp.conntrack
     if not tracker.fragments.enabled[fragments.version_of(packet)]:
         return True
@@ -313,8 +325,8 @@ def _ct_clear(dp: DatapathState, packet: Packet, action: CtClear, now: float, de
 
 
 def _check_pkt_len(dp: DatapathState, packet: Packet, action: CheckPktLen, now: float, depth: int) -> bool:
-    # As in Open vSwitch, compare the length of the IP packet plus its Ethernet header. For a GSO or reassembled packet, use its
-    # longest segment or fragment.
+    # As in Open vSwitch, compare the length of the IP packet plus its Ethernet header. For a GSO or reassembled packet,
+    # use its longest segment or fragment.
     is_longer = (packet.layers.l3 + packet.reassembled[0] if packet.reassembled else packet.longest) > action.length
     if dp.trail is not None:
         dp.trail.visits.is_unique |= is_longer
@@ -347,7 +359,9 @@ def _record_meter(trail: Trail, meter: MeterState, packet: Packet, *, must_admit
     trail.meters.append(MeterUse(meter, packet.length - len(trail.received), must_admit))
 
 
-def _userspace(dp: DatapathState, packet: Packet, action: Controller | SlowPath | Snoop, now: float, depth: int) -> bool:
+def _userspace(
+    dp: DatapathState, packet: Packet, action: Controller | SlowPath | Snoop, now: float, depth: int
+) -> bool:
     meter = action.meter if isinstance(action, Controller) else None
     if meter is not None:
         if dp.trail is not None:

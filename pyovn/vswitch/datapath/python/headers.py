@@ -1,7 +1,7 @@
 """The headers by which an exact-match entry is found: those of plain TCP, UDP and ping packets.
 
-All header fields are part of the key, because a megaflow may depend on any of them. Malformed packets, fragments, and packets with IP
-options or extension headers get no entry.
+All header fields are part of the key, because a megaflow may depend on any of them. Malformed packets, fragments, and
+packets with IP options or extension headers get no entry.
 """
 
 from __future__ import annotations
@@ -20,8 +20,8 @@ _ECHOES = {ICMP: (8, 0), ICMPV6: (128, 129)}
 class Headers(NamedTuple):
     """The header fields of one packet.
 
-    `macs` holds destination and source; `addresses` and `ports` hold source and destination. For a ping, `ports` holds type, code and
-    identifier. `vlan` is the tag's TCI, or None without a tag.
+    `macs` holds destination and source; `addresses` and `ports` hold source and destination. For a ping, `ports` holds
+    type, code and identifier. `vlan` is the tag's TCI, or None without a tag.
     """
 
     macs: bytes
@@ -40,18 +40,43 @@ class Headers(NamedTuple):
 
 
 FIXED = frozenset(
-    (slot.ETH_SRC, slot.ETH_DST, slot.ETH_TYPE, slot.VLAN_TCI, slot.NW_SRC, slot.NW_DST, slot.IPV6_SRC, slot.IPV6_DST, slot.NW_PROTO,
-     slot.NW_TOS, slot.NW_TTL, slot.NW_FRAG, slot.TP_SRC, slot.TP_DST, slot.VLAN_TCI1,
-     # These fields are 0 in such packets. A lookup can read them before it finds that the protocol does not match.
-     slot.MPLS_LSE, slot.MPLS_LSE1, slot.MPLS_LSE2, slot.ARP_SHA, slot.ARP_THA, slot.ND_TARGET, slot.ND_RESERVED, slot.ND_OPTIONS_TYPE)
-)  # fmt: skip
-"""The packet fields that `Headers` determines. A megaflow that depends on another header field does not apply to all packets with these
-headers.
+    (
+        slot.ETH_SRC,
+        slot.ETH_DST,
+        slot.ETH_TYPE,
+        slot.VLAN_TCI,
+        slot.NW_SRC,
+        slot.NW_DST,
+        slot.IPV6_SRC,
+        slot.IPV6_DST,
+        slot.NW_PROTO,
+        slot.NW_TOS,
+        slot.NW_TTL,
+        slot.NW_FRAG,
+        slot.TP_SRC,
+        slot.TP_DST,
+        slot.VLAN_TCI1,
+        # These fields are 0 in such packets. A lookup can read them before it finds that the protocol does not match.
+        slot.MPLS_LSE,
+        slot.MPLS_LSE1,
+        slot.MPLS_LSE2,
+        slot.ARP_SHA,
+        slot.ARP_THA,
+        slot.ND_TARGET,
+        slot.ND_RESERVED,
+        slot.ND_OPTIONS_TYPE,
+    )
+)
+"""The packet fields that `Headers` determines. A megaflow that depends on another header field does not apply to all
+packets with these headers.
 """
 
 
 def read_headers(frame: bytes) -> Headers | None:
-    """Parse the headers of a frame with at most one VLAN tag. None if the frame is not eligible for the exact-match cache."""
+    """Parse the headers of a frame with at most one VLAN tag.
+
+    None if the frame is not eligible for the exact-match cache.
+    """
     vlan = None
     at = 14
     if frame[12:14] == b"\x81\x00":
@@ -89,7 +114,10 @@ def _ipv6(frame: bytes, at: int, vlan: int | None) -> Headers | None:
 
 
 def _ports(frame: bytes, at: int, size: int, protocol: int) -> bytes | None:
-    """The bytes of the L4 ports, or a ping's type, code and identifier. None if the transport header is incomplete or of another kind."""
+    """The bytes of the L4 ports, or a ping's type, code and identifier.
+
+    None if the transport header is incomplete or of another kind.
+    """
     if size < 8:
         return None
     if protocol == UDP:
@@ -105,7 +133,8 @@ def _ports(frame: bytes, at: int, size: int, protocol: int) -> bytes | None:
 def exact_key(frame: bytes) -> bytes:
     """The key of a frame in the exact-match cache: two frames have the same key only if they have the same headers.
 
-    The key ends with the addresses and ports, and is empty for frames that cannot be cached. Some checks are left to `read_headers`.
+    The key ends with the addresses and ports, and is empty for frames that cannot be cached. Some checks are left to
+    `read_headers`.
     """
     size = len(frame)
     if size < 42:
@@ -141,6 +170,8 @@ def _unusual_key(frame: bytes) -> bytes:
 
 @cache
 def header_reader(network: int, is_ipv4: bool) -> Callable[[bytes], object]:
-    """A function that returns all headers of a UDP frame, except for the checksums and IPv4's identification. `network` is the offset of
-    the IP header."""
+    """A function that returns all headers of a UDP frame, except for the checksums and IPv4's identification.
+
+    `network` is the offset of the IP header.
+    """
     return Struct(f"{network + 4}s2x4s2x14s" if is_ipv4 else f"{network + 46}s").unpack_from

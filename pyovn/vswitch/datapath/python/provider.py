@@ -26,8 +26,8 @@ from pyovn.vswitch.model.port import BridgePort
 
 _TCP_STATES: dict[int, str] = {
     Stage.TCP_SYN_SENT: "SYN_SENT", Stage.TCP_SYN_RECV: "SYN_RECV", Stage.TCP_ESTABLISHED: "ESTABLISHED",
-    Stage.TCP_FIN_WAIT: "FIN_WAIT_1", Stage.TCP_CLOSE_WAIT: "CLOSE_WAIT", Stage.TCP_LAST_ACK: "LAST_ACK", Stage.TCP_TIME_WAIT: "TIME_WAIT",
-    Stage.TCP_CLOSE: "CLOSING", Stage.TCP_SYN_SENT2: "SYN_SENT",
+    Stage.TCP_FIN_WAIT: "FIN_WAIT_1", Stage.TCP_CLOSE_WAIT: "CLOSE_WAIT", Stage.TCP_LAST_ACK: "LAST_ACK",
+    Stage.TCP_TIME_WAIT: "TIME_WAIT", Stage.TCP_CLOSE: "CLOSING", Stage.TCP_SYN_SENT2: "SYN_SENT",
 }  # fmt: skip
 AT_ONCE = 256
 """The number of connections that are read or deleted before yielding to the event loop."""
@@ -36,7 +36,10 @@ _Item = TypeVar("_Item")
 
 @dataclass(eq=False)
 class UserspaceDatapath(DatapathState):
-    """The `Datapath` implementation in Python. It updates counters and learns for each packet, so it reports no `Usage`."""
+    """The `Datapath` implementation in Python.
+
+    It updates counters and learns for each packet, so it reports no `Usage`.
+    """
 
     description: str = "Python"
     follows_tracker: bool = True
@@ -111,7 +114,9 @@ class UserspaceConnections:
         by_key = self._tracker.by_key if zone is None or self._tracker.zones.get(zone) else {}
         for keys, entries in zip(_slices(list(by_key)), _slices(list(by_key.values()))):
             once = (each for key, each in zip(keys, entries) if key is each.original)
-            yield from (describe(each, now) for each in once if zone in (None, each.original.zone) and each.expires > now)
+            yield from (
+                describe(each, now) for each in once if zone in (None, each.original.zone) and each.expires > now
+            )
             yield None
 
     def count(self, now: float) -> Iterator[int]:
@@ -127,7 +132,9 @@ class UserspaceConnections:
     def flush(self, request: CtFlush) -> Iterator[None]:
         for some in _slices(self._entries(request.zone)):
             for each in some:
-                if self._tracker.by_key.get(each.original) is each and matches(request, each.original, each.reply, each.mark, each.label):
+                if self._tracker.by_key.get(each.original) is each and matches(
+                    request, each.original, each.reply, each.mark, each.label
+                ):
                     entry.remove(self._tracker, each)
             yield
 
@@ -135,7 +142,9 @@ class UserspaceConnections:
         limits = self._tracker.limits
         default = self._tracker.default_limit
         counts = self._tracker.zone_counts
-        return default, [ZoneLimit(zone, limits.get(zone, default), counts.get(zone, 0)) for zone in zones or sorted(limits)]
+        return default, [
+            ZoneLimit(zone, limits.get(zone, default), counts.get(zone, 0)) for zone in zones or sorted(limits)
+        ]
 
     def set_limit(self, zone: int | None, limit: int | None) -> None:
         if zone is None:
@@ -166,4 +175,6 @@ def describe(connection: CtEntry, now: float) -> Connection:
         Status.DST_NAT: (key.dst, key.dport) != (wire.dst, wire.dport),
     }
     status = Status(sum(compress(holds, holds.values())))
-    return Connection(key, connection.reply, connection.mark, connection.label, connection.expires - now, status, states)
+    return Connection(
+        key, connection.reply, connection.mark, connection.label, connection.expires - now, status, states
+    )

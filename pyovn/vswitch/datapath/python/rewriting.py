@@ -1,5 +1,7 @@
-"""Applies the same header changes to all packets of a connection. Checksums are updated by precomputed differences, so a wrong checksum
-stays wrong (RFC 1624)."""
+"""Applies the same header changes to all packets of a connection.
+
+Checksums are updated by precomputed differences, so a wrong checksum stays wrong (RFC 1624).
+"""
 
 from __future__ import annotations
 
@@ -91,12 +93,19 @@ _READ_IPV4, _WRITE_IPV4 = Struct(">2x6sxBH").unpack_from, Struct(">BB6sBBH").pac
 
 
 def apply(how: Rewriting, frame: bytes, is_open: bool) -> bytes:
-    """Return the rewritten frame. `is_open` means that its checksum awaits offload, and so holds only the pseudo-header's sum."""
+    """Return the rewritten frame.
+
+    `is_open` means that its checksum awaits offload, and so holds only the pseudo-header's sum.
+    """
     if how.is_ipv4 and not how.endpoints:
         same, protocol, total = _READ_IPV4(frame, how.skip)
         total = (total - how.header_change) % 0xFFFF if how.header_change else total
         head = how.link + _WRITE_IPV4(0x45, how.tos, same, how.ttl, protocol, total)
-        return head + frame[how.skip + 12 :] if len(frame) <= SHORT else b"".join((head, memoryview(frame)[how.skip + 12 :]))
+        return (
+            head + frame[how.skip + 12 :]
+            if len(frame) <= SHORT
+            else b"".join((head, memoryview(frame)[how.skip + 12 :]))
+        )
     out = bytearray(how.link + frame[how.skip : SHORT])
     at = how.network
     if how.is_ipv4:

@@ -1,5 +1,7 @@
-"""Handles packets that the kernel refused to send. They are counted as dropped, and one that is too long for its tunnel gets an
-ICMP error."""
+"""Handles packets that the kernel refused to send.
+
+They are counted as dropped, and one that is too long for its tunnel gets an ICMP error.
+"""
 
 from __future__ import annotations
 
@@ -16,7 +18,8 @@ _IP_AND_UDP = {4: 20 + 8, 6: 40 + 8}
 def take_back(dp: DatapathState, unsent: Unsent, now: float) -> None:
     """Count an unsent packet as dropped, and answer it with an ICMP error if it was too long for its tunnel.
 
-    As with Linux's Geneve and VXLAN devices, the error arrives through the same tunnel, with the packet's own tunnel header.
+    As with Linux's Geneve and VXLAN devices, the error arrives through the same tunnel, with the packet's own tunnel
+    header.
     """
     effect = unsent.effect
     ingress = dp.ports.get(unsent.effect.interface)
@@ -31,7 +34,9 @@ def take_back(dp: DatapathState, unsent: Unsent, now: float) -> None:
     packets = -(-len(effect.payload) // len(first))
     _count_dropped(ingress.port, packets, len(effect.payload) - packets * len(header))
     if (error := error_for(effect, frame, len(header), unsent.mtu)) is not None:
-        receive_datagram(dp, Datagram(effect.remote, unsent.local, effect.family, effect.port, header + error, ttl=effect.ttl), now)
+        receive_datagram(
+            dp, Datagram(effect.remote, unsent.local, effect.family, effect.port, header + error, ttl=effect.ttl), now
+        )
 
 
 def _count_dropped(port: BridgePort, packets: int, length: int) -> None:

@@ -1,7 +1,8 @@
-"""Dummy devices (`--enable-dummy`): they replace the kernel's network, do not touch the host's devices, and need no root.
+"""Dummy devices (`--enable-dummy`): they replace the kernel's network, do not touch the host's devices, and need no
+root.
 
-Frames arrive by the command `netdev-dummy/receive`, or from another dummy device over a stream (`options:stream`, `pstream`). They can
-be written to capture files (`options:rxq_pcap`, `tx_pcap`, `pcap`).
+Frames arrive by the command `netdev-dummy/receive`, or from another dummy device over a stream (`options:stream`,
+`pstream`). They can be written to capture files (`options:rxq_pcap`, `tx_pcap`, `pcap`).
 """
 
 from __future__ import annotations
@@ -71,7 +72,10 @@ class DummyDevice:
 
 
 class Dummies:
-    """The dummy devices of one ovs-vswitchd. Carries out its effects (I/O requests) on these devices and on the tunnels' underlay."""
+    """The dummy devices of one ovs-vswitchd.
+
+    Carries out its effects (I/O requests) on these devices and on the tunnels' underlay.
+    """
 
     def __init__(self, process: Process, switch: Switch) -> None:
         self.devices: dict[str, DummyDevice] = {}
@@ -116,8 +120,9 @@ class Dummies:
         self._switch.receive(name, frame, self._process.loop.now())
 
     def settle(self) -> None:
-        """Carry out the `Switch`'s pending device effects, and the effects that follow from them. After `MAX_STEPS` rounds, a looping
-        packet is left for later.
+        """Carry out the `Switch`'s pending device effects, and the effects that follow from them.
+
+        After `MAX_STEPS` rounds, a looping packet is left for later.
         """
         for _ in range(MAX_STEPS):
             effects = self._switch.take()
@@ -167,7 +172,8 @@ class Dummies:
 
     def _configure(self, device: DummyDevice, options: Mapping[str, str]) -> None:
         old, device.options = device.options, options
-        # Also reopen deleted capture files of other devices: test scripts delete several, and expect them back after any change.
+        # Also reopen deleted capture files of other devices: test scripts delete several, and expect them back after
+        # any change.
         for each in {device, *(other for other in self.devices.values() if other.sent or other.received)}:
             if each is device or any(capture and capture.is_deleted for capture in (each.sent, each.received)):
                 _open_captures(each)

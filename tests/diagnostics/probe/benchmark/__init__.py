@@ -1,1 +1,4 @@
-"""A benchmark of `pyovn why --probe` on faults of hosts and wires, with real daemons in namespaces. See `__main__.py`."""
+"""A benchmark of `pyovn why --probe` on faults of hosts and wires, with real daemons in namespaces.
+
+See `__main__.py`.
+"""

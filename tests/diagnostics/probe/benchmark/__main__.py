@@ -1,10 +1,11 @@
-"""Causes faults of hosts and wires on real daemons, and scores the answers of `pyovn why --probe` against the VMs' own packets.
+"""Causes faults of hosts and wires on real daemons, and scores the answers of `pyovn why --probe` against the VMs' own
+packets.
 
 usage, as root: python -m tests.diagnostics.probe.benchmark [--daemons=path] [--seed=N] [KIND...]
 
-The seed chooses the order of the faults, and each one's traffic. With `--daemons=path`, it uses the daemons on PATH instead of pyovn's.
-An answer includes those of the commands that it prints for another host. Kinds that need VLAN devices are skipped if the kernel lacks
-them; `tests/kernels/run.sh` provides one that has them.
+The seed chooses the order of the faults, and each one's traffic. With `--daemons=path`, it uses the daemons on PATH
+instead of pyovn's. An answer includes those of the commands that it prints for another host. Kinds that need VLAN
+devices are skipped if the kernel lacks them; `tests/kernels/run.sh` provides one that has them.
 """
 
 import argparse
@@ -21,7 +22,9 @@ from tests.diagnostics.probe.benchmark.site import METADATA, VMS, Site, Traffic
 
 KINDS = ("icmp", "tcp/80")
 PATHS = {
-    "overlay": [Traffic("vm1", address, kind) for vm in ("vm2", "vm3") for address in VMS[vm].addresses for kind in KINDS],
+    "overlay": [
+        Traffic("vm1", address, kind) for vm in ("vm2", "vm3") for address in VMS[vm].addresses for kind in KINDS
+    ],
     "gateway": [Traffic("vm1", "internet", kind) for kind in KINDS],
     "internet": [Traffic(vm, "internet", kind) for vm in ("vm1", "vm2") for kind in KINDS],
     "vlan": [Traffic("p1", VMS["p2"].addresses[0], kind) for kind in KINDS],
@@ -42,7 +45,10 @@ def make_keys(directory):
     new = "openssl req -newkey rsa:2048 -nodes"
     lines = [f"{new} -x509 -days 30 -subj /CN=ca -keyout ca.key -out ca.pem"]
     for name, days in (("central", 30), ("n2", -1)):
-        lines.append(f"{new} -subj /CN={name} -keyout {name}.key | openssl x509 -req -CA ca.pem -CAkey ca.key -days {days} -out {name}.pem")
+        lines.append(
+            f"{new} -subj /CN={name} -keyout {name}.key | openssl x509 -req -CA ca.pem -CAkey ca.key -days {days} "
+            f"-out {name}.pem"
+        )
     subprocess.run(" && ".join(lines), shell=True, cwd=directory, check=True, capture_output=True)
 
 
@@ -105,7 +111,10 @@ def run_fault(site, name, random, keys):
     traffic = random.choice(PATHS[fault.path])
     others = [random.choice(PATHS[path]) for path in ("overlay", "internet") if path != fault.path]
     record = {"kind": name, "group": fault.group, "question": traffic.question, "result": SKIPPED}
-    lacks_vlans = fault.needs == "vlan" and site.net.sh("outside", "ip link add v9 link eth0 type vlan id 9 && ip link del v9").status
+    lacks_vlans = (
+        fault.needs == "vlan"
+        and site.net.sh("outside", "ip link add v9 link eth0 type vlan id 9 && ip link del v9").status
+    )
     if lacks_vlans or (fault.needs == "kernel" and site.is_in_userspace):
         return record | {"reason": f"it needs {fault.needs}"}
     assert fault.path == "late" or site.comes_to_work(traffic), f"{traffic} fails before the fault"
@@ -126,14 +135,27 @@ def run_fault(site, name, random, keys):
 def examine_healthy(site, random):
     """The records of one question for each path and host, and of `pyovn doctor` on both hosts."""
     questions = [random.choice(PATHS[path]) for path in ("overlay", "overlay", "gateway", "vlan", "dns", "metadata")]
-    questions += Traffic("vm2", "internet", random.choice(KINDS)), Traffic("vm3", VMS["vm1"].addresses[1], random.choice(KINDS))
+    questions += (
+        Traffic("vm2", "internet", random.choice(KINDS)),
+        Traffic("vm3", VMS["vm1"].addresses[1], random.choice(KINDS)),
+    )
     for traffic in questions:
         assert site.comes_to_work(traffic), f"{traffic} fails without a fault"
         answer = site.probe(traffic)
-        yield {"healthy": traffic.question, "status": answer["status"], "seconds": answer["seconds"], "sentence": answer["sentence"]}
+        yield {
+            "healthy": traffic.question,
+            "status": answer["status"],
+            "seconds": answer["seconds"],
+            "sentence": answer["sentence"],
+        }
     for host in site.net.hosts():
         status, faults, reasons = site.doctor(host)
-        yield {"healthy": f"doctor on {host}", "status": status, "faults": faults, "not_checked": list(filter(None, reasons))}
+        yield {
+            "healthy": f"doctor on {host}",
+            "status": status,
+            "faults": faults,
+            "not_checked": list(filter(None, reasons)),
+        }
 
 
 def summary(records):

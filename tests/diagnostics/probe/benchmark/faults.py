@@ -30,7 +30,12 @@ def on_wire(group, path, rule, cause="", hop=""):
     """A fault that is one rule of a filter on the wires."""
     chain = "add table bridge wire; add chain bridge wire c { type filter hook forward priority 0; }"
     return Fault(
-        group, path, [(WIRES, f"nft '{chain}; add rule bridge wire c {rule}'")], [(WIRES, "nft delete table bridge wire")], cause, hop
+        group,
+        path,
+        [(WIRES, f"nft '{chain}; add rule bridge wire c {rule}'")],
+        [(WIRES, "nft delete table bridge wire")],
+        cause,
+        hop,
     )
 
 
@@ -40,7 +45,10 @@ def on(place, group, path, lines, cause="", **more):
 
 
 def firewall(hook, rules):
-    return f"nft 'table inet guard {{ chain {hook} {{ type filter hook {hook} priority 0; {rules}; }}; }}'", "nft delete table inet guard"
+    return (
+        f"nft 'table inet guard {{ chain {hook} {{ type filter hook {hook} priority 0; {rules}; }}; }}'",
+        "nft delete table inet guard",
+    )
 
 
 def mtu(device, small, usual):
@@ -77,13 +85,20 @@ UNPLUG = ("n2", "ovs-vsctl remove Interface t-late external_ids iface-id")
 FAULTS = {
     "VLAN missing on the wire": on_wire(PROVIDER, "vlan", "vlan id 100 drop", hop=SILENT_NEIGHBOR),
     "VLAN missing on the uplink": on(
-        "n1", PROVIDER, "vlan", ("ovs-vsctl set Port eth1 trunks=0", "ovs-vsctl clear Port eth1 trunks"), "does not carry VLAN 100"
+        "n1",
+        PROVIDER,
+        "vlan",
+        ("ovs-vsctl set Port eth1 trunks=0", "ovs-vsctl clear Port eth1 trunks"),
+        "does not carry VLAN 100",
     ),
     "VLAN on a flat network": on(
         "n1",
         PROVIDER,
         "gateway",
-        nb("set Logical_Switch_Port outside-wire tag_request=200", "clear Logical_Switch_Port outside-wire tag_request tag"),
+        nb(
+            "set Logical_Switch_Port outside-wire tag_request=200",
+            "clear Logical_Switch_Port outside-wire tag_request tag",
+        ),
         hop=SILENT_GATEWAY,
     ),
     "gateway on another VLAN": Fault(
@@ -103,7 +118,9 @@ FAULTS = {
     "hypervisor filters MAC addresses": on_wire(
         PROVIDER, "gateway", "iifname PROVIDER1 ether saddr != CARD_MAC drop", "does not accept the MAC address"
     ),
-    "gateway is down": on(WIRES, PROVIDER, "internet", ("ip link set GATEWAY down", "ip link set GATEWAY up"), hop=SILENT_GATEWAY),
+    "gateway is down": on(
+        WIRES, PROVIDER, "internet", ("ip link set GATEWAY down", "ip link set GATEWAY up"), hop=SILENT_GATEWAY
+    ),
     "stale MAC binding": Fault(
         PROVIDER,
         "gateway",
@@ -122,30 +139,59 @@ FAULTS = {
         "uplink of the bridge br-ex is down",
     ),
     "provider bridge without flows": on(
-        "n1", PROVIDER, "gateway", ("ovs-ofctl del-flows br-ex", "ovs-ofctl add-flow br-ex priority=0,actions=NORMAL"), "br-ex has no flows"
+        "n1",
+        PROVIDER,
+        "gateway",
+        ("ovs-ofctl del-flows br-ex", "ovs-ofctl add-flow br-ex priority=0,actions=NORMAL"),
+        "br-ex has no flows",
     ),
     "host is the next hop and does not forward": Fault(
         PROVIDER,
         "gateway",
         [
             ("outside", "ip address add 172.16.9.1/24 dev eth0; ip route add 172.16.0.10 via 172.16.9.2"),
-            ("n1", "sysctl -w net.ipv4.ip_forward=0 net.ipv4.conf.all.send_redirects=0 net.ipv4.conf.br-ex.send_redirects=0"),
-            ("n1", "ip address add 172.16.0.254/24 dev br-ex; ip address add 172.16.9.2/24 dev br-ex; ip link set br-ex up"),
+            (
+                "n1",
+                (
+                    "sysctl -w net.ipv4.ip_forward=0 net.ipv4.conf.all.send_redirects=0 "
+                    "net.ipv4.conf.br-ex.send_redirects=0"
+                ),
+            ),
+            (
+                "n1",
+                (
+                    "ip address add 172.16.0.254/24 dev br-ex; ip address add 172.16.9.2/24 dev br-ex; "
+                    "ip link set br-ex up"
+                ),
+            ),
             ("n1", "ip route add 1.1.1.1 via 172.16.9.1"),
             ("n1", "ovn-nbctl --wait=hv lr-route-add r1 1.1.1.1/32 172.16.0.254"),
         ],
         [
-            ("n1", "ovn-nbctl --wait=hv lr-route-del r1 1.1.1.1/32; ip address flush dev br-ex; ip link set br-ex down"),
+            (
+                "n1",
+                "ovn-nbctl --wait=hv lr-route-del r1 1.1.1.1/32; ip address flush dev br-ex; ip link set br-ex down",
+            ),
             ("outside", "ip route del 172.16.0.10; ip address del 172.16.9.1/24 dev eth0"),
         ],
         r"is the next hop 172\.16\.0\.254, but does not forward",
     ),
-    "firewall behind the gateway": on("outside", PROVIDER, "internet", firewall("input", "ip daddr 1.1.1.1 drop"), hop=BEYOND_GATEWAY),
+    "firewall behind the gateway": on(
+        "outside", PROVIDER, "internet", firewall("input", "ip daddr 1.1.1.1 drop"), hop=BEYOND_GATEWAY
+    ),
     "tunnel port blocked": on_wire(TUNNELS, "overlay", "udp dport 6081 drop", hop=DEAD_TUNNEL),
-    "tunnel blocked on the way there": on_wire(TUNNELS, "overlay", "iifname UNDERLAY1 udp dport 6081 drop", hop=DEAD_TUNNEL),
-    "tunnel blocked on the way back": on_wire(TUNNELS, "overlay", "iifname UNDERLAY2 udp dport 6081 drop", hop=DEAD_TUNNEL),
+    "tunnel blocked on the way there": on_wire(
+        TUNNELS, "overlay", "iifname UNDERLAY1 udp dport 6081 drop", hop=DEAD_TUNNEL
+    ),
+    "tunnel blocked on the way back": on_wire(
+        TUNNELS, "overlay", "iifname UNDERLAY2 udp dport 6081 drop", hop=DEAD_TUNNEL
+    ),
     "NAT between the hosts": on_wire(
-        TUNNELS, "overlay", "iifname UNDERLAY1 udp dport 6081 ip saddr set 192.168.0.77", r"with the source 192\.168\.0\.77", DEAD_TUNNEL
+        TUNNELS,
+        "overlay",
+        "iifname UNDERLAY1 udp dport 6081 ip saddr set 192.168.0.77",
+        r"with the source 192\.168\.0\.77",
+        DEAD_TUNNEL,
     ),
     "firewall of the other host": on(
         "n2",
@@ -157,7 +203,13 @@ FAULTS = {
         needs="kernel",
     ),
     "firewall of the sender's host": on(
-        "n1", TUNNELS, "overlay", firewall("output", "udp dport 6081 drop"), "firewall of n1 drops", hop=DEAD_TUNNEL, needs="kernel"
+        "n1",
+        TUNNELS,
+        "overlay",
+        firewall("output", "udp dport 6081 drop"),
+        "firewall of n1 drops",
+        hop=DEAD_TUNNEL,
+        needs="kernel",
     ),
     "other host without a cable": on(
         WIRES,
@@ -174,44 +226,79 @@ FAULTS = {
         [("n2", f"ip netns exec {vm} {CLOSED_GUEST[1]}") for vm in ("vm2", "vm3")],
         hop=r"delivered to vm\d, which does not answer",
     ),
-    "narrow underlay": on(WIRES, MTUS, "overlay", mtu("UNDERLAY2", 1500, 9000), hop=r"the path to 192\.168\.0\.2 drops packets of 1558"),
-    "underlay narrow on the way back": on_wire(
-        MTUS, "overlay", "iifname UNDERLAY2 udp dport 6081 ip length > 1500 drop", hop=r"the path to 192\.168\.0\.2 drops packets of 1558"
+    "narrow underlay": on(
+        WIRES, MTUS, "overlay", mtu("UNDERLAY2", 1500, 9000), hop=r"the path to 192\.168\.0\.2 drops packets of 1558"
     ),
-    "narrow card of the sender's host": on("n1", MTUS, "overlay", mtu("ens3", 1500, 9000), "do not fit through the tunnels"),
-    "narrow provider network": on(WIRES, MTUS, "gateway", mtu("GATEWAY", 1400, 1500), hop="physical network outside loses packets of 1500"),
+    "underlay narrow on the way back": on_wire(
+        MTUS,
+        "overlay",
+        "iifname UNDERLAY2 udp dport 6081 ip length > 1500 drop",
+        hop=r"the path to 192\.168\.0\.2 drops packets of 1558",
+    ),
+    "narrow card of the sender's host": on(
+        "n1", MTUS, "overlay", mtu("ens3", 1500, 9000), "do not fit through the tunnels"
+    ),
+    "narrow provider network": on(
+        WIRES, MTUS, "gateway", mtu("GATEWAY", 1400, 1500), hop="physical network outside loses packets of 1500"
+    ),
     "narrow uplink": on("n1", MTUS, "gateway", mtu("eth1", 1400, 1500), "do not fit through the uplink of br-ex"),
-    "narrow device of the sender": on("n1", MTUS, "overlay", mtu("t-vm1", 1400, 1500), "do not fit through the device of vm1"),
-    "narrow device of the metadata port": on("n1", MTUS, "metadata", mtu("t-meta", 1400, 1500), "do not fit through the device of meta"),
+    "narrow device of the sender": on(
+        "n1", MTUS, "overlay", mtu("t-vm1", 1400, 1500), "do not fit through the device of vm1"
+    ),
+    "narrow device of the metadata port": on(
+        "n1", MTUS, "metadata", mtu("t-meta", 1400, 1500), "do not fit through the device of meta"
+    ),
     "DNS server does not exist": on(
         "n1",
         SERVICES,
         "dns",
-        nb(f"set DHCP_Options {OPTIONS} options:dns_server=172.16.0.54", f"set DHCP_Options {OPTIONS} options:dns_server={DNS_SERVER}"),
+        nb(
+            f"set DHCP_Options {OPTIONS} options:dns_server=172.16.0.54",
+            f"set DHCP_Options {OPTIONS} options:dns_server={DNS_SERVER}",
+        ),
         r"172\.16\.0\.54 of r1-outside does not answer",
     ),
-    "DNS service is stopped": on("outside", SERVICES, "dns", ("kill $(cat /run/tmp/dns.pid)", "START_DNS"), "port unreachable"),
+    "DNS service is stopped": on(
+        "outside", SERVICES, "dns", ("kill $(cat /run/tmp/dns.pid)", "START_DNS"), "port unreachable"
+    ),
     "DNS is filtered": on(
-        "outside", SERVICES, "dns", firewall("input", "udp dport 53 drop"), hop="is on the physical network, but does not"
+        "outside",
+        SERVICES,
+        "dns",
+        firewall("input", "udp dport 53 drop"),
+        hop="is on the physical network, but does not",
     ),
     "metadata service is stopped": on(
         "n1", SERVICES, "metadata", ("kill $(cat /run/tmp/meta.pid)", "START_METADATA"), "nothing listens on tcp/80"
     ),
     "metadata device is down": on(
-        "n1", SERVICES, "metadata", ("ip link set t-meta down; sleep 1", "ip link set t-meta up"), "the device t-meta of meta is down"
+        "n1",
+        SERVICES,
+        "metadata",
+        ("ip link set t-meta down; sleep 1", "ip link set t-meta up"),
+        "the device t-meta of meta is down",
     ),
     "wrong tunnel endpoint": on(
-        "n2", IDENTITY, "overlay", setting("ovn-encap-ip", "192.168.0.77", "192.168.0.2"), r"192\.168\.0\.77 is (absent|not an address)"
+        "n2",
+        IDENTITY,
+        "overlay",
+        setting("ovn-encap-ip", "192.168.0.77", "192.168.0.2"),
+        r"192\.168\.0\.77 is (absent|not an address)",
     ),
     "changed system-id": cut_off(
         [("n2", setting("system-id", "renamed", "n2")[0])],
         [("n2", setting("system-id", "renamed", "n2")[1]), ("n1", "ovn-sbctl --if-exists chassis-del renamed")],
         "system-id changed",
     ),
-    "missing keys": cut_off([("n2", f"ovs-vsctl {SECURE}")], [PLAIN], "private key|TLS files|no certificate|needs a key"),
+    "missing keys": cut_off(
+        [("n2", f"ovs-vsctl {SECURE}")], [PLAIN], "private key|TLS files|no certificate|needs a key"
+    ),
     "expired certificate": cut_off(
         [
-            ("n1", "ovn-sbctl set-ssl KEYS/central.key KEYS/central.pem KEYS/ca.pem -- set-connection ptcp:6642 pssl:6645"),
+            (
+                "n1",
+                "ovn-sbctl set-ssl KEYS/central.key KEYS/central.pem KEYS/ca.pem -- set-connection ptcp:6642 pssl:6645",
+            ),
             ("n2", f"ovs-vsctl set-ssl KEYS/n2.key KEYS/n2.pem KEYS/ca.pem -- {SECURE}"),
         ],
         [PLAIN, ("n1", "ovn-sbctl del-ssl -- set-connection ptcp:6642")],

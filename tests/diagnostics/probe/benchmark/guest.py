@@ -1,4 +1,7 @@
-"""The servers and clients inside the benchmark's VMs: `echo`, `dns`, `fetch ADDRESS` and `resolve ADDRESS NAME`. It needs no pyovn."""
+"""The servers and clients inside the benchmark's VMs: `echo`, `dns`, `fetch ADDRESS` and `resolve ADDRESS NAME`.
+
+It needs no pyovn.
+"""
 
 import socket
 import sys
@@ -29,7 +32,9 @@ def dns(address):
             is_known = query[12:].startswith(NAME)
             code = 0 if is_known or query[12] == 0 else 3
             record = b"\xc0\x0c\0\1\0\1\0\0\0\x3c\0\4" + ADDRESS if is_known else b""
-            server.sendto(query[:2] + bytes((0x81, 0x80 | code, 0, 1, 0, is_known, 0, 0, 0, 0)) + query[12:] + record, client)
+            server.sendto(
+                query[:2] + bytes((0x81, 0x80 | code, 0, 1, 0, is_known, 0, 0, 0, 0)) + query[12:] + record, client
+            )
 
 
 def fetch(address):

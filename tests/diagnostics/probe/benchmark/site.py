@@ -1,4 +1,5 @@
-"""Two real hosts in namespaces that have no way out. `internet`, the DNS server and the metadata service are inside them.
+"""Two real hosts in namespaces that have no way out. `internet`, the DNS server and the metadata service are inside
+them.
 
 vm1, meta on n1 ─ web ─ r1 ─ db ─ vm2 on n2       p1 on n1, p2 on n2 ─ VLAN 100
 vm3 on n2       ─┘      └─ outside (gateway n1) ─ 172.16.0.1, which also has 1.1.1.1 and the DNS server 172.16.0.53
@@ -72,7 +73,8 @@ class Site:
             net.must(host, line)
         net.overlay()
         self.is_in_userspace = bool(net.bridge_settings)
-        # A veth pair passes segments of any size, which no wire does. The userspace datapath also leaves checksums open.
+        # A veth pair passes segments of any size, which no wire does. The userspace datapath also leaves checksums
+        # open.
         self._offloads = "tx off" if self.is_in_userspace else "tso off gso off"
         net.switch("web", "10.0.1.0/24", "fd00:1::/64")
         net.switch("db", "10.0.2.0/24", "fd00:2::/64")
@@ -96,7 +98,7 @@ class Site:
         commands = ["lsp-add-localnet-port vlan vlan-wire outside", "set Logical_Switch_Port vlan-wire tag_request=100"]
         routes = f'"{{{METADATA}/32,10.0.1.99, 0.0.0.0/0,10.0.1.1}}"'
         options = f"""options:dns_server={DNS_SERVER} options:router=10.0.1.1 options:server_id=10.0.1.1 options:lease_time=3600 \
-            'options:server_mac="02:00:00:00:01:01"' 'options:classless_static_route={routes}'"""
+            'options:server_mac="02:00:00:00:01:01"' 'options:classless_static_route={routes}'"""  # noqa: E501
         commands.append(f"--id=@dhcp create DHCP_Options cidr=10.0.1.0/24 {options}")
         for name, vm in VMS.items():
             addresses = f"'{vm.mac} {' '.join(vm.addresses)}'"
@@ -115,13 +117,19 @@ class Site:
         self.run("n1", "ovn-nbctl -- " + " -- ".join(rules))
 
     def _start(self, name, vm):
-        lines = [f"ip netns add {name}", f"ip link add t-{name} up type veth peer name eth0 address {vm.mac} netns {name}"]
+        lines = [
+            f"ip netns add {name}",
+            f"ip link add t-{name} up type veth peer name eth0 address {vm.mac} netns {name}",
+        ]
         lines += f"ip -n {name} link set lo up", f"ip -n {name} link set eth0 up"
         lines.append(f"ip -n {name} address add {vm.addresses[0]}/24 dev eth0")
         if vm.switch != "vlan":
             lines.append(f"ip -n {name} route add default via {vm.subnet}.1")
         if vm.subnet6:
-            lines += f"ip -n {name} address add {vm.addresses[1]}/64 dev eth0 nodad", f"ip -n {name} route add default via {vm.subnet6}::1"
+            lines += (
+                f"ip -n {name} address add {vm.addresses[1]}/64 dev eth0 nodad",
+                f"ip -n {name} route add default via {vm.subnet6}::1",
+            )
         lines.append(f"ip netns exec {name} ethtool -K eth0 {self._offloads}")
         lines.append(f"ovs-vsctl add-port br-int t-{name} -- set Interface t-{name} external_ids:iface-id={name}")
         self.run(vm.host, " && ".join(lines))
@@ -130,7 +138,12 @@ class Site:
     def filled(self, line):
         """Replace the upper-case names of devices and commands."""
         wires = self.net._wires
-        names = {"UNDERLAY1": wires["n1"][0], "UNDERLAY2": wires["n2"][0], "PROVIDER1": wires["n1"][1], "GATEWAY": wires["outside"][0]}
+        names = {
+            "UNDERLAY1": wires["n1"][0],
+            "UNDERLAY2": wires["n2"][0],
+            "PROVIDER1": wires["n1"][1],
+            "GATEWAY": wires["outside"][0],
+        }
         names["ENDPOINT"] = "br-phy" if self.is_in_userspace else "ens3"
         names["START_DNS"] = f"{GUEST} dns {DNS_SERVER} {QUIET} & echo $! >/run/tmp/dns.pid"
         names["START_METADATA"] = f"ip netns exec meta {GUEST} echo {QUIET} & echo $! >/run/tmp/meta.pid"
@@ -157,7 +170,11 @@ class Site:
         if kind == "icmp":
             line = f"ping -c 1 -W 2 -M do -s {1452 if ':' in address else 1472} {address}"
         elif kind == "dns":
-            server = self.run("n1", "ovn-nbctl --bare --columns=options list DHCP_Options").partition("dns_server=")[2].split()[0]
+            server = (
+                self.run("n1", "ovn-nbctl --bare --columns=options list DHCP_Options")
+                .partition("dns_server=")[2]
+                .split()[0]
+            )
             line = f"{GUEST} resolve {server} {target}"
         else:
             line = f"{GUEST} fetch {address}"
@@ -180,7 +197,10 @@ class Site:
 
     def follow(self, traffic, host):
         """The answer of the same command on a host that waits while the probe is sent again."""
-        line = f"{PYOVN} why --json --probe {traffic.question} >/run/tmp/answer 2>/run/tmp/errors </dev/null; touch /run/tmp/ended"
+        line = (
+            f"{PYOVN} why --json --probe {traffic.question} >/run/tmp/answer 2>/run/tmp/errors </dev/null; "
+            "touch /run/tmp/ended"
+        )
         self.run(host, f"rm -f /run/tmp/errors /run/tmp/ended; ({line}) {QUIET} &")
         self._await(host, "grep -qs waiting /run/tmp/errors || [ -e /run/tmp/ended ]")
         self.probe(traffic)
@@ -194,7 +214,11 @@ class Site:
         """The exit status of `pyovn doctor --probe`, its faults, and the reasons why checks could not run."""
         done = self.net.sh(host, f"{PYOVN} doctor --json --probe --timeout=10")
         checks = json.loads(done.out)["checks"]
-        return done.status, [fault for check in checks for fault in check["faults"]], [check["not_checked"] for check in checks]
+        return (
+            done.status,
+            [fault for check in checks for fault in check["faults"]],
+            [check["not_checked"] for check in checks],
+        )
 
 
 def _answer(output, errors):

@@ -1,5 +1,5 @@
-"""Checks the call chains of the eBPF programs against the depth and stack limits of Linux 6.1, which are stricter than on the kernels
-where most tests run.
+"""Checks the call chains of the eBPF programs against the depth and stack limits of Linux 6.1, which are stricter than
+on the kernels where most tests run.
 """
 
 from functools import cache
@@ -17,7 +17,9 @@ FRAME_UNIT = 32
 
 @cache
 def chains(function):
-    """The deepest call chain from a function, and the chain with the most stack, each as (function name, stack bytes) pairs."""
+    """The deepest call chain from a function, and the chain with the most stack, each as (function name, stack bytes)
+    pairs.
+    """
     size = max(function.stack, -min(allocate(function).values()), 1)
     frame = function.name, -(-size // FRAME_UNIT) * FRAME_UNIT
     below = [chain for op in function.ops if isinstance(op.label, Function) for chain in chains(op.label)] or [()]

@@ -1,4 +1,6 @@
-"""Compares the eBPF program's choice of a select group's bucket, run under CPython, with the choice of the slow path."""
+"""Compares the eBPF program's choice of a select group's bucket, run under CPython, with the choice of the
+slow path.
+"""
 
 from __future__ import annotations
 
@@ -35,7 +37,9 @@ def test_ebpf_program_and_daemon_select_the_same_bucket(seed):
     key = Key.from_buffer_copy(sum(value << fields[at].shift for at, value in zip(slots, values)).to_bytes(keys.SIZE))
     scratch = choice.Scratch()
     for step in encode([Recirc(RecircPoint(FrozenState("br0", (), (), ()), 1), None, wanted)], eth_type, {})[:-1]:
-        run, arguments = (choice.draw, choice.Buckets) if step.kind is Kind.DRAW else (choice.hash_fields, choice.Fields)
+        run, arguments = (
+            (choice.draw, choice.Buckets) if step.kind is Kind.DRAW else (choice.hash_fields, choice.Fields)
+        )
         run(scratch, key, arguments.from_buffer_copy(step.arguments.ljust(100, b"\0")), step.number)
     basis = crc32(repr((wanted.seed, values)).encode())
     assert key.dp_hash - 1 == max(ids, key=lambda each: score(basis, each, 100))

@@ -10,7 +10,9 @@ MS = 1_000_000
 
 
 def flood(monkeypatch, step_ns):
-    """Offer one packet per millisecond for four seconds to a meter of 50 packets/s, and return the times in ms of those that pass."""
+    """Offer one packet per millisecond for four seconds to a meter of 50 packets/s, and return the times in ms of those
+    that pass.
+    """
     state = meter.Meter(is_by_packets=True, count=1, step_ns=step_ns)
     passed = []
     state.bands[0].rate = 50

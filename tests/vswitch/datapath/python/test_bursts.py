@@ -33,10 +33,15 @@ def random_burst(random, lengths):
     def mostly(values):
         return random.choices(values, (20, 1))[0]
 
-    return [udp("10.0.0.1", "10.0.0.2", 1000, mostly((53, 54)), random.randbytes(mostly(lengths))) for _ in range(random.randrange(1, 30))]
+    return [
+        udp("10.0.0.1", "10.0.0.2", 1000, mostly((53, 54)), random.randbytes(mostly(lengths)))
+        for _ in range(random.randrange(1, 30))
+    ]
 
 
-@pytest.mark.parametrize("actions", ["dec_ttl,output:{p2}", "mod_vlan_vid:7,mod_nw_dst:10.0.0.9,output:{p2}", "mod_tp_src:7,output:{p3}"])
+@pytest.mark.parametrize(
+    "actions", ["dec_ttl,output:{p2}", "mod_vlan_vid:7,mod_nw_dst:10.0.0.9,output:{p2}", "mod_tp_src:7,output:{p3}"]
+)
 def test_batch_forwarding_gives_the_same_frames_and_counters_as_single_packets(actions):
     random = Random(1)
     together = 0
@@ -47,7 +52,8 @@ def test_batch_forwarding_gives_the_same_frames_and_counters_as_single_packets(a
     for _ in range(30):
         unfinished = random.choice((0.05, 0.95))
         frames = [
-            OffloadedFrame(frame, Offload(34, 6)) if random.random() < unfinished else frame for frame in random_burst(random, (8, 9))
+            OffloadedFrame(frame, Offload(34, 6)) if random.random() < unfinished else frame
+            for frame in random_burst(random, (8, 9))
         ]
         payloads = [encode_geneve(0, (), frame) for frame in random_burst(random, (8, 8))]
         for board in pair:

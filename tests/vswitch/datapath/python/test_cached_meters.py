@@ -1,4 +1,6 @@
-"""Traffic with a rate limit or a logged ACL uses the exact-match cache, and gets the same results as from the megaflows."""
+"""Traffic with a rate limit or a logged ACL uses the exact-match cache, and gets the same results as from the
+megaflows.
+"""
 
 from random import Random
 
@@ -29,7 +31,11 @@ def random_meter(random: Random, command: MeterCommand, meter_id: int) -> MeterM
 
 def meter_counters(board) -> list[tuple[int, ...]]:
     bridge = board.switch.ofproto.bridges["br0"]
-    return [(meter.packets, meter.bytes, bucket.packets, bucket.bytes) for meter in bridge.meters.values() for bucket in meter.buckets]
+    return [
+        (meter.packets, meter.bytes, bucket.packets, bucket.bytes)
+        for meter in bridge.meters.values()
+        for bucket in meter.buckets
+    ]
 
 
 def random_burst(random: Random) -> list[bytes | OffloadedFrame]:
@@ -68,7 +74,10 @@ def test_only_logged_packets_go_through_the_megaflows(monkeypatch):
     board = make_board(*PORTS)
     slow = []
     by_megaflows = forward._by_megaflows
-    board.ask(MeterMod(MeterCommand.ADD, 1, MeterFlag.PKTPS, (Band(1000),)), MeterMod(MeterCommand.ADD, 2, MeterFlag.PKTPS, (Band(5),)))
+    board.ask(
+        MeterMod(MeterCommand.ADD, 1, MeterFlag.PKTPS, (Band(1000),)),
+        MeterMod(MeterCommand.ADD, 2, MeterFlag.PKTPS, (Band(5),)),
+    )
     board.add(f"ip actions=meter:1,{LOG},2")
     monkeypatch.setattr(forward, "_by_megaflows", lambda *arguments: (slow.append(arguments), by_megaflows(*arguments)))
     sent = [board.send("p1", udp("10.0.0.1", "10.0.0.2", 1000, 80)) for _ in range(100)]

@@ -1,4 +1,6 @@
-"""The exact-match cache must give the same result as the megaflows, however the tables, connections and packets change."""
+"""The exact-match cache must give the same result as the megaflows, however the tables, connections and
+packets change.
+"""
 
 from ipaddress import ip_address
 from random import Random
@@ -32,7 +34,15 @@ def make_pair() -> tuple[Board, Board]:
 
 def random_rules(random: Random) -> list[str]:
     """A random pipeline with conntrack, header rewrites, NAT and `check_pkt_larger`."""
-    extras = ("", "dec_ttl,", "mod_dl_src:02:00:00:00:00:99,", "mod_nw_tos:32,", "mod_vlan_vid:7,", "strip_vlan,", "ct_clear,")
+    extras = (
+        "",
+        "dec_ttl,",
+        "mod_dl_src:02:00:00:00:00:99,",
+        "mod_nw_tos:32,",
+        "mod_vlan_vid:7,",
+        "strip_vlan,",
+        "ct_clear,",
+    )
     extras += ("mod_nw_dst:10.0.0.2,", "mod_tp_dst:80,")
     rules = [
         "table=0,priority=1,ip actions=ct(zone=1,nat,table=1)",
@@ -41,15 +51,30 @@ def random_rules(random: Random) -> list[str]:
         "table=1,priority=8,ct_state=+est+trk,ct_mark=0x1/0x1 actions=drop",
         "table=1,priority=5,ct_state=+est+trk actions=resubmit(,2)",
     ]
-    new = random.choice(("", f"nat(src=10.9.0.{random.randrange(1, 4)})", f"nat(dst=10.0.1.{random.randrange(1, 4)}:80)"))
+    new = random.choice(
+        ("", f"nat(src=10.9.0.{random.randrange(1, 4)})", f"nat(dst=10.0.1.{random.randrange(1, 4)}:80)")
+    )
     for port in range(1, len(PORTS) + 1):
-        rules.append(f"table=1,priority=4,ct_state=+new+trk,in_port={port} actions=ct(commit,zone=1,table=2{',' * bool(new)}{new})")
+        rules.append(
+            f"table=1,priority=4,ct_state=+new+trk,in_port={port} "
+            f"actions=ct(commit,zone=1,table=2{',' * bool(new)}{new})"
+        )
         way = random.choice((*"123", "NORMAL", "resubmit(,3)"))
-        rules.append(f"table=2,priority={port},in_port={port} actions={random.choice(extras)}{random.choice(extras)}output:{way}"
-                     if len(way) == 1 else f"table=2,priority={port},in_port={port} actions={random.choice(extras)}{way}")  # fmt: skip
-        rules.append(f"table=2,priority={10 + port},ip,nw_ttl={random.choice((1, 63))} actions={random.choice(extras)}output:{port}")
+        rules.append(
+            f"table=2,priority={port},in_port={port} actions={random.choice(extras)}{random.choice(extras)}output:{way}"
+            if len(way) == 1
+            else f"table=2,priority={port},in_port={port} actions={random.choice(extras)}{way}"
+        )
+        rules.append(
+            f"table=2,priority={10 + port},ip,nw_ttl={random.choice((1, 63))} "
+            f"actions={random.choice(extras)}output:{port}"
+        )
     rules.append(f"table=3,priority=1 actions=check_pkt_larger(80)->reg0[0],resubmit(,{random.choice((4, 5))})")
-    rules += ["table=4,reg0=1/1 actions=output:2", "table=4,reg0=0/1 actions=output:3", "table=5 actions=output:1,output:2"]
+    rules += [
+        "table=4,reg0=1/1 actions=output:2",
+        "table=4,reg0=0/1 actions=output:3",
+        "table=5 actions=output:1,output:2",
+    ]
     return rules
 
 
@@ -100,8 +125,9 @@ def test_exact_match_cache_gives_the_same_frames_and_counters_as_the_megaflows(s
 
 
 class PatternRecorder:
-    """Wraps an `ExactMatchCache` and records the packets that `forward_by_pattern` forwards. A wrapper is needed because calls within a
-    compiled module cannot be patched.
+    """Wraps an `ExactMatchCache` and records the packets that `forward_by_pattern` forwards.
+
+    A wrapper is needed because calls within a compiled module cannot be patched.
     """
 
     def __init__(self, cache, forwarded):
@@ -120,7 +146,9 @@ class PatternRecorder:
 @pytest.mark.sampled(step=3)
 @pytest.mark.parametrize("seed", range(30))
 def test_cache_entries_copied_from_another_connection_give_the_same_result_as_megaflows(seed):
-    """Run many short connections between two hosts through two zones, with occasional bad flags, marks and a full table."""
+    """Run many short connections between two hosts through two zones, with occasional bad flags, marks and a full
+    table.
+    """
     random = Random(seed)
     pair = make_pair()
     repeated = []
@@ -133,12 +161,14 @@ def test_cache_entries_copied_from_another_connection_give_the_same_result_as_me
         board.add(
             "ip actions=ct(zone=1,table=1)",
             f"table=1,priority=1,ip actions={show},ct(zone=2,nat,table=2)",
-            f"table=1,priority=2,ip,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=1{nat}),dec_ttl,ct(zone=2,table=2)",
+            f"table=1,priority=2,ip,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=1{nat}),dec_ttl,"
+            "ct(zone=2,table=2)",
             "table=2,priority=1,ip actions=move:ct_state[0..7]->eth_dst[0..7],move:ct_mark[0..7]->eth_dst[8..15],3",
             f"table=2,priority=2,ip,ct_state=+new+trk actions=ct(commit,zone=2{nat},exec(set_field:4->ct_mark)),2",
             "table=2,priority=4,udp,ct_state=+est+trk,ct_nw_proto=17,ct_tp_dst=81 actions=1",
             "table=2,priority=5,tcp,ct_state=+new+trk,ct_nw_proto=6,ct_tp_src=2/2,ct_tp_dst=81 actions=3",
-            "table=2,priority=3,tcp,tp_src=0/3,ct_state=+est+trk actions=ct(commit,zone=2,exec(set_field:5->ct_mark)),2",
+            "table=2,priority=3,tcp,tp_src=0/3,ct_state=+est+trk "
+            "actions=ct(commit,zone=2,exec(set_field:5->ct_mark)),2",
         )
     for _ in range(80):
         ends = [("p1", HOSTS[0], random.randrange(1000, 1016)), ("p2", HOSTS[1], random.choice((80, 81)))]
@@ -160,7 +190,10 @@ def translating(nat: str) -> list[str]:
     """The flows of a firewall and a router that applies this NAT to connections from the first port."""
     return [
         "ip actions=ct(zone=1,nat,table=1)",
-        f"table=1,priority=2,ip,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2),ct(commit,zone=1,nat({nat}),table=2)",
+        (
+            "table=1,priority=2,ip,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2),ct(commit,zone=1,"
+            f"nat({nat}),table=2)"
+        ),
         "table=1,priority=1,ip actions=move:ct_state[0..7]->eth_src[0..7],ct(zone=2,table=2)",
         "table=2,ip actions=move:ct_state[0..7]->eth_dst[0..7],3",
     ]
@@ -237,7 +270,9 @@ def counters(board: Board) -> list[tuple[int, int, int]]:
 
 
 def test_mac_flood_does_not_evict_the_cache_entries_of_other_hosts():
-    """On a learning switch, a flood of more new MAC addresses than the table holds must not evict two other hosts' cache entries."""
+    """On a learning switch, a flood of more new MAC addresses than the table holds must not evict two other hosts'
+    cache entries.
+    """
     board = make_board(*PORTS)
     board.ask(parse_rule("actions=NORMAL"))
     there = udp("10.0.0.1", "10.0.0.2", 1, 2)

@@ -1,4 +1,6 @@
-"""With two stateful firewalls, the exact-match cache must give the same output and conntrack entries as the megaflows."""
+"""With two stateful firewalls, the exact-match cache must give the same output and conntrack entries as the
+megaflows.
+"""
 
 from random import Random
 
@@ -51,14 +53,22 @@ def beginning(commit: str = "") -> tuple[str, str]:
 
 def random_rules(random: Random) -> list[str]:
     """Random flows that decide how new connections are treated: dropped, marked, labeled or translated."""
-    commit = random.choice(("", ",exec(set_field:0x1/0x1->ct_mark)", ",exec(set_field:5->ct_label)", ",nat(src=0.0.0.0)"))
+    commit = random.choice(
+        ("", ",exec(set_field:0x1/0x1->ct_mark)", ",exec(set_field:5->ct_label)", ",nat(src=0.0.0.0)")
+    )
     port = random.choice(("tp_dst=80", "tp_dst=0x50/0xfff0", "tp_src=1001"))
     original = random.choice(("ct_tp_dst=80", "ct_tp_src=1001", "ct_nw_src=10.0.0.2"))
     return [
-        f"table=1,priority=8,tcp,ct_state=+new+trk,{port} actions={random.choice(('drop', 'resubmit(,2)', 'output:3'))}",
+        (
+            f"table=1,priority=8,tcp,ct_state=+new+trk,{port} "
+            f"actions={random.choice(('drop', 'resubmit(,2)', 'output:3'))}"
+        ),
         *beginning(commit),
         f"table=3,priority=6,tcp,ct_state=+est+trk,ct_nw_proto=6,{original} actions=mod_nw_tos:32,resubmit(,4)",
-        "table=3,priority=5,tcp,tp_dst=81,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2,table=4,nat(src=10.0.0.1:1000-1003))",
+        (
+            "table=3,priority=5,tcp,tp_dst=81,ct_state=+new+trk,in_port=1 actions=ct(commit,zone=2,table=4,"
+            "nat(src=10.0.0.1:1000-1003))"
+        ),
     ]
 
 
@@ -81,7 +91,9 @@ def tracked(board: Board) -> list[tuple[object, ...]]:
     """The state of all connections, in a form that can be compared between switches."""
     refresh(board.switch.ofproto, board.now)
     found = connections(board.switch.userspace.conntrack)
-    return sorted((each.original, each.reply, each.replied, each.mark, each.label, each.expires, each.state) for each in found)
+    return sorted(
+        (each.original, each.reply, each.replied, each.mark, each.label, each.expires, each.state) for each in found
+    )
 
 
 @pytest.mark.sampled(step=3)
@@ -109,7 +121,9 @@ def test_exact_match_cache_gives_the_same_frames_and_conntrack_entries_as_the_me
 
 
 def test_exact_match_cache_agrees_with_the_megaflows_on_random_conversations_in_two_zones():
-    """In these scripts, the entries of a connection in the two zones mostly share one TCP window state (see `CtEntry.twin`)."""
+    """In these scripts, the entries of a connection in the two zones mostly share one TCP window state (see
+    `CtEntry.twin`).
+    """
     pair = make_pair()
     twins = set()
     for board in pair:
@@ -119,7 +133,9 @@ def test_exact_match_cache_agrees_with_the_megaflows_on_random_conversations_in_
             ends = step.ends._replace(src=1, dst=2, sport=1000 + seed)
             is_reply, (packet, *fragments) = packets_of(step._replace(ends=ends), ends, 0)
             frame = ethernet(1, 2, 0x0800 if ends.family == 4 else 0x86DD, packet)
-            assert fragments or pair[0].send(f"p{1 + is_reply}", frame) == pair[1].send(f"p{1 + is_reply}", frame), f"seed {seed}"
+            assert fragments or pair[0].send(f"p{1 + is_reply}", frame) == pair[1].send(f"p{1 + is_reply}", frame), (
+                f"seed {seed}"
+            )
             twins |= {each for each in connections(pair[0].switch.userspace.conntrack) if each.twin and each.assured}
         assert tracked(pair[0]) == tracked(pair[1]), f"seed {seed}"
     assert len(twins) > 20
@@ -165,14 +181,26 @@ def test_ordinary_segments_after_the_handshake_use_tcp_header_prediction(monkeyp
     tracked_in_full = []
     advance = tcp_tracking.advance
     board.ask(*(parse_rule(rule) for rule in (*FIREWALL, *beginning())))
-    monkeypatch.setattr(tcp_tracking, "advance", lambda *arguments: (tracked_in_full.append(flags), advance(*arguments))[1])
+    monkeypatch.setattr(
+        tcp_tracking, "advance", lambda *arguments: (tracked_in_full.append(flags), advance(*arguments))[1]
+    )
     handshake = (1, SYN, 0), (2, SYN_ACK, 0), (1, ACK, 0)
     for client in (1000, 1001):
         tracked_in_full.clear()
         numbers = {1: 100, 2: 0xF0000000}
-        for sender, flags, size in (*handshake, (1, ACK, 9), (2, ACK, 0), (2, ACK, 9), (2, FIN_ACK, 0), (1, FIN_ACK, 0), (2, ACK, 0)):
+        for sender, flags, size in (
+            *handshake,
+            (1, ACK, 9),
+            (2, ACK, 0),
+            (2, ACK, 9),
+            (2, FIN_ACK, 0),
+            (1, FIN_ACK, 0),
+            (2, ACK, 0),
+        ):
             ports = (client, 443) if sender == 1 else (443, client)
-            frame = frames.tcp(4, sender, 3 - sender, ports, flags, seq=numbers[sender], ack=numbers[3 - sender], size=size)
+            frame = frames.tcp(
+                4, sender, 3 - sender, ports, flags, seq=numbers[sender], ack=numbers[3 - sender], size=size
+            )
             assert len(board.send(f"p{sender}", frame)) == 1
             numbers[sender] += size + (flags != ACK)
     assert tracked_in_full == [SYN_ACK, ACK]

@@ -1,4 +1,6 @@
-"""Flipping any single bit of a cached packet must give the same output and connections as without the exact-match cache."""
+"""Flipping any single bit of a cached packet must give the same output and connections as without the exact-match
+cache.
+"""
 
 import pytest
 
@@ -13,11 +15,13 @@ SYN = 2
 ACK = 16
 TALKS = {
     "tcp": lambda family: [
-        ("p1", tcp(family, 1, 2, PORTS, SYN)), ("p2", tcp(family, 2, 1, BACK, SYN | ACK)),
-        ("p1", tcp(family, 1, 2, PORTS, ACK)), ("p2", tcp(family, 2, 1, BACK, ACK)),
+        ("p1", tcp(family, 1, 2, PORTS, SYN)),
+        ("p2", tcp(family, 2, 1, BACK, SYN | ACK)),
+        ("p1", tcp(family, 1, 2, PORTS, ACK)),
+        ("p2", tcp(family, 2, 1, BACK, ACK)),
     ],
     "udp": lambda family: [("p1", udp(family, 1, 2, *PORTS)), ("p2", udp(family, 2, 1, *BACK))],
-}  # fmt: skip
+}
 
 
 @pytest.mark.parametrize("protocol", TALKS)

@@ -1,9 +1,10 @@
 """The part of the eBPF datapath that runs in the kernel, in the subset of Python that `pyovn.ebpf` compiles.
 
-One program is attached to the ingress of every port. It parses a frame into a *key*, finds the key's megaflow, and executes its actions,
-which may recirculate the packet. Actions change only the key; the frame is rewritten on output. A packet that has no megaflow, or needs
-an action that the program lacks, goes to ovs-vswitchd ("the daemon") and back through the upcall TAP device. The daemon writes flows and
-actions in shared memory. Only eBPF programs write connections.
+One program is attached to the ingress of every port. It parses a frame into a *key*, finds the key's megaflow, and
+executes its actions, which may recirculate the packet. Actions change only the key; the frame is rewritten on output. A
+packet that has no megaflow, or needs an action that the program lacks, goes to ovs-vswitchd ("the daemon") and back
+through the upcall TAP device. The daemon writes flows and actions in shared memory. Only eBPF programs write
+connections.
 
 - `programs`: the entry point and the main loop
 - `key`, `headers`, `skb`: the flow key, protocol headers, and the kernel's packet buffer
@@ -19,6 +20,7 @@ actions in shared memory. Only eBPF programs write connections.
 - `upkeep`: the program that the daemon runs to find and delete connections
 - `settings`, `counters`: ports and devices, and the reasons for upcalls and drops
 
-Begin with `programs.receive`, then `actions.step`. The daemon's side is `pyovn.vswitch.datapath.ebpf`, whose `LAYOUT` has to change with
-any map. Linux 6.1 rejects some programs that later kernels accept, so `make test-kernels` loads them there.
+Begin with `programs.receive`, then `actions.step`. The daemon's side is `pyovn.vswitch.datapath.ebpf`, whose `LAYOUT`
+has to change with any map. Linux 6.1 rejects some programs that later kernels accept, so `make test-kernels` loads them
+there.
 """

@@ -1,5 +1,7 @@
-"""The actions of flows. Each action holds the index of the next, so a flow's actions form a tree in one array. Index 0 ends the current
-copy of the packet.
+"""The actions of flows.
+
+Each action holds the index of the next, so a flow's actions form a tree in one array. Index 0 ends the current copy of
+the packet.
 """
 
 from __future__ import annotations
@@ -12,7 +14,16 @@ from pyovn.packet.slot import VLAN_PRESENT
 from pyovn.vswitch.datapath.ebpf.program import choice, encap, fragments, tunnel_devices
 from pyovn.vswitch.datapath.ebpf.program.connections import NOWHERE
 from pyovn.vswitch.datapath.ebpf.program.conntrack import Ct, track
-from pyovn.vswitch.datapath.ebpf.program.counters import AGAIN, GO_ON, REDIRECT, REDIRECT_NEIGHBOR, STOP, Reason, count, drop
+from pyovn.vswitch.datapath.ebpf.program.counters import (
+    AGAIN,
+    GO_ON,
+    REDIRECT,
+    REDIRECT_NEIGHBOR,
+    STOP,
+    Reason,
+    count,
+    drop,
+)
 from pyovn.vswitch.datapath.ebpf.program.encap import Encap, Path
 from pyovn.vswitch.datapath.ebpf.program.flow_table import look_up
 from pyovn.vswitch.datapath.ebpf.program.headers import Ethernet
@@ -120,7 +131,9 @@ def step(skb: Skb, packet: Packet) -> int:
         packet.current.action = index
         return GO_ON
     if kind in (Kind.OUTPUT, Kind.TUNNEL):
-        return _output_fragment(skb, packet, action, index) if packet.current.mru else _output(skb, packet, action, index)
+        return (
+            _output_fragment(skb, packet, action, index) if packet.current.mru else _output(skb, packet, action, index)
+        )
     return _rare_step(skb, packet, action, index)
 
 
@@ -197,7 +210,9 @@ def hash_of(key: Key, basis: int) -> int:
 
 
 def _longest(skb: Skb, packet: Packet) -> int:
-    """The longest frame that the packet becomes on the wire: the frame itself, a GSO segment, or a fragment of a reassembled packet."""
+    """The longest frame that the packet becomes on the wire: the frame itself, a GSO segment, or a fragment of a
+    reassembled packet.
+    """
     layers = packet.layers
     tags = size_of_tags(packet.current.key.headers)
     if packet.current.mru:
@@ -226,15 +241,23 @@ def _upcall(skb: Skb, packet: Packet, reason: int, index: int) -> int:
 
 @separate
 def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
-    """Add a fragment to its datagram. Returns AGAIN if the packet is now reassembled, or if the action must be retried."""
+    """Add a fragment to its datagram.
+
+    Returns AGAIN if the packet is now reassembled, or if the action must be retried.
+    """
     if not _finish_frame(skb, packet):
         return drop(Reason.DROP_REWRITE_FAILED)
     outcome = fragments.gather(skb, packet, zone)
     if outcome != GO_ON:
         return outcome
-    # Continue in the kernel only if no pending copy needs the unchanged frame, and the transport header lies well within the first
-    # `fragments.HEAD` bytes.
-    if not packet.forks and fragments.become_head(skb, packet) and parse_again(skb, packet) and 0 < packet.layers.l4 <= fragments.HEAD // 2:
+    # Continue in the kernel only if no pending copy needs the unchanged frame, and the transport header lies well
+    # within the first `fragments.HEAD` bytes.
+    if (
+        not packet.forks
+        and fragments.become_head(skb, packet)
+        and parse_again(skb, packet)
+        and 0 < packet.layers.l4 <= fragments.HEAD // 2
+    ):
         return AGAIN
     packet.layers.rest = fragments.size_of(packet)
     send_up(skb, packet, Reason.UPCALL_FRAGMENT, index)
@@ -247,7 +270,8 @@ def _reassemble(skb: Skb, packet: Packet, zone: int, index: int) -> int:
 def _output_fragment(skb: Skb, packet: Packet, action: Action, index: int) -> int:
     """Output a reassembled packet, one fragment per call.
 
-    ovs-vswitchd fragments the packet instead if the packet has no reassembly buffer, or if its SCTP checksum must be recomputed.
+    ovs-vswitchd fragments the packet instead if the packet has no reassembly buffer, or if its SCTP checksum must be
+    recomputed.
     """
     if not packet.cut_at:
         if packet.datagram == NOWHERE or lacks_sctp_ports(packet):
@@ -304,7 +328,10 @@ def _send(skb: Skb, packet: Packet, ifindex: int) -> int:
 
 
 def _tunnel(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
-    """Output to a tunnel. Returns AGAIN if ovs-vswitchd must send the frame, or must tell the sender that the frame is too long."""
+    """Output to a tunnel.
+
+    Returns AGAIN if ovs-vswitchd must send the frame, or must tell the sender that the frame is too long.
+    """
     length = _longest(skb, packet) + encap.overhead(how) - sizeof(Ethernet)
     if device and how.ends.family and (length <= _MIN_MTU or how.may_fragment):
         return _by_device(skb, packet, how, device)
@@ -318,12 +345,18 @@ def _tunnel(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
 
 @separate
 def _by_device(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
-    return _send(skb, packet, device) if _finish_frame(skb, packet) and tunnel_devices.write_outer(skb, packet, how) else AGAIN
+    return (
+        _send(skb, packet, device)
+        if _finish_frame(skb, packet) and tunnel_devices.write_outer(skb, packet, how)
+        else AGAIN
+    )
 
 
 def _encapsulate(skb: Skb, packet: Packet, how: Encap, path: Path) -> bool:
-    """Encapsulate and send a frame; returns success. Only the last action can do this, because the kernel resolves the next hop only
-    for the original frame, not for a clone.
+    """Encapsulate and send a frame; returns success.
+
+    Only the last action can do this, because the kernel resolves the next hop only for the original frame, not for a
+    clone.
     """
     key = packet.current.key
     if how.needs_host or not path.ifindex or not _is_last(packet):

@@ -1,8 +1,9 @@
-"""Chooses the bucket of a select group from packet fields, exactly as ovs-vswitchd does (`xlate.hashing.fields_hash`, `model.rendezvous`).
+"""Chooses the bucket of a select group from packet fields, exactly as ovs-vswitchd does (`xlate.hashing.fields_hash`,
+`model.rendezvous`).
 
-Hosts with different datapaths and releases must send a connection to the same backend, so the computation is bit-exact: a CRC-32 of the
-text `(SEED, [VALUE, …])`, then for each bucket six bytes of the BLAKE2b (RFC 7693) of the text `CRC BUCKET`. The bucket with the highest
-value wins.
+Hosts with different datapaths and releases must send a connection to the same backend, so the computation is bit-exact:
+a CRC-32 of the text `(SEED, [VALUE, …])`, then for each bucket six bytes of the BLAKE2b (RFC 7693) of the text
+`CRC BUCKET`. The bucket with the highest value wins.
 """
 
 from __future__ import annotations
@@ -17,16 +18,27 @@ MAX_FIELDS, BUCKETS_A_STEP = 16, 24
 _MAX_DIGITS, _LIMBS, _DIGEST_SIZE = 39, 4, 6
 _ZERO, _SPACE, _COMMA, _BRACKET, _PARENTHESIS = b"0 ,])"
 _POLYNOMIAL = 0xEDB88320
-_IV0, _IV1, _IV2, _IV3, _IV4, _IV5, _IV6, _IV7 = map(wrap, (
-    0x6A09E667F3BCC908, 0xBB67AE8584CAA73B, 0x3C6EF372FE94F82B, 0xA54FF53A5F1D36F1,
-    0x510E527FADE682D1, 0x9B05688C2B3E6C1F, 0x1F83D9ABFB41BD6B, 0x5BE0CD19137E2179,
-))  # fmt: skip
+_IV0, _IV1, _IV2, _IV3, _IV4, _IV5, _IV6, _IV7 = map(
+    wrap,
+    (
+        0x6A09E667F3BCC908,
+        0xBB67AE8584CAA73B,
+        0x3C6EF372FE94F82B,
+        0xA54FF53A5F1D36F1,
+        0x510E527FADE682D1,
+        0x9B05688C2B3E6C1F,
+        0x1F83D9ABFB41BD6B,
+        0x5BE0CD19137E2179,
+    ),
+)
 _H0 = _IV0 ^ 0x01010000 ^ _DIGEST_SIZE
 _S0, _S1, _S2, _S3, _S4, _S5, _S6, _S7, _S8, _S9 = map(wrap, (
     0x0123456789ABCDEF, 0xEA489FD61C02B753, 0xB8C052FDAE367194, 0x7931DCBE265A40F8, 0x905724AFE1BC683D,
     0x2C6A0B834D75FE19, 0xC51FED4A0763928B, 0xDB7EC13950F4862A, 0x6FE9B308C2D714A5, 0xA2847615FB9E3CD0,
 ))  # fmt: skip
-"""The message schedule of BLAKE2b (SIGMA in RFC 7693): for each round, the order of the message words as hexadecimal digits."""
+"""The message schedule of BLAKE2b (SIGMA in RFC 7693): for each round, the order of the message words as hexadecimal
+digits.
+"""
 
 
 class Place(Struct):
@@ -145,7 +157,10 @@ def _add_to_crc(scratch: Scratch, byte: int) -> None:
 
 @separate
 def draw(scratch: Scratch, key: Key, buckets: Buckets, count: int) -> None:
-    """Compute the rendezvous hash of the first `count` buckets. `dp_hash` becomes the id of the best bucket so far, plus one."""
+    """Compute the rendezvous hash of the first `count` buckets.
+
+    `dp_hash` becomes the id of the best bucket so far, plus one.
+    """
     for position in range(BUCKETS_A_STEP):
         if position >= count:
             break
@@ -229,7 +244,8 @@ def _round(scratch: Scratch, order: int) -> None:
 def _mix(scratch: Scratch, places: int, words: int) -> None:
     """The mixing function G of RFC 7693.
 
-    Each hexadecimal digit of `places` is the index of a state word, and the last two digits of `words` index the message.
+    Each hexadecimal digit of `places` is the index of a state word, and the last two digits of `words` index the
+    message.
     """
     state = scratch.state.words
     a = wrap(state[places >> 12] + state[places >> 8 & 15] + scratch.message.words[words >> 4 & 15])

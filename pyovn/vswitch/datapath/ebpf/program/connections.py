@@ -1,21 +1,23 @@
-"""The connection table: an array with one connection in each *slot*, and a hash index from the tuple of each direction to the slot.
+"""The connection table: an array with one connection in each *slot*, and a hash index from the tuple of each direction
+to the slot.
 
-Locking. The index has no lock. Each slot has a lock, which a CPU holds while it reads or changes the connection for a packet.
-No CPU holds two locks. A CPU *owns* a slot after changing the slot's `state` to BUSY under the lock. Only the owner
-fills the slot and adds or removes its tuples in the index. The atomic exchange that gives up the slot publishes all the owner's
-writes. A CPU retries its action if it meets a busy slot or waits too long for a lock. An expired connection is deleted by any
-CPU that meets it or needs its slot or tuple. Because the index is read without a lock, a slot may hold another connection by
-the time it is locked; its tuple is therefore compared again under the lock.
+Locking. The index has no lock. Each slot has a lock, which a CPU holds while it reads or changes the connection for a
+packet. No CPU holds two locks. A CPU *owns* a slot after changing the slot's `state` to BUSY under the lock. Only the
+owner fills the slot and adds or removes its tuples in the index. The atomic exchange that gives up the slot publishes
+all the owner's writes. A CPU retries its action if it meets a busy slot or waits too long for a lock. An expired
+connection is deleted by any CPU that meets it or needs its slot or tuple. Because the index is read without a lock, a
+slot may hold another connection by the time it is locked; its tuple is therefore compared again under the lock.
 
-Fairness. A *client* is a source address in a zone. Its *load* is the zone's connection count plus `CLIENT_WEIGHT` times its own
-count. A client takes free slots only while its load is within its fair *share* (`has_share`), so some slots always stay free for
-other zones and for the zone's other clients. Beyond its share, a client's new connection evicts a connection that is not assured, in
-the same zone or in a zone that is `LARGER` times as large. If the client is still beyond its share, a second connection is evicted,
-so a flood shrinks when other clients grow. An assured connection is never evicted.
+Fairness. A *client* is a source address in a zone. Its *load* is the zone's connection count plus `CLIENT_WEIGHT` times
+its own count. A client takes free slots only while its load is within its fair *share* (`has_share`), so some slots
+always stay free for other zones and for the zone's other clients. Beyond its share, a client's new connection evicts a
+connection that is not assured, in the same zone or in a zone that is `LARGER` times as large. If the client is still
+beyond its share, a second connection is evicted, so a flood shrinks when other clients grow. An assured connection is
+never evicted.
 
-VMs share the zones of their routers. So a connection that is within its share in one zone takes a free slot in the following zones
-too. If it is beyond its share in such a zone, it is *spared* from eviction there for `SPARED_S`. Otherwise another VM's flood would
-evict it during its handshake.
+VMs share the zones of their routers. So a connection that is within its share in one zone takes a free slot in the
+following zones too. If it is beyond its share in such a zone, it is *spared* from eviction there for `SPARED_S`.
+Otherwise another VM's flood would evict it during its handshake.
 """
 
 from __future__ import annotations
@@ -35,19 +37,21 @@ STAGE = 0xFF
 """The mask of the stage in a slot's `state`. The remaining bits hold the expiry time in nanoseconds."""
 ORIGINAL, REPLY = 0, 1
 NOWHERE = -1
-"""The result of a failed search for a slot or a *place*. A place is `2 * slot + direction`, and identifies one tuple."""
+"""The result of a failed search for a slot or a *place*. A place is `2 * slot + direction`, and identifies
+one tuple.
+"""
 MAX_STAGES, MAX_POLICIES = 32, 1024
 SHARE, CLIENT_WEIGHT = 16, 4
 """The parameters of the fair share of a source address.
 
-It may take free slots while its zone's connection count, plus `CLIENT_WEIGHT` times its own count, is below `SHARE` times the number
-of free slots.
+It may take free slots while its zone's connection count, plus `CLIENT_WEIGHT` times its own count, is below `SHARE`
+times the number of free slots.
 """
 LARGER = 2
 """A zone evicts from another zone only if the other holds `LARGER` times as many slots.
 
-A router's zone is always a little larger than the zone of its busiest VM, which must not grow at the router's expense. Likewise, no
-client evicts from a client whose load is `LARGER` times smaller.
+A router's zone is always a little larger than the zone of its busiest VM, which must not grow at the router's expense.
+Likewise, no client evicts from a client whose load is `LARGER` times smaller.
 """
 SPARED_S = 10
 _SLOT_TRIES, _LOCK_TRIES = 128, 256
@@ -75,7 +79,9 @@ class Connection(Struct):
     """Whether `SOURCE_INDEX` may have an entry for this slot."""
     is_spared: u8
     client: u16
-    """The index of the source address's counter in `CLIENTS`; 0 for a connection of release 26.3.5, which had no such counters."""
+    """The index of the source address's counter in `CLIENTS`; 0 for a connection of release 26.3.5, which had no such
+    counters.
+    """
     tcp: Conversation
 
 
@@ -130,14 +136,16 @@ def source_buckets_for(slots: int) -> int:
 CONNECTIONS = Array("ct_slots", Connection, 1 << 18)
 CONNECTION_INDEX = Array("ct_index", Bucket, buckets_for(CONNECTIONS.length))
 SOURCE_INDEX = Array("ct_sources", Bucket, source_buckets_for(CONNECTIONS.length))
-"""Maps a source address and port to some of its SNAT connections, so that new connections can reuse the translation. A full bucket
-ignores new entries.
+"""Maps a source address and port to some of its SNAT connections, so that new connections can reuse the translation. A
+full bucket ignores new entries.
 """
 USED = Array("ct_used", Atomic, 1)
 """The number of connections in all zones."""
 ZONES = Array("ct_zones", Zone, 1 << 16)
 CLIENTS = Array("ct_clients", Atomic, 1 << 16)
-"""The connection count of each source address in each zone, indexed by `client_of`. Addresses with the same hash share a counter."""
+"""The connection count of each source address in each zone, indexed by `client_of`. Addresses with the same hash share
+a counter.
+"""
 POLICIES = Array("ct_policy", Policy, MAX_POLICIES)
 _HAND = PerCpu("ct_hand", Hand, 1)
 
@@ -210,7 +218,9 @@ def claim(ends: Tuple, place: int, now: int) -> int:
 
 def _source_digest(original: Tuple) -> int:
     at = view(original, _TupleWords).at
-    return mix(mix(mix(SETTINGS[0].secret, at[0]), at[1]), original.zone << 32 | original.protocol << 16 | original.sport)
+    return mix(
+        mix(mix(SETTINGS[0].secret, at[0]), at[1]), original.zone << 32 | original.protocol << 16 | original.sport
+    )
 
 
 def _source_bucket(digest: int) -> Bucket:
@@ -219,8 +229,9 @@ def _source_bucket(digest: int) -> Bucket:
 
 @separate
 def find_source(original: Tuple, now: int) -> int:
-    """The slot of a connection in `SOURCE_INDEX` with the same source address and port, or NOWHERE. The slot's contents may change at
-    any time.
+    """The slot of a connection in `SOURCE_INDEX` with the same source address and port, or NOWHERE.
+
+    The slot's contents may change at any time.
     """
     digest = _source_digest(original)
     entries = _source_bucket(digest).entries
@@ -244,7 +255,10 @@ def _has_source(original: Tuple, slot: int, now: int) -> bool:
 
 @separate
 def list_source(slot: int) -> None:
-    """Add a slot that the caller owns to `SOURCE_INDEX`. Each source gets only a few entries, so that it cannot fill a bucket."""
+    """Add a slot that the caller owns to `SOURCE_INDEX`.
+
+    Each source gets only a few entries, so that it cannot fill a bucket.
+    """
     connection = CONNECTIONS[slot]
     digest = _source_digest(connection.tuples[ORIGINAL])
     entries = _source_bucket(digest).entries
@@ -323,10 +337,11 @@ def take_slot(now: int) -> int:
 
 @separate
 def evict(zone: int, client: int, now: int) -> int:
-    """Take ownership of the slot of an expired or unassured connection, for a new connection from the source `client` in `zone`.
+    """Take ownership of the slot of an expired or unassured connection, for a new connection from the source `client`
+    in `zone`.
 
-    Returns NOWHERE if a bounded search finds none. If an expired connection belongs to a source that `client` may not evict from,
-    its slot is freed but not taken; otherwise a flood would collect the slots of all other sources.
+    Returns NOWHERE if a bounded search finds none. If an expired connection belongs to a source that `client` may not
+    evict from, its slot is freed but not taken; otherwise a flood would collect the slots of all other sources.
     """
     victim = _Victim(NOWHERE, NOWHERE, zone, _load_of(zone, client))
     for _ in range(_VICTIM_TRIES):

@@ -1,8 +1,8 @@
 """The action `ct`: finds a packet's connection, sets the key's conntrack fields, and commits new connections.
 
-A packet may pass `ct` several times in one zone. Only the first pass advances its connection; later passes recognize this from the key's
-conntrack fields. If actions have changed the addresses or ports in between, these fields describe another connection or direction, and
-the packet is tracked again.
+A packet may pass `ct` several times in one zone. Only the first pass advances its connection; later passes recognize
+this from the key's conntrack fields. If actions have changed the addresses or ports in between, these fields describe
+another connection or direction, and the packet is tracked again.
 """
 
 from __future__ import annotations
@@ -10,10 +10,29 @@ from __future__ import annotations
 from pyovn.ebpf.language import Struct, be32, clear, separate, u8, u16
 from pyovn.packet.flow import TCP
 from pyovn.vswitch.datapath.ebpf.program import connections, stages, tcp
-from pyovn.vswitch.datapath.ebpf.program.connections import BUSY, CONNECTIONS, FREE, NOWHERE, ORIGINAL, SECOND, STAGE, ZONES, Connection
+from pyovn.vswitch.datapath.ebpf.program.connections import (
+    BUSY,
+    CONNECTIONS,
+    FREE,
+    NOWHERE,
+    ORIGINAL,
+    SECOND,
+    STAGE,
+    ZONES,
+    Connection,
+)
 from pyovn.vswitch.datapath.ebpf.program.counters import AGAIN, GO_ON, Reason, drop
 from pyovn.vswitch.datapath.ebpf.program.key import Label, Packet, Tracked, Tuple
-from pyovn.vswitch.datapath.ebpf.program.nat import DNAT, SNAT, Nat, choose_reply, has_new_source_port, keeps_mappings, nat_bits, translate
+from pyovn.vswitch.datapath.ebpf.program.nat import (
+    DNAT,
+    SNAT,
+    Nat,
+    choose_reply,
+    has_new_source_port,
+    keeps_mappings,
+    nat_bits,
+    translate,
+)
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 from pyovn.vswitch.datapath.ebpf.program.tuples import NO_TYPE, counterpart, has_ports, invert, is_icmp
 from pyovn.vswitch.datapath.ebpf.program.validation import VALID
@@ -46,7 +65,8 @@ def track(packet: Packet, ct: Ct) -> int:
         return _set_invalid(tracked, ct)
     earlier = tracked.state if tracked.original.zone == ct.zone and not tracked.state & INVALID else 0
     place = NOWHERE
-    # Look up the inverted tuple first: after NAT in this zone, a packet's tuple is the inverse of the other direction's tuple.
+    # Look up the inverted tuple first: after NAT in this zone, a packet's tuple is the inverse of the other direction's
+    # tuple.
     if earlier & (SNAT | DNAT) and _set_wanted(packet, ct.zone, True):
         place = connections.find(packet.wanted, NOWHERE)
     if place == NOWHERE:
@@ -70,8 +90,9 @@ def track(packet: Packet, ct: Ct) -> int:
 
 
 def _set_wanted(packet: Packet, zone: int, is_inverted: int) -> bool:
-    """Set the lookup tuple to the packet's tuple or its inverse; False if the packet cannot be tracked. An ICMP error uses the inverse of
-    the quoted packet's tuple.
+    """Set the lookup tuple to the packet's tuple or its inverse; False if the packet cannot be tracked.
+
+    An ICMP error uses the inverse of the quoted packet's tuple.
     """
     headers = packet.current.key.headers
     quote = packet.current.quote
@@ -105,8 +126,9 @@ def _set_wanted(packet: Packet, zone: int, is_inverted: int) -> bool:
 
 @separate
 def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int, earlier: int) -> int:
-    """Track a packet of an existing connection, whose lock the caller holds. `earlier` is the `ct_state` from an earlier `ct` action in
-    the same zone, or 0.
+    """Track a packet of an existing connection, whose lock the caller holds.
+
+    `earlier` is the `ct_state` from an earlier `ct` action in the same zone, or 0.
     """
     if not connection.exists or connection.tuples[direction] != packet.wanted:
         return AGAIN
@@ -131,7 +153,13 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
             return _set_invalid(packet.current.key.ct, ct)
     if ct.commit and not connection.is_replied:
         packet.has_share |= connections.has_share(ct.zone, connection.client)
-    _set_ct_state(packet, ct, connection, direction, translated | (RELATED if is_error else ESTABLISHED if connection.is_replied else NEW))
+    _set_ct_state(
+        packet,
+        ct,
+        connection,
+        direction,
+        translated | (RELATED if is_error else ESTABLISHED if connection.is_replied else NEW),
+    )
     return GO_ON
 
 
@@ -144,12 +172,17 @@ def _has_ct_state(tracked: Tracked, original: Tuple, direction: int) -> bool:
 
 
 def _advance(packet: Packet, connection: Connection, direction: int, zone: int) -> int:
-    """Update a connection's state and timeout for a packet. Returns the new stage combined with outcome flags of `tcp`, such as
-    `RENEWS`.
+    """Update a connection's state and timeout for a packet.
+
+    Returns the new stage combined with outcome flags of `tcp`, such as `RENEWS`.
     """
     state = connection.state.value
     if packet.wanted.protocol == TCP:
-        status = connection.is_replied * tcp.REPLIED | connection.is_assured * tcp.ASSURED | SETTINGS[0].checks_sequence * tcp.STRICT
+        status = (
+            connection.is_replied * tcp.REPLIED
+            | connection.is_assured * tcp.ASSURED
+            | SETTINGS[0].checks_sequence * tcp.STRICT
+        )
         outcome = tcp.advance(connection.tcp, packet.segment, state & STAGE, direction, status)
     else:
         is_old = packet.now // SECOND - connection.began_s > stages.STREAM_S
@@ -202,8 +235,8 @@ def _track_new(packet: Packet, ct: Ct) -> int:
 def _find_room(packet: Packet, zone: int, client: int) -> int:
     """Allocate a slot of the connection table, evicting if necessary.
 
-    A packet that is within its fair share in one zone skips that check in later zones, because a router's zone is shared by all its
-    VMs.
+    A packet that is within its fair share in one zone skips that check in later zones, because a router's zone is
+    shared by all its VMs.
     """
     packet.has_share |= connections.has_share(zone, client)
     for _ in range(_SEARCHES):
@@ -260,8 +293,8 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
     if packet.wanted.protocol == TCP:
         clear(connection.tcp)
         outcome = tcp.begin(connection.tcp, packet.segment)
-    # Record the SNAT mapping only if NAT had a choice. With one address and an unchanged port, the next connection gets the same
-    # mapping anyway.
+    # Record the SNAT mapping only if NAT had a choice. With one address and an unchanged port, the next connection gets
+    # the same mapping anyway.
     if keeps_mappings(ct.nat) and (ct.nat.addresses > 1 or has_new_source_port(connection)):
         connections.list_source(slot)
     connections.add_to_count(connection, 1)
@@ -270,7 +303,10 @@ def _fill(packet: Packet, ct: Ct, slot: int, stage: int) -> None:
 
 
 def _set_ct_state(packet: Packet, ct: Ct, connection: Connection, direction: int, state: int) -> None:
-    """Set the flow key's ct fields from the packet's connection, and apply its NAT. As in Linux, only a commit translates a new packet."""
+    """Set the flow key's ct fields from the packet's connection, and apply its NAT.
+
+    As in Linux, only a commit translates a new packet.
+    """
     tracked = packet.current.key.ct
     tracked.state = TRACKED | state | direction * IS_REPLY
     _exchange_marks(tracked, ct, connection)

@@ -15,7 +15,9 @@ class Reason(IntEnum):
     UPCALL_PROTOCOL = auto()
     """A packet for BFD, LACP or a spanning tree protocol."""
     UPCALL_FRAGMENT = auto()
-    """A datagram is complete, but the eBPF program cannot turn its last fragment into the reassembled packet, so ovs-vswitchd does."""
+    """A datagram is complete, but the eBPF program cannot turn its last fragment into the reassembled packet, so
+    ovs-vswitchd does.
+    """
     UPCALL_REFRAGMENT = auto()
     """A reassembled packet that came from ovs-vswitchd must be fragmented again."""
     UPCALL_SCTP_CHECKSUM = auto()
@@ -26,7 +28,9 @@ class Reason(IntEnum):
     LOST_QUEUE_FULL = auto()
     DROP_RUNT = auto()
     DROP_INHERITED_MISS = auto()
-    """A flow of the previous ovs-vswitchd recirculated the packet, and none of that process's flows matched afterwards."""
+    """A flow of the previous ovs-vswitchd recirculated the packet, and none of that process's flows matched
+    afterwards.
+    """
     DROP_NO_PORT = auto()
     DROP_TOO_LONG = auto()
     DROP_TUNNEL_OPTIONS = auto()
@@ -53,8 +57,8 @@ COUNTERS = Array("counters", Atomic, 64)
 STOP, GO_ON, AGAIN, REDIRECT, REDIRECT_NEIGHBOR = range(5)
 """The outcomes of an action.
 
-STOP ends this copy of the packet, GO_ON continues it, and AGAIN retries the action. REDIRECT sends the frame itself out of
-`Packet.device`; REDIRECT_NEIGHBOR also lets the kernel resolve the next hop.
+STOP ends this copy of the packet, GO_ON continues it, and AGAIN retries the action. REDIRECT sends the frame itself out
+of `Packet.device`; REDIRECT_NEIGHBOR also lets the kernel resolve the next hop.
 """
 
 

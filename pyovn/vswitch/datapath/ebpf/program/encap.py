@@ -1,12 +1,27 @@
 """Geneve (RFC 8926) and VXLAN (RFC 7348) over IPv4 and IPv6, without the kernel's tunnel devices.
 
-The program adds and removes the headers itself, but only between endpoints that the daemon has entered in `PATHS` and `PEERS`, and only
-for untagged IP. All other tunnel traffic, including any that the host's IPsec policies cover, goes through the daemon's sockets.
+The program adds and removes the headers itself, but only between endpoints that the daemon has entered in `PATHS` and
+`PEERS`, and only for untagged IP. All other tunnel traffic, including any that the host's IPsec policies cover, goes
+through the daemon's sockets.
 """
 
 from __future__ import annotations
 
-from pyovn.ebpf.language import Hash, Struct, be16, be32, below, clear, random32, separate, sizeof, swap16, u8, u32, view
+from pyovn.ebpf.language import (
+    Hash,
+    Struct,
+    be16,
+    be32,
+    below,
+    clear,
+    random32,
+    separate,
+    sizeof,
+    swap16,
+    u8,
+    u32,
+    view,
+)
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, UDP
 from pyovn.vswitch.datapath.ebpf.program.headers import Ethernet, Ipv4, Ipv6, Udp
 from pyovn.vswitch.datapath.ebpf.program.key import MAX_OPTION_BYTES, Address, Options, Packet, Tunnel, Tuple
@@ -77,7 +92,13 @@ PEERS = Hash("peers", Tuple, Peer, MAX_PATHS)
 
 def overhead(encap: Encap) -> int:
     """The encapsulation overhead in bytes."""
-    return sizeof(Ethernet) + (sizeof(Ipv4) if encap.ends.family == 4 else sizeof(Ipv6)) + sizeof(Udp) + _FIXED + encap.option_bytes
+    return (
+        sizeof(Ethernet)
+        + (sizeof(Ipv4) if encap.ends.family == 4 else sizeof(Ipv6))
+        + sizeof(Udp)
+        + _FIXED
+        + encap.option_bytes
+    )
 
 
 def outer_tos(packet: Packet, encap: Encap) -> int:
@@ -92,8 +113,8 @@ def outer_ttl(packet: Packet, encap: Encap) -> int:
 
 @separate
 def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_port: int) -> bool:
-    """Add tunnel headers to a frame, or replace the tunnel headers that it arrived with. The frame must already be rewritten from its
-    flow key.
+    """Add tunnel headers to a frame, or replace the tunnel headers that it arrived with. The frame must already be
+    rewritten from its flow key.
 
     Returns False and leaves the frame unchanged if the kernel refuses, as it does for double encapsulation.
     """
@@ -117,7 +138,9 @@ def encapsulate(skb: Skb, packet: Packet, encap: Encap, src: Address, source_por
     udp.ports.src = source_port
     udp.ports.dst = encap.ends.dport
     skb.store_bytes(at, udp, sizeof(udp), RECOMPUTE_CSUM)
-    skb.store_bytes(at + sizeof(udp), encap.header, _FIXED + below(encap.option_bytes, MAX_OPTION_BYTES + 1), RECOMPUTE_CSUM)
+    skb.store_bytes(
+        at + sizeof(udp), encap.header, _FIXED + below(encap.option_bytes, MAX_OPTION_BYTES + 1), RECOMPUTE_CSUM
+    )
     skb.store_bytes(size, packet.wire, sizeof(Ethernet), RECOMPUTE_CSUM)
     return True
 
@@ -148,9 +171,11 @@ def decapsulate(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def parse_tunnel(skb: Skb, packet: Packet, link: int) -> bool:
-    """Parse a tunnel datagram and its inner frame into the key. Returns False if the datagram should be left to the host.
+    """Parse a tunnel datagram and its inner frame into the key. Returns False if the datagram should be left to the
+    host.
 
-    `link` is the size of the outer Ethernet header. If it is 0, room for one is prepended; the buffer is otherwise unchanged.
+    `link` is the size of the outer Ethernet header. If it is 0, room for one is prepended; the buffer is otherwise
+    unchanged.
     """
     key = packet.current.key
     at = _parse_outer(skb, packet.wanted, key.tunnel, link)
@@ -181,8 +206,9 @@ def parse_tunnel(skb: Skb, packet: Packet, link: int) -> bool:
 
 
 def _parse_outer(skb: Skb, ends: Tuple, tunnel: Tunnel, link: int) -> int:
-    """Parse the outer IP and UDP headers. Returns the offset of the UDP payload, or 0 unless this is an unfragmented UDP datagram for this
-    host.
+    """Parse the outer IP and UDP headers.
+
+    Returns the offset of the UDP payload, or 0 unless this is an unfragmented UDP datagram for this host.
     """
     if skb.vlan_present or skb.pkt_type:
         return 0
@@ -223,8 +249,8 @@ def _can_decapsulate(skb: Skb, packet: Packet) -> bool:
         return False
     if ends.family != packet.current.key.tunnel.family and not SETTINGS[0].can_change_family:
         return False
-    # Decapsulate a GSO buffer only if it is TCP: GRO may have joined whole UDP datagrams, and the kernel segments only TCP in a buffer
-    # that is marked as tunneled.
+    # Decapsulate a GSO buffer only if it is TCP: GRO may have joined whole UDP datagrams, and the kernel segments only
+    # TCP in a buffer that is marked as tunneled.
     return not skb.gso_size or (ends.protocol != UDP and packet.layers.end + sizeof(Ethernet) == packet.length)
 
 

@@ -1,7 +1,8 @@
 """The kernel's megaflow table: masked keys, each with its actions.
 
-Each pair of input port and recirculation id has a list of the masks that its flows use, most often hit first. For each mask, the lookup
-hashes only the key words that the mask covers, so its cost does not depend on the size of the key. Only ovs-vswitchd writes the tables.
+Each pair of input port and recirculation id has a list of the masks that its flows use, most often hit first. For each
+mask, the lookup hashes only the key words that the mask covers, so its cost does not depend on the size of the key.
+Only ovs-vswitchd writes the tables.
 """
 
 from __future__ import annotations
@@ -71,7 +72,9 @@ FLOWS = Array("flows", FlowSlot, 1 << 16)
 FLOW_INDEX = Array("flow_index", Bucket, FLOWS.length // ENTRIES_IN_USE)
 STATISTICS = Array("statistics", Statistics, SHARDS * FLOWS.length)
 SHAPE = Array("flow_shape", Shape, 1)
-"""ovs-vswitchd chooses the lengths of `FLOWS`, `FLOW_INDEX` and `STATISTICS`. To enlarge them, it loads the program again with new maps."""
+"""ovs-vswitchd chooses the lengths of `FLOWS`, `FLOW_INDEX` and `STATISTICS`. To enlarge them, it loads the program
+again with new maps.
+"""
 
 
 def list_of(first_word: int) -> int:

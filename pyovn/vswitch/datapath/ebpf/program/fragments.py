@@ -1,13 +1,13 @@
-"""Fragment reassembly for `ct`. Fragments wait in a reassembly buffer (a *slot*) until their datagram is complete. The datagram then
-continues as one packet (RFC 815).
+"""Fragment reassembly for `ct`. Fragments wait in a reassembly buffer (a *slot*) until their datagram is complete. The
+datagram then continues as one packet (RFC 815).
 
-An eBPF program cannot make a frame longer than about 16 KB. So the frame of the last fragment becomes only the *head* of the
-reassembled packet: its headers, and as much payload as actions can change. The rest stays in the slot while the program runs. For
-each output, the frame is rewritten into one fragment after another, none longer than the longest fragment that arrived. An upcall
-lends the slot to ovs-vswitchd, which appends the rest of the payload.
+An eBPF program cannot make a frame longer than about 16 KB. So the frame of the last fragment becomes only the *head*
+of the reassembled packet: its headers, and as much payload as actions can change. The rest stays in the slot while the
+program runs. For each output, the frame is rewritten into one fragment after another, none longer than the longest
+fragment that arrived. An upcall lends the slot to ovs-vswitchd, which appends the rest of the payload.
 
-The hash of a datagram's `Name` selects a *shelf*: a group of slots with one lock. If fragments overlap, their datagram is dropped
-(RFC 5722). Malformed fragments are treated as `pyovn.vswitch.conntrack.fragments` describes.
+The hash of a datagram's `Name` selects a *shelf*: a group of slots with one lock. If fragments overlap, their datagram
+is dropped (RFC 5722). Malformed fragments are treated as `pyovn.vswitch.conntrack.fragments` describes.
 """
 
 from __future__ import annotations
@@ -15,7 +15,21 @@ from __future__ import annotations
 from enum import IntEnum, auto
 from typing import Annotated
 
-from pyovn.ebpf.language import Array, Atomic, PerCpu, Struct, below, clear, i64, random32, separate, sizeof, u8, u32, view
+from pyovn.ebpf.language import (
+    Array,
+    Atomic,
+    PerCpu,
+    Struct,
+    below,
+    clear,
+    i64,
+    random32,
+    separate,
+    sizeof,
+    u8,
+    u32,
+    view,
+)
 from pyovn.vswitch.datapath.ebpf.program.connections import NOWHERE, SECOND, digest_of
 from pyovn.vswitch.datapath.ebpf.program.counters import AGAIN, COUNTERS, GO_ON, STOP, Reason, drop
 from pyovn.vswitch.datapath.ebpf.program.headers import FragmentHeader, Ipv4, Ipv6, Vlan
@@ -30,13 +44,19 @@ SHELVES, SHELF = 8, 16
 LIFE_NS, LOAN_NS = 30 * SECOND, 10 * SECOND
 """The reassembly timeout, and the time for which a complete datagram's buffer is reserved for ovs-vswitchd."""
 HEAD = 1280
-"""The number of payload bytes of a reassembled packet that are in the frame. The rest stays in the reassembly buffer."""
+"""The number of payload bytes of a reassembled packet that are in the frame. The rest stays in the
+reassembly buffer.
+"""
 _LONGEST, _LONGEST_FRAGMENT, _LONGEST_HEADER = 0xFFFF, 15000, 1536
 _UNIT, _CHUNK = 8, 2048
-"""Fragment offsets count in 8-byte units. Bytes are copied in chunks, because the verifier adds the largest size to the largest offset."""
+"""Fragment offsets count in 8-byte units. Bytes are copied in chunks, because the verifier adds the largest size to the
+largest offset.
+"""
 _UNITS = (_LONGEST + 1) // _UNIT
 _MORE, _OFFSET = 0x2000, 0x1FFF
-"""The masks of IPv4's more-fragments flag and offset. `place` arguments use this encoding in both families; 0 means unfragmented."""
+"""The masks of IPv4's more-fragments flag and offset. `place` arguments use this encoding in both families; 0 means
+unfragmented.
+"""
 _FRESH, _SEEN = 1, 2
 
 
@@ -64,17 +84,21 @@ class Datagram(Struct):
     until: i64
     users: Atomic
     returned: i64
-    """The number of times that ovs-vswitchd has released the buffer. A complete datagram's buffer is free when this equals `users`."""
+    """The number of times that ovs-vswitchd has released the buffer. A complete datagram's buffer is free when this
+    equals `users`.
+    """
     name: Name
     in_port: u32
-    """The input port of the first fragment to arrive. Later fragments may arrive on other ports, such as other members of a bond."""
+    """The input port of the first fragment to arrive. Later fragments may arrive on other ports, such as other members
+    of a bond.
+    """
     waiting: u32
     """The number of fragments stored so far; 0 once the datagram is complete."""
     received: u32
     reach: u32
     size: u32
-    """The payload size, known once the last fragment has arrived. `received` counts the bytes so far, and `reach` is the highest end
-    offset.
+    """The payload size, known once the last fragment has arrived. `received` counts the bytes so far, and `reach` is
+    the highest end offset.
     """
     mru: u32
     link_size: u32
@@ -210,10 +234,11 @@ def _read_ipv6(skb: Skb, packet: Packet, part: _Part) -> bool:
 
 @separate
 def _slot_for(part: _Part, first: int, now: int) -> int:
-    """The reassembly buffer of the fragment's datagram, or an empty buffer, among the `SHELF` buffers from index `first`.
+    """The reassembly buffer of the fragment's datagram, or an empty buffer, among the `SHELF` buffers from index
+    `first`.
 
-    If none is empty, the oldest datagram is evicted, or the input port's oldest if that port occupies half of the buffers. Returns
-    NOWHERE if all buffers hold complete datagrams.
+    If none is empty, the oldest datagram is evicted, or the input port's oldest if that port occupies half of the
+    buffers. Returns NOWHERE if all buffers hold complete datagrams.
     """
     part.free = NOWHERE
     part.oldest = NOWHERE
@@ -238,7 +263,10 @@ def _slot_for(part: _Part, first: int, now: int) -> int:
 
 @separate
 def _consider(part: _Part, number: int, now: int) -> bool:
-    """Whether slot `number` holds the fragment's datagram. If not, record the slot in `part` as a candidate for reuse."""
+    """Whether slot `number` holds the fragment's datagram.
+
+    If not, record the slot in `part` as a candidate for reuse.
+    """
     datagram = DATAGRAMS[number]
     if datagram.until <= now or (not datagram.waiting and datagram.users.acquire() == datagram.returned):
         # Prefer the lowest free slot, which is probably still in the CPU cache.
@@ -289,17 +317,26 @@ def _add(skb: Skb, packet: Packet, part: _Part, number: int) -> int:
         datagram.protocol = part.protocol
     FATES[tally_of(part.name.ends.family, Fate.ACCEPTED)].total.add(1)
     if part.end <= _LONGEST:
-        if not _load(skb, part.payload_at, number, part.start, part.end) or not (part.start or _load_header(skb, packet, number)):
+        if not _load(skb, part.payload_at, number, part.start, part.end) or not (
+            part.start or _load_header(skb, packet, number)
+        ):
             return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_INVALID)
         datagram.received += part.end - part.start
         if datagram.received == datagram.size:
             return _complete(skb, packet, number)
-    return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_NO_ROOM) if datagram.waiting > SETTINGS[0].max_fragments else STOP
+    return (
+        _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_NO_ROOM)
+        if datagram.waiting > SETTINGS[0].max_fragments
+        else STOP
+    )
 
 
 @separate
 def _place(part: _Part, number: int) -> int:
-    """Record a fragment's range. Returns `_FRESH` to accept it, `_SEEN` to ignore it, and anything else to drop the datagram."""
+    """Record a fragment's range.
+
+    Returns `_FRESH` to accept it, `_SEEN` to ignore it, and anything else to drop the datagram.
+    """
     datagram = DATAGRAMS[number]
     if part.end <= part.start or (part.has_more and part.end & _UNIT - 1):
         return 0
@@ -313,7 +350,10 @@ def _place(part: _Part, number: int) -> int:
 
 @separate
 def _mark(seen: _Seen, first: int, last: int) -> int:
-    """Mark the units from `first` to `last` as received. The result has `_FRESH` if any were new, and `_SEEN` if any were already set."""
+    """Mark the units from `first` to `last` as received.
+
+    The result has `_FRESH` if any were new, and `_SEEN` if any were already set.
+    """
     bits = -1 << (first & 63)
     fresh = 0
     old = 0
@@ -360,7 +400,10 @@ def size_of(packet: Packet) -> int:
 
 @separate
 def become_head(skb: Skb, packet: Packet) -> bool:
-    """Rewrite the frame into the headers and first `HEAD` payload bytes of its reassembled packet. Returns False if the kernel refuses."""
+    """Rewrite the frame into the headers and first `HEAD` payload bytes of its reassembled packet.
+
+    Returns False if the kernel refuses.
+    """
     size = size_of(packet)
     packet.layers.rest = max(size - HEAD, 0)
     packet.length = DATAGRAMS[packet.datagram].link_size + DATAGRAMS[packet.datagram].header_size + size
@@ -369,8 +412,9 @@ def become_head(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def keep_head(skb: Skb, packet: Packet) -> bool:
-    """Copy the frame's headers and payload, with the changes made by actions, back to the reassembly buffer. Call this before the first
-    `become_fragment`.
+    """Copy the frame's headers and payload, with the changes made by actions, back to the reassembly buffer.
+
+    Call this before the first `become_fragment`.
     """
     datagram = DATAGRAMS[packet.datagram]
     datagram.name.identification = random32()
@@ -381,7 +425,10 @@ def keep_head(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def become_fragment(skb: Skb, packet: Packet) -> bool:
-    """Turn the frame into the fragment at `cut_at`, and advance `cut_at` (to 0 after the last fragment). False if the kernel refuses."""
+    """Turn the frame into the fragment at `cut_at`, and advance `cut_at` (to 0 after the last fragment).
+
+    False if the kernel refuses.
+    """
     datagram = DATAGRAMS[packet.datagram]
     headers = datagram.header_size + sizeof(FragmentHeader) * (datagram.name.ends.family == 6)
     start = packet.cut_at
@@ -402,7 +449,9 @@ def _write(skb: Skb, packet: Packet, start: int, end: int, place: int) -> bool:
     at = packet.layers.l3 + datagram.header_size
     if skb.change_tail(at + extension + end - start, 0):
         return False
-    failed = skb.store_bytes(packet.layers.l3, header, below(datagram.header_size - 1, _LONGEST_HEADER) + 1, RECOMPUTE_CSUM)
+    failed = skb.store_bytes(
+        packet.layers.l3, header, below(datagram.header_size - 1, _LONGEST_HEADER) + 1, RECOMPUTE_CSUM
+    )
     if extension:
         fragment = FragmentHeader(datagram.protocol, 0, start | (place & _MORE != 0), datagram.name.identification)
         failed |= skb.store_bytes(at, fragment, sizeof(fragment), RECOMPUTE_CSUM)
@@ -411,8 +460,9 @@ def _write(skb: Skb, packet: Packet, start: int, end: int, place: int) -> bool:
 
 @separate
 def _label(datagram: Datagram, header: _Header, size: int, place: int) -> None:
-    """Update the length and fragment fields of an IP header for `size` bytes of payload. `place` holds the fragment offset and
-    more-fragments flag, and is 0 for the reassembled packet.
+    """Update the length and fragment fields of an IP header for `size` bytes of payload.
+
+    `place` holds the fragment offset and more-fragments flag, and is 0 for the reassembled packet.
     """
     if datagram.name.ends.family == 4:
         ip = view(header, Ipv4)
@@ -427,7 +477,9 @@ def _label(datagram: Datagram, header: _Header, size: int, place: int) -> None:
 
 @separate
 def _load_header(skb: Skb, packet: Packet, number: int) -> bool:
-    return not skb.load_bytes(packet.layers.l3, CONTENTS[number].header, below(DATAGRAMS[number].header_size - 1, _LONGEST_HEADER) + 1)
+    return not skb.load_bytes(
+        packet.layers.l3, CONTENTS[number].header, below(DATAGRAMS[number].header_size - 1, _LONGEST_HEADER) + 1
+    )
 
 
 @separate

@@ -1,4 +1,7 @@
-"""Lock-free hash indexes from a key's hash (digest) to slot numbers. Hashes can collide, so the caller must compare the slot's key."""
+"""Lock-free hash indexes from a key's hash (digest) to slot numbers.
+
+Hashes can collide, so the caller must compare the slot's key.
+"""
 
 from __future__ import annotations
 
@@ -28,8 +31,8 @@ def mix(state: int, word: int) -> int:
 def scaled(digest: int, length: int) -> int:
     """Map a hash to `range(length)`, using the top bits of its low 32 bits.
 
-    The lowest bits would be a poor choice: they do not depend on the last bytes of the last word, where fields in network byte order
-    differ most.
+    The lowest bits would be a poor choice: they do not depend on the last bytes of the last word, where fields in
+    network byte order differ most.
     """
     return (digest & NUMBER) * length >> 32
 

@@ -1,7 +1,7 @@
 """The flow key, and the other state of the current packet.
 
-Actions change only the key; the frame is rewritten when it leaves. So a copy of a packet is a copy of its `Branch`. All fields of the key
-are in network byte order.
+Actions change only the key; the frame is rewritten when it leaves. So a copy of a packet is a copy of its `Branch`. All
+fields of the key are in network byte order.
 """
 
 from __future__ import annotations
@@ -35,7 +35,9 @@ class Tuple(Struct):
     dst: Address
     sport: be16
     dport: be16
-    """For ICMP, `sport` and `dport` hold the type and code in a flow key, but the identifier and type in a connection."""
+    """For ICMP, `sport` and `dport` hold the type and code in a flow key, but the identifier and type in a
+    connection.
+    """
     protocol: u8
     family: u8
     """4 or 6; 0 without a valid IP header."""
@@ -195,20 +197,24 @@ class Packet(Struct):
     """Whether the packet passed the fair-share check of conntrack in some zone; see `connections.has_share`."""
     wire: Headers
     wire_quote: Tuple
-    """The tuple that an ICMP error quotes, as it currently is in the frame's bytes. `wire` holds the frame's own headers in the same
-    way.
+    """The tuple that an ICMP error quotes, as it currently is in the frame's bytes. `wire` holds the frame's own
+    headers in the same way.
     """
     wanted: Tuple
     """The tuple that connection tracking looks for."""
     is_single: i64
     """Whether to stop after one action."""
     is_going_up: i64
-    """Whether a copy is being sent as an upcall, so that the program at the egress of the upcall TAP device must let it pass."""
+    """Whether a copy is being sent as an upcall, so that the program at the egress of the upcall TAP device must let it
+    pass.
+    """
     device: i64
     """The ifindex of the device to which the frame itself is redirected at the end."""
     datagram: i64
     cut_at: i64
-    """The payload offset of the next fragment to send. `datagram` is the index of the reassembly buffer; see `fragments`."""
+    """The payload offset of the next fragment to send. `datagram` is the index of the reassembly buffer; see
+    `fragments`.
+    """
     forks: i64
     current: Branch
     waiting: Annotated[list[Branch], MAX_FORKS]

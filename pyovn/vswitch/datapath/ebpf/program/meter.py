@@ -53,7 +53,9 @@ def admits(meter: Meter, length: int) -> bool:
     amount = 1_000_000_000 if meter.is_by_packets else 8_000_000 * length
     for position in range(MAX_BANDS):
         band = meter.bands[position]
-        if position < meter.count and (not band.rate or max(band.paid_until.value - now, 0) + amount // band.rate > band.burst_ns):
+        if position < meter.count and (
+            not band.rate or max(band.paid_until.value - now, 0) + amount // band.rate > band.burst_ns
+        ):
             band.packets.add(1)
             band.octets.add(length)
             return False

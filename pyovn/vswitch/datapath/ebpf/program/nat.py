@@ -1,4 +1,7 @@
-"""NAT: the choice of a new connection's reply tuple, and the translation of packets. A tuple is allocated by claiming it in the index."""
+"""NAT: the choice of a new connection's reply tuple, and the translation of packets.
+
+A tuple is allocated by claiming it in the index.
+"""
 
 from __future__ import annotations
 
@@ -24,8 +27,8 @@ SNAT, DNAT = 0x40, 0x80
 AS_COMMITTED = 1
 
 _ROWS = _COLUMNS = 256
-"""A search tries up to `_ROWS` × `_COLUMNS` tuples, enough for any port range. For a second after a failed search, searches try only one
-row, so that a flood does not occupy the CPU.
+"""A search tries up to `_ROWS` × `_COLUMNS` tuples, enough for any port range. For a second after a failed search,
+searches try only one row, so that a flood does not occupy the CPU.
 """
 _STEP = 1_000_003
 """A prime: steps of this size visit every number of a smaller range."""
@@ -54,8 +57,9 @@ class _Search(Struct):
 
 
 def choose_reply(slot: int, nat: Nat, now: int) -> bool:
-    """Choose an unused reply tuple for a new connection and add it to the index. The caller must own `slot`. Returns False if no tuple
-    is free.
+    """Choose an unused reply tuple for a new connection and add it to the index.
+
+    The caller must own `slot`. Returns False if no tuple is free.
     """
     connection = CONNECTIONS[slot]
     invert(connection.tuples[REPLY], connection.tuples[ORIGINAL])
@@ -130,14 +134,18 @@ def _search_row(search: _Search, nat: Nat) -> bool:
 
 @separate
 def _propose(connection: Connection, nat: Nat, search: _Search) -> None:
-    """Set the next reply tuple to try. The first attempt changes as few fields as possible. As in Linux, DNAT changes the source port
-    if nothing else makes the tuple unique.
+    """Set the next reply tuple to try.
+
+    The first attempt changes as few fields as possible. As in Linux, DNAT changes the source port if nothing else makes
+    the tuple unique.
     """
     original = connection.tuples[ORIGINAL]
     reply = connection.tuples[REPLY]
     tried = search.tried
     search.tried += 1
-    has_range = nat.last_port != 0 and (has_ports(original.protocol) or (nat.kind == SNAT and is_icmp(original.protocol)))
+    has_range = nat.last_port != 0 and (
+        has_ports(original.protocol) or (nat.kind == SNAT and is_icmp(original.protocol))
+    )
     size = nat.last_port - nat.port + 1 if has_range else 0
     own = original.sport if nat.kind == SNAT else original.dport
     scattered = search.start + tried * _STEP
@@ -171,7 +179,10 @@ def _change_source_port(original: Tuple, reply: Tuple, scattered: int) -> None:
     if is_icmp(original.protocol):
         _set_source_port(reply, scattered)
     elif has_ports(original.protocol):
-        _set_source_port(reply, 1 + scattered % 511 if port < 512 else 600 + scattered % 424 if port < 1024 else 1024 + scattered % 64512)
+        _set_source_port(
+            reply,
+            1 + scattered % 511 if port < 512 else 600 + scattered % 424 if port < 1024 else 1024 + scattered % 64512,
+        )
 
 
 def _set_source_port(reply: Tuple, port: int) -> None:
@@ -201,7 +212,8 @@ def translate(branch: Branch, connection: Connection, direction: int) -> None:
     branch.key.ct.state |= bits
     headers.ends.dst = other.src
     if branch.quote.family:
-        # If the quoted packet's sender knows only the address before DNAT, the error must appear to come from that address.
+        # If the quoted packet's sender knows only the address before DNAT, the error must appear to come from that
+        # address.
         if bits & SNAT:
             headers.ends.src = other.dst
         branch.quote = other

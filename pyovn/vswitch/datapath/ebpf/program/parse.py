@@ -1,6 +1,8 @@
-"""Parses a frame into its key, like `pyovn.packet.flow`: a protocol layer is parsed only if its length field fits in the frame.
+"""Parses a frame into its key, like `pyovn.packet.flow`: a protocol layer is parsed only if its length field fits in
+the frame.
 
-The frame is only read. Its headers are not even linearized, which would break a GSO buffer that is segmented along its fragment list.
+The frame is only read. Its headers are not even linearized, which would break a GSO buffer that is segmented along its
+fragment list.
 """
 
 from __future__ import annotations
@@ -9,7 +11,20 @@ from pyovn.ebpf.language import Struct, clear, i64, separate, sizeof, swap16, vi
 from pyovn.packet import flow
 from pyovn.packet.flow import ETH_IPV4, ETH_IPV6, ETH_QINQ, ETH_VLAN, ICMP, ICMPV6, IGMP, SCTP, TCP, UDP
 from pyovn.packet.slot import FRAG_ANY, FRAG_LATER, VLAN_PRESENT
-from pyovn.vswitch.datapath.ebpf.program.headers import Arp, Ethernet, Extension, Icmp, Ipv4, Ipv6, NdOption, Number, Ports, Snap, Tcp, Vlan
+from pyovn.vswitch.datapath.ebpf.program.headers import (
+    Arp,
+    Ethernet,
+    Extension,
+    Icmp,
+    Ipv4,
+    Ipv6,
+    NdOption,
+    Number,
+    Ports,
+    Snap,
+    Tcp,
+    Vlan,
+)
 from pyovn.vswitch.datapath.ebpf.program.key import Layers, Mac, Neighbor, Packet, Tag, Tuple
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
@@ -17,8 +32,9 @@ from pyovn.vswitch.datapath.ebpf.program.tuples import NO_TYPE, counterpart, has
 
 _HOP_BY_HOP, _ROUTING, FRAGMENT, _AUTHENTICATION, _DESTINATION_OPTIONS = 0, 43, 44, 51, 60
 _MAX_EXTENSIONS, _MAX_ND_OPTIONS = 192, 192
-"""The limits for extension headers and ND options; more do not fit into 1,500 bytes. A packet with more extension headers counts as having
-no valid IP header."""
+"""The limits for extension headers and ND options; more do not fit into 1,500 bytes. A packet with more extension
+headers counts as having no valid IP header.
+"""
 _MIN_ETH_TYPE, _BOTTOM_OF_STACK, _NEXT_HEADER_AT, _SOLICITATION, _ADVERTISEMENT = 0x600, 0x100, 6, 135, 136
 
 
@@ -33,7 +49,10 @@ class Cursor(Struct):
 
 @separate
 def parse(skb: Skb, packet: Packet) -> bool:
-    """Fill in the header fields of the current key, which must be zero, for the frame at `layers.l2`. False for a runt."""
+    """Fill in the header fields of the current key, which must be zero, for the frame at `layers.l2`.
+
+    False for a runt.
+    """
     headers = packet.current.key.headers
     if skb.load_bytes(packet.layers.l2, headers, sizeof(Ethernet)):
         return False
@@ -57,7 +76,9 @@ def parse(skb: Skb, packet: Packet) -> bool:
 
 
 def parse_again(skb: Skb, packet: Packet) -> bool:
-    """Like `parse`, for a frame that `fragments.become_head` has turned from a fragment into the start of the reassembled packet."""
+    """Like `parse`, for a frame that `fragments.become_head` has turned from a fragment into the start of the
+    reassembled packet.
+    """
     key = packet.current.key
     rest = packet.layers.rest
     key.frag = 0
@@ -315,7 +336,10 @@ def _nd_option(skb: Skb, cursor: Cursor, neighbor: Neighbor) -> int:
 
 @separate
 def _quote(skb: Skb, packet: Packet) -> bool:
-    """Parse the packet quoted in an ICMP error. Returns False if it lacks the first 8 transport bytes (RFC 1122, 3.2.2)."""
+    """Parse the packet quoted in an ICMP error.
+
+    Returns False if it lacks the first 8 transport bytes (RFC 1122, 3.2.2).
+    """
     quote = packet.current.quote
     l3 = l3_of(packet.layers)
     cursor = Cursor(l3 + packet.layers.payload, l3 + packet.layers.end)

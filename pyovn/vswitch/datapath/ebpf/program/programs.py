@@ -29,7 +29,8 @@ from pyovn.vswitch.datapath.ebpf.program.upcall import EXECUTIONS
 _ROUNDS, _STEPS = 128, 64
 """A packet gets at most `_ROUNDS` × `_STEPS` actions.
 
-The verifier walks every iteration of a loop. With nested loops in two BPF subprograms, it walks only the sum of the two counts.
+The verifier walks every iteration of a loop. With nested loops in two BPF subprograms, it walks only the sum of the two
+counts.
 """
 _VLAN_ID = 0xFFF
 _PACKET_OTHERHOST = 3
@@ -37,13 +38,16 @@ _PACKET = PerCpu("packet", Packet, 1)
 
 
 def receive(skb: Skb) -> int:
-    """The entry point. No frame that arrives at a port reaches the host's own stack, except as its upper devices need."""
+    """The entry point.
+
+    No frame that arrives at a port reaches the host's own stack, except as its upper devices need.
+    """
     packet = _PACKET[0]
     if packet.is_going_up:
         return NEXT_PROGRAM
     role = DEVICES.get(Device(skb.ingress_ifindex))
-    # The two ifindexes differ only at the egress of the upcall TAP device, to which nftables forwards the frames of ports with other
-    # tools' filters, and `_share` sends its copies.
+    # The two ifindexes differ only at the egress of the upcall TAP device, to which nftables forwards the frames of
+    # ports with other tools' filters, and `_share` sends its copies.
     is_late = skb.ifindex != skb.ingress_ifindex
     if role is None:
         return SHOT if is_late else NEXT_PROGRAM
@@ -84,7 +88,11 @@ def _arrive(skb: Skb, packet: Packet, kind: int, port: int) -> int:
     key = packet.current.key
     key.pkt_mark = skb.mark
     if kind in (UNDERLAY, IP_UNDERLAY):
-        return _begin(skb, packet) if encap.parse_tunnel(skb, packet, sizeof(Ethernet) * (kind == UNDERLAY)) else NEXT_PROGRAM
+        return (
+            _begin(skb, packet)
+            if encap.parse_tunnel(skb, packet, sizeof(Ethernet) * (kind == UNDERLAY))
+            else NEXT_PROGRAM
+        )
     if _is_for_vlan_device(skb):
         return NEXT_PROGRAM
     if kind == TUNNEL_DEVICE and not tunnel_devices.read_outer(skb, packet):

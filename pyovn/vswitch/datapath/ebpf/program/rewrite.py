@@ -1,4 +1,5 @@
-"""Writes a changed key back to the frame. Checksums are updated incrementally (RFC 1624), so a wrong checksum stays wrong.
+"""Writes a changed key back to the frame. Checksums are updated incrementally (RFC 1624), so a wrong checksum stays
+wrong.
 
 Sums are in network byte order. A *change* is the difference between the new and the old sum, in ones' complement.
 """
@@ -66,14 +67,20 @@ def checksum_at(protocol: int) -> int:
 
 
 def lacks_sctp_ports(packet: Packet) -> bool:
-    """Whether actions have changed SCTP ports. The program cannot write these to the frame, because SCTP's checksum is a CRC."""
+    """Whether actions have changed SCTP ports.
+
+    The program cannot write these to the frame, because SCTP's checksum is a CRC.
+    """
     new = packet.current.key.headers.ends
     return new.protocol == SCTP and (new.sport != packet.wire.ends.sport or new.dport != packet.wire.ends.dport)
 
 
 @separate
 def rewrite(skb: Skb, packet: Packet) -> bool:
-    """Write the current key to the frame, except VLAN tags and SCTP ports. Returns False if the kernel is out of memory."""
+    """Write the current key to the frame, except VLAN tags and SCTP ports.
+
+    Returns False if the kernel is out of memory.
+    """
     old = packet.wire
     new = packet.current.key.headers
     if old.eth_dst != new.eth_dst or old.eth_src != new.eth_src:
@@ -85,7 +92,9 @@ def rewrite(skb: Skb, packet: Packet) -> bool:
         return True
     is_moved = old.ends != new.ends or old.identifier != new.identifier
     if is_moved or old.ttl != new.ttl or old.tos != new.tos or old.ipv6_label != new.ipv6_label:
-        if not (_ipv4(skb, l3_of(packet.layers), new) if old.ends.family == 4 else _ipv6(skb, l3_of(packet.layers), new)):
+        if not (
+            _ipv4(skb, l3_of(packet.layers), new) if old.ends.family == 4 else _ipv6(skb, l3_of(packet.layers), new)
+        ):
             return False
         old.ttl = new.ttl
         old.tos = new.tos
@@ -129,18 +138,31 @@ def _transport(skb: Skb, packet: Packet) -> bool:
     if not packet.layers.payload or not checksum_at(protocol):
         return True
     if is_icmp(protocol):
-        own = _change(old.identifier + (old.ends.sport << 8 | old.ends.dport), new.identifier + (new.ends.sport << 8 | new.ends.dport))
-        failed = _store_short(skb, at, new.ends.sport << 8 | new.ends.dport) | _store_short(skb, at + _IDENTIFIER_AT, new.identifier)
+        own = _change(
+            old.identifier + (old.ends.sport << 8 | old.ends.dport),
+            new.identifier + (new.ends.sport << 8 | new.ends.dport),
+        )
+        failed = _store_short(skb, at, new.ends.sport << 8 | new.ends.dport) | _store_short(
+            skb, at + _IDENTIFIER_AT, new.identifier
+        )
     else:
         own = _change(old.ends.sport + old.ends.dport, new.ends.sport + new.ends.dport)
-        failed = 0 if own == _NO_CHANGE and old.ends == new.ends else skb.store_bytes(at, Ports(new.ends.sport, new.ends.dport), 4, 0)
+        failed = (
+            0
+            if own == _NO_CHANGE and old.ends == new.ends
+            else skb.store_bytes(at, Ports(new.ends.sport, new.ends.dport), 4, 0)
+        )
     old.ends = new.ends
     old.identifier = new.identifier
-    # With checksum offload, the field covers only the pseudo-header so far, so pass the changes of the pseudo-header to the kernel
-    # separately.
+    # With checksum offload, the field covers only the pseudo-header so far, so pass the changes of the pseudo-header to
+    # the kernel separately.
     at += checksum_at(protocol)
     flags = ZERO_IS_NONE if protocol == UDP else 0
-    return not (failed or _update_checksum(skb, at, addresses, flags | PSEUDO_HEADER) or _update_checksum(skb, at, swap16(own), flags))
+    return not (
+        failed
+        or _update_checksum(skb, at, addresses, flags | PSEUDO_HEADER)
+        or _update_checksum(skb, at, swap16(own), flags)
+    )
 
 
 def _store_short(skb: Skb, at: int, number: int) -> int:
@@ -176,10 +198,15 @@ def _quote(skb: Skb, packet: Packet) -> bool:
         failed |= skb.store_bytes(l4, Ports(new.sport, new.dport), sizeof(Ports), 0)
     elif is_icmp(new.protocol):
         failed |= _store_short(skb, l4 + _IDENTIFIER_AT, new.sport)
-    # Adjust the quoted packet's checksum only if it has one: the quote may end before the checksum, and UDP may have none.
+    # Adjust the quoted packet's checksum only if it has one: the quote may end before the checksum, and UDP may have
+    # none.
     checksum = Short()
     at = l4 + checksum_at(new.protocol)
-    if at > l4 and at + sizeof(checksum) <= l3 + packet.layers.end and not skb.load_bytes(at, checksum, sizeof(checksum)):
+    if (
+        at > l4
+        and at + sizeof(checksum) <= l3 + packet.layers.end
+        and not skb.load_bytes(at, checksum, sizeof(checksum))
+    ):
         before = checksum.value
         if before or new.protocol != UDP:
             checksum.value = _adjusted(before, ports + (addresses if new.protocol in (TCP, UDP, ICMPV6) else 0))
@@ -215,4 +242,8 @@ def _pop(skb: Skb, tag: Tag) -> int:
 
 
 def _push(skb: Skb, tag: Tag) -> int:
-    return skb.vlan_push(swap16(tag.tpid if tag.tpid else ETH_VLAN), tag.tci & ~VLAN_PRESENT) if tag.tci & VLAN_PRESENT else 0
+    return (
+        skb.vlan_push(swap16(tag.tpid if tag.tpid else ETH_VLAN), tag.tci & ~VLAN_PRESENT)
+        if tag.tci & VLAN_PRESENT
+        else 0
+    )

@@ -20,7 +20,9 @@ class Settings(Struct):
     generation: i64
     """The generation of this daemon's flows (`Key.generation`)."""
     inherited_generation: i64
-    """The generation of a previous daemon's flows, which take precedence until they are deleted; 0 if there are none."""
+    """The generation of a previous daemon's flows, which take precedence until they are deleted; 0 if there
+    are none.
+    """
     can_change_family: i64
     """Whether the kernel can decapsulate IPv6 from IPv4 and vice versa (Linux 6.3)."""
     vlan_limit: i64
@@ -88,10 +90,10 @@ class Device(Struct):
 PORT, FILTERED_PORT, TUNNEL_DEVICE, UNDERLAY, IP_UNDERLAY, UPCALL_TAP, HOST_VLAN, SHARED_PORT, MACVLAN_PORT = range(9)
 """The values of `Role.kind`.
 
-UPCALL_TAP is the upcall TAP device. The frames of a FILTERED_PORT pass other tools' filters first, and return to the program at the
-egress of the upcall TAP device. UNDERLAY and IP_UNDERLAY devices receive tunnel datagrams for `encap`, with and without an Ethernet
-header. HOST_VLAN marks a tag that belongs to one of the host's VLAN devices. The frames of a SHARED_PORT or MACVLAN_PORT go on to
-its upper devices, and copies return like the frames of a FILTERED_PORT.
+UPCALL_TAP is the upcall TAP device. The frames of a FILTERED_PORT pass other tools' filters first, and return to the
+program at the egress of the upcall TAP device. UNDERLAY and IP_UNDERLAY devices receive tunnel datagrams for `encap`,
+with and without an Ethernet header. HOST_VLAN marks a tag that belongs to one of the host's VLAN devices. The frames of
+a SHARED_PORT or MACVLAN_PORT go on to its upper devices, and copies return like the frames of a FILTERED_PORT.
 """
 
 

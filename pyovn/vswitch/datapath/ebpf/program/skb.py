@@ -116,7 +116,10 @@ class Skb(Context):
 
 @helper(28)
 def csum_diff(old: int, old_size: int, new: Struct, new_size: int, seed: int) -> int:
-    """With `old` and `old_size` 0, the ones' complement sum of `new`. Its size must be a multiple of 4, and at most 512 bytes."""
+    """With `old` and `old_size` 0, the ones' complement sum of `new`.
+
+    Its size must be a multiple of 4, and at most 512 bytes.
+    """
     raise NotImplementedError
 
 

@@ -1,5 +1,7 @@
-"""The stages in the life of a connection, and their time-outs, as in Linux's connection tracking. The Python datapath calls the same
-functions. The rules for TCP are in `tcp`."""
+"""The stages in the life of a connection, and their time-outs, as in Linux's connection tracking.
+
+The Python datapath calls the same functions. The rules for TCP are in `tcp`.
+"""
 
 from __future__ import annotations
 
@@ -42,7 +44,9 @@ class Stage(IntEnum):
     """Not a real stage: the timeout that applies while a segment is being retransmitted or a window is closed."""
 
 
-_TIMEOUTS_S = dict(zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600, 120, 300), strict=True))
+_TIMEOUTS_S = dict(
+    zip(Stage, (120, 60, 432000, 120, 60, 30, 120, 10, 300, 30, 120, 30, 30, 10, 210, 600, 120, 300), strict=True)
+)
 STREAM_S = 2
 INVALID = 0
 """The result for a packet that has no valid stage."""
@@ -51,7 +55,8 @@ INVALID = 0
 def timeouts_of(policy: Mapping[str, int]) -> dict[int, int]:
     """The idle timeout in seconds for each stage, under a timeout policy. eBPF programs cannot call this.
 
-    For unanswered UDP, Open vSwitch uses `udp_single` with the kernel module and `udp_first` in userspace; both are accepted.
+    For unanswered UDP, Open vSwitch uses `udp_single` with the kernel module and `udp_first` in userspace; both are
+    accepted.
     """
     seconds = {int(stage): policy.get(stage.name.lower()) or default for stage, default in _TIMEOUTS_S.items()}
     seconds[Stage.UDP_SINGLE] = policy.get("udp_single") or policy.get("udp_first") or seconds[Stage.UDP_SINGLE]
@@ -69,7 +74,10 @@ def kind_of(flags: int) -> int:
 
 
 def first_stage(protocol: int, kind: int, icmp_type: int) -> int:
-    """The stage of a connection that begins with this packet, or INVALID. For TCP, `kind` is the result of `kind_of`."""
+    """The stage of a connection that begins with this packet, or INVALID.
+
+    For TCP, `kind` is the result of `kind_of`.
+    """
     if protocol == TCP:
         return Stage.TCP_SYN_SENT if kind == SYN else Stage.TCP_ESTABLISHED if kind == ACK else INVALID
     if is_icmp(protocol):
@@ -78,12 +86,21 @@ def first_stage(protocol: int, kind: int, icmp_type: int) -> int:
 
 
 def next_datagram_stage(stage: int, is_reply: int, was_replied: int, is_old: int) -> int:
-    """The stage of a non-TCP connection after a packet. `is_old` says that the connection began more than `STREAM_S` ago."""
+    """The stage of a non-TCP connection after a packet.
+
+    `is_old` says that the connection began more than `STREAM_S` ago.
+    """
     if stage == Stage.UDP_SINGLE:
         return Stage.UDP_MULTIPLE if was_replied and is_old else stage
     if not is_reply:
         return stage
-    return Stage.ICMP_REPLY if stage == Stage.ICMP_FIRST else Stage.SCTP_ESTABLISHED if stage == Stage.SCTP_FIRST else stage
+    return (
+        Stage.ICMP_REPLY
+        if stage == Stage.ICMP_FIRST
+        else Stage.SCTP_ESTABLISHED
+        if stage == Stage.SCTP_FIRST
+        else stage
+    )
 
 
 def is_lasting(stage: int) -> bool:

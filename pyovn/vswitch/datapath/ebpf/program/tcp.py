@@ -1,19 +1,20 @@
 """TCP state and window tracking for conntrack. The Python datapath calls the same functions.
 
-The stages (TCP states) follow RFC 9293, and the handling of resets follows RFC 5961. The limits of sequence and acknowledgment
-numbers are those of G. van Rooij, "Real Stateful TCP Packet Filtering in IP Filter" (2001). Where these leave a choice, the result
-is the same as in Linux; `tests/conntrack_oracle` compares the two after every packet.
+The stages (TCP states) follow RFC 9293, and the handling of resets follows RFC 5961. The limits of sequence and
+acknowledgment numbers are those of G. van Rooij, "Real Stateful TCP Packet Filtering in IP Filter" (2001). Where these
+leave a choice, the result is the same as in Linux; `tests/conntrack_oracle` compares the two after every packet.
 
-Any segment may be lost after it has passed the tracker, and an endpoint may have restarted. So if a segment contradicts the stage,
-but a real endpoint could send it, it passes without changing the stage or the timeout. The peer's answer then shows whether the
-segment or the tracked state is right.
+Any segment may be lost after it has passed the tracker, and an endpoint may have restarted. So if a segment contradicts
+the stage, but a real endpoint could send it, it passes without changing the stage or the timeout. The peer's answer
+then shows whether the segment or the tracked state is right.
 
-A *liberal* connection accepts segments outside its windows, but learns nothing from their numbers. As with the kernel module of Open
-vSwitch, a connection becomes liberal when it is established. A connection that is picked up in midstream is liberal from the start.
+A *liberal* connection accepts segments outside its windows, but learns nothing from their numbers. As with the kernel
+module of Open vSwitch, a connection becomes liberal when it is established. A connection that is picked up in midstream
+is liberal from the start.
 
-A *strict* connection follows the userspace datapath of Open vSwitch instead, once it is established: all segments outside the
-windows are invalid, and so are resets without the expected sequence number. An acknowledgment may then be a little ahead of the
-tracked data, because some data may have taken another path.
+A *strict* connection follows the userspace datapath of Open vSwitch instead, once it is established: all segments
+outside the windows are invalid, and so are resets without the expected sequence number. An acknowledgment may then be a
+little ahead of the tracked data, because some data may have taken another path.
 
 Numbers are compared modulo 2**32: `one - other & _BEFORE` is not 0 if `one` comes before `other`.
 """
@@ -28,7 +29,9 @@ from pyovn.vswitch.datapath.ebpf.program.key import Segment
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, Stage
 
 # Copy the stages to globals, which CPython reads faster than members of an enumeration.
-_SYN_SENT, _SYN_RECV, _ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT, _LAST_ACK, _TIME_WAIT, _CLOSE, _UNACK = map(int, list(Stage)[:9])
+_SYN_SENT, _SYN_RECV, _ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT, _LAST_ACK, _TIME_WAIT, _CLOSE, _UNACK = map(
+    int, list(Stage)[:9]
+)
 _SYN_SENT2, _RETRANSMIT = int(Stage.TCP_SYN_SENT2), int(Stage.TCP_RETRANSMIT)
 
 REPLIED, ASSURED, STRICT = 1, 2, 4
@@ -36,34 +39,39 @@ REPLIED, ASSURED, STRICT = 1, 2, 4
 _ASSURED_AND_STRICT, _SYN_OR_RST = ASSURED | STRICT, SYN | RST
 
 STAGE, LIMIT_SHIFT = 0xFF, 8
-"""The layout of an *outcome*, the result of tracking a segment. Its low byte is the next stage. Its second byte, if not 0, is another
-stage whose timeout caps the connection's remaining life.
+"""The layout of an *outcome*, the result of tracking a segment. Its low byte is the next stage. Its second byte, if not
+0, is another stage whose timeout caps the connection's remaining life.
 """
 RENEWS, ASSURES, ENDS, REJECTS, REOPENS = (1 << bit for bit in range(16, 21))
 """The flag bits of an outcome.
 
-RENEWS restarts the timeout, ASSURES marks the connection as assured, and ENDS deletes it after this segment. REJECTS makes the segment
-invalid. REOPENS means that the segment begins a new connection with the same tuple, and has not changed this one.
+RENEWS restarts the timeout, ASSURES marks the connection as assured, and ENDS deletes it after this segment. REJECTS
+makes the segment invalid. REOPENS means that the segment begins a new connection with the same tuple, and has not
+changed this one.
 """
 _IGNORES, _TRUSTS = 1 << 21, 1 << 22
-"""Flags in the result of `next_stage`. `_IGNORES` passes the segment without any change; `_TRUSTS` skips the window check."""
+"""Flags in the result of `next_stage`. `_IGNORES` passes the segment without any change; `_TRUSTS` skips the window
+check.
+"""
 _UNCHANGED = REJECTS | REOPENS | _IGNORES
 _RENEWS_UNACK, _RENEWS_RETRANSMIT = (RENEWS | limit << LIMIT_SHIFT for limit in (_UNACK, _RETRANSMIT))
 
 SCALE, SCALES, SELECTS, HAS_OPTIONS = 0xF, 0x10, 0x20, 0x40
-"""The bits of `Segment.options`: the window scale (RFC 7323), whether that option is present, whether SACK is permitted (RFC 2018), and
-whether the header has any options.
+"""The bits of `Segment.options`: the window scale (RFC 7323), whether that option is present, whether SACK is permitted
+(RFC 2018), and whether the header has any options.
 """
 MAX_SCALE = 14
 HEADER, LONGEST_HEADER = 20, 60
 TIMESTAMPS, WITH_TIMESTAMPS = 0x0101080A, 32
-"""The first four option bytes of a segment that has only timestamps (RFC 7323, appendix A), and its header size. Such options need no
-parsing.
+"""The first four option bytes of a segment that has only timestamps (RFC 7323, appendix A), and its header size. Such
+options need no parsing.
 """
 
 NUMBERS, _BEFORE = 0xFFFFFFFF, 0x80000000
 _MIN_ACK_LAG = 66000
-"""An acknowledgment may lag behind the data by the acknowledging side's window, or by this many bytes if that is more."""
+"""An acknowledgment may lag behind the data by the acknowledging side's window, or by this many bytes if
+that is more.
+"""
 _MAX_REPEATS = 3
 _FITS, _STALE, _IMPOSSIBLE = range(3)
 _END_OF_OPTIONS, _NO_OPERATION, _WINDOW_SCALE, _SACK_PERMITTED, _SACK = 0, 1, 3, 4, 5
@@ -107,11 +115,16 @@ class Conversation(Struct):
     """Whether a FIN has been accepted."""
     is_simultaneous: u8
     expects_challenge: u8
-    """Whether the next ACK may be a challenge ACK for an ignored SYN (RFC 5961, 4.2), rather than the acknowledgment of the last FIN."""
+    """Whether the next ACK may be a challenge ACK for an ignored SYN (RFC 5961, 4.2), rather than the acknowledgment of
+    the last FIN.
+    """
 
 
 def read_option(segment: Segment, header: Sequence[int], at: int, size: int) -> int:
-    """Parse the TCP option at offset `at` into `segment`. Returns the next option's offset, or `size` after a malformed option."""
+    """Parse the TCP option at offset `at` into `segment`.
+
+    Returns the next option's offset, or `size` after a malformed option.
+    """
     code = header[at]
     if code == _NO_OPERATION:
         return at + 1
@@ -158,8 +171,8 @@ def begin(tcp: Conversation, segment: Segment) -> int:
 def take_over(tcp: Conversation) -> None:
     """Initialize the state of a connection inherited from a release that did not track windows.
 
-    The window scale is unknown, so assume the largest: with a smaller one, the connection would seem to have unacknowledged data
-    forever.
+    The window scale is unknown, so assume the largest: with a smaller one, the connection would seem to have
+    unacknowledged data forever.
     """
     _make_liberal(tcp)
     tcp.sides[0].options = SELECTS | MAX_SCALE
@@ -167,7 +180,10 @@ def take_over(tcp: Conversation) -> None:
 
 
 def advance(tcp: Conversation, segment: Segment, stage: int, direction: int, status: int) -> int:
-    """Update the state for a segment with valid flags, and return the outcome. `status` describes the connection before the segment."""
+    """Update the state for a segment with valid flags, and return the outcome.
+
+    `status` describes the connection before the segment.
+    """
     kind = segment.kind
     mode = status & _ASSURED_AND_STRICT
     if stage == _ESTABLISHED and mode == ASSURED:
@@ -216,7 +232,10 @@ def _accept(tcp: Conversation, segment: Segment, stage: int, direction: int) -> 
 
 
 def _reject(tcp: Conversation, kind: int, direction: int, status: int) -> int:
-    """The outcome of an invalid segment. If both ends have tried to close the connection, it expires early despite their wrong numbers."""
+    """The outcome of an invalid segment.
+
+    If both ends have tried to close the connection, it expires early despite their wrong numbers.
+    """
     if not status & ASSURED or kind not in (FIN, RST):
         return REJECTS
     if tcp.last_direction != direction and tcp.last_kind in (FIN, RST):
@@ -237,7 +256,9 @@ def next_stage(tcp: Conversation, segment: Segment, stage: int, direction: int, 
     if kind == FIN:
         if stage in (_SYN_RECV, _ESTABLISHED):
             return _FIN_WAIT
-        return _LAST_ACK if stage in (_FIN_WAIT, _CLOSE_WAIT) else REJECTS if stage in (_SYN_SENT, _SYN_SENT2) else stage
+        return (
+            _LAST_ACK if stage in (_FIN_WAIT, _CLOSE_WAIT) else REJECTS if stage in (_SYN_SENT, _SYN_SENT2) else stage
+        )
     if kind == RST:
         return _after_reset(tcp, segment, stage, direction, status)
     return _after_syn(tcp, segment, stage, direction) if kind == SYN else _after_syn_ack(tcp, segment, stage, direction)
@@ -255,8 +276,8 @@ def _after_ack(tcp: Conversation, segment: Segment, stage: int, direction: int) 
         return _CLOSE_WAIT if stage == _FIN_WAIT else stage
     if not direction:
         return REJECTS
-    # Save the ack number: the server still has an old connection with this tuple, and the client will reset it with this number (RFC
-    # 9293, 3.5.1).
+    # Save the ack number: the server still has an old connection with this tuple, and the client will reset it with
+    # this number (RFC 9293, 3.5.1).
     if stage == _SYN_SENT:
         tcp.last_acknowledgment = segment.acknowledgment
     return _ignore(tcp, segment, stage, direction)
@@ -268,7 +289,8 @@ def _after_syn(tcp: Conversation, segment: Segment, stage: int, direction: int) 
             return stage
         tcp.is_simultaneous = True
         return _SYN_SENT2
-    # Reject a SYN in the reply direction. ACLs allow all packets of a tracked connection, so the server could use it to bypass them.
+    # Reject a SYN in the reply direction. ACLs allow all packets of a tracked connection, so the server could use it to
+    # bypass them.
     if direction and stage != _TIME_WAIT:
         return REJECTS
     if stage in (_TIME_WAIT, _CLOSE) and (tcp.is_closing or (tcp.last_kind == RST and tcp.last_direction == direction)):
@@ -278,7 +300,8 @@ def _after_syn(tcp: Conversation, segment: Segment, stage: int, direction: int) 
 
 def _after_syn_ack(tcp: Conversation, segment: Segment, stage: int, direction: int) -> int:
     if stage == _SYN_SENT and direction:
-        # Discard the server's state from any earlier stray segment, because that state would make this genuine SYN-ACK invalid.
+        # Discard the server's state from any earlier stray segment, because that state would make this genuine SYN-ACK
+        # invalid.
         if segment.acknowledgment == tcp.sides[0].end:
             _forget(tcp.sides[1])
         return _SYN_RECV
@@ -325,8 +348,8 @@ def _after_reset(tcp: Conversation, segment: Segment, stage: int, direction: int
         follows_data = tcp.last_kind == ACK and tcp.last_direction == direction and sequence == tcp.last_end
         if not is_open or sequence == receiver.acknowledged or follows_data:
             return _CLOSE
-        # Keep the stage, because the receiver will answer this reset with a challenge ACK, and the connection may go on (RFC 5961,
-        # 3.2).
+        # Keep the stage, because the receiver will answer this reset with a challenge ACK, and the connection may go on
+        # (RFC 5961, 3.2).
         after = stage
     # A reset in response to an ignored segment has numbers outside the tracked windows, so skip the window check.
     may_answer = status & REPLIED if tcp.last_kind == SYN else tcp.last_kind == ACK and not status & ASSURED
@@ -391,8 +414,8 @@ def _introduce(tcp: Conversation, segment: Segment, direction: int, highest: int
 def _check_windows(tcp: Conversation, segment: Segment, stage: int, direction: int, is_strict: int) -> int:
     """Check a segment against the TCP windows.
 
-    Returns _FITS, after updating the windows; _STALE if the segment is outside the windows but a real endpoint could send it; or
-    else _IMPOSSIBLE.
+    Returns _FITS, after updating the windows; _STALE if the segment is outside the windows but a real endpoint could
+    send it; or else _IMPOSSIBLE.
     """
     sender = tcp.sides[direction]
     receiver = tcp.sides[1 - direction]

@@ -1,6 +1,7 @@
 """Tunnels through the kernel's Geneve and VXLAN devices, which get each packet's outer headers from the eBPF program.
 
-These devices are preferred to `encap`, because their packets pass the host's routes, firewall and IPsec, and benefit from GRO.
+These devices are preferred to `encap`, because their packets pass the host's routes, firewall and IPsec, and benefit
+from GRO.
 """
 
 from __future__ import annotations
@@ -42,7 +43,10 @@ def read_outer(skb: Skb, packet: Packet) -> bool:
 
 @separate
 def write_outer(skb: Skb, packet: Packet, encap: Encap) -> bool:
-    """Set the tunnel metadata for the output device. Returns False for an OAM packet, because the helper cannot set that flag."""
+    """Set the tunnel metadata for the output device.
+
+    Returns False for an OAM packet, because the helper cannot set that flag.
+    """
     outer = TunnelKey(encap.header.vni >> 8, tos=outer_tos(packet, encap), ttl=outer_ttl(packet, encap))
     flags = (0 if encap.has_checksum else _ZERO_CHECKSUM) | (0 if encap.may_fragment else _DONT_FRAGMENT)
     if encap.ends.family == 4:
@@ -54,7 +58,9 @@ def write_outer(skb: Skb, packet: Packet, encap: Encap) -> bool:
         _copy(outer.local, view(encap.ends.src, Quad))
     if encap.header.flags & GENEVE_OAM or skb.set_tunnel_key(outer, sizeof(outer), flags):
         return False
-    return not encap.option_bytes or not skb.set_tunnel_options(encap.header.options, below(encap.option_bytes - 1, MAX_OPTION_BYTES) + 1)
+    return not encap.option_bytes or not skb.set_tunnel_options(
+        encap.header.options, below(encap.option_bytes - 1, MAX_OPTION_BYTES) + 1
+    )
 
 
 def _copy(into: Quad, other: Quad) -> None:

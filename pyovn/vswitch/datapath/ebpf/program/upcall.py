@@ -1,9 +1,9 @@
 """Upcalls: the path to ovs-vswitchd ("the daemon") and back through the upcall TAP device.
 
-A frame on that device has an outer VLAN tag whose 16 bits are the index of a *ticket*, an entry in shared memory that holds the
-packet's metadata. Each input port has a limit on waiting upcalls, its *budget*, which the packets' destinations share. So a flood
-cannot starve other ports, or other VMs behind the same port. BFD, LACP and the spanning tree protocols have their own budget and
-tickets.
+A frame on that device has an outer VLAN tag whose 16 bits are the index of a *ticket*, an entry in shared memory that
+holds the packet's metadata. Each input port has a limit on waiting upcalls, its *budget*, which the packets'
+destinations share. So a flood cannot starve other ports, or other VMs behind the same port. BFD, LACP and the spanning
+tree protocols have their own budget and tickets.
 """
 
 from __future__ import annotations
@@ -18,12 +18,14 @@ from pyovn.vswitch.datapath.ebpf.program.settings import PORTS, SETTINGS, Backlo
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 
 MAX_TICKETS, URGENT_TICKETS, BUDGET = 4096, 1024, 256
-"""The numbers of ordinary and urgent upcall tickets, which follow each other in `UPCALLS`, and the maximum number of waiting upcalls
-for one destination.
+"""The numbers of ordinary and urgent upcall tickets, which follow each other in `UPCALLS`, and the maximum number of
+waiting upcalls for one destination.
 """
 NO_TICKET = -1
 _LOAN_COST = 8
-"""The cost of an upcall that borrows a reassembly buffer, chosen so that one destination borrows at most a quarter of the buffers."""
+"""The cost of an upcall that borrows a reassembly buffer, chosen so that one destination borrows at most a quarter of
+the buffers.
+"""
 _TRIES = 32
 
 
@@ -36,15 +38,22 @@ class Ticket(Struct):
     """In an upcall, a `Reason`. For an injected frame, whether to stop after one action."""
     datagram: u32
     rest: u32
-    """In an upcall, the number of final bytes of the packet that are in reassembly buffer `datagram`, which is lent to ovs-vswitchd."""
+    """In an upcall, the number of final bytes of the packet that are in reassembly buffer `datagram`, which is lent to
+    ovs-vswitchd.
+    """
     destination: i64
     """In an upcall, the index into `DESTINATIONS`."""
     branch: Branch
-    """In an upcall, `branch.action` is the action that caused it. For an injected frame, it is the first action, or 0 for a flow lookup."""
+    """In an upcall, `branch.action` is the action that caused it. For an injected frame, it is the first action, or 0
+    for a flow lookup.
+    """
 
 
 class Sender(Struct):
-    """The lost upcalls of a remote tunnel endpoint. If two endpoints have the same hash, the later one is charged for both."""
+    """The lost upcalls of a remote tunnel endpoint.
+
+    If two endpoints have the same hash, the later one is charged for both.
+    """
 
     address: Address
     lost: Tally
@@ -66,7 +75,8 @@ _NEXT = Array("next_upcall", Atomic, 2)
 def has_room(of_port: int, of_destination: int) -> bool:
     """Whether another upcall may be queued, given the waiting upcalls of its input port and of its destination.
 
-    A destination may use as much of the limit as its port has left, so n busy destinations leave 1 / (n + 1) of the limit free.
+    A destination may use as much of the limit as its port has left, so n busy destinations leave 1 / (n + 1) of the
+    limit free.
     """
     return of_destination < 2 * BUDGET - of_port
 
@@ -99,10 +109,11 @@ def send_up(skb: Skb, packet: Packet, reason: int, action: int) -> None:
 
 
 def divert(skb: Skb, packet: Packet, userdata: int) -> bool:
-    """Send a frame of BFD, LACP or STP to the link process instead of ovs-vswitchd, if there is one. Returns whether it was sent.
+    """Send a frame of BFD, LACP or STP to the link process instead of ovs-vswitchd, if there is one. Returns whether it
+    was sent.
 
-    The frame enters the upcall TAP device with the userdata as its mark. A packet socket takes a copy there, and the program then drops
-    it, because it has no VLAN tag.
+    The frame enters the upcall TAP device with the userdata as its mark. A packet socket takes a copy there, and the
+    program then drops it, because it has no VLAN tag.
     """
     if skb.vlan_present or DIVERTED[0].value != packet.current.key.generation:
         return False
@@ -133,7 +144,9 @@ def _waiting(backlog: Backlog) -> int:
 
 @separate
 def _destination_of(key: Key) -> int:
-    """Identify an upcall's destination: in a tunnel by the sending host and OVN's logical ports, otherwise as in `packet.destination`."""
+    """Identify an upcall's destination: in a tunnel by the sending host and OVN's logical ports, otherwise as in
+    `packet.destination`.
+    """
     mac = key.headers.eth_dst.parts
     digest = mix(SETTINGS[0].secret ^ key.in_port, mac[0] << 32 | mac[1] << 16 | mac[2])
     address = key.headers.ends.dst

@@ -1,4 +1,6 @@
-"""The eBPF program that ovs-vswitchd runs to find and delete connections, and to index the connections copied from an old table."""
+"""The eBPF program that ovs-vswitchd runs to find and delete connections, and to index the connections copied from an
+old table.
+"""
 
 from __future__ import annotations
 
@@ -6,7 +8,15 @@ from typing import Annotated
 
 from pyovn.ebpf.language import Array, Struct, coarse_ns, i64, separate, sizeof, u32, view
 from pyovn.vswitch.datapath.ebpf.program import connections
-from pyovn.vswitch.datapath.ebpf.program.connections import BUSY, CLAIMED, CONNECTIONS, FREE, ORIGINAL, REPLY, Connection
+from pyovn.vswitch.datapath.ebpf.program.connections import (
+    BUSY,
+    CLAIMED,
+    CONNECTIONS,
+    FREE,
+    ORIGINAL,
+    REPLY,
+    Connection,
+)
 from pyovn.vswitch.datapath.ebpf.program.nat import has_new_source_port
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 
@@ -14,8 +24,8 @@ _ROW = 64
 SLOTS_AT_ONCE = _ROW * _ROW
 WORDS = sizeof(Connection) // 8
 FIND, END, ADOPT = range(3)
-"""The values of `Request.task`. FIND lists the slots of matching connections. END also deletes them. ADOPT indexes the slots that
-ovs-vswitchd has written.
+"""The values of `Request.task`. FIND lists the slots of matching connections. END also deletes them. ADOPT indexes the
+slots that ovs-vswitchd has written.
 """
 
 
@@ -55,8 +65,9 @@ REQUEST, FOUND = Array("upkeep", Request, 1), Array("found", Found, 1)
 
 
 def upkeep(skb: Skb) -> int:
-    """Execute the request that ovs-vswitchd has written to `REQUEST`. Forwarding does not depend on this program: new connections
-    reclaim expired slots themselves.
+    """Execute the request that ovs-vswitchd has written to `REQUEST`.
+
+    Forwarding does not depend on this program: new connections reclaim expired slots themselves.
     """
     request = REQUEST[0]
     now = coarse_ns()
@@ -84,7 +95,12 @@ def _visit(request: Request, slot: int) -> None:
     # Retry a few times, because a packet may change the connection's state concurrently.
     for _ in range(4):
         state = connection.state.acquire()
-        if state < request.since or state > request.until or not connection.exists or not _meets_terms(request, connection):
+        if (
+            state < request.since
+            or state > request.until
+            or not connection.exists
+            or not _meets_terms(request, connection)
+        ):
             break
         if request.task == FIND or connections.end(slot, state):
             found = FOUND[0]
@@ -111,7 +127,11 @@ def _adopt(slot: int, now: int) -> None:
     # Clear the lock, which may have been held when the old table was copied while packets used it.
     connection.lock.value = 0
     connection.is_listed = False
-    if connection.exists and now < state < BUSY and connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) == CLAIMED:
+    if (
+        connection.exists
+        and now < state < BUSY
+        and connections.claim(connection.tuples[ORIGINAL], 2 * slot, now) == CLAIMED
+    ):
         if connections.claim(connection.tuples[REPLY], 2 * slot + REPLY, now) == CLAIMED:
             connection.client = connections.client_of(connection.tuples[ORIGINAL])
             connections.add_to_count(connection, 1)

@@ -1,4 +1,5 @@
-"""Checks the transport header of a packet before its first `ct`: checksum, UDP's length and TCP's flags. A packet that fails is invalid.
+"""Checks the transport header of a packet before its first `ct`: checksum, UDP's length and TCP's flags. A packet that
+fails is invalid.
 
 As in Linux, a checksum is not verified if a network card has done so, or if the sender has left it to one.
 """
@@ -105,16 +106,22 @@ def _has_right_checksum(skb: Skb, packet: Packet, checksum: int) -> bool:
     total = 0
     if ends.protocol != ICMP:
         total = fold(
-            sum_of_address(ends.src) + sum_of_address(ends.dst) + swap16(ends.protocol) + swap16(packet.layers.end - packet.layers.l4)
+            sum_of_address(ends.src)
+            + sum_of_address(ends.dst)
+            + swap16(ends.protocol)
+            + swap16(packet.layers.end - packet.layers.l4)
         )
-        # Accept the sum of the pseudo-header alone, which a sender with checksum offload writes into the checksum field.
+        # Accept the sum of the pseudo-header alone, which a sender with checksum offload writes into the checksum
+        # field.
         if total == checksum:
             return True
-    # Trust a checksum that the network card has verified. In a tunnel packet, the first verified checksum is the outer one, so require
-    # two.
+    # Trust a checksum that the network card has verified. In a tunnel packet, the first verified checksum is the outer
+    # one, so require two.
     if not packet.current.mru and skb.csum_level(QUERY_LEVEL) >= (packet.layers.l2 != 0):
         return True
-    return _is_sum_right(skb, packet, total) or _is_unfinished(skb, l3_of(packet.layers) + packet.layers.l4 + checksum_at(ends.protocol))
+    return _is_sum_right(skb, packet, total) or _is_unfinished(
+        skb, l3_of(packet.layers) + packet.layers.l4 + checksum_at(ends.protocol)
+    )
 
 
 @separate
@@ -172,8 +179,8 @@ def _sum_of_stored_chunk(number: int, at: int, end: int) -> int:
 def _is_unfinished(skb: Skb, at: int) -> bool:
     """Whether the frame still awaits checksum offload, for example for the inner packet of a VM's own tunnel.
 
-    eBPF programs cannot read that flag. But the kernel ignores a request to adjust the checksum of such a frame, so make the request
-    and see whether the checksum changes.
+    eBPF programs cannot read that flag. But the kernel ignores a request to adjust the checksum of such a frame, so
+    make the request and see whether the checksum changes.
     """
     before = Short()
     after = Short()
