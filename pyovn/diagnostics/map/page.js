@@ -5,8 +5,12 @@
 const byId = id => document.getElementById(id);
 const area = byId("picture"), form = byId("why"), answer = byId("answer"), detail = byId("place");
 const search = byId("search"), MAX_LISTED = 200, VIEW = ["by", "group", "box", "row"], QUESTION = ["from", "to", "traffic"];
-// `zoom` is 0 while the picture is fitted to the window. `way` is the answer to the URL's question.
-let state = { ports: [], problems: [], rules: {}, places: {}, tiles: [] }, zoom = 0, way = null, found = null;
+const MIN_TEXT_PX = 11, MAX_OPENING_SCALE = 1.35;
+let state = { ports: [], problems: [], rules: {}, places: {}, boxes: {}, links: [], tiles: [] };
+let zoom = 0; // The scale that the user has chosen, or 0.
+let way = null; // The answer to the URL's question.
+let found = null; // The results of the search.
+let selected = ""; // The id of the box whose details are shown.
 
 // Elements are made with text, never with markup, for names are chosen by users.
 function element(tag, text, ...children) {
@@ -16,12 +20,13 @@ function element(tag, text, ...children) {
   return made;
 }
 
-function soft(text) {
-  const made = element("span", text);
-  made.className = "soft";
+function styled(className, made) {
+  made.className = className;
   return made;
 }
 
+const soft = text => styled("soft", element("span", text));
+const classOf = kind => kind.replace(" ", "-");
 const drawing = () => area.querySelector("svg");
 const place = id => area.querySelector(`.place[data-id="${CSS.escape(id)}"]`);
 const items = () => [...area.querySelectorAll(".place, .port")];
@@ -72,15 +77,24 @@ async function showUrl() {
   if (isAsked && state.number === undefined) refresh().catch(showError);
   if (isAsked && !await ask(question)) return;
   zoom = 0;
-  detail.replaceChildren();
+  selected = isAsked ? "" : inUrl(VIEW).box ?? "";
   await refresh().catch(showError);
   byId("tiles").scrollTo(0, 0);
+  scrollToFirstBox();
 }
 
 function wantedView() {
   if (!way?.places.length) return { by: "", ...inUrl(VIEW) };
-  const ends = [inUrl(QUESTION).from, inUrl(QUESTION).to, ...way.way.filter(hop => hop.kind === "port").map(hop => hop.title)];
-  return { way: [...way.places, ...way.back].join("\n"), ends: ends.join("\n"), row: way.uuid };
+  const { from, to } = inUrl(QUESTION), first = way.way[0], last = way.way.at(-1);
+  const source = first.kind === "port" ? first.title : from;
+  const destination = last.kind === "port" ? last.title : to;
+  return {
+    way: way.places.join("\n"),
+    back: way.back.join("\n"),
+    ends: `${source}\n${destination}`,
+    row: way.uuid,
+    stop: way.stop ? verdictOf(way) : "",
+  };
 }
 
 async function refresh() {
@@ -92,7 +106,7 @@ async function refresh() {
   showPicture();
   byId("counts").textContent = counted(state.counts) || "no switches or routers";
   showProblems();
-  showWay();
+  showPlace();
   showChosen();
   markFound();
   if (!state.connected) showStatus("lost", "no connection to a database; this is the last known state");
@@ -107,7 +121,10 @@ function replaceLinks(parent, links) {
 }
 
 function showViews() {
-  const names = { router: "Routers", project: "Projects", namespace: "Namespaces", host: "Hosts", all: "Whole network" };
+  const names = {
+    overview: "Overview", router: "Routers", project: "Projects", namespace: "Namespaces", host: "Hosts",
+    all: "Ports and rules",
+  };
   replaceLinks(byId("views"), state.views.map(by => {
     const made = link(names[by], { by });
     if (by === state.by) made.setAttribute("aria-current", "true");
@@ -123,31 +140,53 @@ function showViews() {
 function showTiles() {
   const places = new Set(found?.places), owners = new Set(found?.owners);
   const fits = tile => !found || owners.has(`${tile.kind} ${tile.title}`) || tile.places.some(id => places.has(id));
-  replaceLinks(byId("tiles"), state.tiles.filter(fits).map(tile => {
-    const counts = element("p", [counted(tile.counts) || "no ports", ...(tile.down ? [`${tile.down} down`] : [])].join(", "));
-    const note = element("p", tile.mistakes ? counted({ problem: tile.mistakes }) : tile.note);
-    note.className = tile.mistakes ? "mistakes" : "soft";
-    const made = link("", tile.view, element("h3", `${tile.title} `, soft(tile.kind)), counts, note);
-    made.title = `${tile.kind} ${tile.title}`;
-    made.classList.toggle("wrong", tile.mistakes > 0);
-    return made;
-  }));
+  replaceLinks(byId("tiles"), state.tiles.filter(fits).map(tileLink));
+}
+
+function tileLink(tile) {
+  const counts = styled("soft", element("p", counted(tile.counts) || "no ports"));
+  if (tile.down) counts.append(`, ${tile.down} down`);
+  const made = styled(tile.kind, link("", tile.view, element("h3", `${tile.title} `, soft(tile.kind)), counts));
+  made.title = `${tile.kind} ${tile.title}`;
+  made.classList.toggle("wrong", tile.mistakes > 0);
+  if (tile.mistakes) made.append(styled("mistakes", element("p", counted({ problem: tile.mistakes }))));
+  const switches = tile.switches.map(each => element("li", `${each.title} `, soft(each.notes[0])));
+  if (tile.counts.switch > switches.length) switches.push(element("li", "…"));
+  made.append(switches.length ? element("ul", "", ...switches) : element("p", tile.note));
+  if (!tile.note.includes(tile.names) || switches.length) made.append(element("p", tile.names));
+  return made;
 }
 
 function showPicture() {
-  const { scrollLeft, scrollTop } = area, focus = items().indexOf(document.activeElement);
+  const { scrollLeft, scrollTop } = area, focused = document.activeElement, hadFocus = area.contains(focused);
   area.replaceChildren();
+  byId("zoom").hidden = !state.picture;
+  showLegend();
   if (!state.picture) return;
-  area.append(document.importNode(new DOMParser().parseFromString(state.picture, "image/svg+xml").documentElement, true));
+  const image = new DOMParser().parseFromString(state.picture, "image/svg+xml");
+  area.append(document.importNode(image.documentElement, true));
+  if (way?.places.length) drawing().classList.add("answered", verdictOf(way));
   for (const item of items()) {
     item.setAttribute("role", "button");
     item.tabIndex = -1;
   }
-  const first = items()[Math.min(Math.max(focus, 0), items().length - 1)];
-  first.tabIndex = 0;
-  if (focus >= 0) first.focus({ preventScroll: true });
+  // A port appears in its switch and in its host. The focus stays in the same box if it can.
+  const boxOf = item => item.closest(".place")?.dataset.id;
+  const same = items().filter(item => item.dataset.id === focused.dataset.id && item.dataset.port === focused.dataset.port);
+  if (hadFocus) focusOn(same.find(item => boxOf(item) === boxOf(focused)) ?? same[0] ?? items()[0]);
+  else items()[0].tabIndex = 0;
   resize(zoom);
   area.scrollTo(scrollLeft, scrollTop);
+}
+
+function showLegend() {
+  const kinds = new Set(Object.values(state.boxes).map(box => box.kind));
+  byId("legend").replaceChildren(...[...kinds].map(kind => styled(classOf(kind), element("li", kind))));
+}
+
+function scrollToFirstBox() {
+  area.scrollTo(0, 0);
+  (place(selected) ?? items()[0])?.scrollIntoView({ block: "nearest", inline: "center" });
 }
 
 function showStatus(kind, text) {
@@ -157,7 +196,8 @@ function showStatus(kind, text) {
 
 function counted(counts) {
   return ["router", "switch", "host", "port", "problem"].filter(name => counts[name]).map(name => {
-    return `${counts[name].toLocaleString("en")} ${name}${counts[name] === 1 ? "" : name === "switch" ? "es" : "s"}`;
+    const plural = name === "switch" ? "switches" : `${name}s`;
+    return `${counts[name].toLocaleString("en")} ${counts[name] === 1 ? name : plural}`;
   }).join(", ");
 }
 
@@ -191,44 +231,53 @@ function listProblems(section, problems) {
   ]));
 }
 
-// Selects a box. The view changes unless it is the whole network.
+// Selects a box. The view changes unless it already shows the whole network and the wanted row.
 async function goTo(view) {
-  if (state.by !== "all" || !place(view.box ?? "")) await go(view);
+  const isWhole = state.by === "all" || (state.by === "overview" && !view.row);
+  if (!isWhole || !place(view.box ?? "")) await go(view);
   const box = place(view.box ?? "");
   if (!box) return;
   box.scrollIntoView({ block: "center", inline: "center" });
   focusOn(box);
-  showPlace(box);
+  select(view.box);
 }
 
 // Size
 
 function fitted() {
   const { width, height } = drawing().viewBox.baseVal;
-  return Math.min(1.25, (area.offsetWidth - 2) / width, (area.offsetHeight - 2) / height);
+  return Math.min(MAX_OPENING_SCALE, (area.offsetWidth - 2) / width, (area.offsetHeight - 2) / height);
+}
+
+// A picture opens fitted to the window, unless its text would then be too small. It scrolls instead.
+function scale() {
+  const smallestFont = drawing().matches(".cards") ? 12 : 11;
+  return zoom || Math.max(fitted(), (MIN_TEXT_PX + 0.01) / smallestFont);
 }
 
 function resize(wanted) {
   const svg = drawing();
   if (!svg) return;
   zoom = wanted;
-  for (const side of ["width", "height"]) svg.setAttribute(side, svg.viewBox.baseVal[side] * (zoom || fitted()));
+  const factor = scale();
+  for (const side of ["width", "height"]) svg.setAttribute(side, svg.viewBox.baseVal[side] * factor);
 }
 
 function zoomBy(factor) {
-  if (drawing()) resize(factor && Math.min(Math.max((zoom || fitted()) * factor, 0.02), 4));
+  if (drawing()) resize(Math.min(Math.max(scale() * factor, 0.02), 4));
 }
 
 byId("zoom").onclick = event => {
-  const factor = { in: 1.25, out: 0.8, fit: 0 }[event.target.dataset.zoom];
-  if (factor !== undefined) zoomBy(factor);
+  const action = event.target.dataset.zoom;
+  if (action === "fit") resize(fitted());
+  else if (action) zoomBy(action === "in" ? 1.25 : 0.8);
 };
 area.addEventListener("wheel", event => {
   if (!event.ctrlKey) return;
   event.preventDefault();
   zoomBy(event.deltaY < 0 ? 1.1 : 0.9);
 }, { passive: false });
-addEventListener("resize", () => resize(zoom));
+new ResizeObserver(() => resize(zoom)).observe(area, { box: "border-box" });
 
 // Choosing machines
 
@@ -243,23 +292,78 @@ function choose(port) {
 function showChosen() {
   const asked = [form.from.value, form.to.value].filter(Boolean);
   const chosen = state.ports.filter(port => asked.includes(port.ask)).map(port => port.name);
-  for (const item of area.querySelectorAll(".port")) item.classList.toggle("chosen", chosen.includes(item.dataset.port));
+  for (const item of document.querySelectorAll("[data-port]")) item.classList.toggle("chosen", chosen.includes(item.dataset.port));
 }
 
-function showPlace(item) {
-  const title = item.querySelector("title").textContent.split("\n"), id = item.dataset.id;
-  const ports = state.ports.filter(port => port.places.includes(id));
-  const list = listed(ports, port => {
-    return [button(port.title, () => choose(port), soft([...port.addresses.slice(0, 1), port.state === "up" ? "" : port.state].join(" ")))];
-  });
-  const notes = title.slice(1).map(text => element("p", text)), own = element("p", "", link("Show with its surroundings", { box: id }));
-  detail.replaceChildren(element("h2", title[0]), ...notes, ...(inUrl(VIEW).box === id ? [] : [own]), element("ul", "", ...list));
-  for (const some of rulesOf(id)) {
-    const rules = listed(some.rules, rule => [element("p", `${rule.title} `, soft(rule.detail))]);
-    detail.append(element("h2", `${some.kind}s${some.title && ` of ${some.title}`}: ${some.rules.length}`), element("ul", "", ...rules));
-  }
-  detail.dataset.id = id;
+// The details of a box
+
+function select(id) {
+  selected = id;
+  showPlace();
+  showChosen();
+  detail.querySelector("h2")?.scrollIntoView({ block: "center" });
 }
+
+function deselect() {
+  if (place(selected)) focusOn(place(selected));
+  select("");
+}
+
+function showPlace() {
+  for (const item of area.querySelectorAll(".place, .wire")) {
+    const ids = item.dataset.ends?.split("|") ?? [item.dataset.id];
+    item.classList.toggle("selected", ids.includes(selected));
+  }
+  // Links overlap, so those of the selected box go on top of the others.
+  area.querySelector(".place")?.before(...area.querySelectorAll(".wire.selected"));
+
+  // When the network changes, the open lists and the focus stay as they are.
+  const controls = () => [...detail.querySelectorAll("a, button, summary")];
+  const lists = () => [...detail.querySelectorAll("details")];
+  const focus = controls().indexOf(document.activeElement), wasOpen = new Map(lists().map(list => [list.dataset.name, list.open]));
+  detail.replaceChildren(...(Object.hasOwn(state.boxes, selected) ? detailsOf(selected) : []));
+  for (const list of lists()) list.open = wasOpen.get(list.dataset.name) ?? list.open;
+  controls()[focus]?.focus({ preventScroll: true });
+}
+
+function detailsOf(id) {
+  const box = state.boxes[id], close = styled("close", button("×", deselect));
+  close.setAttribute("aria-label", "Close the details");
+  const parts = [close, element("h2", `${box.kind} ${box.title}`), element("p", box.notes.join(", "))];
+  if (inUrl(VIEW).box !== id) parts.push(element("p", "", link("Show with its surroundings", { box: id })));
+  const addList = (name, things, show, isOpen) => {
+    if (!things.length) return;
+    const list = element("details", "", element("summary", `${name}: ${things.length}`), element("ul", "", ...listed(things, show)));
+    list.dataset.name = name;
+    list.open = isOpen;
+    parts.push(list);
+  };
+  const entry = (title, text) => [element("p", `${title} `, soft(text))];
+  addList("Problems", box.problems, problem => [styled(problem.idle ? "soft" : "mistakes", element("p", problem.text))], true);
+  addList("Ports", state.ports.filter(port => port.places.includes(id)), port => [portButton(port, box)], true);
+  addList("Links in this view", state.links.filter(each => each.ends.includes(id)), each => {
+    const other = state.boxes[each.ends.find(end => end !== id) ?? id];
+    return entry(`${other.kind} ${other.title}`, each.titles.join(", "));
+  }, true);
+  for (const some of rulesOf(id)) {
+    const name = (some.kind === "ACL" ? "ACLs" : "Load balancers") + (some.title && ` of ${some.title}`);
+    addList(name, some.rules, rule => entry(rule.title, rule.detail), rulesOf(id).length === 1);
+  }
+  return parts;
+}
+
+function portButton(port, box) {
+  const facts = [port.addresses[0], box.kind === "host" ? port.switch : port.host];
+  if (port.state === "down" || port.state === "disabled") facts.push(port.state);
+  const lines = [facts.filter(Boolean).join(" · "), ...port.floating.map(address => `floating ${address}`)];
+  const made = button(port.title, () => choose(port), soft(lines.join("\n")));
+  made.dataset.port = port.name;
+  return made;
+}
+
+document.addEventListener("keydown", event => {
+  if (event.key === "Escape" && !event.target.matches("input")) deselect();
+});
 
 const rulesOf = id => (state.places[id] ?? []).map(key => state.rules[key]);
 
@@ -278,7 +382,7 @@ async function showFound() {
 function markFound() {
   const places = new Set(found?.places), ports = new Set(found?.ports);
   for (const item of items()) item.classList.toggle("found", places.has(item.dataset.id) || ports.has(item.dataset.port));
-  drawing()?.classList.toggle("searched", Boolean(found) && (state.by === "all" || Boolean(area.querySelector(".found"))));
+  drawing()?.classList.toggle("searched", Boolean(found) && (["overview", "all"].includes(state.by) || Boolean(area.querySelector(".found"))));
 }
 
 search.oninput = () => showFound().catch(showError);
@@ -298,7 +402,7 @@ document.addEventListener("keydown", event => {
 function activate(item) {
   const port = state.ports.find(each => each.name === item.dataset.port);
   if (port) choose(port);
-  else showPlace(item.closest(".place"));
+  else select(item.closest(".place").dataset.id);
 }
 
 area.addEventListener("click", event => {
@@ -323,7 +427,7 @@ area.addEventListener("keydown", event => {
   else if (step) {
     const isWide = event.key === "ArrowRight" || event.key === "ArrowLeft";
     let next = here + step;
-    while (isWide && all[next] && !all[next].matches(".place")) next += step;
+    while (isWide && all[next] && !all[next].matches(".place, .card")) next += step;
     if (all[next]) {
       focusOn(all[next]);
       all[next].scrollIntoView({ block: "nearest", inline: "nearest" });
@@ -337,7 +441,6 @@ area.addEventListener("keydown", event => {
 function forget() {
   way = null;
   answer.replaceChildren();
-  showWay();
 }
 
 // Returns false if the page has gone on to something else before the answer came.
@@ -347,7 +450,7 @@ async function ask(question) {
   answer.replaceChildren(element("p", "asking…"));
   const reply = await fetchAnswer({ ...question, preview: "no" }).catch(() => ({ refused: "The server does not answer." }));
   if (!reply || url !== location.search) return false;
-  showAnswer(reply.testable ? { ...reply, effect: "being tested…" } : reply);
+  showAnswer(reply, reply.testable);
   if (reply.testable) testFix(question, reply);
   return true;
 }
@@ -358,50 +461,29 @@ async function testFix(question, untested) {
   if (reply && way === shown) showAnswer(reply.refused ? untested : reply);
 }
 
-function showAnswer(reply) {
+// Shows an answer with the labels of `pyovn why`.
+function showAnswer(reply, isBeingTested = false) {
   if (reply.refused) {
     answer.className = "no";
     answer.replaceChildren(element("p", reply.refused));
     return;
   }
   answer.className = verdictOf(reply);
-  const verdict = element("p", { yes: "Yes. ", no: "No. ", unknown: "Unknown. " }[verdictOf(reply)], element("span", reply.sentence));
-  verdict.className = "verdict";
-  const steps = reply.way.map(hop => element("li", hop.kind === "port" ? hop.title : `${hop.kind} ${hop.title}`, soft(hop.host ? ` on ${hop.host}` : "")));
-  answer.replaceChildren(verdict, element("ol", "", ...steps));
-  if (reply.row) answer.append(element("p", `Row: ${reply.row}`));
-  if (reply.owner.length) answer.append(element("p", `Owner: ${reply.owner[0]}`));
-  if (reply.remedy.length) answer.append(element("p", "Fix:"), element("pre", reply.remedy.join("\n")));
-  if (reply.remedy.length || reply.effect) answer.append(element("p", `Effect: ${reply.effect || "not tested"}`));
-  for (const kind of ["opens", "closes"]) answer.append(...reply[kind].map(text => element("p", `The change also ${kind} ${text}`)));
-  for (const text of [...reply.depends, ...reply.notes]) answer.append(element("p", text));
+  const [[verdict, [sentence]], ...sections] = reply.sections, list = element("dl");
+  for (const [label, lines] of sections) {
+    const texts = label === "effect" && isBeingTested ? ["being tested…"] : lines;
+    const tag = label === "fix" || label === "try" ? "pre" : "p";
+    list.append(element("dt", label), element("dd", "", ...texts.map(text => element(tag, text))));
+  }
+  const { from, to, traffic } = inUrl(QUESTION), question = soft(`${traffic || "icmp"} from ${from} to ${to}`);
+  const heading = element("p", "", styled("verdict", element("span", verdict)), question);
+  answer.replaceChildren(heading, styled("sentence", element("p", sentence)), list);
   way = reply;
 }
 
-const verdictOf = reply => !reply.certain ? "unknown" : reply.reached ? "yes" : "no";
-
-function markStop(box) {
-  const words = document.createElementNS(box.namespaceURI, "text");
-  words.textContent = way.certain ? "✕ dropped here" : "? unknown from here";
-  const { width, height } = box.querySelector(".box").getBBox();
-  for (const [name, value] of Object.entries({ class: "drops", x: width, y: height + 16 })) words.setAttribute(name, value);
-  box.append(words);
-  box.classList.add("way", "stop");
-  box.querySelector(`[data-uuid="${CSS.escape(way.uuid)}"]`)?.classList.add("decides");
-}
-
-function showWay() {
-  const svg = drawing();
-  if (!svg) return;
-  svg.classList.remove("answered", "yes", "no", "unknown");
-  for (const item of svg.querySelectorAll(".way, .stop, .decides")) item.classList.remove("way", "stop", "decides");
-  svg.querySelector(".drops")?.remove();
-  if (!way || !way.places.length) return;
-  svg.classList.add("answered", verdictOf(way));
-  if (place(way.stop)) markStop(place(way.stop));
-  for (const id of way.places) place(id)?.classList.add("way");
-  const pairs = way.places.slice(1).flatMap((id, at) => [`${way.places[at]}|${id}`, `${id}|${way.places[at]}`]);
-  for (const wire of svg.querySelectorAll(".wire")) wire.classList.toggle("way", pairs.includes(wire.dataset.ends));
+function verdictOf(reply) {
+  if (!reply.certain) return "unknown";
+  return reply.reached ? "yes" : "no";
 }
 
 form.addEventListener("submit", event => {

@@ -1,5 +1,4 @@
-"""Divides a picture into parts that a window can show: groups by router, project, namespace or host, a box's
-surroundings, and a path.
+"""Divides a picture into parts: groups by router, project, namespace or host, and a box's surroundings.
 
 A box is one drawn switch, router, host or physical network.
 """
@@ -10,8 +9,9 @@ from collections import Counter, defaultdict
 from collections.abc import Collection, Iterable, Iterator, Sequence
 from typing import NamedTuple
 
+from pyovn.core.listing import counted
 from pyovn.diagnostics.picture.network import natural
-from pyovn.diagnostics.picture.picture import Element, Picture, ShownPort
+from pyovn.diagnostics.picture.picture import Element, Link, Picture, ShownPort
 
 OWNERS = ("project", "namespace")
 GROUPINGS = ("router", *OWNERS, "host")
@@ -55,12 +55,17 @@ class Parts:
     def groups(self, by: str) -> dict[str, Group]:
         """The groups of one of `GROUPINGS`, by their title, or by their id if several have the same title."""
         if by not in self._groups:
-            found = list(
-                self._by_router() if by == "router" else self._by_host() if by == "host" else self._by_owner(by)
-            )
+            found = list(self._grouped(by))
             titles = Counter(group.title for group in found)
             self._groups[by] = {group.title if titles[group.title] == 1 else group.id: group for group in found}
         return self._groups[by]
+
+    def _grouped(self, by: str) -> Iterator[Group]:
+        if by == "router":
+            return self._by_router()
+        if by == "host":
+            return self._by_host()
+        return self._by_owner(by)
 
     def _by_router(self) -> Iterator[Group]:
         """Each router with its own switches.
@@ -110,7 +115,7 @@ class Parts:
                 shown = {each.id: each for each in routers if len(routers) <= MAX_NEIGHBORS} | shown
         for router in [place for place in shown.values() if place.kind == "router"]:
             shared = [each for each in self._near[router.id] if each.id not in self._private]
-            shown = {each.id: _summary(each) for each in shared if len(shared) <= MAX_NEIGHBORS} | shown
+            shown = {each.id: each for each in shared if len(shared) <= MAX_NEIGHBORS} | shown
         outside = {each.id: each for ref in shown for each in self._near[ref] if each.kind == "physical network"}
         return self.only(outside | shown, pinned)
 
@@ -122,36 +127,22 @@ class Parts:
         places = []
         for place in (shown[ref] for ref in self.places if ref in shown):
             hidden = sum(each.id not in shown for each in self._near[place.id])
-            places.append(
-                place._replace(notes=(*place.notes, f"{hidden:,} more link{'s' * (hidden > 1)}")) if hidden else place
-            )
-        links = tuple(link for link in self.whole.links if link.ends[0] in shown and link.ends[1] in shown)
-        return Picture(tuple(places), links, self.whole.problems, frozenset(pinned))
+            notes = (*place.notes, counted(hidden, "more link")) if hidden else place.notes
+            places.append(place._replace(notes=notes))
+        return Picture(tuple(places), self.links_among(shown), self.whole.problems, frozenset(pinned))
 
-    def path(self, way: Collection[str], ends: set[str], row: str) -> Picture:
-        """The picture of the boxes on a packet's path (`way`) and of the switches of its endpoints (`ends`).
+    def links_among(self, ids: Collection[str]) -> tuple[Link, ...]:
+        return tuple(link for link in self.whole.links if link.ends[0] in ids and link.ends[1] in ids)
 
-        The endpoints and `row`, the ACL or load balancer that decided the outcome, are always listed in their boxes.
-        """
-        endpoints = [
-            (port, switch)
-            for port, switch in self.ports
-            if ends & {port.name, port.title, *(port.addresses if switch in way else ())}
-        ]
-        refs = (*way, *(switch for _, switch in endpoints))
-        return self.only(
-            {ref: self.places[ref] for ref in refs if ref in self.places}, (row, *(port.name for port, _ in endpoints))
-        )
+    def port(self, word: str, switches: Iterable[Element]) -> ShownPort | None:
+        """The port with a name, or else the port of `switches` with an address. Other switches may reuse addresses."""
+        for port, _ in self.ports:
+            if word in (port.name, port.title):
+                return port
+        ports = (port for switch in switches for port in switch.ports)
+        return next((port for port in ports if word in (*port.addresses, *port.floating)), None)
 
 
 def alone(place: Element) -> Group:
     """The group of one box."""
     return Group(place.id, place.kind, place.title, (place,))
-
-
-def _summary(place: Element) -> Element:
-    """A box without its ports and rules, for a switch or router that several groups share."""
-    count = len(place.ports)
-    return place._replace(
-        notes=(*place.notes, *([f"{count:,} port{'s' * (count > 1)}"] if count else [])), ports=(), rules=()
-    )

@@ -67,7 +67,9 @@ def _entries(parts: Parts) -> Iterator[_Entry]:
     holders = defaultdict[str, list[str]](list)
     for place in parts.places.values():
         title = f"{place.kind} {place.title}"
-        text = " ".join((title, *place.notes, *place.keywords, *(problem.text for problem in place.problems)))
+        text = " ".join(
+            (title, *place.notes, *place.dhcp_subnets, *place.keywords, *(problem.text for problem in place.problems))
+        )
         yield _Entry(text, title, "", [place.id], {"box": place.id})
         for some in place.rules:
             sets[some.id] = some

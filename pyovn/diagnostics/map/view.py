@@ -3,9 +3,10 @@
 from __future__ import annotations
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 
 from pyovn.catalogue.fix import is_testable
+from pyovn.core.printable import printable
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.database.versions import newer_release_in
 from pyovn.diagnostics.explain.result import Answer, Hop
@@ -20,6 +21,8 @@ from pyovn.ovsdb.store import Store
 PLACES = {"outside": "physical network", "switch": "switch", "router": "router"}
 """Maps each kind of hop on a packet's path to the picture's kind of box."""
 KEPT_VIEWS = 16
+CONTINUATION = "    "
+"""A line of a printed answer that is indented at least this far has no label of its own."""
 
 
 class View:
@@ -93,39 +96,32 @@ class View:
         self._index = self._index or Index(self._parts)
         return json.dumps(self._index.search(query.get("q", ""), only_ports=query.get("only") == "ports")).encode()
 
-    def answer(self, result: Answer) -> bytes:
-        """An answer of `pyovn why` with the boxes on its path, as JSON."""
-        way = [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in result.way]
+    def answer(self, result: Answer, printed: Iterable[str] = ()) -> bytes:
+        """An answer with the boxes on its path, as JSON. `printed` has the lines that `pyovn why` prints for it."""
         last = [] if result.reached else self._places(result.back or result.way)
         zone = f"the row is in zone {result.zone}" if result.zone else ""
-        notes = [
-            note
-            for note in dict.fromkeys(
-                (zone, *result.guesses, *result.advice, *result.incomplete, *result.notes, result.unchecked)
-            )
-            if note
-        ]
-        return json.dumps(
-            {
-                "reached": result.reached,
-                "sentence": result.sentence,
-                "way": way,
-                "places": self._places(result.way),
-                "back": self._places(result.back),
-                "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
-                "remedy": result.remedy,
-                "depends": result.depends,
-                "notes": notes,
-                "certain": result.certain,
-                "stop": "".join(last[-1:]),
-                "uuid": result.row.uuid if result.row else "",
-                "owner": result.owner,
-                "effect": result.effect,
-                "opens": result.opens,
-                "closes": result.closes,
-                "testable": is_testable(result.remedy) and not result.effect,
-            }
-        ).encode()
+        notes = (zone, *result.guesses, *result.advice, *result.incomplete, *result.notes, result.unchecked)
+        fields = {
+            "reached": result.reached,
+            "certain": result.certain,
+            "sentence": result.sentence,
+            "sections": _sections(printed),
+            "way": [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in result.way],
+            "places": self._places(result.way),
+            "back": self._places(result.back),
+            "stop": last[-1] if last else "",
+            "row": f"{result.row.table} {result.row.name}, column {result.row.column}" if result.row else "",
+            "uuid": result.row.uuid if result.row else "",
+            "remedy": result.remedy,
+            "depends": result.depends,
+            "notes": [note for note in dict.fromkeys(notes) if note],
+            "owner": result.owner,
+            "effect": result.effect,
+            "opens": result.opens,
+            "closes": result.closes,
+            "testable": is_testable(result.remedy) and not result.effect,
+        }
+        return json.dumps(fields).encode()
 
     def _places(self, way: Sequence[Hop]) -> list[str]:
         """The ids of the boxes on a path.
@@ -134,6 +130,18 @@ class View:
         """
         named = {(str(place.kind), place.title): place.id for place in self.picture.places}
         return [ref for hop in way if (ref := hop.uuid or named.get((PLACES.get(hop.kind, ""), hop.name)))]
+
+
+def _sections(printed: Iterable[str]) -> list[tuple[str, list[str]]]:
+    """Each label of a printed answer, with its lines. The first label is the verdict."""
+    sections: list[tuple[str, list[str]]] = []
+    for line in filter(None, printed):
+        if line.startswith(CONTINUATION):
+            sections[-1][1].append(printable(line.strip()))
+        else:
+            label, _, text = line.partition(":")
+            sections.append((label.strip(), [printable(text.strip())]))
+    return sections
 
 
 def refusal(text: str) -> bytes:

@@ -85,25 +85,26 @@ class _Block(NamedTuple):
     """The children, with the corners of their rectangles."""
 
 
-def draw(picture: Picture, limit: int | None = None) -> Drawing:
+def draw(picture: Picture, *, names_vms: bool = False) -> Drawing:
     """Lay out a picture: the logical network above the hosts.
 
-    A box lists up to `limit` ports; the default depends on their total.
+    Hosts below a network only count their ports, unless `names_vms` is set.
     """
-    limit = limit_of(picture) if limit is None else limit
+    limit = limit_of(picture)
     hosts = [place for place in picture.places if place.kind == "host"]
     network = [place for place in picture.places if place.kind != "host"]
+    host_limit = limit if names_vms or not network else 0
     boxes = dict[str, Box]()
     wires = list[Wire]()
     headings = list[tuple[str, int]]()
     y = 0
     width = MIN_WIDTH
-    for heading, places, shown in (("Network", network, limit), ("Hosts", hosts, 0 if network else limit)):
+    for heading, places, shown in (("Network", network, limit), ("Hosts", hosts, host_limit)):
         if not places:
             continue
         headings.append((heading, y + HEADING * 2 // 3))
         forest = trees(places, picture.links)
-        listed = {ref: tuple(lines(place, shown, picture.pinned)) for ref, place in forest.places.items()}
+        listed = {ref: tuple(lines(place, shown)) for ref, place in forest.places.items()}
         sizes = {ref: _size(forest.places[ref], listed[ref]) for ref in listed}
         blocks = _blocks(forest, sizes)
         # The hosts may use the full width of the logical network above them.
@@ -122,7 +123,9 @@ def draw(picture: Picture, limit: int | None = None) -> Drawing:
 def letters(text: str) -> int:
     """The display width of a text, in characters. Wide East Asian characters count as two."""
     shown = printable(text)
-    return len(shown) if shown.isascii() else sum(2 if east_asian_width(char) in "WF" else 1 for char in shown)
+    if shown.isascii():
+        return len(shown)
+    return sum(2 if east_asian_width(char) in "WF" else 1 for char in shown)
 
 
 def _size(place: Element, listed: Sequence[Line]) -> Point:

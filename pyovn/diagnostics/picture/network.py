@@ -7,6 +7,7 @@ from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Mapping, Sequence
 from ipaddress import ip_interface
 
+from pyovn.core.listing import counted
 from pyovn.diagnostics.clouds.known import is_never_bound, tenant
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.endpoints.directory import Directory, directory_in
@@ -158,7 +159,15 @@ def _switches(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: 
             (*wrong, *joints),
             rules.of(row),
             (row.name,),
+            dhcp_subnets=_dhcp_subnets(store, held),
         )
+
+
+def _dhcp_subnets(store: Store, ports: Iterable[nb.LogicalSwitchPort]) -> tuple[str, ...]:
+    options = store.rows(nb.DHCPOptions)
+    refs = {ref for port in ports for ref in (port.dhcpv4_options, port.dhcpv6_options) if ref}
+    cidrs = {options[ref].cidr for ref in refs if ref in options}
+    return tuple(sorted({_network(cidr) for cidr in cidrs if cidr}))
 
 
 def _port(row: nb.LogicalSwitchPort, switch: str, hosts: _Hosts, faults: Faults, names: Directory) -> ShownPort:
@@ -192,7 +201,7 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: D
         # as `cr-PORT`.
         gateways = dict.fromkeys(host for port in held if (host := hosts.of(f"cr-{port.name}") or hosts.of(port.name)))
         notes = [f"gateway on {host}" for host in gateways]
-        notes += [f"{len(row.nat)} NAT rule{'s' if len(row.nat) > 1 else ''}"] if row.nat else []
+        notes += [counted(len(row.nat), "NAT rule")] if row.nat else []
         notes += ["disabled"] if row.enabled is False else []
         wrong = _wrong(row, faults)
         joints = [problem for port in held for problem in faults.get(port.uuid, ())]
@@ -214,7 +223,9 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: D
 
 def _wrong(row: nb.LogicalSwitch | nb.LogicalRouter, faults: Faults) -> Iterator[Problem]:
     """The problems of a switch or router, and of the rows in its `OWNED` columns."""
-    owned = (ref for column in OWNED for ref in getattr(row, column, ())) if faults else ()
+    if not faults:
+        return
+    owned = (ref for column in OWNED for ref in getattr(row, column, ()))
     for ref in (row.uuid, *owned):
         yield from faults.get(ref, ())
 

@@ -3,10 +3,10 @@
 from __future__ import annotations
 
 from collections import defaultdict
-from collections.abc import Callable, Container, Sequence
+from collections.abc import Sequence
 from typing import Literal, NamedTuple, TypeVar
 
-from pyovn.core.listing import some_of
+from pyovn.core.listing import counted, some_of
 from pyovn.diagnostics.picture.matches import shortened
 from pyovn.northd.flow import Problem
 
@@ -77,6 +77,14 @@ class Element(NamedTuple):
     """
     repeated: tuple[tuple[str, str], ...] = ()
     """The UUID of each load balancer that another box lists, with that box's kind and title."""
+    dhcp_subnets: tuple[str, ...] = ()
+    """The subnets of the DHCP options of a switch's ports. They are known even if the switch has no router."""
+
+    def all_problems(self) -> list[Problem]:
+        """The problems of the box, and of its ports, ACLs and load balancers."""
+        of_ports = [problem for port in self.ports for problem in port.problems]
+        of_rules = [problem for rule_set in self.rules for problem in rule_set.problems]
+        return list(dict.fromkeys([*self.problems, *of_ports, *of_rules]))
 
 
 class Link(NamedTuple):
@@ -128,25 +136,25 @@ def limit_of(picture: Picture) -> int:
     return SEVERAL if sum(len(place.ports) for place in picture.places if place.kind == "switch") <= MANY else FEW
 
 
-def lines(place: Element, limit: int, pinned: Container[str] = ()) -> list[Line]:
+def lines(place: Element, limit: int) -> list[Line]:
     """The lines of a box: its ports, load balancers and ACLs.
 
-    If a kind has more than `limit` entries, only entries that are pinned or have problems get their own line.
+    If a kind has more than `limit` entries, only entries that have problems get their own line.
     """
     return [
-        *_ports(place, limit, pinned),
-        *_rules(place, "load balancer", limit, pinned),
-        *_rules(place, "ACL", limit, pinned),
+        *_ports(place, limit),
+        *_rules(place, "load balancer", limit),
+        *_rules(place, "ACL", limit),
     ]
 
 
-def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -> list[Line]:
+def _rules(place: Element, kind: RuleKind, limit: int) -> list[Line]:
     sets = [each for each in place.rules if each.kind == kind]
     rules = [rule for each in sets for rule in each.rules]
     groups = [each.title for each in sets if each.title]
     repeated = dict(place.repeated) if kind == "load balancer" and len(rules) <= limit else {}
-    shown = rules if len(rules) <= limit else _singled_out(rules, lambda rule: rule.uuid in pinned)
-    shown = [rule for rule in shown if rule.uuid not in repeated or rule.uuid in pinned]
+    shown = rules if len(rules) <= limit else _with_problems(rules)
+    shown = [rule for rule in shown if rule.uuid not in repeated]
     briefs = shortened([rule.detail for rule in shown]) if kind == "ACL" else [""] * len(shown)
     found = [
         Line(rule.title, rule.detail, kind, rule.problems, uuid=rule.uuid, brief=brief)
@@ -155,20 +163,18 @@ def _rules(place: Element, kind: RuleKind, limit: int, pinned: Container[str]) -
     rest = len(rules) - len(shown)
     where = f"of {len(groups)} groups" if len(groups) > 1 else "".join(groups)
     where = f"as on {some_of(sorted(set(repeated.values())), 2)}" if repeated else where
-    return [*found, Line(f"{rest:,} {kind}{'s' * (rest > 1)}", where, kind)] if rest else found
+    return [*found, Line(counted(rest, kind), where, kind)] if rest else found
 
 
-def _singled_out(items: Sequence[Item], is_pinned: Callable[[Item], bool]) -> list[Item]:
-    return sorted((item for item in items if item.problems or is_pinned(item)), key=lambda item: not is_pinned(item))[
-        :SEVERAL
-    ]
+def _with_problems(items: Sequence[Item]) -> list[Item]:
+    return [item for item in items if item.problems][:SEVERAL]
 
 
-def _ports(place: Element, limit: int, pinned: Container[str]) -> list[Line]:
+def _ports(place: Element, limit: int) -> list[Line]:
     """One line for each port. Above `limit`, ports are counted by state and by switch or host instead."""
     if len(place.ports) <= limit:
         return [_line(port, place) for port in place.ports]
-    named = _singled_out(place.ports, lambda port: port.name in pinned)
+    named = _with_problems(place.ports)
     groups = defaultdict[tuple[State, str], set[ShownPort]](set)
     for port in set(place.ports) - set(named):
         groups[port.state, _beside(port, place)].add(port)
@@ -191,11 +197,9 @@ def _beside(port: ShownPort, place: Element) -> str:
 def _group(place: Element, state: State, name: str, ports: set[ShownPort]) -> Line:
     spread = len({_beside(port, place) for port in ports} - {""})
     several = f"in {spread} switches" if place.kind == "host" else f"on {spread} hosts"
-    return Line(
-        f"{len(ports):,} port{'s' if len(ports) > 1 else ''}",
-        _joined(name or (several if spread > 1 else ""), state),
-        state,
-    )
+    if not name and spread > 1:
+        name = several
+    return Line(counted(len(ports), "port"), _joined(name, state), state)
 
 
 def _line(port: ShownPort, place: Element) -> Line:

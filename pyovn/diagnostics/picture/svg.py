@@ -62,7 +62,7 @@ def attribute(text: str) -> str:
     return escape(printable(text))
 
 
-def _title(*texts: str) -> str:
+def tooltip(*texts: str) -> str:
     """An element's tooltip and its text for screen readers, with a line for each text."""
     return f"<title>{chr(10).join(map(attribute, texts))}</title>"
 
@@ -79,7 +79,7 @@ def _wire(wire: Wire) -> str:
     one, other = map(attribute, wire.link.ends)
     way = _curve(*wire.corners) if wire.is_curve else _path(wire.corners)
     kind = "wire far" if wire.is_curve else "wire"
-    return f'<path class="{kind}" data-ends="{one}|{other}" d="{way}">{_title(*wire.link.titles)}</path>'
+    return f'<path class="{kind}" data-ends="{one}|{other}" d="{way}">{tooltip(*wire.link.titles)}</path>'
 
 
 def _path(corners: Sequence[Point]) -> str:
@@ -101,28 +101,20 @@ def _box(box: Box) -> str:
     place = box.place
     width = box.width
     kind = place.kind.replace(" ", "-")
-    return "".join(
-        [
-            (
-                f'<g class="place {kind}{_grade(place.problems)}" data-id="{attribute(place.id)}" '
-                f'transform="translate({box.x} {box.y})">'
-            ),
-            _title(f"{place.kind} {place.title}", *place.notes, *(problem.text for problem in place.problems)),
-            f'<rect class="box" width="{width}" height="{box.height}" rx="6"/>',
-            f'<path class="icon" transform="translate({PADDING} 8)" d="{ICONS[place.kind]}"/>',
-            (
-                f'<text class="title" x="{PADDING + 24}" '
-                f'y="21">{escape(cut(place.title, (width - TITLE_ROOM) / TITLE_LETTER))}</text>'
-            ),
-            _mark(width - PADDING - DOT, 16) if place.problems else "",
-            *_notes(box),
-            *(
-                _line(line, width, HEAD + NOTE * len(place.notes) + LINE * number)
-                for number, line in enumerate(box.lines)
-            ),
-            "</g>",
-        ]
-    )
+    title = cut(place.title, (width - TITLE_ROOM) / TITLE_LETTER)
+    position = f'transform="translate({box.x} {box.y})"'
+    parts = [
+        f'<g class="place {kind}{grade(place.problems)}" data-id="{attribute(place.id)}" {position}>',
+        tooltip(f"{place.kind} {place.title}", *place.notes, *(problem.text for problem in place.problems)),
+        f'<rect class="box" width="{width}" height="{box.height}" rx="6"/>',
+        f'<path class="icon" transform="translate({PADDING} 8)" d="{ICONS[place.kind]}"/>',
+        f'<text class="title" x="{PADDING + 24}" y="21">{escape(title)}</text>',
+        _mark(width - PADDING - DOT, 16) if place.problems else "",
+        *_notes(box),
+        *(_line(line, width, HEAD + NOTE * len(place.notes) + LINE * number) for number, line in enumerate(box.lines)),
+        "</g>",
+    ]
+    return "".join(parts)
 
 
 def _notes(box: Box) -> Iterator[str]:
@@ -134,38 +126,35 @@ def _notes(box: Box) -> Iterator[str]:
 def _line(line: Line, width: int, y: int) -> str:
     name = cut(line.title, (width - LINE_ROOM) / NAME_LETTER)
     detail = cut(line.brief or line.detail, (width - LINE_ROOM - letters(name) * NAME_LETTER) / NOTE_LETTER)
-    data = (
-        f' data-port="{attribute(line.port)}"'
-        if line.port
-        else f' data-uuid="{attribute(line.uuid)}"'
-        if line.uuid
-        else ""
-    )
+    data = ""
+    if line.port:
+        data = f' data-port="{attribute(line.port)}"'
+    elif line.uuid:
+        data = f' data-uuid="{attribute(line.uuid)}"'
     if line.state in ICONS:
         kind = "rule"
         sign = f'<path class="icon" transform="translate({PADDING - 2} 5) scale(.75)" d="{ICONS[line.state]}"/>'
     else:
         kind = f"port {line.state}"
         sign = f'<circle cx="{PADDING + DOT}" cy="{LINE // 2}" r="{DOT}"/>'
-    return "".join(
-        [
-            f'<g class="{kind}{_grade(line.problems)}"{data} transform="translate(0 {y})">',
-            _title(
-                f"{f'{line.state} ' * bool(line.uuid)}{line.title}  {line.detail}",
-                *(problem.text for problem in line.problems),
-            ),
-            f'<rect class="row" x="4" width="{width - 8}" height="{LINE}" rx="4"/>',
-            sign,
-            f'<text class="name" x="{PADDING + 14}" y="15">{escape(name)}</text>',
-            f'<text class="detail" x="{width - PADDING}" y="15">{escape(detail)}</text>',
-            "</g>",
-        ]
-    )
+    title = f"{line.state} {line.title}" if line.uuid else line.title
+    parts = [
+        f'<g class="{kind}{grade(line.problems)}"{data} transform="translate(0 {y})">',
+        tooltip(f"{title}  {line.detail}", *(problem.text for problem in line.problems)),
+        f'<rect class="row" x="4" width="{width - 8}" height="{LINE}" rx="4"/>',
+        sign,
+        f'<text class="name" x="{PADDING + 14}" y="15">{escape(name)}</text>',
+        f'<text class="detail" x="{width - PADDING}" y="15">{escape(detail)}</text>',
+        "</g>",
+    ]
+    return "".join(parts)
 
 
-def _grade(problems: Sequence[Problem]) -> str:
+def grade(problems: Sequence[Problem]) -> str:
     """The CSS class of an element with these problems."""
-    return "" if not problems else " idle" if all(problem.is_idle for problem in problems) else " wrong"
+    if not problems:
+        return ""
+    return " idle" if all(problem.is_idle for problem in problems) else " wrong"
 
 
 def _mark(x: int, y: int) -> str:

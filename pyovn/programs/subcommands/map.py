@@ -21,6 +21,7 @@ from pyovn.cli.why.across_zones import answer_across
 from pyovn.cli.why.readable import readable_answer
 from pyovn.cli.why.remedy import tried
 from pyovn.cli.why.servers import fetch_through
+from pyovn.cli.why.text import answer_lines
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
 from pyovn.core.remote import RemoteError, format_address
@@ -131,7 +132,8 @@ class Questions:
 
     def _work(self, words: Sequence[str], rows: list[Change], then: Then, tests_fix: bool) -> None:
         try:
-            answer = self._view.answer(self._answer(words, rows, tests_fix=tests_fix))
+            result = self._answer(words, rows, tests_fix=tests_fix)
+            answer = self._view.answer(result, answer_lines(result))
         except (CommandError, CopyError, Unclear) as error:
             answer = refusal(str(error))
         except Unreachable as error:

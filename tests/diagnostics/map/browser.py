@@ -19,19 +19,21 @@ PROGRAM = next(filter(None, map(shutil.which, ("chromium", "chromium-browser", "
 class Page:
     """A page in its own browser process."""
 
-    def __init__(self, folder: Path, width: int = 1400, height: int = 900, *, dark: bool = False) -> None:
+    def __init__(self, folder: Path, width: int = 1440, height: int = 900, *, dark: bool = False) -> None:
         commands, self._write = os.pipe()
         self._read, answers = os.pipe()
         # The browser reads commands from descriptor 3 and writes to 4.
         script = f'exec {PROGRAM} "$@" 3<&{commands} 4>&{answers}'
         options = [
             "--headless",
-            "--no-sandbox",
             "--disable-gpu",
             "--no-first-run",
             "--remote-debugging-pipe",
             f"--user-data-dir={folder}",
         ]
+        options += ["--disable-quic", "--disable-background-networking", "--disable-component-update", "--disable-sync"]
+        if os.geteuid() == 0:
+            options.append("--no-sandbox")
         self._process = subprocess.Popen(
             ["/bin/bash", "-c", script, "bash", *options, "about:blank"],
             pass_fds=(commands, answers),
@@ -86,6 +88,12 @@ class Page:
         while not self.run(f"!!({script})"):
             assert time.monotonic() < end, f"{script} did not become true; console output: {self.messages}"
             time.sleep(0.03)
+
+    def smallest_text(self) -> float:
+        """The smallest font size on the screen in pixels, after SVG pictures have been scaled."""
+        return self.run("""Math.min(...[...document.querySelectorAll("body *")]
+            .filter(each => each.checkVisibility() && each.firstChild?.nodeValue?.trim())
+            .map(each => parseFloat(getComputedStyle(each).fontSize) * (each.getScreenCTM?.().a ?? 1)))""")
 
     def press(self, key: str) -> None:
         text = {"Enter": "\r"}.get(key, "")

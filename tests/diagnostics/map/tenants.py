@@ -173,7 +173,7 @@ def cloud(tenants: int) -> Databases:
     return network
 
 
-def _texts(page: Page, selector: str) -> list[str]:
+def texts(page: Page, selector: str) -> list[str]:
     return page.run(f"[...document.querySelectorAll({json.dumps(selector)})].map(each => each.textContent)")
 
 
@@ -181,9 +181,9 @@ def _url(page: Page) -> dict[str, str]:
     return dict(parse_qsl(page.run("location.search")[1:]))
 
 
-def _assert_fitted_and_readable(page: Page) -> None:
+def assert_fitted_and_readable(page: Page) -> None:
     assert page.run("area.scrollWidth <= area.clientWidth && area.scrollHeight <= area.clientHeight")
-    assert page.run("drawing().getScreenCTM().a") >= 0.7
+    assert page.smallest_text() >= 11
 
 
 def visit(page: Page, address: str, tenants: int) -> Iterator[tuple[str, float]]:
@@ -201,18 +201,21 @@ def visit(page: Page, address: str, tenants: int) -> Iterator[tuple[str, float]]
 
     name = f"t{tenants * 3 // 4}"
     yield step("overview", lambda: page.open(address), "document.querySelector('#tiles a')")
-    assert len(_texts(page, "#tiles a")) == tenants + 1
-    assert _texts(page, "#views a")[:3] == ["Routers", "Projects", "Hosts"]
-    assert _texts(page, "#tiles a:first-child > *") == ["t0-router router", "2 switches, 10 ports", "t0-db, t0-web"]
+    assert len(texts(page, "#tiles a")) == tenants + 1
+    assert texts(page, "#views a")[:3] == ["Routers", "Projects", "Hosts"]
+    first_tile = texts(page, "#tiles a:first-child :is(h3, p:not(:empty), li)")
+    assert first_tile == ["t0-router router", "2 switches, 10 ports", "t0-db 10.0.1.0/24", "t0-web 10.0.0.0/24"]
+    assert page.smallest_text() >= 11
 
     typing = f"search.value = '{name}-web3'; search.dispatchEvent(new Event('input'))"
     yield step("search", lambda: page.run(typing), "document.querySelectorAll('#tiles a').length === 1")
     yield step("group", lambda: page.click("#tiles a"), "drawing()")
     page.run("search.value = ''; search.oninput()")
     assert _url(page) == {"by": "router", "group": f"{name}-router"}
-    assert _texts(page, ".place > .title") == ["physnet1", "public", f"{name}-router", f"{name}-db", f"{name}-web"]
-    _assert_fitted_and_readable(page)
-    rules = _texts(page, ".switch:last-child .rule .detail")
+    assert texts(page, ".place > .title") == ["physnet1", "public", f"{name}-router", f"{name}-db", f"{name}-web"]
+    assert_fitted_and_readable(page)
+    page.click(".place.switch:last-child .title")
+    rules = texts(page, "#place [data-name^=ACLs] .soft")
     assert (
         len(set(rules)) == len(rules) == 6 and sum(text.endswith(("== 22", "== 80", "== 443")) for text in rules) == 3
     )
@@ -229,13 +232,13 @@ def visit(page: Page, address: str, tenants: int) -> Iterator[tuple[str, float]]
     page.run("history.back()")
     page.wait("document.querySelectorAll('.place').length === 5 && !document.querySelector('.verdict')")
     yield step("link", lambda: page.open(shared), "document.querySelector('.answered')")
-    assert _texts(page, ".place > .title") == [f"{name}-router", f"{name}-db", f"{name}-web"]
-    assert _texts(page, ".stop > .title, .decides .name") == [f"{name}-db", "to-lport 1001 drop"]
-    assert _texts(page, ".chosen .name") == [f"{name}-db1", f"{name}-web1"]
-    _assert_fitted_and_readable(page)
+    assert texts(page, ".place > .title") == [f"{name}-web", f"{name}-router", f"{name}-db"]
+    assert texts(page, ".stop > .title, .decides .name") == [f"{name}-db", "ACL to-lport 1001 drop"]
+    assert texts(page, ".chosen .title") == [f"{name}-web1", f"{name}-db1"]
+    assert_fitted_and_readable(page)
 
     yield step("projects", lambda: page.click("#views a:nth-child(2)"), "state.by === 'project'")
     yield step("project", lambda: page.click("#tiles a"), "drawing()")
-    assert len(_texts(page, ".port")) == 2 * VMS
-    _assert_fitted_and_readable(page)
+    assert len(texts(page, ".port")) == 2 * VMS
+    assert_fitted_and_readable(page)
     assert page.messages == []

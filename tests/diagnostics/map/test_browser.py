@@ -5,20 +5,25 @@ from __future__ import annotations
 import threading
 from contextlib import closing, contextmanager
 from functools import partial
+from pathlib import Path
 
 import pytest
 
+from pyovn.cli.graph import OPTIONS, all_zones
+from pyovn.cli.options import parse_options
+from pyovn.cli.why.text import answer_lines
 from pyovn.daemons.link import Service, listen_on
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.explain.result import Answer, Hop, Row, Verdict
 from pyovn.diagnostics.map.site import Site
 from pyovn.diagnostics.map.view import View
+from pyovn.programs.subcommands.why import question_run
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.network import Network
 from pyovn.schemas.nb import ACL
 from tests.diagnostics.map.browser import PROGRAM, Page
-from tests.diagnostics.map.tenants import cloud, visit
+from tests.diagnostics.map.tenants import assert_fitted_and_readable, cloud, texts, visit
 from tests.diagnostics.picture.networks import ROUTED, Databases
 
 pytestmark = [pytest.mark.long, pytest.mark.integration, pytest.mark.skipif(not PROGRAM, reason="Chromium")]
@@ -30,7 +35,8 @@ def serving(view, answer_to):
     loop = Loop()
 
     def ask(source, destination, traffic, then):
-        loop.post(lambda: then(view.answer(answer_to(source, destination, traffic))))
+        result = answer_to(source, destination, traffic)
+        loop.post(partial(then, view.answer(result, answer_lines(result))))
         return True
 
     service = Service(Network(loop, "/"), Site(view, ask, str))
@@ -81,11 +87,61 @@ def page(tmp_path_factory):
 
 
 def test_large_network_can_be_navigated_group_by_group(page):
-    network = cloud(6)
+    network = cloud(20)
     fetches = [fetch_in(network.nb), fetch_in(network.sb)]
     with serving(View(network.nb, network.sb), partial(answer, *fetches)) as (_, address):
-        assert len(list(visit(page, address, 6))) == 7
+        assert len(list(visit(page, address, 20))) == 7
         page.open("about:blank")
+
+
+@pytest.mark.parametrize("recording", ["openstack/databases/24", "kubernetes/databases/27"])
+def test_real_cloud_opens_as_a_picture_and_no_view_has_text_below_11_pixels(page, recording):
+    directory = Path(__file__).parents[1] / "clouds/recordings" / recording
+    network = all_zones(question_run(), parse_options([f"--nb={directory}"], OPTIONS, zones=True))
+    picture, _ = network.drawn()
+    with serving(View(*network.stores, is_live=False, drawn=picture), None) as (_, address):
+        page.open(address)
+        page.wait("document.querySelector('.cards')")
+        assert sorted(texts(page, ".card > .title")) == sorted(place.title for place in picture.places)
+        assert len(texts(page, ".wire")) == len(picture.links)
+        assert_fitted_and_readable(page)
+        has_text_outside = "card => card.getBBox().width > card.querySelector('.box').getBBox().width"
+        assert not page.run(f"[...document.querySelectorAll('.card')].some({has_text_outside})")
+        for by in page.run("state.views"):
+            page.run(f"go({{ by: {by!r} }})")
+            assert page.smallest_text() >= 11
+        page.click("[data-zoom=out]")
+        assert page.smallest_text() < 11
+        page.open("about:blank")
+
+
+def test_keyboard_selects_a_box_and_a_vm_in_its_details(served, page):
+    network, loop, address = served
+    page.open(address)
+    page.wait("document.querySelector('.cards')")
+    assert_fitted_and_readable(page)
+    page.run("document.querySelector('nav a:last-child').focus()")
+    visited = []
+    for key in ("Tab", *["ArrowRight"] * 5, "ArrowDown", "ArrowUp", "ArrowLeft"):
+        page.press(key)
+        visited += texts(page, ":focus > :is(.title, .name)")
+    assert visited == ["physnet", "public", "r1", "db", "web", "hv1", "vm1", "hv1", "web"]
+
+    page.press("Enter")
+    assert texts(page, "#place :is(h2, summary)") == ["switch web", "Ports: 2", "Links in this view: 1"]
+    # Pass the form, the details' button and link, and the heading of the ports.
+    for key in (*["Tab"] * 8, "Enter"):
+        page.press(key)
+    assert page.run("form.from.value") == "vm1"
+
+    loop.post(lambda: network.run("ovn-nbctl acl-add web to-lport 7 udp drop"))
+    page.wait("detail.textContent.includes('to-lport 7 drop')")
+    assert page.run("document.activeElement.dataset.port") == "vm1"
+    page.press("Escape")
+    assert texts(page, "#place h2, :focus > .title") == ["web"]
+    page.press("/")
+    assert page.run("document.activeElement.id") == "search"
+    page.open("about:blank")
 
 
 def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
@@ -97,25 +153,21 @@ def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
     page.click('[data-port="vm1"]')
     page.click('[data-port="vm3"]')
     page.wait("document.querySelector('.answered')")
-    assert page.run("document.querySelector('.verdict').textContent") == "Yes. vm1 reaches vm3"
-    assert page.run("[...document.querySelectorAll('.place.way .title')].map(each => each.textContent).sort()") == [
-        "db",
-        "r1",
-        "web",
-    ]
-    assert page.run("document.querySelectorAll('.wire.way').length") == 2
+    assert texts(page, ".verdict, .sentence, dt") == ["yes", "vm1 reaches vm3", "path", "scope"]
+    assert texts(page, ".card > .title") == ["vm1", "web", "r1", "db", "vm3"]
+    assert len(texts(page, ".wire.way[marker-end]")) == 4
 
-    # Do the same with the keyboard: go from vm3 to the next selectable port.
-    page.run("focusOn(document.querySelector('[data-port=vm3]'))")
-    for key in ("Enter", "ArrowRight", "ArrowDown", "Enter"):
+    # Ask the opposite with the keyboard. The focus is still on vm3.
+    for key in ("Enter", *["ArrowLeft"] * 4, "Enter"):
         page.press(key)
-    page.wait("document.querySelector('.verdict')?.textContent === 'Yes. vm3 reaches vm1'")
+    page.wait("document.querySelector('.card > .title').textContent === 'vm3'")
+    assert texts(page, ".sentence") == ["vm3 reaches vm1"]
     assert page.run("document.activeElement.querySelector('title').textContent").startswith("vm1")
 
     loop.post(lambda: network.run("ovn-nbctl acl-add db to-lport 7 'tcp.dst == 5432' drop"))
-    page.wait("document.querySelector('.rule')")
+    page.wait("Object.keys(state.rules).length")
     page.click("form > button")
-    page.wait("document.querySelector('.stop .decides .name')?.textContent === 'to-lport 7 drop'")
+    page.wait("document.querySelector('.stop .decides .name')?.textContent === 'ACL to-lport 7 drop'")
     assert page.run("[...document.querySelectorAll('.stop .title, .drops')].map(each => each.textContent)") == [
         "db",
         "✕ dropped here",
@@ -127,6 +179,8 @@ def test_clicking_two_vms_in_the_map_shows_the_path_between_them(served, page):
         page.run(f"search.value = {words!r}; search.oninput()")
         assert page.run("[...document.querySelectorAll('.place.found .title')].map(each => each.textContent)") == found
 
+    page.click("nav a:first-child")
+    page.wait("state.by === 'overview'")
     name = "<img src=x onerror=alert(1)>"
     loop.post(
         lambda: network.run(f"ovn-nbctl lsp-add web '{name}' -- set Logical_Switch web other_config:mcast_snop=true")

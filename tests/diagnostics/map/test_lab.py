@@ -38,4 +38,5 @@ def test_map_shows_changes_made_at_the_lab_prompt_and_ends_with_the_lab():
         assert "to-lport 5 drop" in get("/state")["picture"]
         found = get("/why?from=vm1&to=db1")
         assert not found["reached"] and found["stop"] == found["places"][-1]
+        assert [label for label, _ in found["sections"]][:4] == ["no", "path", "row", "fix"]
     assert lab.returncode == 0

@@ -1,4 +1,4 @@
-"""Tests the map's views of a network that is too large for one drawing."""
+"""Tests the map's views: the overview, tiles, groups and paths."""
 
 from __future__ import annotations
 
@@ -7,8 +7,10 @@ from xml.etree import ElementTree
 
 import pytest
 
+from pyovn.cli.why.text import answer_lines
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
+from pyovn.diagnostics.explain.result import Answer
 from pyovn.diagnostics.map.content import content
 from pyovn.diagnostics.map.parts import Parts
 from pyovn.diagnostics.map.search import Index
@@ -90,10 +92,69 @@ def test_oversized_group_is_shown_as_a_list_of_its_switches_with_the_faulty_ones
     assert drawn(content(cluster, tiles[0]["view"])) == ["cluster", "node9"]
 
 
-def test_path_view_shows_endpoints_and_matching_acl_when_switch_lists_are_truncated(cluster):
-    view = content(cluster, {"way": "s3", "ends": "10.0.3.7\npod-5-11", "row": "acl33"})
-    assert drawn(view) == ["node3", "node5"]
-    assert {"pod-3-7", "pod-5-11", "49 ACLs"} < set(drawn(view, "name")) and "tcp.dst == 33" in drawn(view, "detail")
+def test_path_view_shows_only_the_endpoints_the_passed_boxes_and_the_deciding_acl(cluster):
+    view = content(cluster, {"way": "s3", "ends": "10.0.3.7\npod-5-11", "row": "acl33", "stop": "no"})
+    assert drawn(view) == ["pod-3-7", "node3", "pod-5-11"]
+    assert (drawn(view, "name"), drawn(view, "match")) == (["ACL to-lport 1 drop"], ["tcp.dst == 33"])
+    assert drawn(view, "drops") == ["✕ dropped here"]
+    assert (len(drawn(view, "wire way")), len(drawn(view, "wire far"))) == (1, 1)
+    assert "pod-5-11" in [port["name"] for port in view["ports"]]
+
+
+@pytest.mark.parametrize(
+    ("back", "stop", "reply"),
+    [
+        ("s5\nr\ns3", "", []),
+        ("s5\nr\ns3", "no", ["internet", "node5", "cluster", "node3", "pod-3-7"]),
+        ("s5", "unknown", ["internet", "node5", "pod-3-7"]),
+        ("s5\ns3", "", ["internet", "node5", "node3", "pod-3-7"]),
+    ],
+)
+def test_reply_is_drawn_if_it_is_lost_or_takes_another_path(cluster, back, stop, reply):
+    query = {"way": "s3\nr\ns5", "back": back, "ends": "pod-3-7\ninternet", "row": "acl1", "stop": stop}
+    view = content(cluster, query)
+    assert drawn(view) == ["pod-3-7", "node3", "cluster", "node5", "internet", *reply]
+    assert len(drawn(view, "drops")) == bool(stop)
+    assert drawn(view, "match") == ["tcp.dst == 1"]
+
+
+def overview_of(commands):
+    network = Databases(commands)
+    return json.loads(View(network.nb, network.sb).state({"by": ""}))
+
+
+def test_overview_has_names_subnets_counts_links_and_problems_but_no_rules():
+    view = overview_of(f"{ROUTED}ovn-nbctl acl-add web to-lport 1 'tcp.dts == 1' drop")
+    assert (view["by"], view["tiles"]) == ("overview", [])
+    assert drawn(view) == ["physnet", "public", "r1", "db", "web", "hv1", "node2"]
+    assert drawn(view, "note")[:4] == ["203.0.113.0/24", "gateway on hv1", "10.0.2.0/24", "10.0.1.0/24"]
+    assert drawn(view, "count") == ["1 port · 1 disabled", "2 ports · 1 down", "1 ACL"]
+    assert (len(drawn(view, "wire")), drawn(view, "problem")) == (4, ["1 problem"])
+    assert "tcp.dts" not in view["picture"]
+
+
+def test_switch_without_a_router_shows_the_subnet_of_its_dhcp_options():
+    dhcp = "--id=@d create DHCP_Options cidr=10.7.0.0/24 -- set Logical_Switch_Port vm dhcpv4_options=@d"
+    assert drawn(overview_of(f"ovn-nbctl ls-add web -- lsp-add web vm -- {dhcp}"), "note") == ["10.7.0.0/24"]
+
+
+def test_switch_counts_1000_ports_and_their_host_names_as_many_as_fit():
+    ports = tuple(ShownPort(f"p{number}", f"vm{number}", "web", (), "hv1", "up") for number in range(1000))
+    parts = Parts(Picture((Element("s", "switch", "web", (), ports), Element("h", "host", "hv1", (), ports)), ()))
+    view = content(parts, {"by": ""})
+    names = drawn(view, "name")
+    assert names[:3] == ["vm0", "vm1", "vm2"]
+    assert drawn(view, "count") == ["1,000 ports", f"and {1000 - len(names)} more"]
+    (tile,) = content(parts, {"by": "host"})["tiles"]
+    assert tile["names"] == "vm0, vm1, vm2, …"
+    assert len(drawn(content(parts, tile["view"]), "name")) > 200
+
+
+def test_answer_has_the_labels_of_pyovn_why():
+    result = Answer("a", "b", "icmp", "a reaches b: twice", depends=("rule 1", "fix: rule 2"), notes=("a\nb",))
+    sections = dict(json.loads(View(Databases().nb, None).answer(result, answer_lines(result)))["sections"])
+    assert sections.pop("scope")
+    assert sections == {"yes": [result.sentence], "depends": ["rule 1", "fix: rule 2"], "note": ["a\\nb"]}
 
 
 def test_search_result_links_to_a_view_that_contains_the_matching_port(cluster):
