@@ -1,7 +1,7 @@
 """Open Virtual Network in Python: ovsdb-server, ovn-northd, ovn-controller, ovs-vswitchd and their tools.
 
-docs/api.md lists the interfaces that programs may rely on. This module keeps the import paths of earlier releases
-working. It loads the compatibility code only when such a path is used.
+docs/api.md lists the interfaces that programs may rely on. This module keeps the names of earlier releases working.
+It loads the compatibility code only when such a name is used.
 """
 
 import sys
@@ -26,6 +26,28 @@ def forward(module: str, **names: str) -> None:
     vars(sys.modules[module])["__getattr__"] = find
     if module == "__main__" and "main" in names:
         sys.exit(sys.modules[module].main())
+
+
+def forward_members(cls: type, **names: str) -> None:
+    """Keep renamed methods and attributes of a class available. Each keyword is `old_name="new_name"`.
+
+    The old names are declared in advance, because a `__getattr__` would slow down access to all other attributes.
+    """
+    for old_name, new_name in names.items():
+        setattr(cls, old_name, _RenamedMember(new_name))
+
+
+class _RenamedMember:
+    """A descriptor that reads and writes another member. It also works on a class that mypyc has compiled."""
+
+    def __init__(self, name: str) -> None:
+        self._name = name
+
+    def __get__(self, instance: object, owner: type | None = None) -> object:
+        return getattr(owner if instance is None else instance, self._name)
+
+    def __set__(self, instance: object, value: object) -> None:
+        setattr(instance, self._name, value)
 
 
 class _MovedModules:

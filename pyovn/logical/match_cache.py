@@ -13,6 +13,7 @@ from collections.abc import Sequence
 from functools import cache
 from typing import NamedTuple
 
+from pyovn import forward
 from pyovn.core.caches import clearable_cache, clearable_dict
 from pyovn.core.value import Value
 from pyovn.logical.annotate import annotate, field_needs
@@ -51,9 +52,6 @@ class FilledPart(Value, frozen=True, gc=False):
     terms: tuple[Term, ...] = ()
     port: str = ""
     slot: int = -1
-
-
-Said = FilledPart  # An alias for the name that earlier releases used.
 
 
 class _Kind(NamedTuple):
@@ -257,3 +255,6 @@ def _fill(kind: _Kind, filled: list[FilledPart], lookups: Lookups, terms: tuple[
         for common, number, parts in kind.rules
     ]
     return Compiled(tuple(rules), kind.conjunctions)
+
+
+forward(__name__, Said=f"{__name__}:FilledPart")

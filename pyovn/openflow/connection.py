@@ -6,6 +6,7 @@ from __future__ import annotations
 
 import logging
 
+from pyovn import forward_members
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER, Close, Closed, Open, Opened, Slow
 from pyovn.core.value import replace
@@ -213,8 +214,6 @@ class Connection:
         if self.tap or self._is_logged:
             for part in parts:
                 self._show("sent (Success)", part)
-
-    say = send_message  # The name of `send_message` in earlier releases.
 
     def _open(self, now: float) -> None:
         self._reconnect.opened(now)
@@ -452,3 +451,6 @@ def _listed(versions: Sequence[int]) -> str:
     if len(versions) > 1 and len(versions) == max(versions):
         return f"version {max(versions):#04x} and earlier"
     return f"version{'s' * (len(versions) > 1)} {', '.join(f'{version:#04x}' for version in versions)}"
+
+
+forward_members(Connection, say="send_message")

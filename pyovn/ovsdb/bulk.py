@@ -12,6 +12,8 @@ import gc
 from collections.abc import Iterator
 from contextlib import contextmanager
 
+from pyovn import forward
+
 BULK = 2_000
 """The number of rows above which pausing the garbage collector is worthwhile."""
 
@@ -38,4 +40,4 @@ def gc_paused(bulk: bool = True) -> Iterator[None]:
             gc.enable()
 
 
-collector_at_rest = gc_paused  # The name of `gc_paused` in earlier releases.
+forward(__name__, collector_at_rest=f"{__name__}:gc_paused")

@@ -8,6 +8,8 @@ from __future__ import annotations
 from collections.abc import Container
 from typing import Any, Final
 
+from pyovn import forward
+
 # The states of a cell. With `Final`, mypyc compiles them as constants.
 FAILED: Final = -1
 """Up to date, and the value is the query's exception."""
@@ -91,4 +93,4 @@ def invalidate(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
     return kept
 
 
-stain = invalidate  # An alias for the name that earlier releases used.
+forward(__name__, stain=f"{__name__}:invalidate")

@@ -10,6 +10,7 @@ from functools import partial
 from heapq import heappush
 from typing import Any
 
+from pyovn import forward_members
 from pyovn.core.failure import log_skipped
 from pyovn.query.cell import DEAD, DIRTY, Cell
 from pyovn.query.declared import Cross, Declared, Difference, Each, Index
@@ -93,10 +94,6 @@ class Live:
             self.stirred = True
             heappush(self.restless, (self.declared.order, self))
 
-    def stir(self) -> None:
-        """The name of `schedule` in earlier releases."""
-        self.schedule()
-
     def wait(self, unit: Cell) -> None:
         """Queue a unit to run."""
         self.pending.append(unit)
@@ -130,10 +127,6 @@ class Live:
         self._note(item, True)
         return True
 
-    def vouch(self, item: Any) -> bool:
-        """The name of `incref` in earlier releases."""
-        return self.incref(item)
-
     def decref(self, item: Any) -> bool:
         """Count one fewer unit that yields `item`; true if that was the last one, always false for a bag."""
         if self.counts is None:
@@ -146,10 +139,6 @@ class Live:
         del self.counts[item]
         self._note(item, False)
         return True
-
-    def withdraw(self, item: Any) -> bool:
-        """The name of `decref` in earlier releases."""
-        return self.decref(item)
 
     def _note(self, item: Any, gained: bool) -> None:
         if self.taken is not None and self.taken.pop(item, gained) is gained:
@@ -174,10 +163,6 @@ class Live:
         """Record that a value was added to, or removed from, a side of this cross product."""
         self.news.append((side, key, value, came))
         self.schedule()
-
-    def hear(self, side: int, key: Any, value: Any, came: bool) -> None:
-        """The name of `record_change` in earlier releases."""
-        self.record_change(side, key, value, came)
 
     def multiply(self, limit: float = float("inf")) -> int:
         """Update a cross product: add the answers for new values, and withdraw those for removed values.
@@ -243,3 +228,6 @@ class Live:
             tuple(item for item, is_new in taken.items() if is_new),
             tuple(item for item, is_new in taken.items() if not is_new),
         )
+
+
+forward_members(Live, hear="record_change", stir="schedule", vouch="incref", withdraw="decref")

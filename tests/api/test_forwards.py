@@ -8,6 +8,7 @@ from importlib import import_module
 import pytest
 from pyovn.openflow.group_codec import sized_entries
 
+from pyovn import forward_members
 from pyovn.forwards.modules import MOVED_PACKAGES
 from pyovn.lab import load, tutorial
 from pyovn.lab.guest import Guest
@@ -185,3 +186,22 @@ def test_modules_of_the_diagnostics_keep_their_old_names(package):
         "reach.network": "network.view",
     }.items():
         assert import_module(f"{package}.{old}") is import_module(f"pyovn.diagnostics.{new}")
+
+
+def test_renamed_methods_and_attributes_work_under_their_old_names():
+    class Counter:
+        __slots__ = ("total",)
+
+        def add(self, amount):
+            self.total += amount
+
+    class DoubleCounter(Counter):
+        def add(self, amount):
+            self.total += 2 * amount
+
+    forward_members(Counter, bump="add", count="total")
+    counter = DoubleCounter()
+    counter.count = 1
+    counter.bump(amount=10)
+    assert counter.total == counter.count == 21
+    assert Counter.bump is Counter.add

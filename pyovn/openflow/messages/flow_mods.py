@@ -4,6 +4,7 @@ from __future__ import annotations
 
 from struct import Struct, error
 
+from pyovn import forward
 from pyovn.core.value import IntEnum, IntFlag
 from pyovn.openflow import ports
 from pyovn.openflow.actions.instruction import decode_instructions, encode_instructions
@@ -191,9 +192,6 @@ def normalized_with_log(match: Match, log: Callable[[str, str, str], object] | N
     return normal
 
 
-normalized_aloud = normalized_with_log  # The name of `normalized_with_log` in earlier releases.
-
-
 def _words(m: FlowMod, how: Printing) -> Iterator[str]:
     yield _COMMANDS[m.command]
     if (table := format_table(m.table, how.names)) != "0":
@@ -254,3 +252,6 @@ declare(
     ),
     WireForm("OFPT_FLOW_MOD", "1.0", 14, MATCH, _HEAD10, *_REST, _COOKIE10, Derived(_exact_first), command=_COMMAND),
 )
+
+
+forward(__name__, normalized_aloud=f"{__name__}:normalized_with_log")

@@ -11,6 +11,7 @@ from itertools import chain
 from typing import Any
 from weakref import WeakValueDictionary
 
+from pyovn import forward_members
 from pyovn.core.machine import Close, Reading
 from pyovn.core.timer_queue import TimerQueue
 from pyovn.ovsdb.engine.database import Database
@@ -136,16 +137,11 @@ class ServerState:
             self.flush(owner)
             self.send(owner, Notify("locked", [name]))
 
-    def tell_owner(self, name: str, owner: object) -> None:
-        """The name of `notify_owner` in earlier releases."""
-        self.notify_owner(name, owner)
-
     def notify_stolen(self, name: str, robbed: object) -> None:
         """Notify a session that its lock was stolen."""
         if isinstance(robbed, Session):
             self.flush(robbed)
             self.send(robbed, Notify("stolen", [name]))
 
-    def tell_robbed(self, name: str, robbed: object) -> None:
-        """The name of `notify_stolen` in earlier releases."""
-        self.notify_stolen(name, robbed)
+
+forward_members(ServerState, tell_owner="notify_owner", tell_robbed="notify_stolen")

@@ -7,6 +7,7 @@ from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any, NamedTuple
 
+from pyovn import forward_members
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER
 from pyovn.ovsdb.change import Change
@@ -128,10 +129,6 @@ class Session:
         self.heard = now
         self.probed = False
 
-    def hear(self, now: float) -> None:
-        """The name of `note_activity` in earlier releases."""
-        self.note_activity(now)
-
     def probe_due(self) -> float:
         """The time to send an inactivity probe or, if one was sent, the deadline for its reply."""
         return (
@@ -191,3 +188,6 @@ def notification_start(watch: Watch, transaction_id: str) -> bytes:
 def notification(watch: Watch, transaction_id: str, update: bytes) -> bytes:
     """An update notification in the monitor's format, encoded."""
     return notification_start(watch, transaction_id) + update + NOTIFICATION_END
+
+
+forward_members(Session, hear="note_activity")
