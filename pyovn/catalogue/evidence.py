@@ -61,6 +61,8 @@ class Evidence(Value, frozen=True):
     """Other explanations of the same loss. If there are any, this one is among them, and a test tries their fixes in
     this order.
     """
+    is_about_fork: bool = False
+    """Whether the doubt is that a fork of OVN would have compiled other flows."""
 
     @property
     def is_lost(self) -> bool:

@@ -33,6 +33,7 @@ SRC and DST
   vm1, 10.0.0.2       a logical switch port, a name or id of its VM, or an address
   vm1@10.0.0.9        a port with an address of your choice
   address:10.0.0.2    a VIP or NAT address, even if a VM has it too
+  shop                the address of a load balancer, if nothing else has its name
   internet            a public address behind a physical network
   web, switch:web     all VMs of a switch
   web, @web           all VMs of a port group

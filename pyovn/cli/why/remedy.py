@@ -22,7 +22,6 @@ from pyovn.cli.why.side_effects import ALSO_RESTORES, side_effects
 from pyovn.cli.why.text import MAX_NAMES, TESTING
 from pyovn.core.listing import counted
 from pyovn.core.value import replace
-from pyovn.diagnostics.database.forks import about_patches
 from pyovn.diagnostics.database.versions import KNOWN
 from pyovn.diagnostics.endpoints.lookup import owners
 from pyovn.diagnostics.explain.outdated import NOT_COMPILED
@@ -136,7 +135,7 @@ def tried(
 
 def patch_behind(answer: Answer) -> str:
     """The reason why an answer in a copy is not certain, if that is a patch of a fork."""
-    return "" if answer.certain else about_patches((answer.sentence, *answer.notes))
+    return "" if answer.certain else answer.fork_doubt
 
 
 def _always_passes(answer: Answer) -> bool:

@@ -25,7 +25,7 @@ HEADING = "LINE  RESULT   EXPECTATION"
 NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
 TESTING = "testing the fix"
 COPYING = f"{TESTING}: compiling a copy of the network"
-_INTERNAL_FIELDS = ("awaits_twin", "leads", "is_for_one_family", "leaves_zone", "target_kind")
+_INTERNAL_FIELDS = ("awaits_twin", "leads", "is_for_one_family", "leaves_zone", "target_kind", "fork_doubt")
 _VERDICTS = {
     Verdict.YES: "yes",
     Verdict.UNCONFIRMED: "unknown, but according to the databases",

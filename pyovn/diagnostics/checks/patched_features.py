@@ -11,7 +11,7 @@ from collections.abc import Iterable, Iterator
 from functools import partial
 from typing import NamedTuple
 
-from pyovn.catalogue.evidence import Evidence, Row, doubt
+from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.diagnostics.database.forks import (
     BFD_ONLY,
     COMPATIBILITY,
@@ -76,7 +76,8 @@ def _packets_at(visits: Visits, datapath: Datapath, stage: Stage) -> list[Packet
 def _doubt(network: ReadNetwork, behavior: str, row: Row, boxes: list[Box]) -> Evidence:
     origin = unpatched_origin(network)
     assert origin is not None
-    return doubt(f"{origin.fork}'s ovn-northd {behavior}, {without_patches(origin)}", dict.fromkeys(boxes), row=row)
+    sentence = f"{origin.fork}'s ovn-northd {behavior}, {without_patches(origin)}"
+    return Evidence(sentence, row, fate=Fate.UNKNOWN, packets=tuple(dict.fromkeys(boxes)), is_about_fork=True)
 
 
 # Routes by source

@@ -7,7 +7,7 @@ packets concerned.
 
 from __future__ import annotations
 
-from collections.abc import Iterable, Sequence
+from collections.abc import Sequence
 from typing import TYPE_CHECKING, Any, TypeVar, cast
 
 from pyovn.diagnostics.database.fetch import Fetch
@@ -70,8 +70,3 @@ def without_patches(origin: Origin) -> str:
     if origin.lacks_southbound:
         return _WITHOUT_PATCHES + ADD_SOUTHBOUND
     return _WITHOUT_PATCHES
-
-
-def about_patches(sentences: Iterable[str]) -> str:
-    """The first of these sentences that is about a patched feature; empty if there is none."""
-    return next((sentence for sentence in sentences if _WITHOUT_PATCHES in sentence), "")

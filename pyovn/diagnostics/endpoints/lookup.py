@@ -28,6 +28,7 @@ from pyovn.diagnostics.network.addresses import (
     parse_address,
     text_of,
 )
+from pyovn.diagnostics.network.balancers import without_port
 from pyovn.diagnostics.network.errors import Ambiguous, Unclear
 from pyovn.diagnostics.network.links import distances
 from pyovn.diagnostics.network.view import MACHINES, PAIRED, ReadNetwork
@@ -90,9 +91,11 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
         return End(address, address, None, (address,))
     if not address:
         found = resolve(network, text)
-        if found and found.port:
+        if found is None:
+            return _load_balancer_end(network, text)
+        if found.port:
             return _end_named(network, text, found.port)
-        if not found or not found.address:
+        if not found.address:
             return None
         return End(found.address, found.address, None, (found.address,))
     ports = owners(network, address)
@@ -107,6 +110,20 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
         )
     end = end_of(network, ports[0]) if ports else None
     return End(end.key if end else address, address, end.port if end else None, (address,))
+
+
+def _load_balancer_end(network: ReadNetwork, name: str) -> End | None:
+    """The address of the load balancer with this name. Every other kind of name takes precedence."""
+    addresses = set[str]()
+    for row in directory_of(network).find(nb.LoadBalancer, name):
+        assert isinstance(row, nb.LoadBalancer)
+        addresses.update(filter(None, map(without_port, row.vips)))
+    if not name or not addresses:
+        return None
+    if len(addresses) > 1:
+        raise Ambiguous(f"the load balancer {name} has several addresses; name one: {some_of(sorted(addresses))}")
+    (address,) = addresses
+    return End(address, address, None, (address,))
 
 
 def _end_named(network: ReadNetwork, text: str, port: LogicalPort) -> End:

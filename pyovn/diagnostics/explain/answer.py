@@ -12,7 +12,6 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.comparison.on_path import out_of_step, out_of_step_ahead, out_of_step_near
 from pyovn.diagnostics.database.fetch import Fetch
-from pyovn.diagnostics.database.forks import about_patches
 from pyovn.diagnostics.endpoints.groups import is_name
 from pyovn.diagnostics.endpoints.lookup import (
     End,
@@ -267,7 +266,7 @@ def _verified(attempts: list[Question], answer: Answer) -> Answer:
     doubts += (each for attempt in attempts for each in (*outdated_on_path(attempt), *second_interfaces(attempt)))
     relevant = _relevant(doubts, answer.verdict)
     # The flows of a fork's patched feature are not the real ones, so they do not even suggest a *yes*.
-    patched = next((each for each in relevant if about_patches([each.sentence])), None)
+    patched = next((each for each in relevant if each.is_about_fork), None)
     if patched and answer.verdict is YES:
         noted = replace(answer, notes=(f"according to the logical flows: {answer.sentence}", *answer.notes))
         answer = undecided_by(noted, patched)

@@ -180,6 +180,8 @@ class Answer(Value, frozen=True):
     """Whether the twin could decide the answer, but was not allowed to run. Not in the JSON output."""
     probe: ProbeResult | None = None
     """With `--probe`, the packets that were sent and their outcome."""
+    fork_doubt: str = ""
+    """The first doubt that a fork of OVN would have compiled other flows. Not in the JSON output."""
 
     @property
     def reached(self) -> bool:

@@ -73,6 +73,8 @@ def judged(answer: Answer, evidence: Iterable[Evidence]) -> Answer:
             deciding = each
         if each.missing and (each is deciding or each.fate is Fate.UNKNOWN):
             missing.append(each.missing)
+        if each.is_about_fork and not answer.fork_doubt:
+            answer = replace(answer, fork_doubt=each.sentence)
     answer = replace(answer, verdict=verdict, missing=tuple(dict.fromkeys(missing)))
     if deciding is None:
         return replace(answer, notes=tuple(dict.fromkeys([*answer.notes, *notes])))

@@ -20,6 +20,7 @@ from pyovn.diagnostics.probe.link import Link
 from pyovn.diagnostics.probe.plan import Plan
 from pyovn.diagnostics.probe.session import Sighting
 from pyovn.diagnostics.reach.values import INPORT, OUTPORT
+from pyovn.logical.uses import action_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import sb
@@ -171,9 +172,9 @@ class LocalPath:
         for attempt in self.plan.attempts:
             steps = attempt.there.tables if attempt.there else ()
             for step in steps:
-                is_lookup = step.stage is Stage.LR_IN_ARP_RESOLVE and (
-                    "get_arp" in step.actions or "get_nd" in step.actions
-                )
+                if step.stage is not Stage.LR_IN_ARP_RESOLVE:
+                    continue
+                is_lookup = action_uses(step.actions).calls("get_arp", "get_nd")
                 port = self._network.port_at(step.packet[OUTPORT]) if is_lookup and step.host == self._here else None
                 address = PortAddress(step.next_hop(ipv6=attempt.ipv6), attempt.ipv6, -1)
                 if (

@@ -232,25 +232,30 @@ class Sender:
             return _only_sometimes(failure)
         return failure
 
+    def _send_again_alone(self, lost: Trial) -> Trial:
+        """Repeat a lost probe while all devices are watched. Its tracked connection keeps it on the same path."""
+        trial = from_vm(self._vm, lost.probe)
+        self._send(trial)
+        return trial
+
     def _failure_of_other_paths(self, first: Reply) -> Outcome | None:
         for other in self._on_other_paths(self._size):
             if other.reply is None:
-                # The tracked connection keeps the probe on the same path.
-                alone = from_vm(self._vm, other.probe)
-                self._send(alone)
-                return None if alone.is_answered else _only_sometimes(self._locator.lost(alone))
+                repeated = self._send_again_alone(other)
+                return None if repeated.is_answered else _only_sometimes(self._locator.lost(repeated))
             if other.reply.kind is not first.kind:
                 return _only_sometimes(Outcome(sentence=f"some probes get {first.text}, and others {other.reply.text}"))
         return None
 
     def _large_loss_on_other_paths(self, size: int) -> Outcome | None:
-        for other in self._on_other_paths(size):
-            if other.reply is None:
-                alone = from_vm(self._vm, other.probe)
-                self._send(alone)
-                loss = None if alone.reply else self._loss_at_size(alone)
-                return _only_sometimes(loss) if loss else None
-        return None
+        lost = [trial for trial in self._on_other_paths(size) if trial.reply is None]
+        if not lost:
+            return None
+        repeated = self._send_again_alone(lost[0])
+        if repeated.reply:
+            return None
+        loss = self._loss_at_size(repeated)
+        return _only_sometimes(loss) if loss else None
 
     # The size of packets
 

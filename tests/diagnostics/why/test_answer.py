@@ -70,3 +70,23 @@ def test_why_reads_in_process_databases_without_a_server(net):
 def test_unanswerable_question_gets_a_one_line_error(net, words, message):
     outcome = net.sh("node1", f"pyovn why {words}")
     assert (outcome.status, outcome.out, outcome.err) == (2, "", f"pyovn why: {message}\n")
+
+
+def test_why_accepts_the_name_of_a_load_balancer(net):
+    net.must("node1", "ovn-nbctl --wait=hv lb-add shop 10.0.9.9:80 10.0.2.2:80 -- ls-lb-add web shop")
+    assert net.must("node1", "pyovn why vm1 shop tcp/80").startswith("yes: vm1 reaches 10.0.9.9")
+
+    net.must("node1", "ovn-nbctl --wait=hv lb-add shop 10.0.9.8:80 10.0.2.2:80")
+    refusal = net.sh("node1", "pyovn why vm1 shop tcp/80")
+    assert refusal.status == 2
+    assert "the load balancer shop has several addresses; name one: 10.0.9.8" in refusal.err
+    net.must("node1", "ovn-nbctl --wait=hv lb-del shop")
+
+
+@pytest.mark.parametrize("name", ["db", "dns", "vm2"])
+def test_name_of_a_load_balancer_yields_to_other_meanings(net, name):
+    before = net.sh("node1", f"pyovn why --no-preview vm1 {name}")
+    net.must("node1", f"ovn-nbctl --wait=hv lb-add {name} 10.0.9.9:80 10.0.2.2:80")
+    after = net.sh("node1", f"pyovn why --no-preview vm1 {name}")
+    net.must("node1", f"ovn-nbctl --wait=hv lb-del {name}")
+    assert after.out == before.out != ""

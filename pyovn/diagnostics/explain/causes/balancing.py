@@ -2,7 +2,6 @@
 
 from __future__ import annotations
 
-import re
 from collections.abc import Collection, Iterable, Iterator
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
@@ -28,13 +27,14 @@ from pyovn.diagnostics.network.stages import REFUSING
 from pyovn.diagnostics.network.view import MACHINES, PHYSICAL
 from pyovn.diagnostics.network.words import atom, called, nbctl, place
 from pyovn.diagnostics.reach.values import OUTPORT
+from pyovn.logical.actions.balance import CtLb
 from pyovn.logical.templates import template_names
+from pyovn.logical.uses import action_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import nb
 
 STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
 """The stages in which load balancers choose a backend."""
-_NO_BACKENDS = re.compile(r"backends=[;)]")
 
 
 def used(question: Question, leg: Leg) -> nb.LoadBalancer | None:
@@ -62,11 +62,16 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
 
 
 def empty_template(question: Question, leg: Leg) -> Evidence | None:
-    """The cause if a load balancer has matched the packet but has not translated it, because its variable for the
-    backends is empty.
-    """
-    steps = (step for step in leg.tables if step.stage in STAGES and _NO_BACKENDS.search(step.actions))
-    return next((without_backend(question, leg, step) for step in steps), None)
+    """The cause if a load balancer has not translated a packet, because its variable for the backends is empty."""
+    for step in leg.tables:
+        if step.stage in STAGES and _lists_no_backend(step):
+            return without_backend(question, leg, step)
+    return None
+
+
+def _lists_no_backend(step: TraceStep) -> bool:
+    actions = action_uses(step.actions)
+    return actions.calls("backends") and any(not action.backends for action in actions.of(CtLb))
 
 
 def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Evidence | None:

@@ -26,8 +26,10 @@ from pyovn.diagnostics.explain.causes.routes import (
 )
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
+from pyovn.diagnostics.network.addresses import address_of
 from pyovn.diagnostics.network.stages import REFUSING, Drop, drop_reason
 from pyovn.diagnostics.network.words import called, place
+from pyovn.logical.uses import match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.packet import slot
 from pyovn.schemas import nb
@@ -122,13 +124,16 @@ def _unexplained(question: Question, last: TraceStep) -> Evidence:
     """The fallback cause, which names the logical flow."""
     if not last.uuid:
         return Evidence(f"{place(last.datapath)} has no flow for it")
-    if last.stage == Stage.LR_IN_ARP_RESOLVE and destination_of(last) in last.match:
+    match = match_uses(last.match)
+    destinations = match.numbers("ip4.dst", "ip6.dst")
+    if last.stage == Stage.LR_IN_ARP_RESOLVE and address_of(destination_of(last)).ip in destinations:
         fact = (
             f"{place(last.datapath)} drops a packet for its own address {destination_of(last)}, which it cannot "
             "translate to another"
         )
         return Evidence(fact, Row("Logical_Router", called(last.datapath), "nat", last.datapath.northbound))
-    has_own_source = last.stage == Stage.LR_IN_IP_INPUT and last.match.startswith("ip4.src == {")
+    source_tests = match.equalities("ip4.src")
+    has_own_source = last.stage == Stage.LR_IN_IP_INPUT and len(source_tests) > 1
     if has_own_source and (port := question.northbound.hinted(nb.LogicalRouterPort, last.hint)):
         fact = (
             f"its source is the address or the broadcast address of the router port {port.name}, which has "

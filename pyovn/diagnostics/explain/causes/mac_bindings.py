@@ -21,6 +21,7 @@ from pyovn.diagnostics.outside.routers import stated_routers
 from pyovn.diagnostics.reach.neighbors import resolve_by_router
 from pyovn.diagnostics.reach.packets import entering
 from pyovn.diagnostics.reach.values import HOST, INPORT, OUTPORT, number_at
+from pyovn.logical.uses import action_uses
 from pyovn.packet import slot
 from pyovn.packet.address import format_mac, parse_mac
 from pyovn.schemas import sb
@@ -37,13 +38,17 @@ class UsedBinding(NamedTuple):
 
 def used_bindings(question: Question, leg: Leg) -> Iterator[UsedBinding]:
     for step, following in pairwise(leg.tables):
-        ipv6 = "get_nd(" in step.actions
-        port = question.network.port_at(step.packet[OUTPORT]) if ipv6 or "get_arp(" in step.actions else None
-        if port is not None:
-            ip = step.next_hop(ipv6=ipv6)
-            mac = following.packet[slot.ETH_DST]
-            if question.network.mac_bindings(port.name).get((ip, ipv6)) == mac:
-                yield UsedBinding(port, PortAddress(ip, ipv6, 0, mac), step)
+        actions = action_uses(step.actions)
+        if not actions.calls("get_arp", "get_nd"):
+            continue
+        port = question.network.port_at(step.packet[OUTPORT])
+        if port is None:
+            continue
+        ipv6 = actions.calls("get_nd")
+        ip = step.next_hop(ipv6=ipv6)
+        mac = following.packet[slot.ETH_DST]
+        if question.network.mac_bindings(port.name).get((ip, ipv6)) == mac:
+            yield UsedBinding(port, PortAddress(ip, ipv6, 0, mac), step)
 
 
 def stale_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
