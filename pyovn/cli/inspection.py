@@ -16,7 +16,8 @@ from pyovn.cli.getopt import SHORT, OptionError, getopt, require_one_pair
 from pyovn.cli.nbctl import PROGRAM
 from pyovn.cli.nbctl.problems import NAMED_SOUTHBOUND
 from pyovn.cli.packages import reach_packages
-from pyovn.cli.why.invocation import HostAccess, QuestionRun, is_file, names_zones
+from pyovn.cli.why.host_access import HostAccess
+from pyovn.cli.why.invocation import QuestionRun, is_file, names_zones
 
 if TYPE_CHECKING:
     from pyovn.cli.client import Writer

@@ -1,23 +1,26 @@
-"""`pyovn why`: tells whether one VM reaches another and, if not, names the row that blocks the traffic and a command
-that fixes it. For groups of VMs, it prints a table of the traffic that passes.
+"""`pyovn why`: tells whether one VM reaches another, or else names the row that blocks the traffic, and a fix.
+
+This module chooses where the answer is computed. If pyovn's ovn-northd runs on this machine, it is asked first, because
+it has all flows in memory. The analysis takes longer to import than ovn-northd takes to answer, so each function here
+imports it only when it must. `reach_packages` first makes the libraries importable, which the launcher leaves out.
 """
 
 from __future__ import annotations
 
-from pyovn.cli.client import CommandError, ServerError, Unreachable
+from pyovn.cli.client import CommandError, Unreachable
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.why.early_verdict import EarlyVerdict
-from pyovn.cli.why.invocation import NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, YES, HostAccess, QuestionRun, is_file
-from pyovn.core.json_values import text_of, value_at
-from pyovn.core.number import whole_number
+from pyovn.cli.why.host_access import HostAccess
+from pyovn.cli.why.invocation import NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, YES, QuestionRun, is_file
+from pyovn.cli.why.local_host import LocalHost
+from pyovn.cli.why.reply import Reply
+from pyovn.core.json_values import text_of
 
 TYPE_CHECKING = False
 if TYPE_CHECKING:
-    from collections.abc import Callable, Mapping, Sequence
-    from typing import Any
+    from collections.abc import Mapping, Sequence
 
     from pyovn.cli.client import Connect, Writer
-    from pyovn.diagnostics.explain.result import Answer
     from pyovn.diagnostics.network.view import ReadNetwork
 
 USAGE = f"""\
@@ -64,8 +67,6 @@ The exit status is 0 for yes, 1 for no, and 2 for `unknown` or a question that c
 be answered. A table counts as yes if any traffic passes in both directions.
 """
 
-INTERFACE = ("name", "external_ids", "error", "mtu", "options", "status", "bfd_status")
-
 
 def run(
     argv: Sequence[str],
@@ -83,111 +84,52 @@ def run(
 
 def _why(call: QuestionRun) -> int:
     options = call.options
-    words = call.words
     if "help" in options:
         call.out.write(USAGE)
         return YES
+
+    words = call.words
     if "from" in options or "to" in options:
         words = [options.get("from", "any"), options.get("to", "any"), *words]
     if len(words) < 2:
         raise CommandError("a source and a destination are required, for example: pyovn why vm1 vm2 tcp/443")
     if "pipeline" in options and "no-hosts" in options:
         raise CommandError("--pipeline needs the hosts of a southbound database")
-    if options.keys() & {"probe", "size"}:
-        return _one_packet(call, words)
-    if call.bundle and options.keys() & {"history", "backup"}:
-        call.choose_only_zone("--history")
-        return _history(call, words, [])
+
+    if "probe" in options or "size" in options:
+        return _run_with_probe_or_size(call, words)
+    if "history" in options or "backup" in options:
+        return _run_with_history(call, words)
     if call.bundle:
-        return _across_zones(call, words)
-    interfaces = [] if "no-hosts" in options else _interfaces(call)
-    return (_history if options.keys() & {"history", "backup"} else _in_one_zone)(call, words, interfaces)
+        return _run_across_zones(call, words)
+    return _run_in_one_zone(call, words)
 
 
-def _in_one_zone(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> int:
-    with EarlyVerdict(call) as verdict:
-        status, output = _reply_in_one_zone(call, words, interfaces, verdict)
-    call.out.write(verdict.rest_of(output))
-    return status
-
-
-def _reply_in_one_zone(
-    call: QuestionRun, words: list[str], interfaces: list[dict[str, object]], verdict: EarlyVerdict
-) -> tuple[int, str]:
-    options = call.options
-    request = "" if options.keys() & {"direct", "pipeline", "outside"} else _request(call, words, interfaces)
-    reply = request and call.host.ask_compiler(request)
-    result = value_at(reply)[0] if reply else None
-    # Use ovn-northd's answer if there is one. Compute the answer here if there is none, or if `pyovn doctor` finds
-    # faults on this host that must be added to it.
-    amend = _local_faults(call, as_host=True) if result and interfaces else None
-    is_untested = result is not None and result[2:] == [False]
-    if result and is_untested and not amend:
-        verdict.announce(result[1])
-        verdict.progress("testing the fix in ovn-northd")
-        if reply := call.host.have_fix_tested(request):
-            result = value_at(reply)[0]
-            is_untested = False
-    if result is None or is_untested or amend:
-        reach_packages()
-        from functools import cache
-
-        from pyovn.cli.why.replies import about_groups, about_pair
-
-        faults = cache(lambda: amend if result else _local_faults(call, as_host=bool(interfaces)))
-
-        def add_local_faults(found: Answer) -> Answer:
-            add = faults()
-            return add(found) if add else found
-
-        def ask(network: ReadNetwork) -> Sequence[Any]:
-            def announce(output: str) -> None:
-                # The question may be asked again if the databases differ.
-                if not network.differing:
-                    verdict.announce(output)
-
-            pair = about_pair(
-                network,
-                words,
-                options,
-                interfaces,
-                call.copy,
-                amend=add_local_faults,
-                announce=announce,
-                progress=verdict.progress,
-            )
-            return pair or result or about_groups(network, words, options)
-
-        result = call.settled(call.network(), ask)
-    status = int(result[0])
-    output = result[1]
-    if list(result[3:]) == [True] and not options.keys() & {"no-preview", "no-history"}:
-        verdict.announce(output)
-        output = _from_log(call, words, interfaces) or output
-    return status, output
-
-
-def _from_log(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str:
+def _run_with_probe_or_size(call: QuestionRun, words: list[str]) -> int:
     reach_packages()
-    from pyovn.cli.why.history import from_log
-
-    return from_log(call, words, interfaces, _adding_local_faults(call, interfaces))
-
-
-def _one_packet(call: QuestionRun, words: list[str]) -> int:
-    reach_packages()
-
     from pyovn.cli.why import probing
 
     probing.check_options(call)
-    lacks_northbound = "probe" in call.options and probing.use_database_of_host(call)
-    interfaces = [] if "no-hosts" in call.options else _interfaces(call)
-    return probing.run(
-        call, words, interfaces, _adding_local_faults(call, interfaces), lacks_northbound=lacks_northbound
-    )
+    lacks_northbound = False
+    if "probe" in call.options:
+        lacks_northbound = probing.use_database_of_host(call)
+    host = LocalHost.read(call)
+    return probing.run(call, words, host.interfaces, host.add_faults, lacks_northbound=lacks_northbound)
 
 
-def _across_zones(call: QuestionRun, words: list[str]) -> int:
+def _run_with_history(call: QuestionRun, words: list[str]) -> int:
+    reach_packages()
+    from pyovn.cli.why import history
+
+    if call.bundle:
+        call.choose_only_zone("--history")
+        host = LocalHost(call, interfaces=[])
+    else:
+        host = LocalHost.read(call)
+    return history.run(call, words, host.interfaces, host.add_faults)
+
+
+def _run_across_zones(call: QuestionRun, words: list[str]) -> int:
     reach_packages()
     from pyovn.cli.why.across_zones import reply_across_zones
 
@@ -197,85 +139,90 @@ def _across_zones(call: QuestionRun, words: list[str]) -> int:
     return status
 
 
-def _history(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> int:
-    reach_packages()
-    from pyovn.cli.why import history
-
-    return history.run(call, words, interfaces, _adding_local_faults(call, interfaces))
-
-
-def _adding_local_faults(call: QuestionRun, interfaces: list[dict[str, object]]) -> Callable[[Answer], Answer]:
-    """A function that adds this machine's faults to an answer. It examines the machine at its first use."""
-    from functools import cache
-
-    faults = cache(lambda: _local_faults(call, as_host=bool(interfaces)))
-
-    def add_local_faults(found: Answer) -> Answer:
-        add = faults()
-        return add(found) if add else found
-
-    return add_local_faults
+def _run_in_one_zone(call: QuestionRun, words: list[str]) -> int:
+    host = LocalHost.read(call)
+    may_read_log = "no-preview" not in call.options and "no-history" not in call.options
+    with EarlyVerdict(call) as verdict:
+        reply = _reply_in_one_zone(call, words, host, verdict)
+        output = reply.output
+        if reply.may_be_in_log and may_read_log:
+            verdict.announce(output)
+            output = _output_from_log(call, words, host) or output
+    call.out.write(verdict.rest_of(output))
+    return reply.status
 
 
-def _request(call: QuestionRun, words: list[str], interfaces: list[dict[str, object]]) -> str:
-    """The request to the local ovn-northd; empty for files. It has all rows, but only the server knows the hosts'
-    sessions.
-    """
-    remotes = [call.remote(NORTHBOUND), call.remote(SOUTHBOUND)]
-    if any(map(is_file, remotes)):
+def _reply_in_one_zone(call: QuestionRun, words: list[str], host: LocalHost, verdict: EarlyVerdict) -> Reply:
+    """The reply of the local ovn-northd if that is complete, or else one that is computed here."""
+    request = _request_for_northd(call, words, host)
+    reply = Reply.parse(call.host.ask_compiler(request)) if request else None
+    if reply is None:
+        return _compute_reply(call, words, host, verdict)
+
+    if not host.interfaces:
+        # This machine runs no VMs, and ovn-northd has just shown that the central daemons work.
+        host.assume_healthy()
+    if host.has_faults():
+        # They must be added to the answer, of which ovn-northd returns only the text.
+        return _compute_reply(call, words, host, verdict, fallback=reply)
+    if reply.is_final:
+        return reply
+
+    verdict.announce(reply.output)
+    verdict.progress("testing the fix in ovn-northd")
+    tested_reply = Reply.parse(call.host.have_fix_tested(request))
+    return tested_reply or _compute_reply(call, words, host, verdict, fallback=reply)
+
+
+def _request_for_northd(call: QuestionRun, words: list[str], host: LocalHost) -> str:
+    """The request that `resident.py` answers in ovn-northd; empty if the question is not for it."""
+    if call.options.keys() & {"direct", "pipeline", "outside"}:
         return ""
+    remotes = [call.remote(NORTHBOUND), call.remote(SOUTHBOUND)]
+    if any(is_file(remote) for remote in remotes):
+        return ""
+
+    # ovn-northd has all rows, but only the server knows the hosts' sessions.
     try:
         sessions = [] if "no-hosts" in call.options else [call.open(SOUTHBOUND).sessions()]
     except Unreachable:
         # ovn-northd may have TLS files that this user lacks.
         sessions = []
-    return text_of([remotes, words, list(call.options), interfaces, *sessions])
+    return text_of([remotes, words, list(call.options), host.interfaces, *sessions])
 
 
-def _local_faults(call: QuestionRun, *, as_host: bool) -> Callable[[Answer], Answer] | None:
-    """A function that adds this machine's faults to an answer; None if `pyovn doctor` finds none."""
-    system = None if "no-hosts" in call.options else call.host.system()
-    if system is None:
-        return None
-    from pyovn.diagnostics.doctor.node import Node
-    from pyovn.diagnostics.doctor.path import local_faults, with_faults
+def _compute_reply(
+    call: QuestionRun, words: list[str], host: LocalHost, verdict: EarlyVerdict, *, fallback: Reply | None = None
+) -> Reply:
+    """Answer from the databases. `fallback` is the reply of ovn-northd, in case the pair has vanished since."""
+    reach_packages()
+    from pyovn.cli.why.replies import about_groups, about_pair
 
-    node = Node(
-        system,
-        {**call.env, "OVN_NB_DB": call.remote(NORTHBOUND)},
-        {**call.options, "nb": "", "sb": call.remote(SOUTHBOUND)},
-    )
-    try:
-        faults = list(local_faults(node, as_host=as_host))
-    finally:
-        system.close()
-    return (lambda found: with_faults(found, faults)) if faults else None
+    def ask(network: ReadNetwork) -> Reply:
+        def announce(output: str) -> None:
+            # The question may be asked again if the databases differ.
+            if not network.differing:
+                verdict.announce(output)
 
-
-def _interfaces(call: QuestionRun) -> list[dict[str, object]]:
-    """The Interface rows of this host's Open_vSwitch database; empty if it is unreachable. A tunnel interface is given
-    the MTU of its egress device.
-    """
-    from pyovn.cli.vsctl import default_remote
-
-    if call.host.is_hung(default_remote(call.env)):
-        call.err.write(
-            "pyovn why: the database of this host's switch does not answer, so the host is not examined; "
-            "run pyovn doctor\n"
+        reply = about_pair(
+            network,
+            words,
+            call.options,
+            host.interfaces,
+            call.copy,
+            amend=host.add_faults,
+            announce=announce,
+            progress=verdict.progress,
         )
-        return []
-    try:
-        (rows,) = call.open("Open_vSwitch", default_remote(call.env)).fetch("Interface", [[]], INTERFACE)
-    except (Unreachable, ServerError):
-        return []
-    for row in (row for row in rows if "remote_ip" in row["options"]):
-        device = row["status"].get("tunnel_egress_iface", "")
-        try:
-            row["mtu"] = (
-                whole_number(call.host.read(f"/sys/class/net/{device}/mtu").strip())
-                if device and "/" not in device
-                else 0
-            )
-        except CommandError:
-            row["mtu"] = 0
-    return rows
+        return reply or fallback or about_groups(network, words, call.options)
+
+    return call.settled(call.network(), ask)
+
+
+def _output_from_log(call: QuestionRun, words: list[str], host: LocalHost) -> str:
+    reach_packages()
+    from pyovn.cli.why.history import from_log
+
+    # The test of the fix may have taken long, so this machine is examined again.
+    host = LocalHost(call, host.interfaces)
+    return from_log(call, words, host.interfaces, host.add_faults)

@@ -9,17 +9,8 @@ from itertools import count
 from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError, Unreachable
-from pyovn.cli.why.invocation import (
-    NO,
-    NORTHBOUND,
-    OPTIONS_HELP,
-    SOUTHBOUND,
-    WRONG,
-    YES,
-    HostAccess,
-    QuestionRun,
-    is_file,
-)
+from pyovn.cli.why.host_access import HostAccess
+from pyovn.cli.why.invocation import NO, NORTHBOUND, OPTIONS_HELP, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_result
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.cli.why.text import HEADING, as_json, as_text, limit_lines, result_lines

@@ -11,10 +11,10 @@ from pyovn.cli.copies import rows_without_flows, scratch, without_flows
 from pyovn.cli.why.history_log import Log, find_log, usual_log
 from pyovn.cli.why.history_text import History, WithHistory, edit_lines, history_lines, row_of, time_of, transaction_of
 from pyovn.cli.why.history_undo import with_fix, with_untested_fix
-from pyovn.cli.why.invocation import NO, SOUTHBOUND, WRONG, YES, QuestionRun, is_file
+from pyovn.cli.why.invocation import SOUTHBOUND, QuestionRun, is_file
 from pyovn.cli.why.readable import readable_answer
 from pyovn.cli.why.remedy import patch_behind
-from pyovn.cli.why.replies import SERVICES, answer_to, pair_answer
+from pyovn.cli.why.replies import SERVICES, answer_to, exit_status, pair_answer
 from pyovn.cli.why.side_effects import ALSO_RESTORES
 from pyovn.cli.why.text import answer_lines, as_json, as_text, fields_of
 from pyovn.core.listing import counted
@@ -217,18 +217,16 @@ class _Inquiry:
     def not_found(self, search: Search) -> History:
         _require_upstream_features((search.now, *search.outcomes.values()))
         states = search.timeline.end + 1
-        scope = (
-            "any state of the log"
-            if len(search.outcomes) == states
-            else f"{len(search.outcomes)} of the log's {states:,} states"
-        )
-        places = [*[scope] * bool(self.log.file), *["the backup"] * (self.backup is not None)]
-        more = (
-            "try an older one, or --history=FILE for the log of a copied file"
-            if self.backup is not None
-            else "to look further back, name a backup by --backup=FILE"
-        )
-        return self.history(search, "not found", f"the answer is no better in {' or '.join(places)}; {more}")
+        tested = len(search.outcomes)
+        places = []
+        if self.log.file:
+            places.append("any state of the log" if tested == states else f"{tested} of the log's {states:,} states")
+        if self.backup is None:
+            advice = "to look further back, name a backup by --backup=FILE"
+        else:
+            places.append("the backup")
+            advice = "try an older one, or --history=FILE for the log of a copied file"
+        return self.history(search, "not found", f"the answer is no better in {' or '.join(places)}; {advice}")
 
     def on_hosts(self, logical: Search, now: Outcome, server: Sessions) -> History:
         """The history of traffic whose present answer depends on the hosts."""
@@ -321,7 +319,7 @@ def run(
     else:
         head = [_headline(now), ""] if history.causes else answer_lines(answer)
         call.out.write(as_text([*head, *history_lines(history, everything="all" in call.options)]))
-    return WRONG if not answer.certain else YES if answer.reached else NO
+    return exit_status(answer.verdict)
 
 
 def from_log(

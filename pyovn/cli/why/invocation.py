@@ -8,6 +8,7 @@ from pyovn.cli.ctl.program import takes
 from pyovn.cli.getopt import SHORT, getopt
 from pyovn.cli.packages import reach_packages
 from pyovn.cli.tls_variable import tls_words
+from pyovn.cli.why.host_access import HostAccess
 from pyovn.cli.why.servers import ServedDatabase
 from pyovn.core.listing import some_of
 from pyovn.core.number import whole_number
@@ -23,7 +24,6 @@ if TYPE_CHECKING:
     from pyovn.cli.client import Client, Connect, Writer
     from pyovn.cli.zones import ZoneNetwork, Zones
     from pyovn.diagnostics.database.fetch import Fetch
-    from pyovn.diagnostics.doctor.system import System
     from pyovn.diagnostics.explain.result import Answer
     from pyovn.diagnostics.network.outside_model import Outside
     from pyovn.diagnostics.network.provenance import Copy, Provenance
@@ -32,8 +32,6 @@ if TYPE_CHECKING:
     from pyovn.diagnostics.zones.source import Source
     from pyovn.ovsdb.change import Change
     from pyovn.ovsdb.client.local import Local
-    from pyovn.ovsdb.engine.database import Database
-    from pyovn.ovsdb.storage.log import Contents
 
     _Result = TypeVar("_Result")
 
@@ -61,79 +59,16 @@ OPTIONS_HELP = """\
   -h, --help          display this help message"""
 
 
-class HostAccess:
-    """The access of `pyovn why` and `pyovn check` to the local machine's files and daemons. This base class provides
-    none.
-    """
-
-    patience_s = 60
-    """The seconds without a change after which `--watch` exits, unless it is given a time; 0 for never."""
-
-    def read(self, name: str) -> str:
-        """The text of a file, or for `-` of the standard input. Raises `CommandError`."""
-        raise CommandError(f"{name}: this invocation of the command has no access to files")
-
-    def database(self, schema: ModuleType, name: str) -> Local:
-        """The database in a file. Raises `CommandError`."""
-        raise CommandError(f"{name}: a remote begins with unix:, tcp: or ssl:")
-
-    def open_file(self, schema: ModuleType, name: str) -> tuple[Local, Copy]:
-        """Like `database`, with the origin of the rows."""
-        from pyovn.diagnostics.network.provenance import Copy
-
-        return self.database(schema, name), Copy(name)
-
-    def records(self, database: str, name: str) -> tuple[Database, Contents]:
-        """The database of this name in a file, in the file's own schema, and the file's records. Raises
-        `CommandError`.
-        """
-        raise CommandError(f"{name}: this invocation of the command has no access to files")
-
-    def is_bundle(self, name: str) -> bool:
-        """Whether this is a directory or an archive."""
-        return False
-
-    def sources(self, schema: ModuleType, name: str, note: Callable[[str], None]) -> list[Source]:
-        """The databases in a file, directory or archive. Raises `CommandError`."""
-        from pyovn.diagnostics.zones.source import LoadedSource
-
-        return [LoadedSource(name, schema.SCHEMA, self.database(schema, name))]
-
-    def progress(self, text: str) -> None:
-        """Show the state of a long task on a terminal. The empty text erases it."""
-
-    def system(self) -> System | None:
-        """Access to the local machine for the checks of `pyovn doctor`; None if they cannot run here."""
-        return None
-
-    def now(self) -> float:
-        """The Unix time; 0 if it is not known."""
-        return 0
-
-    def is_hung(self, remote: str) -> bool:
-        """Whether a local database server accepts a connection, but does not answer."""
-        return False
-
-    def ask_compiler(self, request: str) -> str | None:
-        """The reply of the local ovn-northd to the command `pyovn/why`; None if it does not answer."""
-        return None
-
-    def have_fix_tested(self, request: str) -> str | None:
-        """The same for the command `pyovn/test-fix`."""
-        return None
-
-
 def names_zones(given: Sequence[tuple[str, str]], host: HostAccess) -> bool:
     """Whether the options of a command line name more than one pair of databases, a directory or an archive."""
-    northbound, southbound = ({value for name, value in given if name == option} for option in ("nb", "sb"))
-    return (
-        len(northbound) > 1
-        or len(southbound) > 1
-        or any(is_file(name) and host.is_bundle(name) for name in northbound | southbound)
-    )
+    northbounds = {value for option, value in given if option == "nb"}
+    southbounds = {value for option, value in given if option == "sb"}
+    if len(northbounds) > 1 or len(southbounds) > 1:
+        return True
+    return any(is_file(name) and host.is_bundle(name) for name in northbounds | southbounds)
 
 
-class _Unmarked:
+class _ZoneNameWriter:
     """A `Writer` that restores the names which were made unique to join several zones."""
 
     def __init__(self, writer: Writer) -> None:
@@ -145,7 +80,7 @@ class _Unmarked:
         self._writer.write(unmarked(text))
 
 
-class _Errors:
+class _ErrorContext:
     def __init__(self, call: QuestionRun) -> None:
         self._call = call
 
@@ -190,26 +125,28 @@ class QuestionRun:
         self._outside: Outside | None = None
 
     def run(self, name: str, options: str, argv: Sequence[str], command: Callable[[QuestionRun], int]) -> int:
-        """Parse a command line that has these options besides the common ones, and carry it out; returns the exit
-        status.
-        """
+        """Parse a command line, run `command`, and return the exit status. `options` add to the common ones."""
         try:
             with self.errors():
-                given, self.words = getopt(takes(f"{OPTIONS} {options}"), SHORT, [*tls_words(self.env), *argv])
+                accepted_options = takes(f"{OPTIONS} {options}")
+                arguments = [*tls_words(self.env), *argv]
+                given, self.words = getopt(accepted_options, SHORT, arguments)
                 self.take_options(given)
                 return command(self)
         except CommandError as error:
             self.err.write(f"{name}: {error}\n")
         return WRONG
 
-    def errors(self) -> _Errors:
+    def errors(self) -> _ErrorContext:
         """A context that closes the connections, and turns each error into a `CommandError` with one printable line."""
-        return _Errors(self)
+        return _ErrorContext(self)
 
     def take_options(self, given: list[tuple[str, str]]) -> None:
         self.options = dict(given)
-        self.bundle = [each for each in given if each[0] in ("nb", "sb")] if names_zones(given, self.host) else []
-        if self._is_compiled_here() and not self.bundle:
+        self.bundle = []
+        if names_zones(given, self.host):
+            self.bundle = [(option, value) for option, value in given if option in ("nb", "sb")]
+        elif self._is_compiled_here():
             self.options["no-hosts"] = ""
 
     def seconds(self, option: str) -> int:
@@ -220,22 +157,27 @@ class QuestionRun:
         return seconds
 
     def remote(self, database: str) -> str:
-        """The remote of the northbound or the southbound database."""
-        short = "nb" if database == NORTHBOUND else "sb"
-        folder = self.env.get("OVN_RUNDIR") or "/var/run/ovn"
-        return self.options.get(short) or self.env.get(f"OVN_{short.upper()}_DB") or f"unix:{folder}/ovn{short}_db.sock"
+        """The remote of the northbound or southbound database: from its option, its variable, or the default."""
+        option = "nb" if database == NORTHBOUND else "sb"
+        variable = f"OVN_{option.upper()}_DB"
+        directory = self.env.get("OVN_RUNDIR") or "/var/run/ovn"
+        default = f"unix:{directory}/ovn{option}_db.sock"
+        return self.options.get(option) or self.env.get(variable) or default
 
     def open(self, database: str, remote: str = "", *, retry: bool = False) -> ServedDatabase:
         """Connect to a database. The connection stays open until `close` is called."""
-        tls = {name: value for name, value in self.options.items() if name in TLS}
-        leader_only = "no-leader-only" not in self.options
-        remotes = remote or self.remote(database)
-        timeout_s = self.seconds("timeout")
         target = Target(
-            remotes, database, leader_only=leader_only, must_be_current=True, retry=retry, timeout_s=timeout_s, tls=tls
+            remote or self.remote(database),
+            database,
+            leader_only="no-leader-only" not in self.options,
+            must_be_current=True,
+            retry=retry,
+            timeout_s=self.seconds("timeout"),
+            tls={name: value for name, value in self.options.items() if name in TLS},
         )
-        self._clients.append(self._connect(target))
-        return ServedDatabase(self._clients[-1], database, self.host.now)
+        client = self._connect(target)
+        self._clients.append(client)
+        return ServedDatabase(client, database, self.host.now)
 
     def close(self) -> None:
         while self._clients:
@@ -246,39 +188,52 @@ class QuestionRun:
         question and a function that asks it, only the availability zones that it needs are loaded.
         """
         if self.bundle:
-            return self.checked(self._of_zones(ends, ask))
-        return self.checked(self._of_one_zone())
+            return self.checked(self._network_of_zones(ends, ask))
+        return self.checked(self._network_of_one_zone())
 
-    def _of_one_zone(self) -> ReadNetwork:
+    def _network_of_one_zone(self) -> ReadNetwork:
         from pyovn.diagnostics.database.fetch import typed
-        from pyovn.diagnostics.network.view import ReadNetwork
 
         if self._is_compiled_here():
-            return ReadNetwork(*self.copy().fetches, outside=self.outside(), provenance=self._provenance())
-        both = NORTHBOUND, SOUTHBOUND
-        servers = {database: self.open(database) for database in both if not is_file(self.remote(database))}
-        fetches = [
-            typed(servers[database].fetch) if database in servers else self._of_file(database) for database in both
-        ]
-        return ReadNetwork(*fetches, outside=self.outside(), provenance=self._provenance())
+            return self._new_network(*self.copy().fetches)
+
+        # Connect first, so that a wrong address is reported before a large file is loaded.
+        servers = {}
+        for database in (NORTHBOUND, SOUTHBOUND):
+            if not is_file(self.remote(database)):
+                servers[database] = typed(self.open(database).fetch)
+        northbound = servers.get(NORTHBOUND) or self._file_reader(NORTHBOUND)
+        southbound = servers.get(SOUTHBOUND) or self._file_reader(SOUTHBOUND)
+        return self._new_network(northbound, southbound)
+
+    def _new_network(self, northbound: Fetch, southbound: Fetch) -> ReadNetwork:
+        from pyovn.diagnostics.network.view import ReadNetwork
+
+        return ReadNetwork(northbound, southbound, outside=self.outside(), provenance=self._provenance())
 
     def settled(self, network: ReadNetwork, ask: Callable[[ReadNetwork], _Result]) -> _Result:
-        """The result of `ask`. If it has met a difference between two servers, and ovn-northd removes that soon, it is
-        asked again.
+        """The result of `ask`, after ovn-northd has had a moment to catch up.
+
+        Just after a change, the southbound database lags behind the northbound one. If the question has met such a
+        difference, and one of them ends within the pauses, it is asked once more.
         """
         result = ask(network)
         if not network.differing or self.bundle or not self._provenance().is_live:
             return result
         from pyovn.diagnostics.comparison.differences import differences
-        from pyovn.diagnostics.network.view import ReadNetwork
 
-        met = {(uuid, each) for uuid in network.differing for each in differences(network, network.datapath(uuid))}
-        fetches = network.northbound.fetch, network.southbound.fetch
+        def differences_in(state: ReadNetwork) -> set[tuple[str, object]]:
+            return {
+                (uuid, difference)
+                for uuid in network.differing
+                for difference in differences(state, state.datapath(uuid))
+            }
+
+        first_differences = differences_in(network)
         for pause_s in PAUSES_FOR_NORTHD_S:
             self._clients[-1].wait(pause_s)
-            later = ReadNetwork(*fetches, outside=self.outside(), provenance=self._provenance())
-            left = {(uuid, each) for uuid in network.differing for each in differences(later, later.datapath(uuid))}
-            if not met <= left:
+            later = self._new_network(network.northbound.fetch, network.southbound.fetch)
+            if first_differences - differences_in(later):
                 return ask(later)
         return result
 
@@ -326,11 +281,14 @@ class QuestionRun:
             self.options.pop("sb", None)
             self.options["no-hosts"] = ""
 
-    def _of_zones(self, ends: Sequence[str], ask: Callable[[ZoneNetwork], object]) -> ReadNetwork:
-        network = self.zones().network_for(ends, ask, on_hosts="no-hosts" not in self.options, outside=self.outside())
+    def _network_of_zones(self, ends: Sequence[str], ask: Callable[[ZoneNetwork], object]) -> ReadNetwork:
+        on_hosts = "no-hosts" not in self.options
+        network = self.zones().network_for(ends, ask, on_hosts=on_hosts, outside=self.outside())
         if not network.on_hosts:
             self.options["no-hosts"] = ""
-        self.out, self.err, self.localized = _Unmarked(self.out), _Unmarked(self.err), network.localized
+        self.out = _ZoneNameWriter(self.out)
+        self.err = _ZoneNameWriter(self.err)
+        self.localized = network.localized
         return network
 
     def note(self, text: str) -> None:
@@ -370,9 +328,10 @@ class QuestionRun:
 
     def file(self, database: str) -> Local:
         """The rows of the northbound or southbound database, if it is a file."""
-        return self._opened(database)[0]
+        rows, _ = self._open_file(database)
+        return rows
 
-    def _opened(self, database: str) -> tuple[Local, Copy]:
+    def _open_file(self, database: str) -> tuple[Local, Copy]:
         reach_packages()
         from pyovn.schemas import nb, sb
 
@@ -385,34 +344,34 @@ class QuestionRun:
         from pyovn.diagnostics.network.provenance import Copy
 
         remote = self.remote(database)
-        return self._opened(database)[1] if is_file(remote) else Copy(remote, is_live=True)
+        if not is_file(remote):
+            return Copy(remote, is_live=True)
+        _, origin = self._open_file(database)
+        return origin
 
     def _provenance(self) -> Provenance:
         from pyovn.diagnostics.network.provenance import Provenance
 
         return Provenance(self._origin(NORTHBOUND), None if self._is_compiled_here() else self._origin(SOUTHBOUND))
 
-    def _of_file(self, database: str) -> Fetch:
+    def _file_reader(self, database: str) -> Fetch:
         reach_packages()
         from pyovn.diagnostics.database.fetch import fetch_in
 
         return fetch_in(self.file(database))
 
     def copy(self) -> Preview:
-        """In-memory copies of both databases, with logical flows computed in this process. They are made on
-        first use.
-        """
+        """In-memory copies of both databases, whose flows this process compiles. They are made on first use."""
         reach_packages()
         from pyovn.cli.copies import scratch
         from pyovn.diagnostics.policy.preview import Preview
         from pyovn.schemas import nb, sb
 
         if self._copy is None:
-            self._copy = Preview(
-                scratch(nb, self._rows(nb)),
-                scratch(sb, [] if self._is_compiled_here() else self._rows(sb)),
-                outside=self.outside(),
-            )
+            northbound = scratch(nb, self._rows(nb))
+            southbound_rows = [] if self._is_compiled_here() else self._rows(sb)
+            southbound = scratch(sb, southbound_rows)
+            self._copy = Preview(northbound, southbound, outside=self.outside())
         return self._copy
 
     def _rows(self, schema: ModuleType) -> list[Change]:

@@ -6,7 +6,8 @@ from collections.abc import Mapping, Sequence
 from typing import TYPE_CHECKING
 
 from pyovn.cli.client import CommandError
-from pyovn.cli.why.invocation import OPTIONS_HELP, YES, HostAccess, QuestionRun
+from pyovn.cli.why.host_access import HostAccess
+from pyovn.cli.why.invocation import OPTIONS_HELP, YES, QuestionRun
 from pyovn.cli.why.text import as_json
 from pyovn.diagnostics.outside.defaults import whole_outside
 from pyovn.diagnostics.outside.file import format_outside

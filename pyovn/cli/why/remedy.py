@@ -11,7 +11,7 @@ from collections.abc import Callable, Sequence
 from contextlib import suppress
 from io import StringIO
 from ipaddress import ip_network
-from typing import Any
+from typing import Any, NamedTuple
 
 from pyovn.catalogue.fix import Fix, is_testable, notes_of
 from pyovn.cli import nbctl
@@ -29,7 +29,7 @@ from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer
 from pyovn.diagnostics.network.addresses import is_private
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.view import ReadNetwork
-from pyovn.diagnostics.policy.consequences import OTHER_ZONES, consequences
+from pyovn.diagnostics.policy.consequences import OTHER_ZONES, Consequences, consequences
 from pyovn.diagnostics.policy.difference import TrafficChange
 from pyovn.diagnostics.policy.preview import Preview
 from pyovn.schemas import nb
@@ -54,7 +54,7 @@ class PreviewClient(ReadOnlyClient):
         return [{"uuid": ["uuid", ""]} for _ in params[1:]]
 
 
-def tried(
+def with_tested_fix(
     original: Answer,
     preview: Preview,
     ask: Callable[[bool], Answer],
@@ -64,73 +64,98 @@ def tried(
     max_names: int = MAX_NAMES,
     progress: Callable[[str], None] = lambda text: None,
 ) -> Answer:
-    """Test the fix of a negative answer on a copy; it must satisfy `is_testable`. `ask` repeats the question in the
-    copy, with or without the hosts' state.
+    """A negative answer, with any further commands that its fix needs, and with their effect on other traffic.
 
-    Returns the answer with any further commands that are needed, and with the fix's effect on other traffic.
+    The fix must satisfy `is_testable`. `ask` repeats the question in the copy, and takes whether the hosts count.
     """
-    # If the traffic already passes in the copy, no fix is needed: the copy's logical flows include changes that the
-    # real ovn-northd has not processed yet.
     unchanged = ask(on_hosts)
     if reason := patch_behind(unchanged):
         return replace(original, effect=f"not tested; {reason}")
     if _always_passes(unchanged):
-        delay = f"the northbound database already allows it, but {NOT_COMPILED}"
-        obsolete = NOT_COMPILED, *notes_of(original.remedy)
-        notes = (delay, *(note for note in original.notes if note not in obsolete))
-        return replace(original, row=None, remedy=(), owner=(), notes=notes, leads=None)
-    is_of_hosts = on_hosts and not (original.row and original.row.table == "ACL") and _always_passes(ask(False))
-    commands = list[str]()
-    after = original
-    error = ""
-    assumed = list[str]()
-    while (
-        not error
-        and is_testable(after.remedy)
-        and after.remedy[-1] not in commands
-        and len(set(commands)) < MAX_COMMANDS
-    ):
-        commands += after.remedy
-        progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
-        error = apply_fixes(after.remedy, preview)
-        if preview.pass_health_checks():
-            assumed.append("the backends pass their health checks")
-        if preview.claim_gateway_ports():
-            assumed.append("the host of the gateway router binds its new ports")
-        try:
-            after = ask(False)
-        except Unclear as unclear:
-            after = replace(original, sentence=str(unclear), remedy=())
-    found = replace(
-        original,
-        remedy=tuple(dict.fromkeys(commands)),
-        notes=tuple(dict.fromkeys((*notes_of(commands), *original.notes))),
-    )
-    if error:
-        return _withheld(found, f"a copy of the database rejects the fix: {error}")
-    if reason := patch_behind(after):
-        return replace(found, effect=f"not tested; {reason}")
-    if not _always_passes(after):
-        return _withheld(found, f"not enough; in a test copy, {after.sentence}")
-    if not all(isinstance(each, Fix) and each.is_nbctl for each in commands):
-        assumed.append("the cloud writes the expected rows")
-    effect = _success(after, assumed)
-    # The copy has no ovn-controller, so report a fix as not verified if hosts would have to act on it.
-    if on_hosts and not (hosted := ask(True)).reached:
-        is_unbound = hosted.row is not None and (hosted.row.table, hosted.row.column) == ("Logical_Switch_Port", "name")
-        is_unbound |= hosted.row is not None and hosted.row.table == "Interface" and not original.way
-        reason = (
-            "only a real host can bind the port" if is_unbound else f"with the hosts as they are now, {hosted.sentence}"
-        )
-        effect = f"not verified; the logical network of a test copy allows the traffic, but {reason}"
-    if is_of_hosts:
+        return _waiting_for_northd(original)
+    blames_acl = original.row is not None and original.row.table == "ACL"
+    fails_only_on_hosts = on_hosts and not blames_acl and _always_passes(ask(False))
+
+    repair = _apply_until_repaired(original, preview, ask, progress)
+    notes = dict.fromkeys([*notes_of(repair.commands), *original.notes])
+    answer = replace(original, remedy=repair.commands, notes=tuple(notes))
+    if repair.error:
+        return _withhold_fix(answer, f"a copy of the database rejects the fix: {repair.error}")
+    if reason := patch_behind(repair.after):
+        return replace(answer, effect=f"not tested; {reason}")
+    if not _always_passes(repair.after):
+        return _withhold_fix(answer, f"not enough; in a test copy, {repair.after.sentence}")
+
+    effect = _effect_of_success(repair.after, repair.assumptions)
+    if on_hosts:
+        with_hosts = ask(True)
+        if not with_hosts.reached:
+            effect = _effect_if_hosts_must_act(original, with_hosts)
+    if fails_only_on_hosts:
         effect += f"; {ALSO_RESTORES}"
     if preview.newer_release:
         effect += f"; the copy was compiled with the rules of OVN {KNOWN}"
+    answer = replace(answer, effect=effect)
+
     progress(f"{TESTING}: looking for other traffic that it opens or closes")
-    return with_other_traffic(
-        replace(found, effect=effect), original, after, preview, max_steps=max_steps, max_names=max_names
-    )
+    return with_other_traffic(answer, original, repair.after, preview, max_steps=max_steps, max_names=max_names)
+
+
+def _waiting_for_northd(original: Answer) -> Answer:
+    """The answer if the unchanged copy allows the traffic: its flows have changes that the real ones still lack."""
+    obsolete_notes = (NOT_COMPILED, *notes_of(original.remedy))
+    notes = [f"the northbound database already allows it, but {NOT_COMPILED}"]
+    notes += [note for note in original.notes if note not in obsolete_notes]
+    return replace(original, row=None, remedy=(), owner=(), notes=tuple(notes), leads=None)
+
+
+class _Repair(NamedTuple):
+    commands: tuple[str, ...]
+    after: Answer
+    """The answer in the copy after the commands, without the hosts."""
+    assumptions: list[str]
+    """The reactions of hosts and clouds that the copy has taken for granted."""
+    error: str
+    """The copy's reason for refusing a command."""
+
+
+def _apply_until_repaired(
+    original: Answer, preview: Preview, ask: Callable[[bool], Answer], progress: Callable[[str], None]
+) -> _Repair:
+    """Apply the fix and ask again, as long as that brings a new fix. One fault can hide the next."""
+    commands = list[str]()
+    assumptions = list[str]()
+    answer = original
+    error = ""
+    while is_testable(answer.remedy) and not error:
+        if answer.remedy[-1] in commands or len(set(commands)) >= MAX_COMMANDS:
+            break
+        commands += answer.remedy
+        progress(f"{TESTING}: applying {counted(len(commands), 'command')} to the copy")
+        error = apply_fixes(answer.remedy, preview)
+        if preview.pass_health_checks():
+            assumptions.append("the backends pass their health checks")
+        if preview.claim_gateway_ports():
+            assumptions.append("the host of the gateway router binds its new ports")
+        try:
+            answer = ask(False)
+        except Unclear as unclear:
+            answer = replace(original, sentence=str(unclear), remedy=())
+
+    if not all(isinstance(command, Fix) and command.is_nbctl for command in commands):
+        assumptions.append("the cloud writes the expected rows")
+    return _Repair(tuple(dict.fromkeys(commands)), answer, assumptions, error)
+
+
+def _effect_if_hosts_must_act(original: Answer, with_hosts: Answer) -> str:
+    """The copy has no ovn-controller, so it cannot verify a fix to which a host would have to react."""
+    reason = f"with the hosts as they are now, {with_hosts.sentence}"
+    if row := with_hosts.row:
+        lacks_binding = row.table == "Logical_Switch_Port" and row.column == "name"
+        is_new_port = row.table == "Interface" and not original.way
+        if lacks_binding or is_new_port:
+            reason = "only a real host can bind the port"
+    return f"not verified; the logical network of a test copy allows the traffic, but {reason}"
 
 
 def patch_behind(answer: Answer) -> str:
@@ -142,7 +167,7 @@ def _always_passes(answer: Answer) -> bool:
     return answer.reached and answer.always is not False
 
 
-def _success(after: Answer, assumed: Sequence[str]) -> str:
+def _effect_of_success(after: Answer, assumed: Sequence[str]) -> str:
     """The effect of a fix that works. `assumed` has the conditions on which the test relies."""
     effect = "the traffic passes in a test copy of the network"
     if assumed:
@@ -154,7 +179,7 @@ def _success(after: Answer, assumed: Sequence[str]) -> str:
     return effect + OTHER_ZONE if after.leaves_zone else effect
 
 
-def _withheld(found: Answer, effect: str) -> Answer:
+def _withhold_fix(found: Answer, effect: str) -> Answer:
     """The answer with advice in place of the commands that have failed their test."""
     commands = " and ".join(f"`{each}`" for each in found.remedy)
     advice = (
@@ -164,40 +189,62 @@ def _withheld(found: Answer, effect: str) -> Answer:
 
 
 def with_other_traffic(
-    found: Answer, original: Answer, after: Answer, preview: Preview, *, max_steps: int | None, max_names: int
+    answer: Answer, original: Answer, after: Answer, preview: Preview, *, max_steps: int | None, max_names: int
 ) -> Answer:
-    """The answer with the traffic that its fix opens and closes. `original` and `after` are the answers before and
-    after the fix.
+    """The answer with the traffic that its fix opens and closes.
+
+    `original` and `after` are the answers before and after the fix.
     """
-    # NAT lets replies return for requests that have left before too, and ACLs may allow these only for some servers.
-    servers = _named_servers(preview) if any(change.table is nb.NAT for change in preview.rows) else ()
-    changes = consequences(preview, None, max_steps, servers=servers[: MAX_SERVERS if max_steps else None])
-    if max_steps and len(servers) > MAX_SERVERS:
-        changes = replace(
-            changes, left_out=(*changes.left_out, f"only {MAX_SERVERS} of the public prefixes in ACLs were checked")
-        )
-    others = [
-        each
-        for each in changes.reachability
-        if not _is_asked(each, original, after) and not _is_of_unused_name(each, preview)
+    changes = _consequences_of_fix(preview, max_steps)
+    other_changes = [
+        change
+        for change in changes.reachability
+        if not _is_asked(change, original, after) and not _is_of_unused_name(change, preview)
     ]
-    opens, closes, is_harmful = side_effects(preview.networks()[1], others, max_names)
-    ports = set(original.ports_briefly)
-    for line in (each.line for each in others):
-        ports.update(
-            line.senders_briefly[:max_names], line.targets_briefly[:max_names], line.senders[:1], line.targets[:1]
-        )
-    effect = f"{found.effect}; but the change closes traffic that works" if is_harmful else found.effect
+    _, fixed_network = preview.networks()
+    opens, closes, is_harmful = side_effects(fixed_network, other_changes, max_names)
+
+    named_ports = set(original.ports_briefly)
+    for change in other_changes:
+        line = change.line
+        named_ports.update(line.senders_briefly[:max_names], line.senders[:1])
+        named_ports.update(line.targets_briefly[:max_names], line.targets[:1])
+
+    effect = answer.effect
+    if is_harmful:
+        effect += "; but the change closes traffic that works"
     if changes.left_out:
-        effect = "; ".join((effect, *changes.left_out, *(["--preview tests more"] if max_steps else [])))
+        effect += "; " + "; ".join(changes.left_out)
+        if max_steps:
+            effect += "; --preview tests more"
     elif not opens and not changes.behind and not is_harmful and ALSO_RESTORES not in effect:
         effect += "; the test found no other traffic that it opens"
     if OTHER_ZONES in changes.not_examined:
         effect += ONLY_THIS_ZONE
-    needs = tuple(f"{each.table} {each.row}: {each.sentence}" for each in changes.dependencies)
-    found = replace(found, opens=opens, closes=closes, changes=changes.reachability, ports_briefly=tuple(ports))
-    found = replace(found, effect=effect, depends=(*found.depends, *needs))
-    return _withheld(found, effect) if is_harmful else found
+
+    conditions = [f"{need.table} {need.row}: {need.sentence}" for need in changes.dependencies]
+    answer = replace(
+        answer,
+        effect=effect,
+        opens=opens,
+        closes=closes,
+        changes=changes.reachability,
+        depends=(*answer.depends, *conditions),
+        ports_briefly=tuple(named_ports),
+    )
+    return _withhold_fix(answer, effect) if is_harmful else answer
+
+
+def _consequences_of_fix(preview: Preview, max_steps: int | None) -> Consequences:
+    # NAT lets replies return for requests that have left before too, and ACLs may allow these only for some servers.
+    changes_nat = any(change.table is nb.NAT for change in preview.rows)
+    servers = _named_servers(preview) if changes_nat else ()
+    if not max_steps or len(servers) <= MAX_SERVERS:
+        return consequences(preview, None, max_steps, servers=servers)
+
+    changes = consequences(preview, None, max_steps, servers=servers[:MAX_SERVERS])
+    limit = f"only {MAX_SERVERS} of the public prefixes in ACLs were checked"
+    return replace(changes, left_out=(*changes.left_out, limit))
 
 
 def _named_servers(preview: Preview) -> tuple[str, ...]:
@@ -219,11 +266,13 @@ def _named_servers(preview: Preview) -> tuple[str, ...]:
 def apply_fixes(remedy: Sequence[str], preview: Preview) -> str:
     """Write the rows that the commands would cause. Returns the error, if there is one."""
     output = StringIO()
-    for each in remedy:
-        assert isinstance(each, Fix)
-        if each.change and nbctl.run(
-            list(map(str, each.change)), {}, out=output, err=output, connect=lambda target: PreviewClient(preview)
-        ):
+    for fix in remedy:
+        assert isinstance(fix, Fix)
+        if not fix.change:
+            continue
+        arguments = [str(word) for word in fix.change]
+        status = nbctl.run(arguments, {}, out=output, err=output, connect=lambda target: PreviewClient(preview))
+        if status != 0:
             return output.getvalue().splitlines()[-1]
     return ""
 
@@ -231,11 +280,17 @@ def apply_fixes(remedy: Sequence[str], preview: Preview) -> str:
 def _is_asked(change: TrafficChange, before: Answer, after: Answer) -> bool:
     """Whether a change affects only the traffic that the question is about."""
     line = change.line
-    passed = [hop for hop in after.way if hop.inport]
-    senders = {before.source, *(hop.inport for hop in passed[:1])}
-    targets = {before.destination, after.destination.rpartition("@")[2], *(hop.outport for hop in passed[-1:])}
-    is_pair = senders & {*line.senders, *line.senders_briefly} and targets & {*line.targets, *line.targets_briefly}
-    return change.change == "gained" and line.pairs == 1 and bool(is_pair) and line.traffic == before.traffic
+    if change.change != "gained" or line.pairs != 1 or line.traffic != before.traffic:
+        return False
+
+    sender_names = {before.source}
+    target_names = {before.destination, after.destination.rpartition("@")[2]}
+    if datapaths := [hop for hop in after.way if hop.inport]:
+        sender_names.add(datapaths[0].inport)
+        target_names.add(datapaths[-1].outport)
+    has_sender = not sender_names.isdisjoint([*line.senders, *line.senders_briefly])
+    has_target = not target_names.isdisjoint([*line.targets, *line.targets_briefly])
+    return has_sender and has_target
 
 
 def _is_of_unused_name(change: TrafficChange, preview: Preview) -> bool:

@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 from pyovn.catalogue.evidence import Evidence
 from pyovn.catalogue.fix import is_testable, notes_of
-from pyovn.cli.why.remedy import apply_fixes, tried, with_other_traffic
+from pyovn.cli.why.remedy import apply_fixes, with_other_traffic, with_tested_fix
 from pyovn.cli.why.text import TESTING
 from pyovn.core.value import replace
 from pyovn.diagnostics.explain.result import Answer, Leads, Suggestion, Verdict
@@ -34,7 +34,7 @@ def repaired(answer: Answer, copy: Copy) -> Answer:
     leads = answer.leads or _NO_LEADS
     answer = _with_working_alternative(answer, leads, copy)
     if is_testable(answer.remedy):
-        answer = tried(
+        answer = with_tested_fix(
             answer,
             copy.preview,
             copy.ask,
@@ -43,9 +43,16 @@ def repaired(answer: Answer, copy: Copy) -> Answer:
             max_names=copy.max_names,
             progress=copy.progress,
         )
-        if answer.remedy or answer.leads is None or not leads.removals:
+        # The test takes away a fix that fails, and the leads if the traffic needs no fix.
+        has_failed = not answer.remedy and answer.leads is not None
+        if not has_failed or not leads.removals:
             return answer
         copy.preview.roll_back()
+    return _with_working_removal(answer, leads, copy)
+
+
+def _with_working_removal(answer: Answer, leads: Leads, copy: Copy) -> Answer:
+    """The answer with a suggestion for the first removal that lets the traffic pass, if there is one."""
     if not leads.removals or _passes(copy, leads, on_hosts=copy.on_hosts):
         return answer
     for number, removal in enumerate(leads.removals, 1):

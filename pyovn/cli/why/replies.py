@@ -4,10 +4,11 @@ from __future__ import annotations
 
 import sys
 from collections.abc import Callable, Collection, Mapping, Sequence
-from typing import TYPE_CHECKING, NamedTuple
+from typing import TYPE_CHECKING
 
 from pyovn.cli.why.invocation import NO, WRONG, YES
 from pyovn.cli.why.readable import readable_answer, readable_table
+from pyovn.cli.why.reply import Reply
 from pyovn.cli.why.text import COPYING, MAX_NAMES, answer_lines, as_json, as_text, table_lines
 from pyovn.core.value import replace
 from pyovn.diagnostics.database.fetch import with_sessions
@@ -33,17 +34,10 @@ CHECK_HOSTS = (
 )
 
 
-class Reply(NamedTuple):
-    status: int
-    output: str
-    is_final: bool = True
-    """False if the fix still has to be tested."""
-    may_be_in_log: bool = False
-    """Whether the database's log could show a better cause."""
-
-
-def _status(verdict: Verdict) -> int:
-    return WRONG if not verdict.certain else YES if verdict.reached else NO
+def exit_status(verdict: Verdict) -> int:
+    if not verdict.certain:
+        return WRONG
+    return YES if verdict.reached else NO
 
 
 def answer_to(
@@ -57,43 +51,57 @@ def answer_to(
     needs_cause: bool = True,
 ) -> Answer | None:
     """The answer to a question about one packet or one service. None if the question is broader."""
-    is_name_query = len(words) == 3 and words[1] == "dns" and not is_name(network, "dns")
-    traffic = traffic_of(["udp/53"] if is_name_query else words[2:] or ["icmp"])
-    start = single_end(network, words[0]) if is_one_kind(traffic) and "packets" not in options else None
+    source, destination, *traffic_words = words
+    is_name_query = destination == "dns" and len(traffic_words) == 1 and not is_name(network, "dns")
+    if is_name_query:
+        traffic = traffic_of(["udp/53"])
+    else:
+        traffic = traffic_of(traffic_words or ["icmp"])
+    if not is_one_kind(traffic) or "packets" in options:
+        return None
+    start = single_end(network, source)
     if start is None:
         return None
+
+    # The goal is filled in below, or by the service.
     question = Question(
         network,
-        start,
-        start,
-        kind_of(traffic[0]),
-        "no-hosts" not in options,
-        interfaces,
+        start=start,
+        goal=start,
+        traffic=kind_of(traffic[0]),
+        on_hosts="no-hosts" not in options,
+        interfaces=interfaces,
         needs_every_path=needs_every_path,
+        needs_cause=needs_cause,
+        tests_fix="no-preview" not in options,
+        pipeline="always" if "pipeline" in options else "if needed",
     )
-    question = replace(
-        question, pipeline="never" if not may_use_twin else "always" if "pipeline" in options else "if needed"
-    )
-    question = replace(question, tests_fix="no-preview" not in options, needs_cause=needs_cause)
-    if is_name_query or (len(words) == 2 and words[1] in SERVICES and not is_name(network, words[1])):
+    if not may_use_twin:
+        question = replace(question, pipeline="never")
+
+    is_service = destination in SERVICES and not traffic_words and not is_name(network, destination)
+    if is_name_query or is_service:
         from pyovn.diagnostics.explain.services import about_service
 
-        return about_service(question, *words[1:])
-    goal = single_end(network, words[1], start)
+        return about_service(question, destination, *traffic_words)
+
+    goal = single_end(network, destination, start)
     if goal is None:
         return None
     question = replace(question, goal=goal)
-    decision = decide(question)
-    if (
-        not words[2:]
-        and (decision.certain or decision.reached)
-        and decision.destination == goal.name
-        and (decision.way or not decision.pipeline)
-    ):
-        from pyovn.diagnostics.explain.listing import passing
+    answer = decide(question)
+    return answer if traffic_words else _with_passing_traffic(question, answer)
 
-        decision = replace(decision, passes=passing(question))
-    return decision
+
+def _with_passing_traffic(question: Question, answer: Answer) -> Answer:
+    """The answer with a list of all traffic that passes, if the engine can give one for the same endpoints."""
+    is_for_other_address = answer.destination != question.goal.name
+    is_only_from_twin = bool(answer.pipeline) and not answer.way
+    if answer.verdict is Verdict.UNKNOWN or is_for_other_address or is_only_from_twin:
+        return answer
+    from pyovn.diagnostics.explain.listing import passing
+
+    return replace(answer, passes=passing(question))
 
 
 def pair_answer(
@@ -105,12 +113,13 @@ def pair_answer(
     may_use_twin: bool = True,
 ) -> Answer | None:
     """Like `answer_to`, but an end may also be a VM of this host whose port does not exist."""
-    return answer_to(network, words, options, interfaces, may_use_twin=may_use_twin) or _without_port(
-        network, words, interfaces
-    )
+    answer = answer_to(network, words, options, interfaces, may_use_twin=may_use_twin)
+    return answer or _answer_for_missing_port(network, words, interfaces)
 
 
-def _without_port(network: ReadNetwork, words: Sequence[str], interfaces: Sequence[vswitch.Interface]) -> Answer | None:
+def _answer_for_missing_port(
+    network: ReadNetwork, words: Sequence[str], interfaces: Sequence[vswitch.Interface]
+) -> Answer | None:
     """The answer if one end of a question about one packet is a VM of this host whose port does not exist."""
     traffic = traffic_of(words[2:] or ["icmp"])
     if not interfaces or not is_one_kind(traffic):
@@ -119,8 +128,8 @@ def _without_port(network: ReadNetwork, words: Sequence[str], interfaces: Sequen
     return about_deleted_port(Question(network, start, goal, kind_of(traffic[0]), interfaces=interfaces))
 
 
-def _tested(
-    decision: Answer,
+def _test_fix(
+    answer: Answer,
     preview: Preview,
     words: Sequence[str],
     options: Collection[str],
@@ -132,43 +141,49 @@ def _tested(
     from pyovn.cli.why.preview import MAX_STEPS
     from pyovn.cli.why.repair import Copy, repaired
 
-    def ask(on_hosts: bool, *, needs_cause: bool = True) -> Answer:
+    def ask_in_copy(on_hosts: bool, *, needs_cause: bool = True) -> Answer:
         northbound, southbound = preview.fetches
         network = ReadNetwork(northbound, with_sessions(southbound, server), outside=preview.outside)
-        if not on_hosts:
-            return (
-                answer_to(
-                    network, words, ["no-hosts"], (), needs_every_path=bool(preview.rows), needs_cause=needs_cause
-                )
-                or decision
-            )
-        is_thorough = needs_cause and bool(preview.rows) and ("preview" in options or "pipeline" in options)
-        return (
-            answer_to(network, words, ["pipeline"] if is_thorough else [], interfaces, needs_cause=needs_cause)
-            or decision
-        )
+        is_changed = bool(preview.rows)
+        if on_hosts:
+            is_thorough = "preview" in options or "pipeline" in options
+            copy_options = ["pipeline"] if is_thorough and is_changed and needs_cause else []
+            in_copy = answer_to(network, words, copy_options, interfaces, needs_cause=needs_cause)
+        else:
+            in_copy = answer_to(network, words, ["no-hosts"], (), needs_every_path=is_changed, needs_cause=needs_cause)
+        return in_copy or answer
 
-    max_steps = None if "preview" in options else MAX_STEPS
-    max_names = sys.maxsize if "all" in options else MAX_NAMES
-    return repaired(decision, Copy(preview, ask, "no-hosts" not in options, max_steps, max_names, progress))
+    copy = Copy(
+        preview,
+        ask_in_copy,
+        on_hosts="no-hosts" not in options,
+        max_steps=None if "preview" in options else MAX_STEPS,
+        max_names=sys.maxsize if "all" in options else MAX_NAMES,
+        progress=progress,
+    )
+    return repaired(answer, copy)
 
 
 def reply_for(
     network: ReadNetwork,
-    found: Answer,
+    answer: Answer,
     options: Collection[str],
-    amend: Callable[[Answer], Answer] = lambda decision: decision,
+    amend: Callable[[Answer], Answer] = lambda answer: answer,
     *,
     last_resort: str = SEARCH_HISTORY,
 ) -> Reply:
-    found = amend(found if "json" in options else readable_answer(network, found, everything="all" in options))
-    if found.verdict is not Verdict.YES and not (found.remedy or found.advice or found.suggestion):
-        found = replace(found, advice=(CHECK_HOSTS if found.reached else last_resort,))
-    return Reply(
-        _status(found.verdict),
-        as_json(found) if "json" in options else as_text(answer_lines(found)),
-        may_be_in_log=found.may_be_in_log,
-    )
+    """Format an answer. `last_resort` is the advice for a loss that has no other."""
+    if "json" not in options:
+        answer = readable_answer(network, answer, everything="all" in options)
+    answer = amend(answer)
+
+    has_next_step = answer.remedy or answer.advice or answer.suggestion
+    if answer.verdict is not Verdict.YES and not has_next_step:
+        advice = CHECK_HOSTS if answer.reached else last_resort
+        answer = replace(answer, advice=(advice,))
+
+    output = as_json(answer) if "json" in options else as_text(answer_lines(answer))
+    return Reply(exit_status(answer.verdict), output, may_be_in_log=answer.may_be_in_log)
 
 
 def about_pair(
@@ -178,35 +193,34 @@ def about_pair(
     local_rows: Sequence[Mapping[str, object]],
     copy: Callable[[], Preview] | None,
     *,
-    amend: Callable[[Answer], Answer] = lambda decision: decision,
+    amend: Callable[[Answer], Answer] = lambda answer: answer,
     announce: Callable[[str], None] = lambda output: None,
     progress: Callable[[str], None] = lambda text: None,
 ) -> Reply | None:
-    """Answer a question about one packet or one service; None if it is broader. A fix is tested on the result of
-    `copy`, after `announce` has got the output without that test. Without `copy`, the result is also None if the
-    question needs a twin.
+    """Answer a question about one packet or one service; None if it is broader.
+
+    A fix is tested on the result of `copy`, which takes a while, so `announce` first gets the output without that test.
+    ovn-northd must not block, and passes no `copy`. Then a fix stays untested, and a question for the twin gives None.
     """
-
-    def reply(found: Answer) -> Reply:
-        return reply_for(network, found, options, amend)
-
     interfaces = typed_rows(vswitch.Interface, local_rows)
-    decision = pair_answer(network, words, options, interfaces, may_use_twin=copy is not None)
-    if decision is None or decision.awaits_twin:
+    answer = pair_answer(network, words, options, interfaces, may_use_twin=copy is not None)
+    if answer is None or answer.awaits_twin:
         return None
-    untested = reply(decision)
-    if not decision.needs_copy or "no-preview" in options:
+
+    untested = reply_for(network, answer, options, amend)
+    if not answer.needs_copy or "no-preview" in options:
         return untested
     if copy is None:
-        return untested._replace(is_final=False, may_be_in_log=False)
+        return Reply(untested.status, untested.output, is_final=False)
+
     announce(untested.output)
     server = Sessions() if "no-hosts" in options else sessions(network)
     progress(COPYING)
     preview = copy()
+    answer = _test_fix(answer, preview, words, options, interfaces, server=server, progress=progress)
     # Take the names from the copy, because a server may close its idle connection during a long test.
-    tested = _tested(decision, preview, words, options, interfaces, server=server, progress=progress)
-    network = ReadNetwork(*preview.fetches, outside=preview.outside)
-    return reply(tested)
+    copied_network = ReadNetwork(*preview.fetches, outside=preview.outside)
+    return reply_for(copied_network, answer, options, amend)
 
 
 def about_groups(
@@ -214,22 +228,21 @@ def about_groups(
     words: Sequence[str],
     options: Collection[str],
     amend: Callable[[Answer], Answer] = lambda example: example,
-) -> tuple[int, str]:
-    """Answer a question about groups with a table of the pairs that can reach each other. Returns (exit status,
-    output).
-    """
+) -> Reply:
+    """Answer a question about groups with a table of the pairs that can reach each other."""
     from pyovn.diagnostics.explain.listing import table_of
     from pyovn.diagnostics.explain.survey import SurveyTerms
 
     if "pipeline" in options:
         raise Unclear("--pipeline needs two single endpoints and one kind of packet")
-    table = table_of(
-        network, words[0], words[1], SurveyTerms(traffic_of(words[2:]), "no-hosts" not in options, by_aliases=True)
-    )
-    table = replace(table, example=table.example and amend(table.example))
-    lines = table_lines(
-        table if "json" in options else readable_table(network, table),
-        everything="all" in options,
-        packets="packets" in options,
-    )
-    return _status(table.verdict), as_json(table) if "json" in options else as_text(lines)
+    source, destination, *traffic_words = words
+    terms = SurveyTerms(traffic_of(traffic_words), "no-hosts" not in options, by_aliases=True)
+    table = table_of(network, source, destination, terms)
+    if table.example:
+        table = replace(table, example=amend(table.example))
+
+    status = exit_status(table.verdict)
+    if "json" in options:
+        return Reply(status, as_json(table))
+    lines = table_lines(readable_table(network, table), everything="all" in options, packets="packets" in options)
+    return Reply(status, as_text(lines))

@@ -91,5 +91,4 @@ def _reply(
         network.memory.results.clear()
     if result is None or network.differing:
         return ""
-    # The clients of earlier releases expect three values.
-    return json.dumps(result if result.may_be_in_log else result[:3])
+    return result.encode()

@@ -26,6 +26,8 @@ NOT_TRIED = "not tested; it may need further commands, and allow other traffic"
 TESTING = "testing the fix"
 COPYING = f"{TESTING}: compiling a copy of the network"
 _INTERNAL_FIELDS = ("awaits_twin", "leads", "is_for_one_family", "leaves_zone", "target_kind", "fork_doubt")
+_PASSES = {True: "it passes", False: "it passes only sometimes", None: "it passes at least sometimes"}
+"""The words for each value of `Answer.always`."""
 _VERDICTS = {
     Verdict.YES: "yes",
     Verdict.UNCONFIRMED: "unknown, but according to the databases",
@@ -76,48 +78,65 @@ def answer_lines(answer: Answer) -> Iterator[str]:
 
 def example_lines(answer: Answer) -> Iterator[str]:
     """The lines of an answer for one example packet of a set."""
-    passes = {True: "it passes", False: "it passes only sometimes", None: "it passes at least sometimes"}[answer.always]
-    yield f"{answer.source} → {answer.destination}, {answer.traffic}: {passes if answer.reached else answer.sentence}"
+    result = _PASSES[answer.always] if answer.reached else answer.sentence
+    yield f"{answer.source} → {answer.destination}, {answer.traffic}: {result}"
     yield from _details(answer)
 
 
 def _details(answer: Answer) -> Iterator[str]:
-    is_mirrored = [(hop.kind, hop.name) for hop in answer.back] == [
-        (hop.kind, hop.name) for hop in reversed(answer.way)
-    ]
-    notes = (note for note in answer.notes if note not in answer.incomplete)
-    parts = {
-        "path": [_path(answer.way)],
-        "back": [] if is_mirrored else [_path(answer.back)],
-        "hosts": answer.pipeline,
-        "row": [_row_line(answer.row)] if answer.row and (answer.advice or not answer.owner) else [],
-        "zone": [answer.zone],
-        "packet": [answer.packet],
-        "owner": answer.owner,
-        "passes": [answer.passes],
-        "fix": answer.remedy,
-        "guess": answer.guesses,
-        "change": answer.advice,
-        "effect": [answer.effect or (NOT_TRIED if any(map(_is_command, answer.remedy)) else "")],
-        "opens": answer.opens,
-        "closes": answer.closes,
-        "missing": [f"{fact} (see `pyovn outside`)" for fact in answer.missing],
-        "depends": answer.depends,
-        "note": [*(f"the path is incomplete: {gap}" for gap in answer.incomplete), *notes],
-    }
-    yield from _titled(parts)
+    yield from _labelled("path", _path(answer.way))
+    if not _returns_by_same_path(answer):
+        yield from _labelled("back", _path(answer.back))
+    yield from _labelled("hosts", *answer.pipeline)
+    if answer.row and (answer.advice or not answer.owner):
+        yield from _labelled("row", _row_line(answer.row))
+    yield from _labelled("zone", answer.zone)
+    yield from _labelled("packet", answer.packet)
+    yield from _labelled("owner", *answer.owner)
+    yield from _labelled("passes", answer.passes)
+
+    yield from _labelled("fix", *answer.remedy)
+    yield from _labelled("guess", *answer.guesses)
+    yield from _labelled("change", *answer.advice)
+    if answer.effect:
+        yield from _labelled("effect", answer.effect)
+    elif any(map(_is_command, answer.remedy)):
+        yield from _labelled("effect", NOT_TRIED)
+    yield from _labelled("opens", *answer.opens)
+    yield from _labelled("closes", *answer.closes)
+
+    missing_facts = [f"{fact} (see `pyovn outside`)" for fact in answer.missing]
+    yield from _labelled("missing", *missing_facts)
+    yield from _labelled("depends", *answer.depends)
+    notes = [f"the path is incomplete: {gap}" for gap in answer.incomplete]
+    notes += [note for note in answer.notes if note not in answer.incomplete]
+    yield from _labelled("note", *notes)
+
     if removal := answer.suggestion:
-        yield from _titled({"guess": [removal.sentence], "try": removal.commands, "effect": [removal.effect]})
-        yield from _titled({"opens": removal.opens, "closes": removal.closes})
+        yield from _labelled("guess", removal.sentence)
+        yield from _labelled("try", *removal.commands)
+        yield from _labelled("effect", removal.effect)
+        yield from _labelled("opens", *removal.opens)
+        yield from _labelled("closes", *removal.closes)
+
+
+def _labelled(label: str, *lines: str) -> Iterator[str]:
+    """Indent the lines, with the label before the first. Empty lines are left out."""
+    prefix = f"{label}:"
+    for line in lines:
+        if line:
+            yield f"  {prefix:8} {line}"
+        prefix = ""
+
+
+def _returns_by_same_path(answer: Answer) -> bool:
+    request = [(hop.kind, hop.name) for hop in answer.way]
+    reply = [(hop.kind, hop.name) for hop in answer.back]
+    return reply == request[::-1]
 
 
 def _row_line(row: Row) -> str:
     return f"{row.table} {row.name}, column {row.column}" if row.column else f"{row.table} {row.name}"
-
-
-def _titled(parts: Mapping[str, Sequence[str]]) -> Iterator[str]:
-    for title, lines in parts.items():
-        yield from (f"  {'' if number else f'{title}:':8} {line}" for number, line in enumerate(lines) if line)
 
 
 def _path(hops: tuple[Hop, ...]) -> str:
@@ -139,35 +158,54 @@ def _is_command(line: str) -> bool:
 
 
 def _place(hop: Hop) -> str:
-    name = hop.name if hop.kind == "port" else f"{'network' if hop.kind == 'outside' else hop.kind} {hop.name}"
-    return f"{name} on {hop.host}" if hop.host and hop.kind in ("port", "outside") else name
+    on_host = f" on {hop.host}" if hop.host else ""
+    if hop.kind == "port":
+        return f"{hop.name}{on_host}"
+    if hop.kind == "outside":
+        return f"network {hop.name}{on_host}"
+    return f"{hop.kind} {hop.name}"
 
 
-def table_lines(answer: TrafficTable, *, everything: bool, packets: bool) -> Iterator[str]:
+def _table_headline(table: TrafficTable) -> str:
+    traffic = "traffic" if table.traffic == "all" else table.traffic
+    claim = f"{traffic} passes from {table.source} to {table.destination}"
+    if table.reached:
+        condition = OTHER_ZONE if table.incomplete and not table.unknown else ""
+        return f"yes: {claim}{condition}"
+    if table.certain:
+        return f"no: no {claim}"
+    return f"unknown: whether {claim}"
+
+
+def table_lines(table: TrafficTable, *, everything: bool, packets: bool) -> Iterator[str]:
     """The table of senders and the targets that they reach."""
-    traffic = "traffic" if answer.traffic == "all" else answer.traffic
-    verdict = "yes:" if answer.reached else "no: no" if answer.certain else "unknown: whether"
-    condition = OTHER_ZONE if answer.reached and answer.incomplete and not answer.unknown else ""
-    yield f"{verdict} {traffic} passes from {answer.source} to {answer.destination}{condition}"
+    yield _table_headline(table)
     yield ""
     kinds = {
-        "passes": answer.passes,
-        "IPv4 only": answer.only_ipv4,
-        "IPv6 only": answer.only_ipv6,
-        "sometimes": answer.sometimes,
+        "passes": table.passes,
+        "IPv4 only": table.only_ipv4,
+        "IPv6 only": table.only_ipv6,
+        "sometimes": table.sometimes,
+        "no replies": table.one_way,
+        "unknown": table.unknown,
+        "blocked": table.nothing,
     }
-    kinds |= {"no replies": answer.one_way, "unknown": answer.unknown, "blocked": answer.nothing}
     yield from traffic_lines(kinds, "" if everything else "--all", packets=packets)
-    if answer.on_no_host:
-        yield from ("", f"not bound to a host: {some_of(answer.on_no_host)}; --no-hosts shows what would pass")
-    yield from (line for note in answer.notes for line in ("", f"the table may not hold yet: {note}"))
-    yield from _zone_lines("the paths are incomplete", answer.incomplete, everything=everything)
-    yield from _zone_lines("the VMs of other zones are left out", answer.missing_zones, everything=everything)
-    if answer.example is not None:
+
+    if table.on_no_host:
         yield ""
-        yield from example_lines(answer.example)
-    if answer.reached:
-        yield from ("", *table_scope_lines(answer))
+        yield f"not bound to a host: {some_of(table.on_no_host)}; --no-hosts shows what would pass"
+    for note in table.notes:
+        yield ""
+        yield f"the table may not hold yet: {note}"
+    yield from _zone_lines("the paths are incomplete", table.incomplete, everything=everything)
+    yield from _zone_lines("the VMs of other zones are left out", table.missing_zones, everything=everything)
+    if table.example is not None:
+        yield ""
+        yield from example_lines(table.example)
+    if table.reached:
+        yield ""
+        yield from table_scope_lines(table)
 
 
 def _zone_lines(title: str, gaps: Sequence[str], *, everything: bool) -> Iterator[str]:
@@ -184,49 +222,53 @@ def limit_lines(title: str, limits: Collection[str]) -> list[str]:
 
 
 def traffic_lines(kinds: Mapping[str, Sequence[TrafficLine]], more: str, *, packets: bool = False) -> Iterator[str]:
-    """Format several kinds of traffic in columns. `more` names the option that shows everything; if it is not empty,
-    long lists are truncated.
+    """Format several kinds of traffic in columns.
+
+    `more` names the option that shows everything. If it is not empty, long lists are truncated.
     """
-    cells = {
-        kind: [_cells(kind, line, more) for line in lines[: MAX_LINES if more else None]]
-        for kind, lines in kinds.items()
-    }
-    widths = [
-        min(max(map(len, column)), WIDEST_COLUMN) for column in zip(*(row for rows in cells.values() for row in rows))
-    ]
-    for kind, rows in cells.items():
-        for row, line in zip(rows, kinds[kind]):
+    limit = MAX_LINES if more else None
+    rows_by_kind = {}
+    for kind, lines in kinds.items():
+        rows_by_kind[kind] = [_cells(kind, line, more) for line in lines[:limit]]
+    all_rows = [row for rows in rows_by_kind.values() for row in rows]
+    widths = [min(max(map(len, column)), WIDEST_COLUMN) for column in zip(*all_rows)]
+
+    for kind, lines in kinds.items():
+        rows = rows_by_kind[kind]
+        for row, line in zip(rows, lines):
             yield "  " + "  ".join(cell.ljust(width) for cell, width in zip(row, widths))
-            yield from [f"    {line.packet}"] if packets and line.packet else []
-        if rest := kinds[kind][len(rows) :]:
-            yield (
-                f"  {kind:{widths[0]}}  … and {counted(sum(line.pairs for line in rest), 'more pair')}; "
-                f"{more} shows them"
-            )
+            if packets and line.packet:
+                yield f"    {line.packet}"
+        if hidden_lines := lines[len(rows) :]:
+            hidden_pairs = sum(line.pairs for line in hidden_lines)
+            yield f"  {kind:{widths[0]}}  … and {counted(hidden_pairs, 'more pair')}; {more} shows them"
 
 
 def _cells(kind: str, line: TrafficLine, more: str) -> list[str]:
-    sides = (
-        some_of(names, MAX_NAMES if more else len(names)) for names in (line.senders_briefly, line.targets_briefly)
-    )
-    senders, targets = map(printable, sides)
-    return [kind, senders, f"→ {targets}", f"{line.traffic}, such as {line.how}" if line.how else line.traffic]
+    def name_list(names: Sequence[str]) -> str:
+        limit = MAX_NAMES if more else len(names)
+        return printable(some_of(names, limit))
+
+    traffic = f"{line.traffic}, such as {line.how}" if line.how else line.traffic
+    return [kind, name_list(line.senders_briefly), f"→ {name_list(line.targets_briefly)}", traffic]
 
 
 def result_lines(answer: CheckResult, more: str) -> Iterator[str]:
     """Whether an expectation holds, and the traffic that violates it."""
-    yield (
-        f"{answer.line:4}  {answer.result if answer.result == 'ok' else answer.result.upper():7}  {answer.expectation}"
-    )
-    kind = "missing" if answer.expectation.startswith("must") else "arrives"
+    result = answer.result if answer.result == "ok" else answer.result.upper()
+    yield f"{answer.line:4}  {result:7}  {answer.expectation}"
+
+    violation = "missing" if answer.expectation.startswith("must") else "arrives"
     kinds = {
-        kind: answer.against,
+        violation: answer.against,
         "unknown": answer.unknown,
         "IPv4 only": answer.only_ipv4,
         "IPv6 only": answer.only_ipv6,
     }
-    yield from (f"      {line}" for line in traffic_lines(kinds, more))
-    yield from (
-        f"        {line}"
-        for line in (example_lines(answer.example) if answer.example else filter(None, [answer.error]))
-    )
+    for line in traffic_lines(kinds, more):
+        yield f"      {line}"
+    if answer.example:
+        for line in example_lines(answer.example):
+            yield f"        {line}"
+    elif answer.error:
+        yield f"        {answer.error}"

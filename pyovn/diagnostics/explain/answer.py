@@ -1,9 +1,17 @@
-"""Answers whether one endpoint reaches another, and finds the row that decides it."""
+"""Answers whether one endpoint reaches another, and finds the row that decides it.
+
+`decide` chooses the addresses to try, and `explain` answers for one pair of them, in four steps:
+
+1. Trace the request and its reply through the logical flows, once for each backend or route.
+2. Find the causes of each trace that ends too early (`causes/ordered.py`).
+3. Give up with *unknown* if the flows on the path are not those of the northbound rows.
+4. Add the reasons to doubt the result, and let the twin settle those that it can.
+"""
 
 from __future__ import annotations
 
 import re
-from collections.abc import Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
 from typing import NamedTuple
 
@@ -12,6 +20,7 @@ from pyovn.core.value import replace
 from pyovn.diagnostics.checks.not_understood import not_understood
 from pyovn.diagnostics.comparison.on_path import out_of_step, out_of_step_ahead, out_of_step_near
 from pyovn.diagnostics.database.fetch import Fetch
+from pyovn.diagnostics.database.ports import LogicalPort
 from pyovn.diagnostics.endpoints.groups import is_name
 from pyovn.diagnostics.endpoints.lookup import (
     End,
@@ -49,10 +58,15 @@ from pyovn.diagnostics.reach.parties import Party, member_of
 from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
 from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
 from pyovn.diagnostics.reach.walk import WalkContext, new_visits
+from pyovn.logical.uses import match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import vswitch
 
+_Item = TypeVar("_Item")
+
 MAX_ADDRESSES = 8
+_HOW_OFTEN = {True: "", False: ", but only sometimes", None: ", at least sometimes"}
+"""The end of a positive sentence, for each value of `Answer.always`."""
 _CHECK_NORTHD = "ask again, and run `pyovn doctor` on a central node if the databases still differ"
 _COPY_AGAIN = "copy the databases again, one right after the other"
 
@@ -99,7 +113,11 @@ def traffic_of(words: Sequence[str]) -> tuple[Box, ...]:
 
 def is_one_kind(traffic: tuple[Box, ...]) -> bool:
     """Whether this is one protocol and one port."""
-    return len(traffic) == 1 and all(traffic[0][at] > 0 and traffic[0][at].bit_count() == 1 for at in (PROTOCOL, PORT))
+    if len(traffic) != 1:
+        return False
+    # A box has one bit for each value of a field. A negative number has all further values too.
+    (box,) = traffic
+    return all(values > 0 and values.bit_count() == 1 for values in (box[PROTOCOL], box[PORT]))
 
 
 def about_deleted_port(question: Question) -> Answer | None:
@@ -122,53 +140,70 @@ def decide(question: Question) -> Answer:
     One working family makes a *yes*.
     """
     if len(question.families) < 2:
-        return _by_any_address(question, question.goal)
-    goal = question.goal
-    ipv4, ipv6 = (
-        _by_any_address(question, goal._replace(addresses=tuple(goal.family(ipv6=each)))) for each in (False, True)
-    )
-    if ipv4.awaits_twin or ipv6.awaits_twin:
-        return ipv4 if ipv4.awaits_twin else ipv6
+        return _try_addresses(question, question.goal)
+
+    ipv4 = _try_family(question, ipv6=False)
+    ipv6 = _try_family(question, ipv6=True)
+    if ipv4.awaits_twin:
+        return ipv4
+    if ipv6.awaits_twin:
+        return ipv6
+
     if ipv4.reached and ipv6.reached:
         return ipv4
-    if ipv4.reached or ipv6.reached:
-        works, fails, versions = (ipv4, ipv6, "46") if ipv4.reached else (ipv6, ipv4, "64")
-        sentence = f"{works.sentence}, by IPv{versions[0]}{' only' if fails.certain else ''}"
-        return replace(
-            works,
-            sentence=sentence,
-            notes=(*works.notes, f"by IPv{versions[1]}: {fails.sentence}"),
-            is_for_one_family=True,
-        )
-    if (ipv4.certain and not ipv6.certain) or _closer(question, ipv4, ipv6) is ipv6:
+    if ipv4.reached:
+        return _yes_for_one_family(ipv4, "IPv4", ipv6, "IPv6")
+    if ipv6.reached:
+        return _yes_for_one_family(ipv6, "IPv6", ipv4, "IPv4")
+
+    only_ipv6_may_pass = ipv4.certain and not ipv6.certain
+    if only_ipv6_may_pass or _more_useful(question, ipv4, ipv6) is ipv6:
         return replace(ipv6, notes=(*ipv6.notes, f"by IPv4: {ipv4.sentence}"))
     return ipv4
 
 
-def _by_any_address(question: Question, goal: End) -> Answer:
+def _yes_for_one_family(working: Answer, working_family: str, failing: Answer, failing_family: str) -> Answer:
+    sentence = f"{working.sentence}, by {working_family}"
+    if failing.certain:
+        sentence += " only"
+    note = f"by {failing_family}: {failing.sentence}"
+    return replace(working, sentence=sentence, notes=(*working.notes, note), is_for_one_family=True)
+
+
+def _try_family(question: Question, *, ipv6: bool) -> Answer:
+    addresses = tuple(question.goal.family(ipv6=ipv6))
+    return _try_addresses(question, question.goal._replace(addresses=addresses))
+
+
+def _try_addresses(question: Question, goal: End) -> Answer:
     """Like `explain`, but if the answer is *no*, try the receiver's other addresses.
 
     If another address is reachable, that result becomes the answer for an external sender. For any other sender, it is
     added as a note.
     """
-    start = question.start
     first = explain(replace(question, goal=goal))
     if first.reached or question.is_for_one_address:
         return first
-    others = [goal.at(each) for each in goal.addresses[1:] if goal.port and start.port]
-    others += aliases(question.network, goal) if not start.port or not _is_stopped_at(first, goal) else []
-    closest = first
-    for other in others[:MAX_ADDRESSES]:
-        result = explain(replace(question, goal=other))
-        if result.awaits_twin:
+
+    is_external = question.start.port is None
+    other_goals = []
+    if goal.port and not is_external:
+        other_goals += [goal.at(address) for address in goal.addresses[1:]]
+    if is_external or not _is_stopped_at(first, goal):
+        other_goals += aliases(question.network, goal)
+
+    best = first
+    for other_goal in other_goals[:MAX_ADDRESSES]:
+        result = explain(replace(question, goal=other_goal))
+        if result.awaits_twin or (result.reached and is_external):
             return result
         if result.reached:
-            return replace(first, notes=(*first.notes, result.sentence)) if start.port else result
-        closest = _closer(question, closest, result)
-    return closest
+            return replace(first, notes=(*first.notes, result.sentence))
+        best = _more_useful(question, best, result)
+    return best
 
 
-def _closer(question: Question, first: Answer, second: Answer) -> Answer:
+def _more_useful(question: Question, first: Answer, second: Answer) -> Answer:
     """The more useful of two negative answers: the first, unless only the second packet gets from the internet to the
     receiver's ACLs.
     """
@@ -176,40 +211,60 @@ def _closer(question: Question, first: Answer, second: Answer) -> Answer:
     return second if question.is_from_internet and is_closer else first
 
 
-def _is_stopped_at(found: Answer, goal: End) -> bool:
+def _is_stopped_at(answer: Answer, goal: End) -> bool:
     """Whether an ACL drops the packet at the receiver's port, which shows that the destination address was right."""
-    is_there = goal.port is not None and bool(found.way) and found.way[-1].outport == goal.port.name
-    return is_there and found.row is not None and found.row.table == "ACL"
+    if goal.port is None or answer.row is None or not answer.way:
+        return False
+    return answer.row.table == "ACL" and answer.way[-1].outport == goal.port.name
 
 
 def explain(question: Question) -> Answer:
     """Trace the packet and its reply, and explain the result."""
-    network = question.network
+    _check_ends(question)
+    question = _with_entry(question)
+
+    attempts = _trace(question)
+    paths = []
+    for attempt in attempts:
+        losses = [sparing_hairpin(attempt, loss) for loss in causes(attempt)]
+        paths.append(Path(attempt, losses))
+
+    answer = _engine_answer(question, paths)
+    answer = replace(answer, incomplete=gaps(question.network, _end_ports(attempts)))
+    return _answer_if_databases_differ(attempts[0], answer) or _apply_doubts(attempts, answer)
+
+
+def _check_ends(question: Question) -> None:
+    """Raise `Unclear` if there is no packet to trace between the endpoints."""
     start = question.start
-    if start.port is question.goal.port and (
-        start.addresses == question.goal.addresses or _is_to_own_address(question)
-    ):
+    goal = question.goal
+    if start.port is goal.port and (start.addresses == goal.addresses or _is_to_own_address(question)):
         raise Unclear(f"the source and the destination are both {start.name}")
-    check_sender(network, start)
-    check_compiled(network, (start, question.goal))
-    start, goal = as_ovn_sees(network, start, question.goal, question.traffic.port)
-    question = replace(question, start=start, goal=goal)
-    entries, goal = (
-        ([sending_port(network, start.port)], question.goal) if start.port else ways_in(network, start, question.goal)
-    )
-    question = _by_best_entry([replace(question, goal=goal, entry=entry) for entry in entries or (None,)])
-    attempts = _sent(question)
-    answer = _by_flows(
-        question, [Path(each, [sparing_hairpin(each, loss) for loss in causes(each)]) for each in attempts]
-    )
-    ends = (
-        port
-        for attempt in attempts
-        for leg in attempt.legs
-        for port in (leg.port, leg.departed if leg.arrived else None)
-    )
-    answer = replace(answer, incomplete=gaps(network, ends))
-    return _if_out_of_step(attempts[0], answer) or _verified(attempts, answer)
+    check_sender(question.network, start)
+    check_compiled(question.network, (start, goal))
+
+
+def _with_entry(question: Question) -> Question:
+    """The question with the port by which the packet enters OVN, and with the addresses that it has there."""
+    network = question.network
+    start, goal = as_ovn_sees(network, question.start, question.goal, question.traffic.port)
+    if start.port:
+        return replace(question, start=start, goal=goal, entry=sending_port(network, start.port))
+
+    entries, goal = ways_in(network, start, goal)
+    question = replace(question, start=start, goal=goal, entry=None)
+    if not entries:
+        return question
+    return _choose_entry([replace(question, entry=entry) for entry in entries])
+
+
+def _end_ports(attempts: list[Question]) -> Iterator[LogicalPort | None]:
+    """The ports by which the requests and replies enter and leave OVN."""
+    for attempt in attempts:
+        for leg in attempt.legs:
+            yield leg.port
+            if leg.arrived:
+                yield leg.departed
 
 
 class Path(NamedTuple):
@@ -223,19 +278,19 @@ class Path(NamedTuple):
         return verdict_after(self.losses)
 
 
-def _by_flows(question: Question, paths: list[Path]) -> Answer:
+def _engine_answer(question: Question, paths: list[Path]) -> Answer:
     """The answer of the engine. One working path makes a *yes*, unless an address of any path has two owners."""
     for path in paths:
         if duplicates := list(duplicate_addresses(path.question)):
-            return _lost(Path(path.question, [*duplicates, *path.losses]))
+            return _negative_answer(Path(path.question, [*duplicates, *path.losses]))
     verdicts = [path.verdict for path in paths]
     verdict = of_any(verdicts)
     if verdict.reached and question.needs_every_path and NO in verdicts:
         verdict = NO
-    return _passing(paths) if verdict.reached else _lost(paths[verdicts.index(verdict)])
+    return _positive_answer(paths) if verdict.reached else _negative_answer(paths[verdicts.index(verdict)])
 
 
-def _if_out_of_step(question: Question, answer: Answer) -> Answer | None:
+def _answer_if_databases_differ(question: Question, answer: Answer) -> Answer | None:
     """The *unknown* answer if the flows on the path may not be those of the northbound rows.
 
     A cause or fix would mix two states.
@@ -256,142 +311,178 @@ def _if_out_of_step(question: Question, answer: Answer) -> Answer | None:
     return replace(undecided_by(replace(answer, notes=notes), reason), advice=(advice,))
 
 
-def _verified(attempts: list[Question], answer: Answer) -> Answer:
+def _apply_doubts(attempts: list[Question], answer: Answer) -> Answer:
     """Add the reasons to doubt the engine's answer, and ask the twin if it can remove all of them."""
-    question = attempts[0]
-    journeys = [journey for attempt in attempts for journey in attempt.journeys]
-    doubts = [each for journey in journeys for each in reasons_to_doubt(question.network, journey)]
-    if question.there and question.there.context:
-        doubts += not_understood(question.there.context)
-    doubts += (each for attempt in attempts for each in (*outdated_on_path(attempt), *second_interfaces(attempt)))
-    relevant = _relevant(doubts, answer.verdict)
+    all_doubts = list(_find_doubts(attempts))
+    doubts = _relevant_doubts(all_doubts, answer.verdict)
+
     # The flows of a fork's patched feature are not the real ones, so they do not even suggest a *yes*.
-    patched = next((each for each in relevant if each.is_about_fork), None)
-    if patched and answer.verdict is YES:
-        noted = replace(answer, notes=(f"according to the logical flows: {answer.sentence}", *answer.notes))
-        answer = undecided_by(noted, patched)
-        relevant = [each for each in relevant if each.sentence != patched.sentence]
-    twin_decides = answer.certain and {each.fate for each in relevant} == {Fate.UNMODELLED}
-    if not twin_decides and question.pipeline != "always":
-        return judged(answer, relevant)
-    if question.pipeline == "never":
-        return replace(judged(answer, relevant), pipeline=("not run",), awaits_twin=True)
+    fork_doubt = next((doubt for doubt in doubts if doubt.is_about_fork), None)
+    if fork_doubt and answer.verdict is YES:
+        answer = replace(answer, notes=(f"according to the logical flows: {answer.sentence}", *answer.notes))
+        answer = undecided_by(answer, fork_doubt)
+        doubts = [doubt for doubt in doubts if doubt.sentence != fork_doubt.sentence]
+
+    use_of_twin = attempts[0].pipeline
+    twin_decides = answer.certain and {doubt.fate for doubt in doubts} == {Fate.UNMODELLED}
+    if not twin_decides and use_of_twin != "always":
+        return judged(answer, doubts)
+    if use_of_twin == "never":
+        return replace(judged(answer, doubts), pipeline=("not run",), awaits_twin=True)
     from pyovn.diagnostics.explain.pipeline import compared
 
     if not twin_decides:
-        return compared(attempts, judged(answer, relevant), ())
-    answer = compared(attempts, answer, relevant)
-    return judged(answer, _relevant([each for each in doubts if each not in relevant], answer.verdict))
+        return compared(attempts, judged(answer, doubts), ())
+    answer = compared(attempts, answer, doubts)
+    # If the twin has changed the verdict, other doubts may matter now.
+    other_doubts = [doubt for doubt in all_doubts if doubt not in doubts]
+    return judged(answer, _relevant_doubts(other_doubts, answer.verdict))
 
 
-def _relevant(doubts: list[Evidence], verdict: Verdict) -> list[Evidence]:
+def _find_doubts(attempts: list[Question]) -> Iterator[Evidence]:
+    for attempt in attempts:
+        for journey in attempt.journeys:
+            yield from reasons_to_doubt(attempt.network, journey)
+    # All traces share one context.
+    request = attempts[0].there
+    if request and request.context:
+        yield from not_understood(request.context)
+    for attempt in attempts:
+        yield from outdated_on_path(attempt)
+        yield from second_interfaces(attempt)
+
+
+def _relevant_doubts(doubts: list[Evidence], verdict: Verdict) -> list[Evidence]:
     """The doubts that would change a *yes* if the packets arrive, and a *no* if they do not."""
-    return [each for each in doubts if not verdict_after([each], YES if verdict.reached else NO).certain]
+    certain_verdict = YES if verdict.reached else NO
+    return [doubt for doubt in doubts if not verdict_after([doubt], certain_verdict).certain]
 
 
-def _by_best_entry(questions: list[Question]) -> Question:
-    """Of several segments of one switch, choose one by which the packet arrives.
-
-    Of several routers with the destination address, the first gets every packet that no other one serves.
-    """
+def _choose_entry(questions: list[Question]) -> Question:
+    """Choose among questions that differ only in the port by which the packet enters."""
     first, *others = questions
-    if others and len({each.entry.datapath for each in questions if each.entry}) == 1:
-        return next(
-            (each for each in questions if any(sent.there and sent.there.arrived for sent in _sent(each))), first
-        )
+    switches = {question.entry.datapath for question in questions if question.entry}
+    if others and len(switches) == 1:
+        # These are segments of one switch, of which the sender may use any.
+        return next(filter(_request_arrives, questions), first)
+    # Of several routers with the destination address, the first gets every packet that no other one serves.
     return next(filter(_is_served, others), first)
+
+
+def _request_arrives(question: Question) -> bool:
+    return any(attempt.there and attempt.there.arrived for attempt in _trace(question))
 
 
 def _is_served(question: Question) -> bool:
     """Whether a router has a load balancer or a NAT rule for the packet."""
-    tables = (table for each in _sent(question) if each.there for table in each.there.tables)
-    return any(table.stage == Stage.LR_IN_DNAT and ".dst" in table.match for table in tables)
+    requests = [attempt.there for attempt in _trace(question) if attempt.there]
+    steps = [step for request in requests for step in request.tables if step.stage == Stage.LR_IN_DNAT]
+    return any(field.endswith(".dst") for step in steps for field in match_uses(step.match).fields)
 
 
 def _is_to_own_address(question: Question) -> bool:
     """Whether a VM with several addresses sends to one of them. Such packets do not leave the VM."""
     start = question.start
     goal = question.goal
-    return start.port is not None and (
-        not set(start.addresses).isdisjoint(goal.addresses) or is_one_vm(question.network, start, goal)
-    )
+    if start.port is None:
+        return False
+    shares_address = any(address in goal.addresses for address in start.addresses)
+    return shares_address or is_one_vm(question.network, start, goal)
 
 
-def _sent(question: Question) -> list[Question]:
-    """One copy of the question for each load balancer backend or ECMP route, with the traces of the request and the
-    reply filled in.
-    """
+def _trace(question: Question) -> list[Question]:
+    """One copy of the question for each backend or ECMP route, with the traces of the request and the reply."""
     if question.entry is None or not question.families:
         return [question]
     network = question.network
     ipv6 = question.ipv6
-    sender = member_of(
-        question.start, question.start.family(ipv6=ipv6)[0], question.entry, is_internet=question.is_from_internet
-    )
-    is_inside = is_inside_address(network, question.goal)
-    target = member_of(question.goal, question.goal.family(ipv6=ipv6)[0], question.goal.port, is_virtual=is_inside)
-    parties = Party(network, SENDER, {0: sender}), Party(network, TARGET, {1: target})
-    context = WalkContext(network, *parties, tracing=True, visits=new_visits(network))
+    goal = question.goal
+
+    source = question.start.family(ipv6=ipv6)[0]
+    destination = goal.family(ipv6=ipv6)[0]
+    sender = member_of(question.start, source, question.entry, is_internet=question.is_from_internet)
+    target = member_of(goal, destination, goal.port, is_virtual=is_inside_address(network, goal))
+
+    # The engine follows sets of numbered senders and targets. Here each set has one member.
+    senders = Party(network, SENDER, {0: sender})
+    targets = Party(network, TARGET, {1: target})
+    context = WalkContext(network, senders, targets, tracing=True, visits=new_visits(network))
     traces = packet_traces(context, question.traffic.box(ipv6=ipv6))
     return [replace(question, there=there, back=back, later=later) for there, back, later in traces]
 
 
-def _passing(paths: list[Path]) -> Answer:
+def _positive_answer(paths: list[Path]) -> Answer:
     """The answer if the packet and its reply arrive through at least one backend or route.
 
     Its fix is for the first that fails.
     """
     working = [path.question for path in paths if not path.losses]
-    failing = [path.losses[0] for path in paths if path.losses]
+    failures = [path.losses[0] for path in paths if path.losses]
     question = working[0]
     always = is_always([path.verdict for path in paths])
+    exits = [leg.departed for attempt in working for leg in attempt.legs if leg.departed]
+    leaves_zone = any(port.kind == "remote" for port in exits)
+
     sentence = f"{question.start.name} reaches {question.goal.name}"
     if question.there and plain_address(question.goal.name) not in ("", question.there.destination):
         sentence += f" at {question.there.destination}"
-    sentence += {True: "", False: ", but only sometimes", None: ", at least sometimes"}[always]
-    leaves_zone = any(leg.departed and leg.departed.kind == "remote" for each in working for leg in each.legs)
+    sentence += _HOW_OFTEN[always]
     if leaves_zone:
         sentence += OTHER_ZONE
-    others = ((NOT_ALWAYS if each.is_lost else PERHAPS_NOT_ALWAYS) + each.sentence for each in failing)
-    answer = Answer(
-        question.start.name,
-        question.goal.name,
-        str(question.traffic),
-        sentence,
-        hops(question, question.there),
-        hops(question, question.back),
-        notes=tuple(dict.fromkeys([*others, *notes(question)])),
+
+    failure_notes = []
+    for failure in failures:
+        prefix = NOT_ALWAYS if failure.is_lost else PERHAPS_NOT_ALWAYS
+        failure_notes.append(prefix + failure.sentence)
+    hosts = {host for attempt in working for host in hosts_on_path(attempt)}
+    answer = replace(
+        _answer_with_path(question),
+        sentence=sentence,
+        notes=_distinct([*failure_notes, *notes(question)]),
         always=always,
         leaves_zone=leaves_zone,
         target_kind=question.target,
-        depends=tuple(dict.fromkeys(line for each in working for line in depends(each))),
-        tunnels=tuple(dict.fromkeys(names for each in working for names in used_tunnels(each).values())),
-        uplinks=tuple(dict.fromkeys(name for each in working for name in used_uplinks(each))),
-        missing=tuple(dict.fromkeys(each.missing for each in failing if each.missing)),
-        unchecked=unchecked_hosts(question.network, {host for each in working for host in hosts_on_path(each)}),
+        depends=_distinct(line for attempt in working for line in depends(attempt)),
+        tunnels=_distinct(ends for attempt in working for ends in used_tunnels(attempt).values()),
+        uplinks=_distinct(host for attempt in working for host in used_uplinks(attempt)),
+        missing=_distinct(failure.missing for failure in failures if failure.missing),
+        unchecked=unchecked_hosts(question.network, hosts),
     )
+
     for path in paths:
         if path.verdict is NO and path.losses[0].remedy:
-            return with_safe_fix(path.question, replace(answer, row=path.losses[0].row, remedy=path.losses[0].remedy))
+            loss = path.losses[0]
+            return with_safe_fix(path.question, replace(answer, row=loss.row, remedy=loss.remedy))
     return answer
 
 
-def _lost(path: Path) -> Answer:
+def _negative_answer(path: Path) -> Answer:
     """The answer if the packet or its reply is lost. Each row is named once."""
     question = path.question
-    distinct = dict[object, Evidence]()
-    for each in path.losses:
-        distinct.setdefault(each.row or each.sentence, each)
-    answer = Answer(
-        question.start.name,
-        question.goal.name,
-        str(question.traffic),
-        "",
-        hops(question, question.there),
-        hops(question, question.back),
-        notes=tuple(notes(question)),
-        depends=tuple(assumed_routes(question)) if path.verdict is NO else (),
-    )
-    answer = judged(answer, distinct.values())
-    deciding = next(each for each in distinct.values() if each.sentence == answer.sentence)
+    loss_by_row = dict[object, Evidence]()
+    for loss in path.losses:
+        loss_by_row.setdefault(loss.row or loss.sentence, loss)
+    losses = loss_by_row.values()
+
+    answer = replace(_answer_with_path(question), notes=tuple(notes(question)))
+    if path.verdict is NO:
+        answer = replace(answer, depends=tuple(assumed_routes(question)))
+    answer = judged(answer, losses)
+    deciding = next(loss for loss in losses if loss.sentence == answer.sentence)
     return with_leads(question, answer, deciding)
+
+
+def _answer_with_path(question: Question) -> Answer:
+    """An answer that has only the endpoints and the hops so far."""
+    return Answer(
+        source=question.start.name,
+        destination=question.goal.name,
+        traffic=str(question.traffic),
+        sentence="",
+        way=hops(question, question.there),
+        back=hops(question, question.back),
+    )
+
+
+def _distinct(items: Iterable[_Item]) -> tuple[_Item, ...]:
+    return tuple(dict.fromkeys(items))

@@ -60,28 +60,34 @@ def judged(answer: Answer, evidence: Iterable[Evidence]) -> Answer:
     The evidence that overturns it gives the sentence, the row and the fix, and the rest are notes.
     """
     verdict = answer.verdict
-    deciding = None
+    deciding: Evidence | None = None
     notes = list[str]()
     missing = list(answer.missing)
-    for each in evidence:
-        before, verdict = verdict, verdict_after([each], verdict)
-        if verdict is before or verdict is UNCONFIRMED:
-            notes.append(each.sentence)
+    fork_doubt = answer.fork_doubt
+    for item in evidence:
+        previous_verdict = verdict
+        verdict = verdict_after([item], verdict)
+        if verdict is previous_verdict or verdict is UNCONFIRMED:
+            notes.append(item.sentence)
         else:
-            overturned = deciding.sentence if deciding else answer.sentence
-            notes += [f"according to the logical flows: {overturned}"] if before is NO else []
-            deciding = each
-        if each.missing and (each is deciding or each.fate is Fate.UNKNOWN):
-            missing.append(each.missing)
-        if each.is_about_fork and not answer.fork_doubt:
-            answer = replace(answer, fork_doubt=each.sentence)
-    answer = replace(answer, verdict=verdict, missing=tuple(dict.fromkeys(missing)))
+            if previous_verdict is NO:
+                overturned = deciding or answer
+                notes.append(f"according to the logical flows: {overturned.sentence}")
+            deciding = item
+        if item.missing and (item is deciding or item.fate is Fate.UNKNOWN):
+            missing.append(item.missing)
+        if item.is_about_fork and not fork_doubt:
+            fork_doubt = item.sentence
+
+    answer = replace(answer, verdict=verdict, missing=tuple(dict.fromkeys(missing)), fork_doubt=fork_doubt)
     if deciding is None:
         return replace(answer, notes=tuple(dict.fromkeys([*answer.notes, *notes])))
-    others = (note for note in dict.fromkeys([*notes, *answer.notes]) if note != deciding.sentence)
+
+    other_notes = [note for note in dict.fromkeys([*notes, *answer.notes]) if note != deciding.sentence]
     # A fix is of no use for packets that the evidence does not even show to be lost.
     remedy = deciding.remedy if deciding.fate in (Fate.LOST, Fate.PERHAPS_LOST) else ()
-    answer = replace(answer, sentence=deciding.sentence, row=deciding.row, remedy=remedy, notes=tuple(others))
+    answer = replace(answer, sentence=deciding.sentence, row=deciding.row, remedy=remedy, notes=tuple(other_notes))
+    # These fields described the fix of the overturned answer.
     return replace(answer, owner=(), advice=(), effect="", opens=(), closes=(), changes=(), suggestion=None, leads=None)
 
 

@@ -5,7 +5,7 @@ from __future__ import annotations
 from types import ModuleType
 
 from pyovn.cli.why import ask
-from pyovn.cli.why.invocation import HostAccess
+from pyovn.cli.why.host_access import HostAccess
 from pyovn.lab.ovn_tools.database_files import read_database, read_records
 from pyovn.lab.ovn_tools.doctor import NodeSystem
 from pyovn.lab.ovn_tools.run import NodeRun

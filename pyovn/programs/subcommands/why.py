@@ -8,7 +8,8 @@ import sys
 
 from pyovn.cli.client import CommandError
 from pyovn.cli.packages import reach_packages
-from pyovn.cli.why.invocation import HostAccess, QuestionRun
+from pyovn.cli.why.host_access import HostAccess
+from pyovn.cli.why.invocation import QuestionRun
 from pyovn.core.printable import printable
 from pyovn.programs.client import blocking, compiler
 from pyovn.programs.client.ctl import connect, read_file

@@ -9,7 +9,7 @@ import pytest
 from pyovn.cli import nbctl
 from pyovn.cli.copies import ReadOnlyClient, rows_of, scratch
 from pyovn.cli.why import ask
-from pyovn.cli.why.invocation import HostAccess
+from pyovn.cli.why.host_access import HostAccess
 from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.schemas import nb
 

@@ -6,7 +6,7 @@ import json
 import shlex
 
 from pyovn.cli.why import ask
-from pyovn.cli.why.invocation import HostAccess
+from pyovn.cli.why.host_access import HostAccess
 from pyovn.programs.client.ctl import connect
 
 

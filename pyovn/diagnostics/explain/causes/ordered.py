@@ -31,23 +31,28 @@ BESIDE_PATH = (uplink_faults, wrong_source, unused_routes_on_path, misplaced_flo
 """The searches for a fault that only this packet reveals, the most certain first."""
 MAX_FAULTS = 3
 """The number of known faults that one answer names."""
-OF_HOSTS = ("Chassis", "Interface", "Port_Binding", "MAC_Binding")
+HOST_TABLES = ("Chassis", "Interface", "Port_Binding", "MAC_Binding")
 """The tables that hosts write."""
 
 
 def causes(question: Question) -> Iterator[Evidence]:
     """Every cause that stops the packet or its reply. The first one is reported as the answer."""
-    yield from port_faults(question, question.entry if question.is_from_other_zone else question.start.port)
+    first_port = question.entry if question.is_from_other_zone else question.start.port
+    yield from port_faults(question, first_port)
     yield from unknown_entry(question)
-    traced = list(losses(question))
-    if not traced:
+
+    traced_losses = list(losses(question))
+    if not traced_losses:
         return
     yield from decided_elsewhere(question)
-    first, *others = traced
-    if question.needs_cause and not is_forbidden(question, first):
-        yield from (replace(each, fate=first.fate) for each in deleted_receiver(question))
-        traced = [*_with_known_faults(question, _with_fault_beside_path(question, first)), *others]
-    yield from _after_stale_bindings(question, traced)
+
+    first_loss, *later_losses = traced_losses
+    if question.needs_cause and not is_forbidden(question, first_loss):
+        for cause in deleted_receiver(question):
+            yield replace(cause, fate=first_loss.fate)
+        first_loss = _with_fault_beside_path(question, first_loss)
+        traced_losses = _with_known_faults(question, first_loss) + later_losses
+    yield from _after_stale_bindings(question, traced_losses)
 
 
 def is_forbidden(question: Question, cause: Evidence) -> bool:
@@ -65,10 +70,10 @@ def is_of_host(cause: Evidence) -> bool:
     """Whether a cause lies on a host, and not in the northbound database."""
     if cause.remedy:
         return not northbound_changes(cause.remedy)
-    return cause.row is not None and cause.row.table in OF_HOSTS
+    return cause.row is not None and cause.row.table in HOST_TABLES
 
 
-def _blaming(cause: Evidence, fault: Evidence) -> Evidence:
+def _blame(cause: Evidence, fault: Evidence) -> Evidence:
     """A loss with the row and the fix of the fault behind it."""
     return replace(
         cause,
@@ -85,7 +90,7 @@ def _with_fault_beside_path(question: Question, cause: Evidence) -> Evidence:
         return cause
     for fault in chain.from_iterable(search(question) for search in BESIDE_PATH):
         if fault.row != cause.row and (is_testable(fault.remedy) or not cause.remedy):
-            return _blaming(cause, fault)
+            return _blame(cause, fault)
     return cause
 
 
@@ -95,23 +100,31 @@ def _with_known_faults(question: Question, cause: Evidence) -> list[Evidence]:
     The best of them gives `cause` its row and its fix, unless `cause` has a better fix itself. A test may still prefer
     another one.
     """
-    faults = known_faults(question, chain(key_of(question, cause.row), rows_near(question)))
-    faults = [fault for fault in faults if not _is_same_fault(cause, fault)]
+    rows = chain(key_of(question, cause.row), rows_near(question))
+    faults = [fault for fault in known_faults(question, rows) if not _is_same_fault(cause, fault)]
     if is_of_host(cause):
         # A port that no host has bound may be of the wrong type. No other fault of a row explains the state of a host.
         faults = [fault for fault in faults if _is_same_row(cause, fault)]
-    faults = sorted(faults, key=_quality, reverse=True)[:MAX_FAULTS]
+    faults = sorted(faults, key=_fix_quality, reverse=True)[:MAX_FAULTS]
     if not faults:
         return [cause]
-    blamed = [_blaming(cause, fault) for fault in faults]
-    alternatives = tuple(each for each in (*blamed, cause) if is_testable(each.remedy))
-    is_better = is_testable(cause.remedy) and not is_testable(faults[0].remedy)
-    if (cause.is_fault and not is_of_host(cause)) or is_better or is_certain(cause.remedy):
-        return [replace(cause, alternatives=alternatives), *(_as_note(cause, fault) for fault in faults)]
-    return [replace(blamed[0], alternatives=alternatives), *(_as_note(cause, fault) for fault in faults[1:])]
+
+    explanations = [_blame(cause, fault) for fault in faults]
+    alternatives = tuple(explanation for explanation in (*explanations, cause) if is_testable(explanation.remedy))
+    notes = [_as_note(cause, fault) for fault in faults]
+    if _outranks(cause, faults[0]):
+        return [replace(cause, alternatives=alternatives), *notes]
+    return [replace(explanations[0], alternatives=alternatives), *notes[1:]]
 
 
-def _quality(cause: Evidence) -> tuple[bool, bool, bool]:
+def _outranks(cause: Evidence, fault: Evidence) -> bool:
+    """Whether the trace's own cause is a better answer than a fault near the path."""
+    is_wrong_row = cause.is_fault and not is_of_host(cause)
+    has_better_fix = is_testable(cause.remedy) and not is_testable(fault.remedy)
+    return is_wrong_row or has_better_fix or is_certain(cause.remedy)
+
+
+def _fix_quality(cause: Evidence) -> tuple[bool, bool, bool]:
     return is_certain(cause.remedy), is_testable(cause.remedy), bool(cause.remedy)
 
 
@@ -132,16 +145,16 @@ def _is_same_fault(cause: Evidence, fault: Evidence) -> bool:
     return cause.row.column == fault.row.column or bool(northbound_changes(cause.remedy))
 
 
-def _after_stale_bindings(question: Question, found: list[Evidence]) -> Iterator[Evidence]:
+def _after_stale_bindings(question: Question, traced_losses: list[Evidence]) -> Iterator[Evidence]:
     """Put stale MAC bindings before the other causes.
 
     If the misdirected request is lost, the others are only its consequences.
     """
+    first_loss = traced_losses[0]
     for leg in question.legs:
-        stale = [
-            replace(cause, fate=found[0].fate, missing=found[0].missing) for cause in stale_bindings(question, leg)
-        ]
-        yield from stale
-        if stale and leg is question.there and not leg.arrived:
+        bindings = list(stale_bindings(question, leg))
+        for binding in bindings:
+            yield replace(binding, fate=first_loss.fate, missing=first_loss.missing)
+        if bindings and leg is question.there and not leg.arrived:
             return
-    yield from found
+    yield from traced_losses
