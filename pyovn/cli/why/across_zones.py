@@ -15,6 +15,7 @@ from pyovn.cli.why.preview import MAX_STEPS
 from pyovn.cli.why.remedy import ONLY_THIS_ZONE
 from pyovn.cli.why.repair import Copy, repaired
 from pyovn.cli.why.replies import about_groups, answer_to, reply_for
+from pyovn.cli.why.reply import Reply
 from pyovn.cli.why.text import COPYING, MAX_NAMES
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.value import replace
@@ -23,9 +24,7 @@ from pyovn.diagnostics.explain.result import Answer
 SEARCH_PROBLEMS = "the rows do not show a fix; `pyovn problems` examines and compares all zones"
 
 
-def reply_across_zones(call: QuestionRun, words: Sequence[str], verdict: EarlyVerdict) -> tuple[int, str]:
-    """The exit status and the output."""
-
+def reply_across_zones(call: QuestionRun, words: Sequence[str], verdict: EarlyVerdict) -> Reply:
     def ask(network: ZoneNetwork) -> None:
         if answer_to(network, words, ["no-hosts"], (), may_use_twin=False) is None:
             about_groups(network, words, ["no-hosts"])
@@ -39,7 +38,7 @@ def reply_across_zones(call: QuestionRun, words: Sequence[str], verdict: EarlyVe
     found = answer_across(network, words, call.options, announce=announce, progress=verdict.progress)
     if found is None:
         return about_groups(network, words, call.options, network.localized)
-    return reply_for(network, found, call.options, last_resort=SEARCH_PROBLEMS)[:2]
+    return reply_for(network, found, call.options, last_resort=SEARCH_PROBLEMS)
 
 
 def answer_across(

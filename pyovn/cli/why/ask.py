@@ -134,9 +134,9 @@ def _run_across_zones(call: QuestionRun, words: list[str]) -> int:
     from pyovn.cli.why.across_zones import reply_across_zones
 
     with EarlyVerdict(call) as verdict:
-        status, output = reply_across_zones(call, words, verdict)
-    call.out.write(verdict.rest_of(output))
-    return status
+        reply = reply_across_zones(call, words, verdict)
+    call.out.write(verdict.rest_of(reply.output))
+    return reply.status
 
 
 def _run_in_one_zone(call: QuestionRun, words: list[str]) -> int:

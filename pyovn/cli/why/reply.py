@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from pyovn.core.json_values import text_of, value_at
+from pyovn.core.json_values import value_at
 
 
 class Reply:
@@ -17,11 +17,13 @@ class Reply:
         """Whether the database's log could show a better cause."""
 
     def encode(self) -> str:
+        import json
+
         values = [self.status, self.output, self.is_final]
         # The commands of earlier releases expect three values.
         if self.may_be_in_log:
             values.append(True)
-        return text_of(values)
+        return json.dumps(values)
 
     @staticmethod
     def parse(text: str | None) -> Reply | None:

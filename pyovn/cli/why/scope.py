@@ -2,6 +2,7 @@
 
 from __future__ import annotations
 
+from collections.abc import Sequence
 from shlex import join
 from typing import TYPE_CHECKING
 
@@ -10,23 +11,26 @@ from pyovn.diagnostics.explain.result import Answer, Verdict
 if TYPE_CHECKING:
     from pyovn.diagnostics.explain.listing import TrafficTable
 
+Section = tuple[str, Sequence[str]]
+"""A label of an answer, such as `fix`, and its lines."""
+
 _ONLY_CONFIGURATION = "only the configuration was examined"
 _ON_EACH_HOST = f"{_ONLY_CONFIGURATION}; `pyovn doctor --probe` on each host sends real packets"
 
 
-def scope_lines(answer: Answer) -> list[str]:
+def scope_section(answer: Answer) -> Section:
     """The last lines of an answer about one packet."""
     if answer.probe:
-        return _titled("probe", answer.probe.steps)
+        return "probe", answer.probe.steps
     if answer.verdict is not Verdict.YES:
-        return []
-    return _titled("scope", (_scope(answer), answer.unchecked))
+        return "scope", ()
+    return "scope", (_scope(answer), answer.unchecked)
 
 
-def table_scope_lines(table: TrafficTable) -> list[str]:
+def table_scope_section(table: TrafficTable) -> Section:
     """The last lines of a table in which some traffic passes."""
     scope = f"{_ONLY_CONFIGURATION}; `pyovn why --probe` sends a real packet for one pair, on its sender's host"
-    return _titled("scope", (scope, table.unchecked))
+    return "scope", (scope, table.unchecked)
 
 
 def _scope(answer: Answer) -> str:
@@ -54,12 +58,3 @@ def _words(answer: Answer) -> list[str]:
     if " " in destination:
         destination = answer.way[-2].outport
     return [source, destination] if answer.traffic == "icmp" else [source, destination, answer.traffic]
-
-
-def _titled(title: str, texts: tuple[str, ...]) -> list[str]:
-    lines = []
-    heading = f"{title}:"
-    for text in filter(None, texts):
-        lines.append(f"  {heading:8} {text}")
-        heading = ""
-    return lines

@@ -9,7 +9,7 @@ from typing import TYPE_CHECKING, Any
 
 from pyovn.catalogue.evidence import Row
 from pyovn.catalogue.fix import Fix, northbound_changes
-from pyovn.cli.why.scope import scope_lines, table_scope_lines
+from pyovn.cli.why.scope import Section, scope_section, table_scope_section
 from pyovn.core.listing import counted, some_of
 from pyovn.core.printable import printable
 from pyovn.diagnostics.explain.result import OTHER_ZONE, Answer, Hop, Verdict
@@ -72,61 +72,72 @@ def answer_lines(answer: Answer) -> Iterator[str]:
     """The output lines of an answer about one packet."""
     yield f"{_VERDICTS[answer.verdict]}: {answer.sentence}"
     yield ""
-    yield from _details(answer)
-    yield from scope_lines(answer)
+    yield from _labelled([*_details(answer), scope_section(answer)])
+
+
+def answer_sections(answer: Answer) -> Iterator[Section]:
+    """The same for the map, which has its own layout. The first label is the verdict."""
+    yield _VERDICTS[answer.verdict], [answer.sentence]
+    yield from _without_empty_lines([*_details(answer), scope_section(answer)])
 
 
 def example_lines(answer: Answer) -> Iterator[str]:
     """The lines of an answer for one example packet of a set."""
     result = _PASSES[answer.always] if answer.reached else answer.sentence
     yield f"{answer.source} → {answer.destination}, {answer.traffic}: {result}"
-    yield from _details(answer)
+    yield from _labelled(_details(answer))
 
 
-def _details(answer: Answer) -> Iterator[str]:
-    yield from _labelled("path", _path(answer.way))
+def _details(answer: Answer) -> Iterator[Section]:
+    yield "path", [_path(answer.way)]
     if not _returns_by_same_path(answer):
-        yield from _labelled("back", _path(answer.back))
-    yield from _labelled("hosts", *answer.pipeline)
+        yield "back", [_path(answer.back)]
+    yield "hosts", answer.pipeline
     if answer.row and (answer.advice or not answer.owner):
-        yield from _labelled("row", _row_line(answer.row))
-    yield from _labelled("zone", answer.zone)
-    yield from _labelled("packet", answer.packet)
-    yield from _labelled("owner", *answer.owner)
-    yield from _labelled("passes", answer.passes)
+        yield "row", [_row_line(answer.row)]
+    yield "zone", [answer.zone]
+    yield "packet", [answer.packet]
+    yield "owner", answer.owner
+    yield "passes", [answer.passes]
 
-    yield from _labelled("fix", *answer.remedy)
-    yield from _labelled("guess", *answer.guesses)
-    yield from _labelled("change", *answer.advice)
+    yield "fix", answer.remedy
+    yield "guess", answer.guesses
+    yield "change", answer.advice
     if answer.effect:
-        yield from _labelled("effect", answer.effect)
+        yield "effect", [answer.effect]
     elif any(map(_is_command, answer.remedy)):
-        yield from _labelled("effect", NOT_TRIED)
-    yield from _labelled("opens", *answer.opens)
-    yield from _labelled("closes", *answer.closes)
+        yield "effect", [NOT_TRIED]
+    yield "opens", answer.opens
+    yield "closes", answer.closes
 
     missing_facts = [f"{fact} (see `pyovn outside`)" for fact in answer.missing]
-    yield from _labelled("missing", *missing_facts)
-    yield from _labelled("depends", *answer.depends)
+    yield "missing", missing_facts
+    yield "depends", answer.depends
     notes = [f"the path is incomplete: {gap}" for gap in answer.incomplete]
     notes += [note for note in answer.notes if note not in answer.incomplete]
-    yield from _labelled("note", *notes)
+    yield "note", notes
 
     if removal := answer.suggestion:
-        yield from _labelled("guess", removal.sentence)
-        yield from _labelled("try", *removal.commands)
-        yield from _labelled("effect", removal.effect)
-        yield from _labelled("opens", *removal.opens)
-        yield from _labelled("closes", *removal.closes)
+        yield "guess", [removal.sentence]
+        yield "try", removal.commands
+        yield "effect", [removal.effect]
+        yield "opens", removal.opens
+        yield "closes", removal.closes
 
 
-def _labelled(label: str, *lines: str) -> Iterator[str]:
-    """Indent the lines, with the label before the first. Empty lines are left out."""
-    prefix = f"{label}:"
-    for line in lines:
-        if line:
+def _labelled(sections: Iterable[Section]) -> Iterator[str]:
+    """Indent the lines of each section, with its label before the first."""
+    for label, lines in _without_empty_lines(sections):
+        prefix = f"{label}:"
+        for line in lines:
             yield f"  {prefix:8} {line}"
-        prefix = ""
+            prefix = ""
+
+
+def _without_empty_lines(sections: Iterable[Section]) -> Iterator[Section]:
+    for label, lines in sections:
+        if any(lines):
+            yield label, [line for line in lines if line]
 
 
 def _returns_by_same_path(answer: Answer) -> bool:
@@ -205,7 +216,7 @@ def table_lines(table: TrafficTable, *, everything: bool, packets: bool) -> Iter
         yield from example_lines(table.example)
     if table.reached:
         yield ""
-        yield from table_scope_lines(table)
+        yield from _labelled([table_scope_section(table)])
 
 
 def _zone_lines(title: str, gaps: Sequence[str], *, everything: bool) -> Iterator[str]:

@@ -13,7 +13,7 @@ from __future__ import annotations
 import re
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain
-from typing import NamedTuple
+from typing import NamedTuple, TypeVar
 
 from pyovn.catalogue.evidence import Evidence, Fate
 from pyovn.core.value import replace
@@ -32,7 +32,7 @@ from pyovn.diagnostics.endpoints.lookup import (
     sending_port,
     unknown_name,
 )
-from pyovn.diagnostics.endpoints.translations import aliases, as_target, is_inside_address
+from pyovn.diagnostics.endpoints.translations import aliases, as_target
 from pyovn.diagnostics.explain.causes.deleted_ports import deleted_port, orphaned_interface
 from pyovn.diagnostics.explain.causes.machines import duplicate_addresses
 from pyovn.diagnostics.explain.causes.ordered import causes
@@ -43,10 +43,10 @@ from pyovn.diagnostics.explain.guest_doubts import second_interfaces, sparing_ha
 from pyovn.diagnostics.explain.leads import with_leads
 from pyovn.diagnostics.explain.notes import notes
 from pyovn.diagnostics.explain.outdated import hosts_on_path, outdated_on_path, unchecked_hosts
-from pyovn.diagnostics.explain.packet_trace import packet_traces
 from pyovn.diagnostics.explain.path import hops
 from pyovn.diagnostics.explain.question import Question, kind_of
 from pyovn.diagnostics.explain.result import NOT_ALWAYS, OTHER_ZONE, PERHAPS_NOT_ALWAYS, Answer, Leads, Verdict
+from pyovn.diagnostics.explain.traces import trace_paths
 from pyovn.diagnostics.explain.verdict import NO, YES, is_always, judged, of_any, undecided_by, verdict_after
 from pyovn.diagnostics.network.errors import Unclear
 from pyovn.diagnostics.network.provenance import Provenance
@@ -54,10 +54,8 @@ from pyovn.diagnostics.network.view import ReadNetwork
 from pyovn.diagnostics.outside.gateway_bridge import as_ovn_sees
 from pyovn.diagnostics.outside.machines import ways_in
 from pyovn.diagnostics.outside.zones import gaps
-from pyovn.diagnostics.reach.parties import Party, member_of
-from pyovn.diagnostics.reach.space import PORT, PROTOCOL, SENDER, TARGET, Box
+from pyovn.diagnostics.reach.space import PORT, PROTOCOL, Box
 from pyovn.diagnostics.reach.traffic import BadTraffic, parse_traffic
-from pyovn.diagnostics.reach.walk import WalkContext, new_visits
 from pyovn.logical.uses import match_uses
 from pyovn.northd.pipeline import Stage
 from pyovn.schemas import vswitch
@@ -223,7 +221,7 @@ def explain(question: Question) -> Answer:
     _check_ends(question)
     question = _with_entry(question)
 
-    attempts = _trace(question)
+    attempts = trace_paths(question)
     paths = []
     for attempt in attempts:
         losses = [sparing_hairpin(attempt, loss) for loss in causes(attempt)]
@@ -370,12 +368,12 @@ def _choose_entry(questions: list[Question]) -> Question:
 
 
 def _request_arrives(question: Question) -> bool:
-    return any(attempt.there and attempt.there.arrived for attempt in _trace(question))
+    return any(attempt.there and attempt.there.arrived for attempt in trace_paths(question))
 
 
 def _is_served(question: Question) -> bool:
     """Whether a router has a load balancer or a NAT rule for the packet."""
-    requests = [attempt.there for attempt in _trace(question) if attempt.there]
+    requests = [attempt.there for attempt in trace_paths(question) if attempt.there]
     steps = [step for request in requests for step in request.tables if step.stage == Stage.LR_IN_DNAT]
     return any(field.endswith(".dst") for step in steps for field in match_uses(step.match).fields)
 
@@ -388,27 +386,6 @@ def _is_to_own_address(question: Question) -> bool:
         return False
     shares_address = any(address in goal.addresses for address in start.addresses)
     return shares_address or is_one_vm(question.network, start, goal)
-
-
-def _trace(question: Question) -> list[Question]:
-    """One copy of the question for each backend or ECMP route, with the traces of the request and the reply."""
-    if question.entry is None or not question.families:
-        return [question]
-    network = question.network
-    ipv6 = question.ipv6
-    goal = question.goal
-
-    source = question.start.family(ipv6=ipv6)[0]
-    destination = goal.family(ipv6=ipv6)[0]
-    sender = member_of(question.start, source, question.entry, is_internet=question.is_from_internet)
-    target = member_of(goal, destination, goal.port, is_virtual=is_inside_address(network, goal))
-
-    # The engine follows sets of numbered senders and targets. Here each set has one member.
-    senders = Party(network, SENDER, {0: sender})
-    targets = Party(network, TARGET, {1: target})
-    context = WalkContext(network, senders, targets, tracing=True, visits=new_visits(network))
-    traces = packet_traces(context, question.traffic.box(ipv6=ipv6))
-    return [replace(question, there=there, back=back, later=later) for there, back, later in traces]
 
 
 def _positive_answer(paths: list[Path]) -> Answer:

@@ -21,8 +21,6 @@ from pyovn.ovsdb.store import Store
 PLACES = {"outside": "physical network", "switch": "switch", "router": "router"}
 """Maps each kind of hop on a packet's path to the picture's kind of box."""
 KEPT_VIEWS = 16
-CONTINUATION = "    "
-"""A line of a printed answer that is indented at least this far has no label of its own."""
 
 
 class View:
@@ -96,8 +94,8 @@ class View:
         self._index = self._index or Index(self._parts)
         return json.dumps(self._index.search(query.get("q", ""), only_ports=query.get("only") == "ports")).encode()
 
-    def answer(self, result: Answer, printed: Iterable[str] = ()) -> bytes:
-        """An answer with the boxes on its path, as JSON. `printed` has the lines that `pyovn why` prints for it."""
+    def answer(self, result: Answer, sections: Iterable[tuple[str, Sequence[str]]] = ()) -> bytes:
+        """An answer with the boxes on its path, as JSON. `sections` has the labels and lines of `pyovn why`."""
         last = [] if result.reached else self._places(result.back or result.way)
         zone = f"the row is in zone {result.zone}" if result.zone else ""
         notes = (zone, *result.guesses, *result.advice, *result.incomplete, *result.notes, result.unchecked)
@@ -105,7 +103,7 @@ class View:
             "reached": result.reached,
             "certain": result.certain,
             "sentence": result.sentence,
-            "sections": _sections(printed),
+            "sections": [(label, list(map(printable, lines))) for label, lines in sections],
             "way": [{"title": hop.name, "kind": hop.kind, "host": hop.host} for hop in result.way],
             "places": self._places(result.way),
             "back": self._places(result.back),
@@ -130,18 +128,6 @@ class View:
         """
         named = {(str(place.kind), place.title): place.id for place in self.picture.places}
         return [ref for hop in way if (ref := hop.uuid or named.get((PLACES.get(hop.kind, ""), hop.name)))]
-
-
-def _sections(printed: Iterable[str]) -> list[tuple[str, list[str]]]:
-    """Each label of a printed answer, with its lines. The first label is the verdict."""
-    sections: list[tuple[str, list[str]]] = []
-    for line in filter(None, printed):
-        if line.startswith(CONTINUATION):
-            sections[-1][1].append(printable(line.strip()))
-        else:
-            label, _, text = line.partition(":")
-            sections.append((label.strip(), [printable(text.strip())]))
-    return sections
 
 
 def refusal(text: str) -> bytes:

@@ -19,9 +19,9 @@ from pyovn.cli.options import COMMON, TLS, Option, Options, parse_options
 from pyovn.cli.tls_variable import tls_words
 from pyovn.cli.why.across_zones import answer_across
 from pyovn.cli.why.readable import readable_answer
-from pyovn.cli.why.remedy import tried
+from pyovn.cli.why.remedy import with_tested_fix
 from pyovn.cli.why.servers import fetch_through
-from pyovn.cli.why.text import answer_lines
+from pyovn.cli.why.text import answer_sections
 from pyovn.cli.zones import ZoneNetwork
 from pyovn.core.paths import default_nb_db, default_ovs_db, default_sb_db, ovs_paths
 from pyovn.core.remote import RemoteError, format_address
@@ -133,7 +133,7 @@ class Questions:
     def _work(self, words: Sequence[str], rows: list[Change], then: Then, tests_fix: bool) -> None:
         try:
             result = self._answer(words, rows, tests_fix=tests_fix)
-            answer = self._view.answer(result, answer_lines(result))
+            answer = self._view.answer(result, answer_sections(result))
         except (CommandError, CopyError, Unclear) as error:
             answer = refusal(str(error))
         except Unreachable as error:
@@ -167,7 +167,7 @@ class Questions:
         # Drop the cached copy, because testing a fix changes it.
         copy = Preview(scratch(nb, rows), scratch(sb, hosts)) if has_hosts else self._compiled(rows)
         self._latest = None
-        result = tried(
+        result = with_tested_fix(
             result, copy, lambda on_hosts: answer(*copy.fetches, *words, on_hosts=on_hosts), on_hosts=has_hosts
         )
         return readable_answer(ReadNetwork(*copy.fetches), result, everything=True)

@@ -11,7 +11,7 @@ import pytest
 
 from pyovn.cli.graph import OPTIONS, all_zones
 from pyovn.cli.options import parse_options
-from pyovn.cli.why.text import answer_lines
+from pyovn.cli.why.text import answer_sections
 from pyovn.daemons.link import Service, listen_on
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
@@ -36,7 +36,7 @@ def serving(view, answer_to):
 
     def ask(source, destination, traffic, then):
         result = answer_to(source, destination, traffic)
-        loop.post(partial(then, view.answer(result, answer_lines(result))))
+        loop.post(partial(then, view.answer(result, answer_sections(result))))
         return True
 
     service = Service(Network(loop, "/"), Site(view, ask, str))

@@ -7,7 +7,7 @@ from xml.etree import ElementTree
 
 import pytest
 
-from pyovn.cli.why.text import answer_lines
+from pyovn.cli.why.text import answer_sections
 from pyovn.diagnostics.database.fetch import fetch_in
 from pyovn.diagnostics.explain.answer import answer
 from pyovn.diagnostics.explain.result import Answer
@@ -152,7 +152,7 @@ def test_switch_counts_1000_ports_and_their_host_names_as_many_as_fit():
 
 def test_answer_has_the_labels_of_pyovn_why():
     result = Answer("a", "b", "icmp", "a reaches b: twice", depends=("rule 1", "fix: rule 2"), notes=("a\nb",))
-    sections = dict(json.loads(View(Databases().nb, None).answer(result, answer_lines(result)))["sections"])
+    sections = dict(json.loads(View(Databases().nb, None).answer(result, answer_sections(result)))["sections"])
     assert sections.pop("scope")
     assert sections == {"yes": [result.sentence], "depends": ["rule 1", "fix: rule 2"], "note": ["a\\nb"]}
 
