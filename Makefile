@@ -1,4 +1,5 @@
-# pyovn: `make demo` plays tutorials and shows a network in one process, `make test` and `make test-long` run the tests.
+# `make help` lists the targets, from their comments that begin with two hash signs.
+
 # The search runs at most once, on first use, because it takes a second where pyenv is installed.
 PYTHON ?= $(eval PYTHON := $(shell for p in python3.14 python3.13 python3.12 python3.11 python3; do command -v $$p >/dev/null && $$p -c 'import sys; sys.exit(sys.version_info < (3, 11))' 2>/dev/null && echo $$p && break; done))$(PYTHON)
 VENV := .venv
@@ -14,8 +15,8 @@ KERNEL_SCRIPTS ?= module ebpf oracle
 # The Pythons that `make release-check` tests besides the default one: the one that never frees interned strings, and the newest.
 PYTHONS ?= 3.12 3.14
 CLOUDS ?= $(patsubst tests/clouds/test_%.py,%,$(wildcard tests/clouds/test_*.py))
-# The release from which the soak upgrades a host.
-PREVIOUS ?= c22e74c7
+# The release from which the soak upgrades a host: the newest commit in the changelog's table.
+PREVIOUS ?= $(shell sed -n 's/^| [0-9.]* | `\(.*\)` |$$/\1/p' CHANGELOG.md | head -n 1)
 IMAGE ?= localhost/pyovn
 BUILDER ?= $(if $(shell command -v podman),podman,buildah)
 LOCK := requirements-dev.txt
@@ -24,13 +25,13 @@ BUILT := build/compiled-O$(or $(PYOVN_OPT_LEVEL),2)$(if $(findstring sanitize,$(
 # Sets have the same order in every run, unless it is to explore. Tests start thousands of programs, which should find their bytecode.
 PYTEST := PYTHONHASHSEED=$(if $(PYOVN_EXPLORE),random,0) PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest -n $(WORKERS) --dist loadfile
 
-.PHONY: demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
+.PHONY: help demo quick test coverage lock test-long test-reference test-upstream test-kernels test-migration test-purge test-uplinks test-clients test-clouds soak test-dist dist deb deb-tools image check release-check check-compiled fuzz-compiled build-compiled compiled pure lint tidy system system-kernels system-clients bench figures simulate clean
 
 # A recipe that names MAKE itself would run even with `make --question` or `make --dry-run`.
 INSTALL_PACKAGE = $(MAKE) -s $(VENV)/.installed
 
 # The demo needs only msgspec, so the first time it plays while the package is installed.
-demo:
+demo:  ## Install pyovn into .venv, and show a simulated network
 	@if [ ! -e $(VENV)/.installed ] && $(PYTHON) -m pip --version >/dev/null 2>&1; then \
 	    { [ -e $(BIN)/python ] || $(PYTHON) -m venv --without-pip $(VENV); $(INSTALL_PACKAGE); } & \
 	    PIP_ROOT_USER_ACTION=ignore $(PYTHON) -m pip install -q --disable-pip-version-check --upgrade --target build/demo 'msgspec>=0.19,<1' && \
@@ -38,51 +39,54 @@ demo:
 	else $(INSTALL_PACKAGE) && $(BIN)/pyovn demo; fi
 	@echo 'The programs are in $(BIN); `. $(BIN)/activate` puts them on your PATH.'
 
+help:  ## List these targets
+	@awk -F ':.*## ' '/^[a-z%-]+:.*## / { printf "  %-16s %s\n", $$1, $$2 }' Makefile
+
 # The tests of `make test`, without those that were slow when they last ran in this checkout.
-quick: $(VENV)/.developing
+quick: $(VENV)/.developing  ## Run the fastest tests
 	$(PYTEST) $(TESTS) -m quick
 
-test: $(VENV)/.developing system
+test: $(VENV)/.developing system  ## Run the short tests; TESTS=PATH selects some
 	$(PYTEST) $(TESTS) -m 'not long'
 
 # `make test` and the test for growth on another Python, in a copy of the checkout: `make test-python-3.12`.
-test-python-%:
+test-python-%:  ## Run them on another Python, such as 3.12
 	sh tests/other_python.sh $*
 
 # The lines and branches that the tests of `make test` run in pytest's processes; daemons that they start are not measured.
-coverage: $(VENV)/.developing system
+coverage: $(VENV)/.developing system  ## Run them with a report of coverage
 	$(PYTEST) $(TESTS) -m 'not long' --cov --cov-report=term:skip-covered --cov-report=html
 
 # Networks of real processes, more seeds and the slower comparisons with Open vSwitch. PART=N runs about 15 minutes of them.
-test-long: $(VENV)/.developing system
+test-long: $(VENV)/.developing system  ## Run the long tests; PART=N selects about 15 minutes
 	PYOVN_PART=$(PART) $(PYTEST) $(TESTS) -m long
 
 # The comparisons with an installation of upstream OVN and Open vSwitch. The other targets use recorded results instead.
-test-reference: $(VENV)/.developing system
+test-reference: $(VENV)/.developing system  ## Compare with the upstream programs in PYOVN_REFERENCE
 	@test -d "$(PYOVN_REFERENCE)" || { echo "make: set PYOVN_REFERENCE to the directory where upstream OVN and Open vSwitch are installed" >&2; exit 1; }
 	$(PYTEST) $(TESTS) -m reference
 
 # Upstream's own test suites with our programs. OVS_TREE and OVN_TREE name trees that are already built, and UPSTREAM has further arguments.
-test-upstream: $(VENV)/.developing
+test-upstream: $(VENV)/.developing  ## Run upstream's test suites from OVS_TREE and OVN_TREE
 	$(BIN)/python -m compileall -q pyovn
 	$(BIN)/python -m tests.upstream $(OVS_TREE:%=--ovs %) $(OVN_TREE:%=--ovn %) $(UPSTREAM)
 
 # The switch's datapaths on a kernel with the openvswitch module: this machine's, or Debian's kernels in QEMU.
-test-kernels: $(VENV)/.developing system-kernels
+test-kernels: $(VENV)/.developing system-kernels  ## Test the datapaths on Debian's kernels
 	@$(MAKE) -s -k -j $(WORKERS) -O $(KERNELS:%=test-kernel-%) test-migration
 
 # From Debian's Open vSwitch to ours and back, under traffic.
-test-migration:
+test-migration:  ## Test the migration from Open vSwitch and back
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/migration.sh
 
 # The Debian package's scripts on the kernel module. They change /etc, so they always run in QEMU.
-test-purge: $(VENV)/.developing
+test-purge: $(VENV)/.developing  ## Test the removal of the Debian package
 	@sh tests/integration/system.sh qemu-system-x86 cpio kmod xz-utils
 	PYTHON=$(CURDIR)/$(BIN)/python tests/kernels/guest.sh -c -r $$($(BIN)/python -c 'import sys; print(sys.base_prefix)') -r $(CURDIR) \
 	    $(firstword $(KERNELS)) bash tests/kernels/purge.sh
 
 # LACP and STP against Linux's own, and IPsec with strongSwan. Its daemon is only unpacked, because its package would start a service.
-test-uplinks: $(VENV)/.developing system
+test-uplinks: $(VENV)/.developing system  ## Test LACP, STP and IPsec against Linux
 	@sh tests/integration/system.sh qemu-system-x86 cpio kmod xz-utils nftables strongswan-swanctl strongswan-libcharon libstrongswan-standard-plugins
 	@sh tests/integration/system.sh --unpack strongswan-charon
 	tests/kernels/run.sh $(firstword $(KERNELS)) bash tests/kernels/uplinks.sh
@@ -91,19 +95,19 @@ test-kernel-%:
 	for script in $(KERNEL_SCRIPTS); do tests/kernels/run.sh $* bash tests/kernels/$$script.sh || exit 1; done
 
 # Other people's software on the Debian package, each in a machine of its own: CLIENTS="package podman" chooses some.
-test-clients: $(VENV)/.developing system-clients
+test-clients: $(VENV)/.developing system-clients  ## Test other software on the Debian package
 	PYTHONDONTWRITEBYTECODE= $(BIN)/python -m pytest $(if $(CLIENTS),$(CLIENTS:%=tests/clients/test_%.py),tests/clients)
 
 # Installs each file of `make dist` outside the checkout, and runs it.
-test-dist: dist
+test-dist: dist  ## Build the release files, and test each
 	$(BIN)/python -m pytest tests/release
 
 # All files of a release, in dist/. This needs Debian 12 on x86-64, and compiles for some minutes.
-dist: $(VENV)/.developing
+dist: $(VENV)/.developing  ## Build the release files
 	sh release/build.sh dist $(CURDIR)/$(BIN)/python
 
 # Real cloud software on real daemons, as root: CLOUDS=openstack chooses one. OVNKUBE is the directory with the programs of ovn-kubernetes.
-test-clouds: $(VENV)/.developing system
+test-clouds: $(VENV)/.developing system  ## Test real cloud software, as root
 	@sh tests/integration/system.sh iperf3
 	@$(MAKE) -s -k $(CLOUDS:%=test-cloud-%)
 
@@ -115,20 +119,20 @@ test-cloud-%:
 	[ ! -e build/clouds/$*/probes.jsonl ] || $(BIN)/python -m tests.clouds.answers build/clouds/$*
 
 # A cloud under traffic, changes and faults, as root. SOAK has its options, such as `--minutes 60 --seed 1`.
-soak: $(VENV)/.developing system
+soak: $(VENV)/.developing system  ## Run a cloud under faults for an hour, as root
 	sh tests/clouds/soak/install.sh $(PREVIOUS)
 	PYTHONDONTWRITEBYTECODE= tests/clouds/enter.sh $(BIN)/python -m tests.clouds.soak --previous $(VENV)/release-$(PREVIOUS) $(SOAK)
 
 # The Debian package, in dist/. PYOVN_COMPILED=0 leaves out the compiled modules, which take some minutes.
-deb:
+deb:  ## Build the Debian package
 	sh debian/build.sh dist
 
 # The Debian package that has only the command `pyovn`.
-deb-tools:
+deb-tools:  ## Build the Debian package of the tools alone
 	sh debian/build.sh dist pyovn-tools
 
 # An OCI image with the Debian package. BASE= names another base image, and PACKAGE= a package that is already built.
-image:
+image:  ## Build the container image
 	@command -v $(firstword $(BUILDER)) >/dev/null || { echo "make: the image needs podman or buildah" >&2; exit 1; }
 	$(if $(PACKAGE),,$(MAKE) deb)
 	mkdir -p build/image
@@ -136,10 +140,10 @@ image:
 	cp $(or $(PACKAGE),dist/pyovn_*.deb) build/image/pyovn.deb
 	$(BUILDER) build $(BASE:%=--build-arg BASE=%) --tag $(IMAGE) build/image
 
-check: lint test
+check: lint test  ## Run lint and test
 
 # All suites that .ci/run leaves out, with a table of their results. It resumes an earlier run; RELEASE_CHECK=--help lists its options.
-release-check: $(VENV)/.developing
+release-check: $(VENV)/.developing  ## Run all suites that CI leaves out
 	@$(BIN)/python -m tests.suites --pythons $(PYTHONS) --kernels $(KERNELS) --clouds $(CLOUDS) --records build/release-check $(RELEASE_CHECK)
 
 # Compiles the modules that setup.py lists with mypyc, without changing what Python imports.
@@ -152,42 +156,42 @@ $(BUILT)/.done: setup.py $(VENV)/.developing $(shell find pyovn -name '*.py' 2>/
 	@mv $(BUILT)/.begun $@
 
 # Puts the compiled modules beside their sources. Python imports them instead until `make pure`.
-compiled: build-compiled
+compiled: build-compiled  ## Compile the hot modules with mypyc, and use them
 	cp -R --remove-destination $(BUILT)/lib/pyovn .
 
-pure:
+pure:  ## Remove the compiled modules
 	rm -rf build/lib* build/temp*
 	find pyovn -name '*.so' -delete
 
 # The short tests of the compiled modules, and the long tests that are marked `essential` or `ci_only`: see tests/schedule.py.
-check-compiled: $(VENV)/.developing system
+check-compiled: $(VENV)/.developing system  ## Test the compiled modules
 	@command -v $(CC) >/dev/null || { echo "there is no C compiler here: the compiled modules are not tried"; exit 0; }; \
 	$(MAKE) compiled || exit 1; \
 	$(PYTEST) tests -m compiled; status=$$?; $(MAKE) pure; exit $$status
 
 # Damaged upcalls and random flows for the compiled switch, under AddressSanitizer.
-fuzz-compiled: $(VENV)/.developing pure
+fuzz-compiled: $(VENV)/.developing pure  ## Fuzz the compiled switch under AddressSanitizer
 	CFLAGS=-fsanitize=address LDFLAGS=-fsanitize=address PYOVN_OPT_LEVEL=0 $(MAKE) compiled
 	LD_PRELOAD=$$($(CC) -print-file-name=libasan.so) ASAN_OPTIONS=detect_leaks=0 PYTHONMALLOC=malloc PYOVN_SEEDS=40 \
 	    $(BIN)/python -m pytest tests/vswitch/test_words.py tests/vswitch/test_hostile_frames.py; status=$$?; $(MAKE) pure; exit $$status
 
-lint: $(VENV)/.developing
+lint: $(VENV)/.developing  ## Check style, formatting and types
 	$(BIN)/ruff check pyovn tests bench release setup.py tools/setup.py
 	$(BIN)/ruff format --check pyovn tests bench release setup.py tools/setup.py
 	$(BIN)/mypy
 
-tidy: $(VENV)/.developing
+tidy: $(VENV)/.developing  ## Check the layers and the other rules for the source
 	$(BIN)/python -m pytest tests/test_tidy.py
 
-bench: $(VENV)/.developing
+bench: $(VENV)/.developing  ## Run all benchmarks
 	for file in $(filter-out bench/headline.py,$(wildcard bench/*.py)); do $(BIN)/python $$file || exit 1; done
 
 # Measures the tables of the manual and the README, and writes them. It needs root, an idle machine and PYOVN_REFERENCE.
-figures: system compiled
+figures: system compiled  ## Measure the manual's tables again
 	$(BIN)/python bench/headline.py --write $(FIGURES); status=$$?; $(MAKE) pure; exit $$status
 
 # Seeded histories of a whole cloud under faults; a failure is shrunk and printed as a command that replays it.
-simulate: $(VENV)/.developing
+simulate: $(VENV)/.developing  ## Run seeded histories of a cloud; SEEDS=FIRST:END
 	$(BIN)/python -m tests.histories.cloud $(or $(SEEDS),0:100)
 
 # Provides the system packages for the integration tests; without them, these tests are skipped with the reason.
@@ -216,12 +220,12 @@ $(VENV)/.developing: $(LOCK) pyproject.toml setup.py launchers/launcher.sh | $(V
 	@touch $@ $(VENV)/.installed
 
 # Locks the newest versions that pyproject.toml allows. Run it with the oldest supported Python.
-lock:
+lock:  ## Update the versions of the development tools
 	$(PYTHON) -m venv --clear build/lock
 	build/lock/bin/python -m pip install -q --disable-pip-version-check --upgrade -c debian/requirements.txt -c debian/requirements-compiled.txt -e ".[dev]"
 	{ echo '# The versions that `make` installs for development. `make lock` writes this file.'; \
 	  build/lock/bin/python -m pip freeze --all --exclude pip --exclude-editable; } >build/lock/versions
 	mv build/lock/versions $(LOCK)
 
-clean: pure
+clean: pure  ## Remove .venv and all built files
 	rm -rf $(VENV) build dist *.egg-info tools/build tools/*.egg-info .mypy_cache .ruff_cache .pytest_cache .hypothesis .coverage

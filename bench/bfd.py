@@ -21,11 +21,11 @@ from contextlib import closing
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-from fleet_network import add_ports, encap_ip, insert, named, pairs
-from fleet_site import wait_until
 from host import OURS, cpu_s
-from reference import print_rounds, transact
-from tenants import Figures, Host
+from support.fleet_network import add_ports, encap_ip, insert, named, pairs
+from support.fleet_site import wait_until
+from support.reference import print_rounds, transact
+from support.tenants import Figures, Host
 
 from pyovn.packet import bfd
 from pyovn.schemas import vswitch

@@ -36,10 +36,10 @@ from statistics import median
 from tempfile import TemporaryDirectory
 
 from host import OURS
-from hypervisor.connections import repeated_connections
-from hypervisor.network import TENANTS, Packets, between_vms, from_clients, provider_port, vm_commands
-from hypervisor.site import BATCH, Site, running
-from reference import resident_megabytes
+from support.hypervisor.connections import repeated_connections
+from support.hypervisor.network import TENANTS, Packets, between_vms, from_clients, provider_port, vm_commands
+from support.hypervisor.site import BATCH, Site, running
+from support.reference import resident_megabytes
 
 CLIENTS_PER_S, PAIRS_PER_S = 100, 100
 """The rates of the steady state: new external clients of each address family per second, and new exchanges between VMs

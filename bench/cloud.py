@@ -36,9 +36,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from host import OURS
-from provider import GATEWAYS, Churn, Proxy, floating_operations, gateway_operations, network_commands, turnover
-from reference import print_rounds, resident_megabytes, transact
-from tenants import (
+from support.provider import GATEWAYS, Churn, Proxy, floating_operations, gateway_operations, network_commands, turnover
+from support.reference import print_rounds, resident_megabytes, transact
+from support.tenants import (
     PORTS,
     VMS,
     Central,

@@ -36,13 +36,13 @@ from collections.abc import Callable
 from pathlib import Path
 from tempfile import TemporaryDirectory
 
-import fleet_network as network
 from cloud import with_progress
-from fleet_relays import behind_relays
-from fleet_site import Shape, Site, megabytes, select, settle, uuids, wait_until
 from host import OURS
-from reference import print_rounds, transact
-from tenants import Figures
+from support import fleet_network as network
+from support.fleet_relays import behind_relays
+from support.fleet_site import Shape, Site, megabytes, select, settle, uuids, wait_until
+from support.reference import print_rounds, transact
+from support.tenants import Figures
 
 import pyovn
 from pyovn.ovsdb.protocol.reconnect import PROBE_INTERVAL_S

@@ -33,10 +33,10 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from changes import CHANGES
-from cluster import Shape, cluster, pod
-from reference import print_rounds, resident_megabytes, transact
 from startup import find_program, reached
+from support.changes import CHANGES
+from support.cluster import Shape, cluster, pod
+from support.reference import print_rounds, resident_megabytes, transact
 
 from pyovn.ovsdb.operation import Insert, Mutate, Mutation, Named, Operation
 from pyovn.ovsdb.protocol.wire import operation_to_json
@@ -253,7 +253,7 @@ def start_host(host: Folder, shape: Shape, remote: str, switch: Path | None, ser
     client = reached(f"unix:{host.path}/db.sock")
     transact(client, "Open_vSwitch", [operation_to_json(operation) for operation in host_rows(shape, remote)])
     if switch is None:
-        host.start("switch", sys.executable, Path(__file__).with_name("peer.py"), host.path / "br-int.mgmt")
+        host.start("switch", sys.executable, Path(__file__).parent / "support/peer.py", host.path / "br-int.mgmt")
         threading.Thread(target=number_interfaces, args=(client, shape.pods + 1), daemon=True).start()
         return
     programs = (

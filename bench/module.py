@@ -103,7 +103,7 @@ def misses(net: Network) -> list[float]:
 
 
 def in_guest(net: Network, kernel: str) -> int:
-    """Run guest/traffic.py in a QEMU guest, with the OpenFlow flows and groups of `net`. Returns its exit status."""
+    """Run support/guest/traffic.py in QEMU, with the OpenFlow flows and groups of `net`. Returns its exit status."""
     reference = os.environ.get("PYOVN_REFERENCE") or f"{ROOT}/.venv/debian/usr"
     with tempfile.TemporaryDirectory() as folder:
         ofctl = "ovs-ofctl -O OpenFlow15 --no-names"
@@ -120,7 +120,7 @@ def in_guest(net: Network, kernel: str) -> int:
             if each != "/usr"
             for word in ("-r", each)
         ]
-        command = [sys.executable, ROOT / "bench/guest/traffic.py", reference, folder, *ports]
+        command = [sys.executable, ROOT / "bench/support/guest/traffic.py", reference, folder, *ports]
         return subprocess.run(
             [ROOT / "tests/kernels/guest.sh", "-c", *shared, kernel, *command], check=False
         ).returncode

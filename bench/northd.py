@@ -19,10 +19,10 @@ from pathlib import Path
 from types import ModuleType
 from uuid import UUID
 
-from changes import CHANGES
-from cluster import Shape, cluster
 from host import OURS
-from reference import Central, central, resident_megabytes
+from support.changes import CHANGES
+from support.cluster import Shape, cluster
+from support.reference import Central, central, resident_megabytes
 
 from pyovn.northd.northd import Northd
 from pyovn.ovsdb.client.local import Local

@@ -33,8 +33,8 @@ from tempfile import TemporaryDirectory
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from forwarding.peers import put_first
 from startup import find_program
+from support.forwarding.peers import put_first
 from turns import longest_in
 
 from pyovn.controller.pinctrl.dhcp4 import COOKIE

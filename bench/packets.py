@@ -24,9 +24,9 @@ from pathlib import Path
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from forwarding.figures import FIGURES, Way, has_switch
-from forwarding.peers import networks, peers, put_first, with_baselines
-from forwarding.report import Measured, table
+from support.forwarding.figures import FIGURES, Way, has_switch
+from support.forwarding.peers import networks, peers, put_first, with_baselines
+from support.forwarding.report import Measured, table
 
 from tests.integration.needs import missing
 from tests.integration.network import Network, NetworkError

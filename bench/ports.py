@@ -22,7 +22,7 @@ from tempfile import TemporaryDirectory
 
 from host import OURS
 from startup import find_program
-from tenants import Host
+from support.tenants import Host
 
 from pyovn.schemas import vswitch
 

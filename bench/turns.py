@@ -31,11 +31,11 @@ from pathlib import Path
 from random import Random
 from tempfile import TemporaryDirectory
 
-from busy_switch import BusySwitch
 from cloud import await_idle
 from host import OURS
-from reference import resident_megabytes, transact
-from tenants import Central, Host, Node, addresses
+from support.busy_switch import BusySwitch
+from support.reference import resident_megabytes, transact
+from support.tenants import Central, Host, Node, addresses
 
 from pyovn.ovsdb.operation import Insert, Named
 from pyovn.ovsdb.protocol.wire import operation_to_json

@@ -29,9 +29,9 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any
 
-from cluster import ACL, END, POD, POLICY, SET, SWITCH, Shape, cluster, insert, mac, pod, pod_ip, uuid
-from reference import Central, transact
 from startup import find_program
+from support.cluster import ACL, END, POD, POLICY, SET, SWITCH, Shape, cluster, insert, mac, pod, pod_ip, uuid
+from support.reference import Central, transact
 
 from pyovn.ovsdb.operation import Comment, Mutate, Mutation, by_uuid
 from pyovn.ovsdb.protocol.wire import operation_to_json, transact_json

@@ -13,12 +13,12 @@ from itertools import groupby
 from pathlib import Path
 
 from host import OURS, await_file
-from reference import transact
 from startup import find_program
-from tenants import QUIET, Central, Host
 
-from hypervisor.network import LOCAL_END, REMOTE_END, Packets, TunnelKeys, is_remote, network_commands
 from pyovn.schemas import sb, vswitch
+from support.hypervisor.network import LOCAL_END, REMOTE_END, Packets, TunnelKeys, is_remote, network_commands
+from support.reference import transact
+from support.tenants import QUIET, Central, Host
 
 BATCH = 30
 """The number of frames that fit into a dummy device's queue and into a port's upcall queue."""

@@ -10,9 +10,10 @@ from ipaddress import ip_address
 from random import Random
 from threading import Event
 
-from hypervisor.network import OUTSIDE, datagram
 from startup import reached
-from tenants import Host
+
+from support.hypervisor.network import OUTSIDE, datagram
+from support.tenants import Host
 
 TABLES = 20
 """The number of tables on each path."""

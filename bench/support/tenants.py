@@ -13,12 +13,12 @@ from types import ModuleType
 from typing import Any
 
 from host import TIMEOUT_MS, Folder, await_file, cpu_s
-from reference import transact
 from startup import find_program, reached
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.programs.client.blocking import BlockingClient
 from pyovn.schemas import nb, sb, vswitch
+from support.reference import transact
 
 PORTS = 20
 """The number of ports of each tenant."""

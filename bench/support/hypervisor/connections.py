@@ -10,8 +10,8 @@ from functools import partial
 from random import Random
 from struct import pack, unpack
 
-from hypervisor.network import TENANTS, is_remote, segment_to_vm, vm_commands
-from hypervisor.site import Site
+from support.hypervisor.network import TENANTS, is_remote, segment_to_vm, vm_commands
+from support.hypervisor.site import Site
 
 SYN = 2
 ACK = 16

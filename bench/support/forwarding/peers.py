@@ -12,10 +12,10 @@ from tempfile import TemporaryDirectory
 
 from startup import find_program
 
-from forwarding.report import BASELINE, OURS
+from support.forwarding.report import BASELINE, OURS
 from tests.integration.network import Network, network
 
-REFERENCE = Path(os.environ.get("PYOVN_REFERENCE") or Path(__file__).resolve().parents[2] / ".venv/debian/usr")
+REFERENCE = Path(os.environ.get("PYOVN_REFERENCE") or Path(__file__).resolve().parents[3] / ".venv/debian/usr")
 BENCH = Path(__file__).parent
 
 

@@ -17,10 +17,10 @@ from threading import Thread
 from typing import Any
 
 from host import TIMEOUT_MS
-from reference import resident_megabytes, transact
-from tenants import PORTS, Central, Figures, Host, Node, addresses, await_idle, port_operations, vms_of
 
 from pyovn.schemas import nb, sb, vswitch
+from support.reference import resident_megabytes, transact
+from support.tenants import PORTS, Central, Figures, Host, Node, addresses, await_idle, port_operations, vms_of
 
 GATEWAYS = ("gw1", "gw2")
 DELAY_S = 0.3

@@ -5,7 +5,10 @@ from __future__ import annotations
 from collections.abc import Callable
 from typing import Any
 
-from cluster import (
+from pyovn.ovsdb.operation import Delete, Mutate, Mutation, Operation, Update, by_uuid
+from pyovn.ovsdb.row import Table
+from pyovn.schemas import nb
+from support.cluster import (
     ACL,
     CLUSTER,
     END,
@@ -29,10 +32,6 @@ from cluster import (
     subnet,
     uuid,
 )
-
-from pyovn.ovsdb.operation import Delete, Mutate, Mutation, Operation, Update, by_uuid
-from pyovn.ovsdb.row import Table
-from pyovn.schemas import nb
 
 NEW = 40
 """The first value of the `kind` argument of `uuid()` that is free for the rows that changes add."""

@@ -17,14 +17,14 @@ from collections.abc import Callable
 from contextlib import suppress
 from pathlib import Path
 
-import fleet_network as network
-from fleet_site import ROLE, Site, free_port, select, wait_until
-from reference import transact
 from startup import find_program
-from tenants import Figures, Node
 
 from pyovn.programs.client.blocking import CallError
 from pyovn.schemas import sb
+from support import fleet_network as network
+from support.fleet_site import ROLE, Site, free_port, select, wait_until
+from support.reference import transact
+from support.tenants import Figures, Node
 
 MEMBERS = ("sb0", "sb1", "sb2")
 RELAYS = ("relay0", "relay1")

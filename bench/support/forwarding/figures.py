@@ -14,11 +14,10 @@ from dataclasses import dataclass
 from functools import partial
 from pathlib import Path
 
-from reference import resident_megabytes
-
-from forwarding import exchanges
-from forwarding.peers import put_first
 from pyovn.runtime.linux.netlink import Netlink
+from support.forwarding import exchanges
+from support.forwarding.peers import put_first
+from support.reference import resident_megabytes
 from tests.integration import traffic
 from tests.integration.network import Network
 from tests.integration.traffic import Going, during, inside, working

@@ -17,16 +17,16 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
-import fleet_network as network
-from crowd import Asked, Client, Crowd, asked
-from fleet_recording import Recorder, Rotation, Steps
 from host import OURS, cpu_s
-from reference import transact
-from tenants import Central, Host, Node
 
 from pyovn.ovsdb.engine.history import NO_TRANSACTION
 from pyovn.ovsdb.protocol.reconnect import Reconnect, shuffled
 from pyovn.schemas import nb, sb
+from support import fleet_network as network
+from support.crowd import Asked, Client, Crowd, asked
+from support.fleet_recording import Recorder, Rotation, Steps
+from support.reference import transact
+from support.tenants import Central, Host, Node
 
 PATIENCE_S = 900.0
 PING_S = 0.03

@@ -1,0 +1,1 @@
+"""The networks, daemons and measurements that the benchmarks share. None of them is a benchmark itself."""
