@@ -1,5 +1,11 @@
-"""The command line: `run FIRST:END [MISTAKES_FOR_EACH_SEED [TOTAL]]`, `sum FILE...`, or
-`replay FILE SEED NUMBER [COMMAND...]`.
+"""The command line.
+
+    run FIRST:END [MISTAKES_FOR_EACH_SEED [TOTAL]]
+    quick FIRST:END [MISTAKES_FOR_EACH_SEED [TOTAL]]
+    sum FILE...
+    replay FILE SEED NUMBER [COMMAND...]
+
+`Trial.is_quick` explains the difference between `run` and `quick`.
 """
 
 from __future__ import annotations
@@ -28,10 +34,10 @@ def _import_tools() -> None:
             importlib.import_module(module.name)
 
 
-def _run_seed(seed: int, count: int) -> int:
+def _run_seed(seed: int, count: int, is_quick: bool) -> int:
     """Print the records of one seed. Returns the number of its mistakes."""
     gc.enable()
-    trial = Trial(sites.build(seed), seed)
+    trial = Trial(sites.build(seed), seed, is_quick=is_quick)
     print(json.dumps(trial.prepare()), flush=True)
     kept = 0
     for case in trial.cases(count):
@@ -40,12 +46,14 @@ def _run_seed(seed: int, count: int) -> int:
     return kept
 
 
-def _run(seeds: range, count: int = MISTAKES_FOR_EACH_SEED, total: int = sys.maxsize) -> None:
+def _run(
+    seeds: range, count: int = MISTAKES_FOR_EACH_SEED, total: int = sys.maxsize, *, is_quick: bool = False
+) -> None:
     """Run the seeds, until one of them has brought the number of mistakes to `total`."""
     _import_tools()
     for seed in seeds:
         try:
-            total -= in_fork(_run_seed, seed, count, limit_s=0)
+            total -= in_fork(_run_seed, seed, count, is_quick, limit_s=0)
         except Crash as crash:
             print(json.dumps({"seed": seed, "crash": str(crash)}), flush=True)
         if total <= 0:
@@ -76,8 +84,8 @@ def _replay(case: dict, commands: list[str]) -> None:
 def main(action: str, *words: str) -> None:
     gc.set_threshold(100_000)
     logging.getLogger().addHandler(logging.NullHandler())
-    if action == "run":
-        _run(range(*map(int, words[0].split(":"))), *map(int, words[1:]))
+    if action in ("run", "quick"):
+        _run(range(*map(int, words[0].split(":"))), *map(int, words[1:]), is_quick=action == "quick")
     elif action == "sum":
         print(*summary(_read(list(words))), sep="\n")
     else:

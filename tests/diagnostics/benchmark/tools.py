@@ -4,11 +4,14 @@ from __future__ import annotations
 
 import json
 import re
-from collections.abc import Collection
+from collections.abc import Collection, Iterator
+from contextlib import contextmanager
 from typing import NamedTuple
+from unittest.mock import patch
 
 from pyovn.cli.why.text import as_json
 from pyovn.diagnostics.network.errors import Unclear
+from pyovn.diagnostics.policy.consequences import UNKNOWN, Consequences
 from tests.diagnostics.benchmark.site import OUTSIDE_FILE, Probe, Site
 from tests.diagnostics.reach.cloud_questions import OUTSIDE
 from tests.diagnostics.reach.zones import AllZones
@@ -180,3 +183,14 @@ def run_fix(site: Site, fix: str, host: str) -> str:
         host = site.host_named(named[1]) or host
     outcome = site.lab.sh(host, command)
     return outcome.err.strip() or "failed" if outcome.status else ""
+
+
+@contextmanager
+def without_search_for_side_effects() -> Iterator[None]:
+    """Let `why` test only that a fix repairs the traffic."""
+    nothing = Consequences(UNKNOWN, (), (), (), (), (), left_out=("other traffic was not tested",))
+    with (
+        patch("pyovn.cli.why.remedy.consequences", return_value=nothing),
+        patch("pyovn.cli.why.history_undo.consequences", return_value=nothing),
+    ):
+        yield

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import re
 from collections import Counter
-from collections.abc import Iterator
+from collections.abc import Callable, Iterator
 from random import Random
 
 from pyovn.schemas import sb
@@ -38,7 +38,15 @@ the outside.
 
 
 class Trial:
-    def __init__(self, site: Site, seed: int, other_tools_step: int = OTHER_TOOLS_STEP) -> None:
+    def __init__(
+        self, site: Site, seed: int, other_tools_step: int = OTHER_TOOLS_STEP, *, is_quick: bool = False
+    ) -> None:
+        self.is_quick = is_quick
+        """Whether `why` searches for the side effects of a fix only if frames have shown some.
+
+        That search takes most of a run. Without it, a fix counts although `why` might withhold it for a side effect on
+        traffic that is not watched.
+        """
         self.site = site
         self.seed = seed
         self.random = Random(seed)
@@ -262,15 +270,27 @@ class Trial:
                 found["suggested_fix"] = effect(proposal, 1)
             return found
 
+        def judged_answer(ask: Callable[[], dict | None]) -> dict | None:
+            if self.is_quick and not is_tested:
+                with tools.without_search_for_side_effects():
+                    answer = ask()
+                if answer is None:
+                    return None
+                answer = with_effects(answer)
+                if not _changes_other_traffic(answer):
+                    return answer
+            answer = ask()
+            return answer and with_effects(answer)
+
         record = {"why": with_effects(quick)}
         if _has_good_fix(record["why"]) and not is_tested:
             return record
         options = "--no-history" if self.reads_log_itself else ""
-        record["full"] = with_effects(tools.why_on(self.site, probe, quick["host"], options))
+        record["full"] = judged_answer(lambda: tools.why_on(self.site, probe, quick["host"], options))
         if _has_good_fix(record["full"]):
             return record
-        if logged := self._with_log(probe, quick["host"]):
-            record["logged"] = with_effects(logged)
+        if logged := judged_answer(lambda: self._with_log(probe, quick["host"])):
+            record["logged"] = logged
         return record
 
     def _with_log(self, probe: Probe, host: str) -> dict | None:
@@ -330,6 +350,11 @@ class Trial:
 def _weight(kind: str, kept: int, tried: int) -> float:
     weight = ((kept + 0.5) / (tried + 1)) ** 2
     return max(weight, ADDED_WEIGHT) if kind in ADDED_KINDS else weight
+
+
+def _changes_other_traffic(answer: dict) -> bool:
+    fixes = [answer[key] for key in ("fix", "suggested_fix") if key in answer]
+    return any(fix["closed"] or fix["opened"] for fix in fixes)
 
 
 def _has_good_fix(answer: dict) -> bool:
