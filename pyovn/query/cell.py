@@ -10,17 +10,20 @@ from typing import Any, Final
 
 from pyovn import forward
 
-# The states of a cell. With `Final`, mypyc compiles them as constants.
+# The states of a cell. Their order matters: a cell whose state is above `CLEAN` is out of date.
+# They are not an enum, because every read of a query compares them, and mypyc compiles `Final` numbers as constants.
 FAILED: Final = -1
 """Up to date, and the value is the query's exception."""
 CLEAN: Final = 0
+"""Up to date."""
 SUSPECT: Final = 1
 """An input may have changed."""
 DIRTY: Final = 2
 """An input has changed."""
 DEAD: Final = 3
+"""Removed from the graph, although a queue may still list it."""
 
-FEW: Final = 48
+MAX_TUPLE_READERS: Final = 48
 """Up to this many readers of a cell are kept in a tuple, which takes a fifth of the memory of the smallest dict. Most
 cells have one reader.
 """
@@ -50,7 +53,7 @@ class Cell:
         readers = self.readers
         if isinstance(readers, dict):
             readers[reader] = None
-        elif len(readers) < FEW:
+        elif len(readers) < MAX_TUPLE_READERS:
             self.readers = readers + (reader,)  # noqa: RUF005 - unpacking builds a list first
         else:
             self.readers = dict.fromkeys((*readers, reader))
@@ -65,32 +68,31 @@ class Cell:
 
 
 def invalidate(changed: Cell, spared: Container[Any] = ()) -> list[Cell]:
-    """Mark the direct readers of `changed` as `DIRTY` and its indirect readers as `SUSPECT`. Affected cells that belong
-    to a collection are queued there.
+    """Mark the direct readers of `changed` as `DIRTY`, and its indirect readers as `SUSPECT`.
 
-    Direct readers whose function is in `spared` are marked dirty and returned; the change does not propagate past them.
+    Affected cells that belong to a collection are queued there. Direct readers whose function is in `spared` are marked
+    dirty and returned; the change does not propagate past them.
     """
-    if spared:
-        kept = [reader for reader in changed.readers if reader.key[0] in spared and reader.owner is None]
-        stack = [
-            (reader, DIRTY) for reader in changed.readers if reader.owner is not None or reader.key[0] not in spared
-        ]
-        for reader in kept:
+    spared_readers: list[Cell] = []
+    stack: list[tuple[Cell, int]] = []
+    for reader in changed.readers:
+        if reader.owner is None and reader.key[0] in spared:
             reader.state = DIRTY
-    else:
-        kept = []
-        stack = [(reader, DIRTY) for reader in changed.readers]
+            spared_readers.append(reader)
+        else:
+            stack.append((reader, DIRTY))
+
     while stack:
         cell, state = stack.pop()
-        was = cell.state
-        if state > was:
+        old_state = cell.state
+        if state > old_state:
             cell.state = state
-        if was > CLEAN:
-            continue
+        if old_state > CLEAN:
+            continue  # An earlier change has already queued this cell and marked its readers.
         if cell.owner is not None:
             cell.owner.wait(cell)
         stack += [(reader, SUSPECT) for reader in cell.readers]
-    return kept
+    return spared_readers
 
 
 forward(__name__, stain=f"{__name__}:invalidate")

@@ -1,5 +1,4 @@
-"""Memoized queries: reads are recorded, and a change propagates to the queries that depend on it until an answer stays
-the same.
+"""Memoized queries, which run again only if a value that they have read has changed.
 
 A query is a plain function of an engine and of plain values (references of rows, names). It must depend on nothing but
 its arguments and the values that it reads through the engine, and must change nothing. The work after a change is
@@ -22,6 +21,21 @@ proportional to the number of queries affected, not to the size of the network.
     db.feed(nb.take_changes())                                # rows of several databases may be fed to one engine
     port_name(db, port)                                       # computed once, and again only if an input changed
     gained, lost = db.take(FLOWS)                             # the changes of the collection since the last call
+
+A change is handled in two phases. `feed` only marks cells (`cell.py`): the readers of a changed row become dirty, and
+their readers, however indirect, become suspect. The work is done when a result is needed. A dirty query runs again. A
+suspect one first brings its inputs up to date, and runs only if one of them has a new value.
+
+The key of a cell says which value it stands for:
+
+    (table, uuid)             one row
+    (table,)                  the UUIDs of all rows of a table
+    (table, column, value)    the UUIDs of the rows that have a value in a column
+    (index, key)              the values of an index under one key
+    (function, *arguments)    the result of a query
+
+A collection may read only collections that were declared before it. So they are updated in the order of their
+declaration, and each finds its inputs complete. Deferred collections come last, and `advance` computes them in slices.
 """
 
 from __future__ import annotations
@@ -37,7 +51,7 @@ from pyovn.core.failure import log_skipped, place_of
 from pyovn.query._column_index import Buckets, changed_keys, join, keys_of, leave
 from pyovn.query.cell import CLEAN, DEAD, DIRTY, FAILED, SUSPECT, Cell, invalidate
 from pyovn.query.declared import DEFERRED, Change, Cross, Declared, Difference, Each, Index, Some
-from pyovn.query.live import Live
+from pyovn.query.live import LEFT, RIGHT, Live
 
 T = TypeVar("T")
 I = TypeVar("I")  # noqa: E741 - item
@@ -46,14 +60,17 @@ V = TypeVar("V", bound=Hashable)
 P = ParamSpec("P")
 R = TypeVar("R")
 
-IDLE: Final = float("inf")
+ANY_ORDER: Final = float("inf")
+"""An order above that of every collection."""
 
-LAST_PROMPT: Final = float(DEFERRED - 1)
+LAST_EAGER_ORDER: Final = float(DEFERRED - 1)
 """The highest order of a collection that is not deferred."""
 
-PAIRS_A_UNIT = 16
+PAIRS_PER_UNIT = 16
 """For sizing slices of work: this many pairs of a cross product take about as long as one query for one item."""
-MIN_ASKED = 100
+
+MIN_ROOTS = 100
+"""The results of at least this many calls from outside the engine are kept."""
 
 
 class Query(Generic[P, R]):
@@ -91,27 +108,22 @@ def query(function: Callable[Concatenate[Engine, P], R]) -> Query[P, R]:
     return Query(function)
 
 
-def _noted(error: Exception) -> Exception:
-    """The error with a note of where it was raised, and without its traceback, which would keep the stack
-    frames alive.
-    """
+def _without_traceback(error: Exception) -> Exception:
+    """Replace an error's traceback, which would keep the stack frames alive, by a note of where it was raised."""
     if not getattr(error, "__notes__", None):
         error.add_note(place_of(error))
     return error.with_traceback(None)
 
 
-def _left_out(live: Live, unit: Cell, error: Exception) -> tuple[()]:
-    """Log that a collection's query failed for one item, and return no answers.
-
-    The query runs again when an input changes.
-    """
+def _skip_failed_unit(live: Live, unit: Cell, error: Exception) -> None:
+    """Log that a collection's query failed for one item. The query runs again when an input changes."""
     unit.state = CLEAN
     function, item = unit.key
-    source = next(source for source, of in live.declared.parts if of is function)
+    source = next(source for source, part_function in live.declared.parts if part_function is function)
     table = source.table if isinstance(source, Some) else source
     name = getattr(table, "__table__", None) or getattr(table, "__name__", "")
-    log_skipped(f"{function.__name__} of {name} {item}".replace("  ", " "), error, error.__notes__[0])
-    return ()
+    subject = f"{function.__name__} of {name} {item}".replace("  ", " ")
+    log_skipped(subject, error, error.__notes__[0])
 
 
 class Engine:
@@ -131,17 +143,15 @@ class Engine:
         """For each source, the collections that run a query for each of its items, as (collection, index into its
         `parts`).
         """
-        self._tested: dict[type[Any], list[Some]] = {}
+        self._filters: dict[type[Any], list[Some]] = {}
         """The filtered sources (`some`) of each table."""
-        self._projected: list[Cell] = []
+        self._dirty_projections: list[Cell] = []
         """The cells of `projection` queries that must be recomputed, because a row that they read has changed."""
-        self._unread: list[Cell] = []
+        self._maybe_unused: list[Cell] = []
         """Cells that lost a reader, perhaps their last one."""
-        self._asked: list[Cell] = []
-        """The cells of queries with arguments that were first called from outside the engine. `_note_asked` drops
-        outdated ones.
-        """
-        self._max_asked = MIN_ASKED
+        self._roots: list[Cell] = []
+        """The cells of queries with arguments that were first called from outside the engine."""
+        self._max_roots = MIN_ROOTS
         self.on_run: Callable[[Callable[..., Any], tuple[Any, ...]], None] | None = None
         """Called for every query that runs, with its arguments: for tests and statistics."""
         self.on_loss: Callable[[Callable[..., Any]], None] | None = None
@@ -161,14 +171,14 @@ class Engine:
         Nothing is recomputed until a result is read.
         """
         assert self.reading is None, "a query changes nothing"
-        for table, run in groupby(changes, attrgetter("table")):
+        for table, table_changes in groupby(changes, attrgetter("table")):
             self.revision += 1
-            self._feed_table(table, run)
+            self._feed_table(table, table_changes)
 
     def _feed_table(self, table: type[Any], changes: Iterable[Change]) -> None:
         rows = self._rows.setdefault(table, {})
         indexes = self._indexes.get(table)
-        tested = self._tested.get(table, ())
+        filters = self._filters.get(table, ())
         for change in changes:
             ref = change.uuid
             new = change.new
@@ -179,50 +189,59 @@ class Engine:
                 rows[ref] = new
             if indexes:
                 self._reindex(table, ref, old, new)
-            self._touch((table, ref))
-            if (old is None) is not (new is None):
-                self._touch((table,))
-                self._enter_or_leave(table, ref, new is not None)
-            for source in tested:
-                passes = new is not None and source.test(new)
-                if passes is not (old is not None and source.test(old)):
-                    self._enter_or_leave(source, ref, passes)
 
-    def _enter_or_leave(self, source: Any, item: Any, entered: bool) -> None:
+            self._invalidate((table, ref))
+            existed = old is not None
+            exists = new is not None
+            if exists != existed:
+                self._invalidate((table,))
+                self._update_followers(table, ref, exists)
+            for source in filters:
+                passes = new is not None and source.test(new)
+                passed_before = old is not None and source.test(old)
+                if passes is not passed_before:
+                    self._update_followers(source, ref, passes)
+
+    def _update_followers(self, source: Any, item: Any, entered: bool) -> None:
+        """Tell the collections that follow a table, or a filter of one, that a row has entered or left it."""
         for live, part in self._followers.get(source, ()):
-            self._pass_on(live, part, item, entered)
+            self._update_follower(live, part, item, entered)
 
     def _reindex(self, table: type[Any], ref: str, old: Any, new: Any) -> None:
         for column, buckets in self._indexes[table].items():
-            gone, come = changed_keys(column, old, new)
-            for key in gone:
+            removed_keys, added_keys = changed_keys(column, old, new)
+            for key in removed_keys:
                 leave(buckets, key, ref)
-                self._touch((table, column, key))
-            for key in come:
+                self._invalidate((table, column, key))
+            for key in added_keys:
                 join(buckets, key, ref)
-                self._touch((table, column, key))
+                self._invalidate((table, column, key))
 
-    def _touch(self, key: tuple[Any, ...]) -> None:
+    def _invalidate(self, key: tuple[Any, ...]) -> None:
+        """Invalidate the readers of a row, or of a list of rows or values."""
         cell = self.cells.get(key)
         if cell is not None:
             cell.value = None
-            self._projected += invalidate(cell, _PROJECTIONS)
+            self._dirty_projections += invalidate(cell, _PROJECTIONS)
 
-    def _project(self) -> None:
-        """Recomputes projections of changed rows, and invalidates their readers if the result differs."""
-        projected, self._projected = self._projected, []
-        for cell in projected:
+    def _refresh_projections(self) -> None:
+        """Recompute the projections of changed rows, and invalidate their readers if the result differs."""
+        cells, self._dirty_projections = self._dirty_projections, []
+        for cell in cells:
             if cell.state == DIRTY:
-                before, cell.value = cell.value, self._run(cell)
-                if cell.value != before:
+                old_value = cell.value
+                cell.value = self._run(cell)
+                if cell.value != old_value:
                     invalidate(cell)
 
     def sources(self) -> set[type[Any]]:
         """The tables that queries have read, or that are the source of a collection. For tests and statistics."""
-        followed = (source.table if isinstance(source, Some) else source for source in self._followers)
-        return {source for source in (*(key[0] for key in self.cells), *followed) if isinstance(source, type)}
+        sources = [key[0] for key in self.cells]
+        sources += [source.table if isinstance(source, Some) else source for source in self._followers]
+        return {source for source in sources if isinstance(source, type)}
 
-    def _pass_on(self, live: Live, part: int, item: Any, entered: bool) -> None:
+    def _update_follower(self, live: Live, part: int, item: Any, entered: bool) -> None:
+        """Create the unit for an item that has entered a source, or remove the unit and its answers."""
         if entered:
             live.gain_source(part, item)
             return
@@ -241,7 +260,9 @@ class Engine:
         if reading is not None:
             key: tuple[Any, ...] = table, ref
             cell = self.cells.get(key)
-            reading[self._new_cell(key) if cell is None else cell] = None
+            if cell is None:
+                cell = self._new_cell(key)
+            reading[cell] = None
         rows = self._rows.get(table)
         return None if rows is None else rows.get(ref)
 
@@ -250,18 +271,20 @@ class Engine:
 
         Readers are rerun when rows are inserted or deleted, but not when they are modified.
         """
-        return self._sorted((table,), self.cells.get((table,)), self._rows.get(table, ()))
+        key: tuple[Any, ...] = (table,)
+        return self._read_sorted(key, self.cells.get(key), self._rows.get(table, ()))
 
     def find(self, table: type[Any], column: str, value: Hashable) -> tuple[str, ...]:
-        """The sorted UUIDs of the rows whose `column` equals `value`, or contains it as a set element or a (key, value)
-        pair of a map.
+        """The sorted UUIDs of the rows whose `column` equals or contains `value`.
+
+        A set contains its elements, and a map its (key, value) pairs.
         """
         key: tuple[Any, ...] = table, column, value
         cell = self.cells.get(key)
         if cell is not None and cell.value is not None and self.reading is not None:
             self.reading[cell] = None
             return cell.value  # type: ignore[no-any-return]
-        return self._sorted(key, cell, self._buckets(table, column).get(value, ()))
+        return self._read_sorted(key, cell, self._buckets(table, column).get(value, ()))
 
     def _buckets(self, table: type[Any], column: str) -> Buckets:
         """The index of a column, built on first use."""
@@ -281,19 +304,18 @@ class Engine:
     def bucket(self, declared: Index[K, V], key: K) -> tuple[V, ...]:
         """The values of an index under `key`, sorted."""
         live = self._live_of.get(declared) or self._live(declared)
-        restless = self._pending_collections
-        if restless and restless[0][0] <= declared.order:
+        if self._pending_collections and self._is_pending(declared.order):
             self._settle(declared.order)
-        where: tuple[Any, ...] = declared, key
-        cell = self.cells.get(where)
+        cell_key: tuple[Any, ...] = declared, key
+        cell = self.cells.get(cell_key)
         if cell is not None and cell.value is not None and self.reading is not None:
             self.reading[cell] = None
             return cell.value  # type: ignore[no-any-return]
         assert live.buckets is not None
         live.is_read = True
-        return self._sorted(where, cell, live.buckets.get(key, ()))
+        return self._read_sorted(cell_key, cell, live.buckets.get(key, ()))
 
-    def _sorted(self, key: tuple[Any, ...], cell: Cell | None, members: Collection[Any]) -> tuple[Any, ...]:
+    def _read_sorted(self, key: tuple[Any, ...], cell: Cell | None, members: Collection[Any]) -> tuple[Any, ...]:
         """The values under `key`, sorted; cached until they change, because many queries may read them."""
         value = tuple(sorted(members)) if len(members) > 1 else tuple(members)
         if self.reading is not None:
@@ -315,12 +337,12 @@ class Engine:
 
     def _answer(self, key: tuple[Any, ...]) -> Any:
         if self.reading is None:
-            self._settle_all(LAST_PROMPT)
+            self._settle_all(LAST_EAGER_ORDER)
         cell = self.cells.get(key)
         if cell is None:
             cell = self.cells[key] = Cell(key, DIRTY)
             if self.reading is None and len(key) > 1:
-                self._note_asked(cell)
+                self._add_root(cell)
         if self.reading is not None:
             self.reading[cell] = None
         if cell.state > CLEAN:
@@ -331,26 +353,28 @@ class Engine:
             raise cell.value.with_traceback(None)
         return cell.value
 
-    def _note_asked(self, cell: Cell) -> None:
+    def _add_root(self, cell: Cell) -> None:
         """Record the cell of a query that was called from outside the engine.
 
         Outdated cells of this kind are dropped periodically, since their rows may be gone. A result for a row that was
         already gone never becomes outdated, so the oldest are dropped too if the results outnumber the rows.
         """
-        if len(self._asked) >= self._max_asked:
-            self._unread += [each for each in self._asked if each.state > CLEAN]
-            valid = [each for each in self._asked if each.state in (CLEAN, FAILED)]
-            most = MIN_ASKED + sum(len(rows) for rows in self._rows.values())
-            self._unread += valid[:-most]
-            self._asked = valid[-most:]
-            self._max_asked = 2 * len(self._asked) + MIN_ASKED
-        self._asked.append(cell)
+        if len(self._roots) >= self._max_roots:
+            self._maybe_unused += [root for root in self._roots if root.state > CLEAN]
+            valid = [root for root in self._roots if root.state in (CLEAN, FAILED)]
+            limit = MIN_ROOTS + sum(len(rows) for rows in self._rows.values())
+            self._maybe_unused += valid[:-limit]
+            self._roots = valid[-limit:]
+            self._max_roots = 2 * len(self._roots) + MIN_ROOTS
+        self._roots.append(cell)
 
     # Recomputing outdated cells
 
     def _refresh(self, cell: Cell) -> None:
-        """Bring a cell up to date: check its inputs in the order they were read, and recompute only if one
-        has changed.
+        """Bring a cell up to date, and mark its readers as dirty if its value changes.
+
+        The inputs of a suspect cell are checked in the order in which they were read, up to the first that has changed.
+        With that new value, the query may no longer read the later ones.
         """
         if cell.state == SUSPECT:
             for read in cell.reads:
@@ -370,51 +394,59 @@ class Engine:
     def _run(self, cell: Cell) -> Any:
         """Run a cell's query and record its reads. Returns the result, or the exception if the query failed."""
         key = cell.key
-        outer, self.reading = self.reading, {}
+        function = key[0]
+        caller_reads = self.reading
+        self.reading = {}
         state = CLEAN
         try:
-            value = key[0](self, key[1]) if len(key) == 2 else key[0](self, *key[1:])
+            # Most queries have one argument, and a call without unpacking is faster.
+            value = function(self, key[1]) if len(key) == 2 else function(self, *key[1:])
             if type(value) is GeneratorType:
                 value = tuple(value)
         except Exception as error:
             state = FAILED
-            value = _noted(error)
+            value = _without_traceback(error)
         finally:
             reads = tuple(self.reading)
-            self.reading = outer
+            self.reading = caller_reads
+
         if self.on_run is not None:
             self.reads += len(reads)
-            self.on_run(key[0], key[1:])
+            self.on_run(function, key[1:])
         cell.state = state
         if reads != cell.reads:
             self._record_reads(cell, reads)
         return value
 
     def _record_reads(self, cell: Cell, reads: tuple[Cell, ...]) -> None:
-        before, cell.reads = cell.reads, reads
+        """Replace a cell's edges to its inputs."""
+        old_reads = cell.reads
+        cell.reads = reads
         assert cell not in reads, "a query that reads itself"
-        assert cell.key[0] not in _PROJECTIONS or all(isinstance(read.key[0], type) for read in reads), (
-            "a projection reads rows only"
-        )
-        if not before:
-            alone: tuple[Cell, ...] = (cell,)
+        if cell.key[0] in _PROJECTIONS:
+            assert all(isinstance(read.key[0], type) for read in reads), "a projection reads rows only"
+
+        if not old_reads:
+            # To save memory, all inputs that have no other reader share one tuple.
+            only_reader: tuple[Cell, ...] = (cell,)
             for read in reads:
                 if read.readers:
                     read.add_reader(cell)
                 else:
-                    read.readers = alone
+                    read.readers = only_reader
             return
-        known = set(before)
+
+        old_set = set(old_reads)
         for read in reads:
-            if read not in known:
+            if read not in old_set:
                 read.add_reader(cell)
-        for read in known.difference(reads):
+        for read in old_set.difference(reads):
             self._lose_reader(read, cell)
 
     def _lose_reader(self, read: Cell, reader: Cell) -> None:
         read.remove_reader(reader)
         if not read.readers:
-            self._unread.append(read)
+            self._maybe_unused.append(read)
 
     def _forget_reads(self, cell: Cell) -> None:
         for read in cell.reads:
@@ -422,11 +454,12 @@ class Engine:
         cell.reads = ()
 
     def collect(self) -> None:
-        """Drops the cells that have lost their last reader; cells that were only read from outside the engine stay
-        while valid.
+        """Drop the cells that have lost their last reader.
+
+        Cells that were only read from outside the engine stay while they are valid.
         """
-        while self._unread:
-            cell = self._unread.pop()
+        while self._maybe_unused:
+            cell = self._maybe_unused.pop()
             if not cell.readers and cell.state != DEAD:
                 cell.state = DEAD
                 del self.cells[cell.key]
@@ -473,7 +506,7 @@ class Engine:
         ]
 
     def settle_with(self, declared: Declared) -> None:
-        """Brings a collection up to date.
+        """Bring a collection up to date.
 
         Collections declared later cannot be its inputs, and are updated when they are read.
         """
@@ -483,13 +516,13 @@ class Engine:
         self._settle_all(declared.order)
 
     def settle(self) -> None:
-        """Brings every collection up to date, and drops the cells without readers."""
-        self._settle_all(IDLE)
+        """Bring every collection up to date, and drop the cells without readers."""
+        self._settle_all(ANY_ORDER)
 
-    def _settle_all(self, upto: float) -> None:
-        if self._pending_collections or self._projected or self._unread:
-            self._project()
-            self._settle(upto)
+    def _settle_all(self, max_order: float) -> None:
+        if self._pending_collections or self._dirty_projections or self._maybe_unused:
+            self._refresh_projections()
+            self._settle(max_order)
             self.collect()
 
     def advance(self, collections: Iterable[Declared], units: int) -> bool:
@@ -497,82 +530,99 @@ class Engine:
 
         Returns whether all are up to date.
         """
-        self._settle_all(LAST_PROMPT)
-        return self._work(collections, units, IDLE)
+        self._settle_all(LAST_EAGER_ORDER)
+        return self._run_slice(collections, units, ANY_ORDER)
 
     def catch_up(self, collections: Iterable[Declared], units: int) -> bool:
         """Like `advance`, but for the collections that are not deferred.
 
         It does a small part of the work that the next query would otherwise do all at once.
         """
-        self._project()
-        return self._work(collections, units, LAST_PROMPT)
+        self._refresh_projections()
+        return self._run_slice(collections, units, LAST_EAGER_ORDER)
 
-    def _work(self, collections: Iterable[Declared], units: int, upto: float) -> bool:
+    def _run_slice(self, collections: Iterable[Declared], units: int, max_order: float) -> bool:
+        """Run about `units` queries of the collections up to the order `max_order`. Returns whether none remain."""
         for declared in collections:
             self._live(declared)
-        while self._pending_collections and self._pending_collections[0][0] <= upto and units > 0:
+        while self._is_pending(max_order) and units > 0:
             _, live = heappop(self._pending_collections)
-            live.stirred = False
-            before = self.looks
-            units -= live.multiply(units * PAIRS_A_UNIT) // PAIRS_A_UNIT
+            live.is_scheduled = False
+            looks_before = self.looks
+            pairs = live.multiply(units * PAIRS_PER_UNIT)
+            units -= pairs // PAIRS_PER_UNIT
+
             pending = live.pending[:units]
             del live.pending[:units]
-            self._drain(live, pending)
-            units -= self.looks - before
-            if live.pending or live.news:
+            self._run_units(live, pending)
+            units -= self.looks - looks_before
+            if live.pending or live.side_changes:
                 live.schedule()
         self.collect()
-        return not self._pending_collections or self._pending_collections[0][0] > upto
+        return not self._is_pending(max_order)
 
     def take_so_far(self, declared: Each[I] | Cross[I]) -> Difference[I]:
         """Like `take`, but returns only the changes that `advance` has already computed."""
         return self._live(declared).take()
 
     def _live(self, declared: Declared) -> Live:
+        """The state of a collection. On first use, a unit is queued for each item that its sources already have."""
         live = self._live_of.get(declared)
-        if live is None:
-            live = self._live_of[declared] = Live(
-                declared, self._pending_collections, self._followers.setdefault(declared, [])
-            )
-            if isinstance(declared, Cross):
-                self._follow_sides(live, declared)
-            for part, (source, _) in enumerate(declared.parts):
-                assert not isinstance(source, Each) or source.counted, "a bag cannot be the source of a collection"
-                self._followers.setdefault(source, []).append((live, part))
-                for item in self._items_of(source):
-                    live.gain_source(part, item)
+        if live is not None:
+            return live
+
+        followers = self._followers.setdefault(declared, [])
+        live = Live(declared, self._pending_collections, followers)
+        self._live_of[declared] = live
+        if isinstance(declared, Cross):
+            self._follow_side(live, LEFT, declared.left)
+            self._follow_side(live, RIGHT, declared.right)
+        for part, (source, _) in enumerate(declared.parts):
+            assert not isinstance(source, Each) or source.counted, "a bag cannot be the source of a collection"
+            self._followers.setdefault(source, []).append((live, part))
+            for item in self._items_of(source):
+                live.gain_source(part, item)
         return live
 
     def _items_of(self, source: Any) -> Iterable[Any]:
+        """The present items of a source, which is kept up to date from now on."""
         if isinstance(source, Each):
             return self._live(source).items()
         if isinstance(source, Index):
             return self._live(source).buckets or ()
         if not isinstance(source, Some):
             return self._rows.get(source, {})
-        tested = self._tested.setdefault(source.table, [])
-        if source not in tested:
-            tested.append(source)
+        filters = self._filters.setdefault(source.table, [])
+        if source not in filters:
+            filters.append(source)
         return [ref for ref, row in self._rows.get(source.table, {}).items() if source.test(row)]
 
-    def _follow_sides(self, product: Live, declared: Cross[Any]) -> None:
-        for side, of in enumerate((declared.left, declared.right)):
-            live = self._live(of)
-            live.crossings.append((product, side))
-            for key, bucket in (live.buckets or {}).items():
-                for value in bucket:
-                    product.record_change(side, key, value, True)
+    def _follow_side(self, product: Live, side: int, index: Declared) -> None:
+        """Give a cross product the present values of an index, and subscribe it to their changes."""
+        live = self._live(index)
+        live.products.append((product, side))
+        for key, bucket in (live.buckets or {}).items():
+            for value in bucket:
+                product.record_change(side, key, value, True)
 
-    def _settle(self, upto: float) -> None:
-        while self._pending_collections and self._pending_collections[0][0] <= upto:
+    def _is_pending(self, max_order: float) -> bool:
+        """Whether any collection up to the order `max_order` has work to do."""
+        if not self._pending_collections:
+            return False
+        order, _ = self._pending_collections[0]
+        return order <= max_order
+
+    def _settle(self, max_order: float) -> None:
+        """Do all pending work of the collections up to the order `max_order`."""
+        while self._is_pending(max_order):
             _, live = heappop(self._pending_collections)
-            live.stirred = False
+            live.is_scheduled = False
             live.multiply()
             pending, live.pending = live.pending, []
-            self._drain(live, pending)
+            self._run_units(live, pending)
 
-    def _drain(self, live: Live, pending: list[Cell]) -> None:
+    def _run_units(self, live: Live, pending: list[Cell]) -> None:
+        """Run queued units of a collection, and invalidate the readers of the index keys that they change."""
         assert not live.draining, "a collection that reads itself, or one declared after it"
         live.draining = True
         self.looks += len(pending)
@@ -584,16 +634,19 @@ class Engine:
         live.draining = False
         changed, live.changed = live.changed, []
         for key in dict.fromkeys(changed):
-            self._touch((live.declared, key))
+            self._invalidate((live.declared, key))
 
     def _begin_unit(self, live: Live, unit: Cell) -> None:
         """Run a collection's query for a new item, and add the answers to the collection."""
         value = self._run(unit)
         if unit.state == FAILED:
-            value = _left_out(live, unit, value)
+            _skip_failed_unit(live, unit, value)
+            return
         if not value:
             return
-        unit.value = value = tuple(dict.fromkeys(value)) if len(value) > 1 else tuple(value)
+
+        value = tuple(dict.fromkeys(value)) if len(value) > 1 else tuple(value)
+        unit.value = value
         if live.counts is None:
             live.gained += value
         else:
@@ -601,21 +654,25 @@ class Engine:
                 self._incref(live, answer)
 
     def _refresh_unit(self, live: Live, unit: Cell) -> None:
-        was = unit.value or ()
+        """Bring a unit up to date, and apply the difference of its answers to the collection."""
+        old_answers = unit.value or ()
         self._refresh(unit)
-        now = unit.value
+        new_answers: Any = unit.value
         if unit.state == FAILED:
-            now = _left_out(live, unit, unit.value)
-        elif now is was or not (now or was):
+            _skip_failed_unit(live, unit, unit.value)
+            new_answers = ()
+        elif new_answers is old_answers or not (new_answers or old_answers):
             return
-        unit.value = now = tuple(dict.fromkeys(now))
-        held = set(was)
-        for answer in now:
-            if answer not in held:
+        new_answers = tuple(dict.fromkeys(new_answers))
+        unit.value = new_answers
+
+        old_set = set(old_answers)
+        for answer in new_answers:
+            if answer not in old_set:
                 self._incref(live, answer)
-        kept = set(now)
-        for answer in was:
-            if answer not in kept:
+        new_set = set(new_answers)
+        for answer in old_answers:
+            if answer not in new_set:
                 self._decref(live, answer)
 
     def _incref(self, live: Live, answer: Any) -> None:
@@ -635,15 +692,15 @@ class Engine:
             self._notify_followers(live, answer, False)
 
     def _notify_followers(self, live: Live, answer: Any, was_added: bool) -> None:
-        """Pass an added or removed answer, or key of an index, to the collections that have this collection as a
-        source.
-        """
+        """Pass an added or removed answer to the collections that have this collection as a source."""
         item = answer
         if live.buckets is not None:
+            # The items of an index are its keys. A key comes with its first value, and goes with its last.
             item = answer[0]
-            if len(live.buckets.get(item, ())) > was_added:
-                # The index key has other values, so the key itself was neither added nor removed and there is nothing
-                # to pass on.
+            other_values = len(live.buckets.get(item, ()))
+            if was_added:
+                other_values -= 1
+            if other_values > 0:
                 return
         for follower, part in live.followers:
-            self._pass_on(follower, part, item, was_added)
+            self._update_follower(follower, part, item, was_added)

@@ -1,5 +1,12 @@
-"""The state of a declared collection in one engine: its *units* (one query applied to one item), its answers, and its
-pending changes.
+"""The state of a declared collection in one engine.
+
+A *unit* is one of the collection's queries applied to one item of that query's source. The values that it yields are
+its *answers*. `Live` keeps the answers in one of four ways, which the declaration chooses:
+
+- `each` counts the units that yield each answer. An answer is gained with its first unit, and lost with its last.
+- `index` does the same for (key, value) pairs, and also groups the values by key.
+- `bag` counts nothing, and only lists the answers that were gained and lost.
+- `cross` has no units. It joins two indexes by key, and lists the answers for each pair of values as a bag does.
 """
 
 from __future__ import annotations
@@ -8,7 +15,7 @@ from collections import Counter, deque
 from collections.abc import Callable, Collection, Iterable, Sequence
 from functools import partial
 from heapq import heappush
-from typing import Any
+from typing import Any, Final
 
 from pyovn import forward_members
 from pyovn.core.failure import log_skipped
@@ -17,19 +24,23 @@ from pyovn.query.declared import Cross, Declared, Difference, Each, Index
 
 NO_DIFFERENCE = Difference[Any]((), ())
 
+# The sides of a cross product.
+LEFT: Final = 0
+RIGHT: Final = 1
 
-def _net(gained: Sequence[Any], lost: Sequence[Any]) -> Difference[Any]:
+
+def _net_difference(gained: Sequence[Any], lost: Sequence[Any]) -> Difference[Any]:
     """The net difference: an item that was both added and removed cancels out."""
     if not gained or not lost:
         return Difference(tuple(gained), tuple(lost))
-    left = Counter(lost)
-    stayed = []
+    net_lost = Counter(lost)
+    net_gained = []
     for item in gained:
-        if left.get(item):
-            left[item] -= 1
+        if net_lost.get(item):
+            net_lost[item] -= 1
         else:
-            stayed.append(item)
-    return Difference(tuple(stayed), tuple(left.elements()))
+            net_gained.append(item)
+    return Difference(tuple(net_gained), tuple(net_lost.elements()))
 
 
 def pair_answers(function: Callable[[Any, Any], Iterable[Any]], one: Any, other: Any) -> Sequence[Any]:
@@ -44,15 +55,39 @@ def pair_answers(function: Callable[[Any, Any], Iterable[Any]], one: Any, other:
         return ()
 
 
+def _update_bucket(buckets: dict[Any, dict[Any, None]], key: Any, value: Any, was_added: bool) -> None:
+    """Add or remove a value under a key. No empty bucket remains."""
+    bucket = buckets.setdefault(key, {})
+    if was_added:
+        bucket[value] = None
+        return
+    del bucket[value]
+    if not bucket:
+        del buckets[key]
+
+
 class Live:
-    """The state of a collection in one engine: its units, those that are queued to run, and how many units yield each
-    answer.
-    """
+    """A collection's units, its answers and its pending work."""
 
     __slots__ = (
-        "buckets", "changed", "counts", "crossings", "declared", "draining", "followers", "gained", "is_read", "lost",
-        "news", "pending", "restless", "sides", "stirred", "taken", "units",
-    )  # fmt: skip
+        "buckets",
+        "changed",
+        "counts",
+        "declared",
+        "difference",
+        "draining",
+        "followers",
+        "gained",
+        "heap",
+        "is_read",
+        "is_scheduled",
+        "lost",
+        "pending",
+        "products",
+        "side_changes",
+        "sides",
+        "units",
+    )
 
     def __init__(self, declared: Declared, restless: list[tuple[int, Live]], followers: list[tuple[Live, int]]) -> None:
         self.declared = declared
@@ -61,7 +96,9 @@ class Live:
         self.units: tuple[dict[Any, Cell], ...] = tuple({} for _ in declared.parts)
         """For each of the collection's `parts`, the cell that runs the part's query for each source item."""
         self.pending: list[Cell] = []
+        """The units that are new or may be out of date."""
         self.draining = False
+        """Whether the engine is running those units."""
         is_bag = isinstance(declared, Cross) or (isinstance(declared, Each) and not declared.counted)
         self.counts: dict[Any, int] | None = None if is_bag else {}
         """For each answer, the number of items that yield it. None for a `bag` or a cross product, which do not merge
@@ -75,34 +112,36 @@ class Live:
         """For an index: the keys whose values have changed, and whose readers the engine has yet to invalidate."""
         self.is_read = False
         """Whether any bucket has been read. Until then, changed keys need not be tracked."""
-        self.taken: dict[Any, bool] | None = None
+        self.difference: dict[Any, bool] | None = None
         """Since the last `take`: True for an answer gained, False for one lost; None before the first `take`."""
-        self.crossings: list[tuple[Live, int]] = []
-        """For an index: the cross products that have it as their left (0) or right (1) side."""
-        self.news: deque[tuple[int, Any, Any, bool]] = deque()
+        self.products: list[tuple[Live, int]] = []
+        """For an index: the cross products that have it as their `LEFT` or `RIGHT` side."""
+        self.side_changes: deque[tuple[int, Any, Any, bool]] = deque()
         """For a cross product: the pending changes of its sides, as (side, key, value, was added)."""
         self.sides: tuple[dict[Any, dict[Any, None]], dict[Any, dict[Any, None]]] = ({}, {})
         """For a cross product: the values of its left and right side, by key."""
-        self.restless = restless
+        self.heap = restless
         """The engine's heap of collections with pending work."""
-        self.stirred = False
+        self.is_scheduled = False
         """Whether this collection is in the engine's heap of pending collections."""
 
     def schedule(self) -> None:
         """Add this collection to the engine's heap of pending work."""
-        if not self.stirred:
-            self.stirred = True
-            heappush(self.restless, (self.declared.order, self))
+        if not self.is_scheduled:
+            self.is_scheduled = True
+            heappush(self.heap, (self.declared.order, self))
 
     def wait(self, unit: Cell) -> None:
         """Queue a unit to run."""
         self.pending.append(unit)
-        if not self.stirred:
+        if not self.is_scheduled:
             self.schedule()
 
     def gain_source(self, part: int, item: Any) -> None:
         """Create and queue a unit for a new item in the source of a part."""
-        unit = self.units[part][item] = Cell((self.declared.parts[part][1], item), DIRTY, self)
+        _, function = self.declared.parts[part]
+        unit = Cell((function, item), DIRTY, self)
+        self.units[part][item] = unit
         self.wait(unit)
 
     def lose_source(self, part: int, item: Any) -> Cell:
@@ -119,12 +158,12 @@ class Live:
         if self.counts is None:
             self.gained.append(item)
             return False
-        held = self.counts.get(item)
-        if held is not None:
-            self.counts[item] = held + 1
+        count = self.counts.get(item)
+        if count is not None:
+            self.counts[item] = count + 1
             return False
         self.counts[item] = 1
-        self._note(item, True)
+        self._record_answer(item, True)
         return True
 
     def decref(self, item: Any) -> bool:
@@ -132,36 +171,35 @@ class Live:
         if self.counts is None:
             self.lost.append(item)
             return False
-        held = self.counts[item] - 1
-        if held:
-            self.counts[item] = held
+        count = self.counts[item] - 1
+        if count:
+            self.counts[item] = count
             return False
         del self.counts[item]
-        self._note(item, False)
+        self._record_answer(item, False)
         return True
 
-    def _note(self, item: Any, gained: bool) -> None:
-        if self.taken is not None and self.taken.pop(item, gained) is gained:
-            self.taken[item] = gained
+    def _record_answer(self, item: Any, gained: bool) -> None:
+        """Record that an answer was gained or lost: for `take`, and in an index also for its readers."""
+        if self.difference is not None:
+            # Gains and losses of an answer alternate, so a second change cancels the first.
+            earlier_change = self.difference.pop(item, None)
+            if earlier_change is None:
+                self.difference[item] = gained
         if self.buckets is None:
             return
+
         key, value = item
-        bucket = self.buckets.setdefault(key, {})
-        if gained:
-            bucket[value] = None
-        else:
-            del bucket[value]
-            if not bucket:
-                del self.buckets[key]
+        _update_bucket(self.buckets, key, value, gained)
         if self.is_read:
             self.changed.append(key)
             self.schedule()
-        for product, side in self.crossings:
+        for product, side in self.products:
             product.record_change(side, key, value, gained)
 
     def record_change(self, side: int, key: Any, value: Any, came: bool) -> None:
         """Record that a value was added to, or removed from, a side of this cross product."""
-        self.news.append((side, key, value, came))
+        self.side_changes.append((side, key, value, came))
         self.schedule()
 
     def multiply(self, limit: float = float("inf")) -> int:
@@ -172,41 +210,38 @@ class Live:
         if not isinstance(self.declared, Cross):
             return 0
         pairs = 0
-        meet = partial(pair_answers, self.declared.function)
-        while self.news and pairs < limit:
-            side, key, value, came = self.news.popleft()
-            mine = self.sides[side].setdefault(key, {})
-            if came:
-                mine[value] = None
-            else:
-                del mine[value]
-                if not mine:
-                    del self.sides[side][key]
-            answers = self.gained if came else self.lost
-            others = self.sides[1 - side].get(key, ())
+        answers_for = partial(pair_answers, self.declared.function)
+        while self.side_changes and pairs < limit:
+            side, key, value, was_added = self.side_changes.popleft()
+            _update_bucket(self.sides[side], key, value, was_added)
+
+            answers = self.gained if was_added else self.lost
+            other_side = RIGHT if side == LEFT else LEFT
+            others = self.sides[other_side].get(key, ())
             for other in others:
-                answers += meet(other, value) if side else meet(value, other)
+                answers += answers_for(value, other) if side == LEFT else answers_for(other, value)
             pairs += len(others) or 1
         return pairs
 
     def items(self) -> Collection[Any]:
+        """All answers. A cross product does not store them, and computes them again."""
         if self.counts is not None:
             return self.counts.keys()
         if isinstance(self.declared, Cross):
-            meet = partial(pair_answers, self.declared.function)
+            answers_for = partial(pair_answers, self.declared.function)
             left, right = self.sides
             return [
                 answer
                 for key in left
                 for one in left[key]
                 for other in right.get(key, ())
-                for answer in meet(one, other)
+                for answer in answers_for(one, other)
             ]
         return [answer for units in self.units for unit in units.values() for answer in unit.value or ()]
 
     def rewind(self) -> None:
         """The next `take` reports everything as gained."""
-        self.taken = None
+        self.difference = None
         if self.counts is None:
             self.gained = list(self.items())
             self.lost = []
@@ -216,18 +251,28 @@ class Live:
         if self.counts is None:
             gained, self.gained = self.gained, []
             lost, self.lost = self.lost, []
-            return _net(gained, lost)
-        if self.taken is None:
-            self.taken = {}
+            return _net_difference(gained, lost)
+        if self.difference is None:
+            self.difference = {}
             return Difference(tuple(self.counts), ())
-        taken = self.taken
-        if not taken:
+        difference = self.difference
+        if not difference:
             return NO_DIFFERENCE
-        self.taken = {}
-        return Difference(
-            tuple(item for item, is_new in taken.items() if is_new),
-            tuple(item for item, is_new in taken.items() if not is_new),
-        )
+        self.difference = {}
+        gained = [item for item, is_new in difference.items() if is_new]
+        lost = [item for item, is_new in difference.items() if not is_new]
+        return Difference(tuple(gained), tuple(lost))
 
 
-forward_members(Live, hear="record_change", stir="schedule", vouch="incref", withdraw="decref")
+forward_members(
+    Live,
+    hear="record_change",
+    stir="schedule",
+    vouch="incref",
+    withdraw="decref",
+    crossings="products",
+    news="side_changes",
+    restless="heap",
+    stirred="is_scheduled",
+    taken="difference",
+)

@@ -6,7 +6,7 @@ each affected cell of a collection is queued once.
 
 from __future__ import annotations
 
-from pyovn.query.cell import CLEAN, DIRTY, FEW, SUSPECT, Cell, invalidate
+from pyovn.query.cell import CLEAN, DIRTY, MAX_TUPLE_READERS, SUSPECT, Cell, invalidate
 
 
 class Waiting:
@@ -47,7 +47,7 @@ def test_suspect_cell_becomes_dirty_when_a_direct_input_changes() -> None:
 
 def test_cell_tracks_its_readers_as_they_are_added_and_removed() -> None:
     row = Cell(("row",))
-    readers = [Cell((len,)) for _ in range(2 * FEW)]
+    readers = [Cell((len,)) for _ in range(2 * MAX_TUPLE_READERS)]
     for count, reader in enumerate(readers, 1):
         row.add_reader(reader)
         assert list(row.readers) == readers[:count]
