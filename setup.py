@@ -38,7 +38,7 @@ COMPILED = {
         "ovsdb/engine": "database history index integrity tabledata transaction",
         "ovsdb/protocol": "jsonrpc wire",
         "ovsdb/storage": "log record",
-        "ovsdb/serving": "audience clauses request served server session",
+        "ovsdb/serving": "audience clauses request scheduler served server session",
         "ovsdb/client": "copy initial",
         "query": "cell engine live",
         "northd": "addresses keys statistics",

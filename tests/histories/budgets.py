@@ -8,11 +8,11 @@ from random import Random
 from unittest.mock import patch
 
 from pyovn.core.budget import READING_NS
-from pyovn.ovsdb.serving import download, served, server
+from pyovn.ovsdb.serving import download, scheduler, served
 
-SHARES_NS = (READING_NS, 3 * READING_NS, 30 * READING_NS, server.SHARE_NS)
+SHARES_NS = (READING_NS, 3 * READING_NS, 30 * READING_NS, scheduler.SHARE_NS)
 BATCH_ROWS = (1, 3, 20, download.BATCH_ROWS)
-MAX_DOWNLOADS = (1, 2, server.MAX_DOWNLOADS)
+MAX_DOWNLOADS = (1, 2, scheduler.MAX_DOWNLOADS)
 
 
 def draw_budgets(seed):
@@ -26,7 +26,7 @@ def server_budgets(seed):
     """Give a seed's budgets to the servers that start in the block."""
     share_ns, batch_rows, max_downloads = draw_budgets(seed)
     with (
-        patch.multiple(server, SHARE_NS=share_ns, MAX_DOWNLOADS=max_downloads),
+        patch.multiple(scheduler, SHARE_NS=share_ns, MAX_DOWNLOADS=max_downloads),
         patch.object(download, "BATCH_ROWS", batch_rows),
         patch.object(served, "BATCH_ROWS", batch_rows),
     ):

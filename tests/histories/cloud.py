@@ -15,7 +15,7 @@ from functools import cache
 from hashlib import sha256
 from random import Random
 
-from pyovn.ovsdb.serving import server
+from pyovn.ovsdb.serving import scheduler
 from pyovn.schemas import nb, sb
 from tests.histories.budgets import server_budgets
 from tests.histories.cloud_flows import Tables
@@ -299,7 +299,7 @@ def play(seed, steps):
         history.site.random.seed(seed)
         # These servers have started before the seed was known.
         for databases in (history.site.central.databases, *(node.databases for node in history.net.nodes.values())):
-            databases.machine.server.budget.share_ns = server.SHARE_NS
+            databases.machine.server.budget.share_ns = scheduler.SHARE_NS
         for step in (*steps, ["heal", ""], ["start-afresh", ""]):
             history.step(*step)
         files = b"".join(file.data for node in history.net.nodes.values() for file in node.disk.files.values())

@@ -18,7 +18,7 @@ from pyovn.ovsdb.protocol import jsonrpc, own_rows
 from pyovn.ovsdb.protocol.jsonrpc import Framer, Request
 from pyovn.ovsdb.protocol.wire import operation_to_json, outcome_from_json, transact_json
 from pyovn.ovsdb.row import columns_of, tables_of
-from pyovn.ovsdb.serving import request, server
+from pyovn.ovsdb.serving import request, scheduler, server
 from pyovn.ovsdb.serving.monitor import view_of
 from pyovn.ovsdb.serving.relay import Followed
 from pyovn.ovsdb.storage.database_file import database_of_records
@@ -36,7 +36,7 @@ def every_message_is_long(monkeypatch):
     monkeypatch.setattr(batch, "MAX_ROWS", 40)
     monkeypatch.setattr(own_rows, "MIN_ROWS", 40)
     monkeypatch.setattr(Framer, "take", Framer.feed)
-    for module in (server, replica):
+    for module in (server, scheduler, replica):
         monkeypatch.setattr(module, "LARGE", 1000)
 
 

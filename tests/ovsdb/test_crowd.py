@@ -13,7 +13,7 @@ from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode
 from pyovn.ovsdb.serving import download, request
 from pyovn.ovsdb.serving.download import BATCH_ROWS
 from pyovn.ovsdb.serving.encodings import SHARED_BYTES
-from pyovn.ovsdb.serving.server import DOWNLOAD_S, MAX_DOWNLOADS, SHARE_NS
+from pyovn.ovsdb.serving.scheduler import DOWNLOAD_S, MAX_DOWNLOADS, SHARE_NS
 from tests.growth.sizes import deep_size
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 

@@ -13,7 +13,7 @@ from pyovn.core.machine import Closed, Progress, Reading, Slow
 from pyovn.ovsdb.data.difference import difference
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode, encode_json, messages
 from pyovn.ovsdb.serving import monitor
-from pyovn.ovsdb.serving.server import ENOUGH, REQUESTS_A_TURN
+from pyovn.ovsdb.serving.scheduler import MAX_OUTPUT_BYTES, REQUESTS_PER_TURN
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 
 NB = "OVN_Northbound"
@@ -461,11 +461,11 @@ def test_slow_client_gets_delayed_and_then_merged_updates() -> None:
 
 def test_server_answers_a_limited_number_of_requests_per_iteration_and_stops_reading_meanwhile() -> None:
     session = client()
-    session.send(b"".join(encode(Request("echo", [number], number)) for number in range(2 * REQUESTS_A_TURN + 1)))
+    session.send(b"".join(encode(Request("echo", [number], number)) for number in range(2 * REQUESTS_PER_TURN + 1)))
     for answered, reading in (
-        (REQUESTS_A_TURN, [Reading(False)]),
-        (2 * REQUESTS_A_TURN, []),
-        (2 * REQUESTS_A_TURN + 1, [Reading(True)]),
+        (REQUESTS_PER_TURN, [Reading(False)]),
+        (2 * REQUESTS_PER_TURN, []),
+        (2 * REQUESTS_PER_TURN + 1, [Reading(True)]),
     ):
         effects = session.server.take()
         assert [effect for _, effect in effects if isinstance(effect, Reading)] == reading
@@ -484,9 +484,9 @@ def test_server_answers_a_limited_number_of_requests_per_iteration_and_stops_rea
 
 def test_large_replies_are_sent_one_at_a_time_to_a_slow_client() -> None:
     session = client()
-    text = "x" * (ENOUGH + 1)
+    text = "x" * (MAX_OUTPUT_BYTES + 1)
     session.send(b"".join(encode(Request("echo", [text], number)) for number in range(3)))
-    assert sum(len(effect) for _, effect in session.server.take() if isinstance(effect, bytes)) < 2 * ENOUGH
+    assert sum(len(effect) for _, effect in session.server.take() if isinstance(effect, bytes)) < 2 * MAX_OUTPUT_BYTES
     session.server.receive(1, Slow(True), 0.0)
     session.server.tick(0.0)
     assert [effect for _, effect in session.server.take() if isinstance(effect, bytes)] == []

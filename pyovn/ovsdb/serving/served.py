@@ -1,6 +1,6 @@
 """The server state that requests use: databases, sessions and locks.
 
-`server.py` adds the connections and the scheduling.
+`server.py` adds the connections, and `scheduler.py` the order in which they are served.
 """
 
 from __future__ import annotations

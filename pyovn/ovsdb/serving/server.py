@@ -5,11 +5,7 @@ The argument `port` is a session's number, not a TCP port. `receive` takes `Open
 before the reply to its own transaction. Slow or busy clients do not delay others. All work for a client goes through
 `_run_for`, so an exception ends that session only.
 
-No crowd of clients silences the server. In one iteration of the event loop, each of these gets one share of time
-(`core/budget.py`): new requests, each of the three queues of waiting requests, the downloads, and the updates for a
-commit. So do long input and the removal of monitors, if many clients come or go at once. Requests wait while updates
-are left over, so that these cannot pile up. Probes are answered at once where possible, and waiting clients get
-keep-alives. A single transaction is never divided.
+`scheduler.py` decides which work is done in each iteration of the event loop, and `request.py` answers the requests.
 """
 
 from __future__ import annotations
@@ -21,7 +17,6 @@ from dataclasses import dataclass
 from functools import partial
 from typing import Any
 
-from pyovn.core.budget import Budget
 from pyovn.core.coverage import counter
 from pyovn.core.machine import NEVER, Close, Closed, Opened, Progress, Reading, Slow
 from pyovn.ovsdb.bulk import LARGE, gc_paused
@@ -37,6 +32,7 @@ from pyovn.ovsdb.serving.monitor import CommitCache
 from pyovn.ovsdb.serving.rbac import Actor
 from pyovn.ovsdb.serving.request import answer, cancel, run_transaction
 from pyovn.ovsdb.serving.rights import largest_request, may_lock
+from pyovn.ovsdb.serving.scheduler import MAX_OUTPUT_BYTES, Queue, Scheduler, is_writable
 from pyovn.ovsdb.serving.served import Forward, Served, ServerState
 from pyovn.ovsdb.serving.serverdb import forget, record, set_connected
 from pyovn.ovsdb.serving.session import Session, Share, Watch, is_local
@@ -47,39 +43,13 @@ COMMITS = counter("ovsdb_commit")
 
 PROBE_INTERVAL_S = 5.0
 
-REQUESTS_A_TURN = 50
-"""How many requests of one session are answered before the other sessions are served."""
-
-ENOUGH = 1024 * 1024
-"""The output limit in bytes. While more than this waits to be sent to a session, its next requests are not answered."""
-
-SHARE_NS = 20_000_000
-"""Longer than the switch's share, because a round of updates to many clients costs less for each commit if it carries
-several.
-"""
-
-MAX_DOWNLOADS = 16
-DOWNLOAD_S = 5.0
-"""A new remote client waits while `MAX_DOWNLOADS` are in progress. A download counts only for this long, because it may
-be stuck.
-"""
-
-MAX_READ_AHEAD = 16
 PROBE_BYTES = 200
-"""While a client waits for rows, up to `MAX_READ_AHEAD` further requests are read, and those of at most this size may
-be probes.
-"""
-SHORT_BYTES = 1024
-"""Input of this size is split into messages even if the share of time is used up."""
+"""A message of at most this size may be a probe, so it is decoded even while earlier requests wait."""
 
-KEEPALIVE_S, KEEPALIVE = 2.0, b"\n"
+KEEPALIVE = b"\n"
 """A waiting client's probe may be unread, or its answer may have to follow a download. But clients count any input as a
 sign of life, and JSON allows white space between messages and between the parts of a download.
 """
-
-MONITOR_METHODS = frozenset(("monitor", "monitor_cond", "monitor_cond_since", "monitor_cond_change"))
-
-Queue = dict[Session, None]
 
 
 def default_probe_interval_s(peer: str) -> float:
@@ -113,33 +83,18 @@ class Server(ServerState):
         memory to the operating system.
         """
         self._new_commits: set[str] = set()
+        """Databases with a commit since the waiting transactions were last retried."""
         self._untrimmed: set[str] = set()
         """Databases whose history has grown since it was trimmed."""
-        self._parking: dict[Session, None] = {}
+        self._blocked: dict[Session, None] = {}
         """Sessions with waiting transactions, which are retried after a commit."""
         self._slow: dict[Session, None] = {}
-        self.budget = Budget()
-        self.budget.share_ns = SHARE_NS
-        self._deadline: int | None = None
-        """The end of the share for the requests that are being answered."""
-        self._joining: Queue = {}
-        """The sessions that wait for their first monitor. Each session with unanswered requests is in one of three
-        queues.
-        """
-        self._changing: Queue = {}
-        """Those that wait for a further monitor, or for other conditions."""
-        self._held: Queue = {}
-        """Those whose next request is of any other kind."""
-        self._unread: set[Session] = set()
-        self._unframed: dict[Session, list[bytes]] = {}
-        """Input for which there was no time when it arrived."""
-        self._leaving: deque[tuple[Audience, Watch]] = deque()
+        self._paused: set[Session] = set()
+        """The sessions whose sockets are not being read."""
+        self._ended_monitors: deque[tuple[Audience, Watch]] = deque()
         """The monitors of ended sessions that are still in their database's index."""
-        self._updated: Queue = {}
-        """The sessions that a commit has reached since the last round of updates began."""
-        self._round: deque[Session] = deque()
-        """The sessions that have not had their turn in the current round of updates."""
-        self._keepalive_at = NEVER
+        self._scheduler = Scheduler(own.schema.name, self._downloads)
+        self.budget = self._scheduler.budget
         self._own = own
         self._serve(own, read_only=True)
 
@@ -181,22 +136,42 @@ class Server(ServerState):
         """
         set_connected(self._own, name, connected)
 
+    def _serve(self, database: Database, *, read_only: bool, forward: Forward | None = None) -> None:
+        history = History(kept=self._remembers or forward is not None, count_rows=partial(_count_rows, database))
+        served = Served(database.schema.name, database, history, read_only, forward)
+        self.databases[served.name] = served
+        for session in self.sessions.values():
+            if not session.change_aware or (session.locks and not may_lock(self, session)):
+                self.disconnect(session, f"database {served.name} was added or converted")
+        database.listeners.append(_Listener(self, served))
+        record(self._own, served.name, database.schema, model="standalone" if forward is None else "relay")
+
+    def _lose_database(self, session: Session, name: str) -> None:
+        """Cancel a session's monitors and waiting transactions on a database that is no longer served."""
+        watches = {key: watch for key, watch in session.watches.items() if watch.database == name}
+        for key in watches:
+            del session.watches[key]
+        if not session.change_aware:
+            # A client that has not sent `set_db_change_aware` learns of the change only by reconnecting.
+            self.disconnect(session, f"database {name} was removed or converted")
+            return
+
+        for watch in watches.values():
+            self.send(session, b'{"id":null,"method":"monitor_canceled","params":[%b]}' % watch.ident)
+        for request in list(session.parked):
+            if request.database == name:
+                session.parked.remove(request)
+                self.send(session, Reply(request.ident, None, "canceled"))
+        self._busy[session] = None
+
     def _withdraw(self, name: str) -> Served:
+        """Detach a database from the server and from all sessions."""
         served = self.databases.pop(name)
-        served.database.listeners[:] = [
-            each for each in served.database.listeners if getattr(each, "served", None) is not served
-        ]
+        listeners = served.database.listeners
+        listeners[:] = [listener for listener in listeners if getattr(listener, "served", None) is not served]
         for session in self.sessions.values():
             self._lose_database(session, name)
         return served
-
-    def disconnect(self, session: Session, reason: str) -> None:
-        """End a session without an error. Its queued replies are still sent, but no further request is answered."""
-        if session.closing is None:
-            session.closing = reason
-            session.orderly = True
-        self._busy[session] = None
-        self._has_output = True
 
     # The `Machine` interface
 
@@ -204,11 +179,7 @@ class Server(ServerState):
         """Handle a session's `Opened`, bytes, `Slow`, `Progress` or `Closed` event."""
         self._now = max(self._now, now)
         if isinstance(data, Opened):
-            probe = default_probe_interval_s(data.peer)
-            new = self.sessions[port] = Session(port, data.peer, now, probe, actor=Actor(data.client))
-            if self.admit is not None:
-                self.admit(new)
-            self.plan(new)
+            self._open(port, data, now)
             return
         session = self.sessions.get(port)
         if session is None:
@@ -218,25 +189,28 @@ class Server(ServerState):
         elif isinstance(data, Slow):
             session.slow = data.slow
             self._slow.pop(session, None)
-            self._slow |= {session: None} if data.slow else {}
+            if data.slow:
+                self._slow[session] = None
             self._busy[session] = None
         elif isinstance(data, Progress):
             session.note_activity(now)
         else:
-            self._run_for(session, self._arrived, data)
+            self._run_for(session, self._receive_bytes, data)
 
     def tick(self, now: float) -> None:
         """Answer waiting requests, expire waits, probe silent clients, and disconnect those that do not answer."""
         self._now = max(self._now, now)
-        has_input = bool(self._unframed)
+        has_input = bool(self._scheduler.deferred_input)
         if has_input:
-            self._frame_some()
-        queues = [queue for queue in (self._held, self._changing, self._joining) if queue]
+            self._frame_deferred_input()
+        queues = self._scheduler.occupied_queues()
         for queue in queues:
             self._serve_queue(queue)
         self._has_output = bool((has_input or queues) and self._new_commits)
-        if now >= self._keepalive_at:
-            self._send_keepalives()
+
+        if now >= self._scheduler.keepalive_at:
+            for session in self._scheduler.take_keepalives():
+                self._effects.append((session.port, KEEPALIVE))
         if self._encodings.age(now) > LARGE:
             self.had_bulk = True
         for port in self._timers.pop_expired(now):
@@ -247,17 +221,9 @@ class Server(ServerState):
 
     def due(self) -> float:
         """The earliest deadline of any session, or the current time if requests or unsent updates are waiting."""
-        if self._has_output or self._round or self._updated or self._unframed or self._leaving:
+        if self._has_output or self._ended_monitors or self._scheduler.has_work():
             return self._now
-        due = min(self._timers.earliest(), self._encodings.due, self._keepalive_at)
-        if self._held or self._changing or self._downloads:
-            if (
-                any(map(_is_ready, self._held))
-                or any(map(_is_ready, self._changing))
-                or not all(each.slow for each in self._downloads)
-            ):
-                return self._now
-        return min(due, self._admission_time()) if self._joining and any(map(_is_ready, self._joining)) else due
+        return min(self._timers.earliest(), self._encodings.due, self._scheduler.due(self._now))
 
     def is_answering(self, port: int) -> bool:
         """Whether a session is still owed output for its requests, so that it should outlast the end of its input.
@@ -266,33 +232,40 @@ class Server(ServerState):
         another's turn.
         """
         session = self.sessions.get(port)
-        if session is None or session in self._joining:
+        if session is None or session in self._scheduler.first_monitors:
             return False
-        return bool(session.frames or session.out) or session.download is not None or session in self._unframed
+        return (
+            bool(session.frames or session.out)
+            or session.download is not None
+            or session in self._scheduler.deferred_input
+        )
 
     def take(self) -> list[tuple[int, bytes | Close | Reading]]:
         """Retry transactions that a commit may have unblocked, then return the output."""
-        self._settle()
+        self._retry_after_commits()
         if self._downloads:
             self._continue_downloads()
-        if self._round or self._updated:
+        if self._scheduler.round or self._scheduler.next_round:
             self._continue_round()
+
         # Repeat until no session has output, because ending a session passes its locks to other sessions, which must be
         # notified.
         while self._busy:
             busy, self._busy = self._busy, {}
             for session in busy:
                 self._output(session)
-        if self._leaving:
-            self._deadline = None
+
+        if self._ended_monitors:
+            self._scheduler.new_share()
             self._remove_monitors()
         if self._untrimmed:
             self._trim_histories()
         if self._encodings.due == NEVER:
             self._encodings.age(self._now)
-        is_anybody_waiting = bool(self._held or self._changing or self._joining or self._unframed or self._downloads)
-        self._keepalive_at = min(self._keepalive_at, self._now + KEEPALIVE_S) if is_anybody_waiting else NEVER
-        effects, self._effects, self._deadline = self._effects, [], None
+        self._scheduler.plan_keepalives(self._now)
+        self._scheduler.new_share()
+
+        effects, self._effects = self._effects, []
         return effects
 
     # Output
@@ -300,26 +273,21 @@ class Server(ServerState):
     @property
     def is_behind(self) -> bool:
         """Whether updates were left over in the last iteration. Further commits should then wait."""
-        return bool(self._round)
-
-    def _send_keepalives(self) -> None:
-        self._keepalive_at = NEVER
-        for session in dict.fromkeys((*self._held, *self._changing, *self._joining, *self._unframed, *self._downloads)):
-            if not session.slow:
-                self._effects.append((session.port, KEEPALIVE))
+        return bool(self._scheduler.round)
 
     def _continue_round(self) -> None:
-        if not self._round:
-            self._round = deque(self._updated)
-            self._updated = {}
+        """Send monitor updates for one share of time."""
+        scheduler = self._scheduler
+        if not scheduler.round:
+            scheduler.begin_round()
         deadline = self.budget.deadline()
-        while self._round:
-            self._output(self._round.popleft())
+        while scheduler.round:
+            self._output(scheduler.round.popleft())
             if self.budget.has_passed(deadline):
                 return
 
     def _continue_downloads(self) -> None:
-        """The oldest downloads go first, so that few are in progress."""
+        """Encode rows for one share of time. The oldest downloads go first, so that few are in progress."""
         deadline = self.budget.deadline()
         for session in [session for session in self._downloads if not session.slow]:
             self._run_for(session, self._download_some, deadline)
@@ -331,7 +299,7 @@ class Server(ServerState):
         session.note_activity(self._now)
         parts: list[bytes] = []
         size = 0
-        while size <= ENOUGH and not (parts and self.budget.has_passed(deadline)):
+        while size <= MAX_OUTPUT_BYTES and not (parts and self.budget.has_passed(deadline)):
             part = next(session.download, None)
             if part is None:
                 session.download = None
@@ -343,6 +311,7 @@ class Server(ServerState):
         self._release(session, parts)
 
     def _output(self, session: Session) -> None:
+        """Turn a session's updates and replies into effects, and end the session if it is being closed."""
         if session.port not in self.sessions:
             return
         if session.download is None:
@@ -351,46 +320,210 @@ class Server(ServerState):
                 self._busy.pop(session, None)
             self._release(session, session.out)
         if session.closing is not None:
-            log.log(
-                logging.INFO if session.orderly else logging.WARNING,
-                "%s: connection dropped (%s)",
-                session.peer,
-                session.closing,
-            )
+            level = logging.INFO if session.orderly else logging.WARNING
+            log.log(level, "%s: connection dropped (%s)", session.peer, session.closing)
             self._effects.append((session.port, Close(session.closing)))
             self._end(session)
 
-    # Internals
+    def _catch_up(self, session: Session, _: None) -> None:
+        """Queue a session's monitor updates, and then the relayed replies that had to follow them."""
+        self.flush(session)
+        for reply in session.replies:
+            self.send(session, reply)
+        session.replies.clear()
 
-    def _serve(self, database: Database, *, read_only: bool, forward: Forward | None = None) -> None:
-        history = History(kept=self._remembers or forward is not None, count_rows=partial(_count_rows, database))
-        served = Served(database.schema.name, database, history, read_only, forward)
-        self.databases[served.name] = served
-        for session in self.sessions.values():
-            if not session.change_aware or (session.locks and not may_lock(self, session)):
-                self.disconnect(session, f"database {served.name} was added or converted")
-        database.listeners.append(_Listener(self, served))
-        record(self._own, served.name, database.schema, model="standalone" if forward is None else "relay")
+    # Commits
 
     def committed(self, served: Served, committed: Committed) -> None:
         """Record a commit from any source: queue it for the monitors that it affects, and append it to the history."""
         COMMITS.count += 1
         cache = CommitCache()
         position = served.history.end
-        told = served.history.told(committed.transaction_id)
+        transaction_id = served.history.told(committed.transaction_id)
         sessions = served.audience.sessions
         for watch, changes in served.audience.shares(committed.changes).items():
-            watch.shares[position] = Share(changes, told, cache)
-            self._updated[sessions[watch]] = None
+            watch.shares[position] = Share(changes, transaction_id, cache)
+            self._scheduler.next_round[sessions[watch]] = None
+
         served.history.append(committed, trim=False)
         if served.history.take_checkpoint():
             for watch, session in sessions.items():
                 if watch.view.form == "update3":
-                    watch.shares.setdefault(position, Share([], told, cache)).is_checkpoint = True
-                    self._updated[session] = None
+                    watch.shares.setdefault(position, Share([], transaction_id, cache)).is_checkpoint = True
+                    self._scheduler.next_round[session] = None
+
         self._new_commits.add(served.name)
         if self.on_commit is not None:
             self.on_commit(served.name, committed)
+
+    def _retry_after_commits(self) -> None:
+        """Retry waiting transactions until nothing new is committed."""
+        while self._new_commits:
+            databases, self._new_commits = self._new_commits, set()
+            self._untrimmed |= databases
+            for session in tuple(self._blocked):
+                self._run_for(session, self._retry, databases)
+                if not session.parked:
+                    del self._blocked[session]
+
+    def _trim_histories(self) -> None:
+        """Trim the commit histories.
+
+        The monitors of slow sessions merge their unsent changes of the dropped commits into `Watch.missed`.
+        """
+        lagging_sessions = self._slow | dict.fromkeys(self._downloads)
+        lagging_watches = [watch for session in lagging_sessions for watch in session.watches.values()]
+        for name in self._untrimmed & self.databases.keys():
+            history = self.databases[name].history
+            if not lagging_watches and not history.kept:
+                history.forget()
+                continue
+            history.trim()
+            for watch in lagging_watches:
+                if watch.database == name:
+                    watch.sum_up(history.start)
+        self._untrimmed.clear()
+
+    # Requests
+
+    def _receive_bytes(self, session: Session, data: bytes) -> None:
+        session.note_activity(self._now)
+        if self._scheduler.must_defer(session, data):
+            self._scheduler.deferred_input.setdefault(session, []).append(data)
+            self._update_reading(session)
+        else:
+            self._frame(session, data)
+
+    def _frame_deferred_input(self) -> None:
+        self._scheduler.new_share()
+        for session in tuple(self._scheduler.deferred_input):
+            if not self._scheduler.has_time():
+                break
+            chunks = self._scheduler.deferred_input.pop(session)
+            self._run_for(session, self._frame, b"".join(chunks))
+
+    def _frame(self, session: Session, data: bytes) -> None:
+        """Split input into messages, and answer them. Only probes overtake requests that are already waiting."""
+        session.framer.largest = largest_request(session)
+        frames = session.framer.take(data)
+        if not session.frames:
+            session.frames.extend(frames)
+            self._answer_some(session, None)
+            return
+        for frame in frames:
+            if len(frame) <= PROBE_BYTES and _is_probe(message := decode(frame)):
+                self._handle(session, message)
+            else:
+                session.frames.append(frame)
+        self._update_reading(session)
+
+    def _serve_queue(self, queue: Queue) -> None:
+        """Give the sessions in a queue their turns, for one share of time."""
+        self._scheduler.new_share()
+        for session in tuple(queue):
+            if not is_writable(session):
+                continue
+            if not self._scheduler.may_serve(queue, self._now):
+                break
+            del queue[session]
+            session.note_activity(self._now)
+            self._run_for(session, self._answer_some, queue)
+
+    def _answer_some(self, session: Session, from_queue: Queue | None) -> None:
+        """Handle a session's requests while the scheduler allows it, and queue the session if more remain.
+
+        `from_queue` is the queue in which the session has waited, or None if its requests have just arrived.
+        """
+        scheduler = self._scheduler
+        self._busy[session] = None
+        if scheduler.round and is_writable(session):
+            self.flush(session)
+
+        answered = 0
+        while session.frames and session.closing is None:
+            frame = session.frames[0]
+            message = decode(frame) if len(frame) <= LARGE else None
+            queue = scheduler.queue_for(session, message)
+            has_waited = queue is from_queue
+            if not scheduler.may_answer(session, message, queue, has_waited, answered, self._now):
+                queue[session] = None
+                if message is not None and isinstance(frame, dict):
+                    # A decoded request takes ten times as much memory.
+                    session.frames[0] = encode(message)
+                break
+
+            session.frames.popleft()
+            answered += 1
+            if queue is scheduler.first_monitors:
+                # The client's further monitors belong to this turn, and do not queue a second time.
+                session.is_admitted = True
+                from_queue = scheduler.later_monitors
+            if message is None:
+                self._handle_large(session, frame)
+            else:
+                self._handle(session, message)
+
+        self._update_reading(session)
+        if session.parked:
+            self._blocked[session] = None
+            self.plan(session)
+
+    def _update_reading(self, session: Session) -> None:
+        """Pause or resume reading from a session's socket."""
+        should_read = self._scheduler.should_read(session)
+        is_reading = session not in self._paused
+        if should_read == is_reading:
+            return
+        if should_read:
+            self._paused.discard(session)
+        else:
+            self._paused.add(session)
+        self._effects.append((session.port, Reading(should_read)))
+
+    def _handle_large(self, session: Session, frame: bytes) -> None:
+        with gc_paused():
+            self._handle(session, decode_long(frame))
+        self.had_bulk = True
+
+    def _handle(self, session: Session, message: Message) -> None:
+        traffic.received(session.peer, message)
+        if isinstance(message, Request):
+            reply = answer(self, session, message)
+            if reply is not None:
+                self.send(session, reply)
+        elif isinstance(message, Notify) and message.method == "cancel":
+            cancel(self, session, message.params)
+
+    def _retry(self, session: Session, databases: set[str] | None) -> None:
+        """Retry the session's waiting transactions on `databases`, or on all databases if it is None."""
+        parked, session.parked = session.parked, []
+        for request in parked:
+            if session.closing is None and (databases is None or request.database in databases):
+                result = run_transaction(self, session, request)
+                if result is not None:
+                    self._has_output = True
+                    self.flush(session)
+                    self.send(session, Reply(request.ident, result))
+            else:
+                session.parked.append(request)
+
+    # Sessions
+
+    def _open(self, port: int, event: Opened, now: float) -> None:
+        probe_interval_s = default_probe_interval_s(event.peer)
+        session = Session(port, event.peer, now, probe_interval_s, actor=Actor(event.client))
+        self.sessions[port] = session
+        if self.admit is not None:
+            self.admit(session)
+        self.plan(session)
+
+    def disconnect(self, session: Session, reason: str) -> None:
+        """End a session without an error. Its queued replies are still sent, but no further request is answered."""
+        if session.closing is None:
+            session.closing = reason
+            session.orderly = True
+        self._busy[session] = None
+        self._has_output = True
 
     def _run_for(self, session: Session, work: Callable[[Session, Any], None], argument: Any) -> None:
         """Call `work(session, argument)` unless the session is being closed. An exception ends only that session."""
@@ -407,221 +540,29 @@ class Server(ServerState):
             session.closing = "internal error"
         self._busy[session] = None
 
-    def _settle(self) -> None:
-        """Retry waiting transactions until nothing new is committed."""
-        while self._new_commits:
-            news, self._new_commits = self._new_commits, set()
-            self._untrimmed |= news
-            for session in tuple(self._parking):
-                self._run_for(session, self._retry, news)
-                if not session.parked:
-                    del self._parking[session]
-
-    def _catch_up(self, session: Session, _: None) -> None:
-        self.flush(session)
-        for reply in session.replies:
-            self.send(session, reply)
-        session.replies.clear()
-
-    def _trim_histories(self) -> None:
-        """Trim the commit histories.
-
-        The monitors of slow sessions merge their unsent changes of the dropped commits into `Watch.missed`.
-        """
-        slow = [watch for session in self._slow | dict.fromkeys(self._downloads) for watch in session.watches.values()]
-        for name in self._untrimmed & self.databases.keys():
-            history = self.databases[name].history
-            if not slow and not history.kept:
-                history.forget()
-                continue
-            history.trim()
-            for watch in slow:
-                if watch.database == name:
-                    watch.sum_up(history.start)
-        self._untrimmed.clear()
-
-    # Requests
-
-    def _arrived(self, session: Session, data: bytes) -> None:
-        session.note_activity(self._now)
-        if session in self._unframed or (len(data) > SHORT_BYTES and not self._has_time()):
-            self._unframed.setdefault(session, []).append(data)
-            self._choose_reading(session)
-        else:
-            self._frame(session, data)
-
-    def _frame_some(self) -> None:
-        self._deadline = None
-        for session in tuple(self._unframed):
-            if not self._has_time():
-                break
-            self._run_for(session, self._frame, b"".join(self._unframed.pop(session)))
-
-    def _frame(self, session: Session, data: bytes) -> None:
-        session.framer.largest = largest_request(session)
-        frames = session.framer.take(data)
-        if not session.frames:
-            session.frames.extend(frames)
-            self._answer_some(session, None)
-            return
-        for frame in frames:
-            if len(frame) <= PROBE_BYTES and _is_probe(message := decode(frame)):
-                self._handle(session, message)
-            else:
-                session.frames.append(frame)
-        self._choose_reading(session)
-
-    def _serve_queue(self, queue: Queue) -> None:
-        self._deadline = None
-        for session in tuple(queue):
-            if not _is_ready(session):
-                continue
-            if not self._may_answer(queue):
-                break
-            del queue[session]
-            session.note_activity(self._now)
-            self._run_for(session, self._answer_some, queue)
-
-    def _may_answer(self, queue: Queue) -> bool:
-        """Whether there is time for a request of the kind that waits in `queue`."""
-        if self._round or (queue is self._joining and self._admission_time() > self._now):
-            return False
-        return self._has_time()
-
-    def _has_time(self) -> bool:
-        """Whether the present share has time left.
-
-        A new share always has, so that work goes on however slow the machine is.
-        """
-        if self._deadline is None:
-            self._deadline = self.budget.deadline()
-            return True
-        return not self.budget.has_passed(self._deadline)
-
-    def _admission_time(self) -> float:
-        """The time from which another new client may start its download."""
-        if len(self._downloads) < MAX_DOWNLOADS:
-            return self._now
-        return max(self._now, list(self._downloads.values())[-MAX_DOWNLOADS] + DOWNLOAD_S)
-
-    def _answer_some(self, session: Session, turn: Queue | None) -> None:
-        """Handle up to `REQUESTS_A_TURN` requests, and queue the session if more remain.
-
-        `turn` is the queue that it comes from.
-        """
-        self._busy[session] = None
-        if self._round and _is_ready(session):
-            self.flush(session)
-        count = 0
-        while session.frames and session.closing is None:
-            frame = session.frames[0]
-            message = decode(frame) if len(frame) <= LARGE else None
-            queue = self._queue_for(session, message)
-            is_free = count < REQUESTS_A_TURN and session.download is None and sum(map(len, session.out)) <= ENOUGH
-            is_next = queue is turn or queue is self._held or not queue
-            is_urgent = (queue is turn and not count) or _is_echo(message) or isinstance(message, Reply)
-            if not (is_free and (is_urgent or (is_next and self._may_answer(queue)))):
-                queue[session] = None
-                if message is not None and isinstance(frame, dict):
-                    # A decoded request takes ten times as much memory.
-                    session.frames[0] = encode(message)
-                break
-            session.frames.popleft()
-            count += 1
-            if queue is self._joining:
-                session.is_admitted = True
-                turn = self._changing
-            if message is None:
-                self._handle_large(session, frame)
-            else:
-                self._handle(session, message)
-        self._choose_reading(session)
-        if session.parked:
-            self._parking[session] = None
-            self.plan(session)
-
-    def _queue_for(self, session: Session, message: Message | None) -> Queue:
-        if (
-            not isinstance(message, Request)
-            or message.method not in MONITOR_METHODS
-            or message.params[:1] == [self._own.schema.name]
-        ):
-            return self._held
-        # An administrator's commands use the Unix socket, and must not wait behind the hosts.
-        return self._changing if session.is_admitted or is_local(session.peer) else self._joining
-
-    def _choose_reading(self, session: Session) -> None:
-        """A session with unanswered requests is read only if it waits for rows, which may take longer than its probe
-        interval.
-        """
-        frames = session.frames
-        is_wanted = not frames or (
-            session not in self._held and len(frames) < MAX_READ_AHEAD and sum(map(len, frames)) <= LARGE
-        )
-        is_wanted = is_wanted and session not in self._unframed
-        if is_wanted is (session in self._unread):
-            (self._unread.discard if is_wanted else self._unread.add)(session)
-            self._effects.append((session.port, Reading(is_wanted)))
-
-    def _handle_large(self, session: Session, frame: bytes) -> None:
-        with gc_paused():
-            self._handle(session, decode_long(frame))
-        self.had_bulk = True
-
-    def _handle(self, session: Session, message: Message) -> None:
-        traffic.received(session.peer, message)
-        if isinstance(message, Request):
-            reply = answer(self, session, message)
-            if reply is not None:
-                self.send(session, reply)
-        elif isinstance(message, Notify) and message.method == "cancel":
-            cancel(self, session, message.params)
-
-    def _retry(self, session: Session, news: set[str] | None) -> None:
-        """Retry the session's waiting transactions on the databases in `news`, or on all databases if it is None."""
-        parked, session.parked = session.parked, []
-        for request in parked:
-            if session.closing is None and (news is None or request.database in news):
-                result = run_transaction(self, session, request)
-                if result is not None:
-                    self._has_output = True
-                    self.flush(session)
-                    self.send(session, Reply(request.ident, result))
-            else:
-                session.parked.append(request)
-
     def _expire(self, session: Session, now: float) -> None:
+        """Handle a session's timer: time out its waiting transactions, and probe or disconnect a silent client."""
         self._busy[session] = None
         self._retry(session, None)
-        if (session in self._unread or session.download is not None) and not session.slow:
+        if (session in self._paused or session.download is not None) and not session.slow:
             # The client waits for the server, and a probe or its reply would wait too.
             session.note_activity(now)
+
         due = session.probe_due()
         if now < due:
             return
+        # If the server itself is late, the reply may still be unread. The client then gets a second probe.
         if session.probed and (session.probed_again or now <= due + LATE_S):
             session.closing = f"no response to inactivity probe after {session.probe_interval_s:g} seconds"
         else:
-            session.probed, session.probed_at, session.probed_again = True, now, session.probed
+            session.probed_again = session.probed
+            session.probed = True
+            session.probed_at = now
             self.send(session, Request("echo", [], "echo"))
 
-    def _lose_database(self, session: Session, name: str) -> None:
-        lost = [session.watches.pop(key) for key, watch in list(session.watches.items()) if watch.database == name]
-        if session.change_aware:
-            for watch in lost:
-                self.send(session, b'{"id":null,"method":"monitor_canceled","params":[%b]}' % watch.ident)
-            for parked in [each for each in session.parked if each.database == name]:
-                session.parked.remove(parked)
-                self.send(session, Reply(parked.ident, None, "canceled"))
-        else:
-            # Disconnect a client that has not sent `set_db_change_aware`, because reconnecting is its only way to learn
-            # of the change.
-            self.disconnect(session, f"database {name} was removed or converted")
-        self._busy[session] = None
-
     def _remove_monitors(self) -> None:
-        while self._leaving and self._has_time():
-            audience, watch = self._leaving.popleft()
+        while self._ended_monitors and self._scheduler.has_time():
+            audience, watch = self._ended_monitors.popleft()
             audience.leave(watch)
 
     def _end(self, session: Session) -> None:
@@ -633,28 +574,20 @@ class Server(ServerState):
         self.sessions.pop(session.port, None)
         self._timers.forget(session.port)
         for watch in session.watches.values():
-            self._leaving.append((self.databases[watch.database].audience, watch))
+            self._ended_monitors.append((self.databases[watch.database].audience, watch))
         self._remove_monitors()
-        for queue in (self._parking, self._slow, self._held, self._changing, self._joining, self._updated):
-            queue.pop(session, None)
+
+        self._scheduler.forget(session)
+        self._blocked.pop(session, None)
+        self._slow.pop(session, None)
         self._downloads.pop(session, None)
-        self._unread.discard(session)
-        self._unframed.pop(session, None)
+        self._paused.discard(session)
         for name, new_owner in self.locks.forget(session):
             self.notify_owner(name, new_owner)
 
 
 def _count_rows(database: Database) -> int:
     return sum(len(data.rows) for data in database.tables.values())
-
-
-def _is_ready(session: Session) -> bool:
-    """Whether the session can take more output."""
-    return not session.slow and session.download is None
-
-
-def _is_echo(message: Message | None) -> bool:
-    return isinstance(message, Request) and message.method == "echo"
 
 
 def _is_probe(message: Message) -> bool:

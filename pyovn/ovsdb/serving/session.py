@@ -131,9 +131,10 @@ class Session:
 
     def probe_due(self) -> float:
         """The time to send an inactivity probe or, if one was sent, the deadline for its reply."""
-        return (
-            (self.probed_at if self.probed else self.heard) + self.probe_interval_s if self.probe_interval_s else NEVER
-        )
+        if not self.probe_interval_s:
+            return NEVER
+        since = self.probed_at if self.probed else self.heard
+        return since + self.probe_interval_s
 
     def due(self) -> float:
         """The session's next deadline: an inactivity probe or the timeout of a waiting transaction."""
