@@ -111,6 +111,6 @@ def _delay(machine: Controller, words: Sequence[str]) -> str:
 
 def _packets(machine: Controller) -> str:
     """`debug/packets`: for each packet-in service, such as DHCP, the number of packets served and dropped."""
-    counters = machine.desk.counters
+    counters = machine.pinctrl.counters
     names = sorted({*counters.served, *counters.dropped})
     return "".join(f"{name}: served {counters.served[name]}, dropped {counters.dropped[name]}\n" for name in names)

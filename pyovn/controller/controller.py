@@ -14,6 +14,7 @@ import logging
 from collections.abc import Callable, Iterable, Iterator
 from functools import partial
 from itertools import chain
+from typing import NamedTuple
 
 from pyovn import forward
 from pyovn.controller import stopwatches
@@ -30,7 +31,7 @@ from pyovn.controller.host import udp_backends
 from pyovn.controller.host.bridge import SECURE, bridge_operations, release_index
 from pyovn.controller.host.chassis import chassis_operations, chassis_ref, cleanup_operations, set_keys
 from pyovn.controller.host.ct_zones import BY_NEXT_HOP, LET_THROUGH, USERS, CtZones, limit_operations
-from pyovn.controller.host.encaps import HELD, TUNNEL_CHANGES, tunnel_operations
+from pyovn.controller.host.encaps import EXISTING, TUNNEL_CHANGES, tunnel_operations
 from pyovn.controller.host.encaps import MISSING as MISSING_TUNNELS
 from pyovn.controller.host.flow_tables import flow_table_operations, max_prefixes
 from pyovn.controller.host.grace import Ended
@@ -49,16 +50,17 @@ from pyovn.controller.host.settings import (
 )
 from pyovn.controller.lflow.groups import METERS, group_mod, meter_mod
 from pyovn.controller.lflow.names import PORTS_BY_KEY
-from pyovn.controller.lflow.numbers import take_back
+from pyovn.controller.lflow.numbers import release_number
 from pyovn.controller.monitor_conditions import MonitorConditions
 from pyovn.controller.network import foreign_version
-from pyovn.controller.ofctrl.installed import Switch
+from pyovn.controller.ofctrl.installed import Phase, Resource, Switch
 from pyovn.controller.pinctrl.dispatch import Dispatcher
 from pyovn.controller.pinctrl.garp import ANNOUNCED
 from pyovn.controller.problems import PROBLEMS, log_new_problems, problem_operations
 from pyovn.controller.routing import route_operations
 from pyovn.controller.rules import take_some_rules
 from pyovn.controller.sequence_numbers import bridge_report, southbound_report, without_sequence_numbers
+from pyovn.core.budget import run_step
 from pyovn.core.caches import TURNOVER
 from pyovn.core.failure import LeftOut
 from pyovn.core.machine import NEVER
@@ -82,7 +84,7 @@ MAX_ROUNDS = 100
 UNITS_A_TURN = 100
 """How many rows are compiled to flows in one tick."""
 
-LARGE: tuple[Declared, ...] = (
+LARGE_COLLECTIONS: tuple[Declared, ...] = (
     TUNNEL_PORTS,
     UNNUMBERED,
     *TUNNEL_CHANGES,
@@ -119,6 +121,23 @@ HOST_QUERIES: tuple[Callable[[Engine], Iterable[Operation]], ...] = (
 """The queries that write to the host's database, apart from those for the bridge, its patch ports and BFD."""
 
 
+class _Inputs(NamedTuple):
+    """Everything that the controller reacts to, apart from the time and `nb_cfg`."""
+
+    revision: int
+    switch_events: int
+    messages_sent: int
+    switch_phase: Phase
+    condition_changes: int
+    has_all_rows: bool
+    ovs_is_connected: bool
+    sb_has_failed: bool
+    ovs_has_failed: bool
+    is_paused: bool
+    is_leaving: bool
+    delay_s: float
+
+
 class Controller:
     """The state machine of ovn-controller.
 
@@ -134,38 +153,46 @@ class Controller:
         self.wall_ms = wall_ms
         self.allocators = Allocators()
         self.switch = Switch(switch, partial(group_mod, self.allocators), partial(meter_mod, self.db, self.allocators))
-        self.desk = Dispatcher(self.db)
-        self.interest = MonitorConditions(sb_store, process)
+        self.pinctrl = Dispatcher(self.db)
+        self.conditions = MonitorConditions(sb_store, process)
         self.zones = CtZones(self.db)
         self._vteps = PortKeys(self.db)
         self.paused = False
         self.progress = Progress(self.db, self.switch, wall_ms)
-        self._whole = False
+
+        self._has_initial_rows = False
         """Whether the initial southbound rows have arrived, and the host has had its name and tunnel endpoint. Only
         then may unknown flows and ports be removed from the bridge.
         """
+
         self._claims = Claims(self.db, self.switch)
         self._outages = Outages(self.db)
         self.ownership = Ownership(self.db)
+
         self._leaving = False
-        self._bridge = ""
+        self._bridge_name = ""
         """The name of the integration bridge."""
-        self._was_open = False
+        self._was_insecure = False
         """Whether the bridge had a fail mode other than `secure`, in which case ovs-vswitchd may have installed a flow
         with the action NORMAL.
         """
         self._host_schema: DatabaseSchema | None = None
-        self._nameless = False
+        self._lacks_name = False
+
         self._is_computing = False
         """Whether the next tick has more flows to compute or to send."""
         self._catching_up: Iterator[None] | None = None
         """The remaining steps for a large batch of changes."""
         self._caught_up_with = (0, False)
+        """The engine's revision and `_has_initial_rows` when the large collections were last brought up to date."""
         self._collisions = Collisions(self.db)
+
         self._now = 0.0
-        self._rest: tuple[object, ...] | None = None
-        """While the controller rests, the result of `_inputs`."""
-        self._rest_since = self._rest_due = 0.0
+        self._rest: _Inputs | None = None
+        """While the controller rests, the inputs of its last complete tick."""
+        self._rest_since = 0.0
+        self._rest_due = 0.0
+
         self.db.feed([Fact(Process, PROCESS, None, process), Fact(Allocators, ALLOCATORS, None, self.allocators)])
 
     # The `Machine` interface
@@ -177,55 +204,74 @@ class Controller:
         """Process the pending changes, and repeat while this tick's own transactions cause more."""
         self._now = now
         for _ in range(MAX_ROUNDS):
-            before = self.written
+            previous = self.written
             self._round(now)
             # An in-process database replies immediately, so a transaction may already have caused new changes. Stop if
             # none did.
-            if self._is_computing or self.written == before or not (self.sb.answered or self.ovs.answered):
+            if self._is_computing or self.written == previous or not (self.sb.answered or self.ovs.answered):
                 return
 
     def _round(self, now: float) -> None:
+        """Do one of three things: read part of a large batch of changes, go on resting, or do all steps of a tick."""
         self._is_computing = False
-        rest, self._rest = self._rest, None
+        resting_inputs, self._rest = self._rest, None
         self.switch.listen(now)
         self.progress.watch(now)
-        if (self.is_catching_up or not self.paused) and not self._has_caught_up():
+
+        if self.is_catching_up or not self.paused:
+            self._continue_catching_up()
+        if self.is_catching_up:
             self._is_computing = True
             return
+
         inputs = self._inputs()
-        if inputs == rest and now < min(self._rest_due, self._rest_since + MAX_REST_S):
-            self._rest = rest
+        rest_ends_at = min(self._rest_due, self._rest_since + MAX_REST_S)
+        if inputs == resting_inputs and now < rest_ends_at:
+            self._rest = resting_inputs
             self._acknowledge(now)
             return
-        written = self.written
-        if self._work(now) and (inputs, written) == (self._inputs(), self.written) and self._is_up_to_date(now):
-            self._rest, self._rest_since, self._rest_due = inputs, now, self.due()
 
-    def _inputs(self) -> tuple[object, ...]:
-        """A value that changes with everything that `_work` reacts to, apart from the time and `nb_cfg`."""
-        switch = self.switch
-        interest = self.interest
-        return (
-            self.db.revision, switch.events, switch.sent, switch.phase, interest.asked, interest.met,
-            self.ovs.store.connected, self.sb.has_failed, self.ovs.has_failed, self.paused, self._leaving,
+        written_before = self.written
+        is_following = self._work(now)
+        did_nothing = self._inputs() == inputs and self.written == written_before
+        if is_following and did_nothing and self._is_up_to_date(now):
+            self._rest_due = self.due()  # First, because `due` returns `_rest_due` once the rest has begun.
+            self._rest_since = now
+            self._rest = inputs
+
+    def _inputs(self) -> _Inputs:
+        return _Inputs(
+            self.db.revision,
+            self.switch.events,
+            self.switch.sent,
+            self.switch.phase,
+            self.conditions.asked,
+            self.conditions.met,
+            self.ovs.store.connected,
+            self.sb.has_failed,
+            self.ovs.has_failed,
+            self.paused,
+            self._leaving,
             self.progress.delay_s,
-        )  # fmt: skip
+        )
 
     def _is_up_to_date(self, now: float) -> bool:
         """Whether all flows and rows are in place, so that a new `nb_cfg` can be acknowledged at once."""
-        is_written = all(
-            writer.store.connected and not writer.has_failed and writer.ready(now) for writer in (self.sb, self.ovs)
-        )
-        is_installed = self.interest.met and self.has_installed_flows and not self._awaits_ports()
-        return is_written and is_installed and bool(chassis_ref(self.db)) and not self.progress.delay_s
+        for writer in (self.sb, self.ovs):
+            if not writer.store.connected or writer.has_failed or not writer.ready(now):
+                return False
+        is_installed = self.conditions.met and self.has_installed_flows and not self._awaits_ports()
+        return is_installed and bool(chassis_ref(self.db)) and not self.progress.delay_s
 
     def _acknowledge(self, now: float) -> None:
+        """Report in both databases that the newest `nb_cfg` is in effect."""
         progress = self.progress
-        progress.confirm(self.interest.nb_cfg, now)
+        progress.confirm(self.conditions.nb_cfg, now)
         for writer, report in ((self.sb, southbound_report), (self.ovs, bridge_report)):
-            if writer.ready(now) and (
-                operations := report(self.db, writer.store, progress.applied_cfg, progress.at_ms)
-            ):
+            if not writer.ready(now):
+                continue
+            operations = report(self.db, writer.store, progress.applied_cfg, progress.at_ms)
+            if operations:
                 writer.send([operations], now)
 
     def _work(self, now: float) -> bool:
@@ -233,14 +279,14 @@ class Controller:
         is_following = not self.paused and self._follow(now)
         # Answer packets even while paused or out of sync: the bridge keeps its flows, and VMs still need services such
         # as DHCP.
-        self.desk.take_all(self.switch.take_packets(), now, has_rows=self._whole)
-        self.desk.count(self.switch.take_counts())
+        self.pinctrl.take_all(self.switch.take_packets(), now, has_rows=self._has_initial_rows)
+        self.pinctrl.count(self.switch.take_counts())
         if is_following:
-            self._program(now)
+            self._update_flows(now)
         with stopwatches.SERVICES:
-            self._serve(now)
+            self._run_services(now)
         if is_following:
-            self._write_network(now)
+            self._write_southbound(now)
         return is_following
 
     def _follow(self, now: float) -> bool:
@@ -251,26 +297,30 @@ class Controller:
         if self._leaving:
             self._leave()
             return False
+
         self._outages.follow(now)
         self._log_problems()
         if self.ownership.rival or foreign_version(self.db) is not None:
-            if self._may_write_network(now):
-                self.sb.send(
-                    [self.ownership.operations(), () if self.ownership.rival else problem_operations(self.db)], now
-                )
+            # Another host has our name, or ovn-northd has another version. Report that, and change nothing else.
+            if self._may_write_southbound(now):
+                units: list[Unit] = [self.ownership.operations()]
+                if not self.ownership.rival:
+                    units.append(problem_operations(self.db))
+                self.sb.send(units, now)
             return False
+
         if self.ovs.store.synced and self._write_host(now):
             self._feed()
-        return self._whole and integration_bridge(self.db) is not None
+        return self._has_initial_rows and integration_bridge(self.db) is not None
 
     def due(self) -> float:
         if self._rest is not None:
             return self._rest_due
-        if self._is_computing or self.desk.is_behind:
+        if self._is_computing or self.pinctrl.is_behind:
             return self._now
-        desk = self.desk.due() if self.switch.connected else NEVER
+        pinctrl_due = self.pinctrl.due() if self.switch.connected else NEVER
         others = (self.progress, self._claims, self._outages, self.ownership, self.zones.grace, self.sb, self.ovs)
-        return min(self.switch.due(), desk, *(other.due(self._now) for other in others))
+        return min(self.switch.due(), pinctrl_due, *(other.due(self._now) for other in others))
 
     def take(self) -> list[object]:
         """Unused: results are sent as transactions and messages."""
@@ -286,7 +336,7 @@ class Controller:
     @property
     def activity_count(self) -> int:
         """A counter that grows with every transaction, message and change of monitor conditions."""
-        return self.written + self.switch.sent + self.interest.asked
+        return self.written + self.switch.sent + self.conditions.asked
 
     @property
     def is_catching_up(self) -> bool:
@@ -310,7 +360,7 @@ class Controller:
     def has_installed_flows(self) -> bool:
         """Whether ovs-vswitchd has confirmed the flows for all rows that have arrived."""
         switch = self.switch
-        is_current = self.progress.applied_cfg >= 0 and self.interest.is_complete and not self._is_computing
+        is_current = self.progress.applied_cfg >= 0 and self.conditions.is_complete and not self._is_computing
         return is_current and switch.connected and not switch.is_busy and switch.mark() <= switch.confirmed
 
     @property
@@ -324,19 +374,25 @@ class Controller:
 
     @property
     def left(self) -> bool:
+        """Whether `leave` has finished."""
         if not self._leaving:
             return False
-        knows_rows = self.interest.is_complete or not self.sb.store.connected
-        return self.idle and knows_rows and not self._cleanup_operations() and not self._take_down()
+        knows_rows = self.conditions.is_complete or not self.sb.store.connected
+        return (
+            self.idle
+            and knows_rows
+            and not self._southbound_cleanup_operations()
+            and not self._host_cleanup_operations()
+        )
 
     def know(self, table: type, name: str, fact: object) -> None:
         """Store a fact, or remove it if `fact` is None.
 
         Facts are values that queries read like rows, but that are in no database; see `facts`.
         """
-        before = self.db.get(table, name)
-        if before != fact:
-            self.db.feed([Fact(table, name, before, fact)])
+        previous = self.db.get(table, name)
+        if previous != fact:
+            self.db.feed([Fact(table, name, previous, fact)])
 
     # The steps of a tick
 
@@ -345,24 +401,27 @@ class Controller:
         return [*changes, *settings_to_keep(self.db, changes)] if changes else []
 
     def _feed(self) -> None:
+        """Give all pending changes of both databases to the query engine."""
         host_changes = self._take_host_changes()
-        self._apply(
-            [*self.interest.take_changes(host_changes, self._now), *host_changes], is_complete=self.interest.is_complete
-        )
+        southbound_changes = self.conditions.take_changes(host_changes, self._now)
+        self._apply([*southbound_changes, *host_changes], is_complete=self.conditions.is_complete)
 
     def _apply(self, changes: list[Change], *, is_complete: bool) -> None:
         if changes:
             self.db.feed(changes)
-        self._whole = self._whole or (is_complete and not missing_settings(self.db))
-        if (schema := self.ovs.store.schema) is not self._host_schema:
+        if not self._has_initial_rows:
+            self._has_initial_rows = is_complete and not missing_settings(self.db)
+        schema = self.ovs.store.schema
+        if schema is not self._host_schema:
             self._host_schema = schema
             self.know(HostDatabase, HOST_DATABASE, HostDatabase(max_prefixes(schema)))
 
-    def _has_caught_up(self) -> bool:
-        self._catching_up = self._catching_up or self._catch_up()
-        if next(self._catching_up, "done"):
+    def _continue_catching_up(self) -> None:
+        """Process the next slice of the changes. A small batch is a single slice."""
+        if self._catching_up is None:
+            self._catching_up = self._catch_up()
+        if not run_step(self._catching_up):
             self._catching_up = None
-        return not self.is_catching_up
 
     def _catch_up(self) -> Iterator[None]:
         """Process up to `MAX_CATCH_UPS` large batches of changes, yielding between slices.
@@ -370,79 +429,86 @@ class Controller:
         `_feed` later takes any changes that remain.
         """
         for _ in range(MAX_CATCH_UPS):
-            steps = self._take_in()
-            if next(steps, "done"):
+            steps = self._read_batch()
+            if not run_step(steps):
                 return
             yield
             yield from steps
 
-    def _take_in(self) -> Iterator[None]:
+    def _read_batch(self) -> Iterator[None]:
         """Read changes and update the queries, yielding between slices if there are many."""
         host_changes = self._take_host_changes()
         if len(host_changes) > CHANGES_A_TURN:
             yield
-        changes = [*self.interest.take_changes(host_changes, self._now), *host_changes]
-        is_complete = self.interest.is_complete
+        changes = [*self.conditions.take_changes(host_changes, self._now), *host_changes]
+        is_complete = self.conditions.is_complete
         if len(changes) > CHANGES_A_TURN:
             yield
         self._apply(changes, is_complete=is_complete)
-        if self._caught_up_with != (state := (self.db.revision, self._whole)):
-            self._caught_up_with = state
-            while not self.db.catch_up((PROBLEMS, *LARGE) if self._whole else (PROBLEMS,), CHANGES_A_TURN):
-                yield
+
+        state = (self.db.revision, self._has_initial_rows)
+        if state == self._caught_up_with:
+            return
+        self._caught_up_with = state
+        collections = (PROBLEMS, *LARGE_COLLECTIONS) if self._has_initial_rows else (PROBLEMS,)
+        while not self.db.catch_up(collections, CHANGES_A_TURN):
+            yield
+
+    def _bridge_row(self) -> vswitch.Bridge | None:
+        ref = integration_bridge(self.db)
+        return self.db.get(vswitch.Bridge, ref) if ref else None
 
     def _follow_bridge(self) -> None:
-        """Handle a new integration bridge, whose port numbers differ, and a changed fail mode, after which the flows
-        must be replaced.
-        """
-        if self._bridge != (name := bridge_name(self.db)):
-            if self._bridge:
-                self.switch.abandon()
-            self._bridge = name
-        ref = integration_bridge(self.db)
+        """Handle a new integration bridge, whose port numbers differ, and a changed fail mode."""
+        name = bridge_name(self.db)
+        if self._bridge_name and self._bridge_name != name:
+            self.switch.abandon()
+        self._bridge_name = name
+
+        bridge = self._bridge_row()
         switch_ref = open_vswitch(self.db)
-        bridge = ref and self.db.get(vswitch.Bridge, ref)
         switch = switch_ref and self.db.get(vswitch.OpenvSwitch, switch_ref)
         if bridge and bridge.fail_mode != SECURE:
-            self._was_open = True
-        elif self._was_open and bridge and switch and switch.cur_cfg >= switch.next_cfg:
+            self._was_insecure = True
+        elif self._was_insecure and bridge and switch and switch.cur_cfg >= switch.next_cfg:
             # ovs-vswitchd has applied the fail mode `secure` and adds no more flows of its own. Replace all flows, to
             # remove any that it added.
-            self._was_open = False
+            self._was_insecure = False
             self.switch.resend_all()
 
     def _log_problems(self) -> None:
         """Log newly found configuration problems. If the host has no chassis name, log only the missing name."""
-        nameless = self.ovs.store.synced and HostIds.system_id in missing_settings(self.db)
-        if nameless and not self._nameless:
+        lacks_name = self.ovs.store.synced and HostIds.system_id in missing_settings(self.db)
+        if lacks_name and not self._lacks_name:
             log.warning("'system-id' in Open_vSwitch database is missing.")
-        self._nameless = nameless
-        if self.ovs.store.synced and not nameless:
+        self._lacks_name = lacks_name
+        if self.ovs.store.synced and not lacks_name:
             log_new_problems(self.db)
 
     def _write_host(self, now: float) -> bool:
-        """Write this host's database: the bridge, tunnels, patch ports and their settings."""
+        """Write this host's bridge, tunnels, patch ports and their settings. Returns whether a transaction was sent."""
         if not self.ovs.ready(now):
             return False
-        units: list[Unit] = [self._unit(bridge_operations)]
-        if integration_bridge(self.db) and self._whole:
-            units += [self._unit(query) for query in HOST_QUERIES]
+        units: list[Unit] = [self._operations_of(bridge_operations)]
+        if integration_bridge(self.db) and self._has_initial_rows:
+            units += [self._operations_of(query) for query in HOST_QUERIES]
             with stopwatches.PATCH_PORTS:
-                units.append(self._unit(patch_operations))
+                units.append(self._operations_of(patch_operations))
             with stopwatches.BFD:
-                units += [[operation] for operation in self._unit(bfd_operations)]
-            units += [[self._mark(marked)] for marked in self.db.items(UNMARKED)]
-            units.append(self._remember())
+                units += [[operation] for operation in self._operations_of(bfd_operations)]
+            units += [[self._installed_operation(marked)] for marked in self.db.items(UNMARKED)]
+            units.append(self._bridge_state_operations())
         return self.ovs.send(units, now)
 
-    def _unit(self, query: Callable[[Engine], Iterable[Operation]]) -> Unit:
+    def _operations_of(self, query: Callable[[Engine], Iterable[Operation]]) -> Unit:
         """The operations that `query` returns. An exception is logged instead of raised."""
         operations: list[Operation] = []
         with LeftOut(partial(str, getattr(query, "function", query).__name__)):
             operations += query(self.db)
         return operations
 
-    def _mark(self, marked: Marked) -> Operation:
+    def _installed_operation(self, marked: Marked) -> Operation:
+        """The operation that sets or removes `ovn-installed` on an interface."""
         row = self.db.get(vswitch.Interface, marked.interface)
         assert row is not None
         name = row.external_ids.get(InterfaceIds.iface_id)
@@ -453,6 +519,7 @@ class Controller:
                 InterfaceIds.ovn_installed_ts: str(marked.since_ms),
             }
             return set_keys(vswitch.Interface, row.uuid, "external_ids", row.external_ids, keys)
+
         binding_log.info("Removing iface %s ovn-installed in OVS", row.name)
         old = {
             key: value
@@ -461,10 +528,9 @@ class Controller:
         }
         return Mutate(vswitch.Interface, by_uuid(row.uuid), [Mutation("external_ids", "delete", old)])
 
-    def _remember(self) -> list[Operation]:
+    def _bridge_state_operations(self) -> list[Operation]:
         """Store conntrack zones and the acknowledged configuration in the bridge's row, for the next start."""
-        ref = integration_bridge(self.db)
-        bridge = self.db.get(vswitch.Bridge, ref) if ref else None
+        bridge = self._bridge_row()
         if bridge is None or not self.zones.restored:
             return []
         with stopwatches.ZONES:
@@ -473,43 +539,56 @@ class Controller:
 
     def _assign_zones(self) -> None:
         if not self.zones.restored:
-            ref = integration_bridge(self.db)
-            bridge = self.db.get(vswitch.Bridge, ref) if ref else None
+            bridge = self._bridge_row()
             self.zones.restore(bridge.external_ids if bridge else {})
-        self.switch.empty(
-            self.zones.follow(self._now, self.interest.reconnections, is_loading=self.interest.is_loading)
-        )
+        stale_zones = self.zones.follow(self._now, self.conditions.reconnections, is_loading=self.conditions.is_loading)
+        self.switch.flush_zones(stale_zones)
         self._vteps.follow()
 
-    def _program(self, now: float) -> None:
+    def _update_flows(self, now: float) -> None:
         """Send flows to ovs-vswitchd, then record which `nb_cfg` is in effect."""
-        was_busy = self.switch.is_busy
-        wanted = None
-        if not was_busy:
+        nb_cfg = None
+        if self.switch.is_busy:
+            # The desired flows must not change until this update is sent.
+            self._send_flows(now)
+            # Tick again at once to send more, or to compute the changes that have arrived meanwhile.
+            self._is_computing = self.switch.is_sending or not self.switch.is_busy
+        else:
             self._assign_zones()
-        if not chassis_ref(self.db) and not was_busy:
-            return
-        if was_busy or self._compute():
-            with stopwatches.INSTALLATION:
-                self.switch.flush(now)
-            self._take_back_numbers()
-            # Tick again at once if there is more to send, or to compute the changes that arrived while the previous
-            # update was being sent.
-            self._is_computing = self.switch.is_sending or (was_busy and not self.switch.is_busy)
-            if not was_busy:
+            if not chassis_ref(self.db):
+                return
+            if self._compute_flows():
+                self._send_flows(now)
+                self._is_computing = self.switch.is_sending
                 with stopwatches.PORT_PROGRESS:
-                    self.progress.follow(*self.db.take(CLAIMED), self._is_current)
-                wanted = None if self._awaits_ports() else self.interest.nb_cfg
+                    claimed = self.db.take(CLAIMED)
+                    self.progress.follow(claimed.gained, claimed.lost, self._is_current)
+                if not self._awaits_ports():
+                    nb_cfg = self.conditions.nb_cfg
+
         if self.switch.connected:
             with stopwatches.SEQUENCE_NUMBERS:
-                self.progress.confirm(wanted, now)
+                self.progress.confirm(nb_cfg, now)
+
+    def _send_flows(self, now: float) -> None:
+        """Send the next part of an update, and free the ids of the groups and meters that it leaves unused."""
+        with stopwatches.INSTALLATION:
+            self.switch.flush(now)
+        for kind, number in self.switch.take_unused_resources():
+            if kind is Resource.METER:
+                release_number(self.allocators.meters, number)
+            else:
+                release_number(self.allocators.groups, number)
 
     def _is_current(self, datapath: str) -> bool:
         """Whether the computed flows are those of the datapath's newest rows.
 
         A tunnel needs those of all the gateway's routers.
         """
-        return self.interest.is_current(datapath) and not (datapath == NO_PORT[0] and self.interest.is_joining)
+        tunnel_datapath, _ = NO_PORT
+        if datapath == tunnel_datapath and self.conditions.is_joining:
+            return False
+        return self.conditions.is_current(datapath)
 
     def _awaits_ports(self) -> bool:
         """Whether ovs-vswitchd has yet to add some tunnel or patch ports.
@@ -519,28 +598,23 @@ class Controller:
         is_adding = not self.ovs.idle and any(self.db.items(missing) for missing in (MISSING_TUNNELS, MISSING_PATCHES))
         return is_adding or bool(self.db.items(UNNUMBERED))
 
-    def _take_back_numbers(self) -> None:
-        for kind, number in self.switch.take_unnamed():
-            if kind:
-                take_back(self.allocators.meters, number)
-            else:
-                take_back(self.allocators.groups, number)
-
-    def _compute(self) -> bool:
+    def _compute_flows(self) -> bool:
         """Compute one tick's share of the flows. Returns whether all are computed, so that the next update is ready."""
-        rules, is_all = take_some_rules(self.db, UNITS_A_TURN)
-        self.switch.want(*rules)
+        rules, is_done = take_some_rules(self.db, UNITS_A_TURN)
+        self.switch.want(rules.gained, rules.lost)
         TURNOVER.note(len(rules.lost), lambda: len(self.switch.desired.rules))
-        self._is_computing = not is_all
-        if not is_all:
+        self._is_computing = not is_done
+        if not is_done:
             return False
+
         self._collisions.resolve(self.switch.desired)
-        adjusted = {meter.name for meter in chain(*self.db.take(METERS))}
-        self.switch.adjust(self.allocators.meters.of[name] for name in adjusted & self.allocators.meters.of.keys())
-        self._end_connections()
+        changed_meters = {meter.name for meter in chain(*self.db.take(METERS))}
+        meter_ids = self.allocators.meters.of
+        self.switch.update_meters(meter_ids[name] for name in changed_meters & meter_ids.keys())
+        self._flush_connections()
         return True
 
-    def _end_connections(self) -> None:
+    def _flush_connections(self) -> None:
         """Flush the connections of removed backends, ACLs and next hops with the next update."""
         let_through = self.db.take(LET_THROUGH)
         lost: list[Ended] = [*let_through.lost]
@@ -549,50 +623,59 @@ class Controller:
         if udp_backends.has_own_conntrack(self.db):
             self.zones.grace.postpone(udp_backends.former_backends(obsolete))
             lost += backends.lost
+
         for ended in self.zones.grace.flushes(let_through.gained, lost):
-            self.switch.end([ended] if isinstance(ended, CtFlush) else udp_backends.flushes(self.db, ended))
+            if isinstance(ended, CtFlush):
+                self.switch.flush_connections([ended])
+            else:
+                self.switch.flush_connections(udp_backends.flushes(self.db, ended))
         if not self.zones.grace.zones:
             # Do not flush the connections of removed next hops during a conntrack zone's grace period: when this host
             # loses a gateway, its next hops leave the replica one round trip after that period begins.
-            self.switch.end(self.db.take(BY_NEXT_HOP).lost)
+            self.switch.flush_connections(self.db.take(BY_NEXT_HOP).lost)
 
-    def _serve(self, now: float) -> None:
+    def _run_services(self, now: float) -> None:
         """Run the timers of the packet-in services and send their queued messages.
 
         Called after the flow update, because the messages may rely on new flows.
         """
         if self.switch.connected:
-            self.desk.tick(now)
-        for message in self.desk.messages():
+            self.pinctrl.tick(now)
+        for message in self.pinctrl.messages():
             self.switch.send(message)
 
-    def _may_write_network(self, now: float) -> bool:
+    def _may_write_southbound(self, now: float) -> bool:
         """Whether a southbound transaction may be sent.
 
         False while all southbound changes are held back: the queries would not see the result of a write, and would
         repeat it.
         """
-        return self.sb.ready(now) and self.interest.is_complete
+        return self.sb.ready(now) and self.conditions.is_complete
 
-    def _write_network(self, now: float) -> None:
-        """Write this host's southbound rows, unless a database replica is out of date: a port may have left the host
-        meanwhile.
+    def _write_southbound(self, now: float) -> None:
+        """Write this host's southbound rows.
+
+        Nothing is written while a replica is out of date, because a port may have left the host meanwhile.
         """
-        if not (self._may_write_network(now) and self.sb.store.connected and self.ovs.store.connected):
+        if not (self._may_write_southbound(now) and self.sb.store.connected and self.ovs.store.connected):
             return
-        units: list[Unit] = [self._unit(chassis_operations), self.ownership.operations()]
+
+        units: list[Unit] = [self._operations_of(chassis_operations), self.ownership.operations()]
         if chassis_ref(self.db):
             with stopwatches.PORT_STATUS:
-                bindings = self._bind(now)
-            report = southbound_report(self.db, self.sb.store, self.progress.applied_cfg, self.progress.at_ms)
-            writes = (*bindings, *report, *problem_operations(self.db), *self._unit(route_operations))
+                operations = self._binding_operations(now)
+            operations += southbound_report(self.db, self.sb.store, self.progress.applied_cfg, self.progress.at_ms)
+            operations += problem_operations(self.db)
+            operations += self._operations_of(route_operations)
             if self.sb.take_loss():
-                self.desk.repeat()
-            writes = (*writes, *self.desk.operations(self.wall_ms()))
-            units += [[operation] for operation in writes]
+                self.pinctrl.repeat()
+            operations += self.pinctrl.operations(self.wall_ms())
+            # Each is a unit of its own, so that a refused one does not block the others.
+            units += [[operation] for operation in operations]
         self.sb.send(units, now)
 
-    def _bind(self, now: float) -> list[Operation]:
+    def _binding_operations(self, now: float) -> list[Operation]:
+        """The operations that claim and release ports, and set them up or down."""
         operations = []
         unbound = sorted(self.db.items(UNBOUND), key=lambda binding: binding.port)
         for binding in self._claims.allowed(unbound, now):
@@ -610,7 +693,8 @@ class Controller:
             if row.up:
                 binding_log.info("Setting lport %s down in Southbound", row.logical_port)
         elif row.chassis != binding.chassis:
-            holder, ours = (self.db.get(sb.Chassis, ref) if ref else None for ref in (row.chassis, binding.chassis))
+            holder = self.db.get(sb.Chassis, row.chassis) if row.chassis else None
+            ours = self.db.get(sb.Chassis, binding.chassis)
             if holder and ours:
                 binding_log.info(
                     "Changing chassis for lport %s from %s to %s.", row.logical_port, holder.name, ours.name
@@ -625,27 +709,28 @@ class Controller:
     # Removing the chassis on exit
 
     def _leave(self) -> None:
-        if self._may_write_network(self._now):
-            self.sb.send([self._cleanup_operations()], self._now)
+        if self._may_write_southbound(self._now):
+            self.sb.send([self._southbound_cleanup_operations()], self._now)
         if self.ovs.ready(self._now):
-            self.ovs.send([self._take_down()], self._now)
+            self.ovs.send([self._host_cleanup_operations()], self._now)
 
-    def _cleanup_operations(self) -> list[Operation]:
+    def _southbound_cleanup_operations(self) -> list[Operation]:
         return [] if self.ownership.rival else list(cleanup_operations(self.db))
 
-    def _take_down(self) -> list[Operation]:
+    def _host_cleanup_operations(self) -> list[Operation]:
         """The operations that remove the tunnels and the chassis index.
 
         Patch ports stay, because physical networks do not depend on ovn-controller.
         """
         bridge = integration_bridge(self.db)
-        tunnels = tuple(sorted({*(port for _, port in self.db.items(HELD)), *held_tunnels(self.db)}))
-        removal = (
-            [Mutate(vswitch.Bridge, by_uuid(bridge), [Mutation("ports", "delete", tunnels)])]
-            if bridge and tunnels
-            else []
-        )
-        return [*removal, *release_index(self.db)]
+        tunnels = {port for _, port in self.db.items(EXISTING)}
+        tunnels.update(held_tunnels(self.db))
+        operations: list[Operation] = []
+        if bridge and tunnels:
+            removal = Mutation("ports", "delete", tuple(sorted(tunnels)))
+            operations.append(Mutate(vswitch.Bridge, by_uuid(bridge), [removal]))
+        operations += release_index(self.db)
+        return operations
 
 
 forward(__name__, MIN_REMOVED="pyovn.core.caches:MIN_REMOVED")

@@ -15,7 +15,7 @@ from pyovn.controller.binding.local_datapaths import (
 )
 from pyovn.controller.host.interfaces import INTERFACES, interface_of
 from pyovn.controller.host.settings import chassis_name
-from pyovn.controller.lflow.names import concerns, is_switch
+from pyovn.controller.lflow.names import is_switch, needs_flows_for
 from pyovn.controller.rule import Rule, cookie_of
 from pyovn.query import Engine
 from pyovn.schemas import sb, vswitch
@@ -65,7 +65,7 @@ def _local_ports(db: Engine) -> Iterator[sb.PortBinding]:
 
 def related_ports(db: Engine) -> str:
     """The logical ports that are relevant for this host."""
-    return "".join(f"{row.logical_port}\n" for row in _local_ports(db) if concerns(db, row.logical_port))
+    return "".join(f"{row.logical_port}\n" for row in _local_ports(db) if needs_flows_for(db, row.logical_port))
 
 
 def peer_ports(db: Engine) -> str:

@@ -27,7 +27,7 @@ from pyovn.controller.facts import Fact, Postponed
 from pyovn.controller.host.interfaces import INTERFACES
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
-from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.lflow.variables import expand_variables
 from pyovn.controller.needs import BALANCER_GROUPS, NESTED, SET_USERS, Clause, names_sets
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.engine.history import NetChanges, add_to
@@ -204,7 +204,7 @@ def _subjects(db: Engine, change: Change) -> Iterable[str]:
         return (
             uuid,
             *sorted(before ^ after),
-            *(name for flow in flows if flow for name in _names(expanded(db, flow.match))),
+            *(name for flow in flows if flow for name in _names(expand_variables(db, flow.match))),
         )
     if new is None and isinstance(old, (sb.HAChassisGroup, sb.HAChassis)):
         return (uuid, *old.ha_chassis) if isinstance(old, sb.HAChassisGroup) else (uuid,)
@@ -219,7 +219,7 @@ def _subjects_of(db: Engine, row: object) -> Iterator[str]:
     match row:
         case sb.LogicalFlow():
             yield from (row.logical_datapath,) if row.logical_datapath else _group(db, row.logical_dp_group)
-            yield from _names(expanded(db, row.match)) if names_sets(row) else ()
+            yield from _names(expand_variables(db, row.match)) if names_sets(row) else ()
         case sb.PortBinding():
             yield from (row.datapath, row.logical_port)
         case sb.MulticastGroup():

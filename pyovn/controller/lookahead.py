@@ -77,16 +77,15 @@ class Lookahead:
         store = self._store
         if not isinstance(store, Replica) or not store.connected or store.epoch == self._refused_in:
             return
-        starts = sorted(
-            (_NUMBERS[each.table.__table__, each.column], str(each.value))
-            for each in clauses
-            if self._is_unexplored(each)
-        )
-        if starts:
-            search = Search(LOOKUPS, tuple(starts), {table.__table__: names for table, names in COLUMNS.items()}, MANY)
-            store.forward(
-                METHOD, [store.name, msgspec.to_builtins(search)], lambda reply: self._receive(reply, store.epoch)
-            )
+        unexplored = filter(self._is_unexplored, clauses)
+        starts = sorted((_NUMBERS[clause.table.__table__, clause.column], str(clause.value)) for clause in unexplored)
+        if not starts:
+            return
+
+        columns = {table.__table__: names for table, names in COLUMNS.items()}
+        search = Search(LOOKUPS, tuple(starts), columns, MANY)
+        params = [store.name, msgspec.to_builtins(search)]
+        store.forward(METHOD, params, lambda reply: self._receive(reply, store.epoch))
 
     def _is_unexplored(self, clause: Clause) -> bool:
         if (clause.table.__table__, clause.column) not in _NUMBERS or clause.value in self._explored:
@@ -96,7 +95,7 @@ class Lookahead:
     def _receive(self, reply: Reply, epoch: int) -> None:
         try:
             tables = msgspec.convert(reply.result, dict[str, dict[str, dict[str, Any]]])
-            self._received = [row for table in COLUMNS for row in _rows(table, tables.get(table.__table__, {}))]
+            self._received = [row for table in COLUMNS for row in _decode_rows(table, tables.get(table.__table__, {}))]
         except (msgspec.ValidationError, OvsdbError):
             self._refused_in = epoch
 
@@ -115,11 +114,11 @@ class Lookahead:
 
     def supersede(self, changes: list[Change]) -> None:
         """Remove the hints for rows that have arrived, so that a port that was created again never exists twice."""
-        if self._hints:
-            arrived = (
-                _identity(change.new) for change in changes if change.new is not None and change.table in COLUMNS
-            )
-            self._remove([self._hints.pop(identity) for identity in arrived if identity in self._hints])
+        if not self._hints:
+            return
+        arrived = [_identity(change.new) for change in changes if change.new is not None and change.table in COLUMNS]
+        superseded = [self._hints.pop(identity) for identity in arrived if identity in self._hints]
+        self._remove(superseded)
 
     def drop_hints(self) -> bool:
         """Remove all hints; returns whether there were any."""
@@ -130,15 +129,19 @@ class Lookahead:
         return bool(hints)
 
     def _remove(self, hints: list[Table]) -> None:
-        if stale := [Fact(type(row), row.uuid, row, None) for row in hints if self._db.get(type(row), row.uuid) is row]:
-            self._db.feed(stale)
+        """Remove hints from the engine, unless the real rows have already replaced them."""
+        remaining = [row for row in hints if self._db.get(type(row), row.uuid) is row]
+        self._db.feed([Fact(type(row), row.uuid, row, None) for row in remaining])
 
 
 def _identity(row: Table) -> tuple[type[Table], str]:
-    return type(row), row.logical_port if isinstance(row, sb.PortBinding) else row.uuid
+    """The key by which a hint and its real row are recognized as the same."""
+    if isinstance(row, sb.PortBinding):
+        return type(row), row.logical_port
+    return type(row), row.uuid
 
 
-def _rows(table: type[Table], encoded: dict[str, dict[str, Any]]) -> Iterable[Table]:
+def _decode_rows(table: type[Table], encoded: dict[str, dict[str, Any]]) -> Iterable[Table]:
     defaults = defaults_of(table)
     columns = table_schema(table).columns
     for uuid, row in encoded.items():

@@ -21,6 +21,7 @@ Without a connection no wait ends, and the datapaths keep their flows.
 from __future__ import annotations
 
 from collections import deque
+from typing import NamedTuple
 
 from pyovn.controller.binding.local_datapaths import LOCAL, local_levels, neighbors
 from pyovn.controller.facts import CONDITIONAL, PROCESS, Conditional, Copied, Fact, Process
@@ -28,15 +29,15 @@ from pyovn.controller.held_changes import HeldChanges
 from pyovn.controller.host.settings import is_on, open_vswitch
 from pyovn.controller.lookahead import Lookahead
 from pyovn.controller.needs import (
+    ALL_LINKS,
     HOST,
     NEEDS,
     NOBODY,
     PARTICULAR,
     READ,
     REF_CHASSIS_NEEDS,
-    RESTLESS,
+    AllLinks,
     Clause,
-    Restless,
     all_rows,
     names_sets,
     ports_of_group,
@@ -64,22 +65,27 @@ NEIGHBOR_ANSWERS = 8
 """A new datapath that has its own rows waits at most this many server replies for the rows of the datapaths linked to
 it.
 """
-ANSWERS_A_LINK = 3
+ANSWERS_PER_LINK = 3
 """The server replies needed to get from one datapath to a linked one: for the peer port, its gateway port, and the next
 datapath's ports.
 """
 OTHER_ANSWERS = 12 + NEIGHBOR_ANSWERS
-"""The server replies needed to load all rows, besides `ANSWERS_A_LINK` for each link: from the chassis to its ports,
+"""The server replies needed to load all rows, besides `ANSWERS_PER_LINK` for each link: from the chassis to its ports,
 and from the last datapath to its address sets.
 """
 
 EVERYTHING = tuple((HOST, all_rows(table)) for table in PARTICULAR)
 
 
+class _AwaitedCfg(NamedTuple):
+    """A value of `nb_cfg`, and the number of server replies when it arrived."""
+
+    nb_cfg: int
+    since: int
+
+
 class MonitorConditions:
-    """Keeps the southbound monitor conditions up to date, and passes on the southbound changes once the rows that they
-    refer to have arrived.
-    """
+    """Keeps the southbound monitor conditions up to date, and passes changes on when their rows are complete."""
 
     def __init__(self, store: Store, process: Process) -> None:
         self._store = store
@@ -89,7 +95,7 @@ class MonitorConditions:
         self._subscription = Subscription(store, (*PARTICULAR, *PARTS) if self._has_parts else PARTICULAR)
         self._held = HeldChanges(self._db)
         self._lookahead = Lookahead(store, self._db)
-        self._everything = False
+        self._monitors_all = False
         self._wide_until: dict[Clause, float] = {}
         self._has_host_rows = False
         self._is_conditional = False
@@ -108,8 +114,8 @@ class MonitorConditions:
         """The datapaths that lack the peers of their patch ports, each with the number of server replies when its wait
         began.
         """
-        self._configurations: deque[tuple[int, int]] = deque()
-        """The values of `nb_cfg` for which rows may be missing, each with the reply count when it arrived."""
+        self._awaited_cfgs: deque[_AwaitedCfg] = deque()
+        """The values of `nb_cfg` for which rows may be missing."""
         self._nb_cfg: int | None = None
         self._is_gateway = False
         self._joining: list[str] = []
@@ -140,16 +146,14 @@ class MonitorConditions:
     @property
     def is_loading(self) -> bool:
         """Whether southbound rows are still awaited that may make more ports or datapaths local."""
-        return bool(self._loading or self._held.subjects) or any(
-            reason == NOBODY for reason, _ in self._subscription.missing
-        )
+        if self._loading or self._held.subjects:
+            return True
+        return any(reason == NOBODY for reason, _ in self._subscription.missing)
 
     @property
     def is_joining(self) -> bool:
-        """Whether the host has become a gateway, as after a clean restart, and still lacks the rows of some of its
-        routers.
-        """
-        return bool(self._joining) and not self._everything
+        """Whether the host has become a gateway, as after a clean restart, and still lacks rows of its routers."""
+        return bool(self._joining) and not self._monitors_all
 
     @property
     def nb_cfg(self) -> int | None:
@@ -169,50 +173,60 @@ class MonitorConditions:
         is_answered = self._subscription.take_answer()
         changes = without_sequence_numbers(arrived)
         is_connected = self._store.connected
-        self.reconnections += self._is_cut_off and is_connected
+        if self._is_cut_off and is_connected:
+            self.reconnections += 1
         self._is_cut_off = self._store.synced and not is_connected
-        is_quiet = is_connected and not (
-            changes or host_changes or is_answered or self._subscription.can_ask or (arrived and not self.met)
-        )
+
+        has_input = changes or host_changes or is_answered or (arrived and not self.met)
+        is_quiet = is_connected and not has_input and not self._subscription.can_ask
         if is_quiet and now < self._quiet_until:
             if arrived:
-                self._follow_configuration(is_consistent=True)
+                self._follow_nb_cfg(is_consistent=True)
             return []
+
         # The parts of `ref_chassis` are never held. They have the table name and uuid of their group, which identify a
         # held row.
         parts = [change for change in changes if change.table in PARTS]
         others = [change for change in changes if change.table not in PARTS] if parts else changes
-        released = [*parts, *self._follow(others, host_changes, now, is_answered=is_answered, has_update=bool(arrived))]
-        restless = self._db.get(Restless, RESTLESS)
-        self._quiet_until = (
-            min([restless.until if restless else NEVER, *self._wide_until.values()]) if is_quiet else 0.0
-        )
-        return released
+        released = self._follow(others, host_changes, now, is_answered=is_answered, has_update=bool(arrived))
+        self._quiet_until = self._next_narrowing() if is_quiet else 0.0
+        return [*parts, *released]
+
+    def _next_narrowing(self) -> float:
+        """The time at which the first widened condition expires."""
+        deadlines = list(self._wide_until.values())
+        if all_links := self._db.get(AllLinks, ALL_LINKS):
+            deadlines.append(all_links.until)
+        return min(deadlines, default=NEVER)
 
     def _follow(
         self, changes: list[Change], host_changes: list[AnyChange], now: float, *, is_answered: bool, has_update: bool
     ) -> list[AnyChange]:
+        """Compute the conditions from the newest rows, send them, and return the changes that need not wait."""
         self._db.feed(host_changes)
-        self._db.feed(change for change in changes if _may_lead_on(change))
+        self._db.feed(change for change in changes if _may_change_needs(change))
         if open_vswitch(self._db) is None:
             self._held.hold(changes)
             return []
+
         self._lookahead.supersede(changes)
         if is_answered:
             self._lookahead.drop_hints()
             self._lookahead.add_hints()
-        is_news = self._follow_needs()
+        needs_changed = self._follow_needs()
         if not self._subscription.missing and self._lookahead.drop_hints():
-            is_news |= self._follow_needs()
+            needs_changed |= self._follow_needs()
         if self._follow_links(now):
-            is_news |= self._follow_needs()
+            needs_changed |= self._follow_needs()
         self._follow_waits(now)
+
         if self._subscription.ask():
             self._lookahead.ask(self._subscription.awaited)
             # An in-process database replies immediately, so check for the reply right away.
             is_answered |= self._subscription.take_answer()
+
         released = []
-        if has_update or is_answered or is_news:
+        if has_update or is_answered or needs_changed:
             released = self._release(changes)
             self._follow_groups()
         facts, self._facts = self._facts, []
@@ -220,45 +234,56 @@ class MonitorConditions:
 
     def _follow_groups(self) -> None:
         """Note the HA chassis groups that make this host a gateway, and forget each one when its rows have arrived."""
-        was_gateway, self._is_gateway = self._is_gateway, any(own_groups(self._db))
+        was_gateway = self._is_gateway
+        self._is_gateway = any(own_groups(self._db))
         if self._is_gateway is not was_gateway:
             self._joining = list(own_groups(self._db))
         if self._joining:
             self._joining = [group for group in self._joining if self._lacks_rows(group)]
 
     def _lacks_rows(self, group: str) -> bool:
+        if ports_of_group(group) in self._subscription.missing:
+            return True
         ports = (self._db.get(sb.PortBinding, ref) for ref in self._db.find(sb.PortBinding, "ha_chassis_group", group))
-        return ports_of_group(group) in self._subscription.missing or any(
-            port and port.datapath in self._loading for port in ports
-        )
+        return any(port and port.datapath in self._loading for port in ports)
 
     def _follow_links(self, now: float) -> bool:
-        """Temporarily monitor all ports that link datapaths, if a datapath has waited more than `ANSWERS_A_LINK`
-        replies for its peer ports. Returns whether this mode was switched on or off.
+        """Temporarily monitor all ports that link datapaths, if a datapath has waited too long for its peer ports.
+
+        Returns whether this mode was switched on or off.
         """
         answers = self._subscription.answers
         exploring = {
             reason.datapath for reason, _ in self._subscription.missing if reason.datapath and not reason.is_essential
         }
         self._exploring_since = {datapath: self._exploring_since.get(datapath, answers) for datapath in exploring}
-        old = self._db.get(Restless, RESTLESS)
-        is_late = any(answers > since + ANSWERS_A_LINK for since in self._exploring_since.values())
-        new = old if old and now < old.until else Restless(now + WIDE_S) if is_late else None
+
+        old = self._db.get(AllLinks, ALL_LINKS)
+        if old and now < old.until:
+            return False
+        is_late = any(answers > since + ANSWERS_PER_LINK for since in self._exploring_since.values())
+        new = AllLinks(now + WIDE_S) if is_late else None
         if new != old:
-            self._db.feed([Fact(Restless, RESTLESS, old, new)])
+            self._db.feed([Fact(AllLinks, ALL_LINKS, old, new)])
         return (new is None) != (old is None)
 
     def _follow_needs(self) -> bool:
         """Update the needed rows and datapaths; returns whether any have changed."""
-        is_news = self._everything is not is_on(self._db, HostIds.ovn_monitor_all)
-        if is_news:
-            self._everything = not self._everything
-            self._subscription.note(*((EVERYTHING, ()) if self._everything else ((), EVERYTHING)))
+        monitors_all = is_on(self._db, HostIds.ovn_monitor_all)
+        needs_changed = monitors_all != self._monitors_all
+        if needs_changed:
+            self._monitors_all = monitors_all
+            if monitors_all:
+                self._subscription.note(EVERYTHING, ())
+            else:
+                self._subscription.note((), EVERYTHING)
+
         if self._has_parts and any(parts := self._db.take(REF_CHASSIS_NEEDS)):
             self._subscription.note(*parts)
-            is_news = True
-        if self._everything:
-            return is_news
+            needs_changed = True
+        if self._monitors_all:
+            return needs_changed
+
         needs = self._db.take(NEEDS)
         local = self._db.take(LOCAL)
         self._subscription.note(*needs)
@@ -268,26 +293,29 @@ class MonitorConditions:
             if datapath in self._copied:
                 self._copied.remove(datapath)
                 self._facts.append(Fact(Copied, datapath, Copied(datapath), None))
-        return is_news or any(needs)
+        return needs_changed or any(needs)
 
     def _follow_waits(self, now: float) -> None:
-        """Request all rows of the missing kinds if a wait has lasted too long, and narrow the conditions
-        again later.
-        """
+        """Request all rows of the missing kinds if a wait has lasted too long, and narrow the conditions later."""
         for clause in [clause for clause, until in self._wide_until.items() if until <= now]:
             del self._wide_until[clause]
             self._subscription.note((), [(NOBODY, clause)])
+
         answers = self._subscription.answers
         missing = self._subscription.missing
         kinds = [
             (reason.datapath, wide) for reason, clause in missing if reason.is_essential and (wide := wider(clause))
         ]
-        waiting = {datapath for datapath, _ in kinds} | (self._held.subjects if kinds else set())
+        if not kinds:
+            self._waiting_since = {}
+            return
+        waiting = {datapath for datapath, _ in kinds} | self._held.subjects
+
         # Do not count the reply to the outstanding request: the new rows came after that request was sent, so its reply
         # cannot bring the rows that they refer to.
         since = self._subscription.answers_before_next_request
         self._waiting_since = {datapath: self._waiting_since.get(datapath, since) for datapath in waiting}
-        if kinds and (answers >= min(self._waiting_since.values()) + NARROW_ANSWERS or self._is_overdue()):
+        if answers >= min(self._waiting_since.values()) + NARROW_ANSWERS or self._is_overdue():
             for clause in dict.fromkeys(wide for _, wide in kinds if wide not in self._wide_until):
                 self._wide_until[clause] = now + WIDE_S
                 self._subscription.note([(NOBODY, clause)], ())
@@ -300,7 +328,7 @@ class MonitorConditions:
         reasons = {reason for reason, _ in self._subscription.missing}
         lacking = {reason.datapath for reason in reasons if reason.is_essential}
         self._has_host_rows = HOST not in reasons
-        self._follow_configuration(is_consistent=self._has_host_rows and lacking.isdisjoint(self._copied))
+        self._follow_nb_cfg(is_consistent=self._has_host_rows and lacking.isdisjoint(self._copied))
         if self._nb_cfg is None or not self._has_host_rows:
             # Hold all changes during startup, and whenever rows that this host needs for itself are missing. They are
             # missing for a while after the chassis name changes, and after the host starts to monitor all rows.
@@ -308,17 +336,21 @@ class MonitorConditions:
             released = []
         else:
             released = self._held.release(changes, lacking & self._copied)
-            self._log_mode()
+            self._publish_mode()
         if self._has_host_rows:
             self._admit(lacking | self._held.subjects, {reason.datapath for reason in reasons})
         return released
 
-    def _log_mode(self) -> None:
-        if self._is_conditional is self._everything:
-            self._is_conditional, fact = not self._everything, Conditional()
-            self._facts.append(
-                Fact(Conditional, CONDITIONAL, *((None, fact) if self._is_conditional else (fact, None)))
-            )
+    def _publish_mode(self) -> None:
+        """Tell ovn-controller's queries when conditional monitoring begins or ends."""
+        is_conditional = not self._monitors_all
+        if is_conditional == self._is_conditional:
+            return
+        self._is_conditional = is_conditional
+        if is_conditional:
+            self._facts.append(Fact(Conditional, CONDITIONAL, None, Conditional()))
+        else:
+            self._facts.append(Fact(Conditional, CONDITIONAL, Conditional(), None))
 
     def _admit(self, incomplete: set[str], unexplored: set[str]) -> None:
         """Mark new datapaths as `Copied` once their own rows are complete.
@@ -329,48 +361,64 @@ class MonitorConditions:
         for datapath, since in self._loading.items():
             if since is None and datapath not in incomplete:
                 self._loading[datapath] = answers
-        before: dict[str, list[str]] = {}
+
+        delayed = self._datapaths_leading_to(incomplete | unexplored)
+        for datapath, since in list(self._loading.items()):
+            if since is None or datapath in incomplete:
+                continue
+            if datapath in delayed and answers < since + NEIGHBOR_ANSWERS:
+                continue
+            del self._loading[datapath]
+            self._copied.add(datapath)
+            self._facts.append(Fact(Copied, datapath, None, Copied(datapath)))
+
+    def _datapaths_leading_to(self, targets: set[str]) -> set[str]:
+        """The loading datapaths that are among `targets`, or lead to one of those through other loading datapaths."""
+        predecessors: dict[str, list[str]] = {}
         for datapath in self._loading:
             for neighbor in neighbors(self._db, datapath):
-                before.setdefault(neighbor, []).append(datapath)
-        delayed = set()
-        unvisited = [datapath for datapath in self._loading if datapath in incomplete or datapath in unexplored]
-        while unvisited:
-            delayed.add(datapath := unvisited.pop())
-            unvisited += before.pop(datapath, ())
-        for datapath, since in list(self._loading.items()):
-            if (
-                since is not None
-                and datapath not in incomplete
-                and (datapath not in delayed or answers >= since + NEIGHBOR_ANSWERS)
-            ):
-                del self._loading[datapath]
-                self._copied.add(datapath)
-                self._facts.append(Fact(Copied, datapath, None, Copied(datapath)))
+                predecessors.setdefault(neighbor, []).append(datapath)
 
-    def _follow_configuration(self, *, is_consistent: bool) -> None:
+        visited = set()
+        unvisited = [datapath for datapath in self._loading if datapath in targets]
+        while unvisited:
+            datapath = unvisited.pop()
+            visited.add(datapath)
+            unvisited += predecessors.pop(datapath, ())
+        return visited
+
+    def _follow_nb_cfg(self, *, is_consistent: bool) -> None:
         """Advance `nb_cfg`. Startup is complete when it gets its first value."""
         if not self._store.synced:
             return
         newest = next((row.nb_cfg for row in self._store.rows(sb.SBGlobal).values()), 0)
-        queue = self._configurations
+        queue = self._awaited_cfgs
         if not self._subscription.missing:
             self._nb_cfg = newest
             queue.clear()
-        elif newest != (queue[-1][0] if queue else self._nb_cfg):
-            queue.append((newest, self._subscription.answers))
+            return
+
+        last_seen = queue[-1].nb_cfg if queue else self._nb_cfg
+        if newest != last_seen:
+            queue.append(_AwaitedCfg(newest, self._subscription.answers))
         while is_consistent and self._is_overdue():
-            self._nb_cfg, _ = queue.popleft()
+            self._nb_cfg = queue.popleft().nb_cfg
 
     def _is_overdue(self) -> bool:
-        """Whether enough replies have arrived to fetch all rows of the oldest awaited `nb_cfg`, so that any missing
-        rows belong to later changes.
+        """Whether enough replies have arrived to fetch all rows of the oldest awaited `nb_cfg`.
+
+        Any rows that are still missing then belong to later changes.
         """
-        spare = self._subscription.answers - self._configurations[0][1] - OTHER_ANSWERS if self._configurations else 0
-        return spare > 0 and spare > ANSWERS_A_LINK * sum(1 for _ in local_levels(self._db))
+        if not self._awaited_cfgs:
+            return False
+        answers = self._subscription.answers - self._awaited_cfgs[0].since
+        if answers <= OTHER_ANSWERS:
+            return False
+        links = sum(1 for _ in local_levels(self._db))
+        return answers > OTHER_ANSWERS + ANSWERS_PER_LINK * links
 
 
-def _may_lead_on(change: Change) -> bool:
+def _may_change_needs(change: Change) -> bool:
     if change.table is sb.LogicalFlow:
         return any(isinstance(row, sb.LogicalFlow) and names_sets(row) for row in (change.old, change.new))
     return change.table in READ

@@ -26,7 +26,7 @@ from pyovn.controller.host.interfaces import INTERFACES
 from pyovn.controller.host.settings import chassis_name
 from pyovn.controller.lflow.address_sets import SET_NAMES
 from pyovn.controller.lflow.names import PORT_GROUP_NAMES
-from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.lflow.variables import expand_variables
 from pyovn.controller.ref_chassis import ListingGroup, OwnGroup, own_groups
 from pyovn.ovsdb.row import Table, tables_of
 from pyovn.query import Engine, each, index, query, some
@@ -35,9 +35,7 @@ from pyovn.schemas.sb_settings import PortOptions
 
 
 class Reason(NamedTuple):
-    """Why a monitor clause is required: the datapath that needs its rows, and whether that datapath's flows would be
-    wrong without them.
-    """
+    """The datapath that needs a monitor clause, and whether its flows would be wrong without the clause's rows."""
 
     datapath: str
     is_essential: bool
@@ -124,9 +122,9 @@ def _including(reason: Reason, table: type[Table], column: str, element: Hashabl
     return reason, Clause(table, column, "includes", element)
 
 
-def _of_host(db: Engine, _: str) -> Iterator[Need]:
+def _host_needs(db: Engine, _: str) -> Iterator[Need]:
     name = chassis_name(db)
-    ours = chassis_ref(db)
+    chassis = chassis_ref(db)
     # A mirror port is on the mirrored port's switch but is bound to the host of its target, so every host must see all
     # mirror ports.
     yield _equal(HOST, sb.PortBinding, "type", "mirror")
@@ -135,15 +133,15 @@ def _of_host(db: Engine, _: str) -> Iterator[Need]:
         yield _equal(HOST, sb.ChassisPrivate, "name", name)
         yield _equal(HOST, sb.ChassisTemplateVar, "chassis", name)
         yield _equal(HOST, sb.ServiceMonitor, "chassis_name", name)
-        yield from (_including(HOST, sb.PortBinding, "options", (str(option), name)) for option in PINNED.values())
-    if ours:
-        yield from (
-            _equal(NOBODY, table, "chassis", ours) for table in (sb.PortBinding, sb.ControllerEvent, sb.IGMPGroup)
-        )
-        yield _including(NOBODY, sb.PortBinding, "additional_chassis", ours)
+        for option in PINNED.values():
+            yield _including(HOST, sb.PortBinding, "options", (str(option), name))
+    if chassis:
+        for table in (sb.PortBinding, sb.ControllerEvent, sb.IGMPGroup):
+            yield _equal(NOBODY, table, "chassis", chassis)
+        yield _including(NOBODY, sb.PortBinding, "additional_chassis", chassis)
 
 
-def _of_interface(_: Engine, name: str) -> Iterator[Need]:
+def _interface_needs(_: Engine, name: str) -> Iterator[Need]:
     yield _equal(NOBODY, sb.PortBinding, "logical_port", name)
     yield _equal(NOBODY, sb.PortBinding, "parent_port", name)
 
@@ -151,7 +149,7 @@ def _of_interface(_: Engine, name: str) -> Iterator[Need]:
 NESTED = some(sb.PortBinding, lambda row: bool(row.parent_port))
 
 
-def _of_nested(db: Engine, ref: str) -> Iterator[Need]:
+def _nested_port_needs(db: Engine, ref: str) -> Iterator[Need]:
     row = db.get(sb.PortBinding, ref)
     if row and row.type == VIF and is_here(db, ref):
         yield _equal(NOBODY, sb.PortBinding, "parent_port", row.logical_port)
@@ -162,7 +160,7 @@ def ports_of_group(group: str) -> Need:
     return _equal(NOBODY, sb.PortBinding, "ha_chassis_group", group)
 
 
-def _of_host_gateways(db: Engine, _: str) -> Iterator[Need]:
+def _gateway_needs(db: Engine, _: str) -> Iterator[Need]:
     yield from map(ports_of_group, own_groups(db))
 
 
@@ -177,7 +175,7 @@ monitors such ports on all datapaths.
 """
 
 
-class Restless(NamedTuple):
+class AllLinks(NamedTuple):
     """Records that patch ports are added faster than their peers can be fetched.
 
     The host monitors all ports that link datapaths until the time `until`.
@@ -186,29 +184,37 @@ class Restless(NamedTuple):
     until: float
 
 
-RESTLESS = "restless"
+ALL_LINKS = "all links"
 
 
-def _of_links(db: Engine, datapath: str) -> Iterator[Need]:
+def _link_needs(db: Engine, datapath: str) -> Iterator[Need]:
     """The monitor clauses for the peers of a datapath's patch and l3gateway ports.
 
     For a peer on a non-local datapath, they also cover its Datapath_Binding and its gateway port.
     """
-    reason = Reason(datapath, False)
-    if HAS_MANY_LINKS(db, "") or db.get(Restless, RESTLESS) is not None:
+    reason = Reason(datapath, is_essential=False)
+    if HAS_MANY_LINKS(db, "") or db.get(AllLinks, ALL_LINKS) is not None:
         yield from (_equal(reason, sb.PortBinding, "type", kind) for kind in LINK_TYPES)
         yield reason, all_rows(sb.DatapathBinding)
         return
-    for row in filter(None, (db.get(sb.PortBinding, ref) for ref in LINKS(db, datapath))):
+
+    for ref in LINKS(db, datapath):
+        row = db.get(sb.PortBinding, ref)
+        if row is None:
+            continue
         peer = db.get(sb.PortBinding, peer_of(db, row.uuid) or "")
-        if peer is None or not is_local(db, peer.datapath):
-            names = (row.options.get(PortOptions.peer), peer and peer.options.get(PortOptions.chassis_redirect_port))
-            yield from (_equal(reason, sb.PortBinding, "logical_port", name) for name in names if name)
-            yield from [_equal(reason, sb.DatapathBinding, "_uuid", peer.datapath)] if peer else ()
+        if peer and is_local(db, peer.datapath):
+            continue
+        if peer_name := row.options.get(PortOptions.peer):
+            yield _equal(reason, sb.PortBinding, "logical_port", peer_name)
+        if peer:
+            if gateway := peer.options.get(PortOptions.chassis_redirect_port):
+                yield _equal(reason, sb.PortBinding, "logical_port", gateway)
+            yield _equal(reason, sb.DatapathBinding, "_uuid", peer.datapath)
 
 
-def _of_datapath(db: Engine, ref: str) -> Iterator[Need]:
-    reason = Reason(ref, True)
+def _datapath_needs(db: Engine, ref: str) -> Iterator[Need]:
+    reason = Reason(ref, is_essential=True)
     yield _equal(reason, sb.DatapathBinding, "_uuid", ref)
     yield _equal(reason, sb.LogicalFlow, "logical_datapath", ref)
     yield from (_equal(reason, table, "datapath", ref) for table in (sb.PortBinding, *OF_DATAPATH))
@@ -230,17 +236,19 @@ def _is_in_many_groups(db: Engine, datapath: str) -> bool:
     return len(GROUPS(db, datapath)) > MANY
 
 
-def _of_many_groups(db: Engine, datapath: str) -> Iterator[Need]:
+def _many_groups_needs(db: Engine, datapath: str) -> Iterator[Need]:
     if _is_in_many_groups(db, datapath):
-        yield from ((Reason(datapath, True), clause) for clause in (OF_ANY_GROUP, all_rows(sb.LoadBalancer)))
+        reason = Reason(datapath, is_essential=True)
+        yield reason, OF_ANY_GROUP
+        yield reason, all_rows(sb.LoadBalancer)
 
 
-def _of_group(db: Engine, ref: str) -> Iterator[Need]:
+def _group_needs(db: Engine, ref: str) -> Iterator[Need]:
     clauses = [Clause(sb.LoadBalancer, column, "==", ref) for column in BALANCER_GROUPS]
     clauses.append(Clause(sb.LogicalFlow, "logical_dp_group", "==", ref))
     for datapath in local_members(db, ref):
         if not _is_in_many_groups(db, datapath):
-            yield from ((Reason(datapath, True), clause) for clause in clauses)
+            yield from ((Reason(datapath, is_essential=True), clause) for clause in clauses)
 
 
 def names_sets(row: sb.LogicalFlow) -> bool:
@@ -259,7 +267,7 @@ class Mention(NamedTuple):
 
 def _mentions(db: Engine, ref: str) -> Iterator[Mention]:
     if row := db.get(sb.LogicalFlow, ref):
-        match = expanded(db, row.match)
+        match = expand_variables(db, row.match)
         for table, names in ((sb.AddressSet, SET_NAMES), (sb.PortGroup, PORT_GROUP_NAMES)):
             yield from (
                 Mention(table, name, row.logical_datapath, row.logical_dp_group) for name in names.findall(match)
@@ -267,8 +275,14 @@ def _mentions(db: Engine, ref: str) -> Iterator[Mention]:
 
 
 def _users(db: Engine, mention: Mention) -> Iterator[tuple[Clause, str]]:
-    table, name, own, group = mention
-    for datapath in local_members(db, group) if group else (own,) if own and is_local(db, own) else ():
+    table, name, owner, group = mention
+    if group:
+        datapaths = local_members(db, group)
+    elif owner and is_local(db, owner):
+        datapaths = (owner,)
+    else:
+        return
+    for datapath in datapaths:
         yield Clause(table, "name", "==", name), datapath
         if table is sb.PortGroup and (key := datapath_key(db, datapath)) is not None:
             yield Clause(table, "name", "==", f"{key}_{name}"), datapath
@@ -280,40 +294,45 @@ set or group.
 """
 
 
-def _of_set(db: Engine, clause: Clause) -> Iterator[Need]:
-    return ((Reason(datapath, True), clause) for datapath in SET_USERS(db, clause))
+def _set_needs(db: Engine, clause: Clause) -> Iterator[Need]:
+    return ((Reason(datapath, is_essential=True), clause) for datapath in SET_USERS(db, clause))
 
 
-def _of_route(db: Engine, ref: str) -> Iterator[Need]:
+def _route_needs(db: Engine, ref: str) -> Iterator[Need]:
+    """The monitor clauses for the port that an advertised route tracks, if that port's datapath is not local."""
     row = db.get(sb.AdvertisedRoute, ref)
-    tracked = db.get(sb.PortBinding, row.tracked_port) if row and row.tracked_port else None
-    if row and row.tracked_port and is_local(db, row.datapath) and not (tracked and is_local(db, tracked.datapath)):
-        reason = Reason(row.datapath, False)
-        yield _equal(reason, sb.PortBinding, "_uuid", row.tracked_port)
-        if tracked and (gateway := tracked.options.get(PortOptions.chassis_redirect_port)):
-            yield _equal(reason, sb.PortBinding, "logical_port", gateway)
+    if row is None or not row.tracked_port:
+        return
+    tracked = db.get(sb.PortBinding, row.tracked_port)
+    if not is_local(db, row.datapath) or (tracked and is_local(db, tracked.datapath)):
+        return
+
+    reason = Reason(row.datapath, is_essential=False)
+    yield _equal(reason, sb.PortBinding, "_uuid", row.tracked_port)
+    if tracked and (gateway := tracked.options.get(PortOptions.chassis_redirect_port)):
+        yield _equal(reason, sb.PortBinding, "logical_port", gateway)
 
 
 NEEDS = each(
-    (Process, _of_host),
-    (INTERFACES, _of_interface),
-    (NESTED, _of_nested),
-    (Process, _of_host_gateways),
-    (LOCAL, _of_links),
-    (LOCAL, _of_datapath),
-    (GROUPS, _of_many_groups),
-    (sb.LogicalDPGroup, _of_group),
-    (SET_USERS, _of_set),
-    (sb.AdvertisedRoute, _of_route),
+    (Process, _host_needs),
+    (INTERFACES, _interface_needs),
+    (NESTED, _nested_port_needs),
+    (Process, _gateway_needs),
+    (LOCAL, _link_needs),
+    (LOCAL, _datapath_needs),
+    (GROUPS, _many_groups_needs),
+    (sb.LogicalDPGroup, _group_needs),
+    (SET_USERS, _set_needs),
+    (sb.AdvertisedRoute, _route_needs),
 )
 """All monitor clauses that the host requires, each with its `Reason`, given the rows that it already has."""
 
 
-def _of_ref_chassis(db: Engine, _: str) -> Iterator[Need]:
-    if ours := chassis_ref(db):
-        yield _including(NOBODY, ListingGroup, "ref_chassis", ours)
+def _ref_chassis_needs(db: Engine, _: str) -> Iterator[Need]:
+    if chassis := chassis_ref(db):
+        yield _including(NOBODY, ListingGroup, "ref_chassis", chassis)
     yield from (_equal(NOBODY, OwnGroup, "_uuid", group) for group in own_groups(db))
 
 
-REF_CHASSIS_NEEDS = each((Process, _of_ref_chassis))
+REF_CHASSIS_NEEDS = each((Process, _ref_chassis_needs))
 """The monitor clauses for `ref_chassis.py`, which apply with `ovn-monitor-all` too."""

@@ -28,7 +28,7 @@ def chassis_status(machine: Controller, *, is_connected: bool) -> str:
             "waiting: no connection to the southbound database at "
             f"{setting(db, HostIds.ovn_remote) or '(ovn-remote is not set)'}"
         )
-    if machine.is_catching_up or not machine.interest.is_complete:
+    if machine.is_catching_up or not machine.conditions.is_complete:
         return "waiting: the southbound database is being read"
     if machine.ownership.rival:
         return f"{CHASSIS_UNREGISTERED if machine.ownership.has_lost else 'waiting: '}{machine.ownership.explanation()}"

@@ -54,6 +54,13 @@ class Budget:
                 return
 
 
+def run_step(steps: Steps) -> bool:
+    """Run a job up to its next pause. Returns False if it has ended instead."""
+    for _ in steps:
+        return True
+    return False
+
+
 def finish(steps: Iterable[object]) -> None:
     """Run all steps without pausing."""
     deque(steps, 0)

@@ -1,6 +1,4 @@
-"""Expands symbols: replaces predicates by their expressions and subfields by bits of their base field, and adds
-prerequisites.
-"""
+"""Expands predicates into their expressions and subfields into bits of their field, and adds prerequisites."""
 
 from __future__ import annotations
 
@@ -13,10 +11,10 @@ from pyovn.logical.parser import NO_SCOPE, Scope, parse
 from pyovn.logical.symbols import Symbol
 
 
-def _parse_inner(text: str, scope: Scope, nested: tuple[str, ...]) -> Expression:
+def _parse_definition(text: str, scope: Scope, stack: tuple[str, ...]) -> Expression:
     """Parse and annotate a prerequisite or predicate."""
     try:
-        return _annotate(parse(text, scope), scope, nested)
+        return _annotate(parse(text, scope), scope, stack)
     except LogicalError as error:
         raise LogicalError(
             f"Error parsing expression `{text}' encountered as prerequisite or predicate of initial expression: {error}"
@@ -24,22 +22,22 @@ def _parse_inner(text: str, scope: Scope, nested: tuple[str, ...]) -> Expression
 
 
 @cache
-def _standard_inner(text: str) -> Expression:
-    """Like `_parse_inner`, for the standard symbols; cached, because they never change."""
-    return _parse_inner(text, NO_SCOPE, ())
+def _standard_definition(text: str) -> Expression:
+    """Like `_parse_definition`, for the standard symbols; cached, because they never change."""
+    return _parse_definition(text, NO_SCOPE, ())
 
 
-def _inner(text: str, scope: Scope, nested: tuple[str, ...]) -> Expression:
+def _definition(text: str, scope: Scope, stack: tuple[str, ...]) -> Expression:
     if scope.symbols is NO_SCOPE.symbols:
-        return _standard_inner(text)
-    return _parse_inner(text, scope, nested)
+        return _standard_definition(text)
+    return _parse_definition(text, scope, stack)
 
 
-def _nest(symbol: Symbol, nested: tuple[str, ...]) -> tuple[str, ...]:
+def _push(symbol: Symbol, stack: tuple[str, ...]) -> tuple[str, ...]:
     """Add `symbol` to the stack of symbols being expanded. Raises LogicalError if the expansion is recursive."""
-    if symbol.name in nested:
+    if symbol.name in stack:
         raise LogicalError(f"Recursive expansion of symbol `{symbol.name}'.")
-    return (*nested, symbol.name)
+    return (*stack, symbol.name)
 
 
 def _to_base(expression: Expression) -> Expression:
@@ -55,21 +53,20 @@ def _to_base(expression: Expression) -> Expression:
     return Or(tuple(_to_base(part) for part in expression.parts))
 
 
-def _expand(symbol: Symbol, expression: Expression, scope: Scope, nested: tuple[str, ...]) -> Expression:
+def _expand(symbol: Symbol, expression: Expression, scope: Scope, stack: tuple[str, ...]) -> Expression:
     """Expand an expression whose comparisons are all of one symbol."""
     if symbol.predicate and isinstance(expression, Compare):
-        meaning = _inner(symbol.predicate, scope, _nest(symbol, nested))
+        meaning = _definition(symbol.predicate, scope, _push(symbol, stack))
         positive = (expression.value != 0) == (expression.operator == "==")
         return meaning if positive else negate(meaning)
     if not symbol.needs:
         return _to_base(expression)
-    return conjoin((_to_base(expression), _inner(symbol.needs, scope, _nest(symbol, nested))))
+    prerequisites = _definition(symbol.needs, scope, _push(symbol, stack))
+    return conjoin((_to_base(expression), prerequisites))
 
 
 def _only_symbol(expression: Expression) -> Symbol | None:
-    """The symbol that all comparisons test; None if they test several symbols, or if several comparisons test a
-    predicate.
-    """
+    """The symbol that all comparisons test; None if there are several, or if several comparisons test a predicate."""
     if type(expression) is Compare:
         return expression.symbol
     if not isinstance(expression, JOINTS):
@@ -86,18 +83,18 @@ def _expand_common(compare: Compare) -> Expression:
     return _expand(compare.symbol, compare, NO_SCOPE, ())
 
 
-def _annotate(expression: Expression, scope: Scope, nested: tuple[str, ...]) -> Expression:
+def _annotate(expression: Expression, scope: Scope, stack: tuple[str, ...]) -> Expression:
     if type(expression) is Compare:
         if scope.symbols is NO_SCOPE.symbols:
             return _expand_common(expression)
-        return _expand(expression.symbol, expression, scope, nested)
+        return _expand(expression.symbol, expression, scope, stack)
     if not isinstance(expression, JOINTS):
         return expression
     symbol = _only_symbol(expression)
     if symbol is not None:
-        return _expand(symbol, expression, scope, nested)
+        return _expand(symbol, expression, scope, stack)
     join = conjoin if isinstance(expression, And) else disjoin
-    return join([_annotate(part, scope, nested) for part in expression.parts])
+    return join([_annotate(part, scope, stack) for part in expression.parts])
 
 
 def annotate(expression: Expression, scope: Scope = NO_SCOPE) -> Expression:
@@ -110,4 +107,4 @@ def annotate(expression: Expression, scope: Scope = NO_SCOPE) -> Expression:
 
 def field_needs(symbol: Symbol, scope: Scope = NO_SCOPE) -> Expression | None:
     """The annotated prerequisites of a symbol; None if it has none."""
-    return _inner(symbol.needs, scope, ()) if symbol.needs else None
+    return _definition(symbol.needs, scope, ()) if symbol.needs else None

@@ -84,7 +84,8 @@ def terms_of(symbol: Symbol, cube: Cube) -> tuple[Term, ...]:
     assert source is not None, f"{symbol.name} is no OpenFlow field"
     if source.parts > 1 or source.slot in _SHARED_SLOTS or source.full != symbol.full:
         return _spread(source, cube)
-    return ((source.slot, cube[0] << source.shift, cube[1] << source.shift),)
+    value, mask = cube
+    return ((source.slot, value << source.shift, mask << source.shift),)
 
 
 def combine_terms(*groups: tuple[Term, ...]) -> Match | None:
@@ -94,17 +95,16 @@ def combine_terms(*groups: tuple[Term, ...]) -> Match | None:
         known = slots.get(at)
         if known is None:
             slots[at] = (value, mask)
-        elif (known[0] ^ value) & known[1] & mask:
+            continue
+        known_value, known_mask = known
+        if (known_value ^ value) & known_mask & mask:
             return None
-        else:
-            slots[at] = (known[0] | value, known[1] | mask)
+        slots[at] = (known_value | value, known_mask | mask)
     return Match(tuple((at, *slots[at]) for at in sorted(slots)))
 
 
-def _with(base: Match, slots: set[int], terms: tuple[Term, ...]) -> Match | None:
-    """The match `base` with `terms` added; None if they contradict it. `slots` are the flow key positions that `base`
-    already constrains.
-    """
+def _add_terms(base: Match, slots: set[int], terms: tuple[Term, ...]) -> Match | None:
+    """The match `base`, which constrains `slots`, with `terms` added; None if they contradict it."""
     if slots.isdisjoint([at for at, _, _ in terms]):
         return Match(tuple(sorted(base.terms + terms)))
     return combine_terms(base.terms, terms)
@@ -118,7 +118,7 @@ def _resolve(symbol: Symbol, values: Values, port_key: Callable[[str], int | Non
     return [terms_of(symbol, (key, 0xFFFFFFFF)) for key in dict.fromkeys(keys) if key is not None]
 
 
-def _plain(factors: list[list[tuple[Term, ...]]]) -> Iterator[Rule]:
+def _plain_rules(factors: list[list[tuple[Term, ...]]]) -> Iterator[Rule]:
     """The matches of a clause in which at most one symbol has several values: one match for each value."""
     base = combine_terms(*(factor[0] for factor in factors if len(factor) == 1))
     if base is None:
@@ -126,16 +126,16 @@ def _plain(factors: list[list[tuple[Term, ...]]]) -> Iterator[Rule]:
     several = [factor for factor in factors if len(factor) > 1]
     if not several:
         yield Rule(base)
+        return
     slots = {at for at, _, _ in base.terms}
-    for terms in several[0] if several else ():
-        match = _with(base, slots, terms)
+    for terms in several[0]:
+        match = _add_terms(base, slots, terms)
         if match is not None:
             yield Rule(match)
 
 
-def _conjunctive(factors: list[list[tuple[Term, ...]]], number: int) -> Iterator[Rule]:
-    """The conjunctive match for a clause in which several symbols have several values each (ovs-fields(7), Conjunctive
-    Match).
+def _conjunctive_rules(factors: list[list[tuple[Term, ...]]], number: int) -> Iterator[Rule]:
+    """The conjunctive match (see ovs-fields(7)) for a clause in which several symbols have several values each.
 
     It needs one OpenFlow flow for each value, instead of one for each combination of values.
     """
@@ -147,12 +147,12 @@ def _conjunctive(factors: list[list[tuple[Term, ...]]], number: int) -> Iterator
     slots = {at for at, _, _ in base.terms}
     for dimension, factor in enumerate(dimensions):
         for terms in factor:
-            match = _with(base, slots, terms)
+            match = _add_terms(base, slots, terms)
             if match is not None:
                 yield Rule(match, 0, (Part(number, dimension, len(dimensions)),))
 
 
-def _add(rules: dict[tuple[Match, int], Rule], rule: Rule) -> None:
+def _add_rule(rules: dict[tuple[Match, int], Rule], rule: Rule) -> None:
     """Add a match to `rules`.
 
     An ordinary match takes precedence over an equal conjunction part, and equal parts are merged.
@@ -175,16 +175,17 @@ def compile_clauses(clauses: list[Clause], port_key: Callable[[str], int | None]
     conjunctions = 0
     for clause in clauses:
         symbols = sorted(clause, key=_BY_NAME) if len(clause) > 1 else clause
+        # A factor lists the alternatives for one symbol. A packet must match one alternative of each factor.
         factors = [_resolve(symbol, clause[symbol], port_key) for symbol in symbols]
         if not all(factors):
             continue
         if sum(len(factor) > 1 for factor in factors) < 2:
-            found = _plain(factors)
+            clause_rules = _plain_rules(factors)
         else:
             conjunctions += 1
-            found = _conjunctive(factors, conjunctions)
-        for rule in found:
-            _add(rules, rule)
+            clause_rules = _conjunctive_rules(factors, conjunctions)
+        for rule in clause_rules:
+            _add_rule(rules, rule)
     return Compiled(tuple(rules.values()), conjunctions)
 
 
@@ -198,16 +199,18 @@ _DEPENDENT = re.compile(r"[$@]|is_chassis_resident")
 
 
 @clearable_cache(1 << 14)
-def _everywhere(text: str) -> tuple[list[Clause], Compiled | None]:
-    """Compile a match that uses no address set, port group or `is_chassis_resident`. Cached, because many datapaths
-    share such matches.
+def _compile_independent(text: str) -> tuple[list[Clause], Compiled | None]:
+    """Compile a match that uses no address set, port group or `is_chassis_resident`.
 
     Returns the normalized clauses and the OpenFlow matches. The latter are None if the match names a port, whose tunnel
-    key depends on the datapath.
+    key depends on the datapath. Cached, because many datapaths share such matches.
     """
-    clauses = normalize(simplify(parse_match(text, NO_SCOPE), lambda port: False))
+    expression = simplify(parse_match(text, NO_SCOPE), lambda port: False)
+    clauses = normalize(expression)
     names_port = any(not symbol.bits for clause in clauses for symbol in clause)
-    return clauses, None if names_port else compile_clauses(clauses, lambda name: None)
+    if names_port:
+        return clauses, None
+    return clauses, compile_clauses(clauses, lambda name: None)
 
 
 def compile_match(match: str | Expression, lookups: Lookups) -> Compiled:
@@ -216,15 +219,16 @@ def compile_match(match: str | Expression, lookups: Lookups) -> Compiled:
     Raises LogicalError for a syntax error.
     """
     if isinstance(match, str) and lookups.scope.symbols is NO_SCOPE.symbols and not _DEPENDENT.search(match):
-        clauses, compiled = _everywhere(match)
+        clauses, compiled = _compile_independent(match)
         return compiled or compile_clauses(clauses, lookups.port_key)
     expression = parse_match(match, lookups.scope) if isinstance(match, str) else match
-    return compile_clauses(normalize(simplify(expression, lookups.is_resident)), lookups.port_key)
+    clauses = normalize(simplify(expression, lookups.is_resident))
+    return compile_clauses(clauses, lookups.port_key)
 
 
 def number_rule(rule: Rule, base: int) -> tuple[Match, tuple[Part, ...]]:
-    """The rule's match and conjunction parts, with `base` added to each conjunction id, so that the ids are unique to
-    the logical flow.
-    """
-    match = rule.match.with_fields({FIELDS["conj_id"]: rule.conjunction + base}) if rule.conjunction else rule.match
+    """The rule's match and conjunction parts, with `base` added to make each conjunction id unique to the flow."""
+    match = rule.match
+    if rule.conjunction:
+        match = match.with_fields({FIELDS["conj_id"]: rule.conjunction + base})
     return match, tuple(part._replace(conjunction=part.conjunction + base) for part in rule.parts)

@@ -1,4 +1,8 @@
-"""Parses matches into expressions and checks their types. `annotate` then expands predicates and adds prerequisites."""
+"""Parses matches into expressions and checks their types. `annotate` then expands predicates and adds prerequisites.
+
+The parser is a recursive descent: terms are factors joined by `&&` or `||`, and a factor is a primary with an optional
+`!`. The result has no node for negation. Instead `negated` is passed down, and swaps the operators (De Morgan's laws).
+"""
 
 from __future__ import annotations
 
@@ -144,16 +148,16 @@ def parse_member(text: str) -> Constant | None:
         return None
 
 
-def _one_constant(cursor: Cursor, scope: Scope, wanted: str) -> ConstantSet:
-    """Parse a number, a string, an address set or a port group; `wanted` restricts the type within braces."""
+def _one_constant(cursor: Cursor, scope: Scope, expected_type: str) -> ConstantSet:
+    """Parse a number, a string, an address set or a port group; `expected_type` restricts the type within braces."""
     token = cursor.token
     kind = token.kind
     if kind in ("int", "$") or (kind == "^" and scope.keeps_names):
-        if wanted == "string":
+        if expected_type == "string":
             raise cursor.error("expecting string")
         constants = ConstantSet((token.constant,), False, False) if token.constant else _set_members(cursor, scope)
     elif kind in ("string", "@"):
-        if wanted == "integer":
+        if expected_type == "integer":
             raise cursor.error("expecting integer")
         constants = ConstantSet((token.name,), True, False) if kind == "string" else _set_members(cursor, scope)
     else:
@@ -167,22 +171,19 @@ def parse_constants(cursor: Cursor, scope: Scope) -> ConstantSet:
     if not cursor.match("{"):
         return _one_constant(cursor, scope, "")
     values: list[Constant | str] = []
-    wanted = ""
-    is_string = False
+    expected_type = ""
     while True:
-        found = _one_constant(cursor, scope, wanted)
-        is_string = found.is_string
-        wanted = "string" if is_string else "integer"
-        values += found.values
+        constants = _one_constant(cursor, scope, expected_type)
+        is_string = constants.is_string
+        expected_type = "string" if is_string else "integer"
+        values += constants.values
         cursor.match(",")
         if cursor.match("}"):
             return ConstantSet(values, is_string, True)
 
 
 def check_type(symbol: Symbol, constants: ConstantSet) -> None:
-    """Raise LogicalError unless the symbol and the constants are both strings, or are numbers and each constant fits
-    the symbol.
-    """
+    """Raise LogicalError unless the constants have the symbol's type, and fit its width."""
     if constants.is_string:
         if symbol.bits:
             raise LogicalError(f"Integer field {symbol.name} is not compatible with string constant.")
@@ -216,7 +217,8 @@ def _check_operator(symbol: Symbol, operator: str, constants: ConstantSet) -> No
 def _check_nominal(symbol: Symbol, operator: str, value: int | str) -> None:
     """Raise LogicalError if a nominal symbol is tested for inequality, which the language does not allow."""
     if symbol.predicate:
-        if (value != 0) != (operator == "=="):
+        is_positive = (value != 0) == (operator == "==")
+        if not is_positive:
             name = symbol.name
             raise LogicalError(
                 f"Nominal predicate {name} may only be tested positively, "
@@ -244,8 +246,9 @@ def _compare(ref: FieldRef, operator: str, constant: Constant | str) -> Compare:
 
 
 def make_comparison(ref: FieldRef, operator: str, constants: ConstantSet, negated: bool) -> Expression:
-    """The comparison of a field with a set of constants: `==` must hold for any of the constants, other operators for
-    all of them.
+    """The comparison of a field with a set of constants.
+
+    `==` must hold for any of the constants, and other operators for all of them.
     """
     check_type(ref.symbol, constants)
     _check_operator(ref.symbol, operator, constants)
@@ -258,22 +261,21 @@ def make_comparison(ref: FieldRef, operator: str, constants: ConstantSet, negate
 
 
 @clearable_cache(1 << 15)
-def _common(name: str, operator: str, text: str) -> Compare | None:
-    """A comparison `FIELD == CONSTANT` of a standard symbol, cached because many flows contain it; None for anything
-    else.
-    """
+def _cached_comparison(name: str, operator: str, text: str) -> Compare | None:
+    """A comparison `FIELD == CONSTANT` of a standard symbol, or else None. Cached, because many flows contain it."""
     symbol = SYMBOLS.get(name)
     constant = classify(text) if text else END
     values = (constant.constant or constant.name,)
     if symbol is None or constant.kind not in ("int", "string"):
         return None
+
+    ref = FieldRef(symbol, 0, symbol.bits)
+    constants = ConstantSet(values, is_string=constant.kind == "string", in_braces=False)
     try:
-        found = make_comparison(
-            FieldRef(symbol, 0, symbol.bits), operator, ConstantSet(values, constant.kind == "string", False), False
-        )
+        comparison = make_comparison(ref, operator, constants, negated=False)
     except LogicalError:
         return None
-    return found if isinstance(found, Compare) else None
+    return comparison if isinstance(comparison, Compare) else None
 
 
 def _parse_bare_field(cursor: Cursor, ref: FieldRef, negated: bool) -> Expression:
@@ -313,11 +315,14 @@ def _parse_from_constant(cursor: Cursor, scope: Scope, negated: bool) -> tuple[E
     left = parse_constants(cursor, scope)
     if token.text in ("0", "1") and cursor.kind not in _RELATIONS:
         # Without a relational operator after them, "0" and "1" are the constants false and true.
-        return (TRUE if (token.text == "1") != negated else FALSE), True
+        is_true = (token.text == "1") != negated
+        return (TRUE if is_true else FALSE), True
+
     first = _parse_relation(cursor)
     ref = parse_field(cursor, scope)
     if cursor.kind not in _RELATIONS:
         return make_comparison(ref, MIRRORED[first], left, negated), False
+
     second = _parse_relation(cursor)
     right = parse_constants(cursor, scope)
     if first[0] != second[0] or first[0] not in "<>":
@@ -326,7 +331,8 @@ def _parse_from_constant(cursor: Cursor, scope: Scope, negated: bool) -> tuple[E
             "with each `<' optionally replaced by `<=' or `>' by `>=')."
         )
     sides = (make_comparison(ref, MIRRORED[first], left, negated), make_comparison(ref, second, right, negated))
-    return (disjoin if negated else conjoin)(sides), False
+    join = disjoin if negated else conjoin
+    return join(sides), False
 
 
 def _parse_primary(cursor: Cursor, scope: Scope, negated: bool, depth: int) -> tuple[Expression, bool]:
@@ -336,18 +342,21 @@ def _parse_primary(cursor: Cursor, scope: Scope, negated: bool, depth: int) -> t
         if token.name == "is_chassis_resident" and cursor.peek() == "(":
             cursor.at += 1
             return _parse_resident(cursor, negated), True
+
         operator = cursor.tokens[cursor.at + 1].kind
         if operator in _RELATIONS and not negated and scope.symbols is NO_SCOPE.symbols:
-            found = _common(token.name, operator, cursor.tokens[cursor.at + 2].text)
-            if found is not None:
+            comparison = _cached_comparison(token.name, operator, cursor.tokens[cursor.at + 2].text)
+            if comparison is not None:
                 cursor.at += 3
-                return found, False
+                return comparison, False
+
         ref = parse_field(cursor, scope)
         operator = cursor.tokens[cursor.at].kind
         if operator not in _RELATIONS:
             return _parse_bare_field(cursor, ref, negated), True
         cursor.at += 1
         return make_comparison(ref, operator, parse_constants(cursor, scope), negated), False
+
     if token.kind == "(":
         if depth >= MAX_DEPTH:
             raise LogicalError("Parentheses nested too deeply.")
@@ -361,7 +370,8 @@ def _parse_primary(cursor: Cursor, scope: Scope, negated: bool, depth: int) -> t
 def _parse_factor(cursor: Cursor, scope: Scope, negated: bool, depth: int) -> Expression:
     """Parse a primary with an optional `!`."""
     if cursor.tokens[cursor.at].kind != "!":
-        return _parse_primary(cursor, scope, negated, depth)[0]
+        expression, _ = _parse_primary(cursor, scope, negated, depth)
+        return expression
     cursor.at += 1
     expression, atomic = _parse_primary(cursor, scope, not negated, depth)
     if not atomic:
@@ -380,7 +390,8 @@ def _parse_terms(cursor: Cursor, scope: Scope, negated: bool, depth: int) -> Exp
         parts.append(_parse_factor(cursor, scope, negated, depth))
     if cursor.kind in ("&&", "||"):
         raise LogicalError("&& and || must be parenthesized when used together.")
-    return (conjoin if (joint == "&&") != negated else disjoin)(parts)
+    is_conjunction = (joint == "&&") != negated
+    return conjoin(parts) if is_conjunction else disjoin(parts)
 
 
 def parse_expression(cursor: Cursor, scope: Scope) -> Expression:

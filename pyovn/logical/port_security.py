@@ -1,5 +1,4 @@
-"""Port security (`port_security` in ovn-nb(5)): the packets that a port may send and receive, expressed as conditions
-in three tables.
+"""Port security (`port_security` in ovn-nb(5)): the packets that a port may send and receive, as three tables.
 
 ovn-controller compiles the conditions to OpenFlow and ovn-trace evaluates them, so both agree on every packet.
 """
@@ -99,15 +98,17 @@ def parse_entry(text: str) -> Entry | None:
     virtual = words[:1] == [VRRP]
     routers: list[Span] = []
     if virtual:
-        routers = list(filter(None, map(_router, words[2:]))) or list(ANY_ROUTER)
-        words = [*words[1:2], *(word for word in words[2:] if _router(word) is None)]
+        routers = list(filter(None, map(_parse_router, words[2:]))) or list(ANY_ROUTER)
+        words = [*words[1:2], *(word for word in words[2:] if _parse_router(word) is None)]
     parsed = parse_address_list(" ".join(words))
     if parsed is None or parsed.rest:
         return None
-    families = (tuple(span for span in routers if span[0] & first[1] == first[0]) for first in ANY_ROUTER)
+    any_router4, any_router6 = ANY_ROUTER
+    routers4 = tuple((mac, mask) for mac, mask in routers if _is_in(mac, any_router4))
+    routers6 = tuple((mac, mask) for mac, mask in routers if _is_in(mac, any_router6))
     ip4 = tuple(IPv4Interface((ip.number, ip.length)) for ip in parsed.ips if ip.version == 4)
     ip6 = tuple(IPv6Interface((ip.number, ip.length)) for ip in parsed.ips if ip.version == 6)
-    return Entry(parsed.mac, ip4, ip6, *families)
+    return Entry(parsed.mac, ip4, ip6, routers4, routers6)
 
 
 def entries_in_effect(security: Iterable[str]) -> list[Entry]:
@@ -120,41 +121,52 @@ def entries_in_effect(security: Iterable[str]) -> list[Entry]:
 
 def allows_source(entry: Entry, mac: int, version: int, number: int) -> bool:
     """Whether an entry lets its port send IP packets from a MAC and an IP address."""
-    addresses, routers = (entry.ip4, entry.routers4) if version == 4 else (entry.ip6, entry.routers6)
-    if not entry.ip4 and not entry.ip6:
+    if not entry.ips:
         return any(_is_in(mac, span) for span in entry.macs)
+
+    addresses = entry.ip4 if version == 4 else entry.ip6
+    routers = entry.routers4 if version == 4 else entry.routers6
     macs = [span for span in _macs_of(entry, routers) if _is_in(mac, span)]
-    sources = [*map(_span, addresses), *map(_link_locals, macs if version == 6 and addresses else ())]
+    sources = [_span(address) for address in addresses]
+    if version == 6 and addresses:
+        sources += map(_link_locals, macs)
     return bool(macs) and any(_is_in(number, source) for source in sources)
 
 
 def _is_in(number: int, span: Asked) -> bool:
-    return number == span if isinstance(span, int) else number & span[1] == span[0]
+    if isinstance(span, int):
+        return number == span
+    value, mask = span
+    return number & mask == value
 
 
-def _router(text: str) -> Span | None:
+def _parse_router(text: str) -> Span | None:
     """Parse the `MAC[/PREFIX]` of VRRP virtual routers. None for any other MAC address, and for virtual router id 0."""
     address, _, length = text.partition("/")
     mac = parse_mac(address)
     prefix = whole_number(length) if length else 48
     if mac is None or not 40 <= prefix <= 48:
         return None
-    span = mac, EXACT >> 48 - prefix << 48 - prefix
-    known = any(mac & mask == first for first, mask in ANY_ROUTER)
-    is_none = prefix == 48 and not mac & 0xFF
-    return span if known and mac & span[1] == mac and not is_none else None
+
+    free_bits = 48 - prefix
+    mask = (EXACT >> free_bits) << free_bits
+    is_vrrp = any(_is_in(mac, span) for span in ANY_ROUTER)
+    is_router_zero = prefix == 48 and not mac & 0xFF
+    if not is_vrrp or is_router_zero or mac & mask != mac:
+        return None
+    return mac, mask
 
 
 def _link_locals(mac: Span) -> Span:
     """The link-local addresses of a range of MAC addresses."""
     address, mask = mac
-    return link_local(address) & ~(EXACT ^ mask), (1 << 128) - 1 ^ EXACT ^ mask
+    wildcards = EXACT ^ mask
+    all_ones = (1 << 128) - 1
+    return link_local(address) & ~wildcards, all_ones ^ wildcards
 
 
 def _span(address: Interface) -> Asked:
-    """The addresses that `ADDRESS/PREFIX` allows: the single host if any host bits are set, otherwise the whole
-    network.
-    """
+    """The addresses that `ADDRESS/PREFIX` allows: one host if any host bits are set, otherwise the whole network."""
     if address.ip != address.network.network_address or address.network.prefixlen == address.max_prefixlen:
         return int(address.ip)
     return int(address.ip), int(address.network.netmask)
@@ -165,11 +177,10 @@ def _broadcasts(address: IPv4Interface) -> tuple[Asked, ...]:
 
     A network entry includes it already.
     """
-    return (
-        (int(address.network.broadcast_address),)
-        if isinstance(_span(address), int) and address.network.prefixlen < 32
-        else ()
-    )
+    is_host = isinstance(_span(address), int)
+    if is_host and address.network.prefixlen < 32:
+        return (int(address.network.broadcast_address),)
+    return ()
 
 
 def conditions(security: Iterable[str]) -> Iterator[Condition]:
@@ -183,18 +194,22 @@ def conditions(security: Iterable[str]) -> Iterator[Condition]:
     for kind in (SOLICIT, ADVERT):
         yield Condition(Table.CLAIM, 80, {**_ICMP6, "nw_ttl": 255, "icmpv6_type": kind}, Outcome.FAIL)
     yield Condition(Table.RECEIVE, 80, {}, Outcome.FAIL)
+
     for entry in entries:
         if not entry.ip4 and not entry.ip6:
             for mac in entry.macs:
                 yield Condition(Table.SEND, 90, {"eth_src": mac}, Outcome.NEXT)
-        yield from _sent4(entry)
-        yield from _sent6(entry)
-        yield from _claimed(entry)
-        yield from _received(entry)
+        yield from _ipv4_send_conditions(entry)
+        yield from _ipv6_send_conditions(entry)
+        yield from _claim_conditions(entry)
+        yield from _receive_conditions(entry)
 
 
 _ICMP6: dict[str, Asked] = {"eth_type": ETH_IPV6, "nw_proto": ICMPV6}
 _DHCP: dict[str, Asked] = {"nw_proto": UDP, "ip_src": 0, "ip_dst": 0xFFFFFFFF, "udp_src": 68, "udp_dst": 67}
+_BROADCAST4 = 0xFFFFFFFF
+_MULTICAST4: Span = (0xE0000000, 0xF0000000)
+_MULTICAST6: Span = (0xFF << 120, 0xFF << 120)
 
 
 def _macs_of(entry: Entry, routers: tuple[Span, ...]) -> tuple[Span, ...]:
@@ -202,16 +217,20 @@ def _macs_of(entry: Entry, routers: tuple[Span, ...]) -> tuple[Span, ...]:
     return routers if entry.is_virtual else entry.macs
 
 
-def _sent4(entry: Entry) -> Iterator[Condition]:
-    for mac in _macs_of(entry, entry.routers4) if entry.ip4 else ():
+def _ipv4_send_conditions(entry: Entry) -> Iterator[Condition]:
+    if not entry.ip4:
+        return
+    for mac in _macs_of(entry, entry.routers4):
         base: dict[str, Asked] = {"eth_src": mac, "eth_type": ETH_IPV4}
         for address in entry.ip4:
             yield Condition(Table.SEND, 90, {**base, "ip_src": _span(address)}, Outcome.PASS)
         yield Condition(Table.SEND, 90, {**base, **_DHCP}, Outcome.PASS)
 
 
-def _sent6(entry: Entry) -> Iterator[Condition]:
-    for mac in _macs_of(entry, entry.routers6) if entry.ip6 else ():
+def _ipv6_send_conditions(entry: Entry) -> Iterator[Condition]:
+    if not entry.ip6:
+        return
+    for mac in _macs_of(entry, entry.routers6):
         base: dict[str, Asked] = {"eth_src": mac, "eth_type": ETH_IPV6}
         for source in (_link_locals(mac), *map(_span, entry.ip6)):
             yield Condition(Table.SEND, 90, {**base, "ipv6_src": source}, Outcome.NEXT)
@@ -229,7 +248,7 @@ def _sent6(entry: Entry) -> Iterator[Condition]:
         yield Condition(Table.SEND, 90, {**unspecified, "icmpv6_type": SOLICIT}, Outcome.NEXT)
 
 
-def _claimed(entry: Entry) -> Iterator[Condition]:
+def _claim_conditions(entry: Entry) -> Iterator[Condition]:
     """The conditions on ARP and neighbor discovery."""
     base: dict[str, Asked] = {"eth_src": entry.mac}
     if entry.ip4 or not entry.ip6:
@@ -239,6 +258,7 @@ def _claimed(entry: Entry) -> Iterator[Condition]:
                 yield Condition(
                     Table.CLAIM, 90, {**base, "eth_type": ETH_ARP, "arp_sha": sender, **source}, Outcome.PASS
                 )
+
     # An entry without IPv6 addresses allows any ND target. The SEND table has already decided whether it may send IPv6
     # at all.
     given = (link_local(entry.mac), *map(_span, entry.ip6)) if entry.ip6 else ()
@@ -250,38 +270,44 @@ def _claimed(entry: Entry) -> Iterator[Condition]:
             yield Condition(Table.CLAIM, 90, {**message, "icmpv6_type": ADVERT, "nd_tll": link, **target}, Outcome.PASS)
 
 
-def _received(entry: Entry) -> Iterator[Condition]:
+def _receive_conditions(entry: Entry) -> Iterator[Condition]:
     for mac in entry.macs:
         yield Condition(Table.RECEIVE, 85, {"eth_dst": mac}, Outcome.PASS)
     if not entry.ip4 and not entry.ip6:
         return
+
     allowed4: list[Asked] = []
-    for one in entry.ip4:
-        allowed4 += [_span(one), *_broadcasts(one)]
+    for address in entry.ip4:
+        allowed4 += [_span(address), *_broadcasts(address)]
     for mac in _macs_of(entry, entry.routers4):
         base: dict[str, Asked] = {"eth_dst": mac, "eth_type": ETH_IPV4}
         yield Condition(Table.RECEIVE, 90, base, Outcome.FAIL)
-        for target in (*allowed4, 0xFFFFFFFF, (0xE0000000, 0xF0000000)) if entry.ip4 else ():
-            yield Condition(Table.RECEIVE, 95, {**base, "ip_dst": target}, Outcome.PASS)
+        if entry.ip4:
+            for target in (*allowed4, _BROADCAST4, _MULTICAST4):
+                yield Condition(Table.RECEIVE, 95, {**base, "ip_dst": target}, Outcome.PASS)
+
     for mac in _macs_of(entry, entry.routers6):
         base = {"eth_dst": mac, "eth_type": ETH_IPV6}
         yield Condition(Table.RECEIVE, 90, base, Outcome.FAIL)
-        for target in (*map(_span, entry.ip6), _link_locals(mac), (0xFF << 120, 0xFF << 120)) if entry.ip6 else ():
-            yield Condition(Table.RECEIVE, 95, {**base, "ipv6_dst": target}, Outcome.PASS)
+        if entry.ip6:
+            for target in (*map(_span, entry.ip6), _link_locals(mac), _MULTICAST6):
+                yield Condition(Table.RECEIVE, 95, {**base, "ipv6_dst": target}, Outcome.PASS)
 
 
-def _decides(conditions_: Sequence[Condition], table: Table, flow: PacketFields) -> bool:
+def _passes(rules: Sequence[Condition], table: Table, flow: PacketFields) -> bool:
     """Whether a table lets a packet pass."""
-    fitting = [one for one in conditions_ if one.table is table and Match.of(one.asked).matches(flow)]
-    if not fitting:
+    matching = [rule for rule in rules if rule.table is table and Match.of(rule.asked).matches(flow)]
+    if not matching:
         return True
-    outcome = max(fitting, key=lambda one: one.priority).outcome
-    return _decides(conditions_, Table.CLAIM, flow) if outcome is Outcome.NEXT else outcome is Outcome.PASS
+    outcome = max(matching, key=lambda rule: rule.priority).outcome
+    if outcome is Outcome.NEXT:
+        return _passes(rules, Table.CLAIM, flow)
+    return outcome is Outcome.PASS
 
 
-def _may(security: Sequence[str], table: Table, flow: PacketFields, mac_slot: int) -> bool:
+def _is_allowed(security: Sequence[str], table: Table, flow: PacketFields, mac_slot: int) -> bool:
     if flow[slot.ETH_TYPE]:
-        return _decides(tuple(conditions(security)), table, flow)
+        return _passes(tuple(conditions(security)), table, flow)
     # An Ethernet type of 0 means that the microflow left it out: then only the MAC address is checked.
     entries = entries_in_effect(security)
     return not entries or any(flow[mac_slot] & mask == mac for entry in entries for mac, mask in entry.macs)
@@ -289,9 +315,9 @@ def _may(security: Sequence[str], table: Table, flow: PacketFields, mac_slot: in
 
 def admits(security: Sequence[str], flow: PacketFields) -> bool:
     """Whether a port may send the packet; without entries, it may send any."""
-    return _may(security, Table.SEND, flow, slot.ETH_SRC)
+    return _is_allowed(security, Table.SEND, flow, slot.ETH_SRC)
 
 
 def delivers(security: Sequence[str], flow: PacketFields) -> bool:
     """Whether a port may receive the packet."""
-    return _may(security, Table.RECEIVE, flow, slot.ETH_DST)
+    return _is_allowed(security, Table.RECEIVE, flow, slot.ETH_DST)

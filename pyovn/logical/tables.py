@@ -92,6 +92,6 @@ def pipeline_of(table: int) -> Pipeline | None:
     """The pipeline whose logical flows an OpenFlow table holds, if any."""
     if Table.INGRESS <= table < Table.INGRESS + INGRESS_LENGTH or Table.MORE_INGRESS <= table < Table.MORE_EGRESS:
         return Pipeline.INGRESS
-    return (
-        Pipeline.EGRESS if Table.EGRESS <= table < Table.EGRESS + EGRESS_LENGTH or table >= Table.MORE_EGRESS else None
-    )
+    if Table.EGRESS <= table < Table.EGRESS + EGRESS_LENGTH or table >= Table.MORE_EGRESS:
+        return Pipeline.EGRESS
+    return None

@@ -24,9 +24,7 @@ ONLINE = "online"
 
 
 class Probe(NamedTuple):
-    """A health check of one backend: its logical port, the probes' source address, and its availability zone if that is
-    another one.
-    """
+    """A health check of one backend. `az` is the backend's availability zone, if that is another one."""
 
     backend: Endpoint
     logical_port: str
@@ -39,29 +37,32 @@ def health_check(db: Engine, balancer: str, vip: str) -> nb.LoadBalancerHealthCh
     """The load balancer's health check whose `vip` column equals the given VIP."""
     row = db.get(nb.LoadBalancer, balancer)
     # SCTP load balancers have no health checks, because OVN cannot probe SCTP.
-    checks = (
-        db.get(nb.LoadBalancerHealthCheck, ref) for ref in (row.health_check if row and row.protocol != "sctp" else ())
-    )
-    return next((check for check in checks if check is not None and check.vip == vip), None)
+    if row is None or row.protocol == "sctp":
+        return None
+    for ref in row.health_check:
+        check = db.get(nb.LoadBalancerHealthCheck, ref)
+        if check is not None and check.vip == vip:
+            return check
+    return None
 
 
-def check_of(db: Engine, balancer_: Balancer, vip: Vip) -> nb.LoadBalancerHealthCheck | None:
-    return health_check(db, balancer_.uuid, vip.key)
+def check_of(db: Engine, balancer: Balancer, vip: Vip) -> nb.LoadBalancerHealthCheck | None:
+    return health_check(db, balancer.uuid, vip.key)
 
 
-def mapping_of(db: Engine, found: Balancer, vip: Vip, backend: Endpoint) -> Mapping | None:
+def mapping_of(db: Engine, balancer: Balancer, vip: Vip, backend: Endpoint) -> Mapping | None:
     """A backend's entry in `ip_port_mappings`, or None if it has none. Raises `ValueError` if the entry is invalid."""
-    row = db.get(nb.LoadBalancer, found.uuid)
+    row = db.get(nb.LoadBalancer, balancer.uuid)
     address = f"[{backend.address}]" if backend.is_ipv6 else backend.address
     text = row.ip_port_mappings.get(address) if row else None
-    needs_source = not found.has(LoadBalancerOptions.distributed) or check_of(db, found, vip) is not None
+    needs_source = not balancer.has(LoadBalancerOptions.distributed) or check_of(db, balancer, vip) is not None
     return None if text is None else parse_mapping(text, needs_source=needs_source)
 
 
-def probe_of(db: Engine, found: Balancer, vip: Vip, backend: Endpoint) -> Probe | None:
+def probe_of(db: Engine, balancer: Balancer, vip: Vip, backend: Endpoint) -> Probe | None:
     """The health check parameters of a backend; None if it has no valid entry in `ip_port_mappings`."""
     try:
-        mapping = mapping_of(db, found, vip, backend)
+        mapping = mapping_of(db, balancer, vip, backend)
     except ValueError:
         return None
     return Probe(backend, *mapping) if mapping else None
@@ -69,30 +70,36 @@ def probe_of(db: Engine, found: Balancer, vip: Vip, backend: Endpoint) -> Probe 
 
 def port_of(db: Engine, probe: Probe) -> SwitchPort | None:
     """The switch port that the probe's `logical_port` names; None if it does not exist."""
-    found = db.find(nb.LogicalSwitchPort, "name", probe.logical_port)
-    return switch_port(db, found[0]) if found else None
+    refs = db.find(nb.LogicalSwitchPort, "name", probe.logical_port)
+    return switch_port(db, refs[0]) if refs else None
 
 
-def prober(db: Engine, lb: Balancer, probe: Probe) -> RouterPort | None:
+def prober(db: Engine, balancer: Balancer, probe: Probe) -> RouterPort | None:
     """The router port that owns the probes' source address.
 
     It must be attached to the backend's switch, and its router must have the load balancer; otherwise None.
     """
     port = port_of(db, probe) if not probe.az else None
-    for ref in sides_towards_routers(db, port.switch) if port else ():
+    if port is None:
+        return None
+    for ref in sides_towards_routers(db, port.switch):
         side = switch_port(db, ref)
-        towards = router_port(db, side.peer) if side and side.peer else None
-        if towards is not None and towards.router in holders(db, lb.uuid, nb.LogicalRouter):
-            if any(network.address == probe.source for network in towards.ipv4 + towards.ipv6):
-                return towards
+        peer = router_port(db, side.peer) if side and side.peer else None
+        if peer is not None and peer.router in holders(db, balancer.uuid, nb.LogicalRouter):
+            if any(network.address == probe.source for network in peer.ipv4 + peer.ipv6):
+                return peer
     return None
 
 
-def probed(db: Engine, found: Balancer) -> Iterator[tuple[Vip, Probe]]:
+def probes_of(db: Engine, balancer: Balancer) -> Iterator[tuple[Vip, Probe]]:
     """The backends whose health is checked."""
-    for vip in found.vips if not found.has(LoadBalancerOptions.template) else ():
-        for backend in vip.backends if check_of(db, found, vip) else ():
-            probe = probe_of(db, found, vip, backend)
+    if balancer.has(LoadBalancerOptions.template):
+        return
+    for vip in balancer.vips:
+        if check_of(db, balancer, vip) is None:
+            continue
+        for backend in vip.backends:
+            probe = probe_of(db, balancer, vip, backend)
             if probe is not None:
                 yield vip, probe
 
@@ -100,25 +107,19 @@ def probed(db: Engine, found: Balancer) -> Iterator[tuple[Vip, Probe]]:
 @query
 def monitor_mac(db: Engine) -> str:
     """The source MAC address of health check probes, unless a router port owns the probes' source IP address."""
-    return next(
-        (
-            global_option(db, GlobalOptions.svc_monitor_mac) or made_mac(f"{ref} monitor")
-            for ref in db.every(nb.NBGlobal)
-        ),
-        "",
-    )
+    rows = db.every(nb.NBGlobal)
+    if not rows:
+        return ""
+    return global_option(db, GlobalOptions.svc_monitor_mac) or made_mac(f"{rows[0]} monitor")
 
 
 @query
 def monitored_mac(db: Engine) -> str:
     """The destination MAC address of probes of network functions."""
-    return next(
-        (
-            global_option(db, GlobalOptions.svc_monitor_mac_dst) or made_mac(f"{ref} monitored")
-            for ref in db.every(nb.NBGlobal)
-        ),
-        "",
-    )
+    rows = db.every(nb.NBGlobal)
+    if not rows:
+        return ""
+    return global_option(db, GlobalOptions.svc_monitor_mac_dst) or made_mac(f"{rows[0]} monitored")
 
 
 def is_probed(db: Engine, probe: Probe) -> bool:
@@ -136,41 +137,41 @@ class Probed(NamedTuple):
     protocol: str
 
 
-def probed_backend(found: Balancer, probe: Probe) -> Probed:
+def probed_backend(balancer: Balancer, probe: Probe) -> Probed:
     """The key that identifies a backend's Service_Monitor row."""
-    return Probed(probe.logical_port, probe.backend.address, int(probe.backend.port), found.protocol)
+    return Probed(probe.logical_port, probe.backend.address, int(probe.backend.port), balancer.protocol)
 
 
-def monitor_of(db: Engine, probed: Probed) -> sb.ServiceMonitor | None:
+def monitor_of(db: Engine, target: Probed) -> sb.ServiceMonitor | None:
     """The Service_Monitor row of a health check, if it exists yet."""
-    for ref in db.find(sb.ServiceMonitor, "logical_port", probed.logical_port):
+    for ref in db.find(sb.ServiceMonitor, "logical_port", target.logical_port):
         row = db.get(sb.ServiceMonitor, ref)
-        if row is not None and (row.ip, row.port, row.protocol) == probed[1:]:
+        if row is not None and (row.ip, row.port, row.protocol) == (target.address, target.port, target.protocol):
             return row
     return None
 
 
 @query
-def status(db: Engine, probed: Probed) -> str | None:
+def status(db: Engine, target: Probed) -> str | None:
     """The result of the last probe; None if there is none yet."""
-    row = monitor_of(db, probed)
+    row = monitor_of(db, target)
     return row.status if row else None
 
 
-def available(db: Engine, found: Balancer, vip: Vip) -> str:
+def available_backends(db: Engine, balancer: Balancer, vip: Vip) -> str:
     """The backends for new connections, in the syntax of actions; empty if there are none."""
-    distributed = found.has(LoadBalancerOptions.distributed)
-    checked = check_of(db, found, vip) is not None
+    distributed = balancer.has(LoadBalancerOptions.distributed)
+    checked = check_of(db, balancer, vip) is not None
     if not distributed and not checked:
         return vip.text if vip.backends else ""
-    return ",".join(_available(db, found, vip, distributed, checked))
+    return ",".join(_backend_texts(db, balancer, vip, distributed, checked))
 
 
-def _available(db: Engine, found: Balancer, vip: Vip, distributed: bool, checked: bool) -> Iterator[str]:
-    mapped = (probe_of(db, found, vip, backend) for backend in vip.backends)
+def _backend_texts(db: Engine, balancer: Balancer, vip: Vip, distributed: bool, checked: bool) -> Iterator[str]:
+    mapped = (probe_of(db, balancer, vip, backend) for backend in vip.backends)
     probes = [probe for probe in mapped if probe is not None]
     if checked:
-        results = [(probe, status(db, probed_backend(found, probe))) for probe in probes if is_probed(db, probe)]
+        results = [(probe, status(db, probed_backend(balancer, probe))) for probe in probes if is_probed(db, probe)]
         usable = usable_results({result for _, result in results})
         probes = [probe for probe, result in results if result in usable]
     for probe in probes:
@@ -178,11 +179,8 @@ def _available(db: Engine, found: Balancer, vip: Vip, distributed: bool, checked
         # logical port.
         port = f'"{probe.logical_port}":' if distributed else ""
         backend = probe.backend
-        yield (
-            f"{port}[{backend.address}]:{backend.port}"
-            if backend.is_ipv6
-            else f"{port}{backend.address}:{backend.port}"
-        )
+        address = f"[{backend.address}]" if backend.is_ipv6 else backend.address
+        yield f"{port}{address}:{backend.port}"
 
 
 def usable_results(results: set[str | None]) -> set[str | None]:

@@ -225,25 +225,35 @@ TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
 I = TypeVar("I")  # noqa: E741 - item
 
 
-def _of_switch(generator: Callable[[Engine, Switch], Iterator[Flow]]) -> Callable[[Engine, str], Iterator[Placed]]:
+def _switch_query(generator: Callable[[Engine, Switch], Iterator[Flow]]) -> Callable[[Engine, str], Iterator[Placed]]:
+    """Turn a generator into a query that takes a switch's UUID, and places the flows on that switch."""
+
     def flows(db: Engine, ref: str) -> Iterator[Placed]:
         switch = topology.switch(db, ref)
-        return all_placed(ref, () if switch is None else generator(db, switch))
+        if switch is None:
+            return iter(())
+        return all_placed(ref, generator(db, switch))
 
     flows.__name__ = generator.__name__
     return flows
 
 
-def _of_router(generator: Callable[[Engine, Router], Iterator[Flow]]) -> Callable[[Engine, str], Iterator[Placed]]:
+def _router_query(generator: Callable[[Engine, Router], Iterator[Flow]]) -> Callable[[Engine, str], Iterator[Placed]]:
+    """Like `_switch_query`, for a router. A disabled router has no flows."""
+
     def flows(db: Engine, ref: str) -> Iterator[Placed]:
         router = topology.router(db, ref)
-        return all_placed(ref, generator(db, router) if router is not None and router.enabled else ())
+        if router is None or not router.enabled:
+            return iter(())
+        return all_placed(ref, generator(db, router))
 
     flows.__name__ = generator.__name__
     return flows
 
 
-def _of_traits(generator: Callable[[Engine, Any], Iterator[Flow]]) -> Callable[[Engine, FlowScope], Iterator[Placed]]:
+def _scope_query(generator: Callable[[Engine, Any], Iterator[Flow]]) -> Callable[[Engine, FlowScope], Iterator[Placed]]:
+    """Like `_switch_query`, for the scope of all switches or routers with equal traits."""
+
     def flows(db: Engine, scope: FlowScope) -> Iterator[Placed]:
         return all_placed(scope, generator(db, scope.traits))
 
@@ -251,7 +261,9 @@ def _of_traits(generator: Callable[[Engine, Any], Iterator[Flow]]) -> Callable[[
     return flows
 
 
-def _by_traits(traits_of: Callable[[Engine, str], Hashable]) -> Callable[[Engine, str], Iterator[Member]]:
+def _membership_query(traits_of: Callable[[Engine, str], Hashable]) -> Callable[[Engine, str], Iterator[Member]]:
+    """The query that makes a switch or router a member of the scope for its traits."""
+
     def members(db: Engine, ref: str) -> Iterator[Member]:
         traits = traits_of(db, ref)
         if traits is not None:
@@ -271,7 +283,7 @@ def switch_port_flows(db: Engine, ref: str) -> Iterator[Placed]:
 def router_port_flows(db: Engine, ref: str) -> Iterator[Placed]:
     """The flows of all generators for a router port."""
     port = topology.router_port(db, ref)
-    if port is not None and _enabled(db, port.router):
+    if port is not None and _is_enabled(db, port.router):
         yield from all_placed(port.router, [flow for generator in ROUTER_PORT for flow in generator(db, port)])
 
 
@@ -279,7 +291,7 @@ def neighbor_flows(db: Engine, ref: str) -> Iterator[Placed]:
     """The flows that resolve a switch port's IP addresses to MAC addresses, on each router attached to its switch."""
     port = topology.switch_port(db, ref)
     if port is not None:
-        yield from (Placed(router, flow) for router, flow in resolve.vm_resolution(db, port) if _enabled(db, router))
+        yield from (Placed(router, flow) for router, flow in resolve.vm_resolution(db, port) if _is_enabled(db, router))
 
 
 def peer_flows(db: Engine, ref: str) -> Iterator[Placed]:
@@ -287,7 +299,7 @@ def peer_flows(db: Engine, ref: str) -> Iterator[Placed]:
     port = topology.router_port(db, ref)
     if port is not None:
         for router, flow in chain(resolve.peer_resolution(db, port), routable.routes(db, port)):
-            if _enabled(db, router):
+            if _is_enabled(db, router):
                 yield Placed(router, flow)
 
 
@@ -300,7 +312,7 @@ def daemon_flows(db: Engine, ref: str) -> Iterator[Placed]:
 
 def destination_flows(db: Engine, destination: Destination) -> Iterator[Placed]:
     """The routing flows of one router for one destination prefix, including those of its ECMP group."""
-    if _enabled(db, destination.router):
+    if _is_enabled(db, destination.router):
         yield from routes.destination_flows(db, destination)
         for flow in ecmp.group_flows(db, destination):
             yield Placed(destination.router, flow)
@@ -308,7 +320,7 @@ def destination_flows(db: Engine, destination: Destination) -> Iterator[Placed]:
 
 def policy_flows(db: Engine, ref: str) -> Iterator[Placed]:
     router = policies.router_of_policy(db, ref)
-    if router is not None and _enabled(db, router):
+    if router is not None and _is_enabled(db, router):
         for flow in policies.policy_flows(db, ref):
             yield Placed(router, flow)
 
@@ -316,22 +328,23 @@ def policy_flows(db: Engine, ref: str) -> Iterator[Placed]:
 def flows_of_nat(db: Engine, ref: str) -> Iterator[Placed]:
     """Flows of a NAT rule on its router."""
     rule = nat.nat(db, ref)
-    if rule is not None and _enabled(db, rule.router):
-        for generator in (*ADDRESSING, *(TRANSLATION if rule.is_placed else ())):
+    if rule is not None and _is_enabled(db, rule.router):
+        generators = ADDRESSING + TRANSLATION if rule.is_placed else ADDRESSING
+        for generator in generators:
             for flow in generator(db, rule):
                 yield Placed(rule.router, flow)
 
 
 def nat_switch_flows(db: Engine, beside: external_addresses.Beside) -> Iterator[Placed]:
     """Flows of a NAT rule on the switches attached to its router."""
-    if _enabled(db, beside.router):
+    if _is_enabled(db, beside.router):
         for flow in external_addresses.on_switch(db, beside):
             yield Placed(beside.side.switch, flow)
 
 
 def next_hop_flows(db: Engine, hop: static_routes.NextHop) -> Iterator[Placed]:
     """Flows that send an ARP request or neighbor solicitation for a static route's next hop."""
-    if _enabled(db, hop.router):
+    if _is_enabled(db, hop.router):
         for flow in static_routes.solicitation(db, hop):
             yield Placed(hop.router, flow)
 
@@ -383,27 +396,30 @@ def vip_flows(db: Engine, ref: str) -> Iterator[Placed]:
     yield from (Placed(switch, flow) for switch, flow in vip_addresses.on_switches(db, ref))
 
 
-def _enabled(db: Engine, ref: str) -> bool:
+def _is_enabled(db: Engine, ref: str) -> bool:
     router = topology.router(db, ref)
     return router is not None and router.enabled
 
 
-def _sampled(unit: Callable[[Engine, I], Iterator[Placed]]) -> Callable[[Engine, I], Iterator[Placed]]:
+def _with_drop_samples(unit: Callable[[Engine, I], Iterator[Placed]]) -> Callable[[Engine, I], Iterator[Placed]]:
     """Wrap a generator so that its drop flows get a sample action, if drops are sampled."""
 
     @wraps(unit)
     def flows(db: Engine, item: I) -> Iterator[Placed]:
         for placed in unit(db, item):
-            yield Placed(placed.where, sampled(db, placed.flow)) if placed.flow.actions == DROP else placed
+            if placed.flow.actions == DROP:
+                yield Placed(placed.where, sampled(db, placed.flow))
+            else:
+                yield placed
 
     return flows
 
 
 _UNITS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Placed]]], ...] = (
-    *((LogicalSwitch, _of_switch(generator)) for generator in SWITCH),
-    (evpn.SWITCHES, _of_switch(evpn.other_vteps)),
+    *((LogicalSwitch, _switch_query(generator)) for generator in SWITCH),
+    (evpn.SWITCHES, _switch_query(evpn.other_vteps)),
     (LogicalSwitchPort, switch_port_flows),
-    *((LogicalRouter, _of_router(generator)) for generator in ROUTER),
+    *((LogicalRouter, _router_query(generator)) for generator in ROUTER),
     (LogicalRouterPort, router_port_flows),
     (LogicalRouterPort, peer_flows),
     (LogicalRouterPort, daemon_flows),
@@ -424,7 +440,7 @@ _UNITS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Placed]]], ...] = (
     (external_addresses.BESIDE, nat_switch_flows),
 )
 
-FLOWS = bag(*((source, _sampled(unit)) for source, unit in _UNITS))
+FLOWS = bag(*((source, _with_drop_samples(unit)) for source, unit in _UNITS))
 """All logical flows, except `COMMON_FLOWS` and the flows for pairs of router ports, which `COLLECTIONS` lists
 separately.
 """
@@ -434,10 +450,14 @@ _SHARING = (
     (LogicalSwitch, filtering, FILTERING),
     (LogicalRouter, routing, ROUTING),
 )
-_SCOPES = [(index((table, _by_traits(traits_of))), generators) for table, traits_of, generators in _SHARING]
+_SCOPES = [(index((table, _membership_query(traits_of))), generators) for table, traits_of, generators in _SHARING]
 
 COMMON_FLOWS = bag(
-    *((scopes, _sampled(_of_traits(generator))) for scopes, generators in _SCOPES for generator in generators)
+    *(
+        (scopes, _with_drop_samples(_scope_query(generator)))
+        for scopes, generators in _SCOPES
+        for generator in generators
+    )
 )
 """The flows that many switches or routers share, because they depend only on a few properties (`Switching`,
 `Filtering`, `Routing`).
@@ -449,7 +469,7 @@ COLLECTIONS: FlowCollections = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_
 """Every collection of logical flows; together they are the desired contents of the Logical_Flow table."""
 
 _OF_PORTS = (switch_port_flows, router_port_flows)
-_OTHER_FLOWS = bag(*((source, _sampled(unit)) for source, unit in _UNITS if unit not in _OF_PORTS))
+_OTHER_FLOWS = bag(*((source, _with_drop_samples(unit)) for source, unit in _UNITS if unit not in _OF_PORTS))
 
 WITHOUT_PORTS: FlowCollections = (_OTHER_FLOWS, *COLLECTIONS[1:])
 """`COLLECTIONS` without the flows that each port adds to its own switch or router, for a copy that compiles these on
@@ -459,13 +479,15 @@ demand.
 
 def flows_of_ports(switch_ports: Each[str], router_ports: Each[str]) -> Each[Placed]:
     """The collection of the flows that `WITHOUT_PORTS` lacks, for the ports with these UUIDs."""
-    return bag((switch_ports, _sampled(switch_port_flows)), (router_ports, _sampled(router_port_flows)))
+    return bag(
+        (switch_ports, _with_drop_samples(switch_port_flows)), (router_ports, _with_drop_samples(router_port_flows))
+    )
 
 
 MEMBERS = each(
     (LogicalSwitch, load_balancers.members_of_switch),
     (LogicalRouter, load_balancers.members_of_router),
     (GROUPS_ON_SWITCHES, member_by_group),
-    *((table, _by_traits(traits_of)) for table, traits_of, _ in _SHARING),
+    *((table, _membership_query(traits_of)) for table, traits_of, _ in _SHARING),
 )
 """The switches and routers that belong to each `FlowScope`, and so get its shared flows."""

@@ -77,7 +77,10 @@ class Term:
     @property
     def is_busy(self) -> bool:
         """Whether a transaction is waiting for its reply."""
-        return self.nb.is_busy or self.sb.is_busy or not (self._round_trips[0].done and self._round_trips[1].done)
+        if self.nb.is_busy or self.sb.is_busy:
+            return True
+        northbound, southbound = self._round_trips
+        return not (northbound.done and southbound.done)
 
 
 class Northd:
@@ -135,9 +138,7 @@ class Northd:
         return min(self._unfinished_at, term.nb.due(), term.sb.due(), self._next_expiry())
 
     def _next_expiry(self) -> float:
-        """The time at which a MAC binding or FDB row expires, or at which to look whether the wall clock
-        has been set.
-        """
+        """The time at which a MAC binding or FDB row expires, or at which to read the wall clock again."""
         if self._compilation is None:
             return NEVER
         expiry_ms = self._compilation.deadlines.due_ms(self._now_wall_ms)
@@ -164,18 +165,23 @@ class Northd:
             self._term = Term(self.nb, self.sb)
             self._has_changes = True
             self._unfinished_at = now
+
         changed_rows = self._read_changes()
         term = self._term
         if term is None:
             self._stand_by(changed_rows)
-        if term is None or term.is_busy or not (self._has_changes or now >= self.due()):
             return
-        before = self._compilation
+        if term.is_busy:
+            return
+        if not self._has_changes and now < self.due():
+            return
+
+        old_compilation = self._compilation
         with gc_paused(changed_rows >= BULK):
-            self._follow(term, now)
+            self._compile_and_write(term, now)
         self.rounds += 1
         if self.on_round is not None:
-            self.on_round(self._compilation is not before)
+            self.on_round(self._compilation is not old_compilation)
 
     @property
     def is_active(self) -> bool:
@@ -193,15 +199,19 @@ class Northd:
         return self._term is not None and self._term.is_busy
 
     def work_ahead(self) -> bool:
-        """While waiting for a database reply, do a small part of the pending query work, including the search for
-        problems. Returns True if no work is left.
+        """Do a small part of the pending query work, including the search for problems, while waiting for a database.
+
+        Returns True if no work is left.
         """
         return self._compilation is None or self.db.catch_up((PROBLEMS,), UNITS_A_TURN)
 
     @property
     def problems(self) -> list[Problem]:
         """Mistakes in northbound rows."""
-        return sorted([*self.db.items(PROBLEMS), *(self._compilation.allotments.problems if self._compilation else ())])
+        problems = list(self.db.items(PROBLEMS))
+        if self._compilation is not None:
+            problems += self._compilation.allotments.problems
+        return sorted(problems)
 
     @property
     def left_out(self) -> list[str]:
@@ -209,9 +219,7 @@ class Northd:
         return [*self._term.sb.left_out, *self._term.nb.left_out] if self._term else []
 
     def count_problems(self, number: int) -> bool:
-        """Set the problem count that the next tick writes to the northbound database; returns whether it
-        has changed.
-        """
+        """Set the problem count that the next tick writes to NB_Global; returns whether it has changed."""
         has_changed = self._set_report(replace(self._report, mistakes=number))
         self._has_changes |= has_changed
         return has_changed
@@ -221,8 +229,7 @@ class Northd:
         self._term = self._compilation = None
 
     def move_to(self, nb_store: Store, sb_store: Store) -> None:
-        """Continue on other stores: `nb_store` may have any northbound rows, and `sb_store` must be a copy of the
-        southbound database.
+        """Continue on `nb_store`, which may have any rows, and on `sb_store`, a copy of the southbound database.
 
         The stores' pending changes are discarded. Operations that were sent but are missing from the copy are sent
         again. The wall clock is no longer read, so that no MAC binding or FDB row ages out.
@@ -256,6 +263,7 @@ class Northd:
         self._has_changes = True
         if northbound and self.on_northbound is not None:
             self.on_northbound(northbound)
+
         self._feed_northbound(northbound)
         self.db.feed(change for change in southbound if change.table in READ_BY_QUERIES)
         if self._term is not None:
@@ -263,26 +271,24 @@ class Northd:
             self._term.sb.saw(southbound)
         if self._compilation is not None and not self._compilation.saw(southbound):
             self._compilation = None
+
         changed_rows = len(northbound) + len(southbound)
         self.had_bulk |= changed_rows >= BULK
         return changed_rows
 
     def _feed_northbound(self, changes: Sequence[Change]) -> None:
-        db = self.db
-        withdrawn = dict(withdrawn_tags(db, changes))
-        db.feed(changes)
-        if withdrawn:
-            db.feed(
-                [
-                    Fed(WithdrawnTag, port, old, new)
-                    for port, new in withdrawn.items()
-                    if (old := db.get(WithdrawnTag, port)) != new
-                ]
-            )
+        """Give northbound changes to the engine, with the VLAN tags that they withdraw."""
+        withdrawn = dict(withdrawn_tags(self.db, changes))
+        self.db.feed(changes)
+        for port, new in withdrawn.items():
+            old = self.db.get(WithdrawnTag, port)
+            if new != old:
+                self.db.feed([Fed(WithdrawnTag, port, old, new)])
 
     def _stand_by(self, changed_rows: int) -> None:
-        """Periodically drain the query engine's queues while on standby, because an engine that has compiled before
-        keeps queuing work and results. That work also fills the caches.
+        """Periodically drain the query engine's queues while on standby.
+
+        An engine that has compiled before keeps queuing work and results. That work also fills the caches.
         """
         self._backlog += changed_rows
         if self._backlog >= MAX_BACKLOG:
@@ -291,15 +297,18 @@ class Northd:
             self.db.rewind()
             clear_caches()
 
-    def _follow(self, term: Term, now: float) -> None:
+    def _compile_and_write(self, term: Term, now: float) -> None:
         """Compile and write until nothing differs, or a transaction is still waiting for its reply."""
         self._unfinished_at = NEVER
         for _ in range(MAX_ROUNDS):
             if self.paused:
                 break
-            if term.sb.conclude(now) | term.nb.conclude(now):
+            needs_recompute = term.sb.conclude(now)
+            needs_recompute |= term.nb.conclude(now)
+            if needs_recompute:
                 self._compilation = None
-            self._has_changes = self._write(term, self.compile(), now)
+            compilation = self.compile()
+            self._has_changes = self._write(term, compilation, now)
             if not self._has_changes:
                 return
             self._read_changes()
@@ -312,20 +321,24 @@ class Northd:
         wall_ms = self._read_wall_clock(now)
         # Write nothing while NB_Global is missing. SB_Global would be deleted otherwise, and with it the southbound
         # server's remotes.
-        missing = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
-        sent = term.sb.write(missing, now, partial(fail_closed, self.sb))
+        sb_operations = compilation.operations(wall_ms) if self.nb.rows(nb.NBGlobal) else []
+        wrote_sb = term.sb.write(sb_operations, now, partial(fail_closed, self.sb))
+
         # Leave a refused write of the problem report out of that report, because it would change the report again.
         lines = tuple(line for line in self.left_out if not re.search("external_ids.* in NB_Global", line))
         if lines != self._report.left_out:
             self._set_report(replace(self._report, left_out=lines))
         with stopwatches.WRITE_BACKS:
-            outdated = write_backs(self.db, self.nb.schema)
-        sent_back = term.nb.write(outdated, now, partial(stamped, self.db, wall_ms))
-        self.transactions += sent + sent_back
-        return sent or sent_back
+            nb_operations = write_backs(self.db, self.nb.schema)
+        wrote_nb = term.nb.write(nb_operations, now, partial(stamped, self.db, wall_ms))
+        self.transactions += wrote_sb + wrote_nb
+        return wrote_sb or wrote_nb
 
     def _set_report(self, report: Report) -> bool:
-        before, self._report = self._report, report
-        if report != before:
-            self.db.feed([Fed(Report, report.uuid, before, report)])
-        return report != before
+        """Replace the problem report; returns whether it has changed."""
+        old_report = self._report
+        if report == old_report:
+            return False
+        self._report = report
+        self.db.feed([Fed(Report, report.uuid, old_report, report)])
+        return True

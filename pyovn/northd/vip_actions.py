@@ -7,7 +7,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.northd.backend_health import available
+from pyovn.northd.backend_health import available_backends
 from pyovn.northd.flow import DROP
 from pyovn.northd.load_balancers import PROTOCOL_NUMBERS, Balancer
 from pyovn.northd.pipeline import Stage
@@ -36,7 +36,7 @@ class Verdict(NamedTuple):
 
 def verdict(db: Engine, balancer: Balancer, vip: Vip, *, on_switch: bool) -> Verdict:
     """The actions for a new connection to a VIP."""
-    backends = available(db, balancer, vip)
+    backends = available_backends(db, balancer, vip)
     if not backends:
         if not balancer.has(LoadBalancerOptions.reject):
             return Verdict(DROP, False, False)

@@ -175,7 +175,7 @@ def test_deleted_meter_is_removed_although_flows_refer_to_it():
     bench = synced(rule(1, Controller(meter_id=4)))
     commands = []
     for bench.bands in ((), (), (Band(7),), (Band(8),)):
-        bench.switch.adjust([4])
+        bench.switch.update_meters([4])
         commands += [message.command for message in bench.step() if isinstance(message, MeterMod)]
     assert commands == [MeterCommand.DELETE, MeterCommand.ADD, MeterCommand.MODIFY]
 

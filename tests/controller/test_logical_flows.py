@@ -5,7 +5,7 @@ from __future__ import annotations
 import pytest
 
 from pyovn.controller.lflow.logical_flows import tunnel_port
-from pyovn.controller.lflow.names import concerns, is_resident, scope_of
+from pyovn.controller.lflow.names import is_resident, needs_flows_for, scope_of
 from pyovn.schemas import sb, vswitch
 from tests.controller.rows import BRIDGE, OURS, chassis, feed, host, tunnel, uuid
 
@@ -58,4 +58,4 @@ def test_standby_host_of_an_external_port_has_its_drop_flows():
         datapath=uuid(0x40),
         ha_chassis_group=uuid(0x22),
     )
-    assert (concerns(db, "ext"), is_resident(db, "ext")) == (True, False)
+    assert (needs_flows_for(db, "ext"), is_resident(db, "ext")) == (True, False)

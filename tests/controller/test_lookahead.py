@@ -72,7 +72,7 @@ def round_trips(host):
         while host.agent.due() <= host.wire.now:
             host.agent.tick(host.wire.now)
             host.switch.run()
-        seen.append((host.agent.interest.met, len(desired.rules)))
+        seen.append((host.agent.conditions.met, len(desired.rules)))
     assert set(every_flow(desired)) == set(take_rules(omniscient(host)).gained)
     return next(count for count, (has_rows, flows) in enumerate(seen) if has_rows and flows > seen[0][1])
 
@@ -132,4 +132,4 @@ def test_router_that_is_detached_after_the_lookahead_does_not_stay_local(turns):
     far.run(turns)
     commit(far, *(Delete(sb.PortBinding, by_uuid(binding_of(far, name).uuid)) for name in ("a9", "r9")))
     far.run()
-    assert (has_flow(far, 1), far.copied, far.agent.interest.met) == (True, {1}, True)
+    assert (has_flow(far, 1), far.copied, far.agent.conditions.met) == (True, {1}, True)

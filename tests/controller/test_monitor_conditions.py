@@ -626,10 +626,10 @@ def test_monitor_conditions_do_not_grow_with_the_rows_of_other_tenants(both, cha
     for number in range(100, 100 + MANY):
         commit(both, *change(both, number))
     both.run()
-    asked = both.agent.interest.asked
+    asked = both.agent.conditions.asked
     list(busy_turns(both, change, 5))
     both.run()
-    assert both.agent.interest.asked == asked and 5 not in both.copied
+    assert both.agent.conditions.asked == asked and 5 not in both.copied
     assert set(every_flow(both.agent.switch.desired)) == set(take_rules(omniscient(both)).gained)
 
 
@@ -653,7 +653,7 @@ def test_host_that_needs_many_address_sets_monitors_the_whole_table(far):
     )
     far.sb.transact(guard(far, "vm-b", "b", ()))
     far.run()
-    assert (len(far.replica.rows(sb.AddressSet)), far.agent.interest.met) == (MAX_CLAUSES + 2, True)
+    assert (len(far.replica.rows(sb.AddressSet)), far.agent.conditions.met) == (MAX_CLAUSES + 2, True)
 
 
 def test_toggling_ovn_monitor_all_changes_no_flows(far):
@@ -727,7 +727,7 @@ def test_conditional_monitoring_gives_the_same_flows_as_full_monitoring(name, se
         random.choice([rows.next, rows.next, host.wire.cut, host.start])()
         for _ in host.turns(50):
             central.northd.tick(0.0)
-        assert host.agent.interest.met
+        assert host.agent.conditions.met
         everything = omniscient(host)
         assert set(every_flow(host.agent.switch.desired)) == set(take_rules(everything).gained)
         assert [set(host.agent.db.items(work)) for work in WORK] == [set(everything.items(work)) for work in WORK]

@@ -28,7 +28,7 @@ def reported(far):
 def test_nb_cfg_alone_runs_no_query_and_no_service(far):
     ran = []
     far.agent.db.on_run = lambda function, _: ran.append(function)
-    far.agent.desk.tick = ran.append
+    far.agent.pinctrl.tick = ran.append
     commit(far, RAISE)
     far.run(4)
     assert (reported(far), ran) == ((8, "8"), [])

@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.northd.backend_health import Probe, available, probe_of
+from pyovn.northd.backend_health import Probe, available_backends, probe_of
 from pyovn.northd.load_balancers import balancer
 from pyovn.northd.southbound.monitors import service_monitors
 from pyovn.northd.vips import Endpoint
@@ -65,7 +65,7 @@ def test_only_online_backends_get_new_connections(mapping: str, status: str | No
     heard = ServiceMonitor("m", logical_port=name, ip="10.0.0.2", port=80, protocol="tcp", status=status)
     db = engine([*checked(mapping), heard])
     found = balancer(db, "lb")
-    assert found is not None and available(db, found, found.vips[0]) == expected
+    assert found is not None and available_backends(db, found, found.vips[0]) == expected
 
 
 @pytest.mark.parametrize(
@@ -84,13 +84,13 @@ def test_backend_without_a_result_waits_only_while_another_is_online(first: str 
         ]
     )
     found = balancer(db, "lb")
-    assert found is not None and available(db, found, found.vips[0]) == expected
+    assert found is not None and available_backends(db, found, found.vips[0]) == expected
 
 
 def test_backends_of_a_distributed_load_balancer_include_their_logical_port_names() -> None:
     db = engine(checked("vm:10.0.0.8", distributed="true"))
     found = balancer(db, "lb")
-    assert found is not None and available(db, found, found.vips[0]) == '"vm":10.0.0.2:80'
+    assert found is not None and available_backends(db, found, found.vips[0]) == '"vm":10.0.0.2:80'
 
 
 def test_health_checked_backend_gets_a_service_monitor_row() -> None:

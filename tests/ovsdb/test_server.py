@@ -13,7 +13,7 @@ from pyovn.core.machine import Closed, Progress, Reading, Slow
 from pyovn.ovsdb.data.difference import difference
 from pyovn.ovsdb.protocol.jsonrpc import Reply, Request, encode, encode_json, messages
 from pyovn.ovsdb.serving import monitor
-from pyovn.ovsdb.serving.scheduler import MAX_OUTPUT_BYTES, REQUESTS_PER_TURN
+from pyovn.ovsdb.serving.scheduler import MAX_OUTPUT_BYTES, REQUESTS_A_TURN
 from tests.ovsdb.wires import Client, deliver, empty_database, new_server
 
 NB = "OVN_Northbound"
@@ -461,11 +461,11 @@ def test_slow_client_gets_delayed_and_then_merged_updates() -> None:
 
 def test_server_answers_a_limited_number_of_requests_per_iteration_and_stops_reading_meanwhile() -> None:
     session = client()
-    session.send(b"".join(encode(Request("echo", [number], number)) for number in range(2 * REQUESTS_PER_TURN + 1)))
+    session.send(b"".join(encode(Request("echo", [number], number)) for number in range(2 * REQUESTS_A_TURN + 1)))
     for answered, reading in (
-        (REQUESTS_PER_TURN, [Reading(False)]),
-        (2 * REQUESTS_PER_TURN, []),
-        (2 * REQUESTS_PER_TURN + 1, [Reading(True)]),
+        (REQUESTS_A_TURN, [Reading(False)]),
+        (2 * REQUESTS_A_TURN, []),
+        (2 * REQUESTS_A_TURN + 1, [Reading(True)]),
     ):
         effects = session.server.take()
         assert [effect for _, effect in effects if isinstance(effect, Reading)] == reading

@@ -63,6 +63,7 @@ class Row:
                 self.rows.fetch([self], (column,))
         if column not in self.mutations:
             return self.base[column]
+
         done, value = self.applied.get(column) or (0, self.base[column])
         for mutator, member in self.mutations[column][done:]:
             value = mutated(self.table.column(column), value, mutator, member)
@@ -84,16 +85,23 @@ class Row:
 
     def _mutate(self, column: str, mutator: str, members: Any) -> None:
         self.rows.touch(self)
-        described = self.table.column(column)
-        is_single = described.type.max == 1 and not described.type.is_map
+        column_schema = self.table.column(column)
+        is_single = column_schema.type.max == 1 and not column_schema.type.is_map
         if column in self.written or self.inserted or is_single or not self.table.has(column):
-            self.written[column] = mutated(described, self[column], mutator, members)
+            self.written[column] = mutated(column_schema, self[column], mutator, members)
         else:
             self.mutations.setdefault(column, []).append((mutator, members))
 
     def delete(self) -> None:
         self.rows.touch(self)
         self.gone = True
+
+    def has_changed(self, column: str) -> bool:
+        """Whether this transaction has given the column a value."""
+        return self.inserted or column in self.written or column in self.mutations
+
+    def has_fetched(self, columns: Iterable[str]) -> bool:
+        return all(column in self.base for column in columns)
 
     def to_store(self) -> dict[str, Any]:
         """The replaced columns that the server has. Raises `CommandError` if any other has a value."""
@@ -121,8 +129,9 @@ def mutated(column: Column, value: Any, mutator: str, members: Any) -> Any:
 
 
 class Changed:
-    """An index of a table's changed rows, by the values or members of a column. A row also stays listed under its
-    earlier values.
+    """An index of a table's changed rows, by the values or members of a column.
+
+    A row also stays listed under its earlier values.
     """
 
     __slots__ = ("by_key", "column", "function", "stale")
@@ -135,16 +144,16 @@ class Changed:
         """Rows that have changed since the last look-up."""
 
     def candidates(self, value: Any) -> Iterable[Row]:
-        """The changed rows that may now have or contain `value`. The caller must check them, because the index keeps
-        earlier values.
-        """
+        """The changed rows that may now have or contain `value`. The caller must check them."""
         for row in self.stale:
-            if not row.gone and (row.inserted or self.column in row.written or self.column in row.mutations):
-                has = row[self.column]
-                for key in (
-                    (first_of(has),) if self.function == "==" else members_of(row.table.column(self.column), has)
-                ):
-                    self.by_key.setdefault(key, {})[row] = None
+            if row.gone or not row.has_changed(self.column):
+                continue
+            current = row[self.column]
+            if self.function == "==":
+                self.by_key.setdefault(first_of(current), {})[row] = None
+            else:
+                for member in members_of(row.table.column(self.column), current):
+                    self.by_key.setdefault(member, {})[row] = None
         self.stale.clear()
         return self.by_key.get(first_of(value), ())
 
@@ -156,11 +165,11 @@ def members_of(column: Column, value: Any) -> Iterable[Any]:
 
 def first_of(value: Any) -> Any:
     """An atom, or the first member of a set or map."""
-    return (
-        next(iter(value.items() if isinstance(value, dict) else value), None)
-        if isinstance(value, dict | list)
-        else value
-    )
+    if isinstance(value, dict):
+        return next(iter(value.items()), None)
+    if isinstance(value, list):
+        return next(iter(value), None)
+    return value
 
 
 class Rows:
@@ -198,7 +207,7 @@ class Rows:
         self._known: dict[tuple[str, str], Row] = {}
         self._touched: dict[str, dict[str, Row]] = {}
         self._lookups: dict[tuple[str, str, str, Any], list[Row]] = {}
-        self._foreseen: dict[tuple[str, str, str, Any], list[Row]] = {}
+        self._prefetched: dict[tuple[str, str, str, Any], list[Row]] = {}
         """Prefetched results of look-ups that no command has made yet. A result gets a `wait` operation at commit only
         if a command uses it.
         """
@@ -228,10 +237,10 @@ class Rows:
 
     def named(self, table: str, column: str, name: str, noun: str) -> Row:
         """A row with this name in `column`. If there is none, raises `CommandError`, which calls the row a `noun`."""
-        found = self.first(table, column, name)
-        if found is None:
+        row = self.first(table, column, name)
+        if row is None:
             raise CommandError(f"no {noun} named {name}")
-        return found
+        return row
 
     def holding(self, table: str, column: str, member: Any, *fetch: str) -> list[Row]:
         """The rows whose set contains `member`, or whose map contains the pair `member`."""
@@ -239,25 +248,28 @@ class Rows:
 
     def all(self, table: str, *fetch: str) -> list[Row]:
         """All rows of a table, with the columns `fetch` prefetched."""
-        description = self.schema.tables[table]
+        table_schema = self.schema.tables[table]
         known = self._scans.get(table)
-        if known is None or (known and not all(column in known[0].base for column in selected(description, fetch))):
-            known = [self._absorb(description, wire) for wire in self._select(description, [], fetch)[0]]
+        if known is None or (known and not known[0].has_fetched(selected(table_schema, fetch))):
+            known = [self._store_fetched(table_schema, wire) for wire in self._select(table_schema, [], fetch)[0]]
             self._scans[table] = known
-        fresh = [row for row in self._touched.get(table, {}).values() if row.inserted]
-        return [row for row in [*known, *fresh] if not row.gone]
+        new_rows = [row for row in self._touched.get(table, {}).values() if row.inserted]
+        return [row for row in [*known, *new_rows] if not row.gone]
 
     def row(self, table: str, uuid: str, *fetch: str) -> Row | None:
         """The row with this uuid, or None."""
-        found = self._known.get((table, uuid)) or next(iter(self._lookup(table, "_uuid", "==", uuid, fetch)), None)
-        return None if found is None or found.gone else found
+        row = self._known.get((table, uuid))
+        if row is None:
+            matches = self._lookup(table, "_uuid", "==", uuid, fetch)
+            row = next(iter(matches), None)
+        return None if row is None or row.gone else row
 
     def rows(self, table: str, uuids: Iterable[str], *fetch: str) -> list[Row]:
         """The rows with these uuids, in the same order, with the columns `fetch` prefetched."""
-        description = self.schema.tables[table]
-        found = [self._handle(description, uuid) for uuid in uuids]
-        self.fetch(found, fetch or ("_uuid",))
-        return [row for row in found if not row.gone]
+        table_schema = self.schema.tables[table]
+        rows = [self._row_object(table_schema, uuid) for uuid in uuids]
+        self.fetch(rows, fetch or ("_uuid",))
+        return [row for row in rows if not row.gone]
 
     def one(self, table: str, uuid: str | None, *fetch: str) -> Row | None:
         """The row that an optional column refers to, or None."""
@@ -265,28 +277,31 @@ class Rows:
 
     def singleton(self, table: str) -> Row:
         """The only row of a table such as NB_Global, created if it is missing."""
-        found = self.all(table)
-        if found:
-            return found[0]
+        rows = self.all(table)
+        if rows:
+            return rows[0]
         self._absent.add(table)
         return self.new(table)
 
     def fetch(self, rows: Sequence[Row], columns: Sequence[str]) -> None:
         """Fetch these columns for the rows that lack them, and mark rows that no longer exist as gone."""
-        columns = list(filter(rows[0].table.has, columns)) if rows else ()
-        wanting = [row for row in rows if not row.inserted and not all(column in row.base for column in columns)]
-        if not wanting:
+        if not rows:
             return
-        table = wanting[0].table
-        if len(wanting) > BATCH:
+        columns = list(filter(rows[0].table.has, columns))
+        incomplete = [row for row in rows if not row.inserted and not row.has_fetched(columns)]
+        if not incomplete:
+            return
+
+        table = incomplete[0].table
+        if len(incomplete) > BATCH:
             answers = self._select(table, [], columns)
         else:
-            answers = self._select_each(table, [row.uuid for row in wanting], columns)
+            answers = self._select_each(table, [row.uuid for row in incomplete], columns)
         for answer in answers:
             for wire in answer:
-                self._absorb(table, wire)
-        for row in wanting:
-            if not all(column in row.base for column in columns):
+                self._store_fetched(table, wire)
+        for row in incomplete:
+            if not row.has_fetched(columns):
                 row.gone = True
 
     # Changing rows
@@ -316,11 +331,12 @@ class Rows:
         changes = [op for table in self._touched.values() for row in table.values() for op in self._changes(row)]
         if not changes:
             return []
-        return [*self._guards(), *changes, *({"op": "comment", "comment": comment} for comment in self.comments)]
+        comments = [{"op": "comment", "comment": comment} for comment in self.comments]
+        return [*self._guards(), *changes, *comments]
 
     def inserted(self) -> list[Row]:
         """The rows this transaction inserts, in the order of their operations."""
-        return [row for table in self._touched.values() for row in table.values() if row.inserted and not row.gone]
+        return [row for row in self.changed() if row.inserted]
 
     def changed(self) -> list[Row]:
         """The rows with changes, except deleted ones."""
@@ -331,6 +347,7 @@ class Rows:
         return uuid.startswith(OWN_UUID)
 
     def _changes(self, row: Row) -> list[Any]:
+        """The operations that insert, delete or change one row."""
         if row.inserted:
             return [] if row.gone else [self._insertion(row)]
         where = [["_uuid", "==", ["uuid", row.uuid]]]
@@ -339,92 +356,104 @@ class Rows:
             return []
         if row.gone:
             return [ops.delete(row.table.name, where)]
-        changed = {c: v for c, v in row.to_store().items() if row.base.get(c, MISSING) != v}
+
         operations: list[Any] = []
+        changed = {name: value for name, value in row.to_store().items() if row.base.get(name, MISSING) != value}
         if changed:
-            wire = {c: self._wire(row.table.column(c), v) for c, v in changed.items()}
-            operations.append(ops.update(row.table.name, where, wire))
-        mutations = [m for c in row.mutations for m in self._wire_mutations(row.table.column(c), row.mutations[c])]
+            operations.append(ops.update(row.table.name, where, self._wire_columns(row.table, changed)))
+        mutations = []
+        for name, column_mutations in row.mutations.items():
+            mutations += self._wire_mutations(row.table.column(name), column_mutations)
         if mutations:
             operations.append(ops.mutate(row.table.name, where, *mutations))
         return operations
 
     def _insertion(self, row: Row) -> Any:
-        wire = {c: self._wire(row.table.column(c), v) for c, v in row.to_store().items()}
-        return ops.insert(row.table.name, wire, name=symbol(row.uuid) if self.is_named(row.uuid) else "", uuid=row.uuid)
+        columns = self._wire_columns(row.table, row.to_store())
+        name = symbol(row.uuid) if self.is_named(row.uuid) else ""
+        return ops.insert(row.table.name, columns, name=name, uuid=row.uuid)
+
+    def _wire_columns(self, table: Table, values: dict[str, Any]) -> dict[str, Any]:
+        return {name: self._wire(table.column(name), value) for name, value in values.items()}
 
     def _wire(self, column: Column, value: Any) -> Any:
         return to_wire(column, value, self.is_named)
 
     def _wire_mutations(self, column: Column, mutations: list[tuple[str, Any]]) -> list[Any]:
-        out: list[Any] = []
+        encoded: list[Any] = []
         for mutator, members in mutations:
+            atoms = ["set", [self._atom(column, atom) for atom in members]]
             if column.type.value is None or mutator == "delete":
-                base = ["set", [self._atom(column, atom) for atom in members]]
-                out.append([column.name, mutator, base])
+                encoded.append([column.name, mutator, atoms])
             else:
-                out.append([column.name, "delete", ["set", [self._atom(column, key) for key in members]]])
-                out.append([column.name, "insert", self._wire(column, members)])
-        return out
+                # An insertion into a map keeps the values of existing keys, so delete those first.
+                encoded.append([column.name, "delete", atoms])
+                encoded.append([column.name, "insert", self._wire(column, members)])
+        return encoded
 
     def _atom(self, column: Column, atom: Any) -> Any:
         return atom_to_wire(atom, column.type.key, self.is_named)
 
     def _guards(self) -> list[Any]:
+        """The `wait` operations that fail if a look-up's result, or a column that is replaced, has changed."""
         operations = [ops.wait(table, [], ["_uuid"], []) for table in sorted(self._absent)]
-        for (table, column, function, value), found in self._lookups.items():
+        for (table, column, function, value), matches in self._lookups.items():
             where = [[column, function, self._condition(self.schema.tables[table].column(column), value)]]
-            rows = [{"_uuid": ["uuid", row.uuid]} for row in found]
+            rows = [{"_uuid": ["uuid", row.uuid]} for row in matches]
             operations.append(ops.wait(table, where, ["_uuid"], rows))
-        for table_rows in self._touched.values():
-            for row in table_rows.values():
-                columns = [
-                    c for c in row.written if c in row.base and row.table.has(c) and not row.inserted and not row.gone
-                ]
-                if columns:
-                    before = {c: self._wire(row.table.column(c), row.base[c]) for c in columns}
-                    operations.append(
-                        ops.wait(row.table.name, [["_uuid", "==", ["uuid", row.uuid]]], columns, [before])
-                    )
+
+        for row in self.changed():
+            if row.inserted:
+                continue
+            old_values = {name: row.base[name] for name in row.written if name in row.base and row.table.has(name)}
+            if old_values:
+                where = [["_uuid", "==", ["uuid", row.uuid]]]
+                expected = self._wire_columns(row.table, old_values)
+                operations.append(ops.wait(row.table.name, where, list(old_values), [expected]))
+
         return operations
 
     # Queries to the server
 
     def _lookup(self, table: str, column: str, function: str, value: Any, fetch: Sequence[str]) -> list[Row]:
-        description = self.schema.tables[table]
+        """The rows that meet a condition: the server's answer, corrected for the changes of this transaction."""
+        table_schema = self.schema.tables[table]
         hashable = tuple(value.items()) if isinstance(value, dict) else value
         key = (table, column, function, hashable)
-        if key not in self._lookups and not self._is_own(description.column(column), value):
-            if key not in self._foreseen:
-                self._ask(description, column, function, [hashable, *self.foresee(value)], fetch)
-            self._lookups[key] = self._foreseen.pop(key)
+        if key not in self._lookups and not self._is_own(table_schema.column(column), value):
+            if key not in self._prefetched:
+                self._prefetch(table_schema, column, function, [hashable, *self.foresee(value)], fetch)
+            self._lookups[key] = self._prefetched.pop(key)
         cached = self._lookups.get(key, [])
+
         touched = self._touched.get(table)
         if not touched:
             return list(cached)
         indexes = self._changed.setdefault(table, {})
         if (column, function) not in indexes:
             indexes[column, function] = Changed(column, function, touched.values())
-        changed = {*indexes[column, function].candidates(value), *(row for row in cached if row.uuid in touched)}
+        changed = set(indexes[column, function].candidates(value))
+        changed.update(row for row in cached if row.uuid in touched)
         own = [row for row in changed if not row.gone and self._matches(row, column, function, value, row in cached)]
-        return [row for row in cached if row.uuid not in touched] + sorted(own, key=self._order.__getitem__)
+        own.sort(key=lambda row: self._order[row])
+        unchanged = [row for row in cached if row.uuid not in touched]
+        return unchanged + own
 
-    def _ask(self, table: Table, column: str, function: str, values: list[Any], fetch: Sequence[str]) -> None:
-        """Look up `values` in one round trip. The values after the first are prefetches for later commands. They are
-        sent only for a `name` column, where any string is valid, because those commands have not validated their
-        arguments yet.
+    def _prefetch(self, table: Table, column: str, function: str, values: list[Any], fetch: Sequence[str]) -> None:
+        """Look up `values` in one round trip.
+
+        The values after the first are prefetches for later commands. They are sent only for a `name` column, where any
+        string is valid, because those commands have not validated their arguments yet.
         """
-        described = table.column(column)
+        column_schema = table.column(column)
         wanted = selected(table, fetch)
         values = list(dict.fromkeys(values if column == "name" else values[:1]))
-        answers = self._transact(
-            [
-                ops.select(table.name, [[column, function, self._condition(described, value)]], wanted)
-                for value in values
-            ]
-        )
+        conditions = [[column, function, self._condition(column_schema, value)] for value in values]
+        answers = self._transact([ops.select(table.name, [condition], wanted) for condition in conditions])
         for value, answer in zip(values, answers):
-            self._foreseen[table.name, column, function, value] = [self._absorb(table, wire) for wire in answer]
+            self._prefetched[table.name, column, function, value] = [
+                self._store_fetched(table, wire) for wire in answer
+            ]
 
     def _is_own(self, column: Column, value: Any) -> bool:
         """Whether the value is the temporary uuid of a new row, so that no row on the server can contain it."""
@@ -433,14 +462,14 @@ class Rows:
     def _matches(self, row: Row, column: str, function: str, value: Any, was_found: bool) -> bool:
         if column == "_uuid":
             return bool(row.uuid == value)
-        if not row.inserted and column not in row.written and column not in row.mutations:
+        if not row.has_changed(column):
             return was_found
-        has = row[column]
+        current = row[column]
         if function == "==":
-            return bool(has == value)
+            return bool(current == value)
         if isinstance(value, dict):
-            return all(has.get(key, MISSING) == val for key, val in value.items())
-        return value in keys(row.table.column(column), has)
+            return all(current.get(key, MISSING) == val for key, val in value.items())
+        return value in keys(row.table.column(column), current)
 
     def _condition(self, column: Column, value: Any) -> Any:
         if column.type.value is not None:
@@ -454,25 +483,27 @@ class Rows:
 
     def _select_each(self, table: Table, uuids: list[str], columns: Sequence[str]) -> list[list[Any]]:
         wanted = selected(table, columns)
-        return self._transact([ops.select(table.name, [["_uuid", "==", ["uuid", u]]], wanted) for u in uuids])
+        return self._transact([ops.select(table.name, [["_uuid", "==", ["uuid", uuid]]], wanted) for uuid in uuids])
 
     def _transact(self, operations: list[Any]) -> list[list[Any]]:
         answers = self.client.call("transact", [self.schema.name, *operations])
-        out = []
+        results = []
         for answer in answers:
             if answer is None or "error" in answer:
                 raise ServerError(answer)
-            out.append(answer["rows"])
-        return out
+            results.append(answer["rows"])
+        return results
 
-    def _handle(self, table: Table, uuid: str) -> Row:
-        found = self._known.get((table.name, uuid))
-        if found is None:
-            found = self._known[(table.name, uuid)] = Row(self, table, uuid)
-        return found
+    def _row_object(self, table: Table, uuid: str) -> Row:
+        """The one object for a row, which may have no columns yet."""
+        row = self._known.get((table.name, uuid))
+        if row is None:
+            row = self._known[(table.name, uuid)] = Row(self, table, uuid)
+        return row
 
-    def _absorb(self, table: Table, wire: Any) -> Row:
-        row = self._handle(table, wire["_uuid"][1])
+    def _store_fetched(self, table: Table, wire: Any) -> Row:
+        """Store the columns of a fetched row. Those that were fetched earlier keep their values."""
+        row = self._row_object(table, wire["_uuid"][1])
         for name, value in wire.items():
             if name not in row.base:
                 row.base[name] = from_wire(table.column(name), value)

@@ -63,13 +63,15 @@ def entity_of(nb: Rows, name: str, kind: str | None) -> Row:
             f"Same name '{name}' exists in both port-groups and logical switches. "
             "Specify --type=port-group or switch, or use a UUID."
         )
-    entity = group if group is not None else switch
-    if entity is None:
-        what = {"switch": "switch", "port-group": "port group"}.get(kind or "")
-        if what:
-            raise CommandError(f"{name}: {what} name not found")
+    if group is not None:
+        return group
+    if switch is not None:
+        return switch
+
+    if kind is None:
         raise CommandError(f"'{name}' is not found for port-group or switch.")
-    return entity
+    noun = "switch" if kind == "switch" else "port group"
+    raise CommandError(f"{name}: {noun} name not found")
 
 
 def order(acl: Row) -> tuple[int, int, str]:
@@ -79,7 +81,8 @@ def order(acl: Row) -> tuple[int, int, str]:
 
 def acl_order(acl: Row) -> tuple[Any, ...]:
     """Sort key that lists ACLs in the order of their evaluation."""
-    return acl["direction"], acl["options"].get("apply-after-lb") == "true", acl["tier"], -acl["priority"], acl["match"]
+    is_after_lb = acl["options"].get("apply-after-lb") == "true"
+    return acl["direction"], is_after_lb, acl["tier"], -acl["priority"], acl["match"]
 
 
 @family.with_usage("{SWITCH | PORTGROUP}", maximum=2)
@@ -89,11 +92,12 @@ def acl_list(nb: Rows, entity: str, *_more: str, all_: bool = False, type_: str 
     text = acls_text(nb, owner, "")
     if not all_ or owner.table.name != "Logical_Switch":
         return text
+
     ports = set(owner["ports"])
     groups = [group for group in nb.all("Port_Group", "name", "ports", "acls") if ports & set(group["ports"])]
-    return text + "".join(
-        acls_text(nb, group, f" [{group['name']}]") for group in sorted(groups, key=lambda group: str(group["name"]))
-    )
+    for group in sorted(groups, key=lambda group: str(group["name"])):
+        text += acls_text(nb, group, f" [{group['name']}]")
+    return text
 
 
 def acls_text(nb: Rows, owner: Row, suffix: str) -> str:
@@ -108,18 +112,22 @@ def acl_line(nb: Rows, acl: Row) -> str:
     if group is not None:
         line += f" network-function-group={group['name']}"
     if acl["log"]:
-        details = [f"name={acl['name']}"] if acl["name"] else []
-        details += [f"severity={acl['severity']}"] if acl["severity"] else []
-        details += [f'meter="{acl["meter"]}"'] if acl["meter"] else []
+        details = []
+        if acl["name"]:
+            details.append(f"name={acl['name']}")
+        if acl["severity"]:
+            details.append(f"severity={acl['severity']}")
+        if acl["meter"]:
+            details.append(f'meter="{acl["meter"]}"')
         line += f" log({','.join(details)})"
     if acl["label"]:
         line += f" label={acl['label']}"
     line += f" [tier {acl['tier']}]"
     if acl["options"].get("apply-after-lb") == "true":
         line += " [after-lb]"
-    for column, word in (("sample_new", "sample_new"), ("sample_est", "sample_est")):
+    for column in ("sample_new", "sample_est"):
         if acl[column]:
-            line += f" {word}={acl[column]}"
+            line += f" {column}={acl[column]}"
     return line
 
 
@@ -170,11 +178,13 @@ def acl_add(
     columns["action"] = action
     if severity is not None and severity not in SEVERITIES:
         raise CommandError(f"bad severity: {severity}")
-    columns |= {
-        key: value for key, value in (("name", name), ("severity", severity), ("meter", meter)) if value is not None
-    }
-    if log or severity is not None or name is not None or meter is not None:
+
+    log_options = {"name": name, "severity": severity, "meter": meter}
+    log_columns = {column: value for column, value in log_options.items() if value is not None}
+    columns |= log_columns
+    if log or log_columns:
         columns["log"] = True
+
     if label is not None:
         columns["label"] = label_of(label, action)
     if apply_after_lb:
@@ -183,63 +193,63 @@ def acl_add(
         columns["tier"] = tier_of(tier)
     if group:
         columns["network_function_group"] = group_of(nb, group[0]).uuid
-    columns |= samples(nb, (("sample_new", sample_new), ("sample_est", sample_est)))
-    if known(nb, owner, columns):
+    if sample_new is not None:
+        columns["sample_new"] = sample_of(nb, "--sample-new", sample_new).uuid
+    if sample_est is not None:
+        columns["sample_est"] = sample_of(nb, "--sample-est", sample_est).uuid
+
+    if has_acl(nb, owner, columns):
         if may_exist:
             return
         raise CommandError(f"Same ACL already existed on the ls {entity}.")
-    owner.insert("acls", [nb.new("ACL", **columns).uuid])
+    acl = nb.new("ACL", **columns)
+    owner.insert("acls", [acl.uuid])
 
 
 def group_of(nb: Rows, name: str) -> Row:
     """The network function group with this name or uuid."""
-    found = by_name_or_uuid(nb, "Network_Function_Group", name)
-    if found is None:
+    group = by_name_or_uuid(nb, "Network_Function_Group", name)
+    if group is None:
         raise CommandError(f"{name}: network function group {'UUID' if is_uuid(name) else 'name'} not found")
-    return found
+    return group
 
 
-def samples(nb: Rows, given: tuple[tuple[str, str | None], ...]) -> dict[str, str]:
-    """The Sample rows that --sample-new and --sample-est name."""
-    columns = {}
-    for column, uuid in given:
-        if uuid is None:
-            continue
-        if not is_uuid(uuid) and not uuid.startswith("@"):
-            raise CommandError(f'invalid --{column.replace("_", "-")}: "{uuid}" is not a valid UUID')
-        row = find_record(nb, nb.schema.tables["Sample"], uuid)
-        if row is None:
-            raise CommandError(f"invalid --{column.replace('_', '-')}: {uuid}")
-        columns[column] = row.uuid
-    return columns
+def sample_of(nb: Rows, option: str, uuid: str) -> Row:
+    """The Sample row that an option names."""
+    if not is_uuid(uuid) and not uuid.startswith("@"):
+        raise CommandError(f'invalid {option}: "{uuid}" is not a valid UUID')
+    row = find_record(nb, nb.schema.tables["Sample"], uuid)
+    if row is None:
+        raise CommandError(f"invalid {option}: {uuid}")
+    return row
 
 
-def known(nb: Rows, owner: Row, columns: dict[str, Any]) -> bool:
-    """Whether the logical switch or port group `owner` already has an ACL with this direction, priority, match and
-    tier.
-    """
-    held = nb.rows("ACL", owner["acls"], "direction", "priority", "match", "tier")
+def has_acl(nb: Rows, owner: Row, columns: dict[str, Any]) -> bool:
+    """Whether a switch or port group already has an ACL with this direction, priority, match and tier."""
+    acls = nb.rows("ACL", owner["acls"], "direction", "priority", "match", "tier")
     wanted = (columns["direction"], columns["priority"], columns["match"], columns.get("tier", 0))
-    return any((acl["direction"], acl["priority"], acl["match"], acl["tier"]) == wanted for acl in held)
+    return any((acl["direction"], acl["priority"], acl["match"], acl["tier"]) == wanted for acl in acls)
 
 
 @family.with_usage("{SWITCH | PORTGROUP} [DIRECTION [PRIORITY MATCH]]", minimum=1, maximum=4)
 def acl_del(nb: Rows, entity: str, *which: str, type_: str | None = None, tier: str | None = None) -> None:
     """Remove ACLs: all, those of a direction, or one."""
     owner = entity_of(nb, entity, type_)
-    level = tier_of(tier) if tier is not None else None
-    if not which and level is None:
+    tier_number = tier_of(tier) if tier is not None else None
+    if not which and tier_number is None:
         owner["acls"] = []
         return
+
     direction = direction_of(which[0]) if which else None
     if len(which) == 2:
-        priority_of(which[1])
+        priority_of(which[1])  # An invalid priority is reported first.
         raise CommandError("cannot specify priority without match")
-    exact = (priority_of(which[1]), which[2]) if len(which) == 3 else None
+    priority_and_match = (priority_of(which[1]), which[2]) if len(which) == 3 else None
+
     for acl in nb.rows("ACL", owner["acls"], "direction", "priority", "match", "tier"):
         if direction is not None and acl["direction"] != direction:
             continue
-        if exact is not None and (acl["priority"], acl["match"]) != exact:
+        if priority_and_match is not None and (acl["priority"], acl["match"]) != priority_and_match:
             continue
-        if level is None or acl["tier"] == level:
+        if tier_number is None or acl["tier"] == tier_number:
             owner.remove("acls", [acl.uuid])

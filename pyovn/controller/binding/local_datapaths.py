@@ -1,11 +1,8 @@
-"""Computes the local datapaths: those with a port on this host, and all datapaths that packets can reach from them
-through routers.
-"""
+"""The local datapaths: those with a port on this host, and all that packets can reach from them through routers."""
 
 from __future__ import annotations
 
 from collections.abc import Iterable, Iterator
-from functools import partial
 from itertools import chain
 
 from pyovn.controller.binding.ports import VIF, is_seed, serves
@@ -61,25 +58,29 @@ def peer_of(db: Engine, ref: str) -> str | None:
 def leads_on(db: Engine, ref: str) -> bool:
     """Whether the datapath of this port's peer must be local when the port's own datapath is local."""
     row = db.get(sb.PortBinding, ref)
-    peer = peer_of(db, ref)
-    other = db.get(sb.PortBinding, peer) if peer else None
-    if row is None or other is None:
+    peer_ref = peer_of(db, ref)
+    peer = db.get(sb.PortBinding, peer_ref) if peer_ref else None
+    if row is None or peer is None:
         return False
     # A gateway router is bound to one chassis. Other chassis reach it through a tunnel, so they do not need the peer
     # datapath.
     if row.type == "l3gateway":
         return is_seed(db, ref)
-    if other.type != "patch":
+    if peer.type != "patch":
         return False
-    if not (name := gateway_between(row, other)):
+
+    name = gateway_between(row, peer)
+    if not name:
         return True
     gateway = db.get(sb.PortBinding, port_ref(db, name) or "")
-    is_inward = PortOptions.chassis_redirect_port(other.options)
+    if gateway is None:
+        return False
+    is_inward = PortOptions.chassis_redirect_port(peer.options)
     # Only the gateway chassis sends packets from the external network into the router. With `always-redirect`, all
     # outgoing packets go to the gateway chassis, so no other host needs the external network.
-    return gateway is not None and (
-        not (is_inward or PortOptions.always_redirect(gateway.options)) or serves(db, gateway.uuid)
-    )
+    if is_inward or PortOptions.always_redirect(gateway.options):
+        return serves(db, gateway.uuid)
+    return True
 
 
 def gateway_of(db: Engine, row: sb.PortBinding) -> str | None:
@@ -107,15 +108,13 @@ def neighbors(db: Engine, datapath: str) -> tuple[str, ...]:
 
 
 def local_levels(db: Engine) -> Iterator[list[str]]:
-    """The local datapaths in breadth-first order: first the datapaths with a port on this host, then their neighbors,
-    and so on.
-    """
+    """The local datapaths in breadth-first order: those with a port on this host, then their neighbors, and so on."""
     reached: set[str] = set()
-    found: Iterable[str] = SEEDS(db, "here")
-    while level := [datapath for datapath in found if datapath not in reached and is_copied(db, datapath)]:
+    candidates: Iterable[str] = SEEDS(db, "here")
+    while level := [datapath for datapath in candidates if datapath not in reached and is_copied(db, datapath)]:
         yield level
         reached.update(level)
-        found = dict.fromkeys(neighbor for datapath in level for neighbor in neighbors(db, datapath))
+        candidates = dict.fromkeys(neighbor for datapath in level for neighbor in neighbors(db, datapath))
 
 
 @query
@@ -154,8 +153,12 @@ def _local_set(db: Engine) -> frozenset[str]:
 def local_members(db: Engine, group: str) -> tuple[str, ...]:
     """The datapaths of a datapath group that are local to this host."""
     row = db.get(sb.LogicalDPGroup, group)
-    members = row.datapaths if row else ()
-    return tuple(filter(partial(is_local, db) if len(members) <= SMALL_GROUP else _local_set(db).__contains__, members))
+    if row is None:
+        return ()
+    # A small group depends on each member. A large one depends on the whole set, which takes only one read.
+    if len(row.datapaths) <= SMALL_GROUP:
+        return tuple(datapath for datapath in row.datapaths if is_local(db, datapath))
+    return tuple(filter(_local_set(db).__contains__, row.datapaths))
 
 
 def is_local(db: Engine, datapath: str) -> bool:
@@ -172,4 +175,5 @@ def datapath_key(db: Engine, datapath: str) -> int | None:
 def datapath_name(db: Engine, datapath: str) -> str:
     """The datapath's name, or its UUID if it has no name."""
     row = db.get(sb.DatapathBinding, datapath)
-    return (row.external_ids.get(DatapathIds.name) or str(datapath)) if row else str(datapath)
+    name = row.external_ids.get(DatapathIds.name) if row else None
+    return name or str(datapath)

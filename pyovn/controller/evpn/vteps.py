@@ -14,7 +14,7 @@ from pyovn.controller.evpn.neighbors import FLOOD, USES, Family, Neighbor
 from pyovn.controller.evpn.switches import config_of, switch_of
 from pyovn.controller.evpn.tunnels import TUNNELS, VXLAN_PORT
 from pyovn.controller.facts import Fact
-from pyovn.controller.lflow.numbers import Numbers, number_of, take_back
+from pyovn.controller.lflow.numbers import Numbers, number_of, release_number
 from pyovn.query import Engine, each, index, query
 from pyovn.schemas.nb_settings import SwitchConfig
 
@@ -82,7 +82,7 @@ class PortKeys:
         for vtep in lost:
             number = self._numbers.of[vtep]
             self._db.feed([Fact(PortKey, repr(vtep), PortKey(FIRST_KEY | number), None)])
-            take_back(self._numbers, number)
+            release_number(self._numbers, number)
 
 
 class Binding(NamedTuple):

@@ -21,7 +21,7 @@ from pyovn.controller.host.grace import Grace, is_uncompiled
 from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import datapath_row, setting
 from pyovn.controller.host.udp_backends import has_own_conntrack
-from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.lflow.variables import expand_variables
 from pyovn.controller.physical.hairpin import PROTOCOLS, is_balanced_here, parse_address
 from pyovn.core.number import whole_number
 from pyovn.logical.symbols import CT_LABEL_BITS
@@ -319,8 +319,8 @@ def _of_balancer(db: Engine, ref: str) -> Iterator[CtFlush]:
     if row is None or not LoadBalancerOptions.ct_flush(row.options) or not is_balanced_here(db, row):
         return
     for text, members in row.vips.items():
-        vip = parse_address(expanded(db, text))
-        for backend in map(parse_address, expanded(db, members).split(",")):
+        vip = parse_address(expand_variables(db, text))
+        for backend in map(parse_address, expand_variables(db, members).split(",")):
             if vip and backend and vip.version == backend.version:
                 original = CtTuple(dst=vip.number, dst_port=vip.port or None)
                 reply = CtTuple(src=backend.number, src_port=backend.port or None)

@@ -1,6 +1,4 @@
-"""Tunnels: one port of the integration bridge for each chassis that shares a transport zone and a tunnel type with this
-one.
-"""
+"""Tunnels: a port of the integration bridge for each chassis that shares a transport zone and a tunnel type with us."""
 
 from __future__ import annotations
 
@@ -49,8 +47,9 @@ class Wanted(NamedTuple):
 
     def columns(self, config: Mapping[str, str] = MappingProxyType({})) -> dict[str, object]:
         """The interface's columns; `config` is its current `other_config`."""
-        others = {key: value for key, value in config.items() if key != InterfaceConfig.is_vtep}
-        other_config = others | ({InterfaceConfig.is_vtep: "true"} if self.is_vtep else {})
+        other_config = {key: value for key, value in config.items() if key != InterfaceConfig.is_vtep}
+        if self.is_vtep:
+            other_config[InterfaceConfig.is_vtep] = "true"
         return {"type": self.type, "options": dict(self.options), "other_config": other_config}
 
 
@@ -63,17 +62,22 @@ def tunnel_id(chassis: str, remote_ip: str, local_ip: str) -> str:
 def is_neighbor(db: Engine, ref: str) -> bool:
     """Whether this is another chassis that shares a transport zone with this one."""
     row = db.get(sb.Chassis, ref)
-    return (
-        row is not None and chassis_ref(db) not in (None, ref) and share_zone(transport_zones(db), row.transport_zones)
-    )
+    if row is None or chassis_ref(db) in (None, ref):
+        return False
+    return share_zone(transport_zones(db), row.transport_zones)
+
+
+def _encaps_of(db: Engine, chassis: sb.Chassis) -> list[sb.Encap]:
+    return [encap for ref in chassis.encaps if (encap := db.get(sb.Encap, ref))]
 
 
 @query
 def common_type(db: Engine, ref: str) -> str | None:
     """The best tunnel type that a chassis shares with this one; None if there is none."""
     row = db.get(sb.Chassis, ref)
-    theirs = {encap.type for encap in (db.get(sb.Encap, encap) for encap in row.encaps) if encap} if row else set()
-    return best_type({encap.type for encap in own_encapsulations(db)}, theirs)
+    remote_types = {encap.type for encap in _encaps_of(db, row)} if row else set()
+    own_types = {encap.type for encap in own_encapsulations(db)}
+    return best_type(own_types, remote_types)
 
 
 @query
@@ -83,9 +87,9 @@ def wanted_tunnels(db: Engine, ref: str) -> Iterator[Wanted]:
     best = common_type(db, ref)
     if row is None or not is_neighbor(db, ref) or shares_tunnels(db):
         return
-    for encap in (db.get(sb.Encap, encap) for encap in row.encaps):
+    for encap in _encaps_of(db, row):
         for own in own_encapsulations(db):
-            if encap and encap.type == own.type == best:
+            if encap.type == own.type == best:
                 yield _tunnel(db, row, encap, own.ip)
 
 
@@ -101,15 +105,13 @@ def _tunnel(db: Engine, chassis: sb.Chassis, encap: sb.Encap, local_ip: str) -> 
     options |= _outer_header(db)
     if is_encrypted(db):
         options[InterfaceOptions.remote_name] = chassis.name
-        options |= {
-            key: "yes"
-            for key in (InterfaceOptions.ipsec_encapsulation, InterfaceOptions.ipsec_forceencaps)
-            if is_true(network_option(db, key))
-        }
+        for option in (InterfaceOptions.ipsec_encapsulation, InterfaceOptions.ipsec_forceencaps):
+            if is_true(network_option(db, option)):
+                options[option] = "yes"
+
     key = tunnel_id(chassis.name, encap.ip, local_ip)
-    return Wanted(
-        key, chassis.name, encap.type, tuple(sorted(options.items())), ChassisConfig.is_vtep(chassis.other_config)
-    )
+    is_vtep = ChassisConfig.is_vtep(chassis.other_config)
+    return Wanted(key, chassis.name, encap.type, tuple(sorted(options.items())), is_vtep)
 
 
 def _outer_header(db: Engine) -> dict[str, str]:
@@ -144,7 +146,7 @@ def _wanted_by_id(_: Engine, tunnel: Wanted) -> Iterator[tuple[str, Wanted]]:
 WANTED_BY_ID = index((WANTED, _wanted_by_id))
 
 
-def _held(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+def _existing_tunnel(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     port = db.get(vswitch.Port, ref)
     if port and KEY in port.external_ids and integration_bridge(db) in db.find(vswitch.Bridge, "ports", ref):
         yield _full_id(db, port), ref
@@ -159,65 +161,69 @@ def _full_id(db: Engine, port: vswitch.Port) -> str:
     if key == EVERYBODY:
         return f"{EVERYBODY} {port.external_ids.get(TYPE, '')}"
     parsed = parse_tunnel_id(key)
-    if parsed is None or parsed[2]:
+    if parsed is None:
         return key
-    rows = (db.get(vswitch.Interface, interface) for interface in port.interfaces)
-    local_ip = next(
-        (row.options[InterfaceOptions.local_ip] for row in rows if row and InterfaceOptions.local_ip in row.options),
-        (*encap_ips(db), "")[0],
-    )
-    return tunnel_id(parsed[0], parsed[1], local_ip)
+    chassis, remote_ip, local_ip = parsed
+    if local_ip:
+        return key
+    return tunnel_id(chassis, remote_ip, _local_ip(db, port))
 
 
-HELD = index((vswitch.Port, _held))
+def _local_ip(db: Engine, port: vswitch.Port) -> str:
+    """The local address that a tunnel port's interface has, or else the host's first tunnel address."""
+    host_ips = encap_ips(db)
+    for ref in port.interfaces:
+        interface = db.get(vswitch.Interface, ref)
+        if interface and InterfaceOptions.local_ip in interface.options:
+            return interface.options[InterfaceOptions.local_ip]
+    return host_ips[0] if host_ips else ""
+
+
+EXISTING = index((vswitch.Port, _existing_tunnel))
 """The existing tunnel ports of the integration bridge, by tunnel id."""
 
 
-def _misnamed(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+def _misnamed_port(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     port = db.get(vswitch.Port, ref)
-    for key, _ in _held(db, ref):
+    for key, _ in _existing_tunnel(db, ref):
         if port and port.external_ids[KEY] not in (key, EVERYBODY):
             yield ref, key
 
 
-MISNAMED = each((vswitch.Port, _misnamed))
+MISNAMED = each((vswitch.Port, _misnamed_port))
 """Tunnel ports whose `ovn-chassis-id` has the format from before 24.03, each with its new value."""
 
 
-def _missing(db: Engine, tunnel: Wanted) -> Iterator[Wanted]:
-    if not HELD(db, tunnel.id):
+def _missing_tunnel(db: Engine, tunnel: Wanted) -> Iterator[Wanted]:
+    if not EXISTING(db, tunnel.id):
         yield tunnel
 
 
-MISSING = each((WANTED, _missing))
+MISSING = each((WANTED, _missing_tunnel))
 """Tunnels without a port."""
 
 
-def _surplus(db: Engine, ref: str) -> Iterator[str]:
-    for key, _ in _held(db, ref):
-        if not WANTED_BY_ID(db, key) or HELD(db, key)[0] != ref:
+def _surplus_port(db: Engine, ref: str) -> Iterator[str]:
+    for key, _ in _existing_tunnel(db, ref):
+        if not WANTED_BY_ID(db, key) or EXISTING(db, key)[0] != ref:
             yield ref
 
 
-SURPLUS = each((vswitch.Port, _surplus))
+SURPLUS = each((vswitch.Port, _surplus_port))
 """Tunnel ports that are not wanted, or duplicates."""
 
 
-def _stray(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
+def _stray_port(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     port = db.get(vswitch.Port, ref)
-    ours = integration_bridge(db)
-    index_of_ours = chassis_index(db)
-    if (
-        port
-        and ours
-        and index_of_ours is not None
-        and KEY in port.external_ids
-        and port.name.startswith(f"ovn{index_of_ours}-")
-    ):
-        yield from ((bridge, ref) for bridge in db.find(vswitch.Bridge, "ports", ref) if bridge != ours)
+    own_bridge = integration_bridge(db)
+    own_index = chassis_index(db)
+    if not port or not own_bridge or own_index is None:
+        return
+    if KEY in port.external_ids and port.name.startswith(f"ovn{own_index}-"):
+        yield from ((bridge, ref) for bridge in db.find(vswitch.Bridge, "ports", ref) if bridge != own_bridge)
 
 
-STRAY = each((vswitch.Port, _stray))
+STRAY = each((vswitch.Port, _stray_port))
 """The (bridge, port) pairs of our tunnel ports that are left on a former integration bridge."""
 
 
@@ -228,16 +234,18 @@ class Outdated(NamedTuple):
     tunnel: Wanted
 
 
-def _outdated(db: Engine, tunnel: Wanted) -> Iterator[Outdated]:
-    for ref in HELD(db, tunnel.id):
+def _outdated_interfaces(db: Engine, tunnel: Wanted) -> Iterator[Outdated]:
+    for ref in EXISTING(db, tunnel.id):
         port = db.get(vswitch.Port, ref)
-        for interface in port.interfaces if port else ():
+        if port is None:
+            continue
+        for interface in port.interfaces:
             row = db.get(vswitch.Interface, interface)
             if row and any(getattr(row, name) != value for name, value in tunnel.columns(row.other_config).items()):
                 yield Outdated(interface, tunnel)
 
 
-OUTDATED = each((WANTED, _outdated))
+OUTDATED = each((WANTED, _outdated_interfaces))
 TUNNEL_CHANGES = (MISNAMED, MISSING, SURPLUS, STRAY, OUTDATED)
 
 
@@ -246,25 +254,30 @@ def tunnel_operations(db: Engine) -> list[Operation]:
     bridge = integration_bridge(db)
     if bridge is None or not chassis_ref(db):
         return []
+
     operations: list[Operation] = []
     missing = sorted(db.items(MISSING))
     for number, (name, tunnel) in enumerate(zip(_free_names(db, missing), missing)):
         operations += _new_port(name, tunnel, number)
     for ref, key in db.items(MISNAMED):
-        port = db.get(vswitch.Port, ref)
-        operations += [set_keys(vswitch.Port, ref, "external_ids", port.external_ids, {KEY: key})] if port else []
+        if port := db.get(vswitch.Port, ref):
+            operations.append(set_keys(vswitch.Port, ref, "external_ids", port.external_ids, {KEY: key}))
     for interface, tunnel in db.items(OUTDATED):
-        row = db.get(vswitch.Interface, interface)
-        operations += [Update(vswitch.Interface, by_uuid(interface), tunnel.columns(row.other_config))] if row else []
-    added = tuple(Named(f"tunnel{number}") for number in range(len(missing)))
-    gone = tuple(db.items(SURPLUS))
-    changes = [Mutation("ports", kind, refs) for kind, refs in (("delete", gone), ("insert", added)) if refs]
+        if row := db.get(vswitch.Interface, interface):
+            operations.append(Update(vswitch.Interface, by_uuid(interface), tunnel.columns(row.other_config)))
+
+    changes = []
+    if surplus := tuple(db.items(SURPLUS)):
+        changes.append(Mutation("ports", "delete", surplus))
+    if missing:
+        new_ports = tuple(Named(f"tunnel{number}") for number in range(len(missing)))
+        changes.append(Mutation("ports", "insert", new_ports))
     if changes:
         operations.append(Mutate(vswitch.Bridge, by_uuid(bridge), changes))
-    return [*operations, *_clear_old(db)]
+    return [*operations, *_stray_port_removals(db)]
 
 
-def _clear_old(db: Engine) -> Iterator[Operation]:
+def _stray_port_removals(db: Engine) -> Iterator[Operation]:
     for bridge, ref in db.items(STRAY):
         row = db.get(vswitch.Bridge, bridge)
         port = db.get(vswitch.Port, ref)
@@ -277,14 +290,14 @@ def _clear_old(db: Engine) -> Iterator[Operation]:
 
 def _free_names(db: Engine, tunnels: list[Wanted]) -> Iterator[str]:
     """Free port names: `ovn-`, the first six characters of the chassis, and a number."""
-    given: set[str] = set()
+    used_names: set[str] = set()
     prefix = f"ovn{chassis_index(db) or ''}-"
     for tunnel in tunnels:
         names = (f"{prefix}{tunnel.chassis[:6]}-{number}" for number in count())
         if tunnel.chassis == EVERYBODY:
             names = (f"{prefix}{tunnel.type}{number or ''}" for number in count())
-        name = next(name for name in names if name not in given and not db.find(vswitch.Port, "name", name))
-        given.add(name)
+        name = next(name for name in names if name not in used_names and not db.find(vswitch.Port, "name", name))
+        used_names.add(name)
         yield name
 
 

@@ -15,7 +15,7 @@ from typing import NamedTuple
 from pyovn.controller.binding.local_datapaths import datapath_name
 from pyovn.controller.facts import zone_number
 from pyovn.controller.host.settings import integration_bridge
-from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.lflow.variables import expand_variables
 from pyovn.controller.physical.hairpin import (
     NATTED,
     PROTOCOLS,
@@ -45,11 +45,11 @@ def has_own_conntrack(db: Engine) -> bool:
 
 def _pairs(db: Engine, row: sb.LoadBalancer) -> Iterator[VipBackend]:
     for text, members in row.vips.items():
-        vip = parse_address(expanded(db, text))
+        vip = parse_address(expand_variables(db, text))
         # A VIP without a port carries every protocol.
         if vip is None or (vip.port and row.protocol != "udp"):
             continue
-        for backend in map(parse_address, expanded(db, members).split(",")):
+        for backend in map(parse_address, expand_variables(db, members).split(",")):
             if backend and backend.version == vip.version and bool(backend.port) == bool(vip.port):
                 yield VipBackend(vip.version, vip.number, backend.number, vip.port, backend.port)
 

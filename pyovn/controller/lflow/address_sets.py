@@ -37,14 +37,14 @@ def address_set(db: Engine, name: str) -> tuple[str, ...] | None:
         return None
     valid = tuple(filter(parse_member, row.addresses))
     if len(valid) < len(row.addresses):
-        log.warning(
-            "Invalid constant set entry: '%s' in address set %s", min(set(row.addresses).difference(valid)), name
-        )
+        invalid = set(row.addresses).difference(valid)
+        log.warning("Invalid constant set entry: '%s' in address set %s", min(invalid), name)
     return valid
 
 
 @query
 def _large_format(db: Engine, name: str) -> Format | None:
+    """The format that all addresses of a large set have; None for a small or mixed set."""
     members = address_set(db, name) or ()
     return common_format(members) if len(members) >= LARGE else None
 
@@ -69,8 +69,8 @@ def whole_rules(rules: Iterable[Rule], gaps: Sequence[Gap]) -> Iterable[Rule]:
     """The flows that contain no placeholder address."""
     if not gaps:
         return rules
-    made_up = {term for gap in gaps for term in (gap.first, gap.second)}
-    return [rule for rule in rules if made_up.isdisjoint(rule.match.terms)]
+    placeholder_terms = {term for gap in gaps for term in (gap.first, gap.second)}
+    return [rule for rule in rules if placeholder_terms.isdisjoint(rule.match.terms)]
 
 
 def patterns(rules: Iterable[Rule], gaps: Sequence[Gap]) -> Iterator[tuple[str, RulePattern]]:
@@ -80,13 +80,14 @@ def patterns(rules: Iterable[Rule], gaps: Sequence[Gap]) -> Iterator[tuple[str, 
 
 def set_members(db: Engine, name: str) -> tuple[tuple[str, str], ...]:
     """A (set name, address) pair for each member of a large address set; nothing for a small set."""
-    return tuple(zip(repeat(name), address_set(db, name) or ())) if _large_format(db, name) else ()
+    if not _large_format(db, name):
+        return ()
+    addresses = address_set(db, name) or ()
+    return tuple(zip(repeat(name), addresses))
 
 
 def member_rule(pattern: RulePattern, text: str) -> tuple[Rule, ...]:
-    """The OpenFlow flow of `pattern` with the address `text` in place of the placeholder; empty if the address does not
-    fit.
-    """
+    """The flow of `pattern` with the address `text` in place of the placeholder; empty if the address does not fit."""
     rule, gap = pattern
     member = parse_member(text)
     # Skip a member of the wrong width: while a set changes its address family, its old members may meet the new flows.

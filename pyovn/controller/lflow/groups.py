@@ -22,20 +22,16 @@ MAX_BUCKETS = 256
 def group_mod(allocators: Allocators, number: int) -> GroupMod:
     """The message that adds a select group."""
     spec = allocators.groups.things[number]
-    buckets = tuple(
-        Bucket(
-            bucket.actions,
-            bucket.weight,
-            bucket.bucket_id,
-            ports.NONE if bucket.watch_port is None else bucket.watch_port,
-        )
-        for bucket in spec.buckets
-    )
-    named = {FIELDS[name] for name in spec.hash_fields.split(",") if name in FIELDS}
-    fields = tuple((field, field.full) for field in sorted(named, key=lambda field: (field.slot, field.name)))
+    buckets = []
+    for bucket in spec.buckets:
+        watch_port = ports.NONE if bucket.watch_port is None else bucket.watch_port
+        buckets.append(Bucket(bucket.actions, bucket.weight, bucket.bucket_id, watch_port))
+
+    hash_fields = {FIELDS[name] for name in spec.hash_fields.split(",") if name in FIELDS}
+    fields = tuple((field, field.full) for field in sorted(hash_fields, key=lambda field: (field.slot, field.name)))
     method = "hash" if fields else "dp_hash"
     return GroupMod(
-        GroupCommand.ADD, number, GroupType.SELECT, buckets, selection_method=method, selection_fields=fields
+        GroupCommand.ADD, number, GroupType.SELECT, tuple(buckets), selection_method=method, selection_fields=fields
     )
 
 
@@ -43,23 +39,25 @@ def in_parts(group: GroupMod) -> Iterator[GroupMod]:
     """Split a group mod into messages of at most `MAX_BUCKETS` buckets."""
     yield replace(group, buckets=group.buckets[:MAX_BUCKETS])
     for at in range(MAX_BUCKETS, len(group.buckets), MAX_BUCKETS):
-        yield GroupMod(
-            GroupCommand.INSERT_BUCKET, group.group_id, group.type, group.buckets[at : at + MAX_BUCKETS], BUCKET_LAST
-        )
+        buckets = group.buckets[at : at + MAX_BUCKETS]
+        yield GroupMod(GroupCommand.INSERT_BUCKET, group.group_id, group.type, buckets, BUCKET_LAST)
 
 
 def meter_mod(db: Engine, allocators: Allocators, number: int) -> MeterMod:
     """The message that adds a meter: a southbound Meter by name, or one that a flow defines (`__string: TEXT`)."""
     name = allocators.meters.things[number]
     if name.startswith(STRING):
-        return _from_text(name.removeprefix(STRING), number)
-    rows = [rows for ref in db.find(sb.Meter, "name", name) for rows in _settings_of(db, ref)] or [
-        MeterSettings(name, "pktps", ())
-    ]
-    flags = (MeterFlag.KBPS if rows[0].unit == "kbps" else MeterFlag.PKTPS) | MeterFlag.STATS
-    if any(burst for _, burst in rows[0].bands):
+        settings = _parse_settings(name)
+    else:
+        rows = [row for ref in db.find(sb.Meter, "name", name) for row in _settings_of(db, ref)]
+        settings = rows[0] if rows else MeterSettings(name, "pktps", ())
+
+    unit = MeterFlag.KBPS if settings.unit == "kbps" else MeterFlag.PKTPS
+    flags = unit | MeterFlag.STATS
+    if any(burst for _, burst in settings.bands):
         flags |= MeterFlag.BURST
-    return MeterMod(MeterCommand.ADD, number, flags, tuple(Band(rate, burst, DROP) for rate, burst in rows[0].bands))
+    bands = tuple(Band(rate, burst, DROP) for rate, burst in settings.bands)
+    return MeterMod(MeterCommand.ADD, number, flags, bands)
 
 
 class MeterSettings(NamedTuple):
@@ -83,13 +81,13 @@ METERS = each((sb.Meter, _settings_of))
 STRING = "__string: "
 
 
-def _from_text(text: str, number: int) -> MeterMod:
-    """Parse `kbps burst stats bands=type=drop rate=N burst_size=N`."""
-    settings = dict(part.partition("=")[::2] for part in text.replace("bands=", "").split())
-    rate, burst = (int(settings.get(key, "0") or 0) for key in ("rate", "burst_size"))
-    flags = (
-        (MeterFlag.KBPS if "kbps" in settings else MeterFlag.PKTPS)
-        | MeterFlag.STATS
-        | (MeterFlag.BURST if burst else MeterFlag(0))
-    )
-    return MeterMod(MeterCommand.ADD, number, flags, (Band(rate, burst, DROP),))
+def _parse_settings(name: str) -> MeterSettings:
+    """Parse `__string: kbps burst stats bands=type=drop rate=N burst_size=N`."""
+    values = {}
+    for word in name.removeprefix(STRING).replace("bands=", "").split():
+        key, _, value = word.partition("=")
+        values[key] = value
+    unit = "kbps" if "kbps" in values else "pktps"
+    rate = int(values.get("rate") or 0)
+    burst = int(values.get("burst_size") or 0)
+    return MeterSettings(name, unit, ((rate, burst),))

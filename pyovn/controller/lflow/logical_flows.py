@@ -1,6 +1,12 @@
 """Compiles logical flows to OpenFlow for the datapaths in use here.
 
-Flows that are the same on all datapaths of a group are compiled once; each datapath only adds its key.
+A logical flow takes one of three ways, so that nothing is compiled more often than necessary:
+
+- A flow of one datapath is compiled for that datapath (`OWN`, `own_rules`).
+- A flow of a datapath group is usually compiled once, and each datapath only adds its key (`GROUPED`).
+- A group's flow that names ports, or otherwise depends on the datapath, is compiled for each (`ITEMS`, `item_rules`).
+
+In all three, a large address set is compiled as a placeholder. `OF_MEMBERS` repeats those flows for each address.
 """
 
 from __future__ import annotations
@@ -13,7 +19,7 @@ from functools import partial
 from typing import NamedTuple
 
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local, local_members, port_ref
-from pyovn.controller.facts import Allocators, allocators
+from pyovn.controller.facts import allocators
 from pyovn.controller.host.interfaces import TUNNELS_TO
 from pyovn.controller.host.settings import has_capability
 from pyovn.controller.lflow.address_sets import (
@@ -29,21 +35,21 @@ from pyovn.controller.lflow.dhcp_options import published_options
 from pyovn.controller.lflow.names import (
     FIRST_GROUP,
     PORTS_BY_KEY,
-    concerns,
     has_empty_port_group,
     is_resident,
     is_switch,
+    needs_flows_for,
     populated_datapaths,
     port_key,
     scope_of,
 )
 from pyovn.controller.lflow.numbers import number_of
-from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.lflow.variables import expand_variables
 from pyovn.controller.rule import Rule, cookie_of
 from pyovn.controller.tables import INPORT, OUTPORT, OFTable
 from pyovn.core.coverage import counter
 from pyovn.core.value import replace
-from pyovn.logical.actions.environment import DNAT_ZONE, SNAT_ZONE, EncodeEnvironment, GroupSpec
+from pyovn.logical.actions.environment import DNAT_ZONE, SNAT_ZONE, EncodeEnvironment
 from pyovn.logical.actions.statements import Statements, encode_statements, read_statements, read_with_options
 from pyovn.logical.annotate import annotate
 from pyovn.logical.compile import Compiled, Lookups, Term, compile_match, number_rule, parse_match
@@ -70,8 +76,8 @@ COMPILED = counter("consider_logical_flow")
 _TRACKED = Scope(symbols=TRACKED_SYMBOLS)
 _PIPELINES = {"ingress": Pipeline.INGRESS, "egress": Pipeline.EGRESS}
 _METADATA = FIELDS["metadata"]
-_WHOLE = FIELDS[INPORT].full
-_PARTICULAR = re.compile(r'["@^]|sample\(|_in_czone')
+_EXACT_PORT_MASK = FIELDS[INPORT].full
+_DEPENDS_ON_DATAPATH = re.compile(r'["@^]|sample\(|_in_czone')
 """Matches the parts of a logical flow that compile differently on each datapath: names of ports and port groups,
 template variables, samples, and actions that use the router's common conntrack zone.
 """
@@ -87,9 +93,15 @@ class LocalDatapath(NamedTuple):
     metadata: Term
     """The match on the datapath's key."""
 
+    @property
+    def key(self) -> int:
+        """The datapath's tunnel key."""
+        _, key, _ = self.metadata
+        return key
+
 
 @query
-def place(db: Engine, datapath: str) -> LocalDatapath | None:
+def local_datapath(db: Engine, datapath: str) -> LocalDatapath | None:
     """The `LocalDatapath` for a datapath; None if the datapath is not local."""
     key = datapath_key(db, datapath)
     if key is None or not is_local(db, datapath):
@@ -102,12 +114,12 @@ def _is_own(row: sb.LogicalFlow) -> bool:
 
 
 def _is_shared(row: sb.LogicalFlow) -> bool:
-    return (
-        row.logical_dp_group is not None and not _PARTICULAR.search(row.match) and not _PARTICULAR.search(row.actions)
-    )
+    if row.logical_dp_group is None:
+        return False
+    return not _DEPENDS_ON_DATAPATH.search(row.match) and not _DEPENDS_ON_DATAPATH.search(row.actions)
 
 
-def _is_particular(row: sb.LogicalFlow) -> bool:
+def _is_compiled_per_datapath(row: sb.LogicalFlow) -> bool:
     return row.logical_dp_group is not None and not _is_shared(row)
 
 
@@ -124,9 +136,9 @@ Kind = tuple[str, bool]
 
 def _members(db: Engine, ref: str) -> Iterator[tuple[Kind, LocalDatapath]]:
     for datapath in local_members(db, ref):
-        found = place(db, datapath)
-        if found:
-            yield (ref, found.is_switch), found
+        member = local_datapath(db, datapath)
+        if member:
+            yield (ref, member.is_switch), member
 
 
 MEMBERS = index((sb.LogicalDPGroup, _members))
@@ -151,35 +163,39 @@ def kinds(group: str | None) -> tuple[Kind, ...]:
 def _datapaths_of(db: Engine, row: sb.LogicalFlow) -> Iterator[LocalDatapath]:
     """The local datapaths of a flow's group on which the flow can match."""
     keys = populated_datapaths(db, row.match)
-    for kind in kinds(row.logical_dp_group) if keys != set() else ():
-        yield from (found for found in MEMBERS(db, kind) if keys is None or found.metadata[1] in keys)
+    if keys == set():
+        return
+    for kind in kinds(row.logical_dp_group):
+        for member in MEMBERS(db, kind):
+            if keys is None or member.key in keys:
+                yield member
 
 
 def _items(db: Engine, ref: str) -> list[Item]:
     row = db.get(sb.LogicalFlow, ref)
-    return [Item(ref, found.datapath) for found in _datapaths_of(db, row)] if row else []
+    return [Item(ref, member.datapath) for member in _datapaths_of(db, row)] if row else []
 
 
-ITEMS = deferred(each((some(sb.LogicalFlow, _is_particular), _items)))
+ITEMS = deferred(each((some(sb.LogicalFlow, _is_compiled_per_datapath), _items)))
 """The (logical flow, datapath) pairs of group flows that must be compiled separately for each datapath."""
 
 
-def encode_environment(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, pipeline: Pipeline) -> EncodeEnvironment:
+def encode_environment(db: Engine, row: sb.LogicalFlow, local: LocalDatapath, pipeline: Pipeline) -> EncodeEnvironment:
     """The lookups and settings needed to encode the actions of one logical flow on one datapath."""
-    datapath = where.datapath
+    datapath = local.datapath
     numbers = allocators(db)
     ingress = pipeline is Pipeline.INGRESS
     return EncodeEnvironment(
         port_key=lambda name: port_key(db, datapath, name),
-        group_id=lambda spec: _group_id(numbers, spec),
+        group_id=lambda spec: number_of(numbers.groups, spec),
         meter_id=lambda name: number_of(numbers.meters, name),
         is_local=lambda name: is_resident(db, name),
         tunnel_port=lambda name: tunnel_port(db, name),
-        is_switch=where.is_switch,
+        is_switch=local.is_switch,
         pipeline=pipeline,
         table=row.table_id,
         output_table=OFTable.OUTPUT_LARGE_PACKET_DETECT if ingress else OFTable.SAVE_INPORT,
-        datapath_key=where.metadata[1],
+        datapath_key=local.key,
         cookie=cookie_of(row.uuid),
         zero_snat=has_capability(db, "ct_zero_snat"),
         controller_meter=number_of(numbers.meters, row.controller_meter) if row.controller_meter else None,
@@ -192,7 +208,8 @@ def tunnel_port(db: Engine, logical_port: str) -> int | None:
     ref = port_ref(db, logical_port)
     row = db.get(sb.PortBinding, ref) if ref else None
     chassis = db.get(sb.Chassis, row.chassis) if row and row.chassis else None
-    return next((tunnel.ofport for tunnel in TUNNELS_TO(db, chassis.name)), None) if chassis else None
+    tunnels = TUNNELS_TO(db, chassis.name) if chassis else ()
+    return tunnels[0].ofport if tunnels else None
 
 
 @query
@@ -200,10 +217,6 @@ def has_own_zone(db: Engine, datapath: str) -> bool:
     """Whether a router's SNAT must use a configured conntrack zone, which is then also its common zone."""
     row = db.get(sb.DatapathBinding, datapath)
     return row is not None and DatapathIds.snat_ct_zone in row.external_ids
-
-
-def _group_id(numbers: Allocators, spec: GroupSpec) -> int:
-    return number_of(numbers.groups, spec)
 
 
 def _compile_match(
@@ -216,20 +229,21 @@ def _compile_match(
     """
     placeholders = stand_ins(db, match)
     names = SET_NAMES.findall(match)
+    # Each repetition gives up at least one placeholder, whose set is then compiled with all its addresses.
     while True:
-        expression = parse_match(
-            match, replace(scope_of(db, match, datapath, placeholders), symbols=lookups.scope.symbols)
-        )
+        scope = scope_of(db, match, datapath, placeholders)
+        expression = parse_match(match, replace(scope, symbols=lookups.scope.symbols))
         if needs is not None:
             expression = conjoin([expression, annotate(needs)])
-        by_set = {
-            placeholder: set_gaps
-            for placeholder in placeholders
-            if (set_gaps := gaps_of(expression, placeholder, names.count(placeholder.name)))
-        }
+
+        by_set = {}
+        for placeholder in placeholders:
+            if set_gaps := gaps_of(expression, placeholder, names.count(placeholder.name)):
+                by_set[placeholder] = set_gaps
         if len(by_set) < len(placeholders):
             placeholders = list(by_set)
             continue
+
         compiled = compile_match(expression, lookups)
         gaps = [gap for set_gaps in by_set.values() for gap in set_gaps]
         if are_apart(compiled, gaps):
@@ -237,15 +251,16 @@ def _compile_match(
         placeholders.pop()
 
 
-def _with_terms(compiled: Compiled, besides: tuple[Term, ...]) -> Compiled:
+def _with_terms(compiled: Compiled, extra_terms: tuple[Term, ...]) -> Compiled:
     rules = [
-        Matched(Match(tuple(sorted(match.terms + besides))), number, parts) for match, number, parts in compiled.rules
+        Matched(Match(tuple(sorted(match.terms + extra_terms))), number, parts)
+        for match, number, parts in compiled.rules
     ]
     return Compiled(tuple(rules), compiled.conjunctions)
 
 
 def _statements(db: Engine, row: sb.LogicalFlow) -> Statements:
-    text = expanded(db, row.actions)
+    text = expand_variables(db, row.actions)
     pipeline = _PIPELINES[row.pipeline]
     if "put_dhcp" in text and any(published := published_options(db)):
         return read_with_options(text, pipeline, row.table_id, published)
@@ -253,52 +268,56 @@ def _statements(db: Engine, row: sb.LogicalFlow) -> Statements:
 
 
 def _compile(
-    db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]
+    db: Engine, row: sb.LogicalFlow, local: LocalDatapath, extra_terms: tuple[Term, ...]
 ) -> tuple[Sequence[Rule], Sequence[Gap]]:
-    """Compile a logical flow, adding the match terms `besides`. Raises `LogicalError` if it does not parse.
+    """Compile a logical flow, adding the match terms `extra_terms`. Raises `LogicalError` if it does not parse.
 
     Returns the OpenFlow flows, and a `Gap` for each placeholder of a large address set in them.
     """
-    match = expanded(db, row.match)
-    if "in_out_port" in row.tags and not concerns(db, row.tags["in_out_port"]):
+    match = expand_variables(db, row.match)
+    if "in_out_port" in row.tags and not needs_flows_for(db, row.tags["in_out_port"]):
         return (), ()
-    if "@" in match and has_empty_port_group(db, match, where.datapath):
+    if "@" in match and has_empty_port_group(db, match, local.datapath):
         return (), ()
+
     COMPILED.count += 1
     names: dict[int | None, str] = {}
     pipeline = _PIPELINES[row.pipeline]
 
     def key_of(name: str) -> int | None:
-        matches = port_key(db, where.datapath, name)
-        names[matches] = name
-        return matches
+        key = port_key(db, local.datapath, name)
+        names[key] = name
+        return key
 
     scope = _TRACKED if row.tags.get("acl_ct_translation") == "true" else NO_SCOPE
     statements = _statements(db, row)
     lookups = Lookups(key_of, partial(is_resident, db), scope)
     gaps: Sequence[Gap] = ()
-    compiled = compile_alike(match, statements.needs, lookups, besides) if scope is NO_SCOPE else None
+    compiled = compile_alike(match, statements.needs, lookups, extra_terms) if scope is NO_SCOPE else None
     if compiled is None:
-        compiled, gaps = _compile_match(db, match, statements.needs, where.datapath, lookups)
-        compiled = _with_terms(compiled, besides)
+        compiled, gaps = _compile_match(db, match, statements.needs, local.datapath, lookups)
+        compiled = _with_terms(compiled, extra_terms)
+
     matches: Sequence[Matched] = compiled.rules
-    if names and where.is_switch:
-        matches = [rule for rule in matches if _passes_here(db, where, pipeline, rule.match, names)]
+    if names and local.is_switch:
+        matches = [rule for rule in matches if _passes_here(db, local, pipeline, rule.match, names)]
     if not matches:
         return (), ()
-    actions = encode_statements(
-        statements, pipeline, row.table_id, key_of, partial(encode_environment, db, row, where, pipeline)
-    )
-    return _rules(row, pipeline.openflow_table(row.table_id), matches, compiled.conjunctions, actions), gaps
+
+    environment = partial(encode_environment, db, row, local, pipeline)
+    actions = encode_statements(statements, pipeline, row.table_id, key_of, environment)
+    table = pipeline.openflow_table(row.table_id)
+    return _rules(row, table, matches, compiled.conjunctions, actions), gaps
 
 
-def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: tuple[Term, ...]) -> Iterable[Rule]:
-    """The OpenFlow flows of a logical flow, except those for members of large address sets; none, and a warning, if it
-    does not parse.
+def _flow_rules(db: Engine, row: sb.LogicalFlow, local: LocalDatapath, extra_terms: tuple[Term, ...]) -> Iterable[Rule]:
+    """The OpenFlow flows of a logical flow, except those for members of large address sets.
+
+    A flow that does not parse has none. It is logged, and noted for `unusable_flows`.
     """
     unusable = allocators(db).unusable
     try:
-        rules = whole_rules(*_compile(db, row, where, besides))
+        rules, gaps = _compile(db, row, local, extra_terms)
     except LogicalError as error:
         log.warning("error parsing flow %s: match %s, actions %s: %s", row.uuid, row.match, row.actions, error)
         unusable[row.uuid] = str(error)
@@ -307,7 +326,7 @@ def _flow_rules(db: Engine, row: sb.LogicalFlow, where: LocalDatapath, besides: 
         return ()
     if unusable:
         unusable.pop(row.uuid, None)
-    return rules
+    return whole_rules(rules, gaps)
 
 
 def unusable_flows(db: Engine) -> list[str]:
@@ -323,24 +342,25 @@ def unusable_flows(db: Engine) -> list[str]:
             del unusable[ref]
         elif "^" not in row.match + row.actions:
             stage = FlowIds.stage_name(row.external_ids) or f"{row.pipeline} table {row.table_id}"
-            lines.append(
-                " ".join(f"{ref[:8]} in {stage}: match {row.match}, actions {row.actions}: {error}".splitlines())
-            )
+            description = f"{ref[:8]} in {stage}: match {row.match}, actions {row.actions}: {error}"
+            lines.append(" ".join(description.splitlines()))
     return sorted(lines)
 
 
 def own_rules(db: Engine, ref: str) -> Iterable[Rule]:
     """The OpenFlow flows of a logical flow of one datapath."""
     row = db.get(sb.LogicalFlow, ref)
-    where = place(db, row.logical_datapath) if row and row.logical_datapath else None
-    return _flow_rules(db, row, where, (where.metadata,)) if row and where else ()
+    if row is None or not row.logical_datapath:
+        return ()
+    local = local_datapath(db, row.logical_datapath)
+    return _flow_rules(db, row, local, (local.metadata,)) if local else ()
 
 
 def item_rules(db: Engine, item: Item) -> Iterable[Rule]:
     """The OpenFlow flows of a group's logical flow on one datapath."""
     row = db.get(sb.LogicalFlow, item.flow)
-    where = place(db, item.datapath)
-    return _flow_rules(db, row, where, (where.metadata,)) if row and where else ()
+    local = local_datapath(db, item.datapath)
+    return _flow_rules(db, row, local, (local.metadata,)) if row and local else ()
 
 
 def _shared_rules(db: Engine, ref: str) -> Iterator[tuple[Kind, Rule]]:
@@ -349,23 +369,29 @@ def _shared_rules(db: Engine, ref: str) -> Iterator[tuple[Kind, Rule]]:
     They are not cached after their last use, because the ids of their OpenFlow groups and meters may be reassigned.
     """
     row = db.get(sb.LogicalFlow, ref)
-    for kind in kinds(row.logical_dp_group) if row else ():
-        if row and PRESENT(db, kind):
-            yield from ((kind, rule) for rule in _flow_rules(db, row, LocalDatapath("", kind[1], _NOWHERE), ()))
+    if row is None:
+        return
+    for kind in kinds(row.logical_dp_group):
+        if PRESENT(db, kind):
+            _, for_switches = kind
+            any_member = LocalDatapath("", for_switches, _ANY_DATAPATH)
+            for rule in _flow_rules(db, row, any_member, ()):
+                yield kind, rule
 
 
-_NOWHERE = (slot.METADATA, 0, 0)
+_ANY_DATAPATH = (slot.METADATA, 0, 0)
 
 
-def _on_datapath(rule: Rule, where: LocalDatapath) -> tuple[Rule]:
+def _on_datapath(rule: Rule, local: LocalDatapath) -> tuple[Rule]:
     """Restrict a flow that is common to a datapath group to one datapath.
 
     The metadata term can be prepended, because it always sorts first.
     """
-    return (Rule(rule.table, rule.priority, Match((where.metadata, *rule.match.terms)), rule.actions, rule.cookie),)
+    return (Rule(rule.table, rule.priority, Match((local.metadata, *rule.match.terms)), rule.actions, rule.cookie),)
 
 
-GROUPED = deferred(cross(deferred(index((some(sb.LogicalFlow, _is_shared), _shared_rules))), MEMBERS, _on_datapath))
+_SHARED_RULES = deferred(index((some(sb.LogicalFlow, _is_shared), _shared_rules)))
+GROUPED = deferred(cross(_SHARED_RULES, MEMBERS, _on_datapath))
 """The OpenFlow flows of logical flows that are the same on all datapaths of a group."""
 
 
@@ -374,54 +400,71 @@ def _may_name_sets(row: sb.LogicalFlow) -> bool:
 
 
 def _patterns(db: Engine, ref: str) -> Iterator[tuple[str, RulePattern]]:
+    """A logical flow's OpenFlow flows that have a placeholder, each with the name of its address set."""
     row = db.get(sb.LogicalFlow, ref)
-    if row is None or ((is_shared := _is_shared(row)) and not stand_ins(db, row.match)):
+    if row is None:
         return
+    is_shared = _is_shared(row)
+    if is_shared and not stand_ins(db, row.match):
+        return
+
+    members = (local_datapath(db, row.logical_datapath),) if row.logical_datapath else _datapaths_of(db, row)
     compiled = {}
-    for where in filter(None, (place(db, row.logical_datapath),) if row.logical_datapath else _datapaths_of(db, row)):
-        kind = where.is_switch if is_shared else where
+    for local in filter(None, members):
+        # A shared flow is compiled once for all switches, and once for all routers.
+        variant = local.is_switch if is_shared else local
         # Ignore parse errors here, because `_flow_rules` logs them.
         with suppress(LogicalError):
-            if kind not in compiled:
-                compiled[kind] = _compile(db, row, where, ()) if stand_ins(db, expanded(db, row.match)) else ((), ())
-            for name, (rule, gap) in patterns(*compiled[kind]):
-                yield name, RulePattern(*_on_datapath(rule, where), gap)
+            if variant not in compiled:
+                has_placeholders = bool(stand_ins(db, expand_variables(db, row.match)))
+                compiled[variant] = _compile(db, row, local, ()) if has_placeholders else ((), ())
+            rules, gaps = compiled[variant]
+            for name, pattern in patterns(rules, gaps):
+                (rule,) = _on_datapath(pattern.rule, local)
+                yield name, RulePattern(rule, pattern.gap)
 
 
 PATTERNS = deferred(index((some(sb.LogicalFlow, _may_name_sets), _patterns)))
-OF_MEMBERS = deferred(cross(PATTERNS, deferred(index((PATTERNS, set_members))), member_rule))
+_SET_MEMBERS = deferred(index((PATTERNS, set_members)))
+OF_MEMBERS = deferred(cross(PATTERNS, _SET_MEMBERS, member_rule))
 """The OpenFlow flows for the members of large address sets."""
 
 OWN = some(sb.LogicalFlow, _is_own)
 """The logical flows that belong to one datapath rather than to a datapath group."""
 
-_OWN = {Pipeline.INGRESS: FIELDS[INPORT].slot, Pipeline.EGRESS: FIELDS[OUTPORT].slot}
+_PORT_SLOTS = {Pipeline.INGRESS: FIELDS[INPORT].slot, Pipeline.EGRESS: FIELDS[OUTPORT].slot}
 """For each pipeline, the index of the register that holds the port being processed: `inport` for ingress, `outport` for
 egress.
 """
 
 
 def _passes_here(
-    db: Engine, where: LocalDatapath, pipeline: Pipeline, match: Match, names: Mapping[int | None, str]
+    db: Engine, local: LocalDatapath, pipeline: Pipeline, match: Match, names: Mapping[int | None, str]
 ) -> bool:
     """False if the match is for a single port whose packets never pass this host. `names` maps port keys to names."""
     for at, port, mask in match.terms:
-        if at == _OWN[pipeline] and 0 < port < FIRST_GROUP and mask == _WHOLE:
-            named = (names[port],) if port in names else PORTS_BY_KEY(db, (where.datapath, port))
-            return any(concerns(db, name) for name in named)
+        if at == _PORT_SLOTS[pipeline] and 0 < port < FIRST_GROUP and mask == _EXACT_PORT_MASK:
+            port_names = (names[port],) if port in names else PORTS_BY_KEY(db, (local.datapath, port))
+            return any(needs_flows_for(db, name) for name in port_names)
     return True
 
 
 def _rules(
     row: sb.LogicalFlow, table: int, matches: Iterable[Matched], conjunctions: int, actions: Actions
 ) -> list[Rule]:
+    """Join the compiled matches and actions of a logical flow."""
     cookie = cookie_of(row.uuid)
     if not conjunctions:
         return [Rule(table, row.priority, rule.match, actions, cookie) for rule in matches]
+
+    # The conjunction ids begin at the cookie, so they need no allocator and stay the same after a restart.
     base = cookie - 1 if 0 < cookie <= 0xFFFFFFFF - conjunctions else 0
     rules = []
     for rule in matches:
         match, parts = number_rule(rule, base)
         clauses = tuple(Conjunction(part.conjunction, part.dimension + 1, part.dimensions) for part in parts)
-        rules.append(Rule(table, row.priority, match, clauses or actions, 0 if clauses else cookie))
+        if clauses:
+            rules.append(Rule(table, row.priority, match, clauses, 0))
+        else:
+            rules.append(Rule(table, row.priority, match, actions, cookie))
     return rules

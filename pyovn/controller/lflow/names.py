@@ -74,7 +74,7 @@ ELSEWHERE = ("", "l2gateway", "l3gateway", "external", "mirror")
 
 
 @query
-def concerns(db: Engine, name: str) -> bool:
+def needs_flows_for(db: Engine, name: str) -> bool:
     """Whether this host needs flows for the logical port, because the port's packets may pass through it.
 
     False for a port that is bound elsewhere. The exception is an external port on its standby hosts, which must drop
@@ -87,12 +87,10 @@ def concerns(db: Engine, name: str) -> bool:
 
 @query
 def port_group(db: Engine, name: str) -> tuple[str, ...] | None:
-    """The ports of a port group for which this host needs flows (see `concerns`), or None if the group does
-    not exist.
-    """
+    """The members of a port group for which this host needs flows; None if the group does not exist."""
     ref = next(iter(db.find(sb.PortGroup, "name", name)), None)
     row = db.get(sb.PortGroup, ref) if ref else None
-    return tuple(name for name in row.ports if concerns(db, name)) if row else None
+    return tuple(name for name in row.ports if needs_flows_for(db, name)) if row else None
 
 
 def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...]:
@@ -100,11 +98,13 @@ def _group_at(db: Engine, datapath: int | None, name: str) -> tuple[str, ...]:
 
     ovn-northd writes no row for a datapath on which the group has no member, so a group without a row is empty.
     """
-    there = port_group(db, f"{datapath}_{name}")
-    return (port_group(db, name) or ()) if there is None else there
+    members = port_group(db, f"{datapath}_{name}")
+    if members is None:
+        members = port_group(db, name)
+    return members or ()
 
 
-def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = ()) -> Scope:
+def scope_of(db: Engine, match: str, datapath: str, placeholders: Iterable[StandIn] = ()) -> Scope:
     """The address sets and port groups that `match` names.
 
     The southbound database has a Port_Group row for each group and datapath.
@@ -114,8 +114,8 @@ def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = (
     if not sets and not groups:
         return NO_SCOPE
     key = datapath_key(db, datapath) if groups else None
-    made_up = {placeholder.name: placeholder.texts for placeholder in given}
-    addresses = {name: made_up.get(name) or address_set(db, name) for name in sets}
+    placeholder_texts = {placeholder.name: placeholder.texts for placeholder in placeholders}
+    addresses = {name: placeholder_texts.get(name) or address_set(db, name) for name in sets}
     return Scope(
         address_sets={name: members for name, members in addresses.items() if members is not None},
         port_groups={name: _group_at(db, key, name) for name in groups},
@@ -124,8 +124,10 @@ def scope_of(db: Engine, match: str, datapath: str, given: Iterable[StandIn] = (
 
 def _populated(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
     row = db.get(sb.PortGroup, ref)
-    key, _, name = row.name.partition("_") if row else ("", "", "")
-    if row and key.isdecimal() and port_group(db, row.name):
+    if row is None:
+        return
+    key, _, name = row.name.partition("_")
+    if key.isdecimal() and port_group(db, row.name):
         yield name, int(key)
 
 
@@ -134,14 +136,12 @@ POPULATED = index((sb.PortGroup, _populated))
 
 
 def _needed_groups(match: str) -> list[str]:
-    """The port groups that must be nonempty for `match` to apply: all that it names, unless it has `|`, `!` or a list
-    with a group.
-    """
-    return (
-        []
-        if "@" not in match or "|" in match or "!" in match or _IN_LIST.search(match)
-        else PORT_GROUP_NAMES.findall(match)
-    )
+    """The port groups that must be nonempty for `match` to apply."""
+    if "@" not in match:
+        return []
+    if "|" in match or "!" in match or _IN_LIST.search(match):
+        return []  # With an alternative or a negation, the match may apply although a group is empty.
+    return PORT_GROUP_NAMES.findall(match)
 
 
 def has_empty_port_group(db: Engine, match: str, datapath: str) -> bool:
@@ -152,8 +152,6 @@ def has_empty_port_group(db: Engine, match: str, datapath: str) -> bool:
 
 
 def populated_datapaths(db: Engine, match: str) -> set[int] | None:
-    """The keys of the datapaths on which all port groups that `match` requires have ports; None if no port group
-    restricts the match.
-    """
-    found = [set(POPULATED(db, name)) for name in _needed_groups(match) if port_group(db, name) is None]
-    return set.intersection(*found) if found else None
+    """The keys of the datapaths on which all port groups that `match` needs have ports; None if none restricts it."""
+    key_sets = [set(POPULATED(db, name)) for name in _needed_groups(match) if port_group(db, name) is None]
+    return set.intersection(*key_sets) if key_sets else None

@@ -26,13 +26,15 @@ def number_of(numbers: Numbers[K], thing: K) -> int:
     """The number of a group or meter. If it has none yet, it gets the lowest free number."""
     number = numbers.of.get(thing)
     if number is None:
-        number = numbers.of[thing] = heappop(numbers.free) if numbers.free else len(numbers.of) + 1
+        number = heappop(numbers.free) if numbers.free else len(numbers.of) + 1
+        numbers.of[thing] = number
         numbers.things[number] = thing
     return number
 
 
-def take_back(numbers: Numbers[K], number: int) -> None:
+def release_number(numbers: Numbers[K], number: int) -> None:
     """Release a number that no flow refers to."""
     if number in numbers.things:
-        del numbers.of[numbers.things.pop(number)]
+        thing = numbers.things.pop(number)
+        del numbers.of[thing]
         heappush(numbers.free, number)

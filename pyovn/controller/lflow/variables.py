@@ -18,7 +18,7 @@ def template_variable(db: Engine, name: str) -> str | None:
     return None
 
 
-def expanded(db: Engine, text: str) -> str:
+def expand_variables(db: Engine, text: str) -> str:
     """`text` with each `^NAME` replaced by its value. Variables without a value are left as they are."""
     if "^" not in text:
         return text

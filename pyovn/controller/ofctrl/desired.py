@@ -21,7 +21,7 @@ class Content(Value, frozen=True, gc=False):
     cookie: int
 
 
-Held = Rule | dict[Rule, int]
+Entry = Rule | dict[Rule, int]
 """The desired flow for a key. If several flows are desired, a dict that maps each one to the number of rows that want
 it.
 """
@@ -30,7 +30,7 @@ it.
 class Desired(Struct):
     """All desired flows, and the keys that changed since the last call of `take_changed`, with their old content."""
 
-    rules: dict[RuleKey, Held] = field(default_factory=dict)
+    rules: dict[RuleKey, Entry] = field(default_factory=dict)
     changed: dict[RuleKey, Content | None] | None = field(default_factory=dict)
     """The old content of each changed key. None while changes need not be tracked, because all flows will be sent
     again.
@@ -53,50 +53,55 @@ def update(desired: Desired, gained: Iterable[Rule], lost: Iterable[Rule]) -> No
     changed = desired.changed
     for rule in lost:
         key = RuleKey(rule.table, rule.priority, rule.match)
-        held = rules[key]
+        entry = rules[key]
         if changed is not None and key not in changed:
-            changed[key] = _content(held)
-        if isinstance(held, Rule):
+            changed[key] = _content(entry)
+        if isinstance(entry, Rule):
             del rules[key]
-        elif held[rule] > 1:
-            held[rule] -= 1
+        elif entry[rule] > 1:
+            entry[rule] -= 1
         else:
-            del held[rule]
-            if not held:
+            del entry[rule]
+            if not entry:
                 del rules[key]
                 _unshare(desired, key)
+
     for rule in gained:
         key = RuleKey(rule.table, rule.priority, rule.match)
-        known = rules.get(key)
+        existing = rules.get(key)
         if changed is not None and key not in changed:
-            changed[key] = _content(known) if known else None
-        if known is None:
+            changed[key] = _content(existing) if existing else None
+        if existing is None:
             rules[key] = rule
             continue
-        if isinstance(known, Rule):
-            known = rules[key] = {known: 1}
-        if not _is_part(rule) and any(other.actions != rule.actions for other in known):
-            desired.shared[key] = known
+
+        if isinstance(existing, Rule):
+            existing = {existing: 1}
+            rules[key] = existing
+        if not _is_conjunctive(rule) and any(other.actions != rule.actions for other in existing):
+            desired.shared[key] = existing
             desired.reshared[key] = None
-        known[rule] = known.get(rule, 0) + 1
+        existing[rule] = existing.get(rule, 0) + 1
 
 
-def _unshare(desired: Desired, place: RuleKey) -> None:
-    if desired.shared.pop(place, None) is not None:
-        desired.reshared[place] = None
+def _unshare(desired: Desired, key: RuleKey) -> None:
+    if desired.shared.pop(key, None) is not None:
+        desired.reshared[key] = None
 
 
-def put_last(desired: Desired, places: Iterable[RuleKey], is_worse: Callable[[Rule], bool]) -> None:
-    """At each flow key in `places`, give the lowest preference to the colliding flows for which `is_worse` is true."""
-    for place in places:
-        held = desired.shared[place]
-        for rule in list(filter(is_worse, held)) if len(held) > 1 else ():
+def put_last(desired: Desired, keys: Iterable[RuleKey], is_worse: Callable[[Rule], bool]) -> None:
+    """At each flow key in `keys`, give the lowest preference to the colliding flows for which `is_worse` is true."""
+    for key in keys:
+        entry = desired.shared[key]
+        if len(entry) < 2:
+            continue
+        for rule in list(filter(is_worse, entry)):
             if desired.changed is not None:
-                desired.changed.setdefault(place, _content(held))
-            held[rule] = held.pop(rule)
+                desired.changed.setdefault(key, _content(entry))
+            entry[rule] = entry.pop(rule)
 
 
-def _is_part(rule: Rule) -> bool:
+def _is_conjunctive(rule: Rule) -> bool:
     return bool(rule.actions) and isinstance(rule.actions[0], Conjunction)
 
 
@@ -111,14 +116,17 @@ def take_changed(desired: Desired) -> dict[RuleKey, Content | None]:
 
 def every_flow(desired: Desired) -> Iterator[Rule]:
     """Every desired flow, including flows that collide with another one."""
-    for held in desired.rules.values():
-        yield from (held,) if isinstance(held, Rule) else held
+    for entry in desired.rules.values():
+        if isinstance(entry, Rule):
+            yield entry
+        else:
+            yield from entry
 
 
-def content_of(desired: Desired, place: RuleKey) -> Content | None:
+def content_of(desired: Desired, key: RuleKey) -> Content | None:
     """The desired content for a key, if any."""
-    held = desired.rules.get(place)
-    return _content(held) if held else None
+    entry = desired.rules.get(key)
+    return _content(entry) if entry else None
 
 
 def contents_of(desired: Desired) -> Iterator[tuple[RuleKey, Content]]:
@@ -126,8 +134,8 @@ def contents_of(desired: Desired) -> Iterator[tuple[RuleKey, Content]]:
     return zip(desired.rules, map(_content, desired.rules.values()))
 
 
-def _content(held: Held) -> Content:
-    return Content(held.actions, held.cookie) if isinstance(held, Rule) else combine(held)
+def _content(entry: Entry) -> Content:
+    return Content(entry.actions, entry.cookie) if isinstance(entry, Rule) else combine(entry)
 
 
 def combine(rules: Iterable[Rule]) -> Content:
@@ -135,16 +143,18 @@ def combine(rules: Iterable[Rule]) -> Content:
 
     Parts of conjunctive matches are merged, and a flow with other actions takes precedence over them.
     """
-    held = list(rules)
-    parts: set[Conjunction] = {action for rule in held for action in rule.actions if isinstance(action, Conjunction)}
-    whole = [rule for rule in held if not _is_part(rule)]
-    if whole:
-        # The first flow wins, so that a new port with the address of a running VM does not take the address away from
-        # it.
-        return Content(whole[0].actions, whole[0].cookie)
-    return Content(tuple(sorted(parts, key=_clause)), min(rule.cookie for rule in held))
+    candidates = list(rules)
+    # The first flow wins, so that a new port with the address of a running VM does not take the address away from it.
+    for rule in candidates:
+        if not _is_conjunctive(rule):
+            return Content(rule.actions, rule.cookie)
+
+    conjunctions = {action for rule in candidates for action in rule.actions if isinstance(action, Conjunction)}
+    actions = tuple(sorted(conjunctions, key=_conjunction_order))
+    cookie = min(rule.cookie for rule in candidates)
+    return Content(actions, cookie)
 
 
-def _clause(part: Action) -> tuple[int, int]:
+def _conjunction_order(part: Action) -> tuple[int, int]:
     assert isinstance(part, Conjunction)
     return part.conj_id, part.clause

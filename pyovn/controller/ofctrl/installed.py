@@ -1,5 +1,8 @@
-"""The OpenFlow session with ovs-vswitchd. It sends the differences between installed and desired flows in atomic
-bundles.
+"""The OpenFlow session with ovs-vswitchd, which keeps the installed flows equal to the desired ones.
+
+An *update* is one atomic bundle of differences, then the flushes of connections that the old flows admitted, and then a
+barrier. Updates are numbered, and the barrier's reply confirms one. A group or meter is installed with the first flow
+that uses it, and deleted with the last. If the switch refuses a flow, all flows are sent again without that one.
 
 A new session begins with one bundle that adds the missing flows and deletes the obsolete ones (`survey.py`). So a
 restart of ovn-controller or ovs-vswitchd loses no packets. A large bundle is sent over several event loop iterations.
@@ -11,14 +14,16 @@ import logging
 from collections import Counter
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from contextlib import suppress
-from enum import Enum
+from enum import Enum, IntEnum
 from itertools import chain, islice
+from typing import NamedTuple
 
 from pyovn.controller.lflow.groups import in_parts
 from pyovn.controller.ofctrl.desired import Content, Desired, content_of, contents_of, take_changed, update
 from pyovn.controller.ofctrl.survey import Survey
 from pyovn.controller.rule import Rule, RuleKey
 from pyovn.controller.tables import GENEVE_CLASS, GENEVE_TYPE
+from pyovn.core.budget import run_step
 from pyovn.core.coverage import counter
 from pyovn.core.failure import log_skipped
 from pyovn.core.machine import NEVER
@@ -74,7 +79,7 @@ OPTION = TlvMapping(GENEVE_CLASS, GENEVE_TYPE, 4, 0)
 
 
 Difference = tuple[RuleKey, Content | None, Content | None]
-"""A flow key, its installed content, and its desired content."""
+"""A flow key, its installed content, and its desired content. There is one for each flow, so it is a plain tuple."""
 
 Bundled = dict[int, Difference | None]
 """The messages of a bundle by transaction id. The value is None for a message that adds no flow."""
@@ -88,6 +93,18 @@ class Phase(Enum):
     READY = "ready for the initial flows"
     SURVEY = "reading the installed flows"
     SYNCED = "synchronized"
+
+
+class Resource(IntEnum):
+    """The kinds of numbered objects that flows refer to."""
+
+    GROUP = 0
+    METER = 1
+
+
+class _Probe(NamedTuple):
+    xid: int
+    sent_at: float
 
 
 class Switch:
@@ -104,64 +121,72 @@ class Switch:
         self.phase = Phase.DOWN
         self.confirmed = 0
         """The number of the last flow update that ovs-vswitchd has confirmed."""
+
         self.stale: dict[int, int | None] = {}
         """Maps each conntrack zone to flush to the number of the update that flushes it, or to None if that update has
         not been sent.
         """
         self.ended: dict[CtFlush, None] = {}
         """Connections to flush with the next update."""
-        self._ending: dict[CtFlush, int] = {}
+        self._unconfirmed_flushes: dict[CtFlush, int] = {}
         """The flush requests that ovs-vswitchd has not confirmed yet, each with the number of its update."""
         self._obsolete: list[RuleKey] = []
-        self.unnamed: list[tuple[int, int]] = []
-        """Groups (0, number) and meters (1, number) that no wanted flow uses any more."""
+        self._unused: list[tuple[Resource, int]] = []
+        """The groups and meters that no installed flow uses any more."""
+
         self.sent = 0
         """The number of messages sent."""
         self.events = 0
         """The number of messages received, and of requests to send the flows again."""
         self.responded_at = -NEVER
         """ovs-vswitchd has answered a `probe` that was sent at this time."""
-        self._probe: tuple[int, float] | None = None
-        """The transaction id and the time of the probe that awaits its answer."""
-        self._group = group
-        self._meter = meter
+        self._probe: _Probe | None = None
+        """The probe that awaits its answer."""
+
+        self._group_mod = group
+        self._meter_mod = meter
         self._epoch = 0
-        self._sent = 0
+        self._update_number = 0
+        """The number of the last update that was sent completely."""
         self._barriers: dict[int, int] = {}
+        """The update that each unanswered barrier confirms, by transaction id."""
         self._unconfirmed: dict[int, Bundled] = {}
         """The bundles that ovs-vswitchd has not confirmed yet, by the number of their update."""
         self._refused: dict[RuleKey, Content | None] = {}
         """The actions and cookie of each flow that ovs-vswitchd has refused, by flow key. The same key with other
         actions is tried again.
         """
-        self._groups: dict[int, int] = {}
+
+        self._group_uses: dict[int, int] = {}
         """The number of flows that use each installed group."""
-        self._meters: dict[int, int] = {}
-        self._idle: tuple[set[int], set[int]] = (set(), set())
+        self._meter_uses: dict[int, int] = {}
+        self._maybe_unused: dict[Resource, set[int]] = {kind: set() for kind in Resource}
         """The groups and the meters that have lost their last flow during this update. A later flow of the same update
         may use them again.
         """
-        self._limiting: set[int] = set()
+        self._installed_meters: set[int] = set()
         """The ids of the meters that are installed in the bridge."""
-        self._bundle = 0
+
+        self._bundle_id = 0
         self._sending: Iterator[None] | None = None
         """The remaining steps of the update that is being sent."""
-        self._is_first = False
+        self._is_replacing = False
         """Whether the update that is being sent contains all flows."""
-        self._repeats = False
+        self._must_repeat = False
         self._has_flows = False
         """Whether the bridge had flows at the start of the session, and they have not been compared with the desired
         flows yet.
         """
         self._survey: Survey | None = None
         self._skipped = 0
+        """The number of messages that the channel had skipped when the survey began."""
         self._retry_at = NEVER
         self._retry_s = RETRY_S
 
     @property
     def connected(self) -> bool:
         """Whether the session exists and all flows have been sent."""
-        return self.phase is Phase.SYNCED and not self._is_first
+        return self.phase is Phase.SYNCED and not self._is_replacing
 
     @property
     def is_busy(self) -> bool:
@@ -179,57 +204,49 @@ class Switch:
             self.desired.changed = None
         update(self.desired, gained, lost)
 
-    def empty(self, zones: Iterable[int]) -> None:
+    def flush_zones(self, zones: Iterable[int]) -> None:
         """Flush all connections of these zones with the next update."""
         self.stale |= dict.fromkeys(zones)
 
-    def end(self, connections: Iterable[CtFlush]) -> None:
+    def flush_connections(self, connections: Iterable[CtFlush]) -> None:
         """Flush these connections, after the flows that admitted them are removed."""
         new = dict.fromkeys(connections)
         self.ended |= new
-        for ended in new if log.isEnabledFor(logging.DEBUG) else ():
-            if ended.original.dst is not None and ended.reply.src is not None:
-                ends = (
-                    (format_ipv4 if ended.family == 4 else format_ipv6)(end) + f":{port or 0}"
-                    for end, port in (
-                        (ended.original.dst, ended.original.dst_port),
-                        (ended.reply.src, ended.reply.src_port),
-                    )
-                )
-                log.debug("Flushing CT for 5-tuple: vip=%s, backend=%s, protocol=%d", *ends, ended.protocol)
+        if log.isEnabledFor(logging.DEBUG):
+            for flush in new:
+                _log_flush(flush)
 
-    def adjust(self, meters: Iterable[int]) -> None:
+    def update_meters(self, meters: Iterable[int]) -> None:
         """Update the settings of installed meters."""
         for number in meters:
-            if self.phase is Phase.SYNCED and number in self._meters:
+            if self.phase is Phase.SYNCED and number in self._meter_uses:
                 self._put_meter(number)
 
     def _put_meter(self, number: int) -> None:
         """Add or modify a meter in the bridge, or delete it if the southbound database no longer defines it."""
-        wanted = self._meter(number)
-        is_there = number in self._limiting
-        if wanted.bands:
-            self._send_message(replace(wanted, command=MeterCommand.MODIFY) if is_there else wanted)
-            self._limiting.add(number)
-        else:
+        message = self._meter_mod(number)
+        if not message.bands:
             self._drop_meter(number)
+            return
+        if number in self._installed_meters:
+            message = replace(message, command=MeterCommand.MODIFY)
+        self._send_message(message)
+        self._installed_meters.add(number)
 
     def _drop_meter(self, number: int) -> None:
-        if number in self._limiting:
-            self._limiting.remove(number)
+        if number in self._installed_meters:
+            self._installed_meters.remove(number)
             self._send_message(MeterMod(MeterCommand.DELETE, number))
 
-    def take_unnamed(self) -> list[tuple[int, int]]:
-        """The groups and meters that no flow uses any more, whether installed, refused, or hidden by another flow with
-        the same key.
-        """
-        if not self.unnamed:
+    def take_unused_resources(self) -> list[tuple[Resource, int]]:
+        """The groups and meters that no flow uses any more, not even one that is refused or hidden by another."""
+        if not self._unused:
             return []
-        hidden = [rule.actions for held in self.desired.shared.values() for rule in held]
+        hidden = [rule.actions for rules in self.desired.shared.values() for rule in rules]
         hidden += [content.actions for content in self._refused.values() if content]
-        named = {group_or_meter for actions in hidden for group_or_meter in _numbers(actions)}
-        unused = [group_or_meter for group_or_meter in self.unnamed if group_or_meter not in named]
-        self.unnamed = []
+        still_used = {resource for actions in hidden for resource in _resources(actions)}
+        unused = [resource for resource in self._unused if resource not in still_used]
+        self._unused = []
         return unused
 
     def mark(self) -> int:
@@ -237,7 +254,9 @@ class Switch:
 
         They are installed once `confirmed` reaches this number.
         """
-        return self._sent + (self.phase is not Phase.SYNCED or self.is_sending)
+        if self.phase is Phase.SYNCED and not self.is_sending:
+            return self._update_number
+        return self._update_number + 1
 
     def resend_all(self) -> None:
         """Replace all installed flows."""
@@ -245,23 +264,30 @@ class Switch:
             self.phase = Phase.READY
 
     def repeat(self) -> None:
-        """Send all flows and groups again with the next update, without clearing the bridge, so that learned flows and
-        counters stay.
+        """Send all flows and groups again with the next update.
+
+        The bridge is not cleared, so learned flows and counters stay.
         """
-        self._repeats = True
+        self._must_repeat = True
         self.events += 1
 
-    def _accepted(self) -> Iterator[tuple[RuleKey, Content]]:
+    def _accepted_flows(self) -> Iterator[tuple[RuleKey, Content]]:
+        """The desired flows, without those that ovs-vswitchd has refused."""
         flows = contents_of(self.desired)
-        return (flow for flow in flows if self._refused.get(flow[0]) != flow[1]) if self._refused else flows
+        if not self._refused:
+            return flows
+        return ((key, content) for key, content in flows if self._refused.get(key) != content)
 
     def abandon(self) -> None:
         """Stop using this session, because it belongs to another bridge than the integration bridge."""
-        self.phase, self._epoch, self._sending = Phase.DOWN, self.channel.epoch, None
+        self.phase = Phase.DOWN
+        self._epoch = self.channel.epoch
+        self._sending = None
 
     def _send_message(self, message: Message) -> int:
-        """Send a message; returns its transaction id, or 0 if it cannot be encoded, such as a flow with too many
-        actions.
+        """Send a message, and return its transaction id.
+
+        Returns 0 if it cannot be encoded, such as a flow with too many actions.
         """
         self.sent += 1
         try:
@@ -293,7 +319,8 @@ class Switch:
         A stopped process keeps its connection open.
         """
         if self._probe is None and self.channel.connected and self.phase is not Phase.DOWN:
-            self._probe = (self._send_message(BarrierRequest()), now)
+            xid = self._send_message(BarrierRequest())
+            self._probe = _Probe(xid, now)
 
     def take_packets(self) -> list[PacketIn]:
         """The packet-ins received since the last call."""
@@ -321,9 +348,9 @@ class Switch:
             self._epoch = 0
             self._sending = None
         elif self.channel.epoch != self._epoch:
-            self._begin()
+            self._begin_session()
         elif self.phase is Phase.DOWN:
-            self.channel.take()
+            self.channel.take()  # Discard the messages of an abandoned session.
         for xid, message in self.channel.take():
             self.events += 1
             self._receive(xid, message, now)
@@ -333,34 +360,51 @@ class Switch:
 
         A large update is sent one part at a time.
         """
-        self._sending = self._sending or self._next_update(now)
-        if self._sending is not None and next(self._sending, "done"):
+        if self._sending is None:
+            self._sending = self._next_update(now)
+        if self._sending is not None and not run_step(self._sending):
             self._sending = None
-            self._is_first = False
+            self._is_replacing = False
 
     def _next_update(self, now: float) -> Iterator[None] | None:
-        if self.phase is Phase.READY and self._has_flows:
-            self.phase, self._has_flows, self._skipped = Phase.SURVEY, False, self.channel.skipped
-            self._survey = Survey(self.desired, self._send_message)
-        elif self.phase is Phase.READY and not now < self._wait_until():
-            return self._replace(None)
-        elif self.phase is Phase.SURVEY and self._survey is not None:
-            if self._survey.has_failed or self.channel.skipped != self._skipped:
-                log.info("cannot read all flows from the switch; replacing them")
-                self._survey = self._survey if self._survey.asked else None
+        """The steps of the next update, or None if there is nothing to send yet."""
+        if self.phase is Phase.READY:
+            if self._has_flows:
+                self._begin_survey()
+            elif self._retry_at == NEVER or now >= self._retry_at:
                 return self._replace(None)
-            return None if self._survey.asked else self._replace(self._survey)
-        elif self.phase is Phase.SYNCED and (
-            self.desired.changed or self._repeats or self.ended or None in self.stale.values()
-        ):
-            return self._update()
+        elif self.phase is Phase.SURVEY and self._survey is not None:
+            return self._update_after_survey(self._survey)
+        elif self.phase is Phase.SYNCED:
+            if self.desired.changed or self._must_repeat or self._has_flushes():
+                return self._update()
         return None
 
-    def _wait_until(self) -> float:
-        return 0.0 if self._retry_at == NEVER else self._retry_at
+    def _has_flushes(self) -> bool:
+        """Whether any request to flush connections or a zone has yet to be sent."""
+        return bool(self.ended) or None in self.stale.values()
 
-    def _begin(self) -> None:
-        self.phase, self._epoch = Phase.OPTIONS, self.channel.epoch
+    def _begin_survey(self) -> None:
+        self.phase = Phase.SURVEY
+        self._has_flows = False
+        self._skipped = self.channel.skipped
+        self._survey = Survey(self.desired, self._send_message)
+
+    def _update_after_survey(self, survey: Survey) -> Iterator[None] | None:
+        """The first update of a session, or None while the installed flows are still being read."""
+        if survey.has_failed or self.channel.skipped != self._skipped:
+            log.info("cannot read all flows from the switch; replacing them")
+            # A survey with unanswered requests stays, to take their replies.
+            if not survey.asked:
+                self._survey = None
+            return self._replace(None)
+        if survey.asked:
+            return None
+        return self._replace(survey)
+
+    def _begin_session(self) -> None:
+        self.phase = Phase.OPTIONS
+        self._epoch = self.channel.epoch
         self._sending = None
         self._survey = None
         self._has_flows = False
@@ -370,6 +414,7 @@ class Switch:
         self._refused = {}
         self._retry_at = NEVER
         self._retry_s = RETRY_S
+
         packet_log.info("connected to the switch")
         # Set `miss_send_len` and the packet-in format. Otherwise no packet-ins arrive, or they lack userdata.
         self._send_message(SetConfig(miss_send_len=0xFFFF))
@@ -380,8 +425,8 @@ class Switch:
     def _receive(self, xid: int, message: Message, now: float) -> None:
         if isinstance(message, PacketIn):
             self.packets.append(message)
-        elif self._probe is not None and xid == self._probe[0]:
-            self.responded_at = self._probe[1]
+        elif self._probe is not None and xid == self._probe.xid:
+            self.responded_at = self._probe.sent_at
             self._probe = None
         elif self._survey is not None and xid in self._survey.asked:
             self._survey.receive(xid, message)
@@ -396,56 +441,70 @@ class Switch:
                 self._send_message(TlvTableMod(TlvCommand.ADD, (OPTION,)))
             self.phase = Phase.READY
         elif isinstance(message, BarrierReply):
-            self.confirmed = max(self.confirmed, self._barriers.pop(xid, 0))
-            self._unconfirmed.pop(self.confirmed, None)
-            self._ending = {
-                flush: update_number for flush, update_number in self._ending.items() if update_number > self.confirmed
-            }
-            self.stale = {
-                zone: update_number
-                for zone, update_number in self.stale.items()
-                if update_number is None or update_number > self.confirmed
-            }
+            self._confirm(xid)
         elif isinstance(message, Error):
-            self._refuse(xid, message, now)
+            self._handle_error(xid, message, now)
 
-    def _refuse(self, xid: int, error: Error, now: float) -> None:
+    def _confirm(self, xid: int) -> None:
+        """Handle a barrier's reply: its update is in effect, and so are the flushes that were sent with it."""
+        self.confirmed = max(self.confirmed, self._barriers.pop(xid, 0))
+        self._unconfirmed.pop(self.confirmed, None)
+        self._unconfirmed_flushes = {
+            flush: number for flush, number in self._unconfirmed_flushes.items() if number > self.confirmed
+        }
+        self.stale = {zone: number for zone, number in self.stale.items() if number is None or number > self.confirmed}
+
+    def _handle_error(self, xid: int, error: Error, now: float) -> None:
         """Handle an OpenFlow error: leave out the flow that ovs-vswitchd has refused, and send the others again."""
         log.warning("the switch refused a message: type %d code %d", error.type, error.code)
         failed = {number: bundled for number, bundled in self._unconfirmed.items() if xid in bundled}
         if not failed:
             return
+
         # Later bundles may fail only because this one did, so forget them: their errors must not mark their flows as
         # refused.
-        is_first = self.phase is Phase.SYNCED
+        is_first_error = self.phase is Phase.SYNCED
         self.phase = Phase.READY
         self._unconfirmed = failed
         self._barriers = {}
-        if difference := next(iter(failed.values()))[xid]:
+
+        bundle = next(iter(failed.values()))
+        if difference := bundle[xid]:
             key, _, content = difference
             log.warning(
                 "skipping a flow that the switch refused: table=%d,priority=%d,%s", key.table, key.priority, key.match
             )
             self._refused[key] = content
-        elif is_first:
-            self._retry_at, self._retry_s = now + self._retry_s, min(2 * self._retry_s, RETRY_MAX_S)
+        elif is_first_error:
+            # No flow is to blame, so the same bundle would fail again at once.
+            self._retry_at = now + self._retry_s
+            self._retry_s = min(2 * self._retry_s, RETRY_MAX_S)
+
+    def _differences(self, changed: dict[RuleKey, Content | None]) -> Iterator[Difference]:
+        """The old and new content of each changed key.
+
+        `changed` is emptied step by step, because freeing all of it at the end would take long.
+        """
+        keys = list(reversed(changed))
+        while keys:
+            key = keys.pop()
+            old = changed.pop(key)
+            new = content_of(self.desired, key)
+            yield key, self._unless_refused(key, old), self._unless_refused(key, new)
 
     def _update(self) -> Iterator[None]:
-        changed = _consumed(take_changed(self.desired))
-        changes = (
-            (key, self._taken(key, before), self._taken(key, content_of(self.desired, key))) for key, before in changed
-        )
-        if not self._repeats:
-            return self._commit([], changes, lambda change: change[1] != change[2])
+        """Send the changed flows, and after `repeat` also all others."""
+        changes = self._differences(take_changed(self.desired))
+        if not self._must_repeat:
+            return self._commit([], changes, _is_changed)
+
         REPLACED.count += 1
-        self._repeats = False
+        self._must_repeat = False
         groups: list[FlowMod | GroupMod] = [
-            replace(self._group(number), command=GroupCommand.ADD_OR_MODIFY) for number in self._groups
+            replace(self._group_mod(number), command=GroupCommand.ADD_OR_MODIFY) for number in self._group_uses
         ]
-        again = ((key, content, content) for key, content in self._accepted())
-        return self._commit(
-            groups, chain(changes, again), lambda change: change[1] != change[2] or change[2] is not None
-        )
+        all_flows = ((key, content, content) for key, content in self._accepted_flows())
+        return self._commit(groups, chain(changes, all_flows), _has_flow)
 
     def _replace(self, survey: Survey | None) -> Iterator[None]:
         """Make the bridge's flows, groups and meters equal the desired ones in one bundle.
@@ -455,23 +514,25 @@ class Switch:
         """
         REPLACED.count += 1
         take_changed(self.desired)
-        self._groups = {}
-        self._meters = {}
-        self._limiting = set()
+        self._group_uses = {}
+        self._meter_uses = {}
+        self._installed_meters = set()
         self._unconfirmed = {}
         self.stale = dict.fromkeys(self.stale)
         self.desired.touched = None
-        self.ended |= dict.fromkeys(self._ending)
+        self.ended |= dict.fromkeys(self._unconfirmed_flushes)
         self.phase = Phase.SYNCED
         self._retry_at = NEVER
-        self._is_first = True
-        self._repeats = False
-        wanted = ((key, None, content) for key, content in self._accepted())
+        self._is_replacing = True
+        self._must_repeat = False
+
+        wanted = ((key, None, content) for key, content in self._accepted_flows())
         if survey is None:
             log.debug("clearing all flows")
             self._send_message(MeterMod(MeterCommand.DELETE, ALL_METERS))
             clear = FlowMod(command=FlowCommand.DELETE, table=ALL_TABLES), GroupMod(GroupCommand.DELETE, ALL_GROUPS)
             return self._commit(clear, wanted, lambda change: True)
+
         log.debug("sending the differences instead of clearing all flows")
         log.info(
             "%d of %d flows are missing in the switch, and %d are obsolete",
@@ -480,12 +541,17 @@ class Switch:
             len(survey.surplus),
         )
         self._survey = None
-        self._limiting = set(survey.meters)
+        self._installed_meters = set(survey.meters)
         self._obsolete += survey.surplus
+
+        def is_obsolete_or_missing(difference: Difference) -> bool:
+            key, _, content = difference
+            return content is None or key in survey.missing
+
         # Delete before adding: ovs-vswitchd may report a wanted match in another form, and deleting that form would
         # remove the new flow.
-        changes: Iterable[Difference] = chain(((key, None, None) for key in survey.surplus), wanted)
-        return self._commit([], changes, lambda change: change[2] is None or change[0] in survey.missing, survey)
+        deletions: Iterable[Difference] = ((key, None, None) for key in survey.surplus)
+        return self._commit([], chain(deletions, wanted), is_obsolete_or_missing, survey)
 
     def _commit(
         self,
@@ -494,136 +560,170 @@ class Switch:
         is_needed: Callable[[Difference], bool],
         survey: Survey | None = None,
     ) -> Iterator[None]:
-        """Send one bundle with the needed changes, then a barrier. Yields after each batch."""
+        """Send one bundle, then a barrier. Yields after each batch.
+
+        The bundle begins with the messages `first`. All `changes` count as uses of their groups and meters, but only
+        the needed ones are sent.
+        """
         sent_before = self.sent
-        left = iter(changes)
+        remaining = iter(changes)
         bundled: Bundled = {}
-        is_owed = self._is_first
+        must_confirm = self._is_replacing
         self._bundle_all(first, bundled)
-        while portion := list(islice(left, FLOWS_A_TURN)):
-            self._send_portion(portion, list(filter(is_needed, portion)), bundled, survey)
-            if len(portion) == FLOWS_A_TURN:
+        while batch := list(islice(remaining, FLOWS_A_TURN)):
+            needed = list(filter(is_needed, batch))
+            self._send_batch(batch, needed, bundled, survey)
+            if len(batch) == FLOWS_A_TURN:
                 # `mark` has returned a number for this update, so it must be confirmed even if no flow differs.
-                is_owed = True
+                must_confirm = True
                 yield
-        groups = self._take_unused(self._groups, 0)
-        meters = self._take_unused(self._meters, 1)
+
+        groups = self._take_unused(self._group_uses, Resource.GROUP)
+        meters = self._take_unused(self._meter_uses, Resource.METER)
         if survey is not None:
-            groups = sorted(survey.groups.keys() - self._groups.keys())
-            meters = sorted(survey.meters - self._meters.keys())
+            groups = sorted(survey.groups.keys() - self._group_uses.keys())
+            meters = sorted(survey.meters - self._meter_uses.keys())
         self._bundle_all([GroupMod(GroupCommand.DELETE, number) for number in groups], bundled)
-        for kind in (BundleKind.CLOSE_REQUEST, BundleKind.COMMIT_REQUEST) if bundled else ():
-            bundled[self._send_message(BundleControl(self._bundle, kind))] = None
+        if bundled:
+            self._send_in_bundle(BundleControl(self._bundle_id, BundleKind.CLOSE_REQUEST), bundled)
+            self._send_in_bundle(BundleControl(self._bundle_id, BundleKind.COMMIT_REQUEST), bundled)
         for number in meters:
             self._drop_meter(number)
-        if self.phase is Phase.SYNCED and (
-            is_owed or self.sent != sent_before or self.ended or None in self.stale.values()
-        ):
-            self._finish()
 
-    def _send_portion(
+        needs_barrier = must_confirm or self.sent != sent_before or self._has_flushes()
+        if self.phase is Phase.SYNCED and needs_barrier:
+            self._finish_update()
+
+    def _send_batch(
         self, changes: list[Difference], needed: list[Difference], bundled: Bundled, survey: Survey | None
     ) -> None:
         """Send a batch of flows, preceded by the meters and groups that they are the first to use."""
-        groups, meters = self._count(changes)
+        groups, meters = self._count_uses(changes)
         for number in meters:
             self._put_meter(number)
-        new = [self._group(number) for number in groups]
+        new = [self._group_mod(number) for number in groups]
         if survey is not None:
             new = [replace(group, command=GroupCommand.ADD_OR_MODIFY) for group in new if not survey.has_group(group)]
-        self._bundle_all([*_unlearned(needed), *new], bundled)
+        self._bundle_all([*_learned_flow_deletions(needed), *new], bundled)
         if not needed:
             return
-        self._open(bundled)
+
+        self._open_bundle(bundled)
         messages = []
         add = FlowCommand.ADD
         delete = FlowCommand.DELETE_STRICT
-        for key, _, content in needed:
+        additions: list[Difference | None] = []
+        for difference in needed:
+            key, _, content = difference
             if content is None:
                 flow = FlowMod(key.match, (), delete, key.table, key.priority)
+                additions.append(None)
             else:
                 flow = FlowMod(key.match, content.actions, add, key.table, key.priority, content.cookie)
-            messages.append(BundleAdd(self._bundle, flow))
-        bundled.update(zip(self._send_messages(messages), [None if change[2] is None else change for change in needed]))
+                additions.append(difference)
+            messages.append(BundleAdd(self._bundle_id, flow))
+        xids = self._send_messages(messages)
+        bundled.update(zip(xids, additions))
 
-    def _open(self, bundled: Bundled) -> None:
+    def _send_in_bundle(self, message: BundleControl | BundleAdd, bundled: Bundled) -> None:
+        """Send a message that adds no flow, and note that an error for it concerns this bundle."""
+        xid = self._send_message(message)
+        bundled[xid] = None
+
+    def _open_bundle(self, bundled: Bundled) -> None:
         """Open the bundle, unless it has a message already."""
         if not bundled:
-            self._bundle = self._bundle % 0x7FFFFFFF + 1
-            bundled[self._send_message(BundleControl(self._bundle, BundleKind.OPEN_REQUEST))] = None
-            self._unconfirmed[self._sent + 1] = bundled
+            self._bundle_id = self._bundle_id % 0x7FFFFFFF + 1
+            self._send_in_bundle(BundleControl(self._bundle_id, BundleKind.OPEN_REQUEST), bundled)
+            self._unconfirmed[self._update_number + 1] = bundled
 
     def _bundle_all(self, messages: Iterable[FlowMod | GroupMod], bundled: Bundled) -> None:
         for message in messages:
-            self._open(bundled)
-            for part in in_parts(message) if isinstance(message, GroupMod) else (message,):
-                bundled[self._send_message(BundleAdd(self._bundle, part))] = None
+            self._open_bundle(bundled)
+            parts = in_parts(message) if isinstance(message, GroupMod) else (message,)
+            for part in parts:
+                self._send_in_bundle(BundleAdd(self._bundle_id, part), bundled)
 
-    def _finish(self) -> None:
-        """Flush conntrack zones and connections, after the flows that used them are removed, and request a
-        confirmation.
-        """
-        self._sent += 1
+    def _finish_update(self) -> None:
+        """Flush the zones and connections whose flows are now removed, and request the update's confirmation."""
+        self._update_number += 1
         for connections in self.ended:
             self._send_message(connections)
-            self._ending[connections] = self._sent
+            self._unconfirmed_flushes[connections] = self._update_number
         self.ended.clear()
         for zone in [zone for zone, update_number in self.stale.items() if update_number is None]:
             self._send_message(CtFlushZone(zone))
-            self.stale[zone] = self._sent
-        self._barriers[self._send_message(BarrierRequest())] = self._sent
+            self.stale[zone] = self._update_number
+        xid = self._send_message(BarrierRequest())
+        self._barriers[xid] = self._update_number
 
-    def _taken(self, place: RuleKey, content: Content | None) -> Content | None:
-        """The actions and cookie that are installed for a flow key after `content` was sent: `content`, or None if
-        ovs-vswitchd refused it.
-        """
-        return None if self._refused and place in self._refused and self._refused[place] == content else content
+    def _unless_refused(self, key: RuleKey, content: Content | None) -> Content | None:
+        """The content of a flow, or None if ovs-vswitchd has refused it."""
+        if self._refused and self._refused.get(key) == content:
+            return None
+        return content
 
-    def _count(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
+    def _count_uses(self, changes: list[Difference]) -> tuple[list[int], list[int]]:
         """Update the reference counts of groups and meters.
 
         Returns the ids of the groups and of the meters that are used for the first time.
         """
-        gained: tuple[list[int], list[int]] = ([], [])
+        gained: dict[Resource, list[int]] = {kind: [] for kind in Resource}
         uses = _uses([content.actions for _, _, content in changes if content])
         uses.subtract(_uses([content.actions for _, content, _ in changes if content]))
-        for (kind, number), more in sorted(uses.items()):
-            counts = self._meters if kind else self._groups
+        for (kind, number), increase in sorted(uses.items()):
+            counts = self._meter_uses if kind is Resource.METER else self._group_uses
             if number not in counts:
                 gained[kind].append(number)
-            counts[number] = counts.get(number, 0) + more
+            counts[number] = counts.get(number, 0) + increase
             if not counts[number]:
-                self._idle[kind].add(number)
-        return gained
+                self._maybe_unused[kind].add(number)
+        return gained[Resource.GROUP], gained[Resource.METER]
 
-    def _take_unused(self, counts: dict[int, int], kind: int) -> list[int]:
-        unused = sorted(number for number in self._idle[kind] if counts.get(number) == 0)
-        self._idle[kind].clear()
+    def _take_unused(self, counts: dict[int, int], kind: Resource) -> list[int]:
+        """Remove and return the ids whose reference count is still zero at the end of an update."""
+        unused = sorted(number for number in self._maybe_unused[kind] if counts.get(number) == 0)
+        self._maybe_unused[kind].clear()
         for number in unused:
             del counts[number]
-            self.unnamed.append((kind, number))
+            self._unused.append((kind, number))
         return unused
 
 
-def _consumed(changed: dict[RuleKey, Content | None]) -> Iterator[tuple[RuleKey, Content | None]]:
-    """Iterate over the items while removing them, because freeing all at the end would take long."""
-    keys = list(reversed(changed))
-    while keys:
-        key = keys.pop()
-        yield key, changed.pop(key)
+def _is_changed(difference: Difference) -> bool:
+    _, old, new = difference
+    return old != new
 
 
-def _unlearned(changes: list[Difference]) -> list[FlowMod]:
-    """The flow mods that delete the flows learned by modified `learn` actions. ovs-vswitchd does this itself only when
-    the flow with the `learn` action is deleted.
+def _has_flow(difference: Difference) -> bool:
+    _, old, new = difference
+    return old is not None or new is not None
+
+
+def _log_flush(flush: CtFlush) -> None:
+    """Log a flush of the connections to a load balancer's backend. Other flushes are not logged."""
+    if flush.original.dst is None or flush.reply.src is None:
+        return
+    format_ip = format_ipv4 if flush.family == 4 else format_ipv6
+    vip = f"{format_ip(flush.original.dst)}:{flush.original.dst_port or 0}"
+    backend = f"{format_ip(flush.reply.src)}:{flush.reply.src_port or 0}"
+    log.debug("Flushing CT for 5-tuple: vip=%s, backend=%s, protocol=%d", vip, backend, flush.protocol)
+
+
+def _learned_flow_deletions(changes: list[Difference]) -> list[FlowMod]:
+    """The flow mods that delete the flows learned by modified `learn` actions.
+
+    ovs-vswitchd does this itself only when the flow with the `learn` action is deleted.
     """
-    outdated = {
-        (action.table, action.cookie)
-        for _, before, after in changes
-        if before and after
-        for action in before.actions
-        if isinstance(action, Learn) and action.flags & DELETE_LEARNED and action.cookie and action not in after.actions
-    }
+    outdated = set()
+    for _, old, new in changes:
+        if not old or not new:
+            continue
+        for action in old.actions:
+            if not isinstance(action, Learn) or action in new.actions:
+                continue
+            if action.flags & DELETE_LEARNED and action.cookie:
+                outdated.add((action.table, action.cookie))
     return [
         FlowMod(command=FlowCommand.DELETE, table=table, cookie=cookie, cookie_mask=2**64 - 1)
         for table, cookie in sorted(outdated)
@@ -633,36 +733,34 @@ def _unlearned(changes: list[Difference]) -> list[FlowMod]:
 def _name_of(message: Message) -> str:
     """A description of a message for the log."""
     inner = message.message if isinstance(message, BundleAdd) else message
-    return (
-        f"the OpenFlow flows of the logical flow {inner.cookie:08x}"
-        if isinstance(inner, FlowMod)
-        else type(inner).__name__
-    )
+    if isinstance(inner, FlowMod):
+        return f"the OpenFlow flows of the logical flow {inner.cookie:08x}"
+    return type(inner).__name__
 
 
-def _uses(flows: list[Actions]) -> Counter[tuple[int, int]]:
+def _uses(flows: list[Actions]) -> Counter[tuple[Resource, int]]:
     """How often the actions of flows name each group and meter.
 
     Many flows share one tuple of actions, which is searched once.
     """
     by_identity = dict(zip(map(id, flows), flows))
-    uses: Counter[tuple[int, int]] = Counter()
+    uses: Counter[tuple[Resource, int]] = Counter()
     for identity, count in Counter(map(id, flows)).items():
-        if not _NAMING.isdisjoint(map(type, by_identity[identity])):
-            for group_or_meter in _numbers(by_identity[identity]):
-                uses[group_or_meter] += count
+        if not _ACTIONS_WITH_RESOURCES.isdisjoint(map(type, by_identity[identity])):
+            for resource in _resources(by_identity[identity]):
+                uses[resource] += count
     return uses
 
 
-_NAMING = frozenset({Group, Meter, Controller, Clone, Ct, WriteActions})
+_ACTIONS_WITH_RESOURCES = frozenset({Group, Meter, Controller, Clone, Ct, WriteActions})
 
 
-def _numbers(actions: Actions) -> Iterator[tuple[int, int]]:
-    """(0, number) for each group and (1, number) for each meter in the actions."""
+def _resources(actions: Actions) -> Iterator[tuple[Resource, int]]:
+    """The groups and meters that the actions use."""
     for action in actions:
         if isinstance(action, Group):
-            yield 0, action.group_id
+            yield Resource.GROUP, action.group_id
         elif isinstance(action, (Meter, Controller)) and action.meter_id is not None:
-            yield 1, action.meter_id
+            yield Resource.METER, action.meter_id
         elif isinstance(action, (Clone, Ct, WriteActions)):
-            yield from _numbers(action.actions)
+            yield from _resources(action.actions)

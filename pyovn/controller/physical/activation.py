@@ -33,27 +33,25 @@ RARP = 0x8035
 IPV6 = 0x86DD
 ICMPV6 = 58
 NEIGHBOR_ADVERTISEMENT = 136
-TELL = Controller(userdata=Opcode.ACTIVATION_STRATEGY.to_bytes(4, "big") + bytes(4))
+TO_CONTROLLER = Controller(userdata=Opcode.ACTIVATION_STRATEGY.to_bytes(4, "big") + bytes(4))
 
 
 def strategies(row: sb.PortBinding) -> tuple[str, ...]:
     """The valid entries of the port's `activation-strategy`. Invalid entries are logged."""
-    asked = listed(row.options.get(PortOptions.activation_strategy))
-    for unknown in set(asked) - set(STRATEGIES):
+    requested = listed(row.options.get(PortOptions.activation_strategy))
+    for unknown in set(requested) - set(STRATEGIES):
         log.warning("Unknown activation strategy defined for port %s: %s", row.logical_port, unknown)
-    return tuple(strategy for strategy in STRATEGIES if strategy in asked)
+    return tuple(strategy for strategy in STRATEGIES if strategy in requested)
 
 
 @query
-def is_silent(db: Engine, ref: str) -> bool:
-    """Whether this host is an additional chassis of the port, and the migrating VM has not yet sent an activation
-    packet here.
-    """
+def awaits_activation(db: Engine, ref: str) -> bool:
+    """Whether this host is an additional chassis of the port, and the migrating VM has not activated it yet."""
     row = db.get(sb.PortBinding, ref)
-    ours = chassis_ref(db)
-    if row is None or ours is None or row.type != VIF or not is_here(db, ref) or is_main(db, ref):
+    chassis = chassis_ref(db)
+    if row is None or chassis is None or row.type != VIF or not is_here(db, ref) or is_main(db, ref):
         return False
-    return not is_activated(db, row, ours)
+    return not is_activated(db, row, chassis)
 
 
 def activation_rules(db: Engine, ref: str) -> Iterator[Rule]:
@@ -61,39 +59,38 @@ def activation_rules(db: Engine, ref: str) -> Iterator[Rule]:
     row = db.get(sb.PortBinding, ref)
     keys = port_keys(db, ref)
     plug = plug_of(db, ref)
-    if row is None or keys is None or plug is None or plug.nested or not is_silent(db, ref):
+    if row is None or keys is None or plug is None or plug.nested or not awaits_activation(db, ref):
         return
-    signs = list(_signs(row))
-    if not signs:
+    triggers = list(_activation_matches(row))
+    if not triggers:
         return
-    for sign in signs:
-        match = Match.of({"in_port": plug.ofport, **sign})
-        yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 1010, match, enter(db, row, keys, plug, (TELL,)), keys.cookie)
-    yield from _silence(keys, plug)
+    for trigger in triggers:
+        match = Match.of({"in_port": plug.ofport, **trigger})
+        yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 1010, match, enter(db, row, keys, plug, (TO_CONTROLLER,)), keys.cookie)
+    yield from _blocking_rules(keys, plug)
 
 
-def _silence(spot: PortKeys, plug: Plug) -> Iterator[Rule]:
-    yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 1000, Match.of({"in_port": plug.ofport}), (), spot.cookie)
-    yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 1000, spot.match(OUTPORT), (), spot.cookie)
+def _blocking_rules(keys: PortKeys, plug: Plug) -> Iterator[Rule]:
+    yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 1000, Match.of({"in_port": plug.ofport}), (), keys.cookie)
+    yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 1000, keys.match(OUTPORT), (), keys.cookie)
 
 
-def _signs(row: sb.PortBinding) -> Iterator[dict[str, Asked]]:
+def _activation_matches(row: sb.PortBinding) -> Iterator[dict[str, Asked]]:
     """The matches of packets that activate the port."""
-    asked = strategies(row)
-    if "rarp" in asked:
+    requested = strategies(row)
+    if "rarp" in requested:
         yield {"eth_type": RARP}
     for entry in parse_address_lists(row.mac):
-        if "garp" in asked:
+        if "garp" in requested:
             for ip in (address.number for address in entry.ips if address.version == 4):
                 yield {"eth_type": ARP, "eth_src": entry.mac, "arp_sha": entry.mac, "arp_spa": ip, "arp_tpa": ip}
-        if "na" in asked and entry.first(6):
+        if "na" in requested and entry.first(6):
             yield from _advertisements(entry)
 
 
 def _advertisements(entry: AddressList) -> Iterator[dict[str, Asked]]:
-    for ip in dict.fromkeys(
-        (link_local(entry.mac), *(address.number for address in entry.ips if address.version == 6))
-    ):
+    addresses = [address.number for address in entry.ips if address.version == 6]
+    for ip in dict.fromkeys([link_local(entry.mac), *addresses]):
         yield {
             "eth_type": IPV6,
             "nw_proto": ICMPV6,

@@ -65,18 +65,26 @@ class RouterPort(NamedTuple):
 
 def _router_port(db: Engine, ref: str) -> Iterator[tuple[str, RouterPort]]:
     row = db.get(sb.PortBinding, ref)
-    peer = peer_of(db, ref) if row and localnet_of(db, row.datapath) else None
-    router = db.get(sb.PortBinding, peer) if peer else None
+    if row is None or not localnet_of(db, row.datapath):
+        return
+    peer = peer_of(db, ref)
+    if peer is None:
+        return
+    router = db.get(sb.PortBinding, peer)
     addresses = parse_address_list(router.mac[0]) if router and router.mac else None
-    joined = row is not None and peer is not None and (leads_on(db, ref) or leads_on(db, peer))
-    if row and router and addresses is not None and joined and (row.type == PATCH or is_here(db, ref)):
-        redirect = port_ref(db, f"cr-{router.logical_port}")
-        is_gateway = redirect is not None and is_here(db, redirect)
-        is_centralized = redirect is not None or row.type != PATCH
-        subnets = tuple(IpAddress(ip.version, ip.number & ip.mask, ip.length) for ip in addresses.ips)
-        resident = db.get(sb.PortBinding, redirect) if redirect and is_gateway else None
-        is_bridged = resident is not None and resident.options.get(PortOptions.redirect_type) == "bridged"
-        yield row.datapath, RouterPort(router.uuid, addresses.mac, is_gateway, is_centralized, subnets, is_bridged)
+    is_linked = leads_on(db, ref) or leads_on(db, peer)
+    if router is None or addresses is None or not is_linked:
+        return
+    if row.type != PATCH and not is_here(db, ref):
+        return
+
+    redirect = port_ref(db, f"cr-{router.logical_port}")
+    is_gateway = redirect is not None and is_here(db, redirect)
+    is_centralized = redirect is not None or row.type != PATCH
+    subnets = tuple(IpAddress(ip.version, ip.number & ip.mask, ip.length) for ip in addresses.ips)
+    resident = db.get(sb.PortBinding, redirect) if redirect and is_gateway else None
+    is_bridged = resident is not None and resident.options.get(PortOptions.redirect_type) == "bridged"
+    yield row.datapath, RouterPort(router.uuid, addresses.mac, is_gateway, is_centralized, subnets, is_bridged)
 
 
 ROUTER_PORTS = index((some(sb.PortBinding, is_peered), _router_port))
@@ -96,29 +104,26 @@ def _mappings(text: str) -> list[tuple[str, int]]:
 
 
 def chassis_mac_rules(db: Engine, ref: str) -> Iterator[Rule]:
-    """The flows of one localnet port that replace router MAC addresses with this chassis' address on output, and
-    restore them on input.
-    """
+    """The flows of a localnet port that replace router MAC addresses on output, and restore them on input."""
     row = db.get(sb.PortBinding, ref)
     keys = port_keys(db, ref)
     plug = plug_of(db, ref)
     if row is None or row.type != LOCALNET or keys is None or plug is None:
         return
-    own = dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or "")).get(
-        PortOptions.network_name(row.options)
-    )
+
+    macs = dict(_mappings(setting(db, HostIds.ovn_chassis_mac_mappings) or ""))
+    chassis_mac = macs.get(PortOptions.network_name(row.options))
     routers = sorted(ROUTER_PORTS(db, row.datapath), key=lambda router: (router.is_centralized, router.mac, router.ref))
     if routers:
-        yield from _restored(db, row, keys, plug, routers)
+        yield from _input_rules(db, row, keys, plug, routers)
     for router in routers:
         # Keep the source MAC address of a gateway, because the physical network must learn it.
-        if own is not None and not router.is_gateway:
-            yield _replaced(row, keys, plug, router, own)
+        if chassis_mac is not None and not router.is_gateway:
+            yield _output_rule(keys, plug, router, chassis_mac)
 
 
 def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Asked], RouterPort]]:
-    """Choose the router port whose MAC address is restored in a frame from another chassis. Yields (priority, match,
-    router port).
+    """The (priority, match, router port) that choose the MAC address to restore in a frame from another chassis.
 
     A frame does not identify its router, so choose the first router port on the destination's subnet, or else the first
     of all. The exception is a frame that a router redirects to its own gateway: its destination is the router's MAC
@@ -135,23 +140,28 @@ def _senders(routers: Sequence[RouterPort]) -> Iterator[tuple[int, dict[str, Ask
             yield 181 + subnet.length, {"eth_type": eth_type, field: (subnet.number, subnet.mask)}, router
 
 
-def _restored(
-    db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, routers: Sequence[RouterPort]
+def _input_rules(
+    db: Engine, row: sb.PortBinding, keys: PortKeys, plug: Plug, routers: Sequence[RouterPort]
 ) -> Iterator[Rule]:
     wire, untag = untagged(plug)
     table = OFTable.PHYSICAL_TO_LOGICAL
     yield Rule(table, 180, Match.of(wire), (Conjunction(CONJUNCTION, 2, 2),), cookie_of(routers[0].ref))
     for priority, destination, router in _senders(routers):
-        actions = (*untag, *enter(db, row, spot, plug, (put("eth_src", router.mac),)))
-        yield Rule(
-            table, priority, Match.of({**wire, **destination, "conj_id": CONJUNCTION}), actions, cookie_of(router.ref)
-        )
+        actions = (*untag, *enter(db, row, keys, plug, (put("eth_src", router.mac),)))
+        match = Match.of({**wire, **destination, "conj_id": CONJUNCTION})
+        yield Rule(table, priority, match, actions, cookie_of(router.ref))
 
 
-def _replaced(row: sb.PortBinding, spot: PortKeys, plug: Plug, router: RouterPort, own: int) -> Rule:
-    asked: dict[str, Asked] = {"eth_src": router.mac}
-    actions = (put("eth_src", own), *plug.tagging, Output(plug.ofport), put("eth_src", router.mac), *plug.untagging)
-    return Rule(OFTable.LOGICAL_TO_PHYSICAL, 150, spot.match(OUTPORT, **asked), actions, spot.cookie)
+def _output_rule(keys: PortKeys, plug: Plug, router: RouterPort, chassis_mac: int) -> Rule:
+    match = keys.match(OUTPORT, eth_src=router.mac)
+    actions = (
+        put("eth_src", chassis_mac),
+        *plug.tagging,
+        Output(plug.ofport),
+        put("eth_src", router.mac),
+        *plug.untagging,
+    )
+    return Rule(OFTable.LOGICAL_TO_PHYSICAL, 150, match, actions, keys.cookie)
 
 
 def other_chassis_rules(db: Engine, ref: str) -> Iterator[Rule]:

@@ -12,7 +12,7 @@ from typing import NamedTuple
 
 from pyovn.controller.binding.local_datapaths import datapath_key, is_local
 from pyovn.controller.lflow.logical_flows import MEMBERS, PRESENT, kinds
-from pyovn.controller.lflow.variables import expanded
+from pyovn.controller.lflow.variables import expand_variables
 from pyovn.controller.rule import Rule, RuleKey, bits, cookie_of, put
 from pyovn.controller.tables import FLAGS, SNAT_ZONE, LogicalFlag, OFTable
 from pyovn.core.number import whole_number
@@ -42,7 +42,10 @@ class Address(NamedTuple):
 
 def parse_address(text: str) -> Address | None:
     """Parse an address; None if it is invalid, for example an unresolved template variable."""
-    host, _, port = text.rpartition(":") if text.count(":") == 1 or "]:" in text else (text, "", "0")
+    host = text
+    port = "0"
+    if text.count(":") == 1 or "]:" in text:
+        host, _, port = text.rpartition(":")
     try:
         address = ip_address(host.strip("[]"))
     except ValueError:
@@ -87,9 +90,9 @@ def is_balanced_here(db: Engine, row: sb.LoadBalancer) -> bool:
     Unlike `balanced_datapaths`, this does not change when a second one becomes local.
     """
     groups = (row.datapath_group, row.ls_datapath_group, row.lr_datapath_group)
-    return any(PRESENT(db, kind) for group in groups for kind in kinds(group)) or any(
-        is_local(db, each) for each in row.datapaths
-    )
+    if any(PRESENT(db, kind) for group in groups for kind in kinds(group)):
+        return True
+    return any(is_local(db, datapath) for datapath in row.datapaths)
 
 
 def hairpin_rules(db: Engine, ref: str) -> Iterator[Rule]:
@@ -98,99 +101,101 @@ def hairpin_rules(db: Engine, ref: str) -> Iterator[Rule]:
     if row is None or not is_balanced_here(db, row):
         return
     balancer = Balancer(PROTOCOLS[row.protocol or "tcp"], cookie_of(ref), ref)
-    snat_ips = [found for found in map(parse_address, BalancerOptions.hairpin_snat_ip(row.options).split()) if found]
+    snat_ips = [ip for ip in map(parse_address, BalancerOptions.hairpin_snat_ip(row.options).split()) if ip]
     for text, members in row.vips.items():
-        vip = parse_address(expanded(db, text))
+        vip = parse_address(expand_variables(db, text))
         if vip is None:
             continue
         snat_ip = next((address for address in snat_ips if address.version == vip.version), None)
-        for member in filter(None, map(parse_address, expanded(db, members).split(","))):
+        for member in filter(None, map(parse_address, expand_variables(db, members).split(","))):
             if member.version == vip.version:
-                yield _recognized(vip, member, snat_ip or vip, balancer)
-        yield from _translated(db, vip, snat_ip, balancer)
+                yield _detection_rule(vip, member, snat_ip or vip, balancer)
+        yield from _snat_rules(db, vip, snat_ip, balancer)
 
 
-def _asked(vip: Address, protocol: int) -> dict[str, Asked]:
+def _vip_fields(vip: Address, protocol: int) -> dict[str, Asked]:
     """The match on the registers that hold the original destination of a packet to the VIP."""
-    kept: dict[str, Asked] = (
-        {"eth_type": IPV4, "reg4": vip.number} if vip.version == 4 else {"eth_type": IPV6, "xxreg1": vip.number}
-    )
-    return {**kept, **({"nw_proto": protocol, "reg2": (vip.port, 0xFFFF)} if vip.port else {})}
+    fields: dict[str, Asked]
+    if vip.version == 4:
+        fields = {"eth_type": IPV4, "reg4": vip.number}
+    else:
+        fields = {"eth_type": IPV6, "xxreg1": vip.number}
+    if vip.port:
+        fields["nw_proto"] = protocol
+        fields["reg2"] = (vip.port, 0xFFFF)
+    return fields
 
 
-def _recognized(vip: Address, member: Address, seen_as: Address, balancer: Balancer) -> Rule:
+def _detection_rule(vip: Address, member: Address, snat_ip: Address, balancer: Balancer) -> Rule:
+    """The flow that flags a packet from a backend to itself, and learns the flow for its reply."""
     protocol, cookie, _ = balancer
     source, target = ("ip_src", "ip_dst") if vip.version == 4 else ("ipv6_src", "ipv6_dst")
-    asked = {**_asked(vip, protocol), "ct_mark": (NATTED, NATTED), source: member.number, target: member.number}
+    fields = {**_vip_fields(vip, protocol), "ct_mark": (NATTED, NATTED), source: member.number, target: member.number}
     if vip.port:
-        asked[f"{_word(protocol)}_dst"] = member.port
+        fields[f"{_protocol_name(protocol)}_dst"] = member.port
     hairpin = LogicalFlag.LOOKUP_LB_HAIRPIN
-    teach = Learn(OFTable.CHECK_LB_HAIRPIN_REPLY, _answer(vip, seen_as, protocol), cookie=cookie, flags=DELETE_LEARNED)
-    return Rule(OFTable.CHECK_LB_HAIRPIN, 100, Match.of(asked), (put(FLAGS, hairpin, hairpin), teach), cookie)
+    learn = Learn(
+        OFTable.CHECK_LB_HAIRPIN_REPLY, _reply_specs(vip, snat_ip, protocol), cookie=cookie, flags=DELETE_LEARNED
+    )
+    return Rule(OFTable.CHECK_LB_HAIRPIN, 100, Match.of(fields), (put(FLAGS, hairpin, hairpin), learn), cookie)
 
 
 def udp_backend_of(flow: RuleKey) -> VipBackend | None:
-    """The VIP and backend whose hairpin packets a flow detects; None for any other flow, and for one that matches no
-    UDP.
-    """
+    """The VIP and backend whose hairpin packets a flow detects; None for other flows, or if it matches no UDP."""
     match = flow.match
     if flow.table != OFTable.CHECK_LB_HAIRPIN or match.at(slot.NW_PROTO) not in (0, PROTOCOLS["udp"]):
         return None
-    version, register, target = (
-        (4, "reg4", slot.NW_DST) if match.at(slot.ETH_TYPE) == IPV4 else (6, "xxreg1", slot.IPV6_DST)
-    )
-    vip = match.get(FIELDS[register])[0]
-    backend = match.at(target)
-    return (
-        VipBackend(version, vip, backend, match.get(FIELDS["reg2"])[0], match.at(slot.TP_DST))
-        if vip and backend
-        else None
-    )
+
+    if match.at(slot.ETH_TYPE) == IPV4:
+        version = 4
+        vip, _ = match.get(FIELDS["reg4"])
+        backend = match.at(slot.NW_DST)
+    else:
+        version = 6
+        vip, _ = match.get(FIELDS["xxreg1"])
+        backend = match.at(slot.IPV6_DST)
+    if not vip or not backend:
+        return None
+    vip_port, _ = match.get(FIELDS["reg2"])
+    return VipBackend(version, vip, backend, vip_port, match.at(slot.TP_DST))
 
 
-def _answer(vip: Address, seen_as: Address, protocol: int) -> tuple[LearnMatch | LearnLoad, ...]:
+def _reply_specs(vip: Address, snat_ip: Address, protocol: int) -> tuple[LearnMatch | LearnLoad, ...]:
     """The `learn` specs that match the reply: from the same VM, to the replaced source address."""
     source, target = ("ip_src", "ip_dst") if vip.version == 4 else ("ipv6_src", "ipv6_dst")
     kind = IPV4 if vip.version == 4 else IPV6
-    word = _word(protocol)
-    ports = (
-        (
-            LearnMatch(protocol, whole("nw_proto")),
-            LearnMatch(whole(f"{word}_dst"), whole(f"{word}_src")),
-        )
-        if vip.port
-        else (LearnMatch(whole("nw_proto"), whole("nw_proto")),)
-    )
+    name = _protocol_name(protocol)
+    if vip.port:
+        ports = [LearnMatch(protocol, whole("nw_proto")), LearnMatch(whole(f"{name}_dst"), whole(f"{name}_src"))]
+    else:
+        ports = [LearnMatch(whole("nw_proto"), whole("nw_proto"))]
     return (
         LearnMatch(whole("metadata"), whole("metadata")),
         LearnMatch(kind, whole("eth_type")),
         LearnMatch(whole(source), whole(source)),
-        LearnMatch(seen_as.number, whole(target)),
+        LearnMatch(snat_ip.number, whole(target)),
         *ports,
         LearnLoad(1, bits(FLAGS, LogicalFlag.LOOKUP_LB_HAIRPIN.bit_length() - 1, 1)),
     )
 
 
-def _translated(db: Engine, vip: Address, own: Address | None, balancer: Balancer) -> Iterator[Rule]:
+def _snat_rules(db: Engine, vip: Address, snat_ip: Address | None, balancer: Balancer) -> Iterator[Rule]:
     """The flows that SNAT hairpin packets to `hairpin_snat_ip`, or to the VIP if that is not set."""
-    translate = (Ct(commit=True, zone=bits(SNAT_ZONE, 0, 16), actions=(Nat("src", (own or vip).text),)),)
+    translate = (Ct(commit=True, zone=bits(SNAT_ZONE, 0, 16), actions=(Nat("src", (snat_ip or vip).text),)),)
     protocol, cookie, ref = balancer
-    asked = _asked(vip, protocol)
-    if own is None:
-        yield Rule(OFTable.CT_SNAT_HAIRPIN, 100 if vip.port else 90, Match.of(asked), translate, cookie)
+    fields = _vip_fields(vip, protocol)
+    if snat_ip is None:
+        yield Rule(OFTable.CT_SNAT_HAIRPIN, 100 if vip.port else 90, Match.of(fields), translate, cookie)
         return
+
+    priority = 200 if vip.port else 190
     for datapath in balanced_datapaths(db, ref):
         key = datapath_key(db, datapath)
         if key is not None:
-            yield Rule(
-                OFTable.CT_SNAT_HAIRPIN,
-                200 if vip.port else 190,
-                Match.of({**asked, "metadata": key}),
-                translate,
-                cookie,
-            )
+            match = Match.of({**fields, "metadata": key})
+            yield Rule(OFTable.CT_SNAT_HAIRPIN, priority, match, translate, cookie)
 
 
-def _word(protocol: int) -> str:
+def _protocol_name(protocol: int) -> str:
     """The protocol's name, which is the prefix of its port fields, as in `tcp_dst`."""
-    return next(word for word, number in PROTOCOLS.items() if number == protocol)
+    return next(name for name, number in PROTOCOLS.items() if number == protocol)

@@ -54,53 +54,58 @@ def member_of(db: Engine, ref: str) -> Member:
     row = db.get(sb.PortBinding, ref)
     if row is None or row.type == MIRROR:
         return Member()
-    to: Actions = (put(OUTPORT, row.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))
+    output: Actions = (put(OUTPORT, row.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))
     if row.type == PATCH:
         # On a transit switch, deliver the copy on the receiving host: the sender in another availability zone does not
         # know this zone's members.
-        return Member(here=zoned(db, ref, to)) if is_shared(db, row.datapath) else Member(patch=to)
+        return Member(here=with_zone(db, ref, output)) if is_transit_switch(db, row.datapath) else Member(patch=output)
     if row.type == REMOTE:
-        return Member(local=sent_to(db, row))
+        return Member(local=remote_zone_output(db, row))
     if row.type == LOCALPORT:
-        return Member(local=to)
+        return Member(local=output)
     if row.type == REDIRECT and row.chassis == chassis_ref(db):
         # For a chassisredirect port, use its distributed router port.
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
-        other = db.get(sb.PortBinding, distributed) if distributed else None
-        return Member(
-            here=zoned(db, ref, (put(OUTPORT, other.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))) if other else ()
-        )
-    places = remote_bindings(db, ref) if row.type != LOCALNET else ()
-    tunnels = tuple(way for place in places if (way := tunnel_to(db, place.chassis, None)))
-    if is_here(db, ref) if row.type == L3GATEWAY else plug_of(db, ref) is not None:
-        return Member(here=zoned(db, ref, to), tunnels=tunnels)
+        router_port = db.get(sb.PortBinding, distributed) if distributed else None
+        if router_port is None:
+            return Member()
+        output = (put(OUTPORT, router_port.tunnel_key), resubmit(OFTable.CHECK_LOOPBACK))
+        return Member(here=with_zone(db, ref, output))
+
+    bindings = remote_bindings(db, ref) if row.type != LOCALNET else ()
+    tunnels = tuple(tunnel for binding in bindings if (tunnel := tunnel_to(db, binding.chassis, None)))
+    is_attached = is_here(db, ref) if row.type == L3GATEWAY else plug_of(db, ref) is not None
+    if is_attached:
+        return Member(here=with_zone(db, ref, output), tunnels=tunnels)
     return Member(tunnels=tunnels)
 
 
-def zoned(db: Engine, ref: str, to: Actions) -> Actions:
-    """The actions `to`, preceded by a load of the port's conntrack zone if it has one."""
+def with_zone(db: Engine, ref: str, output: Actions) -> Actions:
+    """The actions `output`, preceded by a load of the port's conntrack zone if it has one."""
     zone = port_zone(db, ref)
-    return (*((put(PORT_ZONE, zone, 0xFFFF),) if zone else ()), *to)
+    if not zone:
+        return output
+    return (put(PORT_ZONE, zone, 0xFFFF), *output)
 
 
 @query
-def is_shared(db: Engine, datapath: str) -> bool:
+def is_transit_switch(db: Engine, datapath: str) -> bool:
     """Whether a datapath is this availability zone's part of a transit switch."""
     row = db.get(sb.DatapathBinding, datapath)
     return row is not None and DatapathIds.interconn_ts in row.external_ids
 
 
-def sent_to(db: Engine, row: sb.PortBinding) -> Actions:
+def remote_zone_output(db: Engine, row: sb.PortBinding) -> Actions:
     """The actions that tunnel a copy to the gateway of a port in another availability zone.
 
     The output port is the port's own key rather than the multicast group's, because each availability zone has its own
     multicast groups.
     """
-    way = tunnel_to(db, row.chassis, None) if row.chassis else None
+    tunnel = tunnel_to(db, row.chassis, None) if row.chassis else None
     datapath = db.get(sb.DatapathBinding, row.datapath)
-    if way is None or datapath is None:
+    if tunnel is None or datapath is None:
         return ()
-    return (put(OUTPORT, row.tunnel_key), *encap(way.type, datapath.tunnel_key, row.tunnel_key), *way.out)
+    return (put(OUTPORT, row.tunnel_key), *encap(tunnel.type, datapath.tunnel_key, row.tunnel_key), *tunnel.out)
 
 
 def multicast_rules(db: Engine, ref: str) -> Iterator[Rule]:
@@ -109,25 +114,27 @@ def multicast_rules(db: Engine, ref: str) -> Iterator[Rule]:
     key = datapath_key(db, group.datapath) if group and is_local(db, group.datapath) else None
     if group is None or key is None:
         return
+
     members = [member_of(db, port) for port in group.ports]
     match = Match.of({"metadata": key, OUTPORT: group.tunnel_key})
     cookie = cookie_of(ref)
     restore = put(OUTPORT, group.tunnel_key)
     last = resubmit(OFTable.REMOTE_VTEP_OUTPUT)
+
     here = [action for member in members for action in member.here]
     if here:
         yield Rule(OFTable.LOCAL_OUTPUT, 100, match, (*here, restore), cookie)
+
     patches = [action for member in members for action in member.patch]
     everywhere = [action for member in members for action in (*member.patch, *member.local)]
     # No tunnel is needed if a physical network carries the copy.
-    tunnels = () if localnet_of(db, group.datapath) else {way for member in members for way in member.tunnels}
+    tunnels = () if localnet_of(db, group.datapath) else {tunnel for member in members for tunnel in member.tunnels}
     if everywhere or tunnels:
-        kept = (*everywhere, restore) if everywhere else ()
-        sent = send(tunnels, key, group.tunnel_key)
+        local_copies = (*everywhere, restore) if everywhere else ()
+        tunnel_copies = send(tunnels, key, group.tunnel_key)
         not_ramp = match.with_fields({FLAGS: (0, LogicalFlag.FROM_RAMP_SWITCH)})
-        yield Rule(OFTable.REMOTE_OUTPUT, 100, not_ramp, (*kept, *sent, last), cookie)
+        yield Rule(OFTable.REMOTE_OUTPUT, 100, not_ramp, (*local_copies, *tunnel_copies, last), cookie)
     if patches:
         flags = int(LogicalFlag.FROM_RAMP_SWITCH | LogicalFlag.ALLOW_LOOPBACK)
-        yield Rule(
-            OFTable.REMOTE_OUTPUT, 120, match.with_fields({FLAGS: (flags, flags)}), (*patches, restore, last), cookie
-        )
+        from_ramp = match.with_fields({FLAGS: (flags, flags)})
+        yield Rule(OFTable.REMOTE_OUTPUT, 120, from_ramp, (*patches, restore, last), cookie)

@@ -13,7 +13,7 @@ from pyovn.controller.host.interfaces import interface_of
 from pyovn.controller.host.settings import encap_ips
 from pyovn.controller.physical.ports import VIF, PortKeys, is_function, localnet_of, plug_of, port_keys
 from pyovn.controller.physical.remote_ports import encap_number, remote_bindings
-from pyovn.controller.physical.tunnels import TunnelPath, encap, tunnel_to
+from pyovn.controller.physical.tunnels import TunnelPath, send_each, tunnel_to
 from pyovn.controller.rule import Rule, bits, put, resubmit
 from pyovn.controller.tables import FLAGS, INPORT, OUTPORT, LogicalFlag, OFTable
 from pyovn.logical.actions.fields import NOTE_KINDS
@@ -66,23 +66,26 @@ def multichassis_rules(db: Engine, ref: str) -> Iterator[Rule]:
     keys = port_keys(db, ref)
     if row is None or keys is None or plug_of(db, ref) is None or localnet_of(db, row.datapath) is None:
         return
-    ip = dict(enumerate(encap_ips(db))).get(encap_number(db, ref))
+
+    ips = encap_ips(db)
+    number = encap_number(db, ref)
+    ip = ips[number] if ips else None
     kinds = set()
     for other in db.find(sb.PortBinding, "datapath", row.datapath):
         target = port_keys(db, other)
-        ways = tunnels_instead_of_localnet(db, other, ip)
-        if target is not None and ways:
-            sent = tuple(
-                action for way in ways for action in (*encap(way.type, target.datapath, target.port), *way.out)
-            )
-            yield Rule(OFTable.REMOTE_OUTPUT, 110, target.match(OUTPORT, **{INPORT: keys.port}), sent, target.cookie)
-            kinds |= {way.type for way in ways}
+        tunnels = tunnels_instead_of_localnet(db, other, ip)
+        if target is not None and tunnels:
+            actions = send_each(tunnels, target.datapath, target.port)
+            yield Rule(OFTable.REMOTE_OUTPUT, 110, target.match(OUTPORT, **{INPORT: keys.port}), actions, target.cookie)
+            kinds |= {tunnel.type for tunnel in tunnels}
+
     mtu = mtu_of(db, row.logical_port)
     if kinds and mtu:
-        yield from _limits(keys, mtu - max(OVERHEAD[kind] for kind in kinds) - _outer_header(ip))
+        overhead = max(OVERHEAD[kind] for kind in kinds) + _outer_header_size(ip)
+        yield from _mtu_rules(keys, mtu - overhead)
 
 
-def _outer_header(ip: str | None) -> int:
+def _outer_header_size(ip: str | None) -> int:
     return 40 if ip and ":" in ip else 20
 
 
@@ -92,9 +95,8 @@ def tunnels_instead_of_localnet(db: Engine, ref: str, local_ip: str | None) -> t
     row = db.get(sb.PortBinding, ref)
     if row is None or row.type != VIF or row.additional_chassis or is_function(row) or plug_of(db, ref) is not None:
         return ()
-    return tuple(
-        way for place in remote_bindings(db, ref) if (way := tunnel_to(db, place.chassis, place.encap, local_ip))
-    )
+    tunnels = (tunnel_to(db, binding.chassis, binding.encap, local_ip) for binding in remote_bindings(db, ref))
+    return tuple(tunnel for tunnel in tunnels if tunnel)
 
 
 @query
@@ -105,41 +107,39 @@ def mtu_of(db: Engine, logical_port: str) -> int:
     return (row.mtu or 0) if row else 0
 
 
-def _limits(spot: PortKeys, longest: int) -> Iterator[Rule]:
+def _mtu_rules(keys: PortKeys, longest: int) -> Iterator[Rule]:
     """The flows that answer packets longer than `longest`, from or to the port, with an ICMP error."""
     for family in FAMILIES:
-        refused = (_error(family, longest - ETHERNET),)
+        send_error = (_icmp_error(family, longest - ETHERNET),)
         for register in (INPORT, OUTPORT):
-            match = spot.match(register, eth_type=family.eth_type)
-            measured = (CheckPktLarger(longest, TOO_LARGE), resubmit(OFTable.OUTPUT_LARGE_PACKET_PROCESS))
-            yield Rule(OFTable.OUTPUT_LARGE_PACKET_DETECT, 100, match, measured, spot.cookie)
-            yield Rule(
-                OFTable.OUTPUT_LARGE_PACKET_PROCESS, 100, match.with_fields({"reg9": (2, 2)}), refused, spot.cookie
-            )
+            match = keys.match(register, eth_type=family.eth_type)
+            check_length = (CheckPktLarger(longest, TOO_LARGE), resubmit(OFTable.OUTPUT_LARGE_PACKET_PROCESS))
+            yield Rule(OFTable.OUTPUT_LARGE_PACKET_DETECT, 100, match, check_length, keys.cookie)
+            too_large = match.with_fields({"reg9": (2, 2)})
+            yield Rule(OFTable.OUTPUT_LARGE_PACKET_PROCESS, 100, too_large, send_error, keys.cookie)
 
 
-def _error(family: Family, mtu: int) -> Action:
+def _icmp_error(family: Family, mtu: int) -> Action:
     """The action that makes ovn-controller send an ICMP error with the usable MTU back to the sender."""
     loopback = int(LogicalFlag.ALLOW_LOOPBACK)
-    value = Note(b"ovn\0" + NOTE_KINDS[family.note].to_bytes(2, "big") + bytes(2) + mtu.to_bytes(family.size, "big"))
-    back = (
-        *_exchanged(INPORT, OUTPORT),
-        *_exchanged("eth_dst", "eth_src"),
-        *_exchanged(family.destination, family.source),
+    mtu_note = Note(b"ovn\0" + NOTE_KINDS[family.note].to_bytes(2, "big") + bytes(2) + mtu.to_bytes(family.size, "big"))
+    swaps = (
+        *_swap(INPORT, OUTPORT),
+        *_swap("eth_dst", "eth_src"),
+        *_swap(family.destination, family.source),
     )
     answer: Actions = (
         put("reg9", 0, 2),
         put(FLAGS, loopback, loopback),
-        *back,
+        *swaps,
         FULL_TTL,
         *family.error,
-        value,
+        mtu_note,
         resubmit(OFTable.INGRESS),
     )
-    return Controller(
-        userdata=Opcode.ICMP.to_bytes(4, "big") + bytes(4) + encode_actions(answer, NESTED_VERSION), pause=True
-    )
+    userdata = Opcode.ICMP.to_bytes(4, "big") + bytes(4) + encode_actions(answer, NESTED_VERSION)
+    return Controller(userdata=userdata, pause=True)
 
 
-def _exchanged(one: str, other: str) -> tuple[Action, ...]:
+def _swap(one: str, other: str) -> tuple[Action, ...]:
     return (Push(whole(one)), Push(whole(other)), Pop(whole(one)), Pop(whole(other)))

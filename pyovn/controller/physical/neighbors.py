@@ -1,6 +1,4 @@
-"""MAC bindings of routers (IP to MAC) and FDB entries of switches (MAC to port), as flows for `get_arp`, `lookup_arp`,
-`get_fdb` and the like.
-"""
+"""Routers' MAC bindings and switches' FDB entries, as flows for `get_arp`, `lookup_arp`, `get_fdb` and the like."""
 
 from __future__ import annotations
 
@@ -49,53 +47,53 @@ def routers_of(db: Engine, switch: str) -> tuple[RouterLink, ...]:
 @query
 def _router_link(db: Engine, ref: str) -> RouterLink | None:
     row = db.get(sb.PortBinding, ref)
-    other = db.get(sb.PortBinding, peer_of(db, ref) or "")
-    spot = port_keys(db, other.uuid) if other else None
-    datapath = (
-        db.get(sb.DatapathBinding, other.datapath) if other and spot and not is_switch(db, other.datapath) else None
-    )
-    if row and datapath and spot:
-        return RouterLink(row.tunnel_key, spot, RouterOptions.always_learn_from_arp_request(datapath.external_ids))
+    peer = db.get(sb.PortBinding, peer_of(db, ref) or "")
+    keys = port_keys(db, peer.uuid) if peer else None
+    if peer is None or keys is None or is_switch(db, peer.datapath):
+        return None
+    datapath = db.get(sb.DatapathBinding, peer.datapath)
+    if row and datapath:
+        return RouterLink(row.tunnel_key, keys, RouterOptions.always_learn_from_arp_request(datapath.external_ids))
     return None
 
 
-def neighbor_rules(spot: PortKeys, mac: int, address: tuple[int, int], priority: int, cookie: int) -> Iterator[Rule]:
+def neighbor_rules(keys: PortKeys, mac: int, address: tuple[int, int], priority: int, cookie: int) -> Iterator[Rule]:
     """The flows for `get_arp` and `lookup_arp`, or their IPv6 forms, for one neighbor.
 
     `address` is (IP version, number).
     """
     version, number = address
-    wanted, seen = ("reg0", "reg0") if version == 4 else ("xxreg1", "xxreg0")
-    yield Rule(
-        OFTable.MAC_BINDING, priority, spot.match(OUTPORT, **{wanted: number}), (put("eth_dst", mac), FOUND), cookie
-    )
-    kind: dict[str, Asked] = (
-        {"eth_type": ARP} if version == 4 else {"eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_code": 0}
-    )
-    yield Rule(
-        OFTable.MAC_LOOKUP, priority, spot.match(INPORT, **{seen: number}, eth_src=mac, **kind), (FOUND,), cookie
-    )
+    if version == 4:
+        next_hop = keys.match(OUTPORT, reg0=number)
+        sender = keys.match(INPORT, reg0=number, eth_src=mac, eth_type=ARP)
+    else:
+        next_hop = keys.match(OUTPORT, xxreg1=number)
+        sender = keys.match(INPORT, xxreg0=number, eth_src=mac, eth_type=IPV6, nw_proto=ICMPV6, icmpv6_code=0)
+    yield Rule(OFTable.MAC_BINDING, priority, next_hop, (put("eth_dst", mac), FOUND), cookie)
+    yield Rule(OFTable.MAC_LOOKUP, priority, sender, (FOUND,), cookie)
 
 
 def _lookups(db: Engine, row: sb.MACBinding | sb.StaticMACBinding, priority: int) -> Iterator[Rule]:
     port = port_ref(db, row.logical_port)
-    spot = port_keys(db, port) if port else None
+    keys = port_keys(db, port) if port else None
     mac = parse_mac(row.mac)
     address = ip_number(row.ip)
-    if spot is None or mac is None or address is None:
+    if keys is None or mac is None or address is None:
         return
     cookie = cookie_of(row.uuid)
-    yield from neighbor_rules(spot, mac, address, priority, cookie)
+    yield from neighbor_rules(keys, mac, address, priority, cookie)
     if isinstance(row, sb.MACBinding):
         # These flows only count packets. Their statistics show whether the neighbor is still in use.
         version, number = address
-        source: dict[str, Asked] = (
-            {"eth_type": IPV4, "ip_src": number} if version == 4 else {"eth_type": IPV6, "ipv6_src": number}
-        )
-        yield Rule(OFTable.MAC_CACHE_USE, 100, spot.match(INPORT, eth_src=mac, **source), (), cookie)
         if version == 4:
-            answer = spot.match(INPORT, eth_src=mac, eth_type=ARP, arp_op=2, arp_spa=number)
-            yield Rule(OFTable.MAC_CACHE_USE, 100, answer, (), cookie)
+            matches = [
+                keys.match(INPORT, eth_src=mac, eth_type=IPV4, ip_src=number),
+                keys.match(INPORT, eth_src=mac, eth_type=ARP, arp_op=2, arp_spa=number),
+            ]
+        else:
+            matches = [keys.match(INPORT, eth_src=mac, eth_type=IPV6, ipv6_src=number)]
+        for match in matches:
+            yield Rule(OFTable.MAC_CACHE_USE, 100, match, (), cookie)
 
 
 def mac_binding_rules(db: Engine, ref: str) -> Iterator[Rule]:
@@ -125,28 +123,29 @@ LEARNING = index((some(sb.PortBinding, lambda row: row.type == LOCALNET), _learn
 def fdb_rules(db: Engine, ref: str) -> Iterator[Rule]:
     """The flows of an FDB entry."""
     row = db.get(sb.FDB, ref)
-    datapath = next(iter(db.find(sb.DatapathBinding, "tunnel_key", row.dp_key)), None) if row else None
-    mac = parse_mac(row.mac) if row else None
-    if row is None or datapath is None or mac is None or not is_local(db, datapath):
+    if row is None:
         return
+    datapath = next(iter(db.find(sb.DatapathBinding, "tunnel_key", row.dp_key)), None)
+    mac = parse_mac(row.mac)
+    if datapath is None or mac is None or not is_local(db, datapath):
+        return
+
     key = datapath_key(db, datapath)
     cookie = cookie_of(ref)
     assert key is not None
     yield Rule(OFTable.GET_FDB, 100, Match.of({"metadata": key, "eth_dst": mac}), (put(OUTPORT, row.port_key),), cookie)
-    seen = Match.of({"metadata": key, "eth_src": mac, INPORT: row.port_key})
+    known_source = Match.of({"metadata": key, "eth_src": mac, INPORT: row.port_key})
     hit = (put(FLAGS, LogicalFlag.LOOKUP_FDB, LogicalFlag.LOOKUP_FDB),)
-    yield Rule(OFTable.LOOKUP_FDB, 100, seen, hit, cookie)
-    ports = [
-        db.get(sb.PortBinding, port)
-        for name in PORTS_BY_KEY(db, (datapath, row.port_key))
-        if (port := port_ref(db, name))
-    ]
+    yield Rule(OFTable.LOOKUP_FDB, 100, known_source, hit, cookie)
+
+    port_refs = [port_ref(db, name) for name in PORTS_BY_KEY(db, (datapath, row.port_key))]
+    ports = [db.get(sb.PortBinding, port) for port in port_refs if port]
     if LEARNING(db, datapath) and any(port and port.type == VIF for port in ports):
         # Report a hit for a VM's frame that returns from the physical network, so that its address is not learned on
         # the localnet port.
-        back: dict[str, Asked] = {
+        from_localnet: dict[str, Asked] = {
             "metadata": key,
             "eth_src": mac,
             FLAGS: (int(LogicalFlag.LOCALNET), int(LogicalFlag.LOCALNET)),
         }
-        yield Rule(OFTable.LOOKUP_FDB, 100, Match.of(back), hit, cookie)
+        yield Rule(OFTable.LOOKUP_FDB, 100, Match.of(from_localnet), hit, cookie)

@@ -1,6 +1,4 @@
-"""Translates port security conditions to OpenFlow flows, in the tables that `check_in_port_sec` and
-`check_out_port_sec` look up.
-"""
+"""Port security as OpenFlow flows, in the tables that `check_in_port_sec` and `check_out_port_sec` look up."""
 
 from __future__ import annotations
 
@@ -35,6 +33,5 @@ def port_security_rules(db: Engine, ref: str) -> Iterator[Rule]:
         return
     for condition in conditions(row.port_security):
         table, register = PLACES[condition.table]
-        yield Rule(
-            table, condition.priority, keys.match(register, **condition.asked), ACTIONS[condition.outcome], keys.cookie
-        )
+        match = keys.match(register, **condition.asked)
+        yield Rule(table, condition.priority, match, ACTIONS[condition.outcome], keys.cookie)

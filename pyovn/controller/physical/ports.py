@@ -39,9 +39,16 @@ from pyovn.schemas import sb
 from pyovn.schemas.nb_settings import SwitchConfig, SwitchPortOptions
 from pyovn.schemas.sb_settings import GlobalOptions, PortOptions
 
-VIF, LOCALPORT, LOCALNET, L2GATEWAY, L3GATEWAY, PATCH, REDIRECT, EXTERNAL, MIRROR = (
-    "", "localport", "localnet", "l2gateway", "l3gateway", "patch", "chassisredirect", "external", "mirror",
-)  # fmt: skip
+# The types of Port_Binding rows.
+VIF = ""
+LOCALPORT = "localport"
+LOCALNET = "localnet"
+L2GATEWAY = "l2gateway"
+L3GATEWAY = "l3gateway"
+PATCH = "patch"
+REDIRECT = "chassisredirect"
+EXTERNAL = "external"
+MIRROR = "mirror"
 
 QTAG = 0x8100
 STAG = 0x88A8
@@ -72,8 +79,10 @@ class PortKeys(NamedTuple):
 def any_port_keys(db: Engine, ref: str) -> PortKeys | None:
     """The tunnel keys of a port and its datapath, whether the datapath is local or not."""
     row = db.get(sb.PortBinding, ref)
-    key = datapath_key(db, row.datapath) if row else None
-    return PortKeys(key, row.tunnel_key, cookie_of(ref)) if row and key is not None else None
+    if row is None:
+        return None
+    key = datapath_key(db, row.datapath)
+    return None if key is None else PortKeys(key, row.tunnel_key, cookie_of(ref))
 
 
 @query
@@ -96,8 +105,11 @@ def zones(db: Engine, ref: str) -> Actions:
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return ()
-    own = port_zone(db, ref)
-    return (*((put(PORT_ZONE, own, 0xFFFF),) if own else ()), *_datapath_zones(db, row.datapath))
+    zone = port_zone(db, ref)
+    loads = _datapath_zones(db, row.datapath)
+    if zone:
+        return (put(PORT_ZONE, zone, 0xFFFF), *loads)
+    return loads
 
 
 def _datapath_zones(db: Engine, datapath: str) -> Actions:
@@ -108,9 +120,12 @@ def _datapath_zones(db: Engine, datapath: str) -> Actions:
     if not is_local(db, datapath):
         return ()
     name = datapath_name(db, datapath)
-    dnat = zone_number(db, f"{name}_dnat")
-    snat = zone_number(db, f"{name}_snat")
-    return (*((put(DNAT_ZONE, dnat),) if dnat else ()), *((put(SNAT_ZONE, snat),) if snat else ()))
+    loads = []
+    if dnat := zone_number(db, f"{name}_dnat"):
+        loads.append(put(DNAT_ZONE, dnat))
+    if snat := zone_number(db, f"{name}_snat"):
+        loads.append(put(SNAT_ZONE, snat))
+    return tuple(loads)
 
 
 def is_localnet(row: sb.PortBinding) -> bool:
@@ -159,15 +174,21 @@ def plug_of(db: Engine, ref: str) -> Plug | None:
     if row is None:
         return None
     if row.type in (LOCALNET, L2GATEWAY):
-        found = PATCHES(db, row.logical_port)
+        patches = PATCHES(db, row.logical_port)
         tag_type = TAG_TYPES.get(SwitchPortOptions.ethtype(row.options).lower(), QTAG)
-        return Plug(found[0], row.tag, False, tag_type) if found else None
-    if (row.type in (VIF, MIRROR) and not is_here(db, ref)) or row.type not in (VIF, LOCALPORT, MIRROR):
+        return Plug(patches[0], row.tag, nested=False, tag_type=tag_type) if patches else None
+    if row.type not in (VIF, LOCALPORT, MIRROR):
         return None
+    if row.type != LOCALPORT and not is_here(db, ref):
+        return None
+
     parent = parent_name(row)
     interface = interface_of(db, parent or row.logical_port)
     number = ofport(db, interface) if interface else None
-    return Plug(number, row.tag if parent else None, bool(parent)) if number else None
+    if not number:
+        return None
+    tag = row.tag if parent else None
+    return Plug(number, tag, nested=bool(parent))
 
 
 def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
@@ -176,23 +197,26 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
     keys = port_keys(db, ref)
     if row is None or keys is None:
         return
+
     plug = plug_of(db, ref)
     if plug:
-        yield from _plugged(db, ref, keys, plug)
+        yield from _interface_rules(db, ref, keys, plug)
         # During a migration, packets for the port go to both hosts. The target must not wait until `additional_chassis`
         # names it.
         is_migrating = bool(row.additional_chassis) or (is_here(db, ref) and not is_main(db, ref))
-        yield from _tunnelled(db, keys, remote_bindings(db, ref) if is_migrating else ())
+        other_hosts = remote_bindings(db, ref) if is_migrating else ()
+        yield from _tunnel_rules(db, keys, other_hosts)
     elif row.type == PATCH or (row.type == L3GATEWAY and is_here(db, ref)):
-        yield from _peered(db, ref, keys)
+        yield from _patch_rules(db, ref, keys)
     elif row.type == REDIRECT:
-        yield from _redirect(db, row, keys)
+        yield from _redirect_rules(db, row, keys)
     else:
-        yield from _remote(db, row, keys)
+        yield from _remote_rules(db, row, keys)
+
     if row.type == EXTERNAL:
-        yield from _external(db, row, keys)
+        yield from _external_rules(db, row, keys)
     if row.type == VTEP:
-        yield from _from_gateway(db, row, keys)
+        yield from _vtep_input_rules(db, row, keys)
     if row.type == VIF and not row.parent_port:
         # Load the port's own conntrack zone only while the port is here. A port that has left can still have a zone
         # (`grace.py`), but no packet may use it.
@@ -200,29 +224,30 @@ def port_rules(db: Engine, ref: str) -> Iterator[Rule]:
         yield Rule(OFTable.CT_ZONE_LOOKUP, 100, keys.match(INPORT), (*loads, resubmit(OFTable.INGRESS)), keys.cookie)
 
 
-def _here(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
+def _local_rules(db: Engine, ref: str, keys: PortKeys) -> Iterator[Rule]:
     """The flows of every port on this host, however it is connected."""
-    yield Rule(
-        OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), (*zones(db, ref), resubmit(OFTable.CHECK_LOOPBACK)), spot.cookie
-    )
+    output = (*zones(db, ref), resubmit(OFTable.CHECK_LOOPBACK))
+    yield Rule(OFTable.LOCAL_OUTPUT, 100, keys.match(OUTPORT), output, keys.cookie)
+
     # Drop packets that return to their input port, unless the pipeline allows loopback. In that case the flows below
     # clear `in_port`, because ovs-vswitchd would otherwise skip the output.
     not_allowed: Asked = (0, int(LogicalFlag.ALLOW_LOOPBACK))
-    echo = spot.match(INPORT, **{OUTPORT: (spot.port, 0xFFFFFFFF), FLAGS: not_allowed})
-    yield Rule(OFTable.CHECK_LOOPBACK, 100, echo, drop(db, OFTable.CHECK_LOOPBACK), spot.cookie)
+    loopback = keys.match(INPORT, **{OUTPORT: (keys.port, 0xFFFFFFFF), FLAGS: not_allowed})
+    yield Rule(OFTable.CHECK_LOOPBACK, 100, loopback, drop(db, OFTable.CHECK_LOOPBACK), keys.cookie)
+
     # Nested containers share the VM's interface, so their packets may return by it.
-    for flag in _hides_inport(db, ref):
-        match = spot.match(OUTPORT, **{FLAGS: (flag, flag)})
-        hidden = (
+    for flag in _loopback_flags(db, ref):
+        match = keys.match(OUTPORT, **{FLAGS: (flag, flag)})
+        actions = (
             Push(whole("in_port")),
             put("in_port", ports.NONE),
             resubmit(OFTable.LOGICAL_TO_PHYSICAL),
             Pop(whole("in_port")),
         )
-        yield Rule(OFTable.SAVE_INPORT, 100, match, hidden, spot.cookie)
+        yield Rule(OFTable.SAVE_INPORT, 100, match, actions, keys.cookie)
 
 
-def _hides_inport(db: Engine, ref: str) -> Iterator[int]:
+def _loopback_flags(db: Engine, ref: str) -> Iterator[int]:
     """The logical flags with which a packet may leave by the interface that it came from.
 
     The value 0 means that every packet may.
@@ -236,51 +261,56 @@ def _hides_inport(db: Engine, ref: str) -> Iterator[int]:
         yield int(LogicalFlag.NESTED_CONTAINER)
 
 
-def _plugged(db: Engine, ref: str, spot: PortKeys, plug: Plug) -> Iterator[Rule]:
+def _interface_rules(db: Engine, ref: str, keys: PortKeys, plug: Plug) -> Iterator[Rule]:
+    """The flows of a port that has an OpenFlow port on this host."""
     row = db.get(sb.PortBinding, ref)
     assert row is not None
-    yield from _here(db, ref, spot)
+    yield from _local_rules(db, ref, keys)
     if row.type != MIRROR:
-        yield from _arrivals(db, row, spot, plug)
+        yield from _input_rules(db, row, keys, plug)
     out = (*plug.tagging, Output(plug.ofport), *plug.untagging)
-    yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 100, spot.match(OUTPORT), out, spot.cookie)
+    yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 100, keys.match(OUTPORT), out, keys.cookie)
+
     if row.type == LOCALPORT:
         # Packets from this port stay on this host.
-        yield Rule(OFTable.REMOTE_OUTPUT, 150, spot.match(INPORT), (resubmit(OFTable.LOCAL_OUTPUT),), spot.cookie)
+        yield Rule(OFTable.REMOTE_OUTPUT, 150, keys.match(INPORT), (resubmit(OFTable.LOCAL_OUTPUT),), keys.cookie)
     if row.type == LOCALNET:
         # Packets that are limited to this host do not leave by the physical network either.
-        kept = LogicalFlag.LOCAL_ONLY
-        for flag, mask in ((LogicalFlag.LOCALPORT, LogicalFlag.LOCALPORT), (kept, kept | LogicalFlag.NOT_LOCAL_ONLY)):
-            leaks = spot.match(OUTPORT, **{FLAGS: (int(flag), int(mask))})
-            yield Rule(OFTable.CHECK_LOOPBACK, 160, leaks, drop(db, OFTable.CHECK_LOOPBACK), spot.cookie)
+        local_only = LogicalFlag.LOCAL_ONLY
+        for flag, mask in (
+            (LogicalFlag.LOCALPORT, LogicalFlag.LOCALPORT),
+            (local_only, local_only | LogicalFlag.NOT_LOCAL_ONLY),
+        ):
+            leaks = keys.match(OUTPORT, **{FLAGS: (int(flag), int(mask))})
+            yield Rule(OFTable.CHECK_LOOPBACK, 160, leaks, drop(db, OFTable.CHECK_LOOPBACK), keys.cookie)
     if row.type == LOCALNET and ref == localnet_of(db, row.datapath):
         only = int(LogicalFlag.PHYSICAL_NETWORK_ONLY)
-        floods = Match.of({FLAGS: (only, only), OUTPORT: (FIRST_GROUP, FIRST_GROUP)}).with_fields(
-            {"metadata": spot.datapath}
-        )
-        yield Rule(
-            OFTable.REMOTE_OUTPUT, 160, floods, (put(OUTPORT, spot.port), resubmit(OFTable.LOCAL_OUTPUT)), spot.cookie
-        )
+        floods: dict[str, Asked] = {"metadata": keys.datapath, FLAGS: (only, only), OUTPORT: (FIRST_GROUP, FIRST_GROUP)}
+        to_localnet = (put(OUTPORT, keys.port), resubmit(OFTable.LOCAL_OUTPUT))
+        yield Rule(OFTable.REMOTE_OUTPUT, 160, Match.of(floods), to_localnet, keys.cookie)
 
 
-def _arrivals(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug) -> Iterator[Rule]:
+def _input_rules(db: Engine, row: sb.PortBinding, keys: PortKeys, plug: Plug) -> Iterator[Rule]:
     """The flows that pass frames from the port's interface into its datapath."""
     table = OFTable.PHYSICAL_TO_LOGICAL
-    actions = enter(db, row, spot, plug)
+    actions = enter(db, row, keys, plug)
     wire, untag = untagged(plug)
     if plug.nested:
         untag = (put(FLAGS, LogicalFlag.NESTED_CONTAINER, LogicalFlag.NESTED_CONTAINER), *untag)
-    if plug.tag or row.type not in (LOCALNET, L2GATEWAY):
-        match = Match.of(wire if plug.tag else {"in_port": plug.ofport})
-        yield Rule(table, 150 if plug.tag else 100, match, (*untag, *actions), spot.cookie)
+    if plug.tag:
+        yield Rule(table, 150, Match.of(wire), (*untag, *actions), keys.cookie)
         return
-    yield Rule(table, 100, Match.of(wire), actions, spot.cookie)
+    if row.type not in (LOCALNET, L2GATEWAY):
+        yield Rule(table, 100, Match.of({"in_port": plug.ofport}), (*untag, *actions), keys.cookie)
+        return
+
+    yield Rule(table, 100, Match.of(wire), actions, keys.cookie)
     if SwitchConfig.vlan_passthru(row.options):
         # With `vlan-passthru`, also accept frames that carry the VMs' own VLAN tags.
-        yield Rule(table, 100, Match.of({"in_port": plug.ofport}), actions, spot.cookie)
+        yield Rule(table, 100, Match.of({"in_port": plug.ofport}), actions, keys.cookie)
         return
     # A priority tag (VLAN 0) counts as no tag.
-    yield Rule(table, 100, Match.of({"in_port": plug.ofport, "dl_vlan": 0}), (PopVlan(), *actions), spot.cookie)
+    yield Rule(table, 100, Match.of({"in_port": plug.ofport, "dl_vlan": 0}), (PopVlan(), *actions), keys.cookie)
 
 
 def untagged(plug: Plug) -> tuple[dict[str, Asked], Actions]:
@@ -290,146 +320,162 @@ def untagged(plug: Plug) -> tuple[dict[str, Asked], Actions]:
     return {"in_port": plug.ofport, "vlan_tci": (0, 0x1000)}, ()
 
 
-def enter(db: Engine, row: sb.PortBinding, spot: PortKeys, plug: Plug, also: Actions = ()) -> Actions:
+def enter(db: Engine, row: sb.PortBinding, keys: PortKeys, plug: Plug, also: Actions = ()) -> Actions:
     """The actions that enter the ingress pipeline with the port as input port.
 
     The actions `also` run just before the resubmit.
     """
-    flag = LogicalFlag.LOCALPORT if row.type == LOCALPORT else 0
-    return (
+    loads = [
         *zones(db, row.uuid),
-        put("metadata", spot.datapath),
-        put(INPORT, spot.port),
+        put("metadata", keys.datapath),
+        put(INPORT, keys.port),
         put(PORT_ZONE, encap_number(db, row.uuid) << 16, 0xFFFF0000),
-        *((put(FLAGS, int(flag), int(flag)),) if flag else ()),
-        *also,
-        resubmit(OFTable.INGRESS),
-    )
+    ]
+    if row.type == LOCALPORT:
+        flag = int(LogicalFlag.LOCALPORT)
+        loads.append(put(FLAGS, flag, flag))
+    return (*loads, *also, resubmit(OFTable.INGRESS))
 
 
-def _peered(db: Engine, ref: str, spot: PortKeys) -> Iterator[Rule]:
+def _patch_rules(db: Engine, ref: str, keys: PortKeys) -> Iterator[Rule]:
     """The flows of a patch between datapaths: a packet enters the peer's datapath with cleared registers."""
     peer = peer_of(db, ref)
-    other = any_port_keys(db, peer) if peer else None
-    if peer is None or other is None:
+    peer_keys = any_port_keys(db, peer) if peer else None
+    if peer is None or peer_keys is None:
         return
-    yield from _here(db, ref, spot)
-    fresh = (CtClear(), put(DNAT_ZONE, 0), put(SNAT_ZONE, 0), put(PORT_ZONE, 0, 0xFFFF))
-    enter = (put("metadata", other.datapath), put(INPORT, other.port), put(FLAGS, 0), put(OUTPORT, 0))
+    yield from _local_rules(db, ref, keys)
+    clear_conntrack = (CtClear(), put(DNAT_ZONE, 0), put(SNAT_ZONE, 0), put(PORT_ZONE, 0, 0xFFFF))
+    load_ports = (put("metadata", peer_keys.datapath), put(INPORT, peer_keys.port), put(FLAGS, 0), put(OUTPORT, 0))
     cleared = tuple(put(register, 0) for register in LOGICAL_REGISTERS)
-    crossing = Clone((*fresh, *zones(db, peer), *enter, *cleared, resubmit(OFTable.INGRESS)))
-    yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 100, spot.match(OUTPORT), (crossing,), spot.cookie)
+    crossing = Clone((*clear_conntrack, *zones(db, peer), *load_ports, *cleared, resubmit(OFTable.INGRESS)))
+    yield Rule(OFTable.LOGICAL_TO_PHYSICAL, 100, keys.match(OUTPORT), (crossing,), keys.cookie)
 
 
-def _remote(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
+def _remote_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator[Rule]:
     """The flows for a port on another host, which is reached by a common physical network or else through a tunnel."""
-    away = remote_bindings(db, row.uuid)
-    if not away and (row.chassis is None or row.type != EXTERNAL):
+    bindings = remote_bindings(db, row.uuid)
+    if not bindings and (row.chassis is None or row.type != EXTERNAL):
         return
+
     localnet = localnet_of(db, row.datapath)
-    through = db.get(sb.PortBinding, localnet) if localnet else None
-    if through is not None and not needs_tunnel(row, always_tunnel=is_enabled(db, GlobalOptions.always_tunnel)):
-        by_wire = (put(OUTPORT, through.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
-        yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), by_wire, spot.cookie)
+    localnet_row = db.get(sb.PortBinding, localnet) if localnet else None
+    if localnet_row is not None and not needs_tunnel(row, always_tunnel=is_enabled(db, GlobalOptions.always_tunnel)):
+        by_wire = (put(OUTPORT, localnet_row.tunnel_key), resubmit(OFTable.LOCAL_OUTPUT))
+        yield Rule(OFTable.LOCAL_OUTPUT, 100, keys.match(OUTPORT), by_wire, keys.cookie)
         return
     # For a port behind a VTEP gateway, clear `in_port`, because a reply may have to leave through the tunnel that the
     # request came from.
-    yield from _tunnelled(
-        db, spot, away, before=(put("in_port", ports.NONE),) if row.type == VTEP else (), returns=is_function(row)
-    )
+    before = (put("in_port", ports.NONE),) if row.type == VTEP else ()
+    yield from _tunnel_rules(db, keys, bindings, before=before, returns=is_function(row))
 
 
-def _tunnelled(
-    db: Engine, spot: PortKeys, places: tuple[RemoteBinding, ...], *, before: Actions = (), returns: bool = False
+def _tunnel_rules(
+    db: Engine, keys: PortKeys, bindings: tuple[RemoteBinding, ...], *, before: Actions = (), returns: bool = False
 ) -> Iterator[Rule]:
-    """The flows that tunnel a packet to each chassis in `places`, then deliver it locally.
+    """The flows that tunnel a packet to each chassis in `bindings`, then deliver it locally.
 
     With `returns`, the packet may leave through the tunnel that it came from.
     """
-    for number, sent in copies(db, places, spot.datapath, spot.port):
-        match = spot.match(OUTPORT, **{PORT_ZONE: (number << 16, 0xFFFF0000)})
-        actions: Actions = (*before, *sent, resubmit(OFTable.REMOTE_VTEP_OUTPUT))
+    for number, outputs in copies(db, bindings, keys.datapath, keys.port):
+        match = keys.match(OUTPORT, **{PORT_ZONE: (number << 16, 0xFFFF0000)})
+        actions: Actions = (*before, *outputs, resubmit(OFTable.REMOTE_VTEP_OUTPUT))
         if returns:
             actions = (Push(whole("in_port")), put("in_port", ports.NONE), *actions, Pop(whole("in_port")))
-        yield Rule(OFTable.REMOTE_OUTPUT, 100, match, actions, spot.cookie)
+        yield Rule(OFTable.REMOTE_OUTPUT, 100, match, actions, keys.cookie)
 
 
-def _from_gateway(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
+def _vtep_input_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator[Rule]:
     """The flows for packets from a VTEP gateway.
 
     Its tunnel key names only the datapath, so the gateway's port becomes the input port.
     """
     gateway = db.get(sb.Chassis, row.chassis) if row.chassis else None
-    read = (
+    if gateway is None:
+        return
+    actions = (
         move(bits("tun_id", 0, 24), bits("metadata", 0, 24)),
-        put(INPORT, spot.port, 0x7FFF),
+        put(INPORT, keys.port, 0x7FFF),
         put(FLAGS, LogicalFlag.FROM_RAMP_SWITCH, LogicalFlag.FROM_RAMP_SWITCH),
         resubmit(OFTable.INGRESS),
     )
-    for tunnel in TUNNELS_TO(db, gateway.name) if gateway else ():
+    for tunnel in TUNNELS_TO(db, gateway.name):
         if tunnel.type == VTEP:
-            match = Match.of({"in_port": tunnel.ofport, "tun_id": spot.datapath})
-            yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 110, match, read, spot.cookie)
+            match = Match.of({"in_port": tunnel.ofport, "tun_id": keys.datapath})
+            yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 110, match, actions, keys.cookie)
 
 
-def _external(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
+def _external_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator[Rule]:
     """The flow for an `external` port that this host serves.
 
     It lets replies from a localport, which normally stay on this host, reach the port over the physical network.
     """
     localnet = localnet_of(db, row.datapath)
     mac = first_mac(row.mac)
-    through = port_keys(db, localnet) if localnet else None
-    if through is not None and mac is not None and is_here(db, row.uuid):
+    localnet_keys = port_keys(db, localnet) if localnet else None
+    if localnet_keys is not None and mac is not None and is_here(db, row.uuid):
         flag = int(LogicalFlag.LOCALPORT)
-        match = through.match(OUTPORT, **{FLAGS: (flag, flag)}, eth_dst=mac)
+        match = localnet_keys.match(OUTPORT, **{FLAGS: (flag, flag)}, eth_dst=mac)
         cleared = tuple(put(register, 0) for register in LOGICAL_REGISTERS)
-        yield Rule(OFTable.CHECK_LOOPBACK, 170, match, (*cleared, resubmit(OFTable.EGRESS)), through.cookie)
+        yield Rule(OFTable.CHECK_LOOPBACK, 170, match, (*cleared, resubmit(OFTable.EGRESS)), localnet_keys.cookie)
 
 
-def _redirect(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
+def _redirect_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator[Rule]:
     """The flows of a chassisredirect port.
 
     The active chassis outputs to the distributed port; other hosts tunnel to the active chassis.
     """
     if is_here(db, row.uuid):
         distributed = port_ref(db, PortOptions.distributed_port(row.options))
-        other = db.get(sb.PortBinding, distributed) if distributed else None
-        if other is not None:
+        router_port = db.get(sb.PortBinding, distributed) if distributed else None
+        if router_port is not None:
             # Clear the input port, because the packet may have to leave by the physical network that it came from.
-            hidden = put("in_port", ports.NONE)
-            actions = (put(OUTPORT, other.tunnel_key), *zones(db, other.uuid), hidden, resubmit(OFTable.CHECK_LOOPBACK))
-            yield Rule(OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), actions, spot.cookie)
+            clear_in_port = put("in_port", ports.NONE)
+            actions = (
+                put(OUTPORT, router_port.tunnel_key),
+                *zones(db, router_port.uuid),
+                clear_in_port,
+                resubmit(OFTable.CHECK_LOOPBACK),
+            )
+            yield Rule(OFTable.LOCAL_OUTPUT, 100, keys.match(OUTPORT), actions, keys.cookie)
         return
     if is_bridged(row):
-        yield from _bridged(db, row, spot)
+        yield from _bridged_redirect_rules(db, row, keys)
         return
     if is_single(db, row.uuid):
-        yield from _tunnelled(db, spot, tuple(RemoteBinding(chassis) for chassis in other_gateways(db, row.uuid)))
+        gateways = tuple(RemoteBinding(chassis) for chassis in other_gateways(db, row.uuid))
+        yield from _tunnel_rules(db, keys, gateways)
         return
+
     members = gateway_tunnels(db, row.uuid)
     if members:
-        choice = Bundle("eth_src", 0, "active_backup", tuple(way.ofport for way in members))
-        sent = (*encap(members[0].type, spot.datapath, spot.port), choice)
-        yield Rule(OFTable.REMOTE_OUTPUT, 100, spot.match(OUTPORT), sent, spot.cookie)
+        choice = Bundle("eth_src", 0, "active_backup", tuple(tunnel.ofport for tunnel in members))
+        outputs = (*encap(members[0].type, keys.datapath, keys.port), choice)
+        yield Rule(OFTable.REMOTE_OUTPUT, 100, keys.match(OUTPORT), outputs, keys.cookie)
 
 
-def _bridged(db: Engine, row: sb.PortBinding, spot: PortKeys) -> Iterator[Rule]:
-    """Send to the gateway over the physical network, with the router's addresses already set
-    (`redirect-type=bridged`).
-    """
+def _bridged_redirect_rules(db: Engine, row: sb.PortBinding, keys: PortKeys) -> Iterator[Rule]:
+    """The flow that sends to the gateway over the physical network (`redirect-type=bridged`)."""
     distributed = port_ref(db, PortOptions.distributed_port(row.options))
-    router = db.get(sb.PortBinding, distributed) if distributed else None
-    peer = peer_of(db, distributed) if distributed else None
-    outside = db.get(sb.PortBinding, peer) if peer else None
-    localnet = localnet_of(db, outside.datapath) if outside else None
-    through = any_port_keys(db, localnet) if localnet else None
-    mac = first_mac(router.mac) if router else None
-    if through is not None and mac is not None:
-        there = (put("eth_src", mac), put("metadata", through.datapath), put(OUTPORT, through.port))
-        yield Rule(
-            OFTable.LOCAL_OUTPUT, 100, spot.match(OUTPORT), (*there, resubmit(OFTable.LOGICAL_TO_PHYSICAL)), spot.cookie
-        )
+    if distributed is None:
+        return
+    router_port = db.get(sb.PortBinding, distributed)
+    peer = peer_of(db, distributed)
+    switch_port = db.get(sb.PortBinding, peer) if peer else None
+    if router_port is None or switch_port is None:
+        return
+    localnet = localnet_of(db, switch_port.datapath)
+    localnet_keys = any_port_keys(db, localnet) if localnet else None
+    mac = first_mac(router_port.mac)
+    if localnet_keys is None or mac is None:
+        return
+
+    actions = (
+        put("eth_src", mac),
+        put("metadata", localnet_keys.datapath),
+        put(OUTPORT, localnet_keys.port),
+        resubmit(OFTable.LOGICAL_TO_PHYSICAL),
+    )
+    yield Rule(OFTable.LOCAL_OUTPUT, 100, keys.match(OUTPORT), actions, keys.cookie)
 
 
 @query
@@ -443,13 +489,15 @@ def is_single(db: Engine, ref: str) -> bool:
 def other_gateways(db: Engine, ref: str) -> Iterator[str]:
     """The other members of the port's HA chassis group, in order of preference."""
     row = db.get(sb.PortBinding, ref)
-    ours = chassis_ref(db)
-    for member in members_of(db, row.ha_chassis_group) if row and row.ha_chassis_group else ():
-        if member.chassis != ours:
+    own_chassis = chassis_ref(db)
+    if row is None or not row.ha_chassis_group:
+        return
+    for member in members_of(db, row.ha_chassis_group):
+        if member.chassis != own_chassis:
             yield member.chassis
 
 
 @query
 def gateway_tunnels(db: Engine, ref: str) -> tuple[TunnelPath, ...]:
     """The tunnels to the chassis in `other_gateways`."""
-    return tuple(way for chassis in other_gateways(db, ref) if (way := tunnel_to(db, chassis, None)))
+    return tuple(tunnel for chassis in other_gateways(db, ref) if (tunnel := tunnel_to(db, chassis, None)))

@@ -12,7 +12,7 @@ from typing import NamedTuple
 from pyovn.controller.binding.ports import bound_encap
 from pyovn.controller.host.chassis import chassis_ref
 from pyovn.controller.host.settings import encap_ips
-from pyovn.controller.physical.tunnels import encap, tunnel_to
+from pyovn.controller.physical.tunnels import send_each, tunnel_to
 from pyovn.openflow.action import Actions
 from pyovn.query import Engine, query
 from pyovn.schemas import sb
@@ -36,31 +36,28 @@ def bindings_of(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
     for other in row.additional_chassis:
         chassis = db.get(sb.Chassis, other)
         if chassis is not None and other != row.chassis:
-            bindings.append(
-                RemoteBinding(other, next((encap.uuid for encap in encaps if encap.chassis_name == chassis.name), None))
-            )
+            endpoint = next((encap.uuid for encap in encaps if encap.chassis_name == chassis.name), None)
+            bindings.append(RemoteBinding(other, endpoint))
     return tuple(bindings)
 
 
 def remote_bindings(db: Engine, ref: str) -> tuple[RemoteBinding, ...]:
     """The chassis to which a port is bound, except this one."""
-    return tuple(place for place in bindings_of(db, ref) if place.chassis != chassis_ref(db))
+    return tuple(binding for binding in bindings_of(db, ref) if binding.chassis != chassis_ref(db))
 
 
 @query
 def encap_number(db: Engine, ref: str) -> int:
     """The index in `encap_ips` of the tunnel address from which a local port's packets leave."""
-    found = bound_encap(db, ref)
-    encap = db.get(sb.Encap, found) if found else None
+    encap_ref = bound_encap(db, ref)
+    encap = db.get(sb.Encap, encap_ref) if encap_ref else None
     ips = encap_ips(db)
     return ips.index(encap.ip) if encap and encap.ip in ips else 0
 
 
-def copies(db: Engine, places: tuple[RemoteBinding, ...], datapath: int, port: int) -> Iterator[tuple[int, Actions]]:
-    """For each tunnel address of this host, its index in `encap_ips` and the actions that send a packet from it to all
-    chassis in `places`.
-    """
+def copies(db: Engine, bindings: tuple[RemoteBinding, ...], datapath: int, port: int) -> Iterator[tuple[int, Actions]]:
+    """For each local tunnel address, its index in `encap_ips` and the actions that send to all `bindings` from it."""
     for number, ip in enumerate(encap_ips(db)):
-        ways = [way for place in places if (way := tunnel_to(db, place.chassis, place.encap, ip))]
-        if ways:
-            yield number, tuple(action for way in ways for action in (*encap(way.type, datapath, port), *way.out))
+        tunnels = [tunnel for binding in bindings if (tunnel := tunnel_to(db, binding.chassis, binding.encap, ip))]
+        if tunnels:
+            yield number, send_each(tunnels, datapath, port)

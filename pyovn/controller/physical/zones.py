@@ -1,6 +1,4 @@
-"""Gateways of other availability zones: neighbor advertisements on a transit router are sent to all of them and
-accepted from each.
-"""
+"""Exchanges the neighbor advertisements on a transit router with the gateways of all other availability zones."""
 
 from __future__ import annotations
 
@@ -38,15 +36,19 @@ _REMOTE = index((some(sb.Chassis, _is_remote), _remote))
 
 def remote_zone_output_rules(db: Engine, _: str) -> Iterator[Rule]:
     """Tunnel a copy to each gateway of another availability zone, unless the packet came from a tunnel."""
-    ways = [way for ref in _REMOTE(db, "") if (way := tunnel_to(db, ref, None))]
+    tunnels = [tunnel for ref in _REMOTE(db, "") if (tunnel := tunnel_to(db, ref, None))]
     copies: Actions = ()
-    for before, way in zip((None, *ways), ways):
-        copies += (*(() if before and before.type == way.type else _written(way.type)), *way.out)
+    encoded_type = None
+    for tunnel in tunnels:
+        if tunnel.type != encoded_type:
+            copies += _encap_without_outport(tunnel.type)
+            encoded_type = tunnel.type
+        copies += tunnel.out
     if copies:
         yield Rule(OFTable.FLOOD_REMOTE_CHASSIS, 100, Match.of({FLAGS: (0, FROM_TUNNEL)}), copies)
 
 
-def _written(kind: str) -> Actions:
+def _encap_without_outport(kind: str) -> Actions:
     """The actions that encode the datapath and the input port, but no output port, in the tunnel header."""
     if kind == "vxlan":
         return (move(bits(INPORT, 0, 12), bits("tun_id", 12, 12)), move(bits("metadata", 0, 12), bits("tun_id", 0, 12)))
@@ -58,21 +60,22 @@ def _written(kind: str) -> Actions:
 
 
 def remote_zone_input_rules(db: Engine, tunnel: Tunnel) -> Iterator[Rule]:
-    """Neighbor advertisements from another availability zone enter the ingress pipeline, as if the neighbor
-    were local.
-    """
+    """Send neighbor advertisements from another zone through the ingress pipeline, as if the neighbor were local."""
     for ref in db.find(sb.Chassis, "name", tunnel.chassis):
         row = db.get(sb.Chassis, ref)
         if row is None or not _is_remote(row):
             continue
         # Only Geneve can show that the sender chose no output port. With VXLAN, run both the ingress pipeline and local
         # output.
-        chosen: dict[str, Asked] = {"tun_metadata0": (0, 0xFFFF)} if tunnel.type == "geneve" else {}
-        also = () if tunnel.type == "geneve" else (resubmit(OFTable.LOCAL_OUTPUT),)
-        entering = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *decap(tunnel), resubmit(OFTable.INGRESS), *also)
+        actions = (put(FLAGS, FROM_TUNNEL, FROM_TUNNEL), *decap(tunnel), resubmit(OFTable.INGRESS))
+        no_outport: dict[str, Asked] = {}
+        if tunnel.type == "geneve":
+            no_outport["tun_metadata0"] = (0, 0xFFFF)
+        else:
+            actions = (*actions, resubmit(OFTable.LOCAL_OUTPUT))
         for advertisement in (
             {"eth_type": ARP, "arp_op": REPLY},
             {"eth_type": IPV6, "nw_proto": ICMPV6, "icmpv6_type": NEIGHBOR_ADVERTISEMENT, "icmpv6_code": 0},
         ):
-            match = Match.of({"in_port": tunnel.ofport, **advertisement, **chosen})
-            yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 120, match, entering, cookie_of(ref))
+            match = Match.of({"in_port": tunnel.ofport, **advertisement, **no_outport})
+            yield Rule(OFTable.PHYSICAL_TO_LOGICAL, 120, match, actions, cookie_of(ref))

@@ -14,7 +14,7 @@ from pyovn.catalogue.fix import Blank, atom, nbctl
 from pyovn.catalogue.health_checks import Backend, mapped_to_other_port, unmapped_backend, unusable_source
 from pyovn.core.listing import some_of
 from pyovn.northd import load_balancers, topology
-from pyovn.northd.backend_health import Probe, check_of, port_of, probed, prober
+from pyovn.northd.backend_health import Probe, check_of, port_of, prober, probes_of
 from pyovn.northd.flow import Problem
 from pyovn.northd.load_balancers import Balancer, balancer, groups_of, holders, is_on, is_template, switches_by
 from pyovn.northd.problems.hosts import problem_of
@@ -66,7 +66,7 @@ def mappings(db: Engine, ref: str) -> Iterator[Problem]:
     for address in sorted(addresses):
         if (f"[{address}]" if ":" in address else address) not in row.ip_port_mappings:
             yield problem_of(db, unmapped_backend(_backend(db, found, address, _port_with(db, ref, address))))
-    for probe in {probe.backend.address: probe for _, probe in probed(db, found)}.values():
+    for probe in {probe.backend.address: probe for _, probe in probes_of(db, found)}.values():
         port = None if probe.az else port_of(db, probe)
         if port is None:
             continue

@@ -1,6 +1,4 @@
-"""Checks the `match` column of northbound rows for syntax errors, and for names of missing address sets, port groups or
-ports.
-"""
+"""Checks the `match` column of northbound rows for syntax errors, and for missing address sets, groups and ports."""
 
 from __future__ import annotations
 
@@ -9,7 +7,7 @@ from collections.abc import Callable, Iterator, Mapping
 from difflib import get_close_matches
 from typing import Any, NamedTuple
 
-from pyovn.catalogue.fix import Blank, Guess, atom, nbctl
+from pyovn.catalogue.fix import Blank, Fix, Guess, atom, nbctl
 from pyovn.catalogue.upstream import optional_groups
 from pyovn.core.caches import clearable_cache
 from pyovn.logical.expression import JOINTS, Compare
@@ -37,8 +35,9 @@ FAMILY = re.compile(r"_ip[46]$")
 
 
 class _Anything(Mapping[str, tuple[str, ...]]):
-    """A mapping of address sets or port groups in which every name exists and is empty, so that parsing never fails on
-    a name. Missing names are checked separately.
+    """Address sets or port groups in which every name exists and is empty.
+
+    So parsing never fails on a name. Missing names are checked separately.
     """
 
     def __getitem__(self, name: str) -> tuple[str, ...]:
@@ -57,7 +56,7 @@ class _Anything(Mapping[str, tuple[str, ...]]):
 SCOPE = Scope(_Anything(), _Anything())
 
 
-class _Read(NamedTuple):
+class _ParsedMatch(NamedTuple):
     """The result of parsing a match without the database."""
 
     fault: str
@@ -67,19 +66,22 @@ class _Read(NamedTuple):
 
 
 @clearable_cache(1 << 12)
-def read(match: str) -> _Read:
+def read(match: str) -> _ParsedMatch:
     """Parse a match, and collect the ports that it names."""
     try:
-        ports, waiting = [], [parse(match, SCOPE)]
+        expression = parse(match, SCOPE)
     except LogicalError as error:
-        return _Read(str(error))
-    while waiting:
-        part = waiting.pop()
+        return _ParsedMatch(str(error))
+
+    ports = []
+    stack = [expression]
+    while stack:
+        part = stack.pop()
         if isinstance(part, JOINTS):
-            waiting += reversed(part.parts)
+            stack += reversed(part.parts)
         elif isinstance(part, Compare) and isinstance(part.value, str) and part.symbol.name in ("inport", "outport"):
             ports.append((part.symbol.name, part.value))
-    return _Read("", tuple(dict.fromkeys(ports)))
+    return _ParsedMatch("", tuple(dict.fromkeys(ports)))
 
 
 def _problems(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
@@ -89,38 +91,41 @@ def _problems(db: Engine, table: type[Table], ref: str, match: str, name: str = 
 
 
 def _faults(db: Engine, table: type[Table], ref: str, match: str, name: str = "") -> Iterator[Problem]:
-    found = read(match)
+    """A match's syntax error, or else the address sets and port groups that it names and that do not exist."""
+    parsed = read(match)
     kind = table.__table__
-    if found.fault:
-        fact = f'match "{match}" does not parse: {found.fault} It has no effect until it is corrected'
-        remedy = nbctl("set", kind, ref, "match=" + atom(_respelled(match)))
+    if parsed.fault:
+        fact = f'match "{match}" does not parse: {parsed.fault} It has no effect until it is corrected'
+        remedy = nbctl("set", kind, ref, "match=" + atom(_correct_spelling(match)))
         yield Problem(kind, name or ref, fact, remedy, unknown=f'the match "{match}"', column="match")
         return
+
+    def missing(reference: str, effect: str, remedy: Fix) -> Problem:
+        return Problem(kind, name or ref, f'match "{match}" names {reference}, which does not exist; {effect}', remedy)
+
     uses = match_uses(match)
-    for sign, group in (*(("$", each) for each in uses.address_sets), *(("@", each) for each in uses.port_groups)):
-        if not _exists(db, sign, group):
-            remedy = nbctl("pg-add", group) if sign == "@" else nbctl("create", "Address_Set", f"name={group}")
+    for address_set in uses.address_sets:
+        if not _exists(db, "$", address_set):
+            remedy = nbctl("create", "Address_Set", f"name={address_set}")
+            yield missing(f"${address_set}", "it has no effect", remedy)
+    for group in uses.port_groups:
+        if not _exists(db, "@", group):
             effect = "it has no effect"
-            if sign == "@" and optional_groups(match):
+            if optional_groups(match):
                 effect = "the group counts as empty, and upstream's ovn-controller ignores the whole match"
-            yield Problem(
-                kind, name or ref, f'match "{match}" names {sign}{group}, which does not exist; {effect}', remedy
-            )
+            yield missing(f"@{group}", effect, nbctl("pg-add", group))
 
 
-def _respelled(match: str) -> str:
+def _correct_spelling(match: str) -> str:
     """A match with its one misspelled field corrected, or else a placeholder."""
     words = [(token.name, start, end) for token, start, end in spans(match) if token.kind == "id"]
-    unknown = [word for word in words if word[0] not in SYMBOLS]
+    unknown = [(name, start, end) for name, start, end in words if name not in SYMBOLS]
     if len(unknown) == 1:
         name, start, end = unknown[0]
-        for field in get_close_matches(name, SYMBOLS, 3, 0.6):
+        for field in get_close_matches(name, SYMBOLS, n=3, cutoff=0.6):
             if not read(match[:start] + field + match[end:]).fault:
-                return (
-                    match[:start]
-                    + Guess(field, "FIELD", f"it is the field whose name is closest to {name}")
-                    + match[end:]
-                )
+                guess = Guess(field, "FIELD", f"it is the field whose name is closest to {name}")
+                return match[:start] + guess + match[end:]
     return Blank("MATCH")
 
 
@@ -133,6 +138,7 @@ def _missing_ports(db: Engine, table: type[Table], ref: str, match: str, name: s
 
 
 def _exists(db: Engine, kind: str, name: str) -> bool:
+    """Whether an address set (`kind` is "$") or a port group ("@") has this name."""
     if kind == "$" and db.find(AddressSet, "name", name):
         return True
     group = FAMILY.sub("", name) if kind == "$" else name
@@ -145,10 +151,10 @@ def _is_port(db: Engine, name: str) -> bool:
 
     `cr-NAME` is the chassis-redirect port of NAME, and `^NAME` is a template variable.
     """
+    if "^" in name:
+        return True
     names = {name, name.removeprefix("cr-")}
-    return "^" in name or any(
-        db.find(table, "name", each) for table in (LogicalSwitchPort, LogicalRouterPort) for each in names
-    )
+    return any(db.find(table, "name", port) for table in (LogicalSwitchPort, LogicalRouterPort) for port in names)
 
 
 def acl(db: Engine, ref: str) -> Iterator[Problem]:
@@ -164,14 +170,14 @@ def acl(db: Engine, ref: str) -> Iterator[Problem]:
 
 def qos(db: Engine, ref: str) -> Iterator[Problem]:
     """Check a QoS rule's match."""
-    row = db.get(QoS, ref)
-    yield from _problems(db, QoS, ref, row.match) if row else ()
+    if row := db.get(QoS, ref):
+        yield from _problems(db, QoS, ref, row.match)
 
 
 def policy(db: Engine, ref: str) -> Iterator[Problem]:
     """Check a routing policy's match."""
-    row = db.get(LogicalRouterPolicy, ref)
-    yield from _faults(db, LogicalRouterPolicy, ref, row.match) if row else ()
+    if row := db.get(LogicalRouterPolicy, ref):
+        yield from _faults(db, LogicalRouterPolicy, ref, row.match)
 
 
 def policy_ports(db: Engine, ref: str) -> Iterator[Problem]:
@@ -179,20 +185,21 @@ def policy_ports(db: Engine, ref: str) -> Iterator[Problem]:
 
     LXD and Incus create the ports after the policy, so ovn-northd does not log this problem.
     """
-    row = db.get(LogicalRouterPolicy, ref)
-    yield from _missing_ports(db, LogicalRouterPolicy, ref, row.match) if row else ()
+    if row := db.get(LogicalRouterPolicy, ref):
+        yield from _missing_ports(db, LogicalRouterPolicy, ref, row.match)
 
 
 def translation(db: Engine, ref: str) -> Iterator[Problem]:
     """Check the optional match of a NAT rule."""
     row = db.get(NAT, ref)
-    yield from _problems(db, NAT, ref, row.match) if row and row.match else ()
+    if row and row.match:
+        yield from _problems(db, NAT, ref, row.match)
 
 
 def mirror_rule(db: Engine, ref: str) -> Iterator[Problem]:
     """Check a mirror rule's match."""
-    row = db.get(MirrorRule, ref)
-    yield from _problems(db, MirrorRule, ref, row.match) if row else ()
+    if row := db.get(MirrorRule, ref):
+        yield from _problems(db, MirrorRule, ref, row.match)
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

@@ -70,23 +70,24 @@ def _is_link_local(network: Network) -> bool:
     return network.network.startswith("fe80:" if network.is_ipv6 else "169.254.")
 
 
-def _of_port(db: Engine, ref: str) -> Iterator[Claim]:
+def _port_claims(db: Engine, ref: str) -> Iterator[Claim]:
     """The advertisements of a port's networks or, with `connected-as-host`, of its peer router port's addresses."""
     port = router_port(db, ref)
     kinds = announced(db, ref)
     if port is None or CONNECTED not in kinds:
         return
     if AS_HOST in kinds:
-        other = router_port(db, port.peer_router_port) if port.peer_router_port else None
-        for address in _outside(other.ipv4 + other.ipv6) if other else ():
-            yield Claim(Announcement(port.router, port.name, address), other.name if other else "")
+        peer = router_port(db, port.peer_router_port) if port.peer_router_port else None
+        if peer is not None:
+            for address in _routable_addresses(peer.ipv4 + peer.ipv6):
+                yield Claim(Announcement(port.router, port.name, address), peer.name)
         return
     for network in port.ipv4 + port.ipv6:
         if not _is_link_local(network):
             yield Claim(Announcement(port.router, port.name, _prefix(network)), "")
 
 
-def _outside(networks: tuple[Network, ...]) -> Iterator[str]:
+def _routable_addresses(networks: tuple[Network, ...]) -> Iterator[str]:
     """The addresses of `networks`, except IPv6 link-local ones."""
     return (network.address for network in networks if not network.address.startswith("fe80:"))
 
@@ -101,9 +102,11 @@ class Host(NamedTuple):
 
 def _hosts(db: Engine, ref: str) -> Iterator[Host]:
     port = router_port(db, ref)
-    switch = switch_of(db, port.peer) if port and port.peer and AS_HOST in announced(db, ref) else None
+    if port is None or not port.peer or AS_HOST not in announced(db, ref):
+        return
+    switch = switch_of(db, port.peer)
     row = db.get(nb.LogicalSwitch, switch) if switch else None
-    if port is not None and row is not None:
+    if row is not None:
         yield from (Host(port.router, port.name, side) for side in row.ports)
 
 
@@ -111,101 +114,108 @@ HOSTS = each((PORTS, _hosts))
 """All switch ports whose addresses are advertised as host routes."""
 
 
-def _of_host(db: Engine, host: Host) -> Iterator[Claim]:
+def _host_claims(db: Engine, host: Host) -> Iterator[Claim]:
     side = switch_port(db, host.side)
-    for tracked, networks in _addresses_at(db, side) if side else ():
-        for address in _outside(networks):
+    if side is None:
+        return
+    for tracked, networks in _addresses_at(db, side):
+        for address in _routable_addresses(networks):
             yield Claim(Announcement(host.router, host.port, address), tracked)
 
 
 def _addresses_at(db: Engine, side: SwitchPort) -> Iterator[tuple[str, tuple[Network, ...]]]:
-    """Yields (tracked port, addresses) for a switch port: its peer router's addresses, its VM's, or those of a claimed
-    virtual port.
-    """
+    """The (tracked port, addresses) of a switch port's peer router, VM or claimed virtual port."""
     peer = router_port(db, side.peer) if side.peer else None
     if peer is not None:
         yield peer.name, peer.ipv4 + peer.ipv6
         return
-    where = side.name if side.type != "virtual" else virtual_parent(db, side.name)
-    if where and switch_port_named(db, where):
-        yield from ((where, addresses.ipv4 + addresses.ipv6) for addresses in side.addresses)
+    tracked = side.name if side.type != "virtual" else virtual_parent(db, side.name)
+    if tracked and switch_port_named(db, tracked):
+        yield from ((tracked, addresses.ipv4 + addresses.ipv6) for addresses in side.addresses)
 
 
 def _routes(db: Engine, ref: str) -> Iterator[str]:
-    row = db.get(nb.LogicalRouter, ref)
-    yield from row.static_routes if row else ()
+    if row := db.get(nb.LogicalRouter, ref):
+        yield from row.static_routes
 
 
-STATED = each((ROUTERS, _routes))
+STATIC_ROUTES = each((ROUTERS, _routes))
 """The UUIDs of the static routes of routers with `dynamic-routing`."""
 
 
-def _of_route(db: Engine, ref: str) -> Iterator[Claim]:
+def _static_route_claims(db: Engine, ref: str) -> Iterator[Claim]:
     """The advertisement of a static route."""
-    usable = route(db, ref)
+    static_route = route(db, ref)
     row = db.get(nb.LogicalRouterStaticRoute, ref)
     network = parse_network(row.ip_prefix) if row else None
-    if usable is None or usable.port is None or network is None or not is_dynamic(db, usable.destination.router):
+    if (
+        static_route is None
+        or static_route.port is None
+        or network is None
+        or not is_dynamic(db, static_route.destination.router)
+    ):
         return
-    kinds = redistributed(db, usable.port.uuid)
-    is_own = usable.destination.origin == connected.CONNECTED
-    if not _is_link_local(network) and (CONNECTED in kinds and AS_HOST not in kinds if is_own else STATIC in kinds):
-        yield Claim(Announcement(usable.destination.router, usable.port.name, _prefix(network)), "")
+    kinds = redistributed(db, static_route.port.uuid)
+    if static_route.destination.origin == connected.CONNECTED:
+        is_advertised = CONNECTED in kinds and AS_HOST not in kinds
+    else:
+        is_advertised = STATIC in kinds
+    if is_advertised and not _is_link_local(network):
+        yield Claim(Announcement(static_route.destination.router, static_route.port.name, _prefix(network)), "")
 
 
-def _translated(db: Engine, key: tuple[str, str]) -> Iterator[str]:
+def _nat_rules(db: Engine, key: tuple[str, str]) -> Iterator[str]:
     router, kind = key
-    row = db.get(nb.LogicalRouter, router) if kind == NAT else None
-    yield from row.nat if row else ()
+    if kind == NAT and (row := db.get(nb.LogicalRouter, router)):
+        yield from row.nat
 
 
-TRANSLATED = each((ANNOUNCERS, _translated))
+NAT_RULES = each((ANNOUNCERS, _nat_rules))
 """NAT rules, by uuid, whose addresses are advertised."""
 
 
-def _of_translation(db: Engine, ref: str) -> Iterator[Claim]:
+def _nat_claims(db: Engine, ref: str) -> Iterator[Claim]:
     """The advertisements of a NAT rule's external address."""
     rule = nat(db, ref)
     row = db.get(nb.NAT, ref)
-    for announcer in ANNOUNCERS(db, (rule.router, NAT)) if rule else ():
-        if rule is not None and row is not None:
-            yield Claim(Announcement(announcer.router, announcer.port, row.external_ip), _tracked_port(db, rule))
+    if rule is None or row is None:
+        return
+    for announcer in ANNOUNCERS(db, (rule.router, NAT)):
+        yield Claim(Announcement(announcer.router, announcer.port, row.external_ip), _tracked_port(db, rule))
 
 
 def _tracked_port(db: Engine, rule: Nat) -> str:
-    """The tracked port of a NAT rule: the VM's port if it is distributed, else the gateway port; empty on a gateway
-    router.
-    """
+    """The VM's port if a NAT rule is distributed, or else the gateway port; empty on a gateway router."""
     if rule.mac and rule.logical_port:
         return rule.logical_port if switch_port_named(db, rule.logical_port) else ""
     return rule.port.name if rule.port else ""
 
 
-def _balanced(db: Engine, key: tuple[str, str]) -> Iterator[tuple[str, str]]:
+def _balancers(db: Engine, key: tuple[str, str]) -> Iterator[tuple[str, str]]:
     router, kind = key
     if kind != LB:
         return
-    has = held(db, router)
-    yield from ((router, balancer) for balancer in has.load_balancer)
-    for group in has.load_balancer_group:
-        row = db.get(nb.LoadBalancerGroup, group)
-        yield from ((router, balancer) for balancer in (row.load_balancer if row else ()))
+    references = held(db, router)
+    yield from ((router, balancer) for balancer in references.load_balancer)
+    for group in references.load_balancer_group:
+        if row := db.get(nb.LoadBalancerGroup, group):
+            yield from ((router, balancer) for balancer in row.load_balancer)
 
 
-BALANCED = each((ANNOUNCERS, _balanced))
+BALANCERS = each((ANNOUNCERS, _balancers))
 """The (router UUID, load balancer UUID) pairs whose VIPs are advertised."""
 
 
-def _of_balancer(db: Engine, pair: tuple[str, str]) -> Iterator[Claim]:
+def _vip_claims(db: Engine, pair: tuple[str, str]) -> Iterator[Claim]:
     """The advertisements of the VIPs of a router's load balancer."""
     router, ref = pair
-    found = balancer(db, ref)
-    addresses = dict.fromkeys(vip.seen.address for vip in found.vips) if found else {}
+    lb = balancer(db, ref)
+    addresses = dict.fromkeys(vip.seen.address for vip in lb.vips) if lb else {}
     for announcer in ANNOUNCERS(db, (router, LB)):
-        for tracked in (announcer.via,) if announcer.via else _tracked_ports(db, router):
-            yield from (
-                Claim(Announcement(announcer.router, announcer.port, address), tracked) for address in addresses
-            )
+        tracked_ports = (announcer.via,) if announcer.via else _tracked_ports(db, router)
+        for tracked in tracked_ports:
+            for address in addresses:
+                yield Claim(Announcement(announcer.router, announcer.port, address), tracked)
 
 
 def _tracked_ports(db: Engine, router: str) -> tuple[str, ...]:
@@ -217,11 +227,11 @@ def _tracked_ports(db: Engine, router: str) -> tuple[str, ...]:
 
 
 CLAIMS = each(
-    (PORTS, _of_port),
-    (HOSTS, _of_host),
-    (STATED, _of_route),
-    (TRANSLATED, _of_translation),
-    (BALANCED, _of_balancer),
+    (PORTS, _port_claims),
+    (HOSTS, _host_claims),
+    (STATIC_ROUTES, _static_route_claims),
+    (NAT_RULES, _nat_claims),
+    (BALANCERS, _vip_claims),
 )
 """All candidates for Advertised_Route rows."""
 
@@ -237,9 +247,9 @@ def advertised_route(db: Engine, claim: Claim) -> Iterator[Wanted]:
     announcement, tracked = claim
     if not tracked and len(_TRACKED(db, announcement)) > 1:
         return
-    if is_numbered(db, announcement.router) and all(
-        db.get(PortKey, name) for name in (announcement.port, tracked) if name
-    ):
+    if not is_numbered(db, announcement.router):
+        return
+    if all(db.get(PortKey, name) for name in (announcement.port, tracked) if name):
         yield wanted(
             sb.AdvertisedRoute,
             (*announcement, tracked),

@@ -1,6 +1,10 @@
 """Logical_Flow and Logical_DP_Group: equal flows of several datapaths are one row with a datapath group.
 
 Existing rows keep their uuids, whichever ovn-northd made them; only differences are written.
+
+Each distinct flow has an `Entry`, which joins the datapaths that want it with the row that it has. A change on either
+side marks the entry as dirty, and `operations` compares only dirty entries. When a new switch joins hundreds of shared
+flows, their datapath group gets one more member, and the flows' rows stay as they are.
 """
 
 from __future__ import annotations
@@ -94,13 +98,15 @@ class Entry:
         """Record that one more generator call yields the flow for `where`."""
         if self.hints is None:
             if self.where is None:
-                self.where, self.hint, self.signature = where, hint, _bits(where)
+                self.where = where
+                self.hint = hint
+                self.signature = _hash_target(where)
                 return
             self.hints = {self.where: (self.hint,)}
             self.where = None
         others = self.hints.get(where)
         if others is None:
-            self.signature ^= _bits(where)
+            self.signature ^= _hash_target(where)
             others = ()
         self.hints[where] = (*others, hint)
 
@@ -111,13 +117,13 @@ class Entry:
             self.where = None
             self.signature = 0
             return
-        left = list(self.hints[where])
-        left.remove(hint)
-        if left:
-            self.hints[where] = tuple(left)
+        remaining = list(self.hints[where])
+        remaining.remove(hint)
+        if remaining:
+            self.hints[where] = tuple(remaining)
             return
         del self.hints[where]
-        self.signature ^= _bits(where)
+        self.signature ^= _hash_target(where)
         if not self.hints:
             self.hints = None
 
@@ -127,21 +133,21 @@ class Entry:
             return self.hints
         return () if self.where is None else (self.where,)
 
-    def is_hinted(self, row: LogicalFlow) -> bool:
+    def has_valid_hint(self, row: LogicalFlow) -> bool:
         """Whether the row's `stage-hint` names one of the northbound rows that produce the flow."""
         hint = FlowIds.stage_hint(row.external_ids)
         if self.hints is None:
             return hint == self.hint[:8]
-        return any(hint == wanted[:8] for wanted in self._wanted())
+        return any(hint == wanted[:8] for wanted in self._all_hints())
 
     def new_hint(self) -> str:
         """The `stage-hint` for a new row. It does not depend on the order of the calls to `add`."""
-        return _stage_hint(self.hint if self.hints is None else min(self._wanted()))
+        return _stage_hint(self.hint if self.hints is None else min(self._all_hints()))
 
-    def _wanted(self) -> Iterable[str]:
+    def _all_hints(self) -> Iterable[str]:
         if self.hints is None:
             return (self.hint,)
-        return (hint for several in self.hints.values() for hint in several)
+        return (hint for hints in self.hints.values() for hint in hints)
 
 
 class FlowTable:
@@ -150,14 +156,14 @@ class FlowTable:
     def __init__(self, reconciler: Reconciler) -> None:
         self._reconciler = reconciler
         self._entries: dict[Identity, Entry] = {}
-        self._spare: dict[str, LogicalFlow] = {}
+        self._duplicates: dict[str, LogicalFlow] = {}
         """Duplicate rows of flows, keyed by uuid."""
         self._group_of: dict[tuple[str, ...], str] = {}
         """Datapath groups: members (southbound uuids, sorted) → uuid."""
         self._members_of: dict[str, tuple[str, ...]] = {}
         self._users: dict[str, dict[str, LogicalFlow]] = {}
         """The flows of each datapath group, keyed by uuid."""
-        self._unsettled: dict[Entry, None] = {}
+        self._dirty: dict[Entry, None] = {}
         self._scope_members: dict[FlowScope, dict[str, None]] = {}
         """The UUIDs of the switches or routers in each `FlowScope`."""
         self._flows_of_scope: dict[FlowScope, dict[Entry, None]] = {}
@@ -175,20 +181,21 @@ class FlowTable:
             del self._scope_members[scope][datapath_uuid]
         for scope, datapath_uuid in difference.gained:
             self._scope_members.setdefault(scope, {})[datapath_uuid] = None
-        for scope in {scope: None for some in difference for scope, _ in some}:
-            self._unsettled.update(self._flows_of_scope.get(scope, {}))
+        changed_scopes = dict.fromkeys(scope for scope, _ in (*difference.gained, *difference.lost))
+        for scope in changed_scopes:
+            self._dirty.update(self._flows_of_scope.get(scope, {}))
             if not self._scope_members[scope]:
                 del self._scope_members[scope]
 
     def want(self, difference: Difference[Placed]) -> None:
         """Apply added and withdrawn flows."""
         for where, flow in difference.lost:
-            entry = self._unsettled_entry(identity_of(flow))
+            entry = self._dirty_entry(identity_of(flow))
             entry.remove(where, flow.hint)
             if type(where) is FlowScope and where not in entry.places():
                 self._remove_from_scope(where, entry)
         for where, flow in difference.gained:
-            entry = self._unsettled_entry(identity_of(flow))
+            entry = self._dirty_entry(identity_of(flow))
             entry.add(where, flow.hint)
             entry.source = flow.source
             if type(where) is FlowScope:
@@ -200,11 +207,12 @@ class FlowTable:
         if not flows:
             del self._flows_of_scope[scope]
 
-    def _unsettled_entry(self, identity: Identity) -> Entry:
+    def _dirty_entry(self, identity: Identity) -> Entry:
+        """The entry of a flow, created if necessary, and marked for comparison."""
         entry = self._entries.get(identity)
         if entry is None:
             entry = self._entries[identity] = Entry(identity)
-        self._unsettled[entry] = None
+        self._dirty[entry] = None
         return entry
 
     def saw(self, changes: Iterable[Change]) -> None:
@@ -219,14 +227,17 @@ class FlowTable:
         members = self._members_of.pop(uuid, None)
         if members is not None and self._group_of.get(members) == uuid:
             del self._group_of[members]
-        if row is not None:
-            self._members_of[uuid] = row.datapaths
-            self._group_of.setdefault(row.datapaths, uuid)
-        if row is not None and self._expected.pop(uuid, None) != row.datapaths:
+        if row is None:
+            return
+
+        self._members_of[uuid] = row.datapaths
+        self._group_of.setdefault(row.datapaths, uuid)
+        expected_members = self._expected.pop(uuid, None)
+        if row.datapaths != expected_members:
             self._expected[uuid] = None
 
     def _saw_flow(self, uuid: str, old: Any, row: Any) -> None:
-        self._spare.pop(uuid, None)
+        self._duplicates.pop(uuid, None)
         if old is not None and old.logical_dp_group is not None:
             users = self._users[old.logical_dp_group]
             del users[uuid]
@@ -234,8 +245,9 @@ class FlowTable:
                 del self._users[old.logical_dp_group]
         if row is not None and row.logical_dp_group is not None:
             self._users.setdefault(row.logical_dp_group, {})[uuid] = row
+
         if old is not None:
-            entry = self._unsettled_entry(identity_of_row(old))
+            entry = self._dirty_entry(identity_of_row(old))
             if entry.row is not None and entry.row.uuid == uuid:
                 entry.row = None
         if row is not None:
@@ -249,97 +261,103 @@ class FlowTable:
         if sent is not None and sent.signature and sent.row is None:
             sent.row = row
             return
-        entry = self._unsettled_entry(identity_of_row(row))
+        entry = self._dirty_entry(identity_of_row(row))
         if entry.row is None:
             entry.row = row
         else:
-            self._spare[uuid] = row
+            self._duplicates[uuid] = row
 
-    def _take_unsettled(self) -> dict[Entry, None]:
-        """Return and reset the flows to compare: changed flows, and flows whose sent operations have not yet shown up
-        in the database.
-        """
+    def _take_dirty(self) -> dict[Entry, None]:
+        """Return and reset the flows to compare: those that changed, and those whose writes have not shown up yet."""
         for group in self._expected:
             for row in self._users.get(group, {}).values():
-                self._unsettled_entry(identity_of_row(row))
-        for row in tuple(self._spare.values()):
-            entry = self._unsettled_entry(identity_of_row(row))
+                self._dirty_entry(identity_of_row(row))
+        for row in tuple(self._duplicates.values()):
+            entry = self._dirty_entry(identity_of_row(row))
             if entry.row is None:
-                entry.row = self._spare.pop(row.uuid)
-        unsettled = self._unsettled
-        unsettled.update(dict.fromkeys(self._sent.values()))
-        self._unsettled = {}
+                entry.row = self._duplicates.pop(row.uuid)
+
+        dirty = self._dirty
+        dirty.update(dict.fromkeys(self._sent.values()))
+        self._dirty = {}
         self._sent = {}
         self._expected = {}
-        return unsettled
+        return dirty
 
     def operations(self, taken: Container[str] = ()) -> Iterator[Operation]:
         """The operations that make the existing rows match the desired flows. New rows avoid the UUIDs in `taken`.
 
         Each difference is reported again until the database shows that it is gone.
         """
-        unsettled = self._take_unsettled()
-        if not unsettled:
+        dirty = self._take_dirty()
+        if not dirty:
             return
-        for uuid in self._spare:
+        for uuid in self._duplicates:
             yield Delete(LogicalFlow, by_uuid(uuid))
+
         sets = DatapathSets(self._reconciler, self._group_of, self._members_of, self._scope_members)
         new: list[Misplaced] = []
         misplaced: list[Misplaced] = []
-        for entry in unsettled:
+        for entry in dirty:
             target = sets.of(entry)
             row = entry.row
             if not target.datapaths:
                 if row is not None:
-                    self._unsettled[entry] = None
+                    self._dirty[entry] = None
                     yield Delete(LogicalFlow, by_uuid(row.uuid))
                 elif not entry.signature:
                     self._entries.pop(entry.identity, None)
             elif row is None:
                 new.append((entry, target))
-            elif not self._fits(row, target, entry):
+            elif not self._is_correct(row, target, entry):
                 misplaced.append((entry, target))
-        grown = self._grown_groups(sets, misplaced)
-        for group, target in grown:
+
+        reused = self._choose_reused_groups(sets, misplaced)
+        for group, target in reused:
             self._expected[group] = target.datapaths
-            yield from corrections(
-                LogicalDPGroup, group, {"datapaths": self._members_of[group]}, {"datapaths": target.datapaths}
-            )
+            old_columns = {"datapaths": self._members_of[group]}
+            new_columns = {"datapaths": target.datapaths}
+            yield from corrections(LogicalDPGroup, group, old_columns, new_columns)
         for entry, target in misplaced:
             row = entry.row
-            if row is not None and ((row.logical_dp_group, target) not in grown or not entry.is_hinted(row)):
-                self._unsettled[entry] = None
+            if row is None:
+                continue
+            moves_with_group = (row.logical_dp_group, target) in reused
+            if not moves_with_group or not entry.has_valid_hint(row):
+                self._dirty[entry] = None
                 yield from self._move(row, entry, sets, target)
         if new:
-            yield from self._make(new, sets, taken)
+            yield from self._insert_flows(new, sets, taken)
 
-    def _fits(self, row: LogicalFlow, target: DatapathSet, entry: Entry) -> bool:
+    def _is_correct(self, row: LogicalFlow, target: DatapathSet, entry: Entry) -> bool:
+        """Whether a flow's row has the right datapaths and `stage-hint`."""
         group = row.logical_dp_group
         if group is None:
             is_in_place = target.datapaths == (row.logical_datapath,)
         else:
-            is_in_place = row.logical_datapath is None and (
-                group == target.group or self._members_of.get(group) == target.datapaths
-            )
-        return is_in_place and entry.is_hinted(row)
+            has_members = group == target.group or self._members_of.get(group) == target.datapaths
+            is_in_place = has_members and row.logical_datapath is None
+        return is_in_place and entry.has_valid_hint(row)
 
-    def _grown_groups(self, sets: DatapathSets, misplaced: list[Misplaced]) -> dict[tuple[str, DatapathSet], None]:
+    def _choose_reused_groups(
+        self, sets: DatapathSets, misplaced: list[Misplaced]
+    ) -> dict[tuple[str, DatapathSet], None]:
         """Choose the datapath groups whose members are to be updated, which saves updating each of their flows.
 
         A group is chosen if most of its flows move to the same new set of datapaths. Its other flows are added to
         `misplaced`, so that they leave the group.
         """
         moves = Counter((entry.row.logical_dp_group, target) for entry, target in misplaced if entry.row is not None)
-        grown: dict[tuple[str, DatapathSet], None] = {}
+        reused: dict[tuple[str, DatapathSet], None] = {}
         # Several groups may compete for one set of datapaths. Sort them, so that the same group wins in every round.
-        for (group, target), flows in sorted(moves.items(), key=lambda move: (-move[1], move[0][0] or "")):
-            may_grow = group in self._members_of and target.alone is None and target.group is None
-            if group and may_grow and 2 * flows > len(self._users[group]):
-                sets.outgrow(group, target)
-                grown[group, target] = None
+        for (group, target), flows in sorted(moves.items(), key=_most_flows_first):
+            may_reuse = group in self._members_of and target.only_datapath is None and target.group is None
+            if group and may_reuse and 2 * flows > len(self._users[group]):
+                sets.reuse_group(group, target)
+                reused[group, target] = None
                 if flows < len(self._users[group]):
                     misplaced += self._left_behind(sets, group, {entry for entry, _ in misplaced})
-        return grown
+        return reused
 
     def _left_behind(self, sets: DatapathSets, group: str, moving: Container[Entry]) -> Iterator[Misplaced]:
         """The flows of a group that are not moving with it, and so still need its former datapaths."""
@@ -348,9 +366,9 @@ class FlowTable:
             if entry is not None and entry not in moving:
                 yield entry, sets.of(entry)
 
-    def _make(self, new: list[Misplaced], sets: DatapathSets, taken: Container[str]) -> Iterator[Operation]:
+    def _insert_flows(self, new: list[Misplaced], sets: DatapathSets, taken: Container[str]) -> Iterator[Operation]:
         """The inserts for flows that have no row."""
-        made = []
+        rows = []
         for entry, target in new:
             if sets.must_make_group(target):
                 yield self._new_group(target)
@@ -360,8 +378,8 @@ class FlowTable:
                 # one.
                 uuid = uuid_of_text(uuid)
             self._sent[uuid] = entry
-            made.append((uuid, sets.columns(target, entry)))
-        yield InsertRows(LogicalFlow, made)
+            rows.append((uuid, sets.columns(target, entry)))
+        yield InsertRows(LogicalFlow, rows)
 
     def _new_group(self, target: DatapathSet) -> Insert:
         self._expected[target.group or ""] = target.datapaths
@@ -371,9 +389,10 @@ class FlowTable:
         """The operations that assign a flow's existing row to the datapaths `target`, and correct its `stage-hint`."""
         if sets.must_make_group(target):
             yield self._new_group(target)
-        columns: dict[str, Any] = {"logical_datapath": target.alone, "logical_dp_group": target.group}
-        if not entry.is_hinted(row):
-            columns["external_ids"] = sets.external_ids(entry.identity[0].stage_name, entry.new_hint(), entry.source)
+        columns: dict[str, Any] = {"logical_datapath": target.only_datapath, "logical_dp_group": target.group}
+        if not entry.has_valid_hint(row):
+            stage = entry.identity[0]
+            columns["external_ids"] = sets.external_ids(stage.stage_name, entry.new_hint(), entry.source)
         differing = {name: value for name, value in columns.items() if getattr(row, name) != value}
         if differing:
             yield Update(LogicalFlow, by_uuid(row.uuid), differing)
@@ -385,11 +404,11 @@ class DatapathSet:
     Equal sets share one object, because large sets are slow to compare.
     """
 
-    __slots__ = ("alone", "datapaths", "group")
+    __slots__ = ("datapaths", "group", "only_datapath")
 
     def __init__(self, datapaths: tuple[str, ...], group: str | None) -> None:
         self.datapaths = datapaths
-        self.alone = datapaths[0] if len(datapaths) == 1 else None
+        self.only_datapath = datapaths[0] if len(datapaths) == 1 else None
         """The datapath, if there is exactly one."""
         self.group = group
         """The existing datapath group for a set of several datapaths, if any."""
@@ -407,15 +426,15 @@ class DatapathSets:
         reconciler: Reconciler,
         groups: Mapping[tuple[str, ...], str],
         members_of: Mapping[str, tuple[str, ...]],
-        inhabitants: Mapping[FlowScope, Iterable[str]],
+        scope_members: Mapping[FlowScope, Iterable[str]],
     ) -> None:
         self._reconciler = reconciler
         self._groups = groups
         self._members_of = members_of
-        self._scope_members = inhabitants
+        self._scope_members = scope_members
         self._by_signature: dict[int, DatapathSet] = {}
-        self._homes: dict[tuple[str, ...], DatapathSet] = {}
-        self._made: set[str] = set()
+        self._by_members: dict[tuple[str, ...], DatapathSet] = {}
+        self._new_groups: set[str] = set()
         """The UUIDs of the datapath groups that this transaction inserts."""
         self._external_ids: dict[tuple[str, str, str], dict[str, str]] = {}
         self._tags: dict[tuple[str | None, bool], dict[str, str]] = {}
@@ -424,42 +443,43 @@ class DatapathSets:
         """The datapaths of a flow."""
         datapaths = self._by_signature.get(entry.signature)
         if datapaths is None:
-            everywhere = self._everywhere(entry.places())
-            datapaths = self._by_signature[entry.signature] = self._at(
-                tuple(sorted(map(self._reconciler.datapath, everywhere)))
-            )
+            owners = self._expand_scopes(entry.places())
+            uuids = sorted(map(self._reconciler.datapath, owners))
+            datapaths = self._intern(tuple(uuids))
+            self._by_signature[entry.signature] = datapaths
         return datapaths
 
-    def _everywhere(self, wanted: Collection[FlowTarget]) -> set[str]:
+    def _expand_scopes(self, wanted: Collection[FlowTarget]) -> set[str]:
         """The UUIDs of the switches and routers in `wanted`, with each scope expanded to its members."""
-        alone = {where for where in wanted if type(where) is str}
-        return alone.union(*(self._scope_members.get(where, ()) for where in wanted if type(where) is FlowScope))
+        datapaths = {where for where in wanted if type(where) is str}
+        return datapaths.union(*(self._scope_members.get(where, ()) for where in wanted if type(where) is FlowScope))
 
-    def _at(self, datapaths: tuple[str, ...]) -> DatapathSet:
-        found = self._homes.get(datapaths)
-        if found is None:
-            found = self._homes[datapaths] = DatapathSet(
-                datapaths, self._groups.get(datapaths) if len(datapaths) > 1 else None
-            )
-        return found
+    def _intern(self, datapaths: tuple[str, ...]) -> DatapathSet:
+        """The one object for this set of datapaths."""
+        datapath_set = self._by_members.get(datapaths)
+        if datapath_set is None:
+            group = self._groups.get(datapaths) if len(datapaths) > 1 else None
+            datapath_set = DatapathSet(datapaths, group)
+            self._by_members[datapaths] = datapath_set
+        return datapath_set
 
-    def outgrow(self, group: str, target: DatapathSet) -> None:
+    def reuse_group(self, group: str, target: DatapathSet) -> None:
         """Reuse a datapath group for a new set of datapaths."""
-        before = self._at(self._members_of[group])
+        before = self._intern(self._members_of[group])
         if before.group == group:
             before.group = None
         target.group = group
 
     def must_make_group(self, target: DatapathSet) -> bool:
         """Whether the datapaths need a new datapath group; if so, assigns its uuid."""
-        if target.alone is not None or target.group is not None:
+        if target.only_datapath is not None or target.group is not None:
             return False
         group = made_uuid("Logical_DP_Group", target.datapaths)
-        while group in self._members_of or group in self._made:
+        while group in self._members_of or group in self._new_groups:
             # The uuid derived from these datapaths is taken by a group whose members have changed.
             group = made_uuid("Logical_DP_Group", group)
         target.group = group
-        self._made.add(group)
+        self._new_groups.add(group)
         return True
 
     def columns(self, target: DatapathSet, entry: Entry) -> tuple[Any, ...]:
@@ -468,24 +488,35 @@ class DatapathSets:
         pipeline, number, name = _STAGE_COLUMNS[stage]
         tags = self.tags(port, tracked) if port or tracked else NO_TAGS
         ids = self.external_ids(name, entry.new_hint(), entry.source)
-        return target.alone, target.group, pipeline, number, priority, match, actions, tags, meter, ids, desc
+        return target.only_datapath, target.group, pipeline, number, priority, match, actions, tags, meter, ids, desc
 
     def external_ids(self, stage: str, hint: str, source: str) -> dict[str, str]:
         """`external_ids` of a new row. Equal maps share one object."""
         ids = self._external_ids.get((stage, hint, source))
         if ids is None:
-            pairs = (FlowIds.source, source), (FlowIds.stage_hint, hint), (FlowIds.stage_name, stage)
-            ids = {str(key): value for key, value in pairs if hint or key != FlowIds.stage_hint}
+            ids = {str(FlowIds.source): source}
+            if hint:
+                ids[str(FlowIds.stage_hint)] = hint
+            ids[str(FlowIds.stage_name)] = stage
             self._external_ids[stage, hint, source] = ids
         return ids
 
     def tags(self, port: str | None, tracked: bool) -> dict[str, str]:
         """`tags` of a new row. Equal maps share one object."""
-        found = self._tags.get((port, tracked))
-        if found is None:
-            found = ({"acl_ct_translation": "true"} if tracked else {}) | ({"in_out_port": port} if port else {})
-            self._tags[port, tracked] = found
-        return found
+        tags = self._tags.get((port, tracked))
+        if tags is None:
+            tags = {}
+            if tracked:
+                tags["acl_ct_translation"] = "true"
+            if port:
+                tags["in_out_port"] = port
+            self._tags[port, tracked] = tags
+        return tags
+
+
+def _most_flows_first(move: tuple[tuple[str | None, DatapathSet], int]) -> tuple[int, str]:
+    (group, _), flows = move
+    return -flows, group or ""
 
 
 def _uuid_of(identity: Identity) -> str:
@@ -500,5 +531,6 @@ def _stage_hint(uuid: str) -> str:
 
 
 @clearable_cache(65536)
-def _bits(where: FlowTarget) -> int:
+def _hash_target(where: FlowTarget) -> int:
+    """A hash of 128 bits, so that the XOR of several identifies their set."""
     return int.from_bytes(hashlib.blake2b(str(where).encode(), digest_size=16).digest())

@@ -17,9 +17,9 @@ from pyovn.northd.backend_health import (
     monitor_mac,
     monitor_of,
     monitored_mac,
-    probed,
     probed_backend,
     prober,
+    probes_of,
 )
 from pyovn.northd.function_health import probe_addresses, probed_function
 from pyovn.northd.load_balancers import balancer
@@ -33,7 +33,7 @@ from pyovn.schemas.sb_settings import MonitorOptions
 def service_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Service_Monitor rows for a load balancer's backends."""
     lb = balancer(db, ref)
-    for vip, probe in probed(db, lb) if lb else ():
+    for vip, probe in probes_of(db, lb) if lb else ():
         check = check_of(db, lb, vip) if lb else None
         if lb is None or check is None or not is_probed(db, probe):
             continue

@@ -33,9 +33,9 @@ def _switch_port_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
         requested = whole_number(port.options.get(SwitchPortOptions.requested_tnl_key, ""))
         kind = port_kind(port.type, port.parent)
         yield KeyRequest(port.switch, port.name, requested, kind=kind)
-        half = topology.redirect_port_of(db, ref) if port.peer else None
-        if half is not None:
-            yield KeyRequest(port.switch, half, 0, fleeting=True)
+        redirect_name = topology.redirect_port_of(db, ref) if port.peer else None
+        if redirect_name is not None:
+            yield KeyRequest(port.switch, redirect_name, 0, fleeting=True)
 
 
 def _router_port_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
@@ -86,9 +86,8 @@ MAX_QUEUE = 0xF000
 """The highest egress queue number that can be used on a Linux device."""
 
 
-TYPES = {name: name for name in ("", "external", "l2gateway", "localnet", "localport", "remote", "virtual", "vtep")} | {
-    "switch": "patch"
-}
+_UNCHANGED_TYPES = ("", "external", "l2gateway", "localnet", "localport", "remote", "virtual", "vtep")
+TYPES = {name: name for name in _UNCHANGED_TYPES} | {"switch": "patch"}
 """The Port_Binding type for each type of switch port."""
 
 
@@ -99,8 +98,12 @@ def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     key = port_key(db, port.switch, port.name) if port else None
     if port is None or row is None or key is None:
         return
+
     gateway = _gateway_chassis_of_peer(db, port)
-    type_ = ("l3gateway" if gateway else "patch") if port.is_router else TYPES.get(port.type, "")
+    if port.is_router:
+        type_ = "l3gateway" if gateway else "patch"
+    else:
+        type_ = TYPES.get(port.type, "")
     yield wanted(
         sb.PortBinding,
         port.name,
@@ -115,7 +118,7 @@ def switch_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         mac=row.addresses,
         port_security=row.port_security,
         nat_addresses=announced(db, port),
-        external_ids=_named(row),
+        external_ids=_external_ids(row),
         ha_chassis_group=_ha_group(db, port),
         mirror_rules=mirrors_of_port(db, port),
         **port_options.chassis_columns(db, port),
@@ -126,16 +129,16 @@ def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The binding of a switch port's chassis-redirect port."""
     port = topology.switch_port(db, ref)
     row = db.get(nb.LogicalSwitchPort, ref)
-    half = topology.redirect_port_of(db, ref)
-    key = port_key(db, port.switch, half) if port and half else None
+    redirect_name = topology.redirect_port_of(db, ref)
+    key = port_key(db, port.switch, redirect_name) if port and redirect_name else None
     peer = db.get(nb.LogicalRouterPort, port.peer) if port and port.peer else None
     if port is None or row is None or key is None or peer is None:
         return
     yield wanted(
         sb.PortBinding,
-        half,
+        redirect_name,
         {"up": False},
-        logical_port=half,
+        logical_port=redirect_name,
         type="chassisredirect",
         options={PortOptions.distributed_port: port.name},
         datapath=datapath(port.switch),
@@ -145,15 +148,16 @@ def switch_redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         mac=row.addresses,
         port_security=row.port_security,
         nat_addresses=(),
-        external_ids=_named(row),
+        external_ids=_external_ids(row),
         ha_chassis_group=Key(sb.HAChassisGroup, group_name(db, peer)),
     )
 
 
-def _named(row: nb.LogicalSwitchPort) -> dict[str, str]:
+def _external_ids(row: nb.LogicalSwitchPort) -> dict[str, str]:
     """A port's `external_ids`, plus `name` if Neutron has given the port a name."""
-    ids = row.external_ids
-    return {**ids, "name": ids[SwitchPortIds.neutron_port_name]} if ids.get(SwitchPortIds.neutron_port_name) else ids
+    if name := row.external_ids.get(SwitchPortIds.neutron_port_name):
+        return {**row.external_ids, "name": name}
+    return row.external_ids
 
 
 def _ha_group(db: Engine, port: SwitchPort) -> Key | None:
@@ -169,11 +173,9 @@ def _options(db: Engine, port: SwitchPort, gateway: str | None) -> dict[str, str
     """
     if not port.is_router:
         return port_options.options(db, port)
-    options: dict[str, str] = (
-        {PortOptions.peer: port.options[SwitchPortOptions.router_port]}
-        if SwitchPortOptions.router_port in port.options
-        else {}
-    )
+    options: dict[str, str] = {}
+    if SwitchPortOptions.router_port in port.options:
+        options[PortOptions.peer] = port.options[SwitchPortOptions.router_port]
     if topology.has_router_port_acls(db, port):
         options[SwitchPortOptions.enable_router_port_acl] = "true"
     if gateway:
@@ -193,11 +195,18 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     key = port_key(db, port.router, port.name) if port else None
     if port is None or row is None or key is None:
         return
+
     gateway = topology.gateway_chassis(db, port.router)
-    away = remote_chassis(db, port)
-    options = advertisements.binding_options(db, row, port) | dynamic_routing.binding_options(
-        db, port, is_redirect=False
-    )
+    remote = remote_chassis(db, port)
+    if gateway:
+        type_ = "l3gateway"
+    elif remote:
+        type_ = "remote"
+    else:
+        type_ = "patch"
+
+    options = dict(advertisements.binding_options(db, row, port))
+    options |= dynamic_routing.binding_options(db, port, is_redirect=False)
     peer = _peer_name(db, port)
     if peer:
         options[PortOptions.peer] = peer
@@ -205,13 +214,16 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         options[PortOptions.l3gateway_chassis] = gateway
     if port.redirect and peer:
         options[PortOptions.chassis_redirect_port] = port.redirect
+
+    # A chassis in another availability zone cannot claim the port itself.
+    claim = {"chassis": remote} if remote else {}
     yield wanted(
         sb.PortBinding,
         port.name,
         {"up": False},
         logical_port=port.name,
         options=options,
-        type="l3gateway" if gateway else "remote" if away else "patch",
+        type=type_,
         datapath=datapath(port.router),
         tunnel_key=key,
         parent_port=None,
@@ -220,8 +232,8 @@ def router_port_binding(db: Engine, ref: str) -> Iterator[Wanted]:
         port_security=(),
         nat_addresses=(),
         external_ids=row.external_ids,
-        requested_chassis=away,
-        **({"chassis": away} if away else {}),
+        requested_chassis=remote,
+        **claim,
     )
 
 
@@ -232,16 +244,18 @@ def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     key = port_key(db, port.router, port.redirect) if port and port.redirect else None
     if port is None or row is None or key is None:
         return
-    bridged = row.options.get(RouterPortOptions.redirect_type)
-    options: dict[str, str] = {PortOptions.distributed_port: port.name} | (
-        {PortOptions.redirect_type: bridged} if bridged else {}
-    )
+
+    options: dict[str, str] = {PortOptions.distributed_port: port.name}
+    redirect_type = row.options.get(RouterPortOptions.redirect_type)
+    if redirect_type:
+        options[PortOptions.redirect_type] = redirect_type
     # Set `always-redirect` only if all packets go to the gateway chassis, which is not so with distributed NAT or
     # `redirect-type=bridged`.
-    central = not is_distributing(db, port.router) and not DISTRIBUTED(db, port.router)
-    if central and bridged != "bridged" and not serves_vtep(db, port):
+    is_centralized = not is_distributing(db, port.router) and not DISTRIBUTED(db, port.router)
+    if is_centralized and redirect_type != "bridged" and not serves_vtep(db, port):
         options[PortOptions.always_redirect] = "true"
     options |= dynamic_routing.binding_options(db, port, is_redirect=True)
+
     yield wanted(
         sb.PortBinding,
         port.redirect,
@@ -263,7 +277,8 @@ def redirect_binding(db: Engine, ref: str) -> Iterator[Wanted]:
 
 def _address_text(port: RouterPort) -> str:
     """The `mac` column of a router port's binding: "MAC IP/LEN…"."""
-    return " ".join((port.mac, *(f"{network.address}/{network.prefix}" for network in (*port.ipv4, *port.given_ipv6))))
+    networks = [f"{network.address}/{network.prefix}" for network in (*port.ipv4, *port.given_ipv6)]
+    return " ".join([port.mac, *networks])
 
 
 def _peer_name(db: Engine, port: RouterPort) -> str | None:

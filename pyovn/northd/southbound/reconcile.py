@@ -94,7 +94,7 @@ class Reconciler:
 
     def __init__(self, rows: Iterable[Table] = ()) -> None:
         self._wanted: dict[Key, Wanted] = {}
-        self._rivals: dict[Key, frozenset[Wanted]] = {}
+        self._conflicts: dict[Key, frozenset[Wanted]] = {}
         """All wanted rows for each key on which northbound rows conflict."""
         self._existing: dict[Key, Table] = {}
         self._keys: dict[str, Key] = {}
@@ -105,10 +105,11 @@ class Reconciler:
         """
         self._datapaths: dict[Hashable, str] = {}
         """Maps the uuids of switches and routers to the uuids of their datapaths."""
-        self._unsettled: dict[Key, None] = {}
+        self._dirty: dict[Key, None] = {}
+        """The keys whose wanted and existing rows may differ."""
         self._sent: dict[str, tuple[Wanted, dict[str, Any]]] = {}
         """The columns of inserts that were sent, by uuid. These rows need little comparison when they arrive."""
-        self._made: dict[Key, str] = {}
+        self._new_uuids: dict[Key, str] = {}
         """A cache of the UUIDs chosen for rows that do not exist yet. Every database change clears it."""
         self._missed: set[Key] = set()
         """Natural keys that appear in a set of references but have no wanted row. If one of them gets a wanted row, all
@@ -119,8 +120,8 @@ class Reconciler:
         them.
         """
         self._holders: dict[str, str] = {}
-        """Used only in `__init__`: the parent's name for each row that has no natural key of its own (see `_members`),
-        by UUID.
+        """Used only in `__init__`: the parent's name for each row that has no natural key of its own (see
+        `_children_of`), by UUID.
         """
         for row in sorted(rows, key=lambda row: (ORDER[type(row)], row.uuid)):
             self._read(row)
@@ -137,13 +138,17 @@ class Reconciler:
         key = Key(type(row), KEY_OF[type(row)](self, row))
         other = self._existing.get(key)
         if other is not None:
-            made = made_uuid(key.table.__table__, key.key)
-            row, other = sorted((other, row), key=lambda each: (each.uuid not in self._holders, each.uuid != made))
+            derived_uuid = made_uuid(key.table.__table__, key.key)
+
+            def rank(candidate: Table) -> tuple[bool, bool]:
+                return candidate.uuid not in self._holders, candidate.uuid != derived_uuid
+
+            row, other = sorted((other, row), key=rank)
             self._keys.pop(other.uuid, None)
             self.spare[other.uuid] = other
-        self._holders.update(_members(row))
+        self._holders.update(_children_of(row))
         self._learn(key, row)
-        self._unsettled[key] = None
+        self._dirty[key] = None
 
     def key_of(self, uuid: str) -> Hashable:
         """The natural key of the row with this uuid; the uuid itself if the row is not managed here."""
@@ -165,13 +170,13 @@ class Reconciler:
             return row.uuid
         if key.table in SAME_UUID:
             return str(key.key)
-        uuid = self._made.get(key)
+        uuid = self._new_uuids.get(key)
         if uuid is None:
             uuid = made_uuid(key.table.__table__, key.key)
             # The derived uuid may belong to a row whose natural key has changed since.
             while self.has(uuid):
                 uuid = made_uuid(key.table.__table__, uuid)
-            self._made[key] = uuid
+            self._new_uuids[key] = uuid
         return uuid
 
     def datapath(self, switch_or_router: str) -> str:
@@ -186,60 +191,66 @@ class Reconciler:
         """Apply added and withdrawn rows."""
         for row in difference.lost:
             key = Key(row.table, row.key)
-            self._unsettled[key] = None
-            if key in self._rivals:
-                self._choose(key, self._rivals[key] - {row})
+            self._dirty[key] = None
+            if key in self._conflicts:
+                self._choose(key, self._conflicts[key] - {row})
             else:
                 del self._wanted[key]
+
         for row in difference.gained:
             key = Key(row.table, row.key)
-            self._unsettled[key] = None
+            self._dirty[key] = None
             if key in self._wanted:
-                self._choose(key, self._rivals.get(key, frozenset((self._wanted[key],))) | {row})
+                candidates = self._conflicts.get(key) or frozenset([self._wanted[key]])
+                self._choose(key, candidates | {row})
             else:
                 self._wanted[key] = row
             if row.table is sb.LogicalDPGroup and key not in self._existing:
                 self._adopt(key, row)
+
         if self._missed and any(key in self._wanted for key in self._missed):
             self._missed.clear()
-            self._unsettled.update(dict.fromkeys(self._wanted))
+            self._dirty.update(dict.fromkeys(self._wanted))
 
     def _adopt(self, key: Key, group: Wanted) -> None:
-        """Reuse an existing Logical_DP_Group row that another ovn-northd created, if it has the members of the wanted
-        `group`.
-        """
+        """Reuse a Logical_DP_Group row that another ovn-northd created, if it has the members of `group`."""
         column, *_ = cast("tuple[str, ...]", group.key)
         datapaths = cast("dict[str, tuple[Key, ...]]", group.columns)["datapaths"]
-        alike = Key(sb.LogicalDPGroup, (column, tuple(member.key for member in datapaths)))
-        row = self._existing.pop(alike, None)
+        foreign_key = Key(sb.LogicalDPGroup, (column, tuple(member.key for member in datapaths)))
+        row = self._existing.pop(foreign_key, None)
         if row is not None:
             self._learn(key, row)
 
-    def _choose(self, key: Key, rivals: frozenset[Wanted]) -> None:
+    def _choose(self, key: Key, candidates: frozenset[Wanted]) -> None:
         """Choose among conflicting rows for one key. The choice does not depend on their order of arrival."""
-        self._wanted[key] = min(rivals, key=repr)
-        self._rivals[key] = rivals
-        if len(rivals) == 1:
-            del self._rivals[key]
+        self._wanted[key] = min(candidates, key=repr)
+        self._conflicts[key] = candidates
+        if len(candidates) == 1:
+            del self._conflicts[key]
 
     def saw(self, changes: Iterable[Change]) -> bool:
         """Apply database changes.
 
         Returns False if this object must be rebuilt, because another client has inserted rows or changed tunnel keys.
         """
-        self._made.clear()
-        thinned = set()
+        self._new_uuids.clear()
+        tables_with_deletions = set()
         for table, uuid, old, new in [change for change in changes if change.table in ORDER]:
             if new is None:
-                thinned.add(table)
+                tables_with_deletions.add(table)
                 self._forget(uuid)
-            elif not (self._inserted(new) if old is None else self._modified(old, new)):
+            elif old is None:
+                if not self._note_insertion(new):
+                    return False
+            elif not self._note_modification(old, new):
                 return False
+
         # Request a rebuild if a table lost a row and also has a duplicate row, which may have to replace the deleted
         # one.
-        return not any(type(row) in thinned for row in self.spare.values())
+        return not any(type(row) in tables_with_deletions for row in self.spare.values())
 
-    def _inserted(self, row: Table) -> bool:
+    def _note_insertion(self, row: Table) -> bool:
+        """Record a new row. Returns False if another client has inserted it, and its key needs a rebuild."""
         sent = self._sent.pop(row.uuid, None)
         if sent is None:
             if isinstance(row, sb.ServiceMonitor) and row.ic_learned:
@@ -250,19 +261,20 @@ class Reconciler:
         key = Key(want.table, want.key)
         self._learn(key, row)
         if self._wanted.get(key) is not want or not columns.items() <= values_of(row).items():
-            self._unsettled[key] = None
+            self._dirty[key] = None
         return True
 
-    def _modified(self, old: Table, row: Table) -> bool:
+    def _note_modification(self, old: Table, row: Table) -> bool:
+        """Record a changed row. Returns False if another client has changed its tunnel key."""
         key = self._keys.get(row.uuid)
         if key is None:
             return True
         self._existing[key] = row
-        self._unsettled[key] = None
-        number = getattr(row, "tunnel_key", 0)
-        if number == getattr(old, "tunnel_key", 0):
+        self._dirty[key] = None
+        tunnel_key = getattr(row, "tunnel_key", 0)
+        if tunnel_key == getattr(old, "tunnel_key", 0):
             return True
-        return key in self._wanted and self._wanted[key].columns["tunnel_key"] == number
+        return key in self._wanted and self._wanted[key].columns["tunnel_key"] == tunnel_key
 
     def _learn(self, key: Key, row: Table) -> None:
         self._existing[key] = row
@@ -275,7 +287,7 @@ class Reconciler:
         key = self._keys.pop(uuid, None)
         if key is not None:
             del self._existing[key]
-            self._unsettled[key] = None
+            self._dirty[key] = None
             if key.table is sb.DatapathBinding:
                 del self._datapaths[key.key]
 
@@ -284,28 +296,30 @@ class Reconciler:
 
         Each is returned again until the database shows its effect.
         """
-        unsettled, self._unsettled = self._unsettled, {}
-        unsettled.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
+        dirty, self._dirty = self._dirty, {}
+        dirty.update((Key(want.table, want.key), None) for want, _ in self._sent.values())
         self._sent.clear()
-        self._made.clear()
+        self._new_uuids.clear()
+
         # Delete and recreate a binding in one transaction, because a host that saw a state without the binding would
         # flush the port's connections.
-        for key in self._leaving(unsettled):
-            unsettled[key] = None
+        for key in self._keys_to_recreate(dirty):
+            dirty[key] = None
             if (old := self._existing.pop(key, None)) is not None:
                 del self._keys[old.uuid]
                 self.spare[old.uuid] = old
         self.is_replacing = any(type(row) is sb.PortBinding for row in self.spare.values())
-        writes: list[Operation] = [
-            Delete(type(row), by_uuid(row.uuid)) for row in self.spare.values() if self._is_surplus(row)
-        ]
-        for key in unsettled:
+
+        writes: list[Operation] = []
+        for row in self.spare.values():
+            if self._is_surplus(row):
+                writes.append(Delete(type(row), by_uuid(row.uuid)))
+        for key in dirty:
             self._compare(key, writes)
-        writes += [
-            self._insert(key, self._wanted[key])
-            for key in tuple(self._made)
-            if key.table in CHILDREN and key in self._wanted
-        ]
+        # The operations so far have chosen UUIDs for the new child rows that they refer to.
+        for key in tuple(self._new_uuids):
+            if key.table in CHILDREN and key in self._wanted:
+                writes.append(self._insert(key, self._wanted[key]))
         return writes
 
     def _compare(self, key: Key, operations: list[Operation]) -> None:
@@ -314,27 +328,25 @@ class Reconciler:
         Rows of `CHILDREN` tables are inserted and deleted through the rows that refer to them.
         """
         want = self._wanted.get(key)
-        have = self._existing.get(key)
+        existing = self._existing.get(key)
         before = len(operations)
-        if have is None:
+        if existing is None:
             if want is not None and key.table not in CHILDREN:
                 operations.append(self._insert(key, want))
             return
         if want is not None:
-            columns = self._plain(key.table, want.names, want.values)
-            differing = {name: value for name, value in columns.items() if getattr(have, name) != value}
-            operations += (
-                corrections(key.table, have.uuid, {name: getattr(have, name) for name in differing}, differing)
-                if differing
-                else ()
-            )
-        elif key.table not in CHILDREN and not is_others(have):
-            operations.append(Delete(key.table, by_uuid(have.uuid)))
+            columns = self._resolve_columns(key.table, want.names, want.values)
+            differing = {name: value for name, value in columns.items() if getattr(existing, name) != value}
+            if differing:
+                old_values = {name: getattr(existing, name) for name in differing}
+                operations += corrections(key.table, existing.uuid, old_values, differing)
+        elif key.table not in CHILDREN and not is_foreign(existing):
+            operations.append(Delete(key.table, by_uuid(existing.uuid)))
         if len(operations) > before:
-            self._unsettled[key] = None
+            self._dirty[key] = None
 
     def _insert(self, key: Key, want: Wanted) -> Insert:
-        columns = dict(want.initial) | self._plain(key.table, want.names, want.values)
+        columns = dict(want.initial) | self._resolve_columns(key.table, want.names, want.values)
         uuid = self.uuid_of(key)
         self._sent[uuid] = want, columns
         defaults = _defaults_of(key.table)
@@ -349,50 +361,62 @@ class Reconciler:
             return Key(sb.RBACRole, getattr(row, "name", "")) in self._wanted
         return type(row) not in CHILDREN
 
-    def _leaving(self, unsettled: Iterable[Key]) -> dict[Key, None]:
-        """The keys of the rows to delete and recreate: each Port_Binding that now belongs to another port with the same
-        name, and the rows that refer to it.
+    def _keys_to_recreate(self, dirty: Iterable[Key]) -> dict[Key, None]:
+        """The keys of the rows to delete and recreate.
+
+        These are each Port_Binding that now belongs to another port with the same name, and the rows that refer to it.
         """
-        bindings = {key: have for key in unsettled if key.table is sb.PortBinding and (have := self._replaced(key))}
+        bindings = {
+            key: existing for key in dirty if key.table is sb.PortBinding and (existing := self._outdated_binding(key))
+        }
         if not bindings:
             return {}
         uuids = {row.uuid for row in bindings.values()}
-        at_ports = (key for key in {**self._wanted, **self._existing} if key.table in AT_PORTS)
-        return dict.fromkeys((*bindings, *(key for key in at_ports if not uuids.isdisjoint(self._references(key)))))
+        keys = dict.fromkeys(bindings)
+        for key in {**self._wanted, **self._existing}:
+            if key.table in AT_PORTS and not uuids.isdisjoint(self._references(key)):
+                keys[key] = None
+        return keys
 
-    def _replaced(self, key: Key) -> Table | None:
+    def _outdated_binding(self, key: Key) -> Table | None:
+        """The existing Port_Binding of a key, if the wanted one is for another port with the same name."""
         want = self._wanted.get(key)
-        have = self._existing.get(key)
-        if want is None or not isinstance(have, sb.PortBinding):
+        existing = self._existing.get(key)
+        if want is None or not isinstance(existing, sb.PortBinding):
             return None
         columns = want.columns
         identifying = [name for name in IDENTIFYING if name in columns]
-        columns_now = self._plain(key.table, identifying, [columns[name] for name in identifying])
-        return have if is_another(have, columns_now) else None
+        columns_now = self._resolve_columns(key.table, identifying, [columns[name] for name in identifying])
+        return existing if is_another_port(existing, columns_now) else None
 
     def _references(self, key: Key) -> Iterator[str]:
         """The bindings that a row refers to, or will refer to, by uuid."""
         want = self._wanted.get(key)
-        have = self._existing.get(key)
-        yield from (self.uuid_of(value) for value in (want.values if want else ()) if isinstance(value, Key))
-        yield from (value for value in (values_of(have).values() if have else ()) if isinstance(value, str))
+        existing = self._existing.get(key)
+        if want is not None:
+            yield from (self.uuid_of(value) for value in want.values if isinstance(value, Key))
+        if existing is not None:
+            yield from (value for value in values_of(existing).values() if isinstance(value, str))
 
-    def _plain(self, table: type[Table], names: Iterable[str], values: Iterable[Hashable]) -> dict[str, Any]:
+    def _resolve_columns(self, table: type[Table], names: Iterable[str], values: Iterable[Hashable]) -> dict[str, Any]:
+        """The columns of a wanted row as the database has them."""
         maps = _maps_of(table)
         return {
-            name: value if type(value) in ATOMS else self._thawed(value, name in maps)
+            name: value if type(value) in ATOMS else self._resolve_value(value, name in maps)
             for name, value in zip(names, values)
         }
 
-    def _thawed(self, value: Any, is_map: bool) -> Any:
+    def _resolve_value(self, value: Any, is_map: bool) -> Any:
+        """Turn natural keys into UUIDs, the pairs of a map into a dict, and a set into a sorted tuple."""
         if isinstance(value, Key):
             return self.uuid_of(value)
         if is_map:
-            return {name: item if type(item) in ATOMS else self._thawed(item, False) for name, item in value}
+            return {name: item if type(item) in ATOMS else self._resolve_value(item, False) for name, item in value}
         if isinstance(value, tuple):
             are_references = bool(value) and isinstance(value[0], Key)
+            members: Any = self._uuids(value) if are_references else value
             # Unlike a set, a dict keeps the order, so a large value that is already sorted is not sorted again.
-            return tuple(sorted(dict.fromkeys(self._uuids(value) if are_references else value)))
+            return tuple(sorted(dict.fromkeys(members)))
         return value
 
     def _uuids(self, keys: tuple[Key, ...]) -> list[str]:
@@ -421,14 +445,12 @@ IDENTIFYING = ("datapath", "type", "parent_port")
 """The columns that distinguish the bindings of two ports with the same name."""
 
 
-def is_others(row: Table) -> bool:
-    """Whether an unwanted row must be kept, because it is an operator's row or another availability zone's health
-    check.
-    """
+def is_foreign(row: Table) -> bool:
+    """Whether an unwanted row must stay, because it is an operator's row or another zone's health check."""
     return type(row) in SHARED or (isinstance(row, sb.ServiceMonitor) and row.ic_learned)
 
 
-def is_another(row: sb.PortBinding, columns: Mapping[str, Any]) -> bool:
+def is_another_port(row: sb.PortBinding, columns: Mapping[str, Any]) -> bool:
     """Whether a binding belongs to another port of the same name: on another datapath, or of another kind."""
     if row.datapath != columns.get("datapath", row.datapath):
         return True
@@ -437,10 +459,8 @@ def is_another(row: sb.PortBinding, columns: Mapping[str, Any]) -> bool:
     return needs_release(before, after)
 
 
-def _members(row: Table) -> dict[str, str]:
-    """A row's children that have no key of their own: uuid → the parent's name, or the column that refers
-    to the child.
-    """
+def _children_of(row: Table) -> dict[str, str]:
+    """Maps the UUID of each child without a key of its own to the parent's name, or to the referring column."""
     if isinstance(row, sb.HAChassisGroup):
         return dict.fromkeys(row.ha_chassis, row.name)
     if isinstance(row, sb.Meter):

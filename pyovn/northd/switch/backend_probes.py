@@ -6,7 +6,7 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
-from pyovn.northd.backend_health import Probe, monitor_mac, port_of, probed, prober
+from pyovn.northd.backend_health import Probe, monitor_mac, port_of, prober, probes_of
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import Flow
 from pyovn.northd.load_balancers import Balancer, balancer
@@ -21,7 +21,7 @@ from pyovn.schemas import nb, sb
 def flows(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
     """Flows on the backends' switches for a load balancer's health checks; yields the switch with each flow."""
     lb = balancer(db, ref)
-    for _, probe in probed(db, lb) if lb else ():
+    for _, probe in probes_of(db, lb) if lb else ():
         port = port_of(db, probe)
         if lb is None or port is None or not probe.source:
             continue

@@ -1,5 +1,4 @@
-"""The checks at the end of a transaction (RFC 7047 3.2 and 4.1.3): references, garbage collection, unique indexes,
-maximum numbers of rows.
+"""The checks at the end of a transaction: references, unique indexes and numbers of rows (RFC 7047 3.2 and 4.1.3).
 
 Only rows that were touched, and rows they refer to, are checked. Unreferenced rows of non-root tables are deleted, and
 weak references to deleted rows are removed.
@@ -24,31 +23,31 @@ def settle(transaction: Transaction) -> None:
 
     Raises `OvsdbError`, after which the caller rolls back.
     """
-    touched = _touched(transaction)
+    touched = _touched_tables(transaction)
     for data, rows in touched:
         _check_targets(data, rows)
     for data, rows in touched:
         _check_deleted(data, rows)
     _collect_garbage(transaction, touched)
-    for data, rows in _touched(transaction):
+
+    # Each of these steps may touch further tables.
+    for data, rows in _touched_tables(transaction):
         if data.weak_sources or data.weak_links:
             _drop_dead_references(transaction, data, rows)
-    for data, rows in _touched(transaction):
+    for data, rows in _touched_tables(transaction):
         if transaction.again:
             _drop_unchanged(data, rows)
         _check_unique(data, rows)
-        _check_number(data)
+        _check_max_rows(data)
 
 
-def _touched(transaction: Transaction) -> list[tuple[TableData, dict[str, Table | None]]]:
+def _touched_tables(transaction: Transaction) -> list[tuple[TableData, dict[str, Table | None]]]:
     """Each touched table, with the original versions of its touched rows (None for inserted rows)."""
     return [(transaction.tables[name], rows) for name, rows in transaction.before.items()]
 
 
 def _drop_unchanged(data: TableData, rows: dict[str, Table | None]) -> None:
-    """Remove from `rows` each row whose final state equals its original state, so that it is not reported
-    as a change.
-    """
+    """Remove from `rows` each row that is back in its original state, so that it is not reported as a change."""
     for uuid, old in list(rows.items()):
         new = data.rows.get(uuid)
         if old is None:
@@ -61,14 +60,19 @@ def _drop_unchanged(data: TableData, rows: dict[str, Table | None]) -> None:
 
 def _check_targets(data: TableData, rows: dict[str, Table | None]) -> None:
     """Raise `OvsdbError` if a touched row has a strong reference to a row that does not exist."""
-    now = [(old, new) for uuid, old in rows.items() if (new := data.rows.get(uuid)) is not None] if data.links else []
+    if not data.links:
+        return
+    versions = [(old, new) for uuid, old in rows.items() if (new := data.rows.get(uuid)) is not None]
     for link in data.links:
         column = link.column
-        there = link.target.rows
-        changed = [new for old, new in now if old is None or getattr(old, column) is not getattr(new, column)]
-        missing = set(link.targets(changed)).difference(there)
-        if missing:
-            raise next(_no_such_row(link, row.uuid, ref) for row in changed for ref in link.refs(row) if ref in missing)
+        changed = [new for old, new in versions if old is None or getattr(old, column) is not getattr(new, column)]
+        missing = set(link.targets(changed)).difference(link.target.rows)
+        if not missing:
+            continue
+        for row in changed:
+            for ref in link.refs(row):
+                if ref in missing:
+                    raise _no_such_row(link, row.uuid, ref)
 
 
 def _no_such_row(link: Link, uuid: str, ref: str) -> OvsdbError:
@@ -81,20 +85,25 @@ def _no_such_row(link: Link, uuid: str, ref: str) -> OvsdbError:
 
 def _check_deleted(data: TableData, rows: dict[str, Table | None]) -> None:
     """Raise `OvsdbError` if a deleted row is still the target of a strong reference."""
-    for uuid in rows if data.references else ():
+    if not data.references:
+        return
+    for uuid in rows:
         if uuid not in data.rows and uuid in data.references:
-            left = data.references[uuid]
-            details = f"cannot delete {data.schema.name} row {uuid} because of {left} remaining reference(s)"
+            count = data.references[uuid]
+            details = f"cannot delete {data.schema.name} row {uuid} because of {count} remaining reference(s)"
             raise OvsdbError("referential integrity violation", details)
 
 
 def _collect_garbage(transaction: Transaction, touched: Iterable[tuple[TableData, dict[str, Table | None]]]) -> None:
     """Delete the rows of non-root tables that no longer have a strong reference."""
     for data, rows in touched:
-        for uuid in () if data.schema.is_root else tuple(rows):
-            _drop_if_unreferenced(transaction, data, uuid)
+        if not data.schema.is_root:
+            for uuid in tuple(rows):
+                _drop_if_unreferenced(transaction, data, uuid)
+        # These rows have lost a reference. Deleting one may add the rows that it refers to.
         while data.loosened:
-            _drop_if_unreferenced(transaction, *data.loosened.pop())
+            target, uuid = data.loosened.pop()
+            _drop_if_unreferenced(transaction, target, uuid)
 
 
 def _drop_if_unreferenced(transaction: Transaction, data: TableData, uuid: str) -> None:
@@ -104,12 +113,14 @@ def _drop_if_unreferenced(transaction: Transaction, data: TableData, uuid: str) 
 
 def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[str, Table | None]) -> None:
     """Remove weak references to rows that do not exist; an error if the column must not become empty."""
-    gone = [uuid for uuid in rows if uuid not in data.rows]
-    for link in data.weak_sources if gone else ():
-        assert link.index is not None
-        for uuid in gone:
-            for source in link.index.find(uuid):
-                _drop_dead(transaction, link, source)
+    deleted = [uuid for uuid in rows if uuid not in data.rows]
+    if deleted:
+        for link in data.weak_sources:
+            assert link.index is not None
+            for uuid in deleted:
+                for source in link.index.find(uuid):
+                    _drop_dead(transaction, link, source)
+
     for link in data.weak_links:
         for uuid, old in list(rows.items()):
             new = data.rows.get(uuid)
@@ -117,7 +128,9 @@ def _drop_dead_references(transaction: Transaction, data: TableData, rows: dict[
             # when this function runs for that row's table.
             if new is None or (old is not None and getattr(old, link.column) is getattr(new, link.column)):
                 continue
-            added = link.refs(new) if old is None else set_changes(tuple(link.refs(old)), tuple(link.refs(new)))[1]
+            added: Iterable[str] = link.refs(new)
+            if old is not None:
+                _, added = set_changes(tuple(link.refs(old)), tuple(added))
             if not all(map(link.target.rows.__contains__, added)):
                 _drop_dead(transaction, link, uuid)
 
@@ -126,22 +139,24 @@ def _drop_dead(transaction: Transaction, link: Link, uuid: str) -> None:
     """Remove references to deleted rows from one column of one row."""
     row = link.source.rows[uuid]
     type_ = link.source.schema.columns[link.column].type
-    held = getattr(row, link.column)
+    old_value = getattr(row, link.column)
     alive = link.target.rows
-    before = len(tuple(link.refs(row)))
+    old_count = len(tuple(link.refs(row)))
     if type_.is_map:
-        left: Any = {key: value for key, value in held.items() if (key if link.part == "key" else value) in alive}
-        count = len(left)
+        new_value: Any = {
+            key: value for key, value in old_value.items() if (key if link.part == "key" else value) in alive
+        }
+        count = len(new_value)
     else:
         atoms = tuple(ref for ref in link.refs(row) if ref in alive)
         count = len(atoms)
-        left = atoms if type_.is_set else (atoms[0] if atoms else None)
+        new_value = atoms if type_.is_set else next(iter(atoms), None)
     if count < type_.min:
-        raise _must_not_be_empty(link, row, before - count)
-    transaction.put(link.source, uuid, replaced(row, {link.column: left}, transaction.version))
+        raise _must_not_be_empty(link, row, old_count - count)
+    transaction.put(link.source, uuid, replaced(row, {link.column: new_value}, transaction.version))
 
 
-def _must_not_be_empty(link: Link, row: Table, gone: int) -> OvsdbError:
+def _must_not_be_empty(link: Link, row: Table, deleted: int) -> OvsdbError:
     where = f'"{link.column}" in "{link.source.schema.name}" row {row.uuid}'
     if NO_UUID in link.refs(row):
         return violation(
@@ -150,7 +165,7 @@ def _must_not_be_empty(link: Link, row: Table, gone: int) -> OvsdbError:
             "column is not allowed to be empty."
         )
     return violation(
-        f"Deletion of {gone} weak reference(s) to deleted (or never-existing) rows from column {where} "
+        f"Deletion of {deleted} weak reference(s) to deleted (or never-existing) rows from column {where} "
         "caused this column to become empty, but constraints on this column disallow an empty column."
     )
 
@@ -158,31 +173,34 @@ def _must_not_be_empty(link: Link, row: Table, gone: int) -> OvsdbError:
 def _check_unique(data: TableData, rows: dict[str, Table | None]) -> None:
     """No two rows of a table may have the same values in an index's columns."""
     for columns, index in data.unique.items():
-        for uuid in rows if index.shared else ():
+        if not index.shared:
+            continue
+        for uuid in rows:
             row = data.rows.get(uuid)
             if row is None:
                 continue
             (key,) = index.keys(row)
             sharing = index.buckets[key]
             if type(sharing) is dict:
-                raise _not_unique(data, rows, columns, (next(other for other in sharing if other != uuid), uuid))
+                first = next(other for other in sharing if other != uuid)
+                raise _not_unique(data, rows, columns, (first, uuid))
 
 
 def _not_unique(
     data: TableData, touched: dict[str, Table | None], columns: tuple[str, ...], pair: tuple[str, str]
 ) -> OvsdbError:
     first, second = pair
-    names = _listed([f'"{column}"' for column in columns])
-    plural = "column" if len(columns) == 1 else "columns"
+    names = _join_words([f'"{column}"' for column in columns])
+    noun = "column" if len(columns) == 1 else "columns"
     key = _key_text(data, data.rows[second], columns)
     return violation(
         f'Transaction causes multiple rows in "{data.schema.name}" table to have identical values ({key}) '
-        f"for index on {plural} {names}.  First row, with UUID {first}, {_history(data, touched, columns, first)}  "
+        f"for index on {noun} {names}.  First row, with UUID {first}, {_history(data, touched, columns, first)}  "
         f"Second row, with UUID {second}, {_history(data, touched, columns, second)}"
     )
 
 
-def _listed(words: list[str]) -> str:
+def _join_words(words: list[str]) -> str:
     """`a`, `a and b`, `a, b, and c`."""
     if len(words) < 3:
         return " and ".join(words)
@@ -190,7 +208,7 @@ def _listed(words: list[str]) -> str:
 
 
 def _key_text(data: TableData, row: Table, columns: tuple[str, ...]) -> str:
-    return _listed([format_text(data.schema.columns[column].type, getattr(row, column)) for column in columns])
+    return _join_words([format_text(data.schema.columns[column].type, getattr(row, column)) for column in columns])
 
 
 def _history(data: TableData, touched: dict[str, Table | None], columns: tuple[str, ...], uuid: str) -> str:
@@ -208,7 +226,7 @@ def _history(data: TableData, touched: dict[str, Table | None], columns: tuple[s
     return f"had the following index values before the transaction: {_key_text(data, old, columns)}."
 
 
-def _check_number(data: TableData) -> None:
+def _check_max_rows(data: TableData) -> None:
     """A table may not exceed its schema's `maxRows`."""
     limit = data.schema.max_rows
     if limit is not None and len(data.rows) > limit:

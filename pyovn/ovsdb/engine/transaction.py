@@ -48,8 +48,7 @@ def _holds_none(lock: str) -> bool:
 
 
 class Transaction:
-    """A running transaction. `before` has the original version of each touched row, keyed by table and uuid (None if
-    the row is new).
+    """A running transaction.
 
     `elapsed_ms` is the time since the first attempt, and `holds_lock` tells whether the client holds a lock.
     `from_json` means that the operations were validated when they were parsed. `again` is set if a row was replaced
@@ -75,8 +74,11 @@ class Transaction:
         self.from_json = from_json
         self.again = again
         self.before: dict[str, dict[str, Table | None]] = {}
+        """The original version of each touched row, by table and uuid; None if the row is new."""
         self.names: dict[str, str] = {}
+        """The uuid for each `uuid-name` that an operation has mentioned."""
         self.named: set[str] = set()
+        """The names whose rows have been inserted."""
         self.comments: list[str] = []
         self.durable = False
 
@@ -125,11 +127,13 @@ def execute(transaction: Transaction, operation: Operation) -> Result:
 def _insert(transaction: Transaction, operation: Insert) -> Result:
     data = transaction.data(operation.table)
     uuid = _uuid_of_insert(transaction, data, operation)
-    columns = _settled(transaction, data, operation.row)
+    columns = _validate_columns(transaction, data, operation.row)
     for name, error in data.unfit_defaults.items():
         if name not in columns:
             raise error
-    transaction.put(data, uuid, make(data.table, uuid, {**data.defaults, **columns}.values(), transaction.version))
+    values = {**data.defaults, **columns}
+    row = make(data.table, uuid, values.values(), transaction.version)
+    transaction.put(data, uuid, row)
     return Result(uuid=uuid)
 
 
@@ -161,20 +165,18 @@ def _insert_rows(transaction: Transaction, operation: InsertRows) -> Result:
     table = operation.table
     version = transaction.version
     data = transaction.data(table)
-    made = {uuid: make(table, uuid, values, version) for uuid, values in operation.rows}
-    for uuid in sorted(
-        made.keys() & data.rows.keys() | made.keys() & transaction.before.get(data.schema.name, {}).keys()
-    ):
-        _must_be_new(transaction, data, uuid)
-    assert len(made) == len(operation.rows), "each row has a uuid of its own"
-    transaction.add(data, made)
-    return Result(count=len(made))
+    rows = {uuid: make(table, uuid, values, version) for uuid, values in operation.rows}
+    touched = transaction.before.get(data.schema.name, {})
+    duplicates = (rows.keys() & data.rows.keys()) | (rows.keys() & touched.keys())
+    if duplicates:
+        _must_be_new(transaction, data, min(duplicates))
+    assert len(rows) == len(operation.rows), "each row has a uuid of its own"
+    transaction.add(data, rows)
+    return Result(count=len(rows))
 
 
-def _settled(transaction: Transaction, data: TableData, columns: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Validate an operation's column values and resolve their named uuids, unless that was done when they were parsed
-    from JSON.
-    """
+def _validate_columns(transaction: Transaction, data: TableData, columns: Mapping[str, Any]) -> Mapping[str, Any]:
+    """Validate an operation's column values and resolve their named uuids, unless parsing the JSON has done that."""
     if transaction.from_json:
         return columns
     plain = data.plain
@@ -189,7 +191,7 @@ def _settled(transaction: Transaction, data: TableData, columns: Mapping[str, An
     return settled
 
 
-def _matching(transaction: Transaction, data: TableData, where: Sequence[Condition]) -> list[Table]:
+def _matching_rows(transaction: Transaction, data: TableData, where: Sequence[Condition]) -> list[Table]:
     if transaction.from_json:
         return data.matching(where)
     return data.matching([settle_condition(data.table, condition, transaction.resolve) for condition in where])
@@ -198,10 +200,11 @@ def _matching(transaction: Transaction, data: TableData, where: Sequence[Conditi
 def _select(transaction: Transaction, operation: Select) -> Result:
     data = transaction.data(operation.table)
     columns = ("_uuid", "_version", *data.schema.columns) if operation.columns is None else operation.columns
-    rows = _matching(transaction, data, operation.where)
+    rows = _matching_rows(transaction, data, operation.where)
     if operation.sort:
         rows = sorted(rows, key=lambda row: [sort_key(value) for value in picked(row, operation.sort).values()])
     values = fetcher([ATTRIBUTE.get(name, name) for name in columns])
+    # The same as `dict(zip(columns, values(row)))` for each row, but the loop runs in C.
     selected = [*map(dict, map(zip, repeat(columns), map(values, rows)))]
     if operation.columns is not None and "_uuid" not in columns:
         # Rows that are equal in the requested columns are returned once (RFC 7047 5.2.2).
@@ -228,8 +231,8 @@ def _update(transaction: Transaction, operation: Update) -> Result:
     if not data.immutable.isdisjoint(operation.row):
         name = next(name for name in operation.row if name in data.immutable)
         raise OvsdbError("constraint violation", f"Cannot update immutable column {name} in table {data.schema.name}.")
-    columns = _settled(transaction, data, operation.row)
-    rows = _matching(transaction, data, operation.where)
+    columns = _validate_columns(transaction, data, operation.row)
+    rows = _matching_rows(transaction, data, operation.where)
     for row in rows:
         _change(transaction, data, row, columns)
     return Result(count=len(rows))
@@ -248,19 +251,20 @@ def _mutate(transaction: Transaction, operation: Mutate) -> Result:
     if not transaction.from_json:
         mutations = [settle_mutation(data.table, mutation, transaction.resolve) for mutation in mutations]
     types = {mutation.column: mutable_column(data.table, mutation.column).type for mutation in mutations}
-    rows = _matching(transaction, data, operation.where)
+    rows = _matching_rows(transaction, data, operation.where)
     for row in rows:
         columns: dict[str, Any] = {}
         for mutation in mutations:
             name = mutation.column
-            columns[name] = mutated(types[name], columns[name] if name in columns else getattr(row, name), mutation)
+            value = columns[name] if name in columns else getattr(row, name)
+            columns[name] = mutated(types[name], value, mutation)
         _change(transaction, data, row, columns)
     return Result(count=len(rows))
 
 
 def _delete(transaction: Transaction, operation: Delete) -> Result:
     data = transaction.data(operation.table)
-    rows = _matching(transaction, data, operation.where)
+    rows = _matching_rows(transaction, data, operation.where)
     for row in rows:
         transaction.put(data, row.uuid, None)
     return Result(count=len(rows))
@@ -269,32 +273,33 @@ def _delete(transaction: Transaction, operation: Delete) -> Result:
 def _wait(transaction: Transaction, operation: Wait) -> Result:
     data = transaction.data(operation.table)
     columns = tuple(data.schema.columns) if operation.columns is None else operation.columns
-    found = [picked(row, columns) for row in _matching(transaction, data, operation.where)]
-    wanted = [{**data.defaults, **_settled(transaction, data, _plain(row))} for row in operation.rows]
-    wanted = [{name: _uuid_or(row, given, name) for name in columns} for row, given in zip(wanted, operation.rows)]
+    actual = [picked(row, columns) for row in _matching_rows(transaction, data, operation.where)]
+    expected = [_expected_row(transaction, data, row, columns) for row in operation.rows]
     # Compare as sets, so that rows that are equal in these columns count once, as in a `select`.
-    equal = set(map(_frozen, found)) == set(map(_frozen, wanted))
-    if equal == (operation.until == "=="):
+    are_equal = set(map(_hashable, actual)) == set(map(_hashable, expected))
+    must_be_equal = operation.until == "=="
+    if are_equal == must_be_equal:
         return NOTHING
-    if operation.timeout_ms is not None and transaction.elapsed_ms >= operation.timeout_ms:
-        waited_ms = operation.timeout_ms if transaction.elapsed_ms == float("inf") else int(transaction.elapsed_ms)
-        raise OvsdbError(
-            "timed out",
-            f'"wait" timed out after {waited_ms} ms' if operation.timeout_ms else '"where" clause test failed',
-        )
-    raise MustWait
+
+    if operation.timeout_ms is None or transaction.elapsed_ms < operation.timeout_ms:
+        raise MustWait
+    if not operation.timeout_ms:
+        raise OvsdbError("timed out", '"where" clause test failed')
+    waited_ms = operation.timeout_ms if transaction.elapsed_ms == float("inf") else int(transaction.elapsed_ms)
+    raise OvsdbError("timed out", f'"wait" timed out after {waited_ms} ms')
 
 
-def _frozen(row: Mapping[str, Any]) -> tuple[Any, ...]:
+def _expected_row(
+    transaction: Transaction, data: TableData, row: Mapping[str, Any], columns: Sequence[str]
+) -> dict[str, Any]:
+    """The `columns` of a row in a `wait` operation. Missing ones have their defaults, except `_uuid` and `_version`."""
+    ordinary = {name: value for name, value in row.items() if name not in ATTRIBUTE}
+    values = {**data.defaults, **_validate_columns(transaction, data, ordinary)}
+    return {name: row.get(name) if name in ATTRIBUTE else values[name] for name in columns}
+
+
+def _hashable(row: Mapping[str, Any]) -> tuple[Any, ...]:
     return tuple(frozenset(value.items()) if isinstance(value, dict) else value for value in row.values())
-
-
-def _plain(row: Mapping[str, Any]) -> dict[str, Any]:
-    return {name: value for name, value in row.items() if name not in ATTRIBUTE}
-
-
-def _uuid_or(row: Mapping[str, Any], given: Mapping[str, Any], name: str) -> Any:
-    return given.get(name) if name in ATTRIBUTE else row[name]
 
 
 def _commit(transaction: Transaction, operation: Commit) -> Result:

@@ -1,5 +1,6 @@
-"""Monitors: the rows that a client watches, and the notifications of their changes: `update` (RFC 7047 4.1.6),
-`update2` or `update3` (ovsdb-server(7)).
+"""Monitors: the rows that a client watches, and the notifications of their changes.
+
+A notification has the form `update` (RFC 7047 4.1.6), `update2` or `update3` (ovsdb-server(7)).
 
 A `View` is the selection of tables, columns and rows in a monitor request. Clients with equal requests share a view.
 Views that differ only in their conditions share the work for a commit through its `CommitCache`, and that for initial
@@ -50,9 +51,7 @@ sorted_json = msgspec.json.Encoder(order="sorted").encode
 
 @dataclass(frozen=True, slots=True, eq=False)
 class WatchedColumn:
-    """One monitored column: how to read, encode and compare it, and for which events (initial, insert, delete, modify)
-    it is sent.
-    """
+    """One monitored column: how to read, encode and compare it, and for which of `EVENTS` it is sent."""
 
     name: str
     attribute: str
@@ -96,14 +95,16 @@ class WatchedTable:
 
     def section(self, form: Form, event: str, wanted: Clauses, unwanted: Clauses) -> Section:
         """The rows that meet only the `wanted` clauses, which the client gets or, with the event `delete`, loses."""
-        return Section(
-            (form, self.columns, event), partial(self._encode, form, event), batches_of(self.data, wanted, unwanted)
-        )
+        batches = batches_of(self.data, wanted, unwanted)
+        return Section((form, self.columns, event), partial(self._encode, form, event), batches)
 
     def _encode(self, form: Form, event: str, rows: Sequence[Table]) -> bytes:
-        updates = (
-            {row.uuid: {"delete": None} for row in rows} if event == "delete" else _new_rows(form, self, event, rows)
-        )
+        """The updates for some rows, as members of a JSON object without its braces."""
+        updates: dict[str, Any]
+        if event == "delete":
+            updates = {row.uuid: {"delete": None} for row in rows}
+        else:
+            updates = _new_rows(form, self, event, rows)
         return encode_json(updates)[1:-1]
 
 
@@ -141,12 +142,12 @@ class View:
         The commit's `position` in the history is part of the key, because a relay that switches to a lagging source
         sees the same transaction id twice.
         """
-        known = self.updates.get((transaction_id, position))
-        if known is None:
+        encoded = self.updates.get((transaction_id, position))
+        if encoded is None:
             if len(self.updates) >= CACHED_UPDATES:
                 del self.updates[next(iter(self.updates))]
-            known = self.updates[transaction_id, position] = self.compose(changes)
-        return known
+            encoded = self.updates[transaction_id, position] = self.compose(changes)
+        return encoded
 
     def compose(self, changes: Iterable[Change], omitted: Container[str] = ()) -> bytes:
         """Encode changes as an update, or b"" if none is visible.
@@ -166,6 +167,7 @@ class View:
         by_table: dict[str, list[list[Change]]] = {}
         for changes in share:
             by_table.setdefault(changes[0].table.__table__, []).append(changes)
+
         parts: list[bytes] = []
         for name, lists in by_table.items():
             key = (self.form, name in omitted, *map(id, lists))
@@ -177,7 +179,8 @@ class View:
                 if not any(is_invisible(table.columns, change) for changes in lists for change in changes):
                     cache.tables[key] = encoded
             if encoded:
-                parts += (b"," if parts else b"{", encoded)
+                separator = b"," if parts else b"{"
+                parts += (separator, encoded)
         if parts:
             parts.append(b"}")
         return parts
@@ -185,6 +188,7 @@ class View:
     def _compose(
         self, table: WatchedTable, changes: Iterable[Change], cache: CommitCache, *, is_omitted: bool
     ) -> dict[str, Any]:
+        """One table's updates by UUID. A row that enters or leaves the conditions counts as inserted or deleted."""
         encode_update = _row_update if self.form == "update" else _row_update2
         updates: dict[str, Any] = {}
         inserted = []
@@ -194,7 +198,8 @@ class View:
                 old = _if_visible(table, old)
                 new = _if_visible(table, new)
             if old is None:
-                inserted.append(new)
+                if new is not None:
+                    inserted.append(new)
             elif new is None:
                 if "delete" in table.events:
                     updates[uuid] = encode_update(table, "delete", old, None)
@@ -204,17 +209,20 @@ class View:
                     modified[uuid] = None if update is None else msgspec.Raw(encode_json(update))
                 if (encoded := modified[uuid]) is not None:
                     updates[uuid] = encoded
-        rows = [*filter(None, inserted)] if "insert" in table.events else []
+
+        if not inserted or "insert" not in table.events:
+            return updates
         if is_omitted and self.form != "update":
-            return {row.uuid: OMITTED for row in rows} | updates
-        return _new_rows(self.form, table, "insert", rows) | updates if rows else updates
+            return {row.uuid: OMITTED for row in inserted} | updates
+        return _new_rows(self.form, table, "insert", inserted) | updates
 
 
 def unique_changes(share: Sequence[list[Change]]) -> Iterator[Change]:
     """Iterate over overlapping lists of changes, without duplicates."""
     if len(share) == 1 or len({changes[0].table for changes in share}) == len(share):
         return chain.from_iterable(share)
-    return iter({(change.table, change.uuid): change for changes in share for change in changes}.values())
+    by_row = {(change.table, change.uuid): change for changes in share for change in changes}
+    return iter(by_row.values())
 
 
 def _new_rows(form: Form, table: WatchedTable, event: str, rows: Sequence[Table]) -> dict[str, Any]:
@@ -236,8 +244,13 @@ def view_of(database: Database, form: Form, requests: Any, syntax: Any) -> View:
         data = database.tables.get(name)
         if data is None:
             raise OvsdbError("syntax error", f"no table named {name}")
-        tables[name] = _watched(data, request if type(request) is list else [request], conditional=form != "update")
+        tables[name] = _parse_table(data, _as_list(request), conditional=form != "update")
     return View(database, form, tables)
+
+
+def _as_list(request: Any) -> list[Any]:
+    """The requests for one table. A client may send a single one without the array around it."""
+    return request if type(request) is list else [request]
 
 
 def view_with_conditions(view: View, requests: Any) -> View:
@@ -250,10 +263,10 @@ def view_with_conditions(view: View, requests: Any) -> View:
         if table is None:
             raise OvsdbError("syntax error", f"no table named {name} in monitor session")
         where: list[Any] = []
-        for each in request if type(request) is list else [request]:
-            where += _member(each, "where", list, f"table {name}", ("columns", "where")) or []
-            if "columns" in each:
-                raise syntax_error(each, "changing columns is unsupported")
+        for entry in _as_list(request):
+            where += _member(entry, "where", list, f"table {name}", ("columns", "where")) or []
+            if "columns" in entry:
+                raise syntax_error(entry, "changing columns is unsupported")
         conditions = [condition_from_json(table.data.table, given) for given in where]
         tables[name] = _with_conditions(table, conditions)
     return View(view.database, view.form, tables)
@@ -262,7 +275,10 @@ def view_with_conditions(view: View, requests: Any) -> View:
 def initial_rows(view: View) -> Download:
     sections = {}
     for name, table in view.tables.items():
-        if "initial" in table.events and (section := table.section(view.form, "initial", table.clauses, {})).batches:
+        if "initial" not in table.events:
+            continue
+        section = table.section(view.form, "initial", table.clauses, {})
+        if section.batches:
             sections[name] = [section]
     return Download(sections)
 
@@ -298,12 +314,11 @@ def any_of(data: TableData, conditions: list[Condition]) -> Match | None:
 
 def _with_conditions(table: WatchedTable, conditions: list[Condition]) -> WatchedTable:
     clauses = clauses_of(table.data, conditions)
-    return with_fields(
-        table, matches=None if clauses is EVERY_ROW else partial(meets, clauses), conditions=conditions, clauses=clauses
-    )
+    matches = None if clauses is EVERY_ROW else partial(meets, clauses)
+    return with_fields(table, matches=matches, conditions=conditions, clauses=clauses)
 
 
-def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> WatchedTable:
+def _parse_table(data: TableData, requests: list[Any], *, conditional: bool) -> WatchedTable:
     """The view of one table from its <monitor-request>s, each of which may name other columns."""
     columns: dict[str, WatchedColumn] = {}
     conditions: list[Condition] = []
@@ -311,18 +326,19 @@ def _watched(data: TableData, requests: list[Any], *, conditional: bool) -> Watc
     allowed = ("columns", "where", "select") if conditional else ("columns", "select")
     all_events: frozenset[str] = frozenset()
     for request in requests:
-        events = _events(_member(request, "select", dict, where, allowed), where)
+        events = _parse_events(_member(request, "select", dict, where, allowed), where)
         all_events = all_events | events if all_events else events
         names = _member(request, "columns", list, where, allowed)
-        for name in _all_columns(data) if names is None else _checked(data, names):
+        column_names = _all_columns(data) if names is None else _check_column_names(data, names)
+        for name in column_names:
             if name in columns:
                 raise syntax_error(names, "column name mentioned more than once")
             columns[name] = _column(data.table, name, events)
-        conditions += [
-            condition_from_json(data.table, given) for given in _member(request, "where", list, where, allowed) or []
-        ]
-    watched, rows = _shared_columns(tuple(columns.values()))
-    return _with_conditions(WatchedTable(data, watched, all_events, None, rows), conditions)
+        for condition in _member(request, "where", list, where, allowed) or []:
+            conditions.append(condition_from_json(data.table, condition))
+
+    watched, encoders = _shared_columns(tuple(columns.values()))
+    return _with_conditions(WatchedTable(data, watched, all_events, None, encoders), conditions)
 
 
 @lru_cache(maxsize=1024)
@@ -331,10 +347,11 @@ def _shared_columns(columns: tuple[WatchedColumn, ...]) -> tuple[tuple[WatchedCo
 
     All ovn-controller clients share them, because their monitor requests differ only in conditions.
     """
-    return columns, {event: _row2(columns, event) for event in ("initial", "insert")}
+    return columns, {event: _row_encoder(columns, event) for event in ("initial", "insert")}
 
 
 def _member(request: Any, name: str, kind: type, where: str, allowed: tuple[str, ...]) -> Any:
+    """One member of a request, or None. Raises `OvsdbError` for a wrong type, or any member that is not allowed."""
     if type(request) is not dict:
         raise OvsdbError("syntax error", f"Parsing {where} failed: Object expected.")
     for given in request:
@@ -345,7 +362,7 @@ def _member(request: Any, name: str, kind: type, where: str, allowed: tuple[str,
     return request.get(name)
 
 
-def _events(select: dict[str, Any] | None, where: str) -> frozenset[str]:
+def _parse_events(select: dict[str, Any] | None, where: str) -> frozenset[str]:
     if select is None:
         return _ALL_EVENTS
     for name, value in select.items():
@@ -362,7 +379,7 @@ def _all_columns(data: TableData) -> list[str]:
     return [*data.schema.columns, "_version"]
 
 
-def _checked(data: TableData, names: list[Any]) -> list[str]:
+def _check_column_names(data: TableData, names: list[Any]) -> list[str]:
     for name in names:
         if type(name) is not str:
             raise syntax_error(names, "array of column names expected")
@@ -375,10 +392,11 @@ def _checked(data: TableData, names: list[Any]) -> list[str]:
 
 @lru_cache(maxsize=4096)
 def _column(table: type[Table], name: str, events: frozenset[str]) -> WatchedColumn:
-    column = table_schema(table).columns.get(name) or (UUID_COLUMN if name == "_uuid" else VERSION_COLUMN)
-    return WatchedColumn(
-        name, ATTRIBUTE.get(name, name), column.type, writer(column.type), default_of(column.type), events
-    )
+    column = table_schema(table).columns.get(name)
+    if column is None:
+        column = UUID_COLUMN if name == "_uuid" else VERSION_COLUMN
+    attribute = ATTRIBUTE.get(name, name)
+    return WatchedColumn(name, attribute, column.type, writer(column.type), default_of(column.type), events)
 
 
 def _if_visible(table: WatchedTable, row: Table | None) -> Table | None:
@@ -391,13 +409,13 @@ def _row_update(table: WatchedTable, event: str, old: Table | None, new: Table |
     columns = [column for column in table.columns if event in column.events]
     update: dict[str, Any] = {}
     if old is not None:
-        differing = (
-            columns
-            if new is None
-            else [each for each in columns if getattr(old, each.attribute) != getattr(new, each.attribute)]
-        )
-        if new is not None and not differing:
-            return None
+        differing = columns
+        if new is not None:
+            differing = [
+                column for column in columns if getattr(old, column.attribute) != getattr(new, column.attribute)
+            ]
+            if not differing:
+                return None
         update["old"] = {column.name: column.write(getattr(old, column.attribute)) for column in differing}
     if new is not None:
         update["new"] = {column.name: column.write(getattr(new, column.attribute)) for column in columns}
@@ -405,9 +423,7 @@ def _row_update(table: WatchedTable, event: str, old: Table | None, new: Table |
 
 
 def _row_update2(table: WatchedTable, event: str, old: Table | None, new: Table | None) -> dict[str, Any] | None:
-    """Build a <row-update2> (ovsdb-server(7) 4.1.14): a new row's non-default columns, or a modified row's
-    differences.
-    """
+    """A <row-update2> (ovsdb-server(7) 4.1.14): a new row's non-default columns, or a modified row's differences."""
     if event == "delete":
         return {"delete": None}
     assert new is not None
@@ -417,9 +433,9 @@ def _row_update2(table: WatchedTable, event: str, old: Table | None, new: Table 
     return {event: table.told[event](new)}
 
 
-def _row2(columns: Iterable[WatchedColumn], event: str) -> Row2:
+def _row_encoder(columns: Iterable[WatchedColumn], event: str) -> Row2:
     """A function that returns the columns of a new row that `update2` sends: those without default values."""
-    how = [
+    accessors = [
         (column.name, attrgetter(column.attribute), column.default, column.write)
         for column in columns
         if event in column.events
@@ -427,7 +443,7 @@ def _row2(columns: Iterable[WatchedColumn], event: str) -> Row2:
 
     def encode_row(row: Table) -> dict[str, Any]:
         update = {}
-        for name, get, default, write in how:
+        for name, get, default, write in accessors:
             value = get(row)
             if value != default:
                 update[name] = write(value)

@@ -43,7 +43,6 @@ RESUMED = counter("ovsdb_monitor_resumed")
 COPIED = counter("ovsdb_monitor_copied")
 
 MODIFYING = set(OPERATIONS)
-LOCK_WORD = {False: "lock", True: "steal"}
 
 MAX_MISSED = 20_000
 """A client with conditions gets all its rows again if more rows than this have changed, because that costs less than
@@ -83,11 +82,12 @@ def answer(server: ServerState, session: Session, request: Request) -> Reply | b
 
 def cancel(server: ServerState, session: Session, params: Any) -> None:
     """Cancel a waiting transaction (RFC 7047 4.1.4); the notification itself has no reply."""
-    for parked in [each for each in session.parked if [each.ident] == params]:
-        session.parked.remove(parked)
-        server.send(session, Reply(parked.ident, None, "canceled"))
-    for forwarded in [each for each in session.forwarded if [each.ident] == params]:
-        if forwarded.cancel is not None:
+    for parked in list(session.parked):
+        if params == [parked.ident]:
+            session.parked.remove(parked)
+            server.send(session, Reply(parked.ident, None, "canceled"))
+    for forwarded in list(session.forwarded):
+        if params == [forwarded.ident] and forwarded.cancel is not None:
             forwarded.cancel()
 
 
@@ -102,6 +102,7 @@ def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any
         )
         if results is not None:
             return results
+
     outcome = _run(server, session, served, asked.operations, elapsed_ms)
     if outcome is None and is_restricted(served, session):
         failure = _failure_of_trial(server, session, served, asked.operations)
@@ -110,9 +111,9 @@ def run_transaction(server: ServerState, session: Session, asked: Parked) -> Any
             outcome = failure
     if outcome is not None:
         return outcome_to_json(served.database, asked.operations, outcome)
-    session.parked.append(
-        Parked(asked.ident, asked.database, asked.operations, asked.since, _next_timeout(asked, elapsed_ms))
-    )
+
+    due = _next_timeout(asked, elapsed_ms)
+    session.parked.append(Parked(asked.ident, asked.database, asked.operations, asked.since, due))
     return None
 
 
@@ -132,11 +133,13 @@ def _run(
     total = len(operations)
     restricted = is_restricted(served, session)
 
-    def parse(transaction: Transaction, given: Any, position: int) -> Operation:
-        operation = operation_from_json(transaction.tables, given, transaction.resolve, (position + 1, total))
+    def parse(transaction: Transaction, encoded: Any, position: int) -> Operation:
+        operation = operation_from_json(transaction.tables, encoded, transaction.resolve, (position + 1, total))
         if restricted:
-            check_operation(served, session, transaction.tables, given["op"], operation)
-        return Comment("") if is_trial and isinstance(operation, Wait) and operation.timeout_ms != 0 else operation
+            check_operation(served, session, transaction.tables, encoded["op"], operation)
+        if is_trial and isinstance(operation, Wait) and operation.timeout_ms != 0:
+            return Comment("")
+        return operation
 
     run = [*operations, {"op": "abort"}] if is_trial else operations
     return served.database.transact(run, parse=parse, elapsed_ms=elapsed_ms, holds_lock=server.holds(session))
@@ -154,11 +157,14 @@ def _failure_of_trial(
     return outcome if len(outcome.results) < len(operations) else None
 
 
-def _next_timeout(asked: Parked, elapsed_ms: float) -> float:
-    timeouts = (op.get("timeout") for op in asked.operations if isinstance(op, dict) and op.get("op") == "wait")
+def _next_timeout(parked: Parked, elapsed_ms: float) -> float:
+    """The time at which the next `wait` operation of a blocked transaction times out."""
+    timeouts = (op.get("timeout") for op in parked.operations if isinstance(op, dict) and op.get("op") == "wait")
     pending = [timeout for timeout in timeouts if isinstance(timeout, int) and timeout > elapsed_ms]
+    if not pending:
+        return NEVER
     # Add a millisecond, so that the timeout has certainly expired at the retry even if the clock rounds down.
-    return asked.since + min(pending) / 1000 + 0.001 if pending else NEVER
+    return parked.since + min(pending) / 1000 + 0.001
 
 
 def _list_dbs(server: ServerState, session: Session, request: Request) -> Any:
@@ -166,7 +172,7 @@ def _list_dbs(server: ServerState, session: Session, request: Request) -> Any:
 
 
 def _get_schema(server: ServerState, session: Session, request: Request) -> Any:
-    return Encoded(_served(server, session, request).database.schema.text.encode())
+    return Encoded(_database_of(server, session, request).database.schema.text.encode())
 
 
 def _get_server_id(server: ServerState, session: Session, request: Request) -> Any:
@@ -186,21 +192,28 @@ def _set_db_change_aware(server: ServerState, session: Session, request: Request
 
 def _transact(server: ServerState, session: Session, request: Request) -> Any:
     own_tables, session.own_tables = session.own_tables, ()
-    served = _served(server, session, request)
-    if served.forward is not None and any(
-        type(each) is dict and str(each.get("op")) in MODIFYING for each in request.params[1:]
-    ):
+    served = _database_of(server, session, request)
+    operations = request.params[1:]
+    if served.forward is not None and any(_is_modifying(operation) for operation in operations):
         return _forward_to_source(server, session, request, served)
+
     position = served.history.end
-    result = run_transaction(server, session, Parked(request.id, served.name, request.params[1:], server.now(), NEVER))
-    if result is not None:
-        # Omit the client's own rows from its update (see `own_rows`) only if this transaction committed. Otherwise
-        # `position` will belong to another client's commit.
-        for watch in session.watches.values() if own_tables and served.history.end > position else ():
+    result = run_transaction(server, session, Parked(request.id, served.name, operations, server.now(), NEVER))
+    if result is None:
+        return None
+
+    # Omit the client's own rows from its update (see `own_rows`) only if this transaction committed. Otherwise
+    # `position` will belong to another client's commit.
+    if own_tables and served.history.end > position:
+        for watch in session.watches.values():
             if watch.database == served.name:
                 watch.omitted[position] = own_tables
-        server.flush(session)
+    server.flush(session)
     return result
+
+
+def _is_modifying(operation: Any) -> bool:
+    return type(operation) is dict and str(operation.get("op")) in MODIFYING
 
 
 def _omit_own_rows(server: ServerState, session: Session, request: Request) -> Any:
@@ -211,25 +224,24 @@ def _omit_own_rows(server: ServerState, session: Session, request: Request) -> A
 
 
 def _look_ahead(server: ServerState, session: Session, request: Request) -> Any:
-    served = _served(server, session, request)
+    served = _database_of(server, session, request)
     if len(request.params) != 2:
         raise syntax_error(request.params, "invalid parameters")
     return look_ahead(served.database.tables, request.params[1])
 
 
 def _forward_to_source(server: ServerState, session: Session, request: Request, served: Served) -> Any:
-    """Forward a relay client's transaction to the relay's source server, if the session has permission for every
-    operation.
-    """
+    """Forward a transaction to the relay's source server, if the session has permission for every operation."""
     operations = request.params[1:]
     failure = _failure_of_trial(server, session, served, operations) if is_restricted(served, session) else None
     if failure is not None:
         server.flush(session)
         return outcome_to_json(served.database, operations, failure)
+
     guarded = Guarded(served.database.tables, operations, session.actor) if session.actor.role else None
     forwarded = Forwarded(request.id)
 
-    def answered(reply: Reply) -> None:
+    def on_reply(reply: Reply) -> None:
         if forwarded in session.forwarded:
             result = reply.result if guarded is None or reply.error is not None else guarded.results(reply.result)
             session.forwarded.remove(forwarded)
@@ -237,14 +249,15 @@ def _forward_to_source(server: ServerState, session: Session, request: Request, 
 
     assert served.forward is not None
     session.forwarded.append(forwarded)
-    forwarded.cancel = served.forward(
-        request.params if guarded is None else [served.name, *guarded.operations], answered
-    )
+    params: Any = request.params
+    if guarded is not None:
+        params = [served.name, *guarded.operations]
+    forwarded.cancel = served.forward(params, on_reply)
     return None
 
 
 def _convert(server: ServerState, session: Session, request: Request) -> Any:
-    served = _served(server, session, request)
+    served = _database_of(server, session, request)
     if len(request.params) != 2:
         raise syntax_error(request.params, "array expected")
     if server.convert is None or not may_convert(served, session):
@@ -259,34 +272,40 @@ def _convert(server: ServerState, session: Session, request: Request) -> Any:
 def _monitor(server: ServerState, session: Session, request: Request) -> Any:
     if len(request.params) != 3:
         raise syntax_error(request.params, "invalid parameters")
-    _send_initial(server, session, request, _watch(server, session, request, "update"))
+    watch = _add_monitor(server, session, request, "update")
+    _send_initial(server, session, request, watch)
 
 
 def _monitor_cond(server: ServerState, session: Session, request: Request) -> Any:
     if len(request.params) != 3:
         raise syntax_error(request.params, "invalid parameters")
-    _send_initial(server, session, request, _watch(server, session, request, "update2"))
+    watch = _add_monitor(server, session, request, "update2")
+    _send_initial(server, session, request, watch)
 
 
 def _monitor_cond_since(server: ServerState, session: Session, request: Request) -> Any:
+    """Start a monitor with the changes since the client's last transaction, or else with all rows."""
     if len(request.params) != 4:
         raise syntax_error(request.params, "invalid parameters")
-    known = request.params[3]
-    if type(known) is not str or not UUID.match(known):
-        raise syntax_error(known, "last-txn-id must be UUID format.")
-    watch = _watch(server, session, request, "update3")
+    last_seen = request.params[3]
+    if type(last_seen) is not str or not UUID.match(last_seen):
+        raise syntax_error(last_seen, "last-txn-id must be UUID format.")
+
+    watch = _add_monitor(server, session, request, "update3")
     history = server.databases[watch.database].history
     latest = history.told(watch.view.database.last_transaction_id)
-    position = history.end if known == latest != NO_TRANSACTION else history.after(known)
-    missed = None if position is None else _missed(watch.view, history.since(position))
-    (COPIED if missed is None else RESUMED).count += 1
+    is_up_to_date = last_seen == latest and latest != NO_TRANSACTION
+    position = history.end if is_up_to_date else history.after(last_seen)
+    missed = None if position is None else _missed_changes(watch.view, history.since(position))
     if missed is None:
+        COPIED.count += 1
         _send_initial(server, session, request, watch, latest)
         return None
+    RESUMED.count += 1
     return Encoded(b'[true,"%b",%b]' % (latest.encode(), missed))
 
 
-def _missed(view: View, commits: list[Committed]) -> bytes | None:
+def _missed_changes(view: View, commits: list[Committed]) -> bytes | None:
     """The net changes of some commits as JSON, or None if a download costs less."""
     has_conditions = any(table.clauses is not EVERY_ROW for table in view.tables.values())
     if has_conditions and sum([len(commit.changes) for commit in commits]) > MAX_MISSED:
@@ -309,9 +328,9 @@ def _send_initial(
     server.send_rows(session, start, initial_rows(watch.view), end)
 
 
-def _watch(server: ServerState, session: Session, request: Request, form: Form) -> Watch:
+def _add_monitor(server: ServerState, session: Session, request: Request, form: Form) -> Watch:
     """Create and register a monitor. The caller sends its initial rows."""
-    served = _served(server, session, request)
+    served = _database_of(server, session, request)
     _, ident, requests = request.params[:3]
     key = sorted_json(ident)
     if key in session.watches:
@@ -348,15 +367,19 @@ def _monitor_cond_change(server: ServerState, session: Session, request: Request
         raise syntax_error(old_ident, "unknown monitor session")
     if new_key in session.watches and session.watches[new_key] is not watch:
         raise syntax_error(new_ident, "duplicate monitor ID")
+
     view = view_with_conditions(watch.view, requests)
     server.flush(session)
     session.watches[new_key] = session.watches.pop(sorted_json(old_ident))
+    watch.ident = encode_json(new_ident)
     # Derive the view's key from the old key and the request, so that clients that make the same change keep sharing a
     # view.
-    watch.ident, watch.key = encode_json(new_ident), _digest(watch.key + sorted_json(requests))
+    watch.key = _digest(watch.key + sorted_json(requests))
     served = server.databases[watch.database]
-    known = server.views.setdefault(watch.key, view)
-    view = known if known.database is served.database else view
+    shared = server.views.setdefault(watch.key, view)
+    if shared.database is served.database:
+        view = shared
+
     download = rows_between(watch.view, view)
     latest = served.history.told(view.database.last_transaction_id)
     served.audience.change(watch, view)
@@ -393,7 +416,7 @@ def _request_lock(server: ServerState, session: Session, request: Request, *, st
             f'role "{session.actor.role}" may not take locks, because it cannot access all databases here',
         )
     if name in session.locks:
-        raise syntax_error(request.params, f'must issue "unlock" before new "{LOCK_WORD[steal]}"')
+        raise syntax_error(request.params, f'must issue "unlock" before new "{request.method}"')
     session.locks.add(name)
     previous_owner = server.locks.request(name, session, steal=steal)
     server.notify_stolen(name, previous_owner)
@@ -405,7 +428,8 @@ def _unlock(server: ServerState, session: Session, request: Request) -> Any:
     if name not in session.locks:
         raise syntax_error(request.params, 'unlock: "unlock" without "lock" or "steal"')
     session.locks.remove(name)
-    server.notify_owner(name, server.locks.release(name, session))
+    new_owner = server.locks.release(name, session)
+    server.notify_owner(name, new_owner)
     return {}
 
 
@@ -417,22 +441,24 @@ def _lock_name(request: Request) -> str:
 
 
 def _list_watched(server: ServerState, session: Session, request: Request) -> Any:
-    return watchers.list_watched(_served(server, session, request), request.params)
+    return watchers.list_watched(_database_of(server, session, request), request.params)
 
 
-def _served(server: ServerState, session: Session, request: Request) -> Served:
+def _database_of(server: ServerState, session: Session, request: Request) -> Served:
     """The database that the first parameter names."""
     params = request.params
     method = request.method
     if not params or type(params[0]) is not str:
         raise syntax_error(params, f"{method} request params must begin with <db-name>")
-    is_seen = not session.actor.role or sees(server, session, params[0])
-    served = server.databases.get(params[0]) if is_seen else None
-    if is_seen and params[0] in server.awaited:
-        cause = f"{params[0]} which is not yet available because it has not completed joining its cluster"
+
+    name = params[0]
+    is_visible = not session.actor.role or sees(server, session, name)
+    if is_visible and name in server.awaited:
+        cause = f"{name} which is not yet available because it has not completed joining its cluster"
         raise OvsdbError("database not available", f"{method} request specifies database {cause}")
-    if served is None:
-        raise syntax_error(params, f"{method} request specifies unknown database {params[0]}", "unknown database")
+    served = server.databases.get(name)
+    if served is None or not is_visible:
+        raise syntax_error(params, f"{method} request specifies unknown database {name}", "unknown database")
     return served
 
 

@@ -25,7 +25,7 @@ SHARE_NS = 20_000_000
 several.
 """
 
-REQUESTS_PER_TURN = 50
+REQUESTS_A_TURN = 50
 """How many requests of one session are answered before the other sessions are served."""
 
 MAX_OUTPUT_BYTES = 1024 * 1024
@@ -185,7 +185,7 @@ class Scheduler:
 
         `has_waited` means that the session comes from that queue. `answered` counts its requests in this turn so far.
         """
-        if answered >= REQUESTS_PER_TURN or session.download is not None:
+        if answered >= REQUESTS_A_TURN or session.download is not None:
             return False
         if sum(map(len, session.out)) > MAX_OUTPUT_BYTES:
             return False

@@ -24,7 +24,7 @@ SYNCS = counter("ovsdb_log_sync")
 
 MAGIC = b"OVSDB JSON "
 CLUSTER_MAGIC = b"OVSDB CLUSTER "
-HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) ([0-9]{1,19}) ([0-9a-f]{40})\n")
+HEADER = re.compile(rb"OVSDB (?:JSON|CLUSTER) (?P<length>[0-9]{1,19}) (?P<sha1>[0-9a-f]{40})\n")
 SMALLEST_RECORD = len(MAGIC) + len("3 ") + 40 + len("\n{}\n")
 """The minimum length of a record in bytes. A shorter tail of a file cannot be a complete record."""
 
@@ -128,25 +128,29 @@ def decode(data: bytes, name: str, *, members: type = object) -> Contents:
     With `members=msgspec.Raw` the members of each record stay encoded, which needs a fraction of the memory.
     """
     parsed = []
-    last = offset = 0
-    refusal = warning = None
+    last = 0
+    offset = 0
+    damage = None
     try:
         for record, end in records(data, name, members):
             parsed.append(record)
-            last, offset = offset, end
+            last = offset
+            offset = end
     except OvsdbError as error:
         # Tolerate a damaged tail that is stale blocks or is shorter than the shortest record: it cannot be a commit
         # that a client saw succeed.
         if offset == 0 or (len(data) - offset >= SMALLEST_RECORD and not _is_stale(data[offset:])):
             raise
-        refusal = error
+        damage = error
+
     if len(parsed) == 1 and SNAPSHOT.match(data, offset):
         raise OvsdbError(
             "ovsdb error", f"{name}: the file is cut off: the snapshot record at offset {offset} is incomplete"
         )
+    warning = None
     if offset < len(data):
-        what = str(refusal or f"{name}: the last record, at offset {offset}, was cut short")
-        warning = f"{what}; dropping its {len(data) - offset} bytes"
+        reason = str(damage or f"{name}: the last record, at offset {offset}, was cut short")
+        warning = f"{reason}; dropping its {len(data) - offset} bytes"
     return Contents(parsed, offset, last, warning)
 
 
@@ -187,25 +191,31 @@ def _body_at(data: bytes, offset: int, name: str) -> tuple[bytes, int]:
         line = data[offset : offset + 100].split(b"\n", 1)[0].replace(b"\0", b"\\0").decode("utf-8", "replace")
         raise OvsdbError("syntax error", f'{name}: parse error at offset {offset} in header line "{line}"')
     start = header.end()
-    length = int(header[1])
+    length = int(header["length"])
     body = data[start : start + length]
-    _check_body(body, length, header[2].decode(), f"{name}: {length} bytes starting at offset {start}")
+    _check_body(body, length, header["sha1"].decode(), f"{name}: {length} bytes starting at offset {start}")
     return body, start + length
 
 
 def _is_torn(data: bytes, offset: int) -> bool:
-    """Whether the bytes from `offset` on can be a torn write: the beginning of a record, perhaps zeros up to the end of
-    the file or of a sector, and no whole record after them.
+    """Whether the bytes from `offset` on can be a torn write.
+
+    That is the beginning of a record, perhaps zeros up to the end of the file or of a sector, and no whole record
+    after them.
     """
     hole = ZEROS.search(data, offset)
     if hole is None:
         return _is_cut(data[offset:])
-    if not _is_cut(data[offset : hole.start()]) or (hole.end() < len(data) and hole.end() % SECTOR):
+    if not _is_cut(data[offset : hole.start()]):
         return False
-    later = HEADER.finditer(data, hole.end())
-    return not any(
-        hashlib.sha1(data[each.end() : each.end() + int(each[1])]).hexdigest().encode() == each[2] for each in later
-    )
+    if hole.end() < len(data) and hole.end() % SECTOR:
+        return False
+
+    for header in HEADER.finditer(data, hole.end()):
+        body = data[header.end() : header.end() + int(header["length"])]
+        if hashlib.sha1(body).hexdigest().encode() == header["sha1"]:
+            return False
+    return True
 
 
 def _is_stale(tail: bytes) -> bool:
@@ -219,8 +229,8 @@ def _is_stale(tail: bytes) -> bool:
     header = HEADER.match(tail)
     if header is None:
         return True
-    body = tail[header.end() : header.end() + int(header[1])]
-    return not body.endswith(b"}\n") and not _is_whole(body[:-2] + b"}\n", header[2])
+    body = tail[header.end() : header.end() + int(header["length"])]
+    return not body.endswith(b"}\n") and not _is_whole(body[:-2] + b"}\n", header["sha1"])
 
 
 def _is_cut(tail: bytes) -> bool:
@@ -229,7 +239,7 @@ def _is_cut(tail: bytes) -> bool:
     if header is None:
         return MAGIC.startswith(tail) or CLUSTER_MAGIC.startswith(tail) or CUT_HEADER.match(tail) is not None
     body = tail[header.end() :]
-    return len(body) < int(header[1]) and not _is_whole(body, header[2])
+    return len(body) < int(header["length"]) and not _is_whole(body, header["sha1"])
 
 
 def _is_whole(body: bytes, sha1: bytes) -> bool:
@@ -240,15 +250,15 @@ def _is_whole(body: bytes, sha1: bytes) -> bool:
     return hashlib.sha1(body).hexdigest().encode() == sha1 or b"\nOVSDB " in body
 
 
-def _check_body(body: bytes, length: int, sha1: str, what: str) -> None:
-    found = hashlib.sha1(body).hexdigest()
+def _check_body(body: bytes, length: int, sha1: str, subject: str) -> None:
+    actual = hashlib.sha1(body).hexdigest()
     if len(body) < length:
         raise OvsdbError(
             "syntax error",
-            f"{what} would go {length - len(body)} bytes past the end of the file; the record's length is damaged",
+            f"{subject} would go {length - len(body)} bytes past the end of the file; the record's length is damaged",
         )
-    if found != sha1:
-        raise OvsdbError("syntax error", f"{what} have SHA-1 hash {found} but should have hash {sha1}")
+    if actual != sha1:
+        raise OvsdbError("syntax error", f"{subject} have SHA-1 hash {actual} but should have hash {sha1}")
 
 
 def _json(body: bytes, offset: int, name: str, members: type) -> dict[str, Any]:
@@ -274,15 +284,16 @@ class Log:
         self.name = name
         self.end = end
         self._file = file
-        self._cut_first = False
+        self._must_truncate = False
+        """Whether the file may have bytes after `end`, which must go before the next record is written."""
         self._broken: OSError | None = None
 
     @property
     def problem(self) -> str:
         """The reason why appending is disabled, or "" if the log is writable."""
-        return (
-            "" if self._broken is None else str(_io_error(f"{self.name}: an earlier write may be lost", self._broken))
-        )
+        if self._broken is None:
+            return ""
+        return str(_io_error(f"{self.name}: an earlier write may be lost", self._broken))
 
     def append(self, record: dict[str, Any], *, durable: bool) -> bytes:
         """Append a record and return its encoded bytes.
@@ -292,14 +303,14 @@ class Log:
         self._check_trusted()
         data = encode(record)
         try:
-            if self._cut_first:
+            if self._must_truncate:
                 self._clear_tail()
-            self._cut_first = True
+            self._must_truncate = True
             self._file.append(data)
         except OSError as error:
             self._try_clear_tail()
             raise _io_error(f"{self.name}: write failed", error) from None
-        self._cut_first = False
+        self._must_truncate = False
         WRITES.count += 1
         self.end += len(data)
         if durable:
@@ -323,20 +334,22 @@ class Log:
 
     def _clear_tail(self) -> None:
         """Remove the remains of a failed write from the end of the file."""
-        if self._cut_first:
+        if self._must_truncate:
             self._file.truncate(self.end)
-            self._cut_first = False
+            self._must_truncate = False
 
     def _try_clear_tail(self) -> None:
         try:
             self._clear_tail()
         except OSError:
-            self._cut_first = True
+            self._must_truncate = True
 
     def continue_in(self, file: File, end: int) -> None:
         """Append further records to this file instead, which has `end` bytes."""
-        old, self._file, self.end = self._file, file, end
-        self._cut_first = False
+        old = self._file
+        self._file = file
+        self.end = end
+        self._must_truncate = False
         self._broken = None
         with contextlib.suppress(OSError):
             old.close()
@@ -347,7 +360,7 @@ class Log:
 
     def cut(self) -> None:
         """Make the next `append` first truncate everything after the last complete record."""
-        self._cut_first = True
+        self._must_truncate = True
 
     def close(self) -> None:
         self._file.close()
