@@ -2,7 +2,7 @@
 
     PYOVN_REFERENCE=DIRECTORY python bench/headline.py [--write] [--rounds N] [--small] [TABLE ...]
 
-It needs root. It runs the other benchmarks, and prints each table with its commit and method. `--write` also puts the
+It needs root. It runs the other benchmarks, and prints each table with its version and method. `--write` also puts the
 tables into the manual and the README, for which it needs a clean checkout, the compiled modules and an idle machine.
 `--small` is a quick trial.
 """
@@ -23,6 +23,8 @@ from tempfile import TemporaryDirectory
 from typing import Any, NamedTuple
 
 from support.forwarding.report import number
+
+from pyovn import __version__
 
 ROOT = Path(__file__).resolve().parent.parent
 PAGE = ROOT / "docs/reference/benchmarks.md"
@@ -162,11 +164,11 @@ TABLES = {
     ),
 }
 IN_README = (
-    ("One TCP stream on one host, eBPF against Linux routing (Gbit/s)", "one-host", "tcp"),
-    ("A cache miss in a burst of packets, against Open vSwitch (µs of CPU)", "slow-path", MISS),
-    ("Compiling 1,000 tenants, against OVN (s)", "cloud", COMPILATION),
+    ("One TCP stream on one host, eBPF against Linux routing (Gbit/s)", "one-host", "tcp", "higher"),
+    ("A cache miss in a burst of packets, against Open vSwitch (µs of CPU)", "slow-path", MISS, "lower"),
+    ("Compiling 1,000 tenants, against OVN (s)", "cloud", COMPILATION, "lower"),
 )
-"""The title, table and row of each figure. The README shows the table's first two columns."""
+"""The title, table, row and better direction of each figure. The README shows the table's first two columns."""
 
 
 def output_of(*command: str | Path) -> str:
@@ -206,12 +208,19 @@ def manual_table(table: Table, rounds: list[Any]) -> str:
     return markdown(["", *table.columns.values()], rows)
 
 
-def readme_table(results: dict[str, list[Any]], commit: str) -> str:
+def caption(command: str, rounds: int, machine: str) -> str:
+    """The line below a table. It describes the machine only if the page's section on the method has another one."""
+    method = PAGE.read_text().partition("<!--table:")[0]
+    line = f"Version {__version__}, {rounds} runs of `{command}`"
+    return f"{line}." if machine in method else f"{line}, with {machine}"
+
+
+def readme_table(results: dict[str, list[Any]]) -> str:
     rows = []
-    for title, name, row in IN_README:
+    for title, name, row, better in IN_README:
         cells = [values(TABLES[name], results[name], row, column) for column in TABLES[name].columns]
-        rows.append([title, number(median(cells[0])), number(median(cells[1])), f"`{commit}`"])
-    return markdown(["", "pyovn", "Peer", "Commit"], rows)
+        rows.append([title, number(median(cells[0])), number(median(cells[1])), better])
+    return markdown(["", f"pyovn {__version__}", "Peer", "Better is"], rows)
 
 
 def replace_table(page: Path, name: str, text: str) -> None:
@@ -284,20 +293,19 @@ def measure(command: str, further: list[str], asked: argparse.Namespace) -> list
 
 def main() -> None:
     asked = options()
-    commit = output_of("git", "rev-parse", "--short=8", "HEAD")
     results = {}
     for name in asked.tables or TABLES:
         table = TABLES[name]
         command = f"bench/{table.command} {table.sizes[asked.small]}".strip()
         with TemporaryDirectory(prefix="figures") as kept:
             results[name] = measure(command, ["--keep", kept] if table.keeps_databases else [], asked)
-        method = f"Commit `{commit}`, {asked.rounds} runs of `{command}`{' on an idle machine' if asked.write else ''}"
-        text = f"{manual_table(table, results[name])}\n{method}: {conditions(Path(os.environ['PYOVN_REFERENCE']))}\n"
+        method = caption(command, asked.rounds, conditions(Path(os.environ["PYOVN_REFERENCE"])))
+        text = f"{manual_table(table, results[name])}\n{method}\n"
         print(text, flush=True)
         if asked.write:
             replace_table(PAGE, name, text)
-    if not asked.small and all(name in results for _, name, _ in IN_README):
-        text = readme_table(results, commit)
+    if not asked.small and all(name in results for _, name, _, _ in IN_README):
+        text = readme_table(results)
         print(text)
         if asked.write:
             replace_table(README, "headline", text)

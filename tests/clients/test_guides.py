@@ -9,6 +9,7 @@ import pytest
 from pyovn import __version__
 from tests.clients.roots import APT, Layer
 from tests.docs.pages import ROOT, blocks
+from tests.docs.steps import play
 
 LAYER = Layer(
     "guides",
@@ -81,7 +82,8 @@ def back_up_and_restore(machine):
 
 def upgrade(machine, installation):
     before = set(machine.sh(PROCESSES).split())
-    follow(machine, UPGRADE, installation, "Check the result")
+    follow(machine, UPGRADE, installation)
+    play(lambda step: machine.sh(step.command), UPGRADE, "Check the result")
     assert not (before | {"0"}) & set(machine.sh(PROCESSES).split())
 
 

@@ -17,6 +17,7 @@ from tests.clients import test_podman
 from tests.clients.deployment import Deployment
 from tests.clients.roots import APT, Layer, root
 from tests.docs.pages import ROOT
+from tests.docs.steps import play
 
 LAYER = Layer(
     "life",
@@ -109,7 +110,7 @@ def upgrade(site):
         site.provide(name, site.package)
         site.follow(UPGRADE, "Debian package", on=name)
         assert __version__ in site[name].sh("ovn-appctl -t ovn-controller version")
-    site.follow(UPGRADE, "Check the result", on="host1")
+    play(lambda step: site[step.host].sh(step.command), UPGRADE, "Check the result")
     # The upgrade must also have replaced the old invitation server, whose command line was `ovn-ctl invite`.
     assert site["host1"].run("pgrep -f 'ovn-ctl [i]nvite'").stdout == ""
 
@@ -150,7 +151,7 @@ def renew_certificates(site):
     before = {serial for machine in site.machines.values() for serial in machine.sh(SERIALS).split()}
     connections = int(site["host2"].sh(CONNECTIONS))
     with no_loss(site):
-        site.follow(TLS, "Renew certificates")
+        site.follow("docs/guides/certificates.md", "Renew certificates")
         site["host3"].sh("ovn-ctl renew-host")
         site["host2"].until(f"test $({CONNECTIONS}) -gt {connections}")
         site["host1"].sh("ovn-nbctl --wait=hv sync")

@@ -13,6 +13,7 @@ from tests.clouds.machines import Machine
 from tests.clouds.ovn import Central, Host
 from tests.clouds.site import UPLINK, WORLD
 from tests.docs.pages import blocks
+from tests.docs.steps import play
 from tests.waiting import eventually
 
 pytestmark = pytest.mark.skipif(not is_installed(), reason="needs tests/clouds/frr/install.sh")
@@ -77,6 +78,7 @@ def learned(cloud):
 
 def test_nat_and_load_balancer_are_announced_and_the_way_out_is_learned(site, cloud, uplink):
     eventually(lambda: learned(cloud) == ["198.51.100.0/24", UPLINK])
+    play(lambda step: cloud.central.sh(step.command), GUIDE, "Check the result")
     site.reaches(site.outside, FLOATING_IP, "tcp/22", cloud.vm, source=WORLD, seen_as=WORLD)
     site.reaches(site.outside, VIP, "tcp/80", cloud.vm)
     site.reaches(cloud.vm, WORLD, "tcp/22", site.outside, seen_as=FLOATING_IP)

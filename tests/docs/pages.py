@@ -35,11 +35,3 @@ def blocks(page, *headings, language="sh"):
     found = [(heading, code) for heading, kind, code in sections(page) if kind == language]
     assert found and set(headings) <= {heading for heading, _ in found}, f"{page} has no such block"
     return [code for wanted in headings or [None] for heading, code in found if wanted in (heading, None)]
-
-
-def console(page, *headings):
-    """The commands of a page's `console` blocks, each with the lines that it prints."""
-    text = "".join(blocks(page, *headings, language="console"))
-    for example in re.split(r"^# ", text, flags=re.M)[1:]:
-        command, _, shown = re.sub(r"(?<=&&)\n +", " ", example).partition("\n")
-        yield command, tuple(shown.splitlines())

@@ -6,14 +6,17 @@ from tests.docs.pages import PAGES, ROOT, sections
 
 RUN_WHOLE = {
     "docs/guides/acls.md": "tests/docs/test_network_guides.py",
-    "docs/guides/diagnose.md": "tests/docs/test_network_guides.py",
+    "docs/guides/diagnose.md": "tests/docs/test_cloud_guides.py",
+    "docs/guides/cloud-copy.md": "tests/docs/test_cloud_guides.py",
+    "docs/guides/kubernetes.md": "tests/docs/test_cloud_guides.py",
+    "docs/guides/history.md": "tests/docs/test_examples.py",
+    "docs/guides/certificates.md": "tests/integration/test_guides.py",
     "docs/guides/dhcp-dns.md": "tests/integration/test_guides.py",
     "docs/tutorials/lab.md": "tests/lab/test_docs.py",
     "docs/guides/testing.md": "tests/lab/test_testing_guide.py",
-    "docs/guides/clusters.md": "tests/integration/test_clusters_page.py",
+    "docs/guides/high-availability.md": "tests/integration/test_clusters_page.py",
     "docs/guides/firewall.md": "tests/integration/test_guides.py",
     "docs/guides/provider-network.md": "tests/integration/test_guides.py",
-    "docs/guides/probe.md": "tests/diagnostics/probe/test_page.py",
     "docs/guides/troubleshooting.md": "tests/docs/test_examples.py",
 }
 """For each page that one test file runs completely, that file. For other pages, the tests name the headings whose
@@ -22,6 +25,10 @@ blocks they run.
 BY_HEADING = (
     "tests/docs/test_examples.py",
     "tests/docs/test_network_guides.py",
+    "tests/docs/test_cloud_guides.py",
+    "tests/diagnostics/probe/test_page.py",
+    "tests/lab/test_docs.py",
+    "tests/integration/test_clusters_page.py",
     "tests/clouds/test_frr.py",
     "tests/clients/*.py",
     "tests/integration/readers.py",
@@ -61,3 +68,9 @@ def test_every_code_block_of_the_page_is_run_by_a_test(page):
     assert [
         heading for heading, _, _ in sections(page) if f'"{heading}"' not in tests and f"'{heading}'" not in tests
     ] == []
+
+
+def test_every_other_page_that_shows_output_has_a_test():
+    others = {str(page.relative_to(ROOT)) for page in PAGES if page.parent.name in ("concepts", "reference")}
+    with_output = [page for page in others if any(language == "console" for _, language, _ in sections(page))]
+    assert [page for page in with_output if not sources_of_tests_for(page)] == []

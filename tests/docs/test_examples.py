@@ -1,15 +1,14 @@
-"""The examples of the README and of the troubleshooting guide, on simulated hosts."""
+"""The examples of the README and of the pages that use the example network, on simulated hosts."""
 
 import re
 import subprocess
-import sys
-from pathlib import Path
 
 import pytest
 
 from pyovn.lab import load
-from pyovn.lab.page.compare import matches
-from tests.docs.pages import ROOT, blocks, console
+from tests.docs.pages import ROOT, blocks
+from tests.docs.reader import Reader, on_own_machine
+from tests.docs.steps import play, steps
 
 
 @pytest.fixture
@@ -19,10 +18,10 @@ def net():
 
 
 def test_readme_command_prints_the_answer_that_the_readme_shows():
-    (block,) = blocks("README.md", "Ask why", language="console")
-    command, *shown = block.removeprefix("$ ").replace(".venv/bin", str(Path(sys.executable).parent)).splitlines()
-    done = subprocess.run(["sh", "-c", command], cwd=ROOT, capture_output=True, text=True, timeout=120)
-    assert done.returncode == 1 and matches(tuple(shown), done.stdout), done
+    (step,) = steps("README.md", "Ask why")
+    done = on_own_machine(ROOT, step.command.removeprefix(".venv/bin/"))
+    assert done.returncode == 1, done
+    step.check(done.stdout)
 
 
 def test_the_make_targets_exist():
@@ -41,19 +40,53 @@ def test_readme_diagnosis_commands_work_and_leave_the_northbound_unchanged(net):
     assert (why.startswith("yes: "), problems, "lost" in preview, net.nbctl("show")) == (True, "", True, before)
 
 
-def test_troubleshooting_guide_shows_real_output(net):
-    net.nbctl("acl-add", "db", "to-lport", "900", 'outport == "db1" && tcp.dts == 22', "drop")
-    net.nbctl("set", "Logical_Switch", "web", "other_config:mcast_snop=true")
-    net.nbctl("--wait=hv", "lsp-add", "db", "vm7")
-    (problems, found), (listing, commits), (undo, _), (trace, result) = console("docs/guides/troubleshooting.md")
-    printed = net.sh("node1", problems).out
-    assert matches(found, printed), printed
+@pytest.mark.parametrize(
+    "page",
+    [
+        "docs/concepts/ovn.md",
+        "docs/guides/troubleshooting.md",
+        "docs/reference/answers.md",
+        "docs/reference/check.md",
+        "docs/reference/database-files.md",
+        "docs/reference/doctor.md",
+        "docs/reference/outside.md",
+        "docs/reference/preview.md",
+        "docs/reference/problems.md",
+        "docs/reference/why.md",
+    ],
+)
+def test_page_shows_real_output(net, tmp_path, page):
+    play(Reader(net, tmp_path), page)
 
-    net.nbctl("ls-del", "web")
-    net.nbctl("lsp-add", "db", "vm8")
-    printed = net.must("node1", listing)
-    assert matches(tuple(re.sub(r"^\w{8}  \S+ \S+", "…", line) for line in commits), printed), printed
-    net.must("node1", undo.replace(undo.split()[-1], re.search(r"^(\w+) .* ls-del web$", printed, re.M)[1]))
-    net.sync()
-    printed = net.must("node1", trace)
-    assert matches(result, printed), printed
+
+def test_undo_that_the_history_guide_finds_restores_the_connection(net, tmp_path):
+    reader = Reader(net, tmp_path)
+    net.must("node1", "date -s @1772446495")
+    transaction = ""
+    for step in steps("docs/guides/history.md"):
+        command = re.sub(r"(?<=undo )\w+", transaction, step.command)
+        printed = reader(step._replace(command=command))
+        step.check(printed)
+        if fix := re.search(r"fix: +pyovn undo (\w+)", printed):
+            transaction = fix[1]
+    net.vms["db1"].serve(5432)
+    assert net.vms["vm1"].request(net.vms["db1"], 5432)
+
+
+def test_observe_page_shows_a_connection_and_a_drop(net):
+    (step,) = steps("docs/reference/observe.md", "pyovn observe")
+    net.vms["db1"].serve(5432)
+    net.must(step.host, step.command)
+    for name in ("vm1", "vm3"):
+        net.vms[name].request(net.vms["db1"], 5432)
+    net.wait(2)
+    step.check(net.must(step.host, "fg"))
+
+
+def test_readme_probe_finds_the_small_mtu(net, tmp_path):
+    net.cable("node2", "mtu=1500")
+    play(Reader(net, tmp_path), "README.md", "Send a real packet")
+
+
+def test_installation_guide_shows_the_version(tmp_path):
+    play(lambda step: on_own_machine(tmp_path, step.command).stdout, "docs/guides/install.md", "Check the result")

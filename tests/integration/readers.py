@@ -5,7 +5,7 @@ import shlex
 from contextlib import closing, contextmanager
 
 from pyovn.lab.real.real_network import RealNetwork
-from tests.docs.pages import blocks
+from tests.docs.steps import play
 from tests.integration import needs
 from tests.waiting import PATIENCE_S
 
@@ -40,6 +40,11 @@ def run(hosts, host, script):
     )
 
 
+def on(hosts):
+    """A function for `play`, which runs each step on the machine that it names."""
+    return lambda step: run(hosts, step.host, step.command)
+
+
 def follow(hosts, code):
     """Run each code block on the machines that its first line (`# on NAME…`) names, and return the output.
 
@@ -55,4 +60,4 @@ def follow(hosts, code):
 
 
 def follow_tutorial(hosts):
-    follow(hosts, blocks("docs/tutorials/getting-started.md", *WITHOUT_SYSTEMD))
+    play(on(hosts), "docs/tutorials/getting-started.md", *WITHOUT_SYSTEMD)

@@ -1,20 +1,20 @@
-"""docs/guides/clusters.md works as it is written, on machines in network namespaces."""
+"""The guides to standbys and to clusters work as they are written, on machines in network namespaces."""
 
 import json
 import re
-from pathlib import Path
 
 import pytest
 
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb
+from tests.docs.steps import play
 from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.network import network
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
-PAGE = Path(__file__).parents[2] / "docs/guides/clusters.md"
+PAGE = "docs/guides/clusters.md"
 MACHINES = {
     "central1": "192.0.2.1",
     "central2": "192.0.2.2",
@@ -28,21 +28,23 @@ the middle of a write.
 """
 
 
-def follow(net, section):
-    """Run a section's command blocks on the machines that each names, and return their output."""
-    printed = ""
-    for names, commands in re.findall(r"^```sh\n# on (.*?)\n(.*?)^```", section, re.M | re.S):
-        for name in names.split():
-            home = net.folder / "run" / name
-            (home / "block.sh").write_text(f"cd {home}\n" + re.sub("/var/run/ovn|/etc/ovn", str(home), commands))
-            printed += net.run(f"on {name} env ADDRESS={MACHINES[name]} timeout {2 * PATIENCE_S} sh -e {home}/block.sh")
-    return printed
+def run(net, name, commands):
+    """Run commands on a machine, with its own directories and with upstream's server for clusters."""
+    home = net.folder / "run" / name
+    commands = re.sub("/var/run/ovn|/etc/ovn", str(home), commands)
+    commands = re.sub("--db-nb-cluster-local-addr=", rf"--cluster-server={OVSDB_SERVER} \g<0>", commands)
+    if name == "central1":
+        commands = commands.replace("start_ovsdb", SLOW_ELECTIONS)
+    (home / "block.sh").write_text(f"cd {home}\n{commands}")
+    return net.run(f"on {name} env ADDRESS={MACHINES[name]} timeout {2 * PATIENCE_S} sh -e {home}/block.sh")
+
+
+def follow(net, page, *headings):
+    return play(lambda step: run(net, step.host, step.command), page, *headings)
 
 
 def downgrade(folder):
-    """A Markdown command block that converts the running cluster's northbound to an older schema, so that the guide's
-    upgrade has work to do.
-    """
+    """Commands that convert the cluster's northbound to an older schema, so that the guide's upgrade has work to do."""
     old = schema_of(nb).to_json()
     del old["tables"]["Sampling_App"]
     (folder / "old.ovsschema").write_text(json.dumps({**old, "version": "7.0.0"}))
@@ -51,9 +53,7 @@ def downgrade(folder):
         f'until [ "$(ovsdb-client get-schema-version {member} OVN_Northbound)" = 7.0.0 ]; do sleep 0.1; done'
         for member in members
     )
-    return "\n".join(
-        ("```sh", "# on central1", f"ovsdb-client convert {','.join(members)} {folder}/old.ovsschema", *waits, "```\n")
-    )
+    return "\n".join((f"ovsdb-client convert {','.join(members)} {folder}/old.ovsschema", *waits))
 
 
 def alarms(net, name):
@@ -66,24 +66,16 @@ def alarms(net, name):
 
 def test_commands_of_the_clusters_guide_succeed_and_raise_no_alarm(tmp_path):
     need(OVSDB_SERVER)
-    text = (
-        PAGE.read_text()
-        .replace("start_ovsdb", SLOW_ELECTIONS, 1)
-        .replace("### Upgrading", f"{downgrade(tmp_path)}### Upgrading")
-    )
-    text = re.sub(r"--db-nb-cluster-local-addr=", rf"--cluster-server={OVSDB_SERVER} \g<0>", text)
-    assert text.count("```sh") == text.count("```sh\n# on ")
     with network(tmp_path) as net:
         net.run("underlay", *(f"node {name} {address}" for name, address in MACHINES.items()))
-        printed = {section.partition("\n")[0]: follow(net, section) for section in text.split("\n## ")}
+        follow(net, "docs/guides/high-availability.md")
+        created = follow(net, PAGE, "Create the cluster", "Connect the clients")
+        run(net, "central1", downgrade(tmp_path))
+        upgraded = follow(net, PAGE, "Upgrading a cluster")
         for name in MACHINES:
             eventually(lambda name=name: not alarms(net, name))
-    assert "Status: standby" in printed["A standby ovn-northd"]
-    assert re.findall("running/.*", printed["A backup server"]) == ["running/backup", "running/active"]
-    assert {"vm1", "vm2"} <= set(printed["Relays"].split())
-    assert "Converting the cluster's OVN_Northbound" in printed["A cluster"]
-    assert printed["A cluster"].split()[-1] == schema_of(nb).version
-    assert {"vm1", "vm2", "vm3"} <= set(printed["A cluster"].split())
-    assert all(
-        f"at tcp:{MACHINES[name]}:6643)" in printed["A cluster"] for name in ("central1", "central2", "central3")
-    )
+        status = follow(net, PAGE, "Check the result")
+    assert {"vm1", "vm2", "vm3"} <= set(created.split())
+    assert "Converting the cluster's OVN_Northbound" in upgraded
+    assert upgraded.split()[-1] == schema_of(nb).version
+    assert all(f"at tcp:{MACHINES[name]}:6643)" in status for name in ("central1", "central2", "central3"))

@@ -3,13 +3,16 @@
 import pytest
 
 from tests.docs.pages import blocks
+from tests.docs.steps import play, steps
 from tests.integration import needs
-from tests.integration.readers import follow, follow_tutorial, machines, run
+from tests.integration.readers import follow, follow_tutorial, machines, on, run
 from tests.waiting import PATIENCE_S, eventually
 
 pytestmark = [pytest.mark.integration, pytest.mark.long]
 
 TLS = "docs/guides/tls.md"
+CERTIFICATES = "docs/guides/certificates.md"
+DHCP = "docs/guides/dhcp-dns.md"
 REPLACE = "docs/guides/replace-host.md"
 CHASSIS = "ovn-sbctl --bare --columns=_uuid,name find Chassis hostname=host2"
 FLOATING_IP = f"ping -c 1 -w {PATIENCE_S} 203.0.113.20"
@@ -32,15 +35,18 @@ def test_guides_for_provider_network_firewall_tls_and_host_replacement_work_in_s
         run(hosts, "outside", "ip address add 203.0.113.1/24 dev eth1; ip address add 198.51.100.9/32 dev eth0")
         run(hosts, "host1", "ip route add 198.51.100.9 dev eth0")
         follow_tutorial(hosts)
-        follow(hosts, blocks("docs/guides/provider-network.md"))
+        play(on(hosts), "docs/tutorials/getting-started.md", "Check the result")
+        play(on(hosts), "docs/guides/provider-network.md")
 
         eventually(lambda: is_open(hosts, "198.51.100.9"))
-        follow(hosts, blocks("docs/guides/firewall.md"))
+        play(on(hosts), "docs/guides/firewall.md")
         assert not is_open(hosts, "198.51.100.9")
         eventually(lambda: is_open(hosts, "192.0.2.4"))
 
         chassis = run(hosts, "host1", CHASSIS)
-        follow(hosts, blocks(TLS, "Invite a host", "Close the unencrypted port", "Renew certificates"))
+        follow(hosts, blocks(TLS, "Invite a host", "Close the unencrypted port"))
+        play(on(hosts), TLS, "Check the result")
+        play(on(hosts), CERTIFICATES)
         assert (
             run(hosts, "host1", "ovn-nbctl --wait=hv sync; ovn-sbctl --bare --columns=target list Connection")
             == "pssl:6652:192.0.2.1\n"
@@ -53,6 +59,7 @@ def test_guides_for_provider_network_firewall_tls_and_host_replacement_work_in_s
             lambda: "no connection to the southbound database" in run(hosts, "host2", "ovn-ctl status_controller")
         )
         follow(hosts, blocks(REPLACE, "Stop the old machine", "Join the new host"))
+        play(on(hosts), REPLACE, "Check the result")
         assert hostnames(hosts) == ["host1", "host3"]
         run(hosts, "outside", FLOATING_IP)
 
@@ -68,6 +75,7 @@ def test_dhcp_guide_continues_the_tutorial_in_one_shell():
             "mount -t overlay -o lowerdir=/etc,upperdir=/run/upper,workdir=/run/work etc /etc",
         )
         follow_tutorial(hosts)
-        printed = run(hosts, "host1", "".join(blocks("docs/guides/dhcp-dns.md")))
-        assert "10.0.0.100" in printed and printed.split()[-1] == "10.0.0.3"
-        assert "default via 10.0.0.254" in run(hosts, "host1", "ip -n vm2 route")
+        run(hosts, "host1", "".join(blocks(DHCP)))
+        for step in steps(DHCP):
+            if step.shown:
+                step.check(run(hosts, step.host, step.command))

@@ -7,6 +7,7 @@ import pytest
 
 from pyovn.lab.real.real_network import RealNetwork
 from tests.docs.pages import blocks
+from tests.docs.steps import play
 from tests.integration.needs import OVSDB_SERVER, need
 from tests.integration.test_clusters_page import SLOW_ELECTIONS
 from tests.integration.test_getting_started import FIRST, SECOND, run
@@ -183,7 +184,7 @@ def test_doctor_and_metrics_report_a_cluster_without_a_majority(cluster):
 
 
 def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
-    page = "docs/guides/tls.md"
+    page = "docs/guides/tls-cluster.md"
     heading = "ovn-northd in a cluster"
     folder = ("/etc/ovn", "$OVN_SYSCONFDIR/ovn")
     (commands,) = blocks(page, heading)
@@ -198,4 +199,4 @@ def test_northd_reaches_a_cluster_with_tls_as_the_guide_describes(cluster):
             cluster, name, f"ovn-ctl restart_ovsdb {options(name).replace('insecure-remote=yes', 'insecure-remote=no')}"
         )
     run(cluster, "central3", f"ovn-ctl start_northd --ovn-manage-ovsdb=no {added}")
-    run(cluster, "central3", f"ovn-nbctl --no-leader-only --timeout={PATIENCE_S} --wait=sb sync")
+    play(lambda step: run(cluster, step.host, step.command), page, "Check the result")

@@ -8,55 +8,37 @@ from pathlib import Path
 import pytest
 
 from pyovn.lab import load
-from pyovn.lab.page.compare import matches
 from pyovn.lab.page.page import known_programs
 from pyovn.lab.page.prompts import ELSEWHERE
-from pyovn.lab.prompt import COMMANDS, Prompt
-from pyovn.lab.topology_file import SMALL, read
+from pyovn.lab.prompt import COMMANDS
+from pyovn.lab.topology_file import SMALL
 from pyovn.programs.subcommands.lab import main
-from tests.diagnostics.clouds.test_recorded_probes import RECORDINGS
 from tests.docs.pages import blocks
-from tests.lab.copies import copy_of
+from tests.docs.reader import Reader
+from tests.docs.steps import play
 
 LAB = (Path(__file__).resolve().parents[2] / "docs/reference/lab.md").read_text()
 
 
-def block(begin, fence="```"):
-    return re.search(rf"^{fence}{begin}(.*?)^{fence}$", LAB, re.MULTILINE | re.DOTALL)[1]
-
-
-def play(prompt, session):
-    for line, *expected in map(str.splitlines, session.split("lab> ")[1:]):
-        outcome = prompt.run(line)
-        assert matches(tuple(expected), outcome.out + outcome.err), outcome
-
-
 @pytest.mark.long
-def test_prompt_example_matches_the_output():
-    play(Prompt(load(SMALL), read(SMALL)), "".join(blocks("docs/tutorials/lab.md", language="")))
+def test_prompt_example_matches_the_output(tmp_path):
+    play(Reader(load(SMALL), tmp_path), "docs/tutorials/lab.md")
 
 
-def test_example_of_a_vm_on_a_port_matches_the_output():
-    (session,) = blocks("docs/reference/lab.md", "VMs", language="")
-    play(Prompt(load(SMALL), read(SMALL)), session)
-
-
-@pytest.mark.long
-def test_example_of_a_copy_matches_the_output():
-    (session,) = blocks("docs/reference/lab.md", "A copy of a real cloud", language="")
-    play(
-        Prompt(copy_of(RECORDINGS / "openstack/databases/24"), None),
-        session.replace("$ pyovn lab --nb=databases/", "lab> show"),
-    )
+def test_example_of_a_vm_on_a_port_matches_the_output(tmp_path):
+    play(Reader(load(SMALL), tmp_path), "docs/reference/lab.md")
 
 
 def test_topology_examples_load(capsys):
-    assert (main(["--example"]), capsys.readouterr().out) == (0, block("toml\n"))
-    assert "time=20." in load(block("yaml\n")).vms["vm1"].ping("10.0.1.50").text
+    (toml,) = blocks("docs/reference/topologies.md", language="toml")
+    (yaml,) = blocks("docs/reference/topologies.md", language="yaml")
+    assert (main(["--example"]), capsys.readouterr().out) == (0, toml)
+    assert "time=20." in load(yaml).vms["vm1"].ping("10.0.1.50").text
 
 
 def test_example_page_of_the_lab_reference_runs_as_written(tmp_path, capsys):
-    (tmp_path / "page.md").write_text(block("markdown\n", "````"))
+    (page,) = blocks("docs/reference/lab-pages.md", language="markdown")
+    (tmp_path / "page.md").write_text(page)
     assert main([str(tmp_path / "page.md")]) == 0
     assert "3 commands on 2 hosts, all as written" in capsys.readouterr().out
 

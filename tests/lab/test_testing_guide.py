@@ -1,4 +1,4 @@
-"""The examples of docs/guides/testing.md, run from the page's own text."""
+"""The examples of docs/guides/testing.md and docs/reference/lab-python.md, run from the pages' own text."""
 
 from __future__ import annotations
 
@@ -10,10 +10,12 @@ from pathlib import Path
 
 import pytest
 
-from tests.docs.pages import ROOT, blocks
+from tests.docs.pages import blocks
+from tests.docs.steps import play
 
 PAGE = "docs/guides/testing.md"
-FILES = dict(re.findall(r"^```python\n# (\w+\.py)\n(.*?)^```", (ROOT / PAGE).read_text(), re.MULTILINE | re.DOTALL))
+EXAMPLES = blocks(PAGE, language="python") + blocks("docs/reference/lab-python.md", language="python")
+FILES = {re.match(r"# (\w+\.py)\n", code)[1]: code for code in EXAMPLES}
 
 
 @pytest.fixture
@@ -45,7 +47,8 @@ def test_every_file_of_the_page_is_run_here():
 
 @pytest.mark.long
 def test_pytest_examples_pass(shell):
-    assert "4 passed" in shell("python -m pytest -q test_tenants.py test_network.py")
+    play(lambda step: shell(step.command), PAGE, "Check the result")
+    assert "3 passed" in shell("python -m pytest -q test_network.py")
 
 
 @pytest.mark.long

@@ -68,7 +68,7 @@ def parse(arguments):
     )
     add("--again", choices=("unexpected", "all"), help="run the tests with an unexpected result again, or all tests")
     add("--report", action="store_true", help="run nothing, and only report the results so far")
-    add("--write-manual", action="store_true", help="write the table of results into the manual")
+    add("--write-manual", action="store_true", help="write the results to RESULTS.md, and the totals to the manual")
     options = parser.parse_args(arguments)
     if options.write_manual and (options.files or options.third is not None):
         parser.error("the manual's table covers all tests, so --write-manual takes no files and no --third")

@@ -1,4 +1,4 @@
-"""The manual's table of results."""
+"""The table of results, and its totals in the manual."""
 
 import re
 from collections import Counter
@@ -7,6 +7,7 @@ from pathlib import Path
 from tests.upstream.results import CLASSES, Outcome
 
 MANUAL = Path(__file__).parents[2] / "docs/internals/upstream-tests.md"
+RESULTS = Path(__file__).with_name("RESULTS.md")
 UNEXAMINED = "not examined"
 HEADINGS = ("File", "Passed / run", *(name.capitalize() for name in (*CLASSES, UNEXAMINED)), "Skipped", "Not run yet")
 
@@ -40,4 +41,11 @@ def table(cases_by_file, results, expected):
 
 
 def write_to_manual(text):
-    MANUAL.write_text(re.sub(r"^\| File \| Passed .*\n(\|.*\n)*", text, MANUAL.read_text(), flags=re.MULTILINE))
+    """Write the whole table beside the tests, and only its totals into the manual."""
+    headings, rule, *_, totals = text.splitlines(keepends=True)
+    replace_table(RESULTS, text)
+    replace_table(MANUAL, headings + rule + totals)
+
+
+def replace_table(page, text):
+    page.write_text(re.sub(r"^\| File \| Passed .*\n(\|.*\n)*", text, page.read_text(), flags=re.MULTILINE))

@@ -453,6 +453,25 @@ _PARTS = (
     Paragraph("`tunnels/show` does not print pre-shared keys."),
     Heading("RARE LIMITS"),
     Paragraph(
+        "A host whose `ovn-controller` is down keeps its old tunnel keys. If such a key gets a new owner, the host's "
+        "packets can reach the wrong port. Keys are reused after 32,767 new ports in one switch, or 2,047 with VXLAN. "
+        "They can be reused sooner with `requested-tnl-key`, with upstream's `ovn-northd`, after a restore of the "
+        "northbound database, or if a switch loses its `external_ids` while `ovn-northd` is down."
+    ),
+    Paragraph(
+        "For its first port of a network, a host needs three round trips to the southbound server, where OVN needs "
+        "two. It needs more if the network is behind a router with more than 32 ports. With upstream's "
+        "`ovsdb-server` it needs about seven, unless it connects through a pyovn relay."
+    ),
+    Paragraph(
+        "As in OVN, a VLAN tenant switch with a load balancer and ACLs drops routed TCP replies from other hosts. "
+        "Attach the load balancer only to the router. The switch's own VMs may then lose access to its VIPs."
+    ),
+    Paragraph(
+        "While `ovsdb-server` serves 16 downloads, a further network client waits up to 5 seconds for every 16 "
+        "clients before it."
+    ),
+    Paragraph(
         "Changes to ports wait while another program holds the kernel's RTNL lock, as during the deletion of many "
         "network namespaces, and so does `ovs-vsctl`. New connections on existing ports keep working, with two "
         "exceptions. They wait while the switch opens or replaces its datapath. On the kernel module, they also wait "

@@ -29,12 +29,109 @@ _PARTS = (
         "A missing session proves nothing while another client copies the whole database, as a relay, a backup server "
         "and a host with `ovn-monitor-all` do.",
     ),
+    Entry("Removals", "At most 15 are tried. Port security, members of groups and VLANs are never removed."),
+    Entry("Forged packets", "The line `opens` leaves out those that a localport could send."),
+    Entry(
+        "Health checks",
+        "In a `never` line, a machine on a provider network can forge the MAC address of OVN's health checks. Such "
+        "packets bypass the ACLs of that network.",
+    ),
+    Entry(
+        "Flows that do not parse",
+        "They make the answer unknown. A mistyped match in a release that pyovn knows does not, because "
+        "`ovn-controller` ignores it too.",
+    ),
+    Entry(
+        "Newer releases",
+        "The answer is unknown if a northbound row that matches the packet has a column, option or value that pyovn "
+        "does not know. Southbound options are not examined.",
+    ),
+    Entry(
+        "The pairs of a preview",
+        "Only the pairs whose packets can match a changed row are compared. Tenants behind SNAT see each other only "
+        "as their NAT addresses. So a rule involves other tenants only if it applies to outgoing traffic, or if it "
+        "admits these addresses to a floating IP.",
+    ),
+    Entry("Faults of this host", "Tables and `pyovn check` read only the databases, even on a host of the path."),
+    Entry("Shared names", "An answer about one packet may show such a name without its ending `~ID`."),
+    Heading("THE OUTSIDE"),
+    Entry(
+        "Senders without a port",
+        "Their packets enter where OVN routes their address, or else by the provider network nearest to the target. "
+        "Of several such networks, the one with the sender's subnet is chosen. A public address that no subnet or "
+        "route places nearer is treated like `internet`.",
+    ),
+    Entry(
+        "Fixed addresses",
+        "A sender outside uses the target's floating IP, unless you name an address to which a route of the "
+        "`--outside` file leads.",
+    ),
+    Entry(
+        "Routes between VMs",
+        "If traffic between two VMs needs a physical route that you have not described, the answer is unknown. If "
+        "the target is a private address behind a logical router, it is no, and `depends` says that no route is "
+        "assumed.",
+    ),
+    Entry(
+        "Other zones",
+        "With the databases of one zone, the routers of another look like ordinary machines, and a fix can open "
+        "traffic there that `opens` does not list. The hosts' pipeline and transit routers do not cross zones.",
+    ),
+    Heading("DATABASES, FILES AND ARCHIVES"),
+    Entry(
+        "Finding the databases",
+        "`metrics`, `observe` and `undo` do not search the places of Kolla-Ansible, ovn-kubernetes and MicroOVN. No "
+        "command does if `OVN_RUNDIR` is set.",
+    ),
+    Entry("Isolated servers", "A server that is cut off from its cluster is refused, because its data may be old."),
+    Entry(
+        "Archives",
+        "One is refused if it has more than 64 GiB when unpacked, a million members, 8 levels of nesting, 16 GiB of "
+        "databases, or 2 GiB in one database. Links, sparse files and damaged databases are skipped. The collectors' "
+        "layouts are tested with generated archives.",
+    ),
+    Entry(
+        "The newest copy",
+        "Among the members of one cluster, it is the one whose log has all committed entries, and then the highest "
+        "term and index. Otherwise it is the one with the latest change. `--history` and previews use only committed "
+        "entries.",
+    ),
+    Entry(
+        "Databases out of use",
+        "A Kubernetes node may still have the files of a former central database. These are left out if databases "
+        "that are at least a day newer serve all their nodes. Any other database of that age is used, with a note.",
+    ),
+    Entry(
+        "Compared between northbound and southbound",
+        "Switches, routers and ports, with their types, addresses, port security and `enabled`. ACLs, and the members "
+        "of port groups and address sets. Static routes and policies, with their next hops. The addresses, `match` "
+        "and address sets of NAT rules. VIPs and backends. Global options such as `default_acl_drop`, and a file's "
+        "`nb_cfg`. For a lost packet, the router and localnet ports on the rest of its way are compared too.",
+    ),
+    Entry(
+        "Not compared",
+        "Most `options` and `other_config`, DHCP, DNS, QoS, templates, and the other columns of NAT rules. Rows that "
+        "`ovn-northd` may rightly skip, such as a route with BFD, unless they have flows. Ports that only the "
+        "northbound database has, in a group such as `any`. `problems` and `check --watch` do not compare running "
+        "servers. A preview needs no comparison, because it compiles the northbound rows.",
+    ),
     Entry(
         "Copies of a zone",
         "Databases with one `NB_Global.name` are copies, unless a port of one is remote in the other. "
         "A southbound file belongs to the copy with the most similar path; nothing else shows its age.",
     ),
     Heading("PYOVN WHY --HISTORY"),
+    Entry("Without the option", "Only the states before the last eight transactions near the path are tested."),
+    Entry(
+        "Changes by daemons",
+        "If the connection broke when a BFD status or a route of `ovn-ic` changed, pyovn names a user's transaction "
+        "near the path from the 15 seconds before. This is a guess, and is not tested.",
+    ),
+    Entry(
+        "Faults in another zone",
+        "If the traffic passes as far as this zone shows, pyovn names the last change of its path. This is a guess, "
+        "and is not tested.",
+    ),
     Entry(
         "Long logs",
         "Above 64 transactions, it tests a sample of the states and bisects. "
@@ -72,6 +169,11 @@ _PARTS = (
     ),
     Entry("Services", "It sends no router solicitation, and asks the metadata service only by IPv4."),
     Heading("PYOVN DOCTOR"),
+    Entry(
+        "OpenFlow flows",
+        "With pyovn's `ovn-controller`, missing and modified flows are faults, and added ones get a note. Groups are "
+        "not compared.",
+    ),
     Entry(
         "Settings",
         "It reads them from `external_ids`, and ignores `system-id-override` files and settings for one chassis name.",

@@ -5,8 +5,6 @@ stated.
 from __future__ import annotations
 
 import json
-import re
-from pathlib import Path
 
 import pytest
 
@@ -15,6 +13,7 @@ from pyovn.diagnostics.outside.file import parse_outside
 from tests.diagnostics.twin.test_pipeline import serving
 from tests.diagnostics.why.test_across_hosts import TENANTS, change
 from tests.diagnostics.why.test_segments import configure
+from tests.docs.steps import steps
 
 UPLINK = """
 [[router]]
@@ -167,9 +166,8 @@ def test_invalid_file_is_refused(text, message):
 
 
 def test_example_of_the_manual_is_valid_also_as_windows_saves_it():
-    (example,) = re.findall(
-        "```toml\n(.*?)```", (Path(__file__).parents[3] / "docs/reference/outside.md").read_text(), re.DOTALL
-    )
+    section = steps("docs/reference/outside.md", "A physical router between two VLANs")
+    (example,) = (step.shown for step in section if step.command == "cat outside.toml")
     assert parse_outside("", "\ufeff" + example.replace("\n", "\r\n")).router[0].interfaces[1].vlan == 20
 
 

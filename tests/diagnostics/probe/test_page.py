@@ -3,27 +3,29 @@
 import pytest
 
 from pyovn.lab import load
-from pyovn.lab.page.compare import matches
 from tests.diagnostics.probe.cloud import while_waiting
-from tests.docs.pages import ROOT, console, sections
+from tests.docs.pages import ROOT
+from tests.docs.reader import Reader
+from tests.docs.steps import play, steps
 
 PAGE = "docs/guides/probe.md"
 
 
 @pytest.mark.long
-def test_guide_shows_real_output():
+def test_guide_shows_real_output(tmp_path):
     net = load(ROOT / "docs/example.toml")
-    healthy, narrow, silent, waiting = dict.fromkeys(heading for heading, _, _ in sections(PAGE))
+    reader = Reader(net, tmp_path)
+    play(reader, PAGE, "Send a probe")
 
-    def follow(heading, run=lambda command: net.sh("node1", command)):
-        for command, shown in console(PAGE, heading):
-            printed = run(command).out
-            assert matches(shown, printed), printed
-
-    follow(healthy)
     net.cable("node2", "mtu=1500")
-    follow(narrow)
+    play(reader, PAGE, "Large packets")
     net.cable("node2", "mtu=0")
+
     net.must("db1", "ip addr flush dev db1")
-    follow(silent)
-    follow(waiting, lambda command: while_waiting(net, command, waiter="node2", sender="node1"))
+    play(reader, PAGE, "When no reply comes")
+    (waiting,) = steps(PAGE, "Following the probe on another host")
+    waiting.check(while_waiting(net, waiting.command, waiter=waiting.host, sender="node1").out)
+
+    net.must("db1", "ip addr add 10.0.2.2/24 dev db1; ip route replace default via 10.0.2.1")
+    net.vms["db1"].serve(5432)
+    play(reader, PAGE, "Check the result")
