@@ -495,7 +495,9 @@ class Cloud(LabSite):
 
     def _configure(self, host: str, name: str, mac: str, addresses: Sequence[str]) -> None:
         settings = [["link", "set", "dev", "lo", "up"], ["link", "set", "dev", name, "address", mac, "up"]]
-        settings += (["addr", "add", address, "dev", name, *["nodad"] * (":" in address)] for address in addresses)
+        for address in addresses:
+            flags = ["nodad"] if ":" in address else []
+            settings.append(["addr", "add", address, "dev", name, *flags])
         for words in settings:
             self.must(host, shlex.join(["ip", "-n", name, *words]))
 

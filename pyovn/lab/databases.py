@@ -97,9 +97,9 @@ class Databases(LabDaemon[DatabaseServer]):
         """The name of the database whose Connection or Manager table has a passive target with this TCP port."""
         for name, served in self.server.databases.items():
             table = served.database.tables.get("Connection") or served.database.tables.get("Manager")
-            targets = (
-                _PASSIVE.match(getattr(row, "target", "")) for row in (table.rows.values() if table is not None else ())
-            )
+            if table is None:
+                continue
+            targets = (_PASSIVE.match(getattr(row, "target", "")) for row in table.rows.values())
             if any(passive and int(passive[1] or OVSDB_PORT) == port for passive in targets):
                 return name
         return None

@@ -63,8 +63,9 @@ class Devices:
         for key, guest in list(self.guests.items()):
             if guest in (device, device.peer):
                 self.release(guest)
-                for port in self.bridges.pop(guest).ports if guest in self.bridges else ():
-                    port.master = None
+                if guest in self.bridges:
+                    for port in self.bridges.pop(guest).ports:
+                        port.master = None
                 guest.master = None
                 guest.up = False
                 del self.guests[key]

@@ -79,8 +79,11 @@ class Disk:
         data, and may be padded with zeros to its length. `choose` returns a number in an inclusive range.
         """
         files = {}
-        for path, file in (self._synced_names, self.files)[choose(0, 1)].items():
+        directory = self.files if choose(0, 1) else self._synced_names
+        for path, file in directory.items():
             data = file.data[: choose(file.synced, len(file.data))]
-            data += bytes(choose(0, 1) * (len(file.data) - len(data)))
+            if choose(0, 1):
+                data += bytes(len(file.data) - len(data))
             files[path] = DiskFile(self, data, len(data))
-        self.files, self._synced_names = files, dict(files)
+        self.files = files
+        self._synced_names = dict(files)

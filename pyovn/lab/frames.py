@@ -69,7 +69,11 @@ class CapturedFrame:
         value = (read(parse_flow(self.data), symbol.source) & symbol.subfield().mask) >> symbol.offset
         if name in IPV4_FIELDS:
             return str(IPv4Address(value))
-        return format_mac(value) if symbol.bits == 48 else str(IPv6Address(value)) if symbol.bits == 128 else value
+        if symbol.bits == 48:
+            return format_mac(value)
+        if symbol.bits == 128:
+            return str(IPv6Address(value))
+        return value
 
     def matches(self, match: str) -> bool:
         """Whether the frame satisfies an OVN match such as `tcp.dst == 80`."""

@@ -228,7 +228,9 @@ def ping_all(prompt: Prompt, words: list[str]) -> Outcome:
     prompt.cloud.sync()
     pings = {(vm, other): _ping(prompt.cloud, vm, other) for vm in vms for other in vms if vm is not other}
     rows = [["", *(vm.name for vm in vms)]]
-    rows += ([vm.name, *("." if vm is other else "yes" if pings[vm, other] else "no" for other in vms)] for vm in vms)
+    cells = {pair: "yes" if ping else "no" for pair, ping in pings.items()}
+    for vm in vms:
+        rows.append([vm.name, *(cells.get((vm, other), ".") for other in vms)])
     width = max(len(cell) for row in rows for cell in row)
     reasons: dict[str, str] = {}
     for (vm, other), ping in pings.items():
@@ -355,12 +357,11 @@ def links(prompt: Prompt, words: list[str]) -> Outcome:
     if words and not prompt.cloud.has(words[0]):
         raise Mistake(f"{words[0]}: no such cable; the names are {listed(prompt.cloud.names())}")
     cables = {name: prompt.cloud.cable(name, *words[1:]) for name in words[:1] or names}
-    return _printed(
-        [
-            f"{name}: {describe(each)}" + f" ({each.dropped} frames lost)" * bool(each.dropped)
-            for name, each in cables.items()
-        ]
-    )
+    lines = []
+    for name, cable in cables.items():
+        losses = f" ({cable.dropped} frames lost)" if cable.dropped else ""
+        lines.append(f"{name}: {describe(cable)}{losses}")
+    return _printed(lines)
 
 
 def save(prompt: Prompt, words: list[str]) -> Outcome:

@@ -119,7 +119,8 @@ class Vm:
         if counted is None:
             return Pinged(0, 0, outcome.err.strip(), outcome.out + outcome.err)
         error = _ICMP_ERROR.search(outcome.out)
-        why = "" if int(counted[2]) else self._why(to, "icmp", f"{error[1]} says: {error[2]}" if error else "")
+        icmp_error = f"{error[1]} says: {error[2]}" if error else ""
+        why = "" if int(counted[2]) else self._why(to, "icmp", icmp_error)
         return Pinged(int(counted[1]), int(counted[2]), why, outcome.out)
 
     def serve(self, port: int, reply: bytes | None = None, *, udp: bool = False, http: bool = False) -> None:
@@ -183,15 +184,17 @@ class Vm:
 
     def _defaults(self, to: Vm | None) -> dict[str, int]:
         next_hop = to.mac if to and to.switch == self.switch else self.switch.gateway_mac
-        return {
+        defaults = {
             "eth.src": mac_from_text(self.mac),
             "eth.dst": mac_from_text(next_hop) if next_hop else BROADCAST,
             "ip.ttl": TTL,
             "udp.src": SOURCE_PORT,
             "tcp.src": SOURCE_PORT,
-            **{f"ip{own.version}.src": int(own) for own in self.addresses},
-            **{f"ip{other.version}.dst": int(other) for other in (to.addresses if to else ())},
         }
+        defaults |= {f"ip{own.version}.src": int(own) for own in self.addresses}
+        if to:
+            defaults |= {f"ip{other.version}.dst": int(other) for other in to.addresses}
+        return defaults
 
     @contextmanager
     def _acting(self) -> Iterator[Guest]:

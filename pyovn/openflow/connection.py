@@ -450,7 +450,9 @@ class StreamChannel:
 def _listed(versions: Sequence[int]) -> str:
     if len(versions) > 1 and len(versions) == max(versions):
         return f"version {max(versions):#04x} and earlier"
-    return f"version{'s' * (len(versions) > 1)} {', '.join(f'{version:#04x}' for version in versions)}"
+    noun = "versions" if len(versions) > 1 else "version"
+    numbers = ", ".join(f"{version:#04x}" for version in versions)
+    return f"{noun} {numbers}"
 
 
 forward_members(Connection, say="send_message")

@@ -257,7 +257,12 @@ def _field(
     """
     name, _, alias = names.partition("/")
     at, shift, parts = place if isinstance(place, tuple) else (place, 0, 1)
-    size = 1 if bits <= 8 else 2 if bits <= 16 else 4 if bits <= 32 else bits // 8
+    if bits <= 8:
+        size = 1
+    elif bits <= 16:
+        size = 2
+    else:
+        size = max(4, bits // 8)
     known = []
     nxm = None
     oxm = None

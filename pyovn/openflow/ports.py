@@ -69,10 +69,16 @@ def format_table(table: int, names: Names = None) -> str:
 def _quoted(name: str) -> str:
     if name.isascii() and name.isalnum() and name[0].isalpha() and name.upper() not in RESERVED:
         return name
-    escaped = (
-        f"\\{letter}" if letter in '"\\' else f"\\u{ord(letter):04x}" if letter < " " else letter for letter in name
-    )
-    return f'"{"".join(escaped)}"'
+    escaped = "".join(map(_escape, name))
+    return f'"{escaped}"'
+
+
+def _escape(letter: str) -> str:
+    if letter in '"\\':
+        return f"\\{letter}"
+    if letter < " ":
+        return f"\\u{ord(letter):04x}"
+    return letter
 
 
 def _named(text: str, names: Names, first: int) -> int | None:

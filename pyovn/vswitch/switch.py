@@ -300,7 +300,8 @@ class Switch:
         if session in self.agent.sessions:
             self.agent.sessions.remove(session)
             session.is_blocked = None
-            self.agent.ended += [session] if session.waiting else []
+            if session.waiting:
+                self.agent.ended.append(session)
             follow_listeners(self.agent)
         self._news = True
 

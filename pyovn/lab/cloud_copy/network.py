@@ -353,12 +353,14 @@ class CloudCopy(Network):
         ]
         further = [address for each in virtual for entry in each.mac for address in parse_entry(entry)[1]]
         stated = next((guest for guest in self.outside.guest if guest.port == port.logical_port), None)
-        further += map(ip_address, stated.addresses if stated else ())
+        if stated:
+            further += map(ip_address, stated.addresses)
         vm = self.vm(name, port=port.logical_port, host=host)
         for address in further:
             self.must(vm.host, f"ip -n {vm.namespace} addr add {address}/{address.max_prefixlen} dev {vm.device}")
-        for route in stated.routes if stated else ():
-            self.sh(vm.host, f"ip -n {vm.namespace} route replace {route.prefix} via {route.via}")
+        if stated:
+            for route in stated.routes:
+                self.sh(vm.host, f"ip -n {vm.namespace} route replace {route.prefix} via {route.via}")
         return vm
 
     def _external_machine(self, layout: Layout, port: sb.PortBinding, name: str) -> Vm:

@@ -51,7 +51,9 @@ class Neighbor:
             return "INCOMPLETE" if self.due < NEVER else "FAILED"
         if now < self.confirmed + REACHABLE_S:
             return "REACHABLE"
-        return "STALE" if self.due == NEVER else "PROBE" if self.requests else "DELAY"
+        if self.due == NEVER:
+            return "STALE"
+        return "PROBE" if self.requests else "DELAY"
 
 
 @dataclass(slots=True)

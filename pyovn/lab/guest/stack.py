@@ -170,21 +170,20 @@ class Stack:
     def forward(self, packet: Packet, mtu: int, now: float) -> None:
         """Forward a received packet, or send an ICMP error; `mtu` is that of the next link, 0 without a route."""
         too_big = packet.whole and len(packet.payload) + HEADER[packet.dst.version] > mtu
-        kind = (
-            errors.EXPIRED
-            if packet.ttl <= 1
-            else errors.NET_UNREACHABLE
-            if not mtu
-            else errors.TOO_BIG
-            if too_big
-            else None
-        )
-        if kind is None:
+        if packet.ttl <= 1:
+            kind = errors.EXPIRED
+        elif not mtu:
+            kind = errors.NET_UNREACHABLE
+        elif too_big:
+            kind = errors.TOO_BIG
+        else:
             self.send(packet._replace(ttl=packet.ttl - 1), now)
-        elif (own := self.source(packet.src)) is not None and not errors.is_error(packet):
-            self.send(
-                errors.answer(packet._replace(dst=own), _bytes(packet), kind, mtu if kind is errors.TOO_BIG else 0), now
-            )
+            return
+
+        own = self.source(packet.src)
+        if own is not None and not errors.is_error(packet):
+            reported_mtu = mtu if kind is errors.TOO_BIG else 0
+            self.send(errors.answer(packet._replace(dst=own), _bytes(packet), kind, reported_mtu), now)
 
     def send_udp(self, socket: Socket, to: tuple[Address, int], payload: bytes, now: float, *, ttl: int = 64) -> None:
         """Send a datagram from a socket; without a route it is dropped."""

@@ -26,14 +26,14 @@ def arping(call: Call) -> Outcome:
         raise ToolError("usage error: Destination address required", 2)
     asked = call.names.address(options.operands[0], call.namespace, 4)
     guest = _device(call, options.given.get("I", options.given.get("i", "")), asked)
-    source = (
-        NOBODY
-        if "D" in options
-        else asked
-        if {"U", "A"} & options.given.keys()
-        else guest.stack.source(asked) or NOBODY
-    )
-    source = call.own(options.given["s"], 4) if "s" in options else source
+    if "s" in options:
+        source = call.own(options.given["s"], 4)
+    elif "D" in options:
+        source = NOBODY
+    elif "U" in options or "A" in options:
+        source = asked
+    else:
+        source = guest.stack.source(asked) or NOBODY
     lines = [f"ARPING {asked} from {source} {guest.name}"]
     count = min(options.whole("c", options.whole("w", USUAL_COUNT)), options.whole("w", 0) or MAX_COUNT)
     answers = 0

@@ -78,7 +78,9 @@ class Names(NamedTuple):
         guests = self.devices.within(namespace)
         asked = False
         for kind in (ADDRESSES[version],) if version else (dns.A, dns.AAAA):
-            for guest in guests if not known else ():
+            if known:
+                break
+            for guest in guests:
                 lookup = guest.look_up(name, kind, servers)
                 asked = asked or lookup.reply is not None
                 known += lookup.addresses()
@@ -116,7 +118,12 @@ class Call(NamedTuple):
 
     def target(self, name: str, options: ToolArguments) -> Target:
         """Resolve a host name or address in the family of `-4` or `-6`, and choose the output device."""
-        return self.names.target(name, self.namespace, 4 if "4" in options else 6 if "6" in options else 0)
+        version = 0
+        if "4" in options:
+            version = 4
+        elif "6" in options:
+            version = 6
+        return self.names.target(name, self.namespace, version)
 
     def own(self, name: str, version: int = 0) -> Address:
         """Resolve a name to a local address that a socket can bind to."""

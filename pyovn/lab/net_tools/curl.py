@@ -79,14 +79,19 @@ def _request(url: http.Url, options: ToolArguments) -> bytes:
     data = "&".join(options.every.get("d", ()))
     if data.startswith("@"):
         raise unsupported("data from a file")
-    headers = {"User-Agent": options.given.get("A", "curl")} | (
-        {"Content-Length": str(len(data.encode()))} if "d" in options else {}
-    )
+    headers = {"User-Agent": options.given.get("A", "curl")}
+    if "d" in options:
+        headers["Content-Length"] = str(len(data.encode()))
     headers |= {
         name.title(): value.strip()
         for name, _, value in (header.partition(":") for header in options.every.get("H", ()))
     }
-    method = options.given.get("X") or ("HEAD" if "I" in options else "POST" if "d" in options else "GET")
+    if options.given.get("X"):
+        method = options.given["X"]
+    elif "I" in options:
+        method = "HEAD"
+    else:
+        method = "POST" if "d" in options else "GET"
     return http.request(url, method, headers) + data.encode()
 
 

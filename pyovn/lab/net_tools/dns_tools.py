@@ -91,8 +91,14 @@ def host(call: Call) -> Outcome:
     name = words[0]
     server = words[1] if words[1:] else ""
     pointer = _pointer(name)
+    if wanted:
+        kinds = [TYPES[wanted]]
+    elif pointer:
+        kinds = [dns.PTR]
+    else:
+        kinds = [dns.A, dns.AAAA]
     lines: list[str] = []
-    for kind in (TYPES[wanted],) if wanted else (dns.PTR,) if pointer else (dns.A, dns.AAAA):
+    for kind in kinds:
         lookup = _ask(call, pointer or name, kind, server)
         if lookup.reply is None:
             return Outcome(";; connection timed out; no servers could be reached\n", status=1)
@@ -166,10 +172,6 @@ def _address(text: str) -> Address:
 def _data(record: dns.Record) -> str:
     if record.type == dns.A:
         return str(IPv4Address(record.data))
-    return (
-        str(IPv6Address(record.data))
-        if record.type == dns.AAAA
-        else f"{record.target}."
-        if record.target
-        else record.data.hex()
-    )
+    if record.type == dns.AAAA:
+        return str(IPv6Address(record.data))
+    return f"{record.target}." if record.target else record.data.hex()

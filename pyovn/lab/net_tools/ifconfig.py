@@ -20,11 +20,9 @@ def ifconfig(call: Call) -> Outcome:
     if words[0] == "lo":
         if set(words[1:]) - {"up", "down", "127.0.0.1"}:
             raise unsupported("settings of lo other than up and down; use ip")
-        return call.run(
-            ["ip", "link", "set", "lo", "down" if "down" in words else "up"]
-            if words[1:]
-            else ["ip", "address", "show", "lo"]
-        )
+        if len(words) == 1:
+            return call.run(["ip", "address", "show", "lo"])
+        return call.run(["ip", "link", "set", "lo", "down" if "down" in words else "up"])
     guest = call.names.devices.find(words[0], call.namespace)
     if guest is None:
         raise ToolError(f"{words[0]}: error while getting interface information: No such device")
@@ -64,7 +62,9 @@ def _set_address(guest: Guest, text: str) -> None:
             guest.stack.routing.withdraw(own)
     guest.up = True
     if text not in ("0", "0.0.0.0"):
-        guest.add_address(text if "/" in text else f"{text}/{'64' if ':' in text else '24'}")
+        if "/" not in text:
+            text += "/64" if ":" in text else "/24"
+        guest.add_address(text)
 
 
 def _text(guest: Guest) -> str:

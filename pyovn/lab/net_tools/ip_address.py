@@ -85,11 +85,12 @@ def _show(view: View, name: str, loopbacks: dict[str, list[str]], scope: str, *,
     records: list[Record] = []
     if name in ("", "lo"):
         records.append({**ip_link.loopback(up=view.namespace in loopbacks), "addr_info": _loopback(view, loopbacks)})
-    for guest in view.guests(name) if name != "lo" else ():
-        if guest.up or not only_up:
-            addresses = sorted(guest.addresses, key=lambda interface: interface.version)
-            own = [_own(guest, each, view.now) for each in addresses if view.family in (0, each.version)]
-            records.append({**ip_link.device(guest), "addr_info": own})
+    if name != "lo":
+        for guest in view.guests(name):
+            if guest.up or not only_up:
+                addresses = sorted(guest.addresses, key=lambda interface: interface.version)
+                own = [_own(guest, each, view.now) for each in addresses if view.family in (0, each.version)]
+                records.append({**ip_link.device(guest), "addr_info": own})
     records = [
         {**each, "addr_info": [own for own in each["addr_info"] if scope in ("", own["scope"])]} for each in records
     ]

@@ -23,9 +23,8 @@ def link(view: View, command: str, words: list[str], loopbacks: dict[str, list[s
         raise unsupported(f"{min(others)} {'as a filter' if command in SHOW else 'for lo'}")
     if command in SHOW:
         records = [loopback(up=view.namespace in loopbacks)] if name in ("", "lo") else []
-        records += [
-            device(guest) for guest in (view.guests(name) if name != "lo" else ()) if "up" not in values or guest.up
-        ]
+        if name != "lo":
+            records += [device(guest) for guest in view.guests(name) if "up" not in values or guest.up]
         return shown(view, records)
     if command == "del":
         view.devices.remove(view.device(name))
@@ -59,11 +58,17 @@ def loopback(*, up: bool) -> Record:
 def device(guest: Guest) -> Record:
     """The `ip -j link` record of a device."""
     connected = guest.up and guest.link.up
-    flags = ["BROADCAST", "MULTICAST", *(["UP"] if guest.up else []), *(["LOWER_UP"] if connected else [])]
-    if guest.up and not connected:
+    flags = ["BROADCAST", "MULTICAST"]
+    state = "DOWN"
+    queue = "noop"
+    if guest.up:
+        flags.append("UP")
+        queue = "noqueue" if guest.is_virtual or guest.peer else "fq_codel"
+    if connected:
+        flags.append("LOWER_UP")
+        state = "UNKNOWN" if guest.is_virtual else "UP"
+    elif guest.up:
         flags.insert(0, "NO-CARRIER")
-    state = "DOWN" if not connected else "UNKNOWN" if guest.is_virtual else "UP"
-    queue = "noop" if not guest.up else "noqueue" if guest.is_virtual or guest.peer else "fq_codel"
     return {
         "ifindex": guest.index,
         **({"link": guest.peer.name} if guest.peer else {}),

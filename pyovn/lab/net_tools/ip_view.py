@@ -33,7 +33,9 @@ class View:
     @property
     def family(self) -> int:
         """The IP version selected by `-4` or `-6`; 0 for both."""
-        return 4 if "4" in self.flags else 6 if "6" in self.flags else 0
+        if "4" in self.flags:
+            return 4
+        return 6 if "6" in self.flags else 0
 
     @property
     def now(self) -> float:

@@ -129,5 +129,10 @@ def _scaled(value: float, step: int) -> str:
     while value >= step and unit < len(UNITS) - 1:
         value = value / step
         unit = unit + 1
-    digits = 2 if value < 9.995 else 1 if value < 99.95 else 0
+    if value < 9.995:
+        digits = 2
+    elif value < 99.95:
+        digits = 1
+    else:
+        digits = 0
     return f"{value:4.{digits}f} {UNITS[unit]}"

@@ -100,7 +100,15 @@ def _listen(call: Call, options: ToolArguments) -> Outcome:
         raise unsupported("listening on several addresses or ports")
     port = next(iter(_ports(number)))
     received = bytearray()
-    name = options.given.get("s") or next(iter(names), "::" if "6" in options else "0.0.0.0" if "4" in options else "")
+    name = ""
+    if options.given.get("s"):
+        name = options.given["s"]
+    elif names:
+        name = names[0]
+    elif "6" in options:
+        name = "::"
+    elif "4" in options:
+        name = "0.0.0.0"
     serve = _serve_udp if "u" in options else _serve_tcp
     for guest in call.devices:
         serve(guest, (call.own(name) if name else None, port), received, call.stdin.encode(), keep="k" in options)

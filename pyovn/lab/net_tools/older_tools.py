@@ -22,7 +22,8 @@ def route(call: Call) -> Outcome:
     alone, values = settings(operands, ("netmask", "gw", "dev", "metric"), operands=3)
     if len(alone) > 1:
         destination = f"{alone[1]}/{values.pop('netmask')}" if "netmask" in values else alone[1]
-        values |= {"dev": alone[2]} if alone[2:] else {}
+        if len(alone) > 2:
+            values["dev"] = alone[2]
         words = (word for name, value in values.items() for word in (name.replace("gw", "via"), value))
         return call.run(["ip", "route", alone[0], destination, *words])
     lines = [
@@ -31,7 +32,11 @@ def route(call: Call) -> Outcome:
     ]
     for each in json.loads(call.run(["ip", "-j", "route"]).out):
         network = IPv4Network(each["dst"].replace("default", "0.0.0.0/0"))
-        flags = "U" + "G" * ("gateway" in each) + "H" * (network.prefixlen == 32)
+        flags = "U"
+        if "gateway" in each:
+            flags += "G"
+        if network.prefixlen == 32:
+            flags += "H"
         addresses = str(network.network_address), each.get("gateway", "0.0.0.0"), str(network.netmask)
         lines.append(ROUTE.format(*addresses, flags, each.get("metric", 0), "0", "0", each["dev"]))
     return Outcome("".join(lines))

@@ -114,15 +114,13 @@ def _answer(answer: Answer) -> str:
 def milliseconds(seconds: float) -> str:
     """Format a time in ms with about three significant digits, as ping does."""
     value = seconds * 1000
-    return (
-        f"{value:.3f}"
-        if value < 1
-        else f"{value:.2f}"
-        if value < 10
-        else f"{value:.1f}"
-        if value < 100
-        else f"{value:.0f}"
-    )
+    if value < 1:
+        return f"{value:.3f}"
+    if value < 10:
+        return f"{value:.2f}"
+    if value < 100:
+        return f"{value:.1f}"
+    return f"{value:.0f}"
 
 
 def _statistics(run: Ping, name: str) -> list[str]:

@@ -51,5 +51,9 @@ def sysctl(call: Call) -> Outcome:
     known = DEFAULTS | {name: value for (namespace, name), value in stored.items() if namespace == call.namespace}
     for name in set(names) - known.keys():
         raise ToolError(f"cannot stat /proc/sys/{name.replace('.', '/')}: No such file or directory", 255)
-    shown = sorted(known) if "a" in options else [] if "q" in options else names
+    shown = names
+    if "a" in options:
+        shown = sorted(known)
+    elif "q" in options:
+        shown = []
     return Outcome("".join(f"{known[name]}\n" if "n" in options else f"{name} = {known[name]}\n" for name in shown))

@@ -97,7 +97,7 @@ def _taps(call: Call, name: str) -> list[list[Tap]]:
 def _finish(options: ToolArguments, capture: Capture) -> Outcome:
     """Stop a capture, and return tcpdump's output: the frames as text (except with `-w`) and the packet counts."""
     capture.stop()
-    count = f"{len(capture)} packet{'s' * (len(capture) != 1)}"
+    count = "1 packet" if len(capture) == 1 else f"{len(capture)} packets"
     end = f"\n{count} captured\n{count} received by filter\n0 packets dropped by kernel\n"
     if "w" not in options:
         return Outcome("".join(_lines(((seen.at, seen.frame) for seen in capture), options)), end)

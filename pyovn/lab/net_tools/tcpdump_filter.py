@@ -179,7 +179,7 @@ class Parser:
         try:
             if protocol == "ether":
                 mac = mac_from_text(word)
-                return lambda seen: fits((seen.frame.src, seen.frame.dst)[end] == mac for end in ends)
+                return lambda seen: fits((seen.frame.dst if end else seen.frame.src) == mac for end in ends)
             if kind == "net" and "/" not in word and "." in word:
                 octets = word.split(".")
                 word = f"{'.'.join([*octets, *['0'] * (4 - len(octets))])}/{8 * len(octets)}"

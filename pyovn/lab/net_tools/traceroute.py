@@ -61,7 +61,12 @@ def _answers(hops: list[Hop], *, numeric: bool) -> Iterator[str]:
         if hop.router is None:
             yield "*"
             continue
-        name = "" if hop.router == before else f" {hop.router} " if numeric else f" {hop.router} ({hop.router}) "
+        if hop.router == before:
+            name = ""
+        elif numeric:
+            name = f" {hop.router} "
+        else:
+            name = f" {hop.router} ({hop.router}) "
         yield f"{name} {hop.seconds * 1000:.3f} ms{f' {hop.mark}' if hop.mark else ''}"
         before = hop.router
 

@@ -99,11 +99,12 @@ def compare(expected: tuple[str, ...], printed: str) -> Difference:
         else:
             left[form] -= 1
     added: list[str] = []
-    for line in lines if not shortened else ():
-        form = steady(line)
-        if line.strip() and left[form] > 0:
-            left[form] -= 1
-            added.append(line)
+    if not shortened:
+        for line in lines:
+            form = steady(line)
+            if line.strip() and left[form] > 0:
+                left[form] -= 1
+                added.append(line)
     return _explained(tuple(missing), tuple(added), shares_lines=len(missing) < len(wanted))
 
 

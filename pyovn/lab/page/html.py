@@ -51,7 +51,10 @@ class _Reader(HTMLParser):
             self.lines.append((self.getpos()[0], f"```{language[1] if language else ''}"))
         elif tag in _BREAKS and (tag == "br" or not self._pre):
             self.end_line()
-            self._text = "#" * int(tag[1]) + " " if re.fullmatch(r"h\d", tag) else "* " if tag == "li" else ""
+            if re.fullmatch(r"h\d", tag):
+                self._text = "#" * int(tag[1]) + " "
+            else:
+                self._text = "* " if tag == "li" else ""
         elif tag in ("td", "th") and not self._pre:
             self._text += " | "
 

@@ -103,7 +103,9 @@ class Inventory:
         mentioned: list[str] = []
         end = 0
         names = "|".join(re.escape(name) for name in sorted(self.hosts, key=len, reverse=True))
-        for match in re.finditer(rf"(?<![\w.-])(?:{names})(?![\w-]|\.\w)", text, re.ASCII) if names else ():
+        if not names:
+            return []
+        for match in re.finditer(rf"(?<![\w.-])(?:{names})(?![\w-]|\.\w)", text, re.ASCII):
             if mentioned and (match.start() - end > 6 or ":" in text[end : match.start()]):
                 break
             mentioned.append(match[0])

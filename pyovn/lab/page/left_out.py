@@ -31,7 +31,8 @@ def left_out(lines: Lines, blocks: list[Block], steps: list[Step], known: Set[st
         read.update(
             number for number, text in block.lines if first is not None and (number >= first or text.startswith("#"))
         )
-        idle += numbers[:1] if first is None and block.language != "topology" else []
+        if first is None and block.language != "topology":
+            idle += numbers[:1]
     in_blocks = {number for block in blocks for number, _ in block.lines}
     code = in_blocks | {number for number, text in lines if text.startswith(("    ", "\t"))}
     found = (

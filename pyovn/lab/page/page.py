@@ -43,7 +43,11 @@ class Page:
     @property
     def examples(self) -> list[list[Step]]:
         """The steps, grouped into examples that each need their own network."""
-        return [] if not self.steps else [self.steps] if self.topology is not None else split_examples(self.steps)
+        if not self.steps:
+            return []
+        if self.topology is not None:
+            return [self.steps]
+        return split_examples(self.steps)
 
 
 @cache

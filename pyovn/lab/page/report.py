@@ -61,10 +61,9 @@ class Report:
             yield from self._left_out()
             return
         counts = Counter(each.verdict for each in self.played)
-        count = (
-            f"{len(self.played)} command{'s' * (len(self.played) != 1)} on {len(self.hosts)} "
-            f"host{'s' * (len(self.hosts) != 1)}"
-        )
+        commands = "command" if len(self.played) == 1 else "commands"
+        hosts = "host" if len(self.hosts) == 1 else "hosts"
+        count = f"{len(self.played)} {commands} on {len(self.hosts)} {hosts}"
         if counts[Verdict.AS_WRITTEN] == len(self.played):
             yield f"{self.name}: {count}, {'as written' if not self.fine else 'all as written'}."
         else:
@@ -103,7 +102,8 @@ class Report:
                 "code block that is run"
             )
         if blocks:
-            yield f"  Nothing was run or compared from the block{'s' * (len(blocks) > 1)} at {_lines(blocks)}."
+            noun = "blocks" if len(blocks) > 1 else "block"
+            yield f"  Nothing was run or compared from the {noun} at {_lines(blocks)}."
 
     def as_json(self) -> dict[str, Any]:
         counts = Counter(each.verdict.value for each in self.played)
@@ -131,7 +131,8 @@ _PHRASES = _LABELS | {Verdict.DIFFERS: "with other output"}
 
 def _lines(numbers: Iterable[int]) -> str:
     unique = list(dict.fromkeys(numbers))
-    return f"line{'s' * (len(unique) > 1)} {', '.join(map(str, unique))}"
+    noun = "lines" if len(unique) > 1 else "line"
+    return f"{noun} {', '.join(map(str, unique))}"
 
 
 def _reason(played: Played) -> str:

@@ -28,7 +28,8 @@ def cd(shell: Interpreter, words: list[str], streams: Streams) -> int:
         return 1
     shell.variables.update(OLDPWD=shell.files.here, PWD=path)
     shell.files.here = path
-    streams.out += [f"{path}\n"] * (name == "-")
+    if name == "-":
+        streams.out.append(f"{path}\n")
     return 0
 
 

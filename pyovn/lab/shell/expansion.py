@@ -134,7 +134,8 @@ class Expansion:
             parts = self.variables.split(text) if kind == FOUND else [text]
             for part, delimiter in zip(parts[::2], [*parts[1::2], ""]):
                 if part or kind != FOUND or (delimiter.strip() and not going_on):
-                    fields += [] if going_on else [[]]
+                    if not going_on:
+                        fields.append([])
                     fields[-1].append((part, kind))
                     going_on = True
                 going_on = going_on and not delimiter

@@ -99,8 +99,12 @@ def take_options(words: list[str], chosen: set[str], others: str = "") -> list[s
         for letter in letters:
             name = rest.pop(0) if letter == "o" and rest else OPTIONS.get(letter, letter)
             if name not in (*OPTIONS.values(), "pipefail", *others):
-                raise unsupported(f"the option {sign}{letter}{f' {name}' * (name != letter)}")
-            (chosen.add if sign == "-" else chosen.discard)(name)
+                option = letter if name == letter else f"{letter} {name}"
+                raise unsupported(f"the option {sign}{option}")
+            if sign == "-":
+                chosen.add(name)
+            else:
+                chosen.discard(name)
     if rest and rest[0].startswith("--") and rest[0] != "--":
         raise unsupported(f"the option {rest[0]}")
     return rest

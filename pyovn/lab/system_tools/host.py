@@ -88,12 +88,7 @@ def host_information(name: str, shell: Shell, now: Callable[[], float]) -> dict[
         "hostnamectl": (lambda options: hostname(options) and f" Static hostname: {name}", ""),
         "uuidgen": (lambda options: new_uuid(), "r"),
         "whoami": (lambda options: "root", ""),
-        "id": (
-            lambda options: (
-                "root" if "n" in options else "0" if options.every else "uid=0(root) gid=0(root) groups=0(root)"
-            ),
-            "gnu",
-        ),
+        "id": (_id, "gnu"),
         "uname": (uname, "amnors"),
         "nproc": (lambda options: "2", ""),
         "uptime": (lambda options: f"up {now() / 60:.0f} min", ""),
@@ -199,3 +194,9 @@ def firewall(words: list[str], namespace: str, stdin: str) -> Outcome:
         return Outcome()
     why = "the lab's hosts have no packet filter"
     return Outcome(err=f"{why}: {line}\n", status=1, absent=why)
+
+
+def _id(options: ToolArguments) -> str:
+    if "n" in options:
+        return "root"
+    return "0" if options.every else "uid=0(root) gid=0(root) groups=0(root)"

@@ -112,12 +112,17 @@ class Systemd:
         elif action == "status":
             return Outcome(status=int(unit not in self._started))
         else:
-            keys = ["ExecStop"] * (action != "start") + ["ExecStartPre", "ExecStart", "ExecStartPost"] * (
-                action != "stop"
-            )
+            keys = []
+            if action != "start":
+                keys.append("ExecStop")
+            if action != "stop":
+                keys += ["ExecStartPre", "ExecStart", "ExecStartPost"]
             files = _values(text, "EnvironmentFile")
             lines = [line for key in keys for line in _values(text, key)]
-            (self._started.discard if action == "stop" else self._started.add)(unit)
+            if action == "stop":
+                self._started.discard(unit)
+            else:
+                self._started.add(unit)
         return self._shell.call(
             ["sh", "-c", "\n".join([*(self._shell.files.texts.get(file, "") for file in files), *lines])]
         )

@@ -214,7 +214,12 @@ class Program:
         """`split`: store the parts of a string in an array, and return their number."""
         mark = text(values[2]) if len(values) > 2 else text(self.variables["FS"])
         subject = text(values[0])
-        parts = subject.split() if mark == " " else subject.split(mark) if len(mark) == 1 else self.cut(subject, mark)
+        if mark == " ":
+            parts = subject.split()
+        elif len(mark) == 1:
+            parts = subject.split(mark)
+        else:
+            parts = self.cut(subject, mark)
         self.arrays[str(values[1])] = {str(place): part for place, part in enumerate(parts, 1)}
         return len(parts)
 

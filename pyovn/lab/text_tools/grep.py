@@ -25,7 +25,11 @@ def grep(words: list[str], given: Input) -> tuple[str, int]:
     arguments = parse(words, "cvioqnEFGPwxhHla!", "eABCm", _LONG)
     chosen = arguments.given
     others = arguments.operands
-    patterns = ("\n".join(arguments.every["e"]) if "e" in chosen else others.pop(0) if others else "").split("\n")
+    if "e" in chosen:
+        pattern_lines = "\n".join(arguments.every["e"])
+    else:
+        pattern_lines = others.pop(0) if others else ""
+    patterns = pattern_lines.split("\n")
     if "F" in chosen:
         patterns = [re.sub(r"([\\.\[*^$+?(){}|])", r"\\\1", pattern) for pattern in patterns]
     if "P" in chosen and any(re.search(r"\(\?|[*+?}]\?|\\K", pattern) for pattern in patterns):
@@ -65,18 +69,23 @@ def _selected(lines: list[str], match: Search, chosen: dict[str, str]) -> list[s
         hits = hits[: whole(chosen["m"], "max count")]
     if "c" in chosen:
         return [str(len(hits))]
+
+    def prefix(number: int, separator: str) -> str:
+        return f"{number + 1}{separator}" if "n" in chosen else ""
+
     if "o" in chosen:
-        return [f"{number + 1}:" * ("n" in chosen) + text for number in hits for text in _parts(lines[number], match)]
+        return [prefix(number, ":") + text for number in hits for text in _parts(lines[number], match)]
     before, after = (whole(chosen.get(letter, chosen.get("C", "0")), "context length argument") for letter in "BA")
     shown = sorted(
         {near for number in hits for near in range(max(number - before, 0), min(number + after + 1, len(lines)))}
     )
+    hit_numbers = set(hits)
     result: list[str] = []
     for position, number in enumerate(shown):
         if position and number > shown[position - 1] + 1 and (before or after):
             result.append("--")
-        mark = f"{number + 1}{':' if number in hits else '-'}" if "n" in chosen else ""
-        result.append(mark + lines[number])
+        separator = ":" if number in hit_numbers else "-"
+        result.append(prefix(number, separator) + lines[number])
     return result
 
 

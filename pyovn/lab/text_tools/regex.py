@@ -147,8 +147,10 @@ class _Compiler:
 
     def node(self, node: Node) -> None:
         match node:
+            case Some(characters) if characters == ANY:
+                self.put(STEP, None, len(self.code) + 1)
             case Some(characters, negated):
-                wanted = None if characters == ANY else _NegatedClass(characters) if negated else characters
+                wanted = _NegatedClass(characters) if negated else characters
                 self.put(STEP, wanted, len(self.code) + 1)
             case str():
                 self.put(ASSERT, node, len(self.code) + 1)

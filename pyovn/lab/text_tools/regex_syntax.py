@@ -116,7 +116,10 @@ class _Parser:
                 raise ValueError("Invalid content of {}")
             self.at = end + 1
             min_count = int(low or 0)
-            return min_count, (min_count if not comma else int(high) if high else None)
+            if not comma:
+                return min_count, min_count
+            max_count = int(high) if high else None
+            return min_count, max_count
         if operator not in ("*", "+", "?"):
             return None
         if operator == "*":

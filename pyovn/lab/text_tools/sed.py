@@ -75,14 +75,12 @@ class _Reader:
         addresses: list[Address] = []
         while len(addresses) < 2 and (match := _ADDRESS.match(self.text, self.at)):
             self.at = match.end()
-            regex = match["regex"]
-            addresses.append(
-                int(match["line"])
-                if match["line"]
-                else "$"
-                if match["last"]
-                else self._regex(regex.replace("\\/", "/"))
-            )
+            if match["line"]:
+                addresses.append(int(match["line"]))
+            elif match["last"]:
+                addresses.append("$")
+            else:
+                addresses.append(self._regex(match["regex"].replace("\\/", "/")))
             if not self.text.startswith(",", self.at):
                 break
             self.at += 1

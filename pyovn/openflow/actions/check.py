@@ -82,13 +82,11 @@ def check_structure(
 
 
 def _check_nesting(action: Action, outer: type | None) -> None:
-    field = (
-        action.field
-        if isinstance(action, act.SetField)
-        else action.target.field
-        if isinstance(action, act.Move)
-        else None
-    )
+    field = None
+    if isinstance(action, act.SetField):
+        field = action.field
+    elif isinstance(action, act.Move):
+        field = action.target.field
     is_tracked = field is not None and field.slot in (slot.CT_MARK, slot.CT_LABEL)
     if outer is not act.Ct:
         if is_tracked:

@@ -68,9 +68,11 @@ def _older(name: str, value: int) -> Actions:
         value = value << 2
     if name in _WORDS:
         return (ModField(FIELDS[name], value, FIELDS[name].full, word=_WORDS[name]),)
-    return (
-        (SetVlanVid(value, False),) if name == "vlan_vid" else (SetVlanPcp(value, False),) if name == "vlan_pcp" else ()
-    )
+    if name == "vlan_vid":
+        return (SetVlanVid(value, False),)
+    if name == "vlan_pcp":
+        return (SetVlanPcp(value, False),)
+    return ()
 
 
 def _set_field(field: Field, value: int, mask: int, version: int) -> bytes:

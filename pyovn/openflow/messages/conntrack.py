@@ -55,11 +55,12 @@ class CtFlush(Message, frozen=True):
 
 def _toggle_prefix(members: Members) -> None:
     """Add the IPv4-mapped prefix to IPv4 addresses, or remove it. On the wire, all addresses have 128 bits."""
-    for name in _SIDES if members["family"] == 4 else ():
+    if members["family"] != 4:
+        return
+    for name in _SIDES:
         ends = {end: getattr(members[name], end) for end in ("src", "dst")}
-        members[name] = replace(
-            members[name], **{end: address ^ _MAPPED for end, address in ends.items() if address is not None}
-        )
+        toggled = {end: address ^ _MAPPED for end, address in ends.items() if address is not None}
+        members[name] = replace(members[name], **toggled)
 
 
 def _read(members: Members, version: int) -> None:
@@ -74,7 +75,10 @@ def _read(members: Members, version: int) -> None:
     for name, full in _MASKED.items():
         value = members[name]
         mask = members[f"{name}_mask"]
-        members[name] = None if value is None and mask is None else (value or 0, full if mask is None else mask)
+        if mask is not None:
+            members[name] = (value or 0, mask)
+        elif value is not None:
+            members[name] = (value, full)
 
 
 def _write(members: Members, version: int) -> None:

@@ -131,11 +131,18 @@ class RequestForward(Message, frozen=True):
 
 def _allowed(at: int, version: int) -> int:
     """The bitmap of reasons that a version defines for the mask at index `at` of `AsyncConfig.masks`."""
-    return (
-        ((0x3F, 7, 0x3F) if version >= OF14 else (7, 7, 0xF if version == OF13 else 7))[at // 2]
-        if at < 6
-        else (7, 0x18, 3)[at // 2 - 3]
-    )
+    packet_in = flow_removed = 0x07
+    if version >= OF14:
+        packet_in = flow_removed = 0x3F
+    elif version == OF13:
+        flow_removed = 0x0F
+    port_status = role_status = 0x07
+    table_status = 0x18
+    request_forward = 0x03
+
+    # Each type of message has two masks: for the primary controller, and for the secondary ones.
+    reasons = (packet_in, port_status, flow_removed, role_status, table_status, request_forward)
+    return reasons[at // 2]
 
 
 class _AsyncProperties(WirePart):

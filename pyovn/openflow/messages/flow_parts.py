@@ -92,8 +92,12 @@ def split_cookie(data: bytes) -> tuple[bytes, int, int]:
 
 def cookie_entry(cookie: int, mask: int) -> bytes:
     """Encode a cookie and its mask as an NXM entry; the inverse of `split_cookie`."""
+    if not mask:
+        return b""
     value = (cookie & mask).to_bytes(8)
-    return b"" if not mask else _COOKIE + value if mask == ONES64 else _MASKED_COOKIE + value + mask.to_bytes(8)
+    if mask == ONES64:
+        return _COOKIE + value
+    return _MASKED_COOKIE + value + mask.to_bytes(8)
 
 
 def _read_selection(members: Members, version: int) -> None:

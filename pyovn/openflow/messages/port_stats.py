@@ -93,7 +93,8 @@ class _IntelCounters(WirePart):
 def _lines(s: PortStats, how: Printing) -> Iterator[str]:
     received = format_counters(pkts=s.rx_packets, bytes=s.rx_bytes, drop=s.rx_dropped, errs=s.rx_errors)
     errors = format_counters(frame=s.rx_frame_errors, over=s.rx_over_errors, crc=s.rx_crc_errors)
-    yield f"  port {' ' * (s.port < 10)}{format_port(s.port, how.names)}: rx {received}, {errors}"
+    padding = " " if s.port < 10 else ""
+    yield f"  port {padding}{format_port(s.port, how.names)}: rx {received}, {errors}"
     yield "tx " + format_counters(
         pkts=s.tx_packets, bytes=s.tx_bytes, drop=s.tx_dropped, errs=s.tx_errors, coll=s.collisions
     )

@@ -83,7 +83,9 @@ def _request(m: QueueSelection, how: Printing) -> str:
 
 def _stats(m: QueueStatsReply, how: Printing) -> str:
     text = f" {len(m.queues)} queues\n"
-    for s in m.queues if how.verbosity else ():
+    if not how.verbosity:
+        return text
+    for s in m.queues:
         counters = format_counters(bytes=s.bytes, pkts=s.packets, errors=s.errors)
         duration = "?" if s.duration_s == ONES32 else format_duration(s.duration_s, s.duration_ns)
         text += f"  port {format_port(s.port, how.names)} queue {_id(s.queue_id)}: {counters}, duration={duration}\n"
@@ -91,7 +93,11 @@ def _stats(m: QueueStatsReply, how: Printing) -> str:
 
 
 def _rate(name: str, rate: int) -> str:
-    return "" if rate == _NO_RATE else f" {name}:{rate / 10:.1f}%" if rate <= 1000 else f" {name}:(disabled)"
+    if rate == _NO_RATE:
+        return ""
+    if rate > 1000:
+        return f" {name}:(disabled)"
+    return f" {name}:{rate / 10:.1f}%"
 
 
 def _config(m: QueueConfigReply, how: Printing) -> str:

@@ -47,7 +47,12 @@ _TRUNC = Struct(">HI")
 
 @encodes(Resubmit)
 def _encode_resubmit(action: Resubmit, version: int) -> bytes:
-    subtype = RESUBMIT_TABLE_CT if action.ct else RESUBMIT if action.table == THIS_TABLE else RESUBMIT_TABLE
+    if action.ct:
+        subtype = RESUBMIT_TABLE_CT
+    elif action.table == THIS_TABLE:
+        subtype = RESUBMIT
+    else:
+        subtype = RESUBMIT_TABLE
     return _RESUBMIT.pack(0xFFFF, 16, 0x2320, subtype, action.port, 0 if subtype == RESUBMIT else action.table)
 
 

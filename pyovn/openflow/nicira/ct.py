@@ -96,6 +96,14 @@ def _range(action: Nat) -> Iterator[tuple[int, bytes]]:
                 yield 16 << place, port.to_bytes(2, "big")
 
 
+def _format_nat_address(ipv4: int | None, ipv6: int | None) -> str:
+    if ipv4 is not None:
+        return format_ipv4(ipv4)
+    if ipv6 is not None:
+        return format_ipv6(ipv6)
+    return ""
+
+
 @decodes_nicira(NAT)
 def _decode_nat(data: bytes, version: int) -> Action:
     flags, present = _NAT.unpack_from(data, 10)
@@ -113,11 +121,13 @@ def _decode_nat(data: bytes, version: int) -> Action:
         )
     if any(high in parts and parts.get(low, 1 << 128) > parts[high] for low, high in ((1, 2), (4, 8), (16, 32))):
         raise OpenFlowError(Fault.OFPBAC_BAD_ARGUMENT, "the end of the nat range is lower than its start")
-    first, last = (
-        format_ipv4(parts[v4]) if v4 in parts else format_ipv6(parts[v6]) if v6 in parts else ""
-        for v4, v6 in ((1, 4), (2, 8))
-    )
-    kind = "src" if flags & _SRC else "dst" if flags & _DST else ""
+    first = _format_nat_address(parts.get(1), parts.get(4))
+    last = _format_nat_address(parts.get(2), parts.get(8))
+    kind = ""
+    if flags & _SRC:
+        kind = "src"
+    elif flags & _DST:
+        kind = "dst"
     return Nat(
         kind,
         first,

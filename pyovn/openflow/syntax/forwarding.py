@@ -110,11 +110,11 @@ syntax(act.Controller, _show_controller, controller=_controller)
 def _show_resubmit(action: act.Resubmit, names: Names) -> str:
     port = format_port(action.port, names) if action.port != ports.IN_PORT else ""
     table = format_table(action.table, names) if action.table != act.THIS_TABLE else ""
-    return (
-        f"resubmit:{port}"
-        if port and not table and not action.ct
-        else f"resubmit({port},{table}{',ct' if action.ct else ''})"
-    )
+    if action.ct:
+        return f"resubmit({port},{table},ct)"
+    if port and not table:
+        return f"resubmit:{port}"
+    return f"resubmit({port},{table})"
 
 
 def _resubmit(text: str, names: Names) -> Action:

@@ -74,7 +74,10 @@ def _ct(text: str, names: Names) -> Action:
     bare = _ct_settings(tuple([pair for pair in given if pair[0] not in ("nat", "exec")]), names)
     inside: Actions = ()
     for word, argument in given:
-        inside += (_nat(argument, names),) if word == "nat" else _exec(argument, names) if word == "exec" else ()
+        if word == "nat":
+            inside += (_nat(argument, names),)
+        elif word == "exec":
+            inside += _exec(argument, names)
     return Ct(bare.commit, bare.force, bare.zone, bare.table, bare.alg, inside)
 
 

@@ -133,8 +133,10 @@ def parse_actions(text: str, names: Names = None) -> Actions:
         require(depth < MAX_NESTED, "Action nested too deeply")
         depth += 1 - piece.count(")")
     require(not depth, f"{text}: unbalanced parentheses")
+    if text.strip(", \t\r\n").lower() == "drop":
+        return ()
     actions = []
-    for offset, part in split_list(text) if text.strip(", \t\r\n").lower() != "drop" else ():
+    for offset, part in split_list(text):
         try:
             actions.append(_parse_action(part, names))
         except ValueError as problem:

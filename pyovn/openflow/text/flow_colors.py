@@ -38,7 +38,10 @@ def colored(text: str, setting: str = "") -> str:
         mark = token[3] or token[4]
         kind = _KINDS.get(word, "pm" if mark else "")
         if mark == "(":
-            kind = "le" if word == "learn" else "pr" if word else ""
+            if word == "learn":
+                kind = "le"
+            else:
+                kind = "pr" if word else ""
             opened.append(kind)
         elif mark == ")":
             kind = opened.pop() if opened else ""

@@ -57,7 +57,12 @@ def _title_if_known(data: bytes) -> str:
 def format_title(form: WireForm, data: bytes) -> str:
     """Format a message's header, such as `OFPST_FLOW reply (OF1.3) (xid=0x2):`."""
     version, _, _, xid = HEAD.unpack_from(data)
-    named = "" if version == OF10 else f" (OF1.{version - 1})" if version in VERSIONS else f" (OF {version:#04x})"
+    if version == OF10:
+        named = ""
+    elif version in VERSIONS:
+        named = f" (OF1.{version - 1})"
+    else:
+        named = f" (OF {version:#04x})"
     return f"{form.name}{named} (xid={xid:#x}):{' flags=[more]' if form.has_more(data) else ''}"
 
 

@@ -120,13 +120,11 @@ def _without_goto_target(table: int, abilities: TableAbilities) -> TableAbilitie
 
 
 def _ditto(tables: list[int]) -> str:
-    return (
-        ""
-        if not tables
-        else f"\n  table {tables[0]}: ditto\n"
-        if len(tables) == 1
-        else f"\n  tables {tables[0]}...{tables[-1]}: ditto\n"
-    )
+    if not tables:
+        return ""
+    if len(tables) == 1:
+        return f"\n  table {tables[0]}: ditto\n"
+    return f"\n  tables {tables[0]}...{tables[-1]}: ditto\n"
 
 
 def format_tables(tables: Iterable[tuple[int, str, str, TableAbilities]]) -> str:

@@ -72,10 +72,11 @@ def each_pair(text: str, take: Callable[[str, str], object]) -> None:
 
 def integer(text: str) -> int | None:
     """A decimal, hexadecimal (0x1f) or octal (017) number; None for other text."""
+    if not text.isascii() or "_" in text:
+        return None
+    is_octal = text.isdecimal() and text[0] == "0"
     try:
-        return (
-            int(text, 8 if text.isdecimal() and text[0] == "0" else 0) if text.isascii() and "_" not in text else None
-        )
+        return int(text, 8 if is_octal else 0)
     except ValueError:
         return None
 
@@ -86,15 +87,13 @@ def parse_number(text: str, bits: int = 32, name: str = "") -> int:
     If `bits` is 32 or more, -1 means all ones. `name` appears in the error message.
     """
     number = (1 << bits) - 1 if text == "-1" and bits >= 32 else integer(text)
-    if number is None or number >> bits:
-        raise ValueError(
-            f'invalid {name} "{text}"'
-            if name
-            else f"invalid numeric format {text}"
-            if text
-            else "missing required numeric argument"
-        )
-    return number
+    if number is not None and not number >> bits:
+        return number
+    if name:
+        raise ValueError(f'invalid {name} "{text}"')
+    if text:
+        raise ValueError(f"invalid numeric format {text}")
+    raise ValueError("missing required numeric argument")
 
 
 def parse_hex(text: str, error: str) -> bytes:

@@ -38,13 +38,19 @@ def parse_entries(text: str) -> bytes:
 
     ValueError names the part that is wrong.
     """
+    if text == "<any>":
+        return b""
     data = b""
-    for part in [] if text == "<any>" else filter(None, (part.strip(", ") for part in text.split(")"))):
+    parts = [part.strip(", ") for part in text.split(")")]
+    for part in filter(None, parts):
         name, _, digits = part.partition("(")
         header = _HEADERS.get(name.removesuffix("_W"))
         try:
             payload = bytes.fromhex(digits.replace("/", ""))
-            head = bytes.fromhex(name) if header is None else header.masked if name.endswith("_W") else header.exact
+            if header is None:
+                head = bytes.fromhex(name)
+            else:
+                head = header.masked if name.endswith("_W") else header.exact
             data += head[:3] + bytes([len(head) - 4 + len(payload)]) + head[4:] + payload
         except ValueError:
             raise ValueError(f"{part}): expected a field name followed by hexadecimal digits in parentheses") from None
@@ -59,13 +65,11 @@ def format_match10(data: bytes, names: Names) -> str:
     if word:
         asked.pop("dl_type")
         asked.pop("nw_proto" if PROTOCOLS[word][1] else "", None)
-    renamed = (
-        {"nw_proto": "arp_op"}
-        if word.endswith("arp")
-        else {"tp_src": "icmp_type", "tp_dst": "icmp_code"}
-        if word == "icmp"
-        else {}
-    )
+    renamed = {}
+    if word.endswith("arp"):
+        renamed = {"nw_proto": "arp_op"}
+    elif word == "icmp":
+        renamed = {"tp_src": "icmp_type", "tp_dst": "icmp_code"}
     order = "in_port dl_vlan dl_vlan_pcp dl_src dl_dst dl_type nw_src nw_dst nw_proto nw_tos tp_src tp_dst"
     parts = [
         f"{renamed.get(name, name)}={format_value(FIELDS[name], *asked[name], names)}"

@@ -161,7 +161,12 @@ class CodedPart(WirePart):
         self._unit = 8 if padded else 1
 
     def read(self, data: bytes, at: int, version: int, members: Members) -> int:
-        size: int = self._size if isinstance(self._size, int) else members[self._size] if self._size else len(data) - at
+        if isinstance(self._size, int):
+            size = self._size
+        elif self._size:
+            size = members[self._size]
+        else:
+            size = len(data) - at
         end = at + size + -size % self._unit
         if end > len(data):
             raise OpenFlowError(

@@ -38,7 +38,12 @@ def _details(bond: Bond) -> Iterator[str]:
         yield f"all members active: {'true' if config.all_active else 'false'}"
     yield f"updelay: {round(config.updelay_s * 1000)} ms"
     yield f"downdelay: {round(config.downdelay_s * 1000)} ms"
-    yield f"lacp_status: {'negotiated' if bond.is_negotiated else 'configured' if config.has_lacp else 'off'}"
+    if bond.is_negotiated:
+        yield "lacp_status: negotiated"
+    elif config.has_lacp:
+        yield "lacp_status: configured"
+    else:
+        yield "lacp_status: off"
     yield f"lacp_fallback_ab: {'true' if config.lacp_fallback_ab else 'false'}"
     missing = " (no such member)" if config.primary and config.primary not in bond.members else ""
     yield f"active-backup primary: {config.primary or '<none>'}{missing}"

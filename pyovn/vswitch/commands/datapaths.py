@@ -178,7 +178,8 @@ def show_datapath(switch: Switch, words: list[str], now: float) -> Iterator[str]
         for number, ports in sorted(sharing.items()):
             kind = "" if ports[0].kind is Kind.SYSTEM else f" ({_type(ofproto, ports[0])})"
             lines.append(f"  port {number}: {datapath_name(ports[0])}{kind}")
-            lines += _counters(ports) if {"-s", "--statistics"} & set(words) else ()
+            if "-s" in words or "--statistics" in words:
+                lines += _counters(ports)
     yield "".join(f"{line}\n" for line in lines)
 
 

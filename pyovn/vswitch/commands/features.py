@@ -50,7 +50,9 @@ def _features(switch: Switch) -> dict[str, tuple[str, bool | int]]:
 
 
 def _yes(value: bool | int) -> str:
-    return ("Yes" if value else "No") if isinstance(value, bool) else str(value)
+    if isinstance(value, bool):
+        return "Yes" if value else "No"
+    return str(value)
 
 
 def set_feature(switch: Switch, words: list[str], now: float) -> str:

@@ -41,11 +41,15 @@ def dump_rules(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     yield "" if rules else "\n"
     while rules:
         rule = rules.popleft()
-        head = [f"table_id={rule.table}"] if rule.table else []
-        head += [f"cookie={rule.cookie:#x}"] if rule.cookie else []
+        head = []
+        if rule.table:
+            head.append(f"table_id={rule.table}")
+        if rule.cookie:
+            head.append(f"cookie={rule.cookie:#x}")
         head += [f"duration={max(0, int(now - rule.created))}s", f"n_packets={rule.packets}", f"n_bytes={rule.bytes}"]
-        match = format_match(rule.match, rule.priority)
-        yield ", ".join([*head, *([match] if match else [])]) + f",actions={format_actions(rule.actions)}\n"
+        if match := format_match(rule.match, rule.priority):
+            head.append(match)
+        yield ", ".join(head) + f",actions={format_actions(rule.actions)}\n"
 
 
 def _silently(steps: Steps) -> Iterator[str]:

@@ -39,8 +39,11 @@ def show(switch: Switch, words: list[str], now: float) -> str:
 def _details(name: str, aggregator: Aggregator) -> Iterator[str]:
     config = aggregator.config
     keys = [port.admin.key for port in sorted(aggregator.ports.values(), key=lambda port: not port.selected)]
+    status = "active" if config.is_active else "passive"
+    if aggregator.is_negotiated:
+        status += " negotiated"
     yield f"---- {name} ----"
-    yield f"  status: {'active' if config.is_active else 'passive'}{' negotiated' * aggregator.is_negotiated}"
+    yield f"  status: {status}"
     yield f"  sys_id: {format_mac(config.system)}"
     yield f"  sys_priority: {config.system_priority}"
     yield f"  aggregation key: {keys[0] if keys else 'none'}"

@@ -46,7 +46,8 @@ def _details(protocol: str, name: str, tree: SpanningTree) -> Iterator[str]:
 
 
 def _bridge(protocol: str, identifier: int, times: Times) -> Iterator[str]:
-    yield f"  stp-priority  {'  ' * (protocol == 'RSTP')}{identifier >> 48}"
+    padding = "  " if protocol == "RSTP" else ""
+    yield f"  stp-priority  {padding}{identifier >> 48}"
     yield f"  stp-system-id   {format_mac(identifier & 0xFFFF_FFFF_FFFF)}"
     yield f"  stp-hello-time  {times.hello_time:.0f}s"
     yield f"  stp-max-age     {times.max_age:.0f}s"

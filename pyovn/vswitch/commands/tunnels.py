@@ -101,11 +101,16 @@ def show(switch: Switch, words: list[str], now: float) -> str:
 
 def _route(route: Route) -> str:
     parts = [f"{'User' if route.by_user else 'Cached'}: {route.network}"]
-    parts += [f"MARK {route.mark}"] if route.mark else []
+    if route.mark:
+        parts.append(f"MARK {route.mark}")
     parts.append(f"dev {route.device}")
-    parts += [f"GW {route.gateway}"] if route.gateway else []
-    parts += [f"SRC {route.source}"] if route.source else []
-    return " ".join([*parts, *(["local"] if route.is_local else [])])
+    if route.gateway:
+        parts.append(f"GW {route.gateway}")
+    if route.source:
+        parts.append(f"SRC {route.source}")
+    if route.is_local:
+        parts.append("local")
+    return " ".join(parts)
 
 
 def lookup(switch: Switch, words: list[str], now: float) -> str:
@@ -171,6 +176,12 @@ def show_ports(switch: Switch, words: list[str], now: float) -> str:
     )
 
 
+def _format_endpoint(address: int | None, family: int) -> str:
+    if address is None:
+        return "flow"
+    return str(address_of(address, family if address else 6))
+
+
 def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
     """`ofproto/list-tunnels`: print the endpoints and key that each tunnel port matches."""
     lines = []
@@ -178,10 +189,7 @@ def list_tunnels(switch: Switch, words: list[str], now: float) -> str:
         config = port.tunnel
         dp_port = switch.ofproto.dp_ports.numbers[datapath_name(port)]
         assert config is not None
-        ends = (
-            "flow" if end is None else str(address_of(end, config.family if end else 6))
-            for end in (config.local, config.remote)
-        )
+        ends = [_format_endpoint(end, config.family) for end in (config.local, config.remote)]
         key = "flow" if config.in_key is None else hexadecimal(config.in_key)
         lines.append(
             f"port {dp_port}: {port.name} ({port.kind.value}: {'->'.join(ends)}, key={key}, legacy_l2, dp "

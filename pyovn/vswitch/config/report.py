@@ -92,7 +92,8 @@ def report(applied: AppliedConfig, store: Store, *, counters: bool, is_in_force:
     for state in applied.bridges.values():
         operations += _differences(store, db.Bridge, state.wanted.row.uuid, _of_bridge(applied, state))
         operations += _of_controllers(applied, store, state)
-        operations += _of_mirrors(store, state) if counters else ()
+        if counters:
+            operations += _of_mirrors(store, state)
     for top in store.rows(db.OpenvSwitch).values():
         wanted: dict[str, Any] = {
             "datapath_types": DATAPATH_TYPES,

@@ -90,7 +90,9 @@ class WantedBridge(NamedTuple):
     @property
     def spanning_tree(self) -> str:
         """The bridge's spanning tree protocol: "STP", "RSTP", or an empty string."""
-        return "RSTP" if self.row.rstp_enable else "STP" if self.row.stp_enable else ""
+        if self.row.rstp_enable:
+            return "RSTP"
+        return "STP" if self.row.stp_enable else ""
 
     @property
     def is_controlled(self) -> bool:

@@ -56,16 +56,18 @@ def _transitions(stage: int) -> dict[int, tuple[int, int, int]]:
     """The next stage, the kind and the header size of each usual segment in `stage`, keyed by its data offset and
     flags.
     """
-    found = {}
+    if not _ESTABLISHED <= stage <= Stage.TCP_LAST_ACK:
+        return {}
+    transitions = {}
     segment = new_segment()
     conversation = new_conversation()
-    for flags in range(256) if _ESTABLISHED <= stage <= Stage.TCP_LAST_ACK else ():
+    for flags in range(256):
         kind = segment.kind = kind_of(flags)
         if flags & ACK and kind in (ACK, FIN):
             after = tcp.next_stage(conversation, segment, stage, 0, tcp.REPLIED | tcp.ASSURED)
             for size in (HEADER, WITH_TIMESTAMPS):
-                found[size // 4 << 12 | flags] = after, kind, size
-    return found
+                transitions[size // 4 << 12 | flags] = after, kind, size
+    return transitions
 
 
 _TRANSITIONS: Final = [_transitions(stage) for stage in range(max(Stage) + 1)]

@@ -115,12 +115,13 @@ def find_alike(tracker: Conntrack, how: Repetition, ports: tuple[int, ...], now:
             return None
         if (connection.replied or is_reply) != replied or connection.mark != mark or connection.label != label:
             return None
-        if (
-            connection.translated
-            if opposite is None
-            else (connection.original if is_reply else connection.reply) != opposite + ports[::-1]
-        ):
-            return None
+        if opposite is None:
+            if connection.translated:
+                return None
+        else:
+            opposite_key = connection.original if is_reply else connection.reply
+            if opposite_key != opposite + ports[::-1]:
+                return None
         passes.append((connection, is_reply, connection.version))
     for hosts in how.absent:
         if hosts + ports in by_key:

@@ -202,8 +202,11 @@ def _stays_translated(tracker: Conntrack, packet: Packet, how: Ct, now: float, v
     # Look up the reversed tuple: after NAT, a packet's tuple is the reverse of the other direction's key.
     key = key_of(flow, packet.frame, packet.layers, how.zone)
     inner = quoted(flow, packet.frame, packet.layers, how.zone) if key is None else None
-    wanted = reversed_key(key) if key is not None else inner.key if inner is not None else None
-    if wanted is None:
+    if key is not None:
+        wanted = reversed_key(key)
+    elif inner is not None:
+        wanted = inner.key
+    else:
         return False
     connection = _find_again(tracker, wanted, now)
     if connection is None:

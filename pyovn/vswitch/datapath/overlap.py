@@ -173,13 +173,12 @@ class _History:
     def _read_values(self, at: int) -> list[int] | None:
         megaflow = self._megaflow
         state = self._megaflow.point.state
-        first = (
-            megaflow.key[at]
-            if at not in _PIPELINE
-            else state.head[at]
-            if at < PIPELINE_END
-            else state.registers[at - slot.REG0]
-        )
+        if at not in _PIPELINE:
+            first = megaflow.key[at]
+        elif at < PIPELINE_END:
+            first = state.head[at]
+        else:
+            first = state.registers[at - slot.REG0]
         if at not in self._slots:
             return [first, 0]
         written = [value for where, value in zip(self._slots, megaflow.writes[1::2]) if where == at]

@@ -123,7 +123,9 @@ class HostDevices:
 
     def _users_changed(self) -> None:
         changed = self.users.changed()
-        for name, device in self.open.items() if changed is None or changed else ():
+        if changed is not None and not changed:
+            return
+        for name, device in self.open.items():
             if isinstance(device.io, PacketPort) and (changed is None or device.first.ifindex in changed):
                 self._follow(name)
 

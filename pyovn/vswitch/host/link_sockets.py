@@ -31,9 +31,10 @@ class Inlet:
         self.number = number
         self._format = kind
         self.sock = socket.socket(fileno=descriptor)
-        self._udp = (
-            UdpPort(self.sock, 6 if self.sock.family == socket.AF_INET6 else 4) if kind is Format.TUNNEL else None
-        )
+        self._udp: UdpPort | None = None
+        if kind is Format.TUNNEL:
+            version = 6 if self.sock.family == socket.AF_INET6 else 4
+            self._udp = UdpPort(self.sock, version)
 
     def read(self, buffer: memoryview) -> Iterator[Stray]:
         """Read a batch of packets. The origin is None if only the main loop can interpret a packet."""

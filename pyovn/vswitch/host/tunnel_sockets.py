@@ -71,11 +71,15 @@ class TunnelSockets:
                 opened[4].close()
                 raise
         self._ports |= {(number, version): port for version, port in opened.items()}
-        receivers = self._receivers[number] = []
-        for version, port in opened.items() if receives else ():
+        receivers: list[Receiver] = []
+        self._receivers[number] = receivers
+        if not receives:
+            return receivers
+        for version, port in opened.items():
             ports = [port]
-            with suppress(UdpError):
-                ports += port.split(GUEST_QUEUES, BY_GUEST) if number else ()
+            if number:
+                with suppress(UdpError):
+                    ports += port.split(GUEST_QUEUES, BY_GUEST)
             receivers += (Receiver(each, number, version, at == GUEST_QUEUES) for at, each in enumerate(ports))
         for receiver in receivers:
             receiver.port.join_datagrams(self._joins)

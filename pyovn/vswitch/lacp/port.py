@@ -163,9 +163,12 @@ class AggregationPort:
         if self.receive_state is Receive.PORT_DISABLED or not (self.admin.state | self.partner.state) & ACTIVITY:
             return NEVER
         is_fast = (self.partner.state | (self.admin.state if self.defaulted else 0)) & TIMEOUT
-        pause = (
-            0.0 if self.ntt or self.actor != self.last_sent else FAST_PERIODIC_TIME if is_fast else SLOW_PERIODIC_TIME
-        )
+        if self.ntt or self.actor != self.last_sent:
+            pause = 0.0
+        elif is_fast:
+            pause = FAST_PERIODIC_TIME
+        else:
+            pause = SLOW_PERIODIC_TIME
         return max(self.sent_at[-1] + pause, self.sent_at[0] + FAST_PERIODIC_TIME, 0.0)
 
     @property

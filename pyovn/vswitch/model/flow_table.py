@@ -61,11 +61,12 @@ def to_evict(table: OpenFlowTable, may_go: Callable[[Rule], bool]) -> Rule | Non
 
     Flows without a timeout are never evicted.
     """
+    if not (table.may_evict or table.settings.evicts):
+        return None
     groups: dict[tuple[int, ...], list[Rule]] = {}
-    for rule in filter(None, within(table, Match())) if table.may_evict or table.settings.evicts else ():
+    for rule in filter(None, within(table, Match())):
         if rule.expires != NEVER and may_go(rule):
-            groups.setdefault(
-                tuple(rule.match.get(bits.field)[0] & bits.mask for bits in table.settings.groups), []
-            ).append(rule)
+            key = tuple(rule.match.get(bits.field)[0] & bits.mask for bits in table.settings.groups)
+            groups.setdefault(key, []).append(rule)
     largest = max(groups.values(), key=len, default=[])
     return min(largest, key=lambda rule: (rule.importance, rule.expires), default=None)

@@ -50,7 +50,8 @@ def search_function(subtables: Sequence[Subtable], with_conjunctions: Callable[.
 def _code(subtables: tuple[tuple[tuple[Stage, ...], int], ...]) -> CodeType:
     probes: list[str] = []
     for number, (stages, priority) in enumerate(subtables):
-        probes += [f"if floor >= {priority}:", "    break"] if number else []
+        if number:
+            probes += [f"if floor >= {priority}:", "    break"]
         probes += _probe(number, stages)
     body = [
         "best, floor, bits, clauses = None, -1, 0, ()",
@@ -86,7 +87,9 @@ def _probe(number: int, stages: Sequence[Stage]) -> Iterator[str]:
         yield f"    bits |= {bits:#x}" if bits else "    pass"
         keyword = "elif"
     yield "else:"
-    yield from _indented([f"bits |= {bits:#x}"] * bool(bits) + _CHOOSE)
+    if bits:
+        yield f"    bits |= {bits:#x}"
+    yield from _indented(_CHOOSE)
 
 
 def _value(at: int, mask: int) -> str:

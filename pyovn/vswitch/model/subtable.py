@@ -166,7 +166,7 @@ def _layout_of(shape: Shape) -> tuple[tuple[Stage, ...], Callable[[Key], Key], d
     """
     by_stage: tuple[dict[int, int], ...] = ({}, {}, {}, {})
     for at, mask in zip(*shape):
-        by_stage[1 if at in _LAYER2 else 2 if at in _LAYER3 else 3 if at in _LAYER4 else 0][at] = mask
+        by_stage[_stage_of(at)][at] = mask
     stages = []
     read = dict[int, int]()
     for masks in [masks for masks in by_stage if masks] or [{}]:
@@ -179,3 +179,14 @@ def _layout_of(shape: Shape) -> tuple[tuple[Stage, ...], Callable[[Key], Key], d
         tuple if places == sorted(places) else itemgetter(*places),
         {at: place for place, at in enumerate(read)},
     )
+
+
+def _stage_of(at: int) -> int:
+    """The lookup stage that reads a slot: metadata comes first, then the headers from the outside in."""
+    if at in _LAYER2:
+        return 1
+    if at in _LAYER3:
+        return 2
+    if at in _LAYER4:
+        return 3
+    return 0

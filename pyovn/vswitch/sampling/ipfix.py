@@ -132,7 +132,12 @@ class Exporter:
         """
         sent: list[Export] = []
         while self.records and (is_final or self.due() <= now or len(self.records) > self.settings.max_flows):
-            reason = FORCED_END if is_final else ACTIVE_TIMEOUT if self.due() <= now else LACK_OF_RESOURCES
+            if is_final:
+                reason = FORCED_END
+            elif self.due() <= now:
+                reason = ACTIVE_TIMEOUT
+            else:
+                reason = LACK_OF_RESOURCES
             key = next(iter(self.records))
             message = self._message(key, self.records.pop(key), reason, now)
             sent += (Export(address, port, message) for address, port in self.settings.targets)
@@ -147,7 +152,8 @@ class Exporter:
         export_time = int(epoch_s + now) + 1
         ages = (min(int((export_time - epoch_s - at) * 1e6), 0xFFFFFFFF) for at in (record.first, record.last))
         counters = dict(zip(_COUNTERS, (*ages, round(record.packets), round(record.frame_bytes), reason)))
-        counters |= {_OCTET_DELTA_COUNT: round(record.ip_bytes)} if record.ip_bytes else {}
+        if record.ip_bytes:
+            counters[_OCTET_DELTA_COUNT] = round(record.ip_bytes)
         elements = (*key.elements, *counters)
         number = self._templates.setdefault(elements, FIRST_TEMPLATE + len(self._templates))
         sets = b""

@@ -15,9 +15,14 @@ _STP_STATES: dict[State | None, int] = {State.LEARNING: 1 << 8, State.FORWARDING
 
 def describe_port(port: BridgePort) -> PortDesc:
     config = port.config | (0 if port.admin_up else PortConfig.DOWN)
-    state = PortState.LIVE if port.is_live else 0 if port.up else PortState.LINK_DOWN
-    tree = _STP_STATES.get(port.stp_state, 0) | PortState.BLOCKED * port.is_blocked
-    return PortDesc(port.number, port.name, port.mac, config, int(state) | tree, *port.modes)
+    state: int = _STP_STATES.get(port.stp_state, 0)
+    if port.is_live:
+        state |= PortState.LIVE
+    elif not port.up:
+        state |= PortState.LINK_DOWN
+    if port.is_blocked:
+        state |= PortState.BLOCKED
+    return PortDesc(port.number, port.name, port.mac, config, int(state), *port.modes)
 
 
 def lasted(duration_s: float) -> tuple[int, int]:

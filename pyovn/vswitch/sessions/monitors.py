@@ -55,7 +55,9 @@ def _request(call: Call, message: of.FlowMonitorRequest) -> Steps:
 
 
 def _find_initial(call: Call, monitor: of.FlowMonitor, found: dict[Rule, int]) -> Steps:
-    for rule in select(call.bridge, monitor.match, monitor.table) if monitor.flags & of.MonitorFlag.INITIAL else ():
+    if not monitor.flags & of.MonitorFlag.INITIAL:
+        return
+    for rule in select(call.bridge, monitor.match, monitor.table):
         if rule is not None and leads_to(rule.actions, monitor.out_port, monitor.out_group):
             found[rule] = monitor.flags
         yield
@@ -97,9 +99,11 @@ def report(session: Session, changes: Sequence[FlowChange], own_xid: int | None)
 
     `own_xid` is the xid of the session's own request, if that caused them.
     """
+    if not session.monitors:
+        return
     updates = []
     abbreviation = []
-    for change in changes if session.monitors else ():
+    for change in changes:
         flags = reduce(or_, (monitor.flags for monitor in session.monitors.values() if _sees(monitor, change)), 0)
         if flags and session.held is not None:
             updates += _hold(session.held, _update(change, flags))

@@ -25,12 +25,13 @@ def _change(call: Call, message: of.TlvTableMod) -> Steps:
         else:
             table.pop(mapping.index, None)
     removed = bridge.tlv.keys() - table.keys()
-    for rule in select(bridge, Match(), of.ALL_TABLES) if removed else ():
-        if rule is not None and any(index in removed for index, _ in options_of(rule.match, rule.actions)):
-            raise OpenFlowError(
-                Fault.NXTTMFC_INVALID_TLV_DEL, "the Geneve option cannot be unmapped, because a flow uses it"
-            )
-        yield
+    if removed:
+        for rule in select(bridge, Match(), of.ALL_TABLES):
+            if rule is not None and any(index in removed for index, _ in options_of(rule.match, rule.actions)):
+                raise OpenFlowError(
+                    Fault.NXTTMFC_INVALID_TLV_DEL, "the Geneve option cannot be unmapped, because a flow uses it"
+                )
+            yield
     bridge.tlv = dict(sorted(table.items()))
     invalidate_all(call.ofproto.changes, removes=True)
 

@@ -83,10 +83,11 @@ def _role(call: Call, message: of.RoleRequest) -> Message:
         if generation is not None and (message.generation_id - generation) & 1 << 63:
             raise OpenFlowError(Fault.OFPRRFC_STALE, "stale generation id")
         generation = call.agent.generation_ids[call.bridge.name] = message.generation_id
-    for other in call.agent.sessions_of(call.bridge) if message.role is of.Role.MASTER else ():
-        if other is not call.session and other.role is of.Role.MASTER:
-            other.role = of.Role.SLAVE
-            other.notify(of.RoleStatus(of.Role.SLAVE, 0, generation))
+    if message.role is of.Role.MASTER:
+        for other in call.agent.sessions_of(call.bridge):
+            if other is not call.session and other.role is of.Role.MASTER:
+                other.role = of.Role.SLAVE
+                other.notify(of.RoleStatus(of.Role.SLAVE, 0, generation))
     if message.role is not of.Role.NOCHANGE:
         call.session.role = message.role
     return of.RoleReply(call.session.role, generation)

@@ -106,7 +106,9 @@ class RstpPort:
     def state(self) -> State:
         if not self.settings.port_enabled:
             return State.DISABLED
-        return State.FORWARDING if self.forward else State.LEARNING if self.learn else State.DISCARDING
+        if self.forward:
+            return State.FORWARDING
+        return State.LEARNING if self.learn else State.DISCARDING
 
     @property
     def hello_time(self) -> float:

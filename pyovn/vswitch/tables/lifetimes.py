@@ -96,7 +96,9 @@ def delete_learned(transaction: Transaction) -> Steps:
     bridge = transaction.bridge
     while bridge.unused:
         learned, _ = bridge.unused.popitem()
-        for rule in () if learned in bridge.users else tuple(bridge.by_cookie.get(learned.cookie, ())):
+        if learned in bridge.users:
+            continue
+        for rule in tuple(bridge.by_cookie.get(learned.cookie, ())):
             if rule.table == learned.table and transaction.has(rule):
                 take_out(transaction, rule, RemovedReason.DELETE)
             yield

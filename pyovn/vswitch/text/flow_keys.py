@@ -353,6 +353,9 @@ def label_text(entry: int, mask: int | None = None) -> str:
     out = []
     for part in KEYS["mpls"]:
         full = (1 << part.bits) - 1
-        masked = "" if mask is None else f"/{mask >> part.shift & full:{'#x' if part.bits > 3 else 'x'}}"
-        out.append(f"{part.name}={entry >> part.shift & full}{masked}")
+        text = f"{part.name}={entry >> part.shift & full}"
+        if mask is not None:
+            part_mask = mask >> part.shift & full
+            text += f"/{part_mask:#x}" if part.bits > 3 else f"/{part_mask:x}"
+        out.append(text)
     return ",".join(out)

@@ -53,12 +53,12 @@ def match_text(megaflow: Megaflow, words: Words, *, whole: bool = False) -> str:
     bridge = words.ofproto.bridges[point.state.bridge]
     key = partial(format_key, values=dict(enumerate(flow)), masks=dict(megaflow.mask), whole=whole)
     parts = [f"recirc_id({hexadecimal(point.recirc_id)})", key("dp_hash"), key("skb_priority")]
-    parts += (
-        [_tunnel(megaflow, bridge, whole=whole)] if point.origin is not None and point.origin.tunnel is not None else []
-    )
+    if point.origin is not None and point.origin.tunnel is not None:
+        parts.append(_tunnel(megaflow, bridge, whole=whole))
     parts.append(f"in_port({words.port(point.origin) if point.origin else NO_PORT})")
     parts += map(key, ("skb_mark", "ct_state", "ct_zone", "ct_mark", "ct_label"))
-    parts += [key("ct_tuple4" if flow[slot.ETH_TYPE] == ETH_IPV4 else "ct_tuple6")] if flow[slot.CT_NW_PROTO] else []
+    if flow[slot.CT_NW_PROTO]:
+        parts.append(key("ct_tuple4" if flow[slot.ETH_TYPE] == ETH_IPV4 else "ct_tuple6"))
     # Always print `eth`, because Open vSwitch reads a key without it as a packet without an Ethernet header. Only its
     # dummy datapath omits `eth`, so do the same for dummy devices.
     parts += [key("eth") or "eth()"] if words.ofproto.underlay is None else ["packet_type(ns=0,id=0)", key("eth")]
@@ -114,5 +114,8 @@ def _tag(tci: int, mask: int) -> str:
 
 def _labels(flow: PacketFields, masks: Mapping[int, int]) -> str:
     entries = [(entry, masks.get(at, 0)) for at, entry in zip(LABELS, labels_of(flow))]
+    if not entries:
+        return ""
     is_exact = all(mask == 0xFFFFFFFF for _, mask in entries)
-    return f"mpls({_join(label_text(entry, None if is_exact else mask) for entry, mask in entries)})" if entries else ""
+    labels = [label_text(entry, None if is_exact else mask) for entry, mask in entries]
+    return f"mpls({_join(labels)})"

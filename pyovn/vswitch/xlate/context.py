@@ -382,7 +382,9 @@ def _add_and_undo(xlate: Xlate, actions: list[DpAction]) -> None:
     packet.
     """
     for action in actions:
-        for at, keep, _ in action.slots if isinstance(action, SetFields) else ():
+        if not isinstance(action, SetFields):
+            continue
+        for at, keep, _ in action.slots:
             consult(xlate, at, ~keep)
             xlate.flow.pending[at] = xlate.flow.pending.get(at, 0) | ~keep
     if xlate.actions and isinstance(last := xlate.actions[-1], SetFields) and isinstance(actions[0], SetFields):

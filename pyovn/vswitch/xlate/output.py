@@ -232,8 +232,9 @@ def _through_tunnel(xlate: Xlate, port: BridgePort, config: TunnelConfig, max_le
     commit(xlate)
     op = TunnelOutput(port, remote, local, family, key, options, oam, max_len, peek(xlate, slot.SKB_PRIORITY))
     xlate.actions.append(op)
-    for text in describe_path(xlate.ofproto, op) if xlate.events is not None else ():
-        remark(xlate, text)
+    if xlate.events is not None:
+        for text in describe_path(xlate.ofproto, op):
+            remark(xlate, text)
 
 
 def _ends(xlate: Xlate, config: TunnelConfig) -> tuple[int, int, int]:

@@ -44,12 +44,10 @@ def metadata_of(action: Controller, packet_flow: PacketFields) -> Match:
     """The metadata of a packet-in for a packet that has these fields in the datapath."""
     flow = packet_flow.copy()
     thaw(flow, action.state)
-    # Include the Ethernet type for tracked packets, because it is a prerequisite of the conntrack fields.
-    slots = (
-        *_METADATA_SLOTS,
-        *[slot.ETH_TYPE] * bool(flow[slot.CT_STATE]),
-        *(slot.TUN_METADATA0 + index for index in action.bridge.tlv),
-    )
+    slots = [*_METADATA_SLOTS, *(slot.TUN_METADATA0 + index for index in action.bridge.tlv)]
+    if flow[slot.CT_STATE]:
+        # The Ethernet type is a prerequisite of the conntrack fields.
+        slots.append(slot.ETH_TYPE)
     return Match(tuple(sorted((at, flow[at], WIDTHS[at]) for at in slots if flow[at])))
 
 

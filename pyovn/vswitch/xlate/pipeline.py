@@ -175,7 +175,9 @@ def _show_to_tables(xlate: Xlate, in_port: int) -> object:
 def _clauses(table: OpenFlowTable, rule: Rule | None, flow: PacketFields) -> Iterator[Rule]:
     """The clause flows through which a packet satisfies a flow's conjunctive match."""
     conj_id = rule.match.at(slot.CONJ_ID) if rule else 0
-    for part in classifier.every_rule(table) if conj_id else ():
+    if not conj_id:
+        return
+    for part in classifier.every_rule(table):
         if any(clause.conj_id == conj_id for clause in part.conjunctions) and part.match.matches(flow):
             yield part
 

@@ -91,9 +91,10 @@ def _tag_after(action: dp.DpAction, tag: int | None) -> int | None:
     """The VLAN tag that the actions so far have given a packet; None if it still has its own."""
     if isinstance(action, dp.Reshape) and action.shape is dp.Shape.POP_VLAN:
         return 0
-    for at, keep, value in action.slots if isinstance(action, dp.SetFields) else ():
-        if at == slot.VLAN_TCI:
-            return (tag or 0) & keep | value
+    if isinstance(action, dp.SetFields):
+        for at, keep, value in action.slots:
+            if at == slot.VLAN_TCI:
+                return (tag or 0) & keep | value
     return tag
 
 

@@ -84,7 +84,8 @@ def _record(xlate: Xlate, flow: ListFields, start: Partition) -> Segment:
             values[load.at] = values[load.at] & ~load.mask | load.value
             loaded[load.at] = loaded.get(load.at, 0) | load.mask
         loads += own_loads
-        writes += [] if link.loads is None else link.loads.writes
+        if link.loads is not None:
+            writes += link.loads.writes
         if link.table == NO_TABLE:
             segment.last = rule
         else:

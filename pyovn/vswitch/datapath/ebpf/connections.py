@@ -191,13 +191,12 @@ def _request(task: int, wanted: CtFlush, since: float = 0.0) -> Request:
     mask = connections.Connection()
     for direction, ends in enumerate((wanted.original, wanted.reply)):
         fields = {"src": ends.src, "dst": ends.dst, "sport": ends.src_port or None, "dport": ends.dst_port or None}
-        fields |= (
-            {"zone": wanted.zone, "family": wanted.family or None, "protocol": wanted.protocol or None}
-            if not direction
-            else {}
-        )
+        if direction == 0:
+            fields |= {"zone": wanted.zone, "family": wanted.family or None, "protocol": wanted.protocol or None}
         for name, number in fields.items():
-            for stored, bits in ((value, number), (mask, (1 << 128) - 1)) if number is not None else ():
+            if number is None:
+                continue
+            for stored, bits in ((value, number), (mask, (1 << 128) - 1)):
                 setattr(stored.tuples[direction], name, address(bits) if name in ("src", "dst") else bits)
     value.mark, mask.mark = wanted.mark or (0, 0)
     value.label, mask.label = (Label.from_buffer_copy(each.to_bytes(16)) for each in wanted.labels or (0, 0))

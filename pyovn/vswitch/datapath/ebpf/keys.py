@@ -171,7 +171,10 @@ def metadata_of(flow: PacketFields) -> int:
     """The key bits for a flow's metadata: the inverse of `read_metadata`, without the tunnel."""
     fields = fields_for(flow[slot.ETH_TYPE])
     key = sum(flow[at] << fields[at].shift for at in _METADATA if flow[at] and at in fields)
-    return key | (6 if fields is _IPV6_FIELDS else 4) << _CT_FAMILY.shift if flow[slot.CT_NW_PROTO] else key
+    if flow[slot.CT_NW_PROTO]:
+        family = 6 if fields is _IPV6_FIELDS else 4
+        key |= family << _CT_FAMILY.shift
+    return key
 
 
 def tunnel_part(tunnel: TunnelKey) -> int | None:

@@ -93,7 +93,9 @@ class Leftovers:
         """Delete the kernel tunnel devices that have a pyovn eBPF program attached, unless it is the program with file
         descriptor `but`.
         """
-        for ifindex, name in socket.if_nameindex() if self._upcall_taps else ():
+        if not self._upcall_taps:
+            return
+        for ifindex, name in socket.if_nameindex():
             if _TUNNEL_DEVICE.fullmatch(name) and ingress_programs.detach(ifindex, but):
                 delete_device(name)
 
@@ -101,7 +103,9 @@ class Leftovers:
         """Remove the leftover programs and their devices. The program with descriptor `but` and its devices stay."""
         self.take_connections(is_wanted=False)
         self.remove_tunnel_devices(but)
-        for ifindex, name in socket.if_nameindex() if self._upcall_taps else ():
+        if not self._upcall_taps:
+            return
+        for ifindex, name in socket.if_nameindex():
             if name not in self._upcall_taps:
                 ingress_programs.detach(ifindex, but)
             elif but < 0 or name != UPCALL_TAP_NAME:

@@ -169,8 +169,9 @@ class Tunnels:
         self.ports.close()
         self._sockets.close(self._intake.remove)
         self.underlay.close()
-        for name in list(self._devices) if is_final else ():
-            self._delete_device(name)
+        if is_final:
+            for name in list(self._devices):
+                self._delete_device(name)
 
 
 def _make_device(name: str, kind: Kind, udp_port: int) -> int | None:

@@ -36,7 +36,11 @@ class Headers(NamedTuple):
     @property
     def tcp_at(self) -> int:
         """The offset of the TCP header in the frame; 0 for other protocols."""
-        return (34 if self.eth_type == ETH_IPV4 else 54) + 4 * (self.vlan is not None) if self.protocol == TCP else 0
+        if self.protocol != TCP:
+            return 0
+        link_size = 14 if self.vlan is None else 18
+        ip_size = 20 if self.eth_type == ETH_IPV4 else 40
+        return link_size + ip_size
 
 
 FIXED = frozenset(

@@ -59,6 +59,9 @@ def compare(before: Headers, after: Headers) -> Rewriting:
     ports = _halves(after.ports) - _halves(before.ports)
     skip = 14 if before.vlan is None else 18
     header = 20 if is_ipv4 else 40
+    endpoints = after.addresses if moved else b""
+    if not is_ping and before.ports != after.ports:
+        endpoints += after.ports
     return Rewriting(
         skip,
         link,
@@ -68,7 +71,7 @@ def compare(before: Headers, after: Headers) -> Rewriting:
         after.tos,
         after.ttl,
         addresses + (after.tos - before.tos) + ((after.ttl - before.ttl) << 8) if is_ipv4 else 0,
-        after.addresses + (b"" if is_ping or before.ports == after.ports else after.ports) if moved else b"",
+        endpoints,
         len(link) + header + CHECKSUM_AT[protocol],
         0 if protocol == ICMP else addresses,
         ports,
