@@ -1,6 +1,9 @@
 """Translates Python functions into operations; `language.py` describes the allowed subset.
 
 An expression evaluates to a `Var` (a number), to a `Ref` (typed memory), or to any other object, which is a constant.
+
+`_Translator` walks a function's syntax tree once. It evaluates constants in Python, inlines calls, and turns conditions
+into jumps. Its operations may use any number of variables; registers are assigned when the program is linked.
 """
 
 from __future__ import annotations
@@ -14,7 +17,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass, field, replace
 from functools import cache
-from typing import Any
+from typing import Any, NamedTuple
 
 from pyovn.ebpf import language
 from pyovn.ebpf import operations as o
@@ -68,15 +71,23 @@ class Ref:
         return [Ref(kind, self.base, self.offset + at) for at in range(0, ctypes.sizeof(self.kind), step)]
 
 
+class _Loop(NamedTuple):
+    """The jump targets of a `for` statement."""
+
+    on_continue: Label
+    on_break: Label
+
+
 @dataclass
 class _Scope:
     """The state of one inline expansion of a function."""
 
     source: Any
     assignments: Counter[str]
+    """How often each local name is assigned. A parameter counts as one assignment."""
     names: dict[str, Any] = field(default_factory=dict)
-    loops: list[tuple[Label, Label]] = field(default_factory=list)
-    """The targets of `continue` and `break` for each enclosing loop, innermost last."""
+    loops: list[_Loop] = field(default_factory=list)
+    """The enclosing loops, innermost last."""
     end: Label = field(default_factory=Label)
     result: Var | Ref | None = None
 
@@ -98,25 +109,30 @@ def _translate(source: Any, on_failure: int) -> Function:
 def _definitions(path: str) -> dict[int, ast.FunctionDef]:
     """A file's functions and methods, keyed by first line."""
     tree = ast.parse("".join(linecache.getlines(path)))
-    nodes = [each for node in tree.body for each in (node.body if isinstance(node, ast.ClassDef) else [node])]
-    functions = (node for node in nodes if isinstance(node, ast.FunctionDef))
-    return {node.decorator_list[0].lineno if node.decorator_list else node.lineno: node for node in functions}
+    definitions = {}
+    for statement in tree.body:
+        nodes = statement.body if isinstance(statement, ast.ClassDef) else [statement]
+        for node in nodes:
+            if isinstance(node, ast.FunctionDef):
+                first_line = node.decorator_list[0].lineno if node.decorator_list else node.lineno
+                definitions[first_line] = node
+    return definitions
 
 
 @cache
 def _parse(function: Any) -> tuple[list[ast.stmt], Counter[str]]:
     """A function's statements, and how often each name is assigned."""
     tree = _definitions(function.__code__.co_filename)[function.__code__.co_firstlineno]
-    return tree.body, Counter([*_assigned(tree.body), *_signature(function).parameters])
+    return tree.body, Counter([*_assigned_names(tree.body), *_signature(function).parameters])
 
 
-def _assigned(statements: list[ast.stmt]) -> Iterator[str]:
+def _assigned_names(statements: list[ast.stmt]) -> Iterator[str]:
     for node in statements:
         match node:
             case ast.Assign([ast.Name(name)]) | ast.AugAssign(ast.Name(name)) | ast.For(ast.Name(name)):
                 yield name
         if isinstance(node, ast.If | ast.For):
-            yield from _assigned(node.body + node.orelse)
+            yield from _assigned_names(node.body + node.orelse)
 
 
 _signature = cache(inspect.signature)
@@ -129,16 +145,20 @@ class _Translator:
         self.function = Function(source.__name__)
         self.scope = _Scope(source, Counter())
         self.place = source.__name__
-        self.loops = 0
+        """The file and line of the current statement."""
+        self.loop_depth = 0
+        """The number of enclosing loops, including those around an inlined call."""
         self.stack = 0
+        """The bytes of stack in use. Restoring an earlier value frees the temporary Structs."""
         self.failure = Label()
+        """The target of failed bounds checks and null checks."""
         self.changing: set[Var] = set()
         """The variables that back Python names which are reassigned later."""
         self.limits: dict[Var, int] = {}
         """The exclusive upper bound of each loop counter."""
-        arguments = [
-            self.parameter(each.annotation) for each in inspect.signature(source, eval_str=True).parameters.values()
-        ]
+
+        parameters = inspect.signature(source, eval_str=True).parameters.values()
+        arguments = [self.parameter(parameter.annotation) for parameter in parameters]
         result = self.expand(source, arguments, {})
         self.emit("return", 0 if result is None else self.number(result))
         self.emit("label", label=self.failure)
@@ -146,7 +166,9 @@ class _Translator:
         self.function.ops = o.reachable(self.function.ops)
 
     def parameter(self, kind: type) -> Var | Ref:
-        self.function.parameters[var := Var()] = kind
+        """Declare a parameter. The verifier demands a null check for each pointer except the context."""
+        var = Var()
+        self.function.parameters[var] = kind
         if issubclass(kind, int):
             return var
         if not issubclass(kind, Context):
@@ -165,10 +187,12 @@ class _Translator:
         offset: int = 0,
         label: Label | None = None,
     ) -> None:
-        self.function.ops.append(Op(kind, out, ins, code, offset, label, self.place, self.loops))
+        self.function.ops.append(Op(kind, out, ins, code, offset, label, self.place, self.loop_depth))
 
     def compute(self, kind: Kind, *ins: Operand, code: int = 0, offset: int = 0, label: Label | None = None) -> Var:
-        self.emit(kind, *ins, out=(out := Var()), code=code, offset=offset, label=label)
+        """Emit an operation whose result goes to a new variable."""
+        out = Var()
+        self.emit(kind, *ins, out=out, code=code, offset=offset, label=label)
         return out
 
     # Statements
@@ -198,19 +222,13 @@ class _Translator:
                 where = self.locate(target)
                 self.store(where, self.arithmetic(type(op), self.load(where), self.value(value)))
             case ast.If(test, body, otherwise):
-                self.branch(test, False, other := Label())
-                self.stack = stack
-                self.block(body)
-                end = Label()
-                if otherwise:
-                    self.emit("jump", label=end)
-                self.emit("label", label=other)
-                self.block(otherwise)
-                self.emit("label", label=end)
+                self.if_statement(test, body, otherwise)
             case ast.For(ast.Name(name), ast.Call(ast.Name("range"), [count]), body, []):
                 self.loop(name, self.value(count), body)
-            case ast.Continue() | ast.Break():
-                self.emit("jump", label=scope.loops[-1][isinstance(node, ast.Break)])
+            case ast.Continue():
+                self.emit("jump", label=scope.loops[-1].on_continue)
+            case ast.Break():
+                self.emit("jump", label=scope.loops[-1].on_break)
             case ast.Return(result_node):
                 if result_node:
                     scope.result = self.assign(scope.result, self.value(result_node))
@@ -218,26 +236,45 @@ class _Translator:
             case _:
                 raise self.error(f"this statement cannot be compiled to eBPF: {ast.unparse(node).splitlines()[0]}")
 
+    def if_statement(self, test: ast.expr, body: list[ast.stmt], otherwise: list[ast.stmt]) -> None:
+        on_false = Label()
+        end = Label()
+        stack = self.stack
+        self.branch(test, False, on_false)
+        self.stack = stack
+
+        self.block(body)
+        if otherwise:
+            self.emit("jump", label=end)
+
+        self.emit("label", label=on_false)
+        self.block(otherwise)
+        self.emit("label", label=end)
+
     def loop(self, name: str, count: object, body: list[ast.stmt]) -> None:
+        """Translate `for name in range(count)`."""
         if not isinstance(count, int) or count < 1:
             raise self.error("a loop needs a positive constant as its limit; leave it earlier with `break`")
+
         counter = self.compute("move", 0)
         top = Label()
-        onward = Label()
-        end = Label()
+        loop = _Loop(on_continue=Label(), on_break=Label())
         self.limits[counter] = count
-        self.scope.loops.append((onward, end))
-        self.loops += 1
+        self.scope.loops.append(loop)
+        self.loop_depth += 1
+
         self.emit("label", label=top)
         self.bind(name, counter)
         self.block(body)
-        self.emit("label", label=onward)
-        self.emit("branch", counter, count - 1, code=o.JSGE, label=end)
+
+        self.emit("label", label=loop.on_continue)
+        self.emit("branch", counter, count - 1, code=o.JSGE, label=loop.on_break)
         self.emit("alu", counter, 1, out=counter, code=o.ADD)
         self.emit("jump", label=top)
-        self.loops -= 1
+
+        self.loop_depth -= 1
         self.scope.loops.pop()
-        self.emit("label", label=end)
+        self.emit("label", label=loop.on_break)
 
     def bind(self, name: str, value: Any) -> None:
         """Bind a Python name to a value.
@@ -246,16 +283,19 @@ class _Translator:
         change later.
         """
         scope = self.scope
-        again = self.scope.assignments[name] > 1
-        if again or _var_of(value) in self.changing:
+        is_reassigned = scope.assignments[name] > 1
+        if is_reassigned or _var_of(value) in self.changing:
             value = self.assign(scope.names.get(name), value)
-        if (again or scope.loops) and (var := _var_of(value)) and var is not FRAME:
+
+        var = _var_of(value)
+        if (is_reassigned or scope.loops) and var and var is not FRAME:
             self.changing.add(var)
         scope.names[name] = value
 
     def assign(self, target: Var | Ref | None, value: Any) -> Var | Ref:
         """Copy a number or a reference into `target`, or into a new variable if `target` is None."""
-        target = target or (Ref(value.kind, Var()) if isinstance(value, Ref) else Var())
+        if target is None:
+            target = Ref(value.kind, Var()) if isinstance(value, Ref) else Var()
         if getattr(target, "kind", int) is not getattr(value, "kind", int):
             raise self.error("a variable or return value must have the same type in all its assignments")
         self.emit("move", self.operand(value), out=_var_of(target))
@@ -269,16 +309,18 @@ class _Translator:
             case ast.UnaryOp(ast.Not(), inner):
                 self.branch(inner, not when, label)
             case ast.BoolOp(op, [*firsts, last]):
+                # One true operand decides an `or`, and one false operand an `and`. The others are then skipped.
                 decisive = isinstance(op, ast.Or)
                 end = Label()
+                shortcut = label if decisive == when else end
                 for operand in firsts:
-                    self.branch(operand, decisive, label if decisive == when else end)
+                    self.branch(operand, decisive, shortcut)
                 self.branch(last, when, label)
                 self.emit("label", label=end)
             case ast.Compare(left, [ast.Is() | ast.IsNot() as test], [ast.Constant(None)]):
-                self.compare(
-                    ast.Eq, self.operand(self.memory(self.value(left))), 0, when == isinstance(test, ast.Is), label
-                )
+                pointer = self.operand(self.memory(self.value(left)))
+                jumps_if_null = when == isinstance(test, ast.Is)
+                self.compare(ast.Eq, pointer, 0, jumps_if_null, label)
             case ast.Compare(left, [test], [right]) if type(test) in _COMPARISONS:
                 self.compare(type(test), self.value(left), self.value(right), when, label)
             case ast.Compare(
@@ -287,86 +329,118 @@ class _Translator:
                 is_in = ast.BoolOp(ast.Or(), [ast.Compare(left, [ast.Eq()], [operand]) for operand in choices])
                 self.branch(is_in, when == isinstance(test, ast.In), label)
             case ast.Compare(left, [first, second], [ast.Name() | ast.Attribute() as middle, right]):
-                both = ast.BoolOp(
-                    ast.And(), [ast.Compare(left, [first], [middle]), ast.Compare(middle, [second], [right])]
-                )
-                self.branch(both, when, label)
+                left_half = ast.Compare(left, [first], [middle])
+                right_half = ast.Compare(middle, [second], [right])
+                self.branch(ast.BoolOp(ast.And(), [left_half, right_half]), when, label)
             case ast.Compare():
                 raise self.error(f"this comparison cannot be compiled to eBPF: {ast.unparse(node)}")
             case _:
                 self.compare(ast.NotEq, self.value(node), 0, when, label)
 
     def compare(self, test: type, left: Any, right: Any, when: bool, label: Label) -> None:
+        """Jump to `label` if the comparison of two values evaluates to `when`."""
         if isinstance(left, Ref) and test in (ast.Eq, ast.NotEq):
-            pairs = zip(left.pieces(), self.memory(right, left.kind).pieces())
-            left = 0
+            left = self.difference(left, self.memory(right, left.kind))
             right = 0
-            for one, other in pairs:
-                left = self.arithmetic(ast.BitOr, left, self.arithmetic(ast.BitXor, self.load(one), self.load(other)))
-        holds, fails, python = _COMPARISONS[test]
-        if not (isinstance(left, int) and isinstance(right, int)):
-            self.emit("branch", self.number(left), self.number(right), code=holds if when else fails, label=label)
-        elif python(left, right) == when:
-            self.emit("jump", label=label)
+
+        jump_if_true, jump_if_false, evaluate = _COMPARISONS[test]
+        if isinstance(left, int) and isinstance(right, int):
+            if evaluate(left, right) == when:
+                self.emit("jump", label=label)
+        else:
+            code = jump_if_true if when else jump_if_false
+            self.emit("branch", self.number(left), self.number(right), code=code, label=label)
+
+    def difference(self, left: Ref, right: Ref) -> Operand:
+        """A number that is zero only if two Structs are equal."""
+        result: Operand = 0
+        for one, other in zip(left.pieces(), right.pieces()):
+            bits = self.arithmetic(ast.BitXor, self.load(one), self.load(other))
+            result = self.arithmetic(ast.BitOr, result, bits)
+        return result
 
     # Expressions
 
     def value(self, node: ast.expr) -> Any:
+        """Emit the operations that evaluate an expression, and return its result."""
         match node:
             case ast.Constant(constant):
                 return constant
             case ast.Name(name):
-                names = self.scope.names if name in self.scope.assignments else self.scope.source.__globals__
-                if name not in names and name not in _BUILTINS:
-                    raise self.error(f"the name {name} is not defined in an eBPF program")
-                return names[name] if name in names else _BUILTINS[name]
+                return self.look_up(name)
             case ast.Attribute() | ast.Subscript():
                 return self.load(self.locate(node))
             case ast.BinOp(left, op, right):
                 return self.arithmetic(type(op), self.value(left), self.value(right))
-            case ast.UnaryOp(ast.Invert() | ast.USub() as sign, inner):
-                return self.arithmetic(ast.BitXor if isinstance(sign, ast.Invert) else ast.Mult, self.value(inner), -1)
-            case ast.IfExp(test, yes, no):
-                self.branch(test, False, other := Label())
-                result = self.assign(None, self.value(yes))
-                self.emit("jump", label=(end := Label()))
-                self.emit("label", label=other)
-                self.assign(result, self.value(no))
-                self.emit("label", label=end)
-                return result
+            case ast.UnaryOp(ast.Invert(), inner):
+                return self.arithmetic(ast.BitXor, self.value(inner), -1)
+            case ast.UnaryOp(ast.USub(), inner):
+                return self.arithmetic(ast.Mult, self.value(inner), -1)
+            case ast.IfExp(test, if_true, if_false):
+                return self.conditional(test, if_true, if_false)
             case ast.Call(callee, positional, keywords):
-                function, own = self.callee(callee)
-                arguments = own + [self.value(each) for each in positional]
-                return self.call(function, arguments, {str(each.arg): self.value(each.value) for each in keywords})
-            case _ if self.is_truth(node):
-                return self.value(ast.IfExp(node, ast.Constant(1), ast.Constant(0)))
+                function, arguments = self.callee(callee)
+                arguments += [self.value(argument) for argument in positional]
+                named = {str(keyword.arg): self.value(keyword.value) for keyword in keywords}
+                return self.call(function, arguments, named)
+            case _ if self.is_boolean(node):
+                return self.conditional(node, ast.Constant(1), ast.Constant(0))
         raise self.error(f"this expression cannot be compiled to eBPF: {ast.unparse(node)}")
 
-    def is_truth(self, node: ast.expr) -> bool:
+    def look_up(self, name: str) -> Any:
+        """The value of a local, global or built-in name."""
+        is_local = name in self.scope.assignments
+        names = self.scope.names if is_local else self.scope.source.__globals__
+        if name in names:
+            return names[name]
+        if name in _BUILTINS:
+            return _BUILTINS[name]
+        raise self.error(f"the name {name} is not defined in an eBPF program")
+
+    def conditional(self, test: ast.expr, if_true: ast.expr, if_false: ast.expr) -> Var | Ref:
+        """Translate a conditional expression. Both branches write the same variable."""
+        on_false = Label()
+        end = Label()
+        self.branch(test, False, on_false)
+        result = self.assign(None, self.value(if_true))
+        self.emit("jump", label=end)
+
+        self.emit("label", label=on_false)
+        self.assign(result, self.value(if_false))
+        self.emit("label", label=end)
+        return result
+
+    def is_boolean(self, node: ast.expr) -> bool:
         """Whether the expression evaluates to a `bool` in CPython; `a or b` on numbers does not."""
         match node:
             case ast.BoolOp(_, values):
-                return all(map(self.is_truth, values))
+                return all(map(self.is_boolean, values))
             case ast.Call(callee):
-                return _signature(self.callee(callee)[0]).return_annotation in (bool, "bool")
-        return isinstance(node, ast.Compare) or (isinstance(node, ast.UnaryOp) and isinstance(node.op, ast.Not))
+                function, _ = self.callee(callee)
+                return _signature(function).return_annotation in (bool, "bool")
+            case ast.Compare() | ast.UnaryOp(ast.Not()):
+                return True
+        return False
 
     def arithmetic(self, op: type, left: Any, right: Any) -> Operand:
+        """Apply a binary operator. Constants are folded, and a multiplication by a power of two becomes a shift."""
         if op not in _ARITHMETIC:
             raise self.error(f"eBPF has no operator {op.__name__}")
-        code, python = _ARITHMETIC[op]
+        code, evaluate = _ARITHMETIC[op]
         if isinstance(left, int) and isinstance(right, int):
-            return python(left, right)
+            return evaluate(left, right)
         if code == o.MUL and isinstance(right, int) and right > 0 and right.bit_count() == 1:
             return self.compute("alu", self.number(left), right.bit_length() - 1, code=o.LSH)
         return self.compute("alu", self.number(left), self.number(right), code=code)
 
     def number(self, value: Any) -> Operand:
+        """Return `value`, which must be a number."""
         if not isinstance(value, Var | int):
             raise self.error("this expression must be a number")
         return value
 
     def operand(self, value: Any) -> Operand:
+        """The form of a value that fits a register: a number, or the address of a map or of memory."""
         if isinstance(value, Map):
             self.function.maps.append(value)
             return self.compute("map", code=len(self.function.maps) - 1)
@@ -377,11 +451,13 @@ class _Translator:
     # Memory
 
     def memory(self, value: Any, kind: type | None = None) -> Ref:
+        """Return `value`, which must refer to memory, and to the type `kind` if that is given."""
         if not isinstance(value, Ref) or kind not in (None, value.kind):
             raise self.error(f"this expression must be a {kind.__name__ if kind else 'Struct or field'}")
         return value
 
     def locate(self, node: ast.expr) -> Any:
+        """The memory or constant that an attribute or subscript names, without loading it."""
         match node:
             case ast.Attribute(owner, name):
                 return self.member(self.value(owner), name)
@@ -392,20 +468,27 @@ class _Translator:
     def member(self, owner: Any, name: str) -> Any:
         if not isinstance(owner, Ref):
             return getattr(owner, name)
-        if (kind := dict(owner.kind._fields_).get(name)) is None:
+        kind = dict(owner.kind._fields_).get(name)
+        if kind is None:
             raise self.error(f"{owner.kind.__name__} has no field {name}")
         return Ref(kind, owner.base, owner.offset + getattr(owner.kind, name).offset)
 
     def element(self, owner: Any, index: Operand) -> Ref:
+        """An element of an array map, or of an array in a Struct."""
         if type(owner) is Array and owner.length == 1 and index == 0:
+            # The only value of a map has a fixed address, and needs no lookup.
             self.function.maps.append(owner)
             return Ref(owner.value, self.compute("value", code=len(self.function.maps) - 1))
+
         if isinstance(owner, Array):
-            self.store(key := self.reserve(ctypes.c_uint32), index)
-            found = self.compute("call", self.operand(owner), self.operand(key), code=HELPERS[Hash.get])
-            self.stack -= 8
-            self.emit("branch", found, 0, code=o.JEQ, label=self.failure)
-            return Ref(owner.value, found)
+            stack = self.stack
+            key = self.reserve(ctypes.c_uint32)
+            self.store(key, index)
+            pointer = self.compute("call", self.operand(owner), self.operand(key), code=HELPERS[Hash.get])
+            self.stack = stack
+            self.emit("branch", pointer, 0, code=o.JEQ, label=self.failure)
+            return Ref(owner.value, pointer)
+
         kind = self.memory(owner).kind._type_
         length = owner.kind._length_
         if isinstance(index, int) and 0 <= index < length:
@@ -414,41 +497,49 @@ class _Translator:
         return Ref(kind, self.compute("alu", distance, owner.base, code=o.ADD), owner.offset)
 
     def below(self, number: Operand, limit: int) -> Var:
+        """Check an index against its limit, unless it is a loop counter that cannot reach the limit."""
         if isinstance(number, Var) and number in self.limits and self.limits[number] <= limit:
             return number
         return self.compute("bound", number, code=limit, label=self.failure)
 
     def reserve(self, kind: Any) -> Ref:
-        self.stack += ctypes.sizeof(kind) + 7 & ~7
+        """Allocate memory on the stack, aligned to eight bytes."""
+        self.stack += (ctypes.sizeof(kind) + 7) & ~7
         self.function.stack = max(self.function.stack, self.stack)
         return Ref(kind, FRAME, -self.stack)
 
     def on_stack(self, value: Any) -> Any:
-        """Copy a Struct to the stack, because Linux 6.1 rejects an argument of a `@separate` function as a map's key or
-        value.
+        """Copy a Struct to the stack, unless it is there.
+
+        Linux 6.1 rejects an argument of a `@separate` function as a map's key or value.
         """
         if not isinstance(value, Ref) or value.base is FRAME:
             return value
-        self.store(copy := self.reserve(value.kind), value)
+        copy = self.reserve(value.kind)
+        self.store(copy, value)
         return copy
 
     def load(self, where: Any) -> Any:
+        """Read a number from memory. A Struct stays a reference, and a constant stays itself."""
         if not isinstance(where, Ref) or not where.is_number:
             return where
-        return self.in_order(
-            where, self.compute("load", where.base, code=ctypes.sizeof(where.kind), offset=where.offset)
-        )
+        number = self.compute("load", where.base, code=ctypes.sizeof(where.kind), offset=where.offset)
+        return self.convert_byte_order(where, number)
 
     def store(self, where: Any, value: Any) -> None:
+        """Write a number to memory, or copy memory of the same type piece by piece."""
         if self.memory(where).is_number and getattr(value, "kind", None) is not where.kind:
-            number = self.in_order(where, self.number(self.load(value)))
+            number = self.convert_byte_order(where, self.number(self.load(value)))
             self.emit("store", where.base, number, code=ctypes.sizeof(where.kind), offset=where.offset)
         else:
             for target, source in zip(where.pieces(), self.memory(value, where.kind).pieces()):
                 self.store(target, self.load(source))
 
-    def in_order(self, where: Ref, number: Operand) -> Operand:
-        return self.compute("swap", number, code=8 * ctypes.sizeof(where.kind)) if where.kind in _BIG_ENDIAN else number
+    def convert_byte_order(self, where: Ref, number: Operand) -> Operand:
+        """Swap the bytes of a number if its field is in network byte order."""
+        if where.kind not in _BIG_ENDIAN:
+            return number
+        return self.compute("swap", number, code=8 * ctypes.sizeof(where.kind))
 
     def clear(self, where: Ref) -> Ref:
         zero = self.compute("move", 0)
@@ -463,23 +554,25 @@ class _Translator:
         if not isinstance(node, ast.Attribute):
             return self.value(node), []
         owner = self.value(node.value)
-        if isinstance(owner, Ref | Map):
-            return getattr(owner.kind if isinstance(owner, Ref) else type(owner), node.attr), [owner]
+        if isinstance(owner, Ref):
+            return getattr(owner.kind, node.attr), [owner]
+        if isinstance(owner, Map):
+            return getattr(type(owner), node.attr), [owner]
         return getattr(owner, node.attr), []
 
     def call(self, function: Any, arguments: list[Any], keywords: dict[str, Any]) -> Any:
+        """Call a Struct's class, an intrinsic, a Python function, an atomic operation or a helper of the kernel."""
         if isinstance(function, type) and issubclass(function, ctypes.Structure):
-            made = self.clear(self.reserve(function))
-            for name, value in (*zip((each[0] for each in function._fields_), arguments), *keywords.items()):
-                self.store(self.member(made, name), value)
-            return made
+            return self.construct(function, arguments, keywords)
         if function in _INTRINSICS:
             return _INTRINSICS[function](self, *arguments)
         if function not in HELPERS and function not in _ATOMICS and function not in SEPARATE:
             return self.expand(function, arguments, keywords)
+
+        # The remaining kinds take their arguments in registers.
         if arguments and isinstance(arguments[0], Hash):
-            arguments = [self.on_stack(each) for each in arguments]
-        operands = [self.operand(each) for each in _bound(function, arguments, keywords).values()]
+            arguments = [self.on_stack(argument) for argument in arguments]
+        operands = [self.operand(argument) for argument in _bind_arguments(function, arguments, keywords).values()]
         if len(operands) > 5:
             raise self.error("a BPF subprogram (@separate) takes at most five arguments")
         if function in _ATOMICS:
@@ -489,22 +582,37 @@ class _Translator:
             return Ref(arguments[0].value, result) if function is Hash.get else result
         return self.compute("call", *operands, label=_translate(function, 0))
 
+    def construct(self, kind: Any, arguments: list[Any], keywords: dict[str, Any]) -> Ref:
+        """Create a Struct on the stack. The fields without an argument are zero."""
+        struct = self.clear(self.reserve(kind))
+        names = [name for name, *_ in kind._fields_]
+        for name, value in (*zip(names, arguments), *keywords.items()):
+            self.store(self.member(struct, name), value)
+        return struct
+
     def expand(self, function: Any, arguments: list[Any], keywords: dict[str, Any]) -> Var | Ref | None:
+        """Inline a call, and return its result."""
         if not inspect.isfunction(function):
             raise self.error(f"{function} cannot be called from an eBPF program")
         body, assignments = _parse(function)
         outer = self.scope
         place = self.place
         stack = self.stack
+
         scope = self.scope = _Scope(function, assignments)
-        for name, value in _bound(function, arguments, keywords).items():
-            scope.names[name] = self.assign(None, value) if assignments[name] > 1 else value
-            if assignments[name] > 1 and (var := _var_of(scope.names[name])):
-                self.changing.add(var)
+        for name, value in _bind_arguments(function, arguments, keywords).items():
+            if assignments[name] > 1:
+                # The function assigns to this parameter, which must not change the caller's variable.
+                value = self.assign(None, value)
+                if var := _var_of(value):
+                    self.changing.add(var)
+            scope.names[name] = value
         self.block(body)
         self.emit("label", label=scope.end)
+
         self.scope = outer
         self.place = place
+        # A returned Struct may be on the function's part of the stack.
         if not isinstance(scope.result, Ref):
             self.stack = stack
         return scope.result
@@ -531,11 +639,14 @@ def _max(one: int, other: int) -> int:
 _BUILTINS = {"min": _min, "max": _max}
 
 
-def _bound(function: Any, arguments: list[Any], keywords: dict[str, Any]) -> dict[str, Any]:
+def _bind_arguments(function: Any, arguments: list[Any], keywords: dict[str, Any]) -> dict[str, Any]:
     bound = _signature(function).bind(*arguments, **keywords)
     bound.apply_defaults()
     return bound.arguments
 
 
 def _var_of(value: object) -> Var | None:
-    return value.base if isinstance(value, Ref) else value if isinstance(value, Var) else None
+    """The variable that holds a number or a reference's address; None for a constant."""
+    if isinstance(value, Ref):
+        return value.base
+    return value if isinstance(value, Var) else None

@@ -95,7 +95,7 @@ def test_only_idle_megaflows_expire():
     assert [megaflow.point.origin.name for megaflow in megaflows(board)] == ["p1"]
     board.now = 30
     board.settle()
-    assert not megaflows(board) and not board.switch.ofproto.changes.followers
+    assert not megaflows(board) and not board.switch.ofproto.changes.dependents
 
 
 def test_packets_are_still_forwarded_when_the_megaflow_limit_is_reached():

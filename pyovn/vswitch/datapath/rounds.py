@@ -18,7 +18,7 @@ from pyovn.vswitch.datapath.counters import credit_all, credit_flows, settle
 from pyovn.vswitch.datapath.idle import is_expired, remove_idle
 from pyovn.vswitch.datapath.megaflow import Megaflow
 from pyovn.vswitch.datapath.revalidator import BATCH, credit, revalidate
-from pyovn.vswitch.model.classifier import taken
+from pyovn.vswitch.model.classifier import drain
 from pyovn.vswitch.model.ofproto import Ofproto, forget_id, has_few_megaflows
 
 ROUND_S, MEGAFLOWS_PER_S = 1.0, 5000
@@ -103,7 +103,7 @@ def in_effect(ofproto: Ofproto, now: float) -> Iterator[Megaflow | None]:
     refresh_if_cheap(ofproto, now)
     every = ofproto.changes.every
     is_counted = has_few_megaflows(ofproto)
-    for megaflow in taken(list(every)):
+    for megaflow in drain(list(every)):
         is_omitted = (
             megaflow not in every or megaflow.point.is_packet_out or (is_counted and is_expired(ofproto, megaflow, now))
         )
@@ -175,7 +175,7 @@ def _forget_ids(ofproto: Ofproto, now: float) -> Steps:
     megaflows = list(every)
     used = set[int]()
     new = rounds.new_megaflows = []
-    for megaflow in taken(megaflows):
+    for megaflow in drain(megaflows):
         used.update(_ids_of(megaflow))
         yield
     for number in old:

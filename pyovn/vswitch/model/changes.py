@@ -1,7 +1,7 @@
 """Records the dependencies of megaflows, and the changes that the revalidator has not processed yet.
 
 There are two kinds of dependency. Ports, groups, meters and learned addresses have keys, and a change *invalidates* all
-megaflows that depend on the key (its `followers`). OpenFlow flows are too many for that. Instead, a megaflow depends on
+megaflows that depend on the key (`dependents`). OpenFlow flows are too many for that. Instead, a megaflow depends on
 its *route*: the table partitions (see `classifier.py`) that its translation searched. Many megaflows share a route. A
 change of flows records their matches, so that the revalidator can skip the megaflows whose packets cannot match the
 changed flows (`datapath/overlap.py`).
@@ -18,7 +18,7 @@ from typing import Any, Final, Generic, TypeAlias, TypeVar
 from pyovn.core.budget import Steps
 from pyovn.core.coverage import Counter, counter
 from pyovn.openflow.match import Match
-from pyovn.vswitch.model.classifier import Classifier, Partition, taken
+from pyovn.vswitch.model.classifier import Classifier, Partition, drain
 
 RECONFIGURED = counter("rev_reconfigure")
 FLOWS_CHANGED = counter("rev_flow_table")
@@ -26,10 +26,12 @@ PORT_TOGGLED = counter("rev_port_toggled")
 MAC_LEARNED = counter("rev_mac_learning")
 BOND_CHANGED = counter("rev_bond")
 GROUPS_LEARNED = counter("rev_mcast_snooping")
-STP_CHANGED, RSTP_CHANGED = counter("rev_stp"), counter("rev_rstp")
+STP_CHANGED = counter("rev_stp")
+RSTP_CHANGED = counter("rev_rstp")
 """Counters for the causes of revalidator sweeps."""
 
-Follower = TypeVar("Follower")
+Dependent = TypeVar("Dependent")
+"""The type of megaflows, which belongs to a higher layer."""
 
 Dependency: TypeAlias = Hashable
 """The key of an object that can change, such as a group or a port."""
@@ -47,14 +49,12 @@ FEW_FLOWS: Final = 100
 """A change of at most this many flows joins the latest batch of changes. A larger one becomes a batch itself."""
 
 
-class Route(Generic[Follower]):
-    """A sequence of table partitions, with the megaflows whose translation searched exactly these partitions in this
-    order.
-    """
+class Route(Generic[Dependent]):
+    """A sequence of table partitions, and the megaflows whose translation searched exactly this sequence."""
 
     def __init__(self, partitions: tuple[Partition, ...]) -> None:
         self.partitions = partitions
-        self.followers: dict[Follower, None] = {}
+        self.dependents: dict[Dependent, None] = {}
 
 
 class ChangedMatches:
@@ -82,7 +82,7 @@ class FlowChanges:
     def add(self, place: Place, match: Match) -> None:
         """Record a changed flow's match. Beyond `MAX_MATCHES`, only count it."""
         table, metadata = place
-        by_metadata = _inner(self.matches, table)
+        by_metadata = _dict_at(self.matches, table)
         changed: ChangedMatches | None = by_metadata.get(metadata)
         if changed is None:
             changed = by_metadata[metadata] = ChangedMatches()
@@ -109,14 +109,14 @@ class FlowChanges:
                     yield
 
 
-class Changes(Generic[Follower]):
+class Changes(Generic[Dependent]):
     """All megaflows with their dependencies. Dictionaries are used as ordered sets."""
 
     def __init__(self) -> None:
-        self.every: dict[Follower, None] = {}
-        self.followers: dict[Dependency, dict[Follower, None]] = {}
-        self.routes: dict[tuple[Partition, ...], Route[Follower]] = {}
-        self.routes_by_table: dict[Classifier, dict[int | None, dict[Route[Follower], None]]] = {}
+        self.every: dict[Dependent, None] = {}
+        self.dependents: dict[Dependency, dict[Dependent, None]] = {}
+        self.routes: dict[tuple[Partition, ...], Route[Dependent]] = {}
+        self.routes_by_table: dict[Classifier, dict[int | None, dict[Route[Dependent], None]]] = {}
         """The routes, keyed by the table and `metadata` of each of their partitions."""
         self.invalidated: dict[Dependency, int] = {}
         """The dependencies whose megaflows must be translated again, each with the version of its last change."""
@@ -137,27 +137,32 @@ class Changes(Generic[Follower]):
 
 
 def invalidate(
-    changes: Changes[Follower], what: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False
+    changes: Changes[Dependent], dependency: Dependency, cause: Counter = RECONFIGURED, *, removes: bool = False
 ) -> None:
     """Record a change of one dependency. With `removes`, its megaflows are deleted instead of translated again."""
-    if _followers_of(changes, what):
-        changes.causes.add(cause)
-        changes.version += 1
-        (changes.obsolete if removes else changes.invalidated)[what] = changes.version
+    if not _dependents_of(changes, dependency):
+        return
+    changes.causes.add(cause)
+    changes.version += 1
+    if removes:
+        changes.obsolete[dependency] = changes.version
+    else:
+        changes.invalidated[dependency] = changes.version
 
 
-def invalidate_all(changes: Changes[Follower], *, removes: bool = False) -> None:
+def invalidate_all(changes: Changes[Dependent], *, removes: bool = False) -> None:
     """Record a change that any megaflow may depend on. With `removes`, all are deleted instead of translated again."""
     invalidate(changes, EVERYTHING, removes=removes)
 
 
-def _followers_of(changes: Changes[Follower], what: Dependency) -> dict[Follower, None] | None:
-    return changes.every if what == EVERYTHING else changes.followers.get(what)
+def _dependents_of(changes: Changes[Dependent], dependency: Dependency) -> dict[Dependent, None] | None:
+    return changes.every if dependency == EVERYTHING else changes.dependents.get(dependency)
 
 
 def has_changed(changed: dict[Dependency, int], dependencies: tuple[Dependency, ...], since: int) -> bool:
-    """Whether `changed`, which is `Changes.invalidated` or `Changes.obsolete`, has one of these dependencies with a
-    later version.
+    """Whether one of the dependencies has changed after version `since`.
+
+    `changed` is `Changes.invalidated` or `Changes.obsolete`.
     """
     if not changed:
         return False
@@ -167,114 +172,134 @@ def has_changed(changed: dict[Dependency, int], dependencies: tuple[Dependency, 
     return changed.get(EVERYTHING, 0) > since
 
 
-def flows_changed(changes: Changes[Follower], new: FlowChanges) -> None:
+def flows_changed(changes: Changes[Dependent], new: FlowChanges) -> None:
     """Record flows that have just become visible or invisible. This may take the matches out of `new`."""
     if not _is_searched(changes, new):
         return
+
     if new.count > FEW_FLOWS:
-        pending = FlowChanges()
-        pending.matches, pending.count, new.matches = new.matches, new.count, {}
-        changes.flows.append(pending)
+        # Move the matches, because copying them would be a long step.
+        batch = FlowChanges()
+        batch.matches = new.matches
+        batch.count = new.count
+        new.matches = {}
+        changes.flows.append(batch)
     else:
-        pending = changes.flows[-1]
-        pending.extend(new)
+        batch = changes.flows[-1]
+        batch.extend(new)
+
     changes.version += 1
-    pending.version = changes.version
+    batch.version = changes.version
     changes.causes.add(FLOWS_CHANGED)
 
 
-def _is_searched(changes: Changes[Follower], flows: FlowChanges) -> bool:
+def _is_searched(changes: Changes[Dependent], flows: FlowChanges) -> bool:
     """Whether any megaflow's translation has searched where one of these flows is."""
     for table, by_metadata in flows.matches.items():
         routes = changes.routes_by_table.get(table)
-        if routes and (None in routes or None in by_metadata or not routes.keys().isdisjoint(by_metadata.keys())):
+        if not routes:
+            continue
+        # A route through the common partition, or a flow for any `metadata`, may concern every value.
+        if None in routes or None in by_metadata:
+            return True
+        if not routes.keys().isdisjoint(by_metadata.keys()):
             return True
     return False
 
 
-def followers_of_keys(changes: Changes[Follower], changed: dict[Dependency, int]) -> Iterator[Follower | None]:
+def dependents_of_keys(changes: Changes[Dependent], changed: dict[Dependency, int]) -> Iterator[Dependent | None]:
     """The megaflows of the dependencies in `changed`, which is `Changes.invalidated` or `Changes.obsolete`.
 
     The caller must deal with each, and may pause after each item. A dependency leaves `changed` after its last
     megaflow, unless it has changed again.
     """
-    for what in list(changed):
-        version = changed[what]
-        yield from taken(list(_followers_of(changes, what) or ()))
-        if changed[what] == version:
-            del changed[what]
+    for dependency in list(changed):
+        version = changed[dependency]
+        megaflows = list(_dependents_of(changes, dependency) or ())
+        yield from drain(megaflows)
+        if changed[dependency] == version:
+            del changed[dependency]
         yield None
 
 
-def followers_of_flows(changes: Changes[Follower], flows: FlowChanges) -> Iterator[Follower | None]:
+def dependents_of_flows(changes: Changes[Dependent], flows: FlowChanges) -> Iterator[Dependent | None]:
     """The megaflows whose lookups could find these changed flows. The caller may pause after each item.
 
     Routes through a table's common partition count too, because a value of `metadata` may have had no partition at the
     time of the lookup.
     """
-    visited: set[Route[Follower]] = set()
+    visited: set[Route[Dependent]] = set()
     for table, matches in flows.matches.items():
         routes = changes.routes_by_table.get(table, {})
-        for metadata in list(routes) if None in matches else [None, *matches]:
-            yield from _followers_of_routes(list(routes.get(metadata, ())), visited)
+        if None in matches:
+            metadata_values = list(routes)
+        else:
+            metadata_values = [None, *matches]
+        for metadata in metadata_values:
+            yield from _dependents_of_routes(list(routes.get(metadata, ())), visited)
 
 
-def _followers_of_routes(routes: list[Route[Follower]], visited: set[Route[Follower]]) -> Iterator[Follower | None]:
+def _dependents_of_routes(routes: list[Route[Dependent]], visited: set[Route[Dependent]]) -> Iterator[Dependent | None]:
     for route in routes:
         if route in visited:
             yield None
         else:
             visited.add(route)
-            yield from taken(list(route.followers))
+            yield from drain(list(route.dependents))
     yield None
 
 
-def follow(
-    changes: Changes[Follower],
-    follower: Follower,
+def register(
+    changes: Changes[Dependent],
+    megaflow: Dependent,
     dependencies: Iterable[Dependency],
     partitions: tuple[Partition, ...],
-) -> Route[Follower]:
+) -> Route[Dependent]:
     """Register a megaflow with its dependency keys and the table partitions that its translation searched.
 
     Returns its `Route`.
     """
-    changes.every[follower] = None
+    changes.every[megaflow] = None
     for dependency in dependencies:
-        _inner(changes.followers, dependency)[follower] = None
+        _dict_at(changes.dependents, dependency)[megaflow] = None
+
     route = changes.routes.get(partitions)
     if route is None:
         route = changes.routes[partitions] = Route(partitions)
         for partition in partitions:
             if not partition.routes:
-                partition.routes = _inner(_inner(changes.routes_by_table, partition.table), partition.metadata)
+                by_metadata = _dict_at(changes.routes_by_table, partition.table)
+                partition.routes = _dict_at(by_metadata, partition.metadata)
             partition.routes[route] = None
-    route.followers[follower] = None
+    route.dependents[megaflow] = None
     return route
 
 
-def _inner(index: dict[Any, Any], key: object) -> dict[Any, Any]:
+def _dict_at(index: dict[Any, Any], key: object) -> dict[Any, Any]:
     """Like `index.setdefault(key, {})`, which would make a dictionary every time."""
-    found: dict[Any, Any] | None = index.get(key)
-    if found is None:
-        found = index[key] = {}
-    return found
+    inner: dict[Any, Any] | None = index.get(key)
+    if inner is None:
+        inner = index[key] = {}
+    return inner
 
 
-def unfollow(
-    changes: Changes[Follower],
-    follower: Follower,
+def unregister(
+    changes: Changes[Dependent],
+    megaflow: Dependent,
     dependencies: Iterable[Dependency],
     partitions: tuple[Partition, ...],
 ) -> None:
-    """Remove a megaflow from all indexes. This reverses `follow`."""
-    del changes.every[follower]
+    """Remove a megaflow from all indexes. This reverses `register`."""
+    del changes.every[megaflow]
     for dependency in dependencies:
-        unlist(changes.followers, dependency, follower)
+        unlist(changes.dependents, dependency, megaflow)
+
     route = changes.routes[partitions]
-    del route.followers[follower]
-    if route.followers:
+    del route.dependents[megaflow]
+    if route.dependents:
         return
+
+    # The route has lost its last megaflow.
     del changes.routes[partitions]
     for partition in set(partitions):
         unlist(changes.routes_by_table[partition.table], partition.metadata, route)

@@ -1,6 +1,10 @@
 """The ovs-vswitchd side of OpenFlow sessions.
 
 Serves the sessions in rotation, and passes each request to its handler.
+
+A handler with much work, such as a large bundle, returns steps. If they do not fit into one share of time, they become
+the agent's *long request*, and continue in the next iterations of the event loop. There is only one long request, and
+all other requests wait for it, so none sees a half-changed table. Messages that only carry a packet may overtake it.
 """
 
 from __future__ import annotations
@@ -19,7 +23,7 @@ from pyovn.vswitch.datapath import rounds
 from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
 from pyovn.vswitch.sessions import bundles, monitors, option_table, packets, settings, statistics, tables
 from pyovn.vswitch.sessions.notices import flows_changed, follow_listeners, release_packet_ins
-from pyovn.vswitch.sessions.session import Agent, Call, Handlers, Session
+from pyovn.vswitch.sessions.session import Agent, Call, Handlers, LongRequest, Session
 
 log = logging.getLogger("connmgr")
 
@@ -29,7 +33,7 @@ MAX_PACKETS = 4
 """The maximum number of a session's packet-outs per event loop iteration. A controller that answers a flood must not
 crowd out ports.
 """
-READ_COUNTERS = frozenset(
+STATISTICS_REQUESTS = frozenset(
     (
         of.FlowStatsRequest,
         of.AggregateRequest,
@@ -52,46 +56,70 @@ HANDLERS: Handlers = {
 
 
 def serve(agent: Agent, now: float) -> bool:
-    """Process the messages of all sessions, each for one share of time; returns whether anything was
-    received or sent.
+    """Process the messages of each session for one share of time.
+
+    Returns whether anything was received or sent.
     """
-    busy = agent.is_behind
+    is_busy = agent.is_behind
     agent.now = now
     long_request = agent.request
+
+    # Follow up on flow changes that no request has made, such as expiry and learning.
     for bridge in agent.ofproto.bridges.values():
-        if agent.request is None and (bridge.journal or bridge.unused or bridge.with_thresholds):
-            busy |= bool(bridge.journal or bridge.unused)
+        has_changes = bridge.journal or bridge.unused
+        if agent.request is None and (has_changes or bridge.with_thresholds):
+            is_busy |= bool(has_changes)
             agent.start(flows_changed(agent, bridge))
+
     for session in (*agent.ended, *agent.sessions):
-        busy |= _attend(agent, session, now)
+        is_busy |= _serve_session(agent, session, now)
     agent.ended = [session for session in agent.ended if session.waiting]
+
     # Advance the long request last, so that timers and the database get to run between two long requests.
-    if long_request is not None and agent.ofproto.budget.run(long_request[1]):
-        agent.request = None
-    if busy:
+    if long_request is not None:
+        is_finished = agent.ofproto.budget.run(long_request.steps)
+        if is_finished:
+            agent.request = None
+
+    if is_busy:
         follow_listeners(agent)
-    return busy
+    return is_busy
 
 
-def _attend(agent: Agent, session: Session, now: float) -> bool:
-    busy = session.channel.epoch != session.epoch
-    if busy:
+def _serve_session(agent: Agent, session: Session, now: float) -> bool:
+    """Queue a session's new messages, process some, and run its timers. Returns whether there was any work."""
+    is_busy = False
+    if session.channel.epoch != session.epoch:
+        # The channel has a new connection.
         settings.begin(session)
+        is_busy = True
+
     for received in session.channel.take():
-        kind = type(received[1])
-        if kind in READ_COUNTERS:
+        _xid, message = received
+        kind = type(message)
+        if kind in STATISTICS_REQUESTS:
             session.round = agent.ofproto.rounds.number + 1
-        (session.resumed if _may_overtake(agent, session, kind) else session.waiting).append(received)
+        if _may_overtake(agent, session, kind):
+            session.resumed.append(received)
+        else:
+            session.waiting.append(received)
+
     if now >= session.flow_mods.due:
         session.log_flow_mods(now)
     if session.monitors:
-        busy |= monitors.pace(session)
+        is_busy |= monitors.pace(session)
+
     has_messages = bool(session.is_ready or session.resumed)
     if has_messages:
-        _take_turn(agent, session)
-    if (session.packet_ins and release_packet_ins(agent, session)) or has_messages:
+        _handle_queued(agent, session)
+    if session.packet_ins and release_packet_ins(agent, session):
         return True
-    return (bool(session.bundles) and bundles.expire_bundles(session, now - agent.bundle_idle_s)) or busy
+    if has_messages:
+        return True
+
+    if session.bundles:
+        is_busy |= bundles.expire_bundles(session, now - agent.bundle_idle_s)
+    return is_busy
 
 
 def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
@@ -101,56 +129,68 @@ def _may_overtake(agent: Agent, session: Session, kind: type[object]) -> bool:
     """
     if kind is of.Resume:
         return bool(agent.request or session.is_blocked)
-    return (
-        kind is of.PacketOut
-        and session.is_blocked is not None
-        and all(type(each) in READ_COUNTERS for _, each in session.waiting)
-    )
+    if kind is of.PacketOut and session.is_blocked is not None:
+        return all(type(message) in STATISTICS_REQUESTS for _, message in session.waiting)
+    return False
 
 
-def _take_turn(agent: Agent, session: Session) -> None:
+def _handle_queued(agent: Agent, session: Session) -> None:
+    """Handle a session's queued messages, until one must wait or the session has had its share."""
     bridge = agent.ofproto.bridges.get(session.bridge)
     budget = agent.ofproto.budget
     deadline = budget.deadline()
     packet_outs = 0
+
     while queue := agent.next_queue(session):
         if queue is session.waiting and _must_wait(agent, session):
             return
+
         xid, message = queue.popleft()
         if not isinstance(message, AdditionRun):
             RECEIVED.count += 1
         elif bundles.accepts_run(session, message):
             RECEIVED.count += len(message.flows)
         else:
-            # Each message must get its own answer.
+            # Queue the run's messages singly, because each must get its own answer.
             queue.extendleft(reversed(message.messages()))
             continue
+
         if bridge is not None:
-            steps = _handle(Call(agent, session, bridge, xid, session.epoch), message)
-            if not budget.run(steps):
-                agent.request = session, steps
-        packet_outs += type(message) is of.PacketOut
+            call = Call(agent, session, bridge, xid, session.epoch)
+            steps = _handle(call, message)
+            is_finished = budget.run(steps)
+            if not is_finished:
+                agent.request = LongRequest(session, steps)
+
+        if type(message) is of.PacketOut:
+            packet_outs += 1
         if packet_outs == MAX_PACKETS or budget.has_passed(deadline):
             return
 
 
 def _must_wait(agent: Agent, session: Session) -> bool:
-    """Whether the session's next message must wait for the revalidator. Other sessions continue meanwhile.
+    """Block the session if its next message must wait for the revalidator, and return whether it must.
 
     A barrier or commit reply waits until the megaflows and devices reflect the session's changes. A statistics request
-    waits until the counters are read.
+    waits until the counters are read. Other sessions continue meanwhile.
     """
-    ofproto = agent.ofproto
-    kind = type(session.waiting[0][1])
+    # A blocked session gets here only after its wait has ended, and a closed one reads no replies.
     if session.is_blocked is not None or session in agent.ended:
         session.is_blocked = None
-    elif kind in (of.BarrierRequest, bundles.Committed) and _has_pending_changes(ofproto, session):
-        session.is_blocked = partial(_has_pending_changes, ofproto, session)
-    elif kind in READ_COUNTERS and has_few_megaflows(ofproto):
-        rounds.refresh(ofproto, agent.now)
-    elif kind in READ_COUNTERS and ofproto.rounds.counted < session.round:
-        number = rounds.request(ofproto, agent.now)
-        session.is_blocked = lambda: ofproto.rounds.counted < number
+        return False
+
+    ofproto = agent.ofproto
+    _xid, message = session.waiting[0]
+    kind = type(message)
+    if kind in (of.BarrierRequest, bundles.Committed):
+        if _has_pending_changes(ofproto, session):
+            session.is_blocked = partial(_has_pending_changes, ofproto, session)
+    elif kind in STATISTICS_REQUESTS:
+        if has_few_megaflows(ofproto):
+            rounds.refresh(ofproto, agent.now)
+        elif ofproto.rounds.counted < session.round:
+            round_number = rounds.request(ofproto, agent.now)
+            session.is_blocked = lambda: ofproto.rounds.counted < round_number
     return session.is_blocked is not None
 
 
@@ -159,23 +199,26 @@ def _has_pending_changes(ofproto: Ofproto, session: Session) -> bool:
 
 
 def _handle(call: Call, message: Message) -> Steps:
+    """Run a request's handler, which returns a reply, steps or None. An exception becomes an error reply."""
+    kind = type(message)
     changes = call.ofproto.changes
-    before = changes.version
+    old_version = changes.version
+
     try:
-        if type(message) not in HANDLERS:
-            raise OpenFlowError(
-                Fault.OFPBRC_BAD_TYPE, f"{type(message).__name__} is not a request that a switch handles"
-            )
-        reply = HANDLERS[type(message)](call, message)
-        if isinstance(reply, Message):
-            call.reply(reply)
-        elif reply is not None:
-            yield from reply
-    except OpenFlowError as problem:
-        log.debug("%s: refused %s (%s)", call.bridge.name, type(message).__name__, problem)
-        call.reply(of.Error.of(problem.fault))
+        if kind not in HANDLERS:
+            raise OpenFlowError(Fault.OFPBRC_BAD_TYPE, f"{kind.__name__} is not a request that a switch handles")
+        result = HANDLERS[kind](call, message)
+        if isinstance(result, Message):
+            call.reply(result)
+        elif result is not None:
+            yield from result
+    except OpenFlowError as error:
+        log.debug("%s: refused %s (%s)", call.bridge.name, kind.__name__, error)
+        call.reply(of.Error.of(error.fault))
     except Exception as error:
-        log_skipped(f"a {type(message).__name__} for {call.bridge.name}", error)
+        log_skipped(f"a {kind.__name__} for {call.bridge.name}", error)
         call.reply(of.Error.of(Fault.OFPBRC_EPERM))
-    if changes.version != before:
+
+    # The session's next barrier waits for the revalidation of this version.
+    if changes.version != old_version:
         call.session.changed = changes.version

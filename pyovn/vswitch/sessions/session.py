@@ -91,6 +91,14 @@ class Session:
             self.channel.send(message, xid)
 
 
+class LongRequest(NamedTuple):
+    """A request that spans event loop iterations."""
+
+    session: Session | None
+    """None for the switch's own work on the tables, such as the expiry of flows."""
+    steps: Steps
+
+
 @dataclass(slots=True, eq=False)
 class Agent:
     """The OpenFlow endpoint of ovs-vswitchd: the sessions of all bridges, and the long request in progress."""
@@ -101,11 +109,8 @@ class Agent:
     """The generation ids of role requests, keyed by bridge."""
     bundle_idle_s: float = 10.0
     now: float = 0.0
-    request: tuple[Session | None, Steps] | None = None
-    """The session and remaining steps of a request that spans event loop iterations. Until it ends, other requests
-    wait, but packets are still processed. The session is None for the switch's own work on the tables, such as the
-    expiry of flows.
-    """
+    request: LongRequest | None = None
+    """The long request in progress. Until it ends, other requests wait, but packets are still processed."""
     ended: list[Session] = field(default_factory=list)
     """Closed sessions that still have unprocessed messages. These are processed before all other requests."""
 
@@ -116,7 +121,7 @@ class Agent:
         """
         assert self.request is None
         if not self.ofproto.budget.run(steps):
-            self.request = None, steps
+            self.request = LongRequest(None, steps)
 
     def run_alone(self, steps: Steps) -> Steps:
         """Run steps that only read the tables as the long request, so that they see no partial change.
@@ -125,7 +130,7 @@ class Agent:
         """
         while self.request is not None:
             yield
-        self.request = request = None, steps
+        self.request = request = LongRequest(None, steps)
         yield from steps
         if self.request is request:
             self.request = None
@@ -146,7 +151,7 @@ class Agent:
         """The queue whose first message may be processed now."""
         if session.resumed or not session.is_ready:
             return session.resumed or None
-        if self.request is not None and self.request[0] is session:
+        if self.request is not None and self.request.session is session:
             return None
         is_free = self.request is None and (not self.ended or self.ended[0] is session)
         return session.waiting if is_free or isinstance(session.waiting[0][1], of.PacketOut | of.Resume) else None

@@ -21,9 +21,14 @@ from pyovn.vswitch.model.ofproto import Ofproto, has_few_megaflows
 from pyovn.vswitch.model.rule import FlowChange, Rule, Use, leads_to, uses_of
 from pyovn.vswitch.tables.transaction import Transaction
 
-_SEND_FLOW_REM, _CHECK_OVERLAP, _RESET_COUNTS = map(
-    int, (FlowFlag.SEND_FLOW_REM, FlowFlag.CHECK_OVERLAP, FlowFlag.RESET_COUNTS)
-)
+# Plain integers, because operations on a flag enum are too slow to run for each flow.
+_SEND_FLOW_REM = int(FlowFlag.SEND_FLOW_REM)
+_CHECK_OVERLAP = int(FlowFlag.CHECK_OVERLAP)
+_RESET_COUNTS = int(FlowFlag.RESET_COUNTS)
+
+_WHOLE_COOKIE = 0xFFFFFFFFFFFFFFFF
+_ETHERNET = (slot.PACKET_TYPE, 0, 0xFFFFFFFF)
+"""The match term for the packet type Ethernet."""
 
 
 def change_flows(ofproto: Ofproto, bridge: Bridge, command: FlowMod, now: float) -> None:
@@ -42,23 +47,25 @@ def flow_mod(transaction: Transaction, command: FlowMod) -> Steps:
     elif command.command in (FlowCommand.DELETE, FlowCommand.DELETE_STRICT):
         for rule in _matching_flows(transaction, command):
             if rule is not None and leads_to(rule.actions, command.out_port, command.out_group):
-                take_out(transaction, rule, RemovedReason.DELETE)
+                remove_flow(transaction, rule, RemovedReason.DELETE)
             yield
     else:
         yield from _modify_all(transaction, command)
 
 
 def check_table(command: FlowMod) -> None:
-    """Raise `OpenFlowError` if a command names an invalid table, or has a `goto_table` that does not lead to a later
-    table.
-    """
+    """Raise `OpenFlowError` if the table of a command, or of its `goto_table`, is invalid."""
     if command.table == TABLES:
         raise OpenFlowError(Fault.OFPBRC_EPERM, f"table {TABLES} is reserved for the switch")
     if command.table == ALL_TABLES and command.command is FlowCommand.ADD:
         raise OpenFlowError(Fault.OFPFMFC_BAD_TABLE_ID, "a flow cannot be added to all tables; name one table")
+
     last = command.actions[-1] if command.actions else None
+    if not isinstance(last, GotoTable):
+        return
     # goto_table may only lead to later tables, which guarantees that the pipeline terminates (OpenFlow 1.5.1, 5.5).
-    if isinstance(last, GotoTable) and (last.table >= TABLES or last.table <= command.table != ALL_TABLES):
+    leads_back = command.table != ALL_TABLES and last.table <= command.table
+    if leads_back or last.table >= TABLES:
         raise OpenFlowError(
             Fault.OFPBIC_BAD_TABLE_ID,
             f"goto_table:{last.table} must name an existing table after table {command.table}",
@@ -81,36 +88,35 @@ def checked_uses(transaction: Transaction, actions: Actions) -> tuple[Use, ...]:
 
 def _refuse_overlap(transaction: Transaction, command: FlowMod) -> Steps:
     for rule in select(transaction.bridge, Match(), command.table):
-        if (
-            rule
-            and rule.priority == command.priority
-            and transaction.has(rule)
-            and classifier.overlap(rule.match, command.match)
-        ):
-            raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "the flow overlaps another flow with the same priority")
+        if rule is not None and rule.priority == command.priority and transaction.has(rule):
+            if classifier.overlap(rule.match, command.match):
+                raise OpenFlowError(Fault.OFPFMFC_OVERLAP, "the flow overlaps another flow with the same priority")
         yield
 
 
 def _add(transaction: Transaction, command: FlowMod) -> None:
+    """Add a flow. It replaces the one with the same match and priority, or else evicts one if the table is full."""
     table = table_of(transaction.bridge, command.table)
-    flags = int(command.flags)
-    now = transaction.now
-    rule = Rule(command.table, command.match, command.priority, command.actions, command.cookie, now=now)
-    _take_settings(rule, command)
+    rule = Rule(command.table, command.match, command.priority, command.actions, command.cookie, now=transaction.now)
+    _copy_settings(rule, command)
     rule.uses = checked_uses(transaction, command.actions)
-    old = next(filter(transaction.has, classifier.find(table, command.match, command.priority)), None)
+
+    duplicates = classifier.find(table, command.match, command.priority)
+    old = next(filter(transaction.has, duplicates), None)
     if old is not None:
-        # Pass on the counters: a flow that replaces another inherits them (OpenFlow 1.3.5, 6.4).
+        # A flow that replaces another inherits its counters (OpenFlow 1.3.5, 6.4).
         rule.used = old.used
-        transaction.remove(old, None if flags & _RESET_COUNTS else rule)
+        resets_counters = rule.flags & _RESET_COUNTS
+        transaction.remove(old, None if resets_counters else rule)
     elif table.settings.limit is not None and transaction.count(command.table) >= table.settings.limit:
         _evict(transaction, command.table)
+
     transaction.add(rule)
     if transaction.bridge.is_monitored:
         transaction.journal.append(FlowChange(FlowEvent.ADDED, rule))
 
 
-def _take_settings(rule: Rule, source: FlowMod | Rule) -> None:
+def _copy_settings(rule: Rule, source: FlowMod | Rule) -> None:
     rule.idle_timeout = source.idle_timeout
     rule.hard_timeout = source.hard_timeout
     rule.flags = int(source.flags)
@@ -118,6 +124,7 @@ def _take_settings(rule: Rule, source: FlowMod | Rule) -> None:
 
 
 def _evict(transaction: Transaction, table: int) -> None:
+    """Remove one flow from a full table, or raise `OpenFlowError`."""
     # With many megaflows, choose by the flows' counters as of the last revalidator round that updated them.
     if has_few_megaflows(transaction.ofproto):
         credit_all(transaction.ofproto)
@@ -127,31 +134,40 @@ def _evict(transaction: Transaction, table: int) -> None:
             Fault.OFPFMFC_TABLE_FULL,
             f"table {table} is full with {transaction.count(table)} flows, and none can be evicted",
         )
-    take_out(transaction, rule, RemovedReason.EVICTION)
+    remove_flow(transaction, rule, RemovedReason.EVICTION)
 
 
 def configure_table(ofproto: Ofproto, bridge: Bridge, number: int, settings: TableSettings, now: float) -> None:
     """Apply a row of `Flow_Table`; flows beyond a new limit are evicted if that is allowed."""
     table = table_of(bridge, number)
-    if settings != table.settings:
-        table.settings, table.given_name = settings, "" if settings.name else table.given_name
-        transaction = Transaction(ofproto, bridge, now)
-        with suppress(OpenFlowError):
-            while settings.limit is not None and transaction.count(number) > settings.limit:
-                _evict(transaction, number)
-        finish(transaction.run())
+    if settings == table.settings:
+        return
+    table.settings = settings
+    if settings.name:
+        table.given_name = ""
+
+    transaction = Transaction(ofproto, bridge, now)
+    with suppress(OpenFlowError):
+        while settings.limit is not None and transaction.count(number) > settings.limit:
+            _evict(transaction, number)
+    finish(transaction.run())
 
 
 def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
+    """Modify the matching flows. If there are none, add the flow, provided that the command allows it."""
     matched: list[Rule] = []
     for rule in _matching_flows(transaction, command):
-        matched += () if rule is None else (rule,)
+        if rule is not None:
+            matched.append(rule)
         yield
+
     if not matched and command.may_add and not command.cookie_mask:
         table = 0 if command.table == ALL_TABLES else command.table
         cookie = command.new_cookie or command.cookie
-        yield from flow_mod(transaction, replace_value(command, command=FlowCommand.ADD, table=table, cookie=cookie))
+        addition = replace_value(command, command=FlowCommand.ADD, table=table, cookie=cookie)
+        yield from flow_mod(transaction, addition)
         return
+
     uses = checked_uses(transaction, command.actions)
     for rule in filter(transaction.has, matched):
         _modify(transaction, rule, command, uses)
@@ -159,19 +175,22 @@ def _modify_all(transaction: Transaction, command: FlowMod) -> Steps:
 
 
 def _modify(transaction: Transaction, old: Rule, command: FlowMod, uses: tuple[Use, ...]) -> None:
+    """Replace a flow by a copy with the command's actions. Packets use the old flow until the commit."""
     cookie = old.cookie if command.new_cookie is None else command.new_cookie
     new = Rule(old.table, old.match, old.priority, command.actions, cookie, now=transaction.now)
-    _take_settings(new, old)
+    _copy_settings(new, old)
     new.uses = uses
     new.created = old.created
     new.used = old.used
     if transaction.bridge.is_monitored and (new.actions, new.cookie) != (old.actions, old.cookie):
         transaction.journal.append(FlowChange(FlowEvent.MODIFIED, new, old_actions=old.actions))
-    transaction.remove(old, None if int(command.flags) & _RESET_COUNTS else new)
+
+    resets_counters = int(command.flags) & _RESET_COUNTS
+    transaction.remove(old, None if resets_counters else new)
     transaction.add(new)
 
 
-def take_out(transaction: Transaction, rule: Rule, reason: RemovedReason) -> None:
+def remove_flow(transaction: Transaction, rule: Rule, reason: RemovedReason) -> None:
     """Remove a flow, and journal the removal if a flow monitor or a flow-removed message needs it."""
     transaction.remove(rule)
     if transaction.bridge.is_monitored or rule.flags & _SEND_FLOW_REM:
@@ -180,14 +199,10 @@ def take_out(transaction: Transaction, rule: Rule, reason: RemovedReason) -> Non
 
 def _matching_flows(transaction: Transaction, command: FlowMod) -> Iterator[Rule | None]:
     """The flows that a modify or delete command matches; see `select`."""
-    priority = command.priority if command.command in (FlowCommand.MODIFY_STRICT, FlowCommand.DELETE_STRICT) else None
-    for rule in select(
-        transaction.bridge,
-        command.match,
-        command.table,
-        priority=priority,
-        cookie=(command.cookie, command.cookie_mask),
-    ):
+    is_strict = command.command in (FlowCommand.MODIFY_STRICT, FlowCommand.DELETE_STRICT)
+    priority = command.priority if is_strict else None
+    cookie = (command.cookie, command.cookie_mask)
+    for rule in select(transaction.bridge, command.match, command.table, priority=priority, cookie=cookie):
         yield rule if rule is not None and transaction.has(rule) else None
 
 
@@ -200,28 +215,40 @@ def select(
     as specific. Yields None for each examined flow that is not selected, so that the caller can pause.
     """
     if priority is None and _ETHERNET in match.terms:
-        # Also select flows that match on any header field, because such a match implies the Ethernet packet type.
-        for rule in select(
-            bridge, Match(tuple(term for term in match.terms if term != _ETHERNET)), table, cookie=cookie
-        ):
-            yield rule if rule and any(term == _ETHERNET or is_header(term[0]) for term in rule.match.terms) else None
+        other_terms = tuple(term for term in match.terms if term != _ETHERNET)
+        for rule in select(bridge, Match(other_terms), table, cookie=cookie):
+            yield rule if rule and _implies_ethernet(rule.match) else None
         return
-    wanted, mask = cookie
-    if mask == _WHOLE_COOKIE and priority is None:
-        for rule in tuple(bridge.by_cookie.get(wanted, ())):
-            yield rule if table in (ALL_TABLES, rule.table) and is_within(rule.match, match) else None
+
+    cookie_value, cookie_mask = cookie
+    if priority is None and cookie_mask == _WHOLE_COOKIE:
+        # The index of cookies saves a scan of the tables.
+        for rule in tuple(bridge.by_cookie.get(cookie_value, ())):
+            is_selected = table in (ALL_TABLES, rule.table) and is_within(rule.match, match)
+            yield rule if is_selected else None
         return
-    for number in sorted(bridge.tables) if table == ALL_TABLES else [table] if table in bridge.tables else []:
-        flows = bridge.tables[number]
-        found: Iterable[Rule | None] = (
-            classifier.within(flows, match) if priority is None else classifier.find(flows, match, priority)
-        )
-        for rule in found:
-            yield rule if rule and (rule.cookie ^ wanted) & mask == 0 else None
+
+    if table == ALL_TABLES:
+        numbers = sorted(bridge.tables)
+    elif table in bridge.tables:
+        numbers = [table]
+    else:
+        return
+
+    for number in numbers:
+        candidates: Iterable[Rule | None]
+        if priority is None:
+            candidates = classifier.within(bridge.tables[number], match)
+        else:
+            candidates = classifier.find(bridge.tables[number], match, priority)
+        for rule in candidates:
+            has_cookie = rule is not None and (rule.cookie ^ cookie_value) & cookie_mask == 0
+            yield rule if has_cookie else None
 
 
-_WHOLE_COOKIE = 0xFFFFFFFFFFFFFFFF
-_ETHERNET = (slot.PACKET_TYPE, 0, 0xFFFFFFFF)
+def _implies_ethernet(match: Match) -> bool:
+    """Whether a match names the packet type Ethernet, or a header field, which requires that type."""
+    return _ETHERNET in match.terms or any(is_header(at) for at, _, _ in match.terms)
 
 
 def is_within(match: Match, other: Match) -> bool:

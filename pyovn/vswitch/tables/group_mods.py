@@ -20,7 +20,7 @@ from pyovn.openflow.message import (
 from pyovn.openflow.messages.groups import BUCKET_ALL, BUCKET_FIRST, BUCKET_LAST
 from pyovn.vswitch.model import meters
 from pyovn.vswitch.model.bridge import GroupEntry
-from pyovn.vswitch.tables.flow_mods import take_out
+from pyovn.vswitch.tables.flow_mods import remove_flow
 from pyovn.vswitch.tables.transaction import Transaction
 
 MAX_GROUPS = 0xFFFFFF00
@@ -96,7 +96,7 @@ def _position(buckets: tuple[Bucket, ...], bucket_id: int) -> int:
 
 def _delete_users(transaction: Transaction, use: Group | Meter, reason: RemovedReason) -> Steps:
     for rule in filter(transaction.has, tuple(transaction.bridge.users.get(use, ()))):
-        take_out(transaction, rule, reason)
+        remove_flow(transaction, rule, reason)
         yield
 
 

@@ -16,7 +16,7 @@ from pyovn.vswitch.model import classifier
 from pyovn.vswitch.model.bridge import Bridge, table_of
 from pyovn.vswitch.model.ofproto import Ofproto
 from pyovn.vswitch.model.rule import Rule
-from pyovn.vswitch.tables.flow_mods import change_flows, take_out
+from pyovn.vswitch.tables.flow_mods import change_flows, remove_flow
 from pyovn.vswitch.tables.transaction import Transaction, start_timer
 
 EXPIRED = counter("ofproto_dpif_expired")
@@ -81,13 +81,13 @@ def expire_rules(ofproto: Ofproto, now: float) -> Steps:
 def _expire(transaction: Transaction) -> Steps:
     ofproto = transaction.ofproto
     now = transaction.now
-    for rule in classifier.taken(list(transaction.bridge.timed)):
+    for rule in classifier.drain(list(transaction.bridge.timed)):
         if now < rule.expires:
             ofproto.rules_at = min(ofproto.rules_at, rule.expires)
         elif transaction.has(rule):
             EXPIRED.count += 1
             is_hard = rule.hard_timeout and now >= rule.modified + rule.hard_timeout
-            take_out(transaction, rule, RemovedReason.HARD_TIMEOUT if is_hard else RemovedReason.IDLE_TIMEOUT)
+            remove_flow(transaction, rule, RemovedReason.HARD_TIMEOUT if is_hard else RemovedReason.IDLE_TIMEOUT)
         yield
 
 
@@ -100,5 +100,5 @@ def delete_learned(transaction: Transaction) -> Steps:
             continue
         for rule in tuple(bridge.by_cookie.get(learned.cookie, ())):
             if rule.table == learned.table and transaction.has(rule):
-                take_out(transaction, rule, RemovedReason.DELETE)
+                remove_flow(transaction, rule, RemovedReason.DELETE)
             yield

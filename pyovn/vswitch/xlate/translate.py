@@ -1,4 +1,9 @@
-"""Makes megaflows: runs a packet through the pipeline and records what the result depends on."""
+"""Makes megaflows: runs a packet through the pipeline and records what the result depends on.
+
+A translation reads the packet through a `Fields` object, which notes each bit that is read. These bits become the
+megaflow's mask: any packet that agrees in them takes the same path. `ListFields` works everywhere. A compiled
+installation first tries the faster `WordFields`, and starts again if a value does not fit its machine words.
+"""
 
 from __future__ import annotations
 
@@ -47,13 +52,19 @@ def translate(
     TRANSLATIONS.count += 1
     state = point.state
     if explain:
-        return _translate(Xlate(ofproto, state, ListFields(state, flow, is_plain=True), None), point, flow)
+        xlate = Xlate(ofproto, state, ListFields(state, flow, is_plain=True), None)
+        return _translate(xlate, point, flow)
+
     if ofproto.uses_words:
+        word_fields = _word_fields()
         try:
-            return _translate(Xlate(ofproto, state, _word_fields()(state, flow), prepare), point, flow)
+            xlate = Xlate(ofproto, state, word_fields(state, flow), prepare)
+            return _translate(xlate, point, flow)
         except Unrepresentable:
             FALLBACKS.count += 1
-    return _translate(Xlate(ofproto, state, ListFields(state, flow), prepare), point, flow)
+
+    xlate = Xlate(ofproto, state, ListFields(state, flow), prepare)
+    return _translate(xlate, point, flow)
 
 
 @cache
@@ -65,13 +76,18 @@ def _word_fields() -> Callable[[FrozenState, PacketFields], Fields]:
 
 
 def _translate(xlate: Xlate, point: RecircPoint, flow: PacketFields) -> tuple[Megaflow, Xlate]:
+    """Admit the packet, run the pipeline, add the sampling actions, and build the megaflow."""
     ofproto = xlate.ofproto
     xlate.origin = point.origin
     _consult_always(xlate)
+
+    # The input port's checks and policers apply only before the first recirculation.
     port = None if point.recirc_id else point.origin
+    is_admitted = True
     if port is not None:
         depend(xlate, received_by(port))
-    is_admitted = port is None or not (port.send_only or to_protocol(xlate, port) or is_discarded(xlate, port))
+        is_admitted = not (port.send_only or to_protocol(xlate, port) or is_discarded(xlate, port))
+
     is_entering = is_admitted and point.state.todo is FROM_THE_START
     if is_admitted:
         if is_entering:
@@ -83,14 +99,18 @@ def _translate(xlate: Xlate, point: RecircPoint, flow: PacketFields) -> tuple[Me
         if point.state.was_committed:
             note_if_new(xlate)
         run(xlate)
-    drops = DROPS[xlate.failed] if xlate.failed or not xlate.actions else None
+
+    # Choose the drop counter first, because the samplers add actions to a dropped packet too.
+    drops = None
+    if xlate.failed or not xlate.actions:
+        drops = DROPS[xlate.failed]
     if is_entering and ofproto.agents:
         sample_for_sflow(xlate, point.state)
     if is_admitted and ofproto.observers.by_name and xlate.events is None:
         observe(xlate)
-    megaflow = Megaflow(
-        point, flow.copy(), xlate.flow.mask(), () if xlate.failed else without_final_copy(xlate.actions)
-    )
+
+    dp_actions = () if xlate.failed else without_final_copy(xlate.actions)
+    megaflow = Megaflow(point, flow.copy(), xlate.flow.mask(), dp_actions)
     megaflow.policers = () if port is None else port.policers
     megaflow.is_slow = xlate.is_slow
     megaflow.learning = () if xlate.failed else tuple(xlate.learning)

@@ -52,7 +52,7 @@ from pyovn.vswitch.datapath.ebpf.upcalls import Upcall
 from pyovn.vswitch.datapath.inheritance import InheritedFlow
 from pyovn.vswitch.datapath.interface import DpPacket, Usage
 from pyovn.vswitch.datapath.megaflow import Megaflow
-from pyovn.vswitch.model.classifier import taken
+from pyovn.vswitch.model.classifier import drain
 from pyovn.vswitch.model.meters import MeterState
 from pyovn.vswitch.model.port import BridgePort
 
@@ -318,7 +318,7 @@ class EbpfDatapath:
         for flows in self._flows.perhaps_used():
             self._collect_flows(flows)
             yield None
-        for installed in taken(list(self._unreported)):
+        for installed in drain(list(self._unreported)):
             yield self._report(installed) if installed in self._unreported else None
 
     def _collect_flows(self, flows: list[KernelFlow]) -> None:

@@ -40,7 +40,7 @@ from pyovn.vswitch.datapath.python.headers import exact_key
 from pyovn.vswitch.datapath.python.state import DatapathState, PortCache
 from pyovn.vswitch.datapath.recirc import RecircPoint
 from pyovn.vswitch.datapath.revalidator import find
-from pyovn.vswitch.datapath.upcalls import is_drawn, new_megaflow, packet_out, reshape, to_userspace
+from pyovn.vswitch.datapath.upcalls import is_sampled, new_megaflow, packet_out, reshape, to_userspace
 from pyovn.vswitch.effects import Datagram, OffloadedFrame, Transmit, make_transmit
 from pyovn.vswitch.model import liveness
 from pyovn.vswitch.model.frozen_state import FROM_THE_START, fresh_state
@@ -376,7 +376,7 @@ def _userspace(
 
 
 def _sample(dp: DatapathState, packet: Packet, action: Sample, now: float, depth: int) -> bool:
-    if is_drawn(dp.ofproto, action.probability):
+    if is_sampled(dp.ofproto, action.probability):
         to_userspace(dp.ofproto, action, packet.flow, packet.whole_frames(), now)
     return True
 
