@@ -56,7 +56,7 @@ COMPILED = {
         ),
         "vswitch/datapath": "counters idle learning megaflow megaflow_cache recirc revalidator upcalls",
         "vswitch/datapath/module": "actions datapath encoding flows key_shapes upcalls",
-        "vswitch/datapath/ebpf": "datapath keys tables upcalls",
+        "vswitch/datapath/ebpf": "action_table datapath kernel_flows keys slots upcalls",
         "vswitch/host": "rx",
         "vswitch/conntrack": "entry prediction repetition validation",
         "vswitch/datapath/python": "exact_match headers rewriting",

@@ -40,6 +40,18 @@ _FRAGMENT = 44
 _AUTHENTICATION = 51
 _DESTINATION_OPTIONS = 60
 
+_MIN_ETH_TYPE = 0x600
+"""A smaller number in the place of the Ethernet type is the length of an 802.3 frame."""
+_SNAP = b"\xaa\xaa\x03\0\0\0"
+_BOTTOM_OF_STACK = 0x100
+_IPV4_OFFSET = 0x1FFF
+_IPV4_MORE_OR_OFFSET = 0x3FFF
+_IPV6_OFFSET = 0xFFF8
+_NEIGHBOR_DISCOVERY = (135, 136)
+"""The ICMPv6 types of a neighbor solicitation and advertisement."""
+_SOURCE_LINK_ADDRESS = 1
+_TARGET_LINK_ADDRESS = 2
+
 _ETHERNET = Struct(">QIH")
 _TAG = Struct(">HH")
 _IPV4 = Struct(">BBH2xHBB2xII")
@@ -88,80 +100,84 @@ def dissect(frame: bytes, flow: PacketFields, vlan_limit: int = 1) -> Layers:
     """Parse the frame's headers into `flow`, whose header fields must be zero. Returns the offsets of the layers."""
     if len(frame) < 14:
         return _NO_LAYERS
+    # The two addresses are read as eight and four bytes, because `struct` has no integer of six.
     high, low, eth_type = _ETHERNET.unpack_from(frame)
     flow[slot.ETH_DST] = high >> 16
     flow[slot.ETH_SRC] = (high & 0xFFFF) << 32 | low
+
     at = 14
     if eth_type in (ETH_VLAN, ETH_QINQ):
-        at, eth_type = _tags(frame, flow, vlan_limit)
-    if eth_type < 0x600:
-        at, eth_type = _snap(frame, at)
+        at, eth_type = _parse_vlan_tags(frame, flow, vlan_limit)
+    if eth_type < _MIN_ETH_TYPE:
+        at, eth_type = _parse_snap(frame, at)
     flow[slot.ETH_TYPE] = eth_type
+
     if eth_type == ETH_IPV4:
-        return _ipv4(frame, flow, at)
+        return _parse_ipv4(frame, flow, at)
     if eth_type == ETH_IPV6:
-        return _ipv6(frame, flow, at)
+        return _parse_ipv6(frame, flow, at)
     if eth_type in (ETH_ARP, ETH_RARP):
-        _arp(frame, flow, at)
+        _parse_arp(frame, flow, at)
     elif eth_type in (ETH_MPLS, ETH_MPLS_MULTICAST):
-        _labels(frame, flow, at)
+        _parse_mpls(frame, flow, at)
     return Layers(at)
 
 
-def _tags(frame: bytes, flow: PacketFields, limit: int) -> tuple[int, int]:
+def _parse_vlan_tags(frame: bytes, flow: PacketFields, limit: int) -> tuple[int, int]:
     """Read VLAN tags; returns the start of the payload and its Ethernet type."""
     at = 14
     eth_type = ETH_VLAN
     for place in TAGS[:limit]:
         if eth_type not in (ETH_VLAN, ETH_QINQ) or len(frame) < at + 4:
-            break
+            return at, int.from_bytes(frame[at - 2 : at], "big")
         tci, eth_type = _TAG.unpack_from(frame, at)
         flow[place] = tci | slot.VLAN_PRESENT
         at += 4
-    else:
-        return at, eth_type
-    return at, int.from_bytes(frame[at - 2 : at], "big")
+    return at, eth_type
 
 
-def _snap(frame: bytes, at: int) -> tuple[int, int]:
+def _parse_snap(frame: bytes, at: int) -> tuple[int, int]:
     """Return the payload offset and Ethernet type of an 802.3 frame, from its SNAP header.
 
     Without one, the type is `ETH_NONE`.
     """
-    if frame[at : at + 6] == b"\xaa\xaa\x03\0\0\0" and len(frame) >= at + 8:
+    if frame[at : at + 6] == _SNAP and len(frame) >= at + 8:
         eth_type = int.from_bytes(frame[at + 6 : at + 8], "big")
-        if eth_type >= 0x600:
+        if eth_type >= _MIN_ETH_TYPE:
             return at + 8, eth_type
     return at, ETH_NONE
 
 
-def _labels(frame: bytes, flow: PacketFields, at: int) -> None:
+def _parse_mpls(frame: bytes, flow: PacketFields, at: int) -> None:
     """Extract the first three entries of an MPLS label stack."""
     for place in LABELS:
         if len(frame) < at + 4:
             return
-        flow[place] = entry = _WORD.unpack_from(frame, at)[0]
+        (entry,) = _WORD.unpack_from(frame, at)
+        flow[place] = entry
         at += 4
-        if entry & 0x100:
+        if entry & _BOTTOM_OF_STACK:
             return
 
 
 def labels_of(flow: PacketFields) -> list[int]:
     """The MPLS label stack entries in `flow`, outermost first. At most three are parsed."""
-    found: list[int] = []
-    for at in LABELS if flow[slot.ETH_TYPE] in (ETH_MPLS, ETH_MPLS_MULTICAST) else ():
-        found.append(flow[at])
-        if flow[at] & 0x100:
+    if flow[slot.ETH_TYPE] not in (ETH_MPLS, ETH_MPLS_MULTICAST):
+        return []
+    entries = []
+    for at in LABELS:
+        entries.append(flow[at])
+        if flow[at] & _BOTTOM_OF_STACK:
             break
-    return found
+    return entries
 
 
-def _arp(frame: bytes, flow: PacketFields, at: int) -> None:
+def _parse_arp(frame: bytes, flow: PacketFields, at: int) -> None:
     """ARP for IPv4 over Ethernet (RFC 826); anything else has no fields."""
     if len(frame) < at + 28:
         return
-    hardware, protocol, sizes, sizes_low, op, sha, sha_low, spa, tha, tha_low, tpa = _ARP.unpack_from(frame, at)
-    if (hardware, protocol, sizes, sizes_low) != (1, ETH_IPV4, 6, 4):
+    hardware, protocol, mac_size, ip_size, op, sha, sha_low, spa, tha, tha_low, tpa = _ARP.unpack_from(frame, at)
+    if (hardware, protocol, mac_size, ip_size) != (1, ETH_IPV4, 6, 4):
         return
     flow[slot.NW_SRC] = spa
     flow[slot.NW_DST] = tpa
@@ -170,31 +186,33 @@ def _arp(frame: bytes, flow: PacketFields, at: int) -> None:
     flow[slot.ARP_THA] = tha << 32 | tha_low
 
 
-def _ipv4(frame: bytes, flow: PacketFields, at: int) -> Layers:
+def _parse_ipv4(frame: bytes, flow: PacketFields, at: int) -> Layers:
     """Extract the IPv4 fields (RFC 791), if the header length and total length are consistent and fit in the frame."""
     if len(frame) < at + 20:
         return Layers(at)
     version, tos, total, fragment, ttl, protocol, src, dst = _IPV4.unpack_from(frame, at)
-    header = (version & 0xF) * 4
+    header_size = (version & 0xF) * 4
     end = at + total
-    if header < 20 or header > total or end > len(frame):
+    if header_size < 20 or header_size > total or end > len(frame):
         return Layers(at)
+
     flow[slot.NW_SRC] = src
     flow[slot.NW_DST] = dst
     flow[slot.NW_TOS] = tos
     flow[slot.NW_TTL] = ttl
     flow[slot.NW_PROTO] = protocol
-    if fragment & 0x3FFF:
-        if fragment & 0x1FFF:
+    if fragment & _IPV4_MORE_OR_OFFSET:
+        if fragment & _IPV4_OFFSET:
             flow[slot.NW_FRAG] = slot.FRAG_ANY | slot.FRAG_LATER
             return Layers(at, -1, end)
         flow[slot.NW_FRAG] = slot.FRAG_ANY
-    l4 = at + header
-    _transport(frame, flow, l4, end, protocol)
+
+    l4 = at + header_size
+    _parse_transport(frame, flow, l4, end, protocol)
     return Layers(at, l4, end)
 
 
-def _ipv6(frame: bytes, flow: PacketFields, at: int) -> Layers:
+def _parse_ipv6(frame: bytes, flow: PacketFields, at: int) -> Layers:
     """Extract the IPv6 fields (RFC 8200), if the frame has the whole payload."""
     if len(frame) < at + 40:
         return Layers(at)
@@ -203,51 +221,57 @@ def _ipv6(frame: bytes, flow: PacketFields, at: int) -> Layers:
     end = l4 + length
     if end > len(frame):
         return Layers(at)
+
     flow[slot.IPV6_SRC] = src << 64 | src_low
     flow[slot.IPV6_DST] = dst << 64 | dst_low
     if protocol in _EXTENSIONS:
-        l4, protocol, flow[slot.NW_FRAG] = _extensions(frame, l4, end, protocol)
+        l4, protocol, flow[slot.NW_FRAG] = _skip_extensions(frame, l4, end, protocol)
         if l4 < 0:
             return Layers(at)
+
     flow[slot.IPV6_LABEL] = word & 0xFFFFF
     flow[slot.NW_TOS] = word >> 20 & 0xFF
     flow[slot.NW_TTL] = hops
     flow[slot.NW_PROTO] = protocol
     if flow[slot.NW_FRAG] & slot.FRAG_LATER:
         return Layers(at, -1, end)
-    _transport(frame, flow, l4, end, protocol)
+    _parse_transport(frame, flow, l4, end, protocol)
     return Layers(at, l4, end)
 
 
 _EXTENSIONS = frozenset((_HOP_BY_HOP, _ROUTING, _FRAGMENT, _AUTHENTICATION, _DESTINATION_OPTIONS))
 
 
-def _size(protocol: int, length: int) -> int:
+def _extension_size(protocol: int, length: int) -> int:
     """The length of an extension header in bytes."""
     if protocol == _FRAGMENT:
         return 8
-    return (length + 2) * 4 if protocol == _AUTHENTICATION else (length + 1) * 8
+    if protocol == _AUTHENTICATION:
+        return (length + 2) * 4
+    return (length + 1) * 8
 
 
-def _extensions(frame: bytes, at: int, end: int, protocol: int) -> tuple[int, int, int]:
-    """Skip extension headers: returns the start of the transport header (-1 if truncated), its protocol and the
-    fragment bits.
+def _skip_extensions(frame: bytes, at: int, end: int, protocol: int) -> tuple[int, int, int]:
+    """Skip extension headers.
+
+    Returns the start of the transport header (-1 if truncated), its protocol and the fragment bits.
     """
     fragment = 0
     while protocol in _EXTENSIONS:
         if at + 8 > end:
             return -1, 0, 0
-        following = frame[at]
-        size = _size(protocol, frame[at + 1])
+        next_header = frame[at]
+        size = _extension_size(protocol, frame[at + 1])
         if protocol == _FRAGMENT:
-            offset = int.from_bytes(frame[at + 2 : at + 4], "big")
-            if offset & 0xFFF8:
+            offset_and_flags = int.from_bytes(frame[at + 2 : at + 4], "big")
+            if offset_and_flags & _IPV6_OFFSET:
                 return at + 8, _FRAGMENT, slot.FRAG_ANY | slot.FRAG_LATER
             # Do not mark an atomic fragment (offset 0, no more fragments) as a fragment, because it is a whole packet
             # (RFC 6946).
-            fragment = slot.FRAG_ANY if offset else fragment
-        at = at + size
-        protocol = following
+            if offset_and_flags:
+                fragment = slot.FRAG_ANY
+        at += size
+        protocol = next_header
         if at > end:
             return -1, 0, 0
     return at, protocol, fragment
@@ -258,17 +282,20 @@ def fragment_header(frame: bytes, layers: Layers) -> int:
     at = layers.l3 + 40
     protocol = frame[layers.l3 + 6]
     while protocol in _EXTENSIONS and protocol != _FRAGMENT:
-        at, protocol = at + _size(protocol, frame[at + 1]), frame[at]
+        size = _extension_size(protocol, frame[at + 1])
+        protocol = frame[at]
+        at += size
     return at if protocol == _FRAGMENT else -1
 
 
-def _transport(frame: bytes, flow: PacketFields, at: int, end: int, protocol: int) -> None:
+def _parse_transport(frame: bytes, flow: PacketFields, at: int, end: int, protocol: int) -> None:
     """Extract the transport ports, or the ICMP or IGMP type and code, if the header is complete."""
     size = end - at
     if protocol == TCP:
         if size >= 20:
             src, dst, flags = _TCP.unpack_from(frame, at)
-            if 20 <= (flags >> 12) * 4 <= size:
+            header_size = (flags >> 12) * 4
+            if 20 <= header_size <= size:
                 flow[slot.TP_SRC] = src
                 flow[slot.TP_DST] = dst
                 flow[slot.TCP_FLAGS] = flags & 0xFFF
@@ -279,32 +306,38 @@ def _transport(frame: bytes, flow: PacketFields, at: int, end: int, protocol: in
         if size >= 12:
             flow[slot.TP_SRC], flow[slot.TP_DST] = _TWO_SHORTS.unpack_from(frame, at)
     elif size >= 8 and protocol in (ICMP, IGMP, ICMPV6):
-        flow[slot.TP_SRC], flow[slot.TP_DST] = kind, code = _TWO_BYTES.unpack_from(frame, at)
-        if protocol == ICMPV6 and code == 0 and kind in (135, 136):
+        kind, code = _TWO_BYTES.unpack_from(frame, at)
+        flow[slot.TP_SRC] = kind
+        flow[slot.TP_DST] = code
+        if protocol == ICMPV6 and code == 0 and kind in _NEIGHBOR_DISCOVERY:
             flow[slot.ND_RESERVED] = _WORD.unpack_from(frame, at + 4)[0]
-            _neighbor(frame, flow, at + 8, end)
+            _parse_neighbor_discovery(frame, flow, at + 8, end)
 
 
-def _neighbor(frame: bytes, flow: PacketFields, at: int, end: int) -> None:
+def _parse_neighbor_discovery(frame: bytes, flow: PacketFields, at: int, end: int) -> None:
     """A neighbor solicitation's or advertisement's target and link-layer addresses (RFC 4861, 4.3 and 4.4)."""
     if end - at < 16:
         return
     target = int.from_bytes(frame[at : at + 16], "big")
-    addresses = [0, 0]
+
+    addresses = {_SOURCE_LINK_ADDRESS: 0, _TARGET_LINK_ADDRESS: 0}
     option = at + 16
     while option + 8 <= end:
         kind = frame[option]
-        units = frame[option + 1]
-        if units == 0 or option + units * 8 > end:
+        size = frame[option + 1] * 8
+        if size == 0 or option + size > end:
             break
-        if units == 1 and kind in (1, 2):
-            if addresses[kind - 1]:
+        if size == 8 and kind in addresses:
+            if addresses[kind]:
                 return  # Leave the target and addresses zero: a duplicate option invalidates them.
-            addresses[kind - 1] = int.from_bytes(frame[option + 2 : option + 8], "big")
-            flow[slot.ND_OPTIONS_TYPE] = flow[slot.ND_OPTIONS_TYPE] or kind
-        option += units * 8
+            addresses[kind] = int.from_bytes(frame[option + 2 : option + 8], "big")
+            if not flow[slot.ND_OPTIONS_TYPE]:
+                flow[slot.ND_OPTIONS_TYPE] = kind
+        option += size
+
     flow[slot.ND_TARGET] = target
-    flow[slot.ARP_SHA], flow[slot.ARP_THA] = addresses
+    flow[slot.ARP_SHA] = addresses[_SOURCE_LINK_ADDRESS]
+    flow[slot.ARP_THA] = addresses[_TARGET_LINK_ADDRESS]
 
 
 forward(__name__, Flow="pyovn.packet.flow:PacketFields")

@@ -15,8 +15,10 @@ from pyovn.packet.checksum import checksum, ones_sum, pseudo_header
 from pyovn.packet.flow import ETH_MPLS, ETH_MPLS_MULTICAST, ETH_QINQ, ETH_VLAN, TCP, UDP
 from pyovn.packet.sctp import crc32c
 
-TCP_V4, TCP_V6, UDP_SEGMENTS = 1, 4, 5
-"""The GSO types of the virtio-net header."""
+# The GSO types of the virtio-net header.
+TCP_V4 = 1
+TCP_V6 = 4
+UDP_SEGMENTS = 5
 
 _HEADER = Struct("=BBHHHH")
 HEADER_SIZE = _HEADER.size
@@ -42,8 +44,10 @@ _LONG = Struct(">I")
 
 
 class Offload(NamedTuple):
-    """The work still pending on a frame: compute the checksum from `start` on, and split the payload into segments of
-    `size` bytes. Until then the checksum is partial: its field holds the sum of the pseudo-header, not complemented.
+    """The checksum and segmentation that are still pending on a frame.
+
+    The checksum must be computed from `start` on, and the payload split into segments of `size` bytes. Until then the
+    checksum is partial: its field holds the sum of the pseudo-header, not complemented.
     """
 
     start: int
@@ -57,10 +61,10 @@ class Offload(NamedTuple):
 
 def read(header: bytes, frame: bytes) -> tuple[bytes, Offload | None]:
     """Interpret a frame's virtio-net header. Returns the frame and its offloads, or None if it has none."""
-    offload, is_open = _parse_header(header)
-    if offload is None or is_open:
+    offload, is_partial = _parse_header(header)
+    if offload is None or is_partial:
         return frame, offload
-    frame, start = _opened(frame, offload.kind)
+    frame, start = _with_partial_checksum(frame, offload.kind)
     return frame, offload._replace(start=start)
 
 
@@ -71,11 +75,14 @@ def _parse_header(header: bytes) -> tuple[Offload | None, bool]:
     Cached, because there are few distinct headers.
     """
     flags, kind, _, size, start, offset = _HEADER.unpack(header)
-    kind = kind & ~_ECN
-    is_open = bool(flags & _NEEDS_CHECKSUM)
-    if not size or kind not in (TCP_V4, TCP_V6, UDP_SEGMENTS):
-        return Offload(start, offset) if is_open else None, is_open
-    return Offload(start, CHECKSUM_AT[UDP if kind == UDP_SEGMENTS else TCP], kind, size), is_open
+    kind &= ~_ECN
+    is_partial = bool(flags & _NEEDS_CHECKSUM)
+    if size and kind in (TCP_V4, TCP_V6, UDP_SEGMENTS):
+        protocol = UDP if kind == UDP_SEGMENTS else TCP
+        return Offload(start, CHECKSUM_AT[protocol], kind, size), is_partial
+    if is_partial:
+        return Offload(start, offset), True
+    return None, False
 
 
 @lru_cache(maxsize=4096)
@@ -87,28 +94,35 @@ def shortened(header: bytes, length: int) -> bytes:
 
 def write_header(frame: bytes, offload: Offload) -> bytes:
     """The virtio-net header that tells the kernel a frame's offloads."""
-    return _written(offload, offload.kind in (TCP_V4, TCP_V6) and bool(frame[offload.start + 13] & _CWR))
+    has_cwr = offload.kind in (TCP_V4, TCP_V6) and bool(frame[offload.start + 13] & _CWR)
+    return _build_header(offload, has_cwr)
 
 
 @lru_cache(maxsize=4096)
-def _written(offload: Offload, is_reduced: bool) -> bytes:
-    """Build a virtio-net header. `is_reduced` means that the first segment has the TCP CWR flag."""
+def _build_header(offload: Offload, has_cwr: bool) -> bytes:
+    """Build a virtio-net header. `has_cwr` means that the first segment has the TCP CWR flag."""
     start, offset, kind, size = offload
-    return _HEADER.pack(_NEEDS_CHECKSUM, kind | _ECN * is_reduced, start + offset + 2, size, start, offset)
+    if has_cwr:
+        kind |= _ECN
+    checksum_end = start + offset + 2
+    return _HEADER.pack(_NEEDS_CHECKSUM, kind, checksum_end, size, start, offset)
 
 
 def is_of(offload: Offload, frame: bytes, protocol: int, l4: int) -> bool:
-    """Whether `offload` applies to the frame's TCP or UDP header at offset `l4`, with a segmentation type that fits
-    `protocol`.
-    """
-    if offload.start != l4 or offload.offset != CHECKSUM_AT.get(protocol) or l4 + offload.offset + 2 > len(frame):
+    """Whether `offload` fits the frame's TCP or UDP header at offset `l4`, in its offsets and its GSO type."""
+    if offload.start != l4 or offload.offset != CHECKSUM_AT.get(protocol):
         return False
-    return not offload.kind or (offload.kind == UDP_SEGMENTS) == (protocol == UDP)
+    if l4 + offload.offset + 2 > len(frame):
+        return False
+    if not offload.kind:
+        return True
+    return (offload.kind == UDP_SEGMENTS) == (protocol == UDP)
 
 
 def is_cut_fine(frame: bytes, offload: Offload) -> bool:
-    """Whether the segment size is unreasonably small: below 8 bytes for TCP (Linux's minimum since 5.2), or giving more
-    than `MAX_DATAGRAMS` for UDP.
+    """Whether the segment size is unreasonably small.
+
+    For TCP, that is below 8 bytes (Linux's minimum since 5.2). For UDP, it gives more than `MAX_DATAGRAMS`.
     """
     if offload.kind == UDP_SEGMENTS:
         return len(frame) - offload.start - 8 > MAX_DATAGRAMS * offload.size
@@ -117,7 +131,9 @@ def is_cut_fine(frame: bytes, offload: Offload) -> bool:
 
 def longest(frame: bytes, offload: Offload) -> int:
     """The length of the longest frame after segmentation."""
-    return min(len(frame), _payload_at(frame, offload) + offload.size) if offload.kind else len(frame)
+    if not offload.kind:
+        return len(frame)
+    return min(len(frame), _payload_at(frame, offload) + offload.size)
 
 
 def whole_frames(frame: bytes, offload: Offload, limit: int | None = None) -> list[bytes]:
@@ -125,20 +141,18 @@ def whole_frames(frame: bytes, offload: Offload, limit: int | None = None) -> li
 
     Returns the frames to put on the wire; with `limit`, at most that many.
     """
-    if (
-        offload.kind
-        and len(frame) > _payload_at(frame, offload) + offload.size
-        and network_at(frame) + 20 <= offload.start
-    ):
-        outer = network_at(frame)
-        inner = _inner_network_at(frame, outer, offload.start)
-        segments = _segments(frame, offload, inner, limit)
-        return (
-            segments
-            if inner == outer
-            else [_with_outer_headers(each, outer, number) for number, each in enumerate(segments)]
-        )
-    return [completed(frame, offload)]
+    if not offload.kind or len(frame) <= _payload_at(frame, offload) + offload.size:
+        return [completed(frame, offload)]
+    outer = network_at(frame)
+    if outer + 20 > offload.start:
+        # No IP header fits before the transport header, so the frame cannot be segmented.
+        return [completed(frame, offload)]
+
+    inner = _inner_network_at(frame, outer, offload.start)
+    segments = _segments(frame, offload, inner, limit)
+    if inner == outer:
+        return segments
+    return [_with_outer_headers(segment, outer, number) for number, segment in enumerate(segments)]
 
 
 def _inner_network_at(frame: bytes, outer: int, l4: int) -> int:
@@ -147,19 +161,29 @@ def _inner_network_at(frame: bytes, outer: int, l4: int) -> int:
     It differs from `outer` if the sending VM has encapsulated the packet in its own tunnel.
     """
     earliest = _transport_at(frame, outer)
+
+    # Try each size of an IPv4 header. Its version, header length and total length must all fit.
     for at in range(l4 - 20, max(earliest, l4 - 60) - 1, -4):
-        if frame[at] == 0x40 | (l4 - at) // 4 and _WORD.unpack_from(frame, at + 2)[0] == len(frame) - at:
-            return at
+        version_and_length = 0x40 | (l4 - at) // 4
+        if frame[at] == version_and_length:
+            (total_length,) = _WORD.unpack_from(frame, at + 2)
+            if total_length == len(frame) - at:
+                return at
+
+    # Try an IPv6 header without extensions.
     at = l4 - 40
-    return (
-        at
-        if at >= earliest and frame[at] >> 4 == 6 and _WORD.unpack_from(frame, at + 4)[0] == len(frame) - l4
-        else outer
-    )
+    if at >= earliest and frame[at] >> 4 == 6:
+        (payload_length,) = _WORD.unpack_from(frame, at + 4)
+        if payload_length == len(frame) - l4:
+            return at
+    return outer
 
 
 def _transport_at(frame: bytes, l3: int) -> int:
-    return l3 + (40 if frame[l3] >> 4 == 6 else max(20, (frame[l3] & 0xF) * 4))
+    """The end of the IP header that starts at offset `l3`."""
+    if frame[l3] >> 4 == 6:
+        return l3 + 40
+    return l3 + max(20, (frame[l3] & 0xF) * 4)
 
 
 def _with_outer_headers(segment: bytes, l3: int, number: int) -> bytes:
@@ -174,20 +198,22 @@ def _with_outer_headers(segment: bytes, l3: int, number: int) -> bytes:
     else:
         protocol = frame[l3 + 9]
         addresses = frame[l3 + 12 : l3 + 20]
-        _TWO_WORDS.pack_into(
-            frame, l3 + 2, (len(frame) - l3) & 0xFFFF, (_WORD.unpack_from(frame, l3 + 4)[0] + number) & 0xFFFF
-        )
-        _WORD.pack_into(frame, l3 + 10, checksum(bytes(frame[l3 : l3 + 10] + frame[l3 + 12 : l4])))
+        total_length = len(frame) - l3
+        (first_id,) = _WORD.unpack_from(frame, l3 + 4)
+        _TWO_WORDS.pack_into(frame, l3 + 2, total_length & 0xFFFF, (first_id + number) & 0xFFFF)
+        without_checksum = bytes(frame[l3 : l3 + 10] + frame[l3 + 12 : l4])
+        _WORD.pack_into(frame, l3 + 10, checksum(without_checksum))
+
     if protocol == UDP:
         _TWO_WORDS.pack_into(frame, l4 + 4, length & 0xFFFF, 0)
-        if any(segment[l4 + 6 : l4 + 8]):
-            _WORD.pack_into(
-                frame,
-                l4 + 6,
-                checksum(bytes(frame[l4:]), pseudo_header(int.from_bytes(addresses), 0, UDP, length)) or 0xFFFF,
-            )
+        has_checksum = any(segment[l4 + 6 : l4 + 8])
+        if has_checksum:
+            pseudo_sum = pseudo_header(int.from_bytes(addresses), 0, UDP, length)
+            udp_checksum = checksum(bytes(frame[l4:]), pseudo_sum) or 0xFFFF
+            _WORD.pack_into(frame, l4 + 6, udp_checksum)
     elif protocol == _GRE and frame[l4] & _GRE_CHECKSUM:
-        _LONG.pack_into(frame, l4 + 4, checksum(segment[l4 : l4 + 4] + segment[l4 + 8 :]) << 16)
+        gre_checksum = checksum(segment[l4 : l4 + 4] + segment[l4 + 8 :])
+        _TWO_WORDS.pack_into(frame, l4 + 4, gre_checksum, 0)
     return bytes(frame)
 
 
@@ -195,19 +221,28 @@ def _payload_at(frame: bytes, offload: Offload) -> int:
     """The offset of the payload to be segmented."""
     if offload.kind == UDP_SEGMENTS:
         return offload.start + 8
-    return offload.start + max(20, (frame[offload.start + 12] >> 4) * 4 if len(frame) > offload.start + 12 else 0)
+    if len(frame) <= offload.start + 12:
+        return offload.start + 20
+    header_size = (frame[offload.start + 12] >> 4) * 4
+    return offload.start + max(20, header_size)
 
 
-def _opened(frame: bytes, kind: int) -> tuple[bytes, int]:
-    """Replace the checksum of a frame that a NIC coalesced (GRO) by a partial checksum, as a sender with offloads would
-    leave it. Returns the frame and the offset of its transport header.
+def _with_partial_checksum(frame: bytes, kind: int) -> tuple[bytes, int]:
+    """Give a frame that a NIC coalesced (GRO) a partial checksum, as a sender with offloads would leave it.
+
+    Returns the frame and the offset of its transport header.
     """
     l3 = network_at(frame)
-    is_ipv6 = frame[l3 : l3 + 1] >= b"\x60"
-    l4 = l3 + (40 if is_ipv6 else (frame[l3] & 0xF) * 4 if len(frame) > l3 else 0)
+    first_byte = frame[l3] if len(frame) > l3 else 0
+    if first_byte >> 4 >= 6:
+        l4 = l3 + 40
+        addresses = frame[l3 + 8 : l3 + 40]
+    else:
+        l4 = l3 + (first_byte & 0xF) * 4
+        addresses = frame[l3 + 12 : l3 + 20]
+
     protocol = UDP if kind == UDP_SEGMENTS else TCP
     at = l4 + CHECKSUM_AT[protocol]
-    addresses = frame[l3 + 8 : l3 + 40] if is_ipv6 else frame[l3 + 12 : l3 + 20]
     partial = pseudo_header(int.from_bytes(addresses, "big"), 0, protocol, len(frame) - l4) or 0xFFFF
     return frame[:at] + partial.to_bytes(2, "big") + frame[at + 2 :], l4
 
@@ -216,57 +251,86 @@ def completed(frame: bytes, offload: Offload) -> bytes:
     """Complete the checksum: the field already holds the pseudo-header's sum."""
     start, offset, _, _ = offload
     at = start + offset
-    if at + (4 if offset == _CRC_AT else 2) > len(frame):
+    end = at + (4 if offset == _CRC_AT else 2)
+    if end > len(frame):
         return frame
+
     if offset == _CRC_AT:
-        return frame[:at] + crc32c(frame[start:at] + bytes(4) + frame[at + 4 :]).to_bytes(4, "little") + frame[at + 4 :]
-    return frame[:at] + (checksum(frame[start:]) or 0xFFFF).to_bytes(2, "big") + frame[at + 2 :]
+        with_zero_crc = frame[start:at] + bytes(4) + frame[end:]
+        field = crc32c(with_zero_crc).to_bytes(4, "little")
+    else:
+        field = (checksum(frame[start:]) or 0xFFFF).to_bytes(2, "big")
+    return frame[:at] + field + frame[end:]
 
 
 def _segments(frame: bytes, offload: Offload, l3: int, limit: int | None) -> list[bytes]:
-    """The segments of a long frame, each with `size` bytes of payload; `l3` is the offset of their IP header."""
+    """The segments of a long frame, each with `size` bytes of payload; `l3` is the offset of their IP header.
+
+    One copy of the headers serves as the template for all segments. The bytes that they share are summed only once,
+    and each segment adds its own fields and payload to these sums.
+    """
     l4, offset, kind, size = offload
     payload_at = _payload_at(frame, offload)
-    start = bytearray(frame[:payload_at])
-    transport = payload_at - l4
-    _WORD.pack_into(start, l4 + offset, 0)
-    is_ipv4 = start[l3] >> 4 != 6
+    headers = bytearray(frame[:payload_at])
+    is_ipv4 = headers[l3] >> 4 != 6
+    is_udp = kind == UDP_SEGMENTS
+
+    # Zero the fields that differ between segments, and sum the others.
+    _WORD.pack_into(headers, l4 + offset, 0)
     if is_ipv4:
-        _LONG.pack_into(start, l3 + 2, 0)
-        _WORD.pack_into(start, l3 + 10, 0)
-    # Sum the header bytes that all segments share only once; the loop below adds the fields that differ.
-    network_sum = ones_sum(bytes(start[l3 : l3 + (start[l3] & 0xF) * 4]))
-    addresses = int.from_bytes(start[l3 + 12 : l3 + 20] if is_ipv4 else start[l3 + 8 : l3 + 40], "big")
-    pseudo_sum = pseudo_header(addresses, 0, UDP if kind == UDP_SEGMENTS else TCP, 0)
-    identification = int.from_bytes(frame[l3 + 4 : l3 + 6], "big")
-    (sequence,), flags = ((0,), 0) if kind == UDP_SEGMENTS else (_LONG.unpack_from(frame, l4 + 4), frame[l4 + 13])
-    # Zero the fields that differ between segments, so that they are not part of the shared sum.
-    if kind == UDP_SEGMENTS:
-        _WORD.pack_into(start, l4 + 4, 0)
+        _LONG.pack_into(headers, l3 + 2, 0)
+        _WORD.pack_into(headers, l3 + 10, 0)
+        addresses = headers[l3 + 12 : l3 + 20]
     else:
-        start[l4 + 4 : l4 + 8] = bytes(4)
-        start[l4 + 13] = 0
-    common_sum = pseudo_sum + ones_sum(bytes(start[l4:]))
+        addresses = headers[l3 + 8 : l3 + 40]
+    ipv4_header_size = (headers[l3] & 0xF) * 4
+    network_sum = ones_sum(bytes(headers[l3 : l3 + ipv4_header_size]))
+    first_id = int.from_bytes(frame[l3 + 4 : l3 + 6], "big")
+
+    first_sequence = all_flags = 0
+    if is_udp:
+        _WORD.pack_into(headers, l4 + 4, 0)
+    else:
+        (first_sequence,) = _LONG.unpack_from(frame, l4 + 4)
+        all_flags = frame[l4 + 13]
+        headers[l4 + 4 : l4 + 8] = bytes(4)
+        headers[l4 + 13] = 0
+    pseudo_sum = pseudo_header(int.from_bytes(addresses, "big"), 0, UDP if is_udp else TCP, 0)
+    common_sum = pseudo_sum + ones_sum(bytes(headers[l4:]))
+
     segments = []
-    for number, begin in enumerate(range(payload_at, len(frame), size)[:limit]):
-        part = frame[begin : begin + size]
-        length = transport + len(part)
+    l4_header_size = payload_at - l4
+    starts = range(payload_at, len(frame), size)
+    for number, start in enumerate(starts[:limit]):
+        payload = frame[start : start + size]
+        length = l4_header_size + len(payload)
+
         if is_ipv4:
-            total = l4 - l3 + length
-            counted = (identification + number) & 0xFFFF
-            _TWO_WORDS.pack_into(start, l3 + 2, total, counted)
-            _WORD.pack_into(start, l3 + 10, -(network_sum + total + counted) % 0xFFFF)
+            total_length = l4 - l3 + length
+            identification = (first_id + number) & 0xFFFF
+            _TWO_WORDS.pack_into(headers, l3 + 2, total_length, identification)
+            _WORD.pack_into(headers, l3 + 10, -(network_sum + total_length + identification) % 0xFFFF)
         else:
-            _WORD.pack_into(start, l3 + 4, l4 - l3 - 40 + length)
-        if kind == UDP_SEGMENTS:
-            _WORD.pack_into(start, l4 + 4, own := length)
+            _WORD.pack_into(headers, l3 + 4, l4 - l3 - 40 + length)
+
+        if is_udp:
+            _WORD.pack_into(headers, l4 + 4, length)
+            fields_sum = length
         else:
-            _LONG.pack_into(start, l4 + 4, own := (sequence + begin - payload_at) & 0xFFFFFFFF)
+            sequence = (first_sequence + start - payload_at) & 0xFFFFFFFF
             # Only the first segment has CWR, and only the last one FIN and PSH.
-            start[l4 + 13] = flags & ~((_CWR if number else 0) | (_FIN_PSH if begin + size < len(frame) else 0))
-            own += start[l4 + 13]
-        _WORD.pack_into(start, l4 + offset, 0xFFFF - (common_sum + length + own + ones_sum(part)) % 0xFFFF)
-        segments.append(b"".join((start, part)))
+            flags = all_flags
+            if number:
+                flags &= ~_CWR
+            if start + size < len(frame):
+                flags &= ~_FIN_PSH
+            _LONG.pack_into(headers, l4 + 4, sequence)
+            headers[l4 + 13] = flags
+            fields_sum = sequence + flags
+
+        transport_sum = common_sum + length + fields_sum + ones_sum(payload)
+        _WORD.pack_into(headers, l4 + offset, 0xFFFF - transport_sum % 0xFFFF)
+        segments.append(b"".join((headers, payload)))
     return segments
 
 
@@ -275,8 +339,10 @@ def network_at(frame: bytes) -> int:
     at = 14
     eth_type = int.from_bytes(frame[12:14], "big")
     while eth_type in (ETH_VLAN, ETH_QINQ):
-        at, eth_type = at + 4, int.from_bytes(frame[at + 2 : at + 4], "big")
+        eth_type = int.from_bytes(frame[at + 2 : at + 4], "big")
+        at += 4
     if eth_type in (ETH_MPLS, ETH_MPLS_MULTICAST):
+        # Skip to the label with the bottom-of-stack bit, and then past it.
         while len(frame) > at + 2 and not frame[at + 2] & 1:
             at += 4
         at += 4

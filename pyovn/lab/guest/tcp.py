@@ -22,7 +22,7 @@ FIRST_SEGMENTS = 10
 """How many segments are sent before the first acknowledgment (RFC 6928)."""
 DUPLICATES = 3
 """The number of duplicate acknowledgments after which a segment counts as lost."""
-NOWHERE = -1
+
 _WRAP = 1 << 32
 _MSS = b"\2\4"
 """The kind and length bytes of the TCP maximum segment size option."""
@@ -56,7 +56,9 @@ class State(Enum):
 def near(reference: int, number: int) -> int:
     """Unwrap a 32-bit sequence number to the value nearest to `reference`."""
     distance = (number - reference) % _WRAP
-    return reference + distance - (_WRAP if distance >= _WRAP // 2 else 0)
+    if distance >= _WRAP // 2:
+        distance -= _WRAP
+    return reference + distance
 
 
 @dataclass(slots=True, eq=False)
@@ -81,7 +83,7 @@ class TcpSocket:
     """The next sequence number expected from the peer (RCV.NXT)."""
     peer_done: bool = False
     """Whether the peer has sent FIN."""
-    _early: dict[int, tuple[bytes, bool]] = field(default_factory=dict)
+    _out_of_order: dict[int, tuple[bytes, bool]] = field(default_factory=dict)
     """Out-of-order data, each piece with its FIN flag."""
 
     done: bool = False
@@ -96,14 +98,15 @@ class TcpSocket:
     """The next sequence number to send (SND.NXT)."""
     _sent: int = 0
     """The highest value that `_next` has had."""
-    _allowed: float = 0.0
+    _congestion_window: float = 0.0
     """The congestion window, in bytes."""
     _threshold: float = float(WINDOW)
-    _window: int = WINDOW
+    """The slow start threshold, in bytes."""
+    _peer_window: int = WINDOW
     """The peer's receive window."""
     _duplicates: int = 0
-    _recover: int = NOWHERE
-    """NewReno's recovery point: a partial acknowledgment below it indicates another loss."""
+    _recover: int | None = None
+    """NewReno's recovery point, during fast recovery. A partial acknowledgment below it indicates another loss."""
     _timed: tuple[int, float] | None = None
     """The sequence number of the segment that is being timed for an RTT sample, and the time at which it was sent."""
     _rtt: float = 0.0
@@ -122,7 +125,7 @@ class TcpSocket:
     @property
     def room(self) -> float:
         """How many bytes may be in flight."""
-        return min(self._allowed, self._window)
+        return min(self._congestion_window, self._peer_window)
 
     @property
     def unsent(self) -> int:
@@ -131,6 +134,7 @@ class TcpSocket:
 
     @property
     def _end(self) -> int:
+        """The sequence number after the last byte of data, which FIN takes."""
         return self._start + len(self._data)
 
     def send(self, data: bytes, now: float) -> None:
@@ -145,25 +149,34 @@ class TcpSocket:
 
     def withdraw(self) -> None:
         """Discard the data that has not been sent yet."""
-        del self._data[max(self._next - self._start, 0) :]
+        in_flight = max(self._next - self._start, 0)
+        del self._data[in_flight:]
 
     def abort(self) -> None:
         """Abort the connection with a reset."""
         self._send(RST | ACK, self._next, b"")
-        self.state = State.CLOSED
-        self.due = NEVER
+        self._finish(State.CLOSED)
 
     def push(self, now: float) -> None:
         """Send as much data as the windows allow."""
-        self._allowed = self._allowed or float(FIRST_SEGMENTS * self.mss)
+        if not self._congestion_window:
+            self._congestion_window = float(FIRST_SEGMENTS * self.mss)
         if self._next == 0 and not self.over:
-            self._transmit(SYN | (ACK if self.state is State.SYN_RECEIVED else 0), 0, b"", now)
-        while self.state is State.ESTABLISHED and self._next < self._end:
-            piece = self._piece(self._next)
-            if self._next > self.acked and self._next + len(piece) > self.acked + min(self._allowed, self._window):
+            flags = SYN | ACK if self.state is State.SYN_RECEIVED else SYN
+            self._transmit(flags, 0, b"", now)
+        if self.state is not State.ESTABLISHED:
+            return
+
+        while self._next < self._end:
+            payload = self._payload_at(self._next)
+            payload_end = self._next + len(payload)
+            # One segment may always be in flight, even if the window is closed.
+            if self._next > self.acked and payload_end > self.acked + self.room:
                 break
-            self._transmit(ACK | (PSH if self._next + len(piece) == self._end else 0), self._next, piece, now)
-        if self.state is State.ESTABLISHED and self.done and self._next == self._end:
+            flags = ACK | PSH if payload_end == self._end else ACK
+            self._transmit(flags, self._next, payload, now)
+
+        if self.done and self._next == self._end:
             self._transmit(ACK | FIN, self._next, b"", now)
 
     def tick(self, now: float) -> None:
@@ -172,46 +185,56 @@ class TcpSocket:
             return
         self.tries += 1
         if self.tries == MAX_TRIES:
-            self.state = State.LOST
-            self.due = NEVER
+            self._finish(State.LOST)
             return
-        self._threshold = max((self._sent - self.acked) / 2, 2 * self.mss)
-        self._allowed = float(self.mss)
+
+        self._lower_threshold()
+        self._congestion_window = float(self.mss)
         self._next = self.acked
-        self._recover = NOWHERE
+        self._recover = None
         self._timed = None
         self.repeated += 1
         self.push(now)
         self.due = now + self._retransmission_timeout() * 2**self.tries
 
     def receive(self, segment: Tcp, now: float) -> None:
+        """Process a segment from the peer, and queue the answers in `segments`."""
         if segment.flags & RST:
-            ended = State.REFUSED if self.state is State.SYN_SENT else State.CLOSED if self.peer_done else State.RESET
-            self.state = ended
-            self.due = NEVER
+            if self.state is State.SYN_SENT:
+                self._finish(State.REFUSED)
+            elif self.peer_done:
+                self._finish(State.CLOSED)
+            else:
+                self._finish(State.RESET)
             return
-        if segment.flags & SYN:
+
+        has_syn = bool(segment.flags & SYN)
+        has_fin = bool(segment.flags & FIN)
+        if has_syn:
             self.open(segment)
         if segment.flags & ACK:
-            self._window = segment.window
-            self._acknowledged(segment, now)
-        if self.expected and (segment.payload or segment.flags & (SYN | FIN)):
-            self._accept(
-                near(self.expected, segment.seq + bool(segment.flags & SYN)), segment.payload, bool(segment.flags & FIN)
-            )
+            self._peer_window = segment.window
+            self._receive_ack(segment, now)
+
+        if self.expected and (segment.payload or has_syn or has_fin):
+            payload_seq = segment.seq + 1 if has_syn else segment.seq
+            self._receive_data(near(self.expected, payload_seq), segment.payload, has_fin)
             if self.state is not State.SYN_RECEIVED:
                 self._send(ACK, self._next, b"")
+
         self.push(now)
         if self.done and self.peer_done and self.acked > self._end:
-            self.state = State.CLOSED
-            self.due = NEVER
+            self._finish(State.CLOSED)
 
     def open(self, segment: Tcp) -> None:
         """Record the peer's initial sequence number and MSS."""
-        self.expected = self.expected or segment.seq + 1
+        if not self.expected:
+            self.expected = segment.seq + 1
         at = segment.options.find(_MSS)
         if at >= 0:
-            self.mss = min(self.mss, int.from_bytes(segment.options[at + 2 : at + 4], "big") or self.mss)
+            peer_mss = int.from_bytes(segment.options[at + 2 : at + 4], "big")
+            if peer_mss:
+                self.mss = min(self.mss, peer_mss)
 
     def fit(self, mss: int, now: float) -> None:
         """Lower the MSS after a segment exceeded the path MTU, and retransmit."""
@@ -226,86 +249,113 @@ class TcpSocket:
         It ends a connection attempt, but an established connection keeps retransmitting.
         """
         if self.state is State.SYN_SENT:
-            self.state = State.UNREACHABLE
-            self.due = NEVER
+            self._finish(State.UNREACHABLE)
             self.failure = why
 
-    def _acknowledged(self, segment: Tcp, now: float) -> None:
+    def _finish(self, state: State) -> None:
+        """Enter a final state, and stop the retransmission timer."""
+        self.state = state
+        self.due = NEVER
+
+    def _lower_threshold(self) -> None:
+        """After a loss, set the slow start threshold to half of the data in flight."""
+        in_flight = self._sent - self.acked
+        self._threshold = max(in_flight / 2, 2 * self.mss)
+
+    def _receive_ack(self, segment: Tcp, now: float) -> None:
+        """Process a segment's acknowledgment number. The third duplicate starts fast retransmit."""
         ack = near(self.acked, segment.ack)
         if ack > self._sent or self.over:
             return
         if ack > self.acked:
-            self._advance(ack, now)
+            self._receive_new_ack(ack, now)
         elif ack == self.acked < self._sent and not segment.payload and not segment.flags & (SYN | FIN):
             self._duplicates += 1
-            if self._duplicates == DUPLICATES and self._recover == NOWHERE:
-                self._threshold = max((self._sent - self.acked) / 2, 2 * self.mss)
-                self._allowed = self._threshold
+            if self._duplicates == DUPLICATES and self._recover is None:
+                self._lower_threshold()
+                self._congestion_window = self._threshold
                 self._recover = self._sent
-                self._repeat()
+                self._retransmit()
 
-    def _advance(self, ack: int, now: float) -> None:
+    def _receive_new_ack(self, ack: int, now: float) -> None:
         """Process an acknowledgment of new data."""
         if self.state in (State.SYN_SENT, State.SYN_RECEIVED):
             self.state = State.ESTABLISHED
-        gone = min(ack, self._end) - self._start
-        del self._data[:gone]
-        self._start += gone
-        self.acked, self._next = ack, max(self._next, ack)
-        self._duplicates = self.tries = 0
-        if self._timed is not None and ack > self._timed[0]:
-            self._measure(now - self._timed[1])
-        if self._recover == NOWHERE:
-            self._allowed += self.mss if self._allowed < self._threshold else self.mss * self.mss / self._allowed
+
+        size = min(ack, self._end) - self._start
+        del self._data[:size]
+        self._start += size
+        self.acked = ack
+        self._next = max(self._next, ack)
+        self._duplicates = 0
+        self.tries = 0
+
+        if self._timed is not None:
+            timed_seq, sent_at = self._timed
+            if ack > timed_seq:
+                self._update_rtt(now - sent_at)
+
+        if self._recover is None:
+            is_slow_start = self._congestion_window < self._threshold
+            if is_slow_start:
+                self._congestion_window += self.mss
+            else:
+                self._congestion_window += self.mss * self.mss / self._congestion_window
         elif ack >= self._recover:
-            self._allowed = self._threshold
-            self._recover = NOWHERE
+            self._congestion_window = self._threshold
+            self._recover = None
         else:
-            self._repeat()
+            self._retransmit()
+
         self.due = now + self._retransmission_timeout() if ack < self._sent else NEVER
 
-    def _accept(self, at: int, payload: bytes, last: bool) -> None:
+    def _receive_data(self, seq: int, payload: bytes, has_fin: bool) -> None:
         """Accept in-order data, and out-of-order data once the gap before it is filled."""
-        self._early[at] = payload, last
-        for at in sorted(self._early):
-            if at > self.expected:
+        self._out_of_order[seq] = payload, has_fin
+        for seq in sorted(self._out_of_order):
+            if seq > self.expected:
                 return
-            payload, last = self._early.pop(at)
-            end = at + len(payload)
+            payload, has_fin = self._out_of_order.pop(seq)
+            end = seq + len(payload)
             if end >= self.expected and not self.peer_done:
-                self.received += payload[self.expected - at :]
-                self.expected = end + last
-                self.peer_done = last
+                self.received += payload[self.expected - seq :]
+                self.expected = end + 1 if has_fin else end
+                self.peer_done = has_fin
 
-    def _piece(self, at: int) -> bytes:
-        return bytes(self._data[at - self._start : at - self._start + self.mss])
+    def _payload_at(self, seq: int) -> bytes:
+        """The payload of the segment that starts at a sequence number."""
+        offset = seq - self._start
+        return bytes(self._data[offset : offset + self.mss])
 
-    def _repeat(self) -> None:
+    def _retransmit(self) -> None:
         """Send the first unacknowledged segment again."""
         self._timed = None
         self.repeated += 1
         if self.acked < self._end:
-            self._send(ACK, self.acked, self._piece(self.acked))
+            self._send(ACK, self.acked, self._payload_at(self.acked))
         elif self.done:
             self._send(ACK | FIN, self.acked, b"")
 
-    def _transmit(self, flags: int, at: int, payload: bytes, now: float) -> None:
+    def _transmit(self, flags: int, seq: int, payload: bytes, now: float) -> None:
         """Send a segment that consumes sequence numbers, and so must be acknowledged."""
-        self._send(flags, at, payload)
-        self._next = at + len(payload) + bool(flags & (SYN | FIN))
+        self._send(flags, seq, payload)
+        self._next = seq + len(payload)
+        if flags & (SYN | FIN):
+            self._next += 1
         if self._next > self._sent:
             self._sent = self._next
-            self._timed = self._timed or (at, now)
+            if self._timed is None:
+                self._timed = seq, now
         if self.due == NEVER:
             self.due = now + self._retransmission_timeout()
 
-    def _send(self, flags: int, at: int, payload: bytes) -> None:
+    def _send(self, flags: int, seq: int, payload: bytes) -> None:
         options = _MSS + self.mss.to_bytes(2, "big") if flags & SYN else b""
         ack = self.expected % _WRAP if flags & ACK else 0
         ports = self.ends.local_port, self.ends.remote_port
-        self.segments.append(Tcp(*ports, at % _WRAP, ack, flags, WINDOW, payload, options))
+        self.segments.append(Tcp(*ports, seq % _WRAP, ack, flags, WINDOW, payload, options))
 
-    def _measure(self, rtt: float) -> None:
+    def _update_rtt(self, rtt: float) -> None:
         """Smooth the round-trip time (RFC 6298, 2)."""
         self._timed = None
         if self._rtt:
@@ -316,4 +366,6 @@ class TcpSocket:
             self._deviation = rtt / 2
 
     def _retransmission_timeout(self) -> float:
-        return max(self._rtt + 4 * self._deviation, MIN_RETRY_S) if self._rtt else FIRST_RETRY_S
+        if not self._rtt:
+            return FIRST_RETRY_S
+        return max(self._rtt + 4 * self._deviation, MIN_RETRY_S)

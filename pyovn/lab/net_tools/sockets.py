@@ -2,7 +2,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 from typing import NamedTuple
 
 from pyovn.lab.guest.packets import Address
@@ -11,7 +11,7 @@ from pyovn.lab.shell import Outcome
 from pyovn.lab.shell.arguments import ToolArguments, parse
 
 LONG = {"tcp": "t", "udp": "u", "listening": "l", "all": "a", "numeric": "n", "processes": "p", "no-header": "H"}
-ANYBODY = "0.0.0.0:*"
+ANY_PEER = "0.0.0.0:*"
 SERVER_PID = 900
 BACKLOG = 10
 
@@ -21,23 +21,43 @@ class ListedSocket(NamedTuple):
 
     protocol: str
     local: str
-    peer: str = ANYBODY
+    peer: str = ANY_PEER
     program: str = ""
+
+    @property
+    def family(self) -> int:
+        """The IP version. Only IPv6 addresses are written in brackets."""
+        return 6 if "[" in self.local else 4
+
+    @property
+    def is_listening(self) -> bool:
+        return self.peer == ANY_PEER
 
 
 def ss(call: Call) -> Outcome:
     options = parse(call.words, "tulanpH46", "", LONG)
-    lines = (
-        []
-        if "H" in options
-        else [("Netid", "State", "Recv-Q", "Send-Q", "Local Address:Port", "Peer Address:Port", "Process")]
-    )
-    for protocol, local, peer, program in _chosen(call, options):
-        state = "UNCONN" if protocol == "udp" else "LISTEN" if peer == ANYBODY else "ESTAB"
-        user = f'users:(("{program}",pid={SERVER_PID},fd=3))' if program and "p" in options else ""
-        lines.append((protocol, state, "0", str(BACKLOG if state == "LISTEN" else 0), local, peer, user))
-    form = "{0:5} " * (("t" in options) == ("u" in options)) + "{1:6} {2:6} {3:6} {4:>21} {5:>21} {6}"
-    return Outcome("".join(f"{form.format(*line).rstrip()}\n" for line in lines))
+    rows = []
+    if "H" not in options:
+        rows.append(("Netid", "State", "Recv-Q", "Send-Q", "Local Address:Port", "Peer Address:Port", "Process"))
+
+    for socket in _select_sockets(call, options):
+        backlog = 0
+        if socket.protocol == "udp":
+            state = "UNCONN"
+        elif socket.is_listening:
+            state = "LISTEN"
+            backlog = BACKLOG
+        else:
+            state = "ESTAB"
+        process = ""
+        if socket.program and "p" in options:
+            process = f'users:(("{socket.program}",pid={SERVER_PID},fd=3))'
+        rows.append((socket.protocol, state, "0", str(backlog), socket.local, socket.peer, process))
+
+    row_format = "{1:6} {2:6} {3:6} {4:>21} {5:>21} {6}"
+    if len(_protocols(options)) > 1:
+        row_format = "{0:5} " + row_format
+    return Outcome(_format_rows(row_format, rows))
 
 
 def netstat(call: Call) -> Outcome:
@@ -45,39 +65,73 @@ def netstat(call: Call) -> Outcome:
     if "r" in options:
         options.refuse("6", "with -r")
         return call.run(["route"])
-    which = "servers and established" if "a" in options else "only servers" if "l" in options else "w/o servers"
-    lines = [("Proto", "Recv-Q", "Send-Q", "Local Address", "Foreign Address", "State", "PID/Program name")]
-    for protocol, local, peer, program in _chosen(call, options):
-        state = "" if protocol == "udp" else "LISTEN" if peer == ANYBODY else "ESTABLISHED"
-        lines.append((protocol, "0", "0", local, peer, state, f"{SERVER_PID}/{program}" if program else "-"))
-    form = "{0:5} {1:>6} {2:>6} {3:23} {4:23} {5:11}" + " {6}" * ("p" in options)
-    return Outcome(
-        f"Active Internet connections ({which})\n" + "".join(f"{form.format(*line).rstrip()}\n" for line in lines)
-    )
+
+    rows = [("Proto", "Recv-Q", "Send-Q", "Local Address", "Foreign Address", "State", "PID/Program name")]
+    for socket in _select_sockets(call, options):
+        state = ""
+        if socket.protocol == "tcp":
+            state = "LISTEN" if socket.is_listening else "ESTABLISHED"
+        process = f"{SERVER_PID}/{socket.program}" if socket.program else "-"
+        rows.append((socket.protocol, "0", "0", socket.local, socket.peer, state, process))
+
+    if "a" in options:
+        selection = "servers and established"
+    elif "l" in options:
+        selection = "only servers"
+    else:
+        selection = "w/o servers"
+    row_format = "{0:5} {1:>6} {2:>6} {3:23} {4:23} {5:11}"
+    if "p" in options:
+        row_format += " {6}"
+    return Outcome(f"Active Internet connections ({selection})\n" + _format_rows(row_format, rows))
 
 
-def _chosen(call: Call, options: ToolArguments) -> list[ListedSocket]:
-    protocols = [name for name in ("tcp", "udp") if name[0] in options] or ["tcp", "udp"]
+def _format_rows(row_format: str, rows: Iterable[tuple[str, ...]]) -> str:
+    return "".join(row_format.format(*row).rstrip() + "\n" for row in rows)
+
+
+def _protocols(options: ToolArguments) -> list[str]:
+    """The protocols that `-t` and `-u` select; both by default."""
+    protocols = ["tcp", "udp"]
+    return [name for name in protocols if LONG[name] in options] or protocols
+
+
+def _select_sockets(call: Call, options: ToolArguments) -> list[ListedSocket]:
+    """The sockets that the options select, each once. By default, these are the connected ones."""
     options.at_most(0)
-    families = [letter for letter in "46" if letter in options] or ["4", "6"]
-    found = [
-        each
-        for each in dict.fromkeys(_sockets(call))
-        if each.protocol in protocols and "46"["[" in each.local] in families
-    ]
-    return [each for each in found if "a" in options or ("l" in options) == (each.peer == ANYBODY)]
+    protocols = _protocols(options)
+    families = [family for family in (4, 6) if str(family) in options] or [4, 6]
+    unique = dict.fromkeys(_all_sockets(call))
+    sockets = [socket for socket in unique if socket.protocol in protocols and socket.family in families]
+
+    if "a" in options:
+        return sockets
+    wants_listening = "l" in options
+    return [socket for socket in sockets if socket.is_listening == wants_listening]
 
 
-def _sockets(call: Call) -> Iterator[ListedSocket]:
+def _all_sockets(call: Call) -> Iterator[ListedSocket]:
+    """The sockets of the command's network namespace."""
     if not call.namespace:
-        yield from (ListedSocket("tcp", f"0.0.0.0:{port}", program="ovsdb-server") for port in call.names.listening())
-    for stack in (guest.stack for guest in call.devices):
-        yield from (ListedSocket("tcp", _end(stack.tcp.address_of(port), port)) for port in stack.tcp.servers)
-        yield from (ListedSocket("udp", _end(socket.address, port)) for port, socket in stack.udp.bound.items())
-        for ends, socket in stack.tcp.by_ends.items():
-            if socket.connected and not socket.over:
-                yield ListedSocket("tcp", _end(ends.local, ends.local_port), _end(ends.remote, ends.remote_port))
+        for port in call.names.listening():
+            yield ListedSocket("tcp", f"0.0.0.0:{port}", program="ovsdb-server")
+
+    for guest in call.devices:
+        stack = guest.stack
+        for port in stack.tcp.servers:
+            yield ListedSocket("tcp", _format_endpoint(stack.tcp.address_of(port), port))
+        for port, socket in stack.udp.bound.items():
+            yield ListedSocket("udp", _format_endpoint(socket.address, port))
+        for ends, connection in stack.tcp.by_ends.items():
+            if connection.connected and not connection.over:
+                local = _format_endpoint(ends.local, ends.local_port)
+                peer = _format_endpoint(ends.remote, ends.remote_port)
+                yield ListedSocket("tcp", local, peer)
 
 
-def _end(address: Address | None, port: int) -> str:
-    return f"[{address}]:{port}" if address and address.version == 6 else f"{address or '0.0.0.0'}:{port}"
+def _format_endpoint(address: Address | None, port: int) -> str:
+    if address is None:
+        return f"0.0.0.0:{port}"
+    if address.version == 6:
+        return f"[{address}]:{port}"
+    return f"{address}:{port}"

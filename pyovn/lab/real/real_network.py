@@ -133,7 +133,8 @@ class RealNetwork(Cloud):
             self.must(name, f"echo {at} {quote(other)} >> /run/etc/hosts")
             if other != name:
                 self.must(other, f"echo {address} {quote(name)} >> /run/etc/hosts")
-        self._central += [name] * central
+        if central:
+            self._central.append(name)
         for daemon in self._services(name, ""):
             self.must(name, SERVICES[daemon][0])
 

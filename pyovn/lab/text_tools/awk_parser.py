@@ -1,28 +1,51 @@
-"""Parses awk(1), and compiles each construct to a function that takes the running `Program`."""
+"""Parses awk(1), and compiles each construct to a function that takes the running `Program`.
+
+There is no syntax tree. A method of `Parser` consumes the tokens of one construct, and returns a closure that calls
+the closures of the construct's parts.
+"""
 
 from __future__ import annotations
 
 import re
 from collections.abc import Callable
-from dataclasses import dataclass, field
-from typing import Any
+from dataclasses import dataclass
+from enum import Enum, auto
+from typing import Any, NamedTuple
 
 from pyovn.lab.text_tools.awk_values import COMPARISONS, FUNCTIONS, OPERATORS, Program, number, text, truth
 from pyovn.lab.text_tools.regex import compile_regex
 
 Value = Callable[[Program], Any]
-Work = Callable[[Program], None]
+Statement = Callable[[Program], object]
+"""A compiled statement. Its result is ignored, so a `Value` is a statement too."""
 
 _TOKEN = re.compile(
-    r"(?P<blank>(?:[ \t\r]|\\\n|#[^\n"
-    r']*)+)|(?P<string>"(?:\\.|[^"\\])*")|(?P<number>\d+(?:\.\d*)?|\.\d+)|(?P<name>[A-Za-z_]\w*)'
+    r"(?P<blank>(?:[ \t\r]|\\\n|#[^\n]*)+)"
+    r'|(?P<string>"(?:\\.|[^"\\])*")'
+    r"|(?P<number>\d+(?:\.\d*)?|\.\d+)"
+    r"|(?P<name>[A-Za-z_]\w*)"
     r"|(?P<sign>\+\+|--|\|\||&&|[-+*/%^=!<>]=|!~|[-+*/%^=!<>~?:,;(){}\[\]$\n|])"
 )
 _REGEX = re.compile(r"/((?:\\.|\[(?:\\.|[^\]\\])*\]|[^/\\\[])*)/")
 _BEFORE_DIVISION = re.compile(r"[\w)\]$.\"]")
-_ESCAPES = {"n": "\n", "t": "\t", "r": "\r"}
-_PLACES = ("name", "field", "item")
+_ESCAPES = {"n": "\n", "t": "\t", "r": "\r", '"': '"', "\\": "\\", "/": "/"}
+_SUBSEP = "\x1c"
+"""Joins the subscripts of `array[a, b]`."""
 MAX_DEPTH = 50
+
+
+class Token(NamedTuple):
+    kind: str
+    """The name of a group of `_TOKEN`, or "regex"."""
+    text: str
+
+
+class Target(Enum):
+    """The kinds of expression that can be assigned to."""
+
+    VARIABLE = auto()
+    FIELD = auto()
+    ELEMENT = auto()
 
 
 @dataclass(slots=True)
@@ -30,8 +53,9 @@ class Rule:
     """`PATTERN { ACTION }`; a range has two patterns."""
 
     patterns: list[Value | str]
-    action: Work
-    inside: bool = field(default=False)
+    action: Statement
+    inside: bool = False
+    """Whether the range has begun, and not ended yet."""
 
 
 @dataclass(slots=True)
@@ -39,45 +63,73 @@ class Expression:
     """An expression and, if it can be assigned to, its target: a variable, a field or an array element."""
 
     value: Value
-    kind: str = "value"
+    target: Target | None = None
     name: str = ""
+    """The name of the variable or array."""
     index: Value | None = None
+    """The number of the field, or the subscript of the element."""
 
 
-def split_tokens(source: str) -> list[tuple[str, str]]:
-    """The kinds and texts of the tokens."""
-    scanned: list[tuple[str, str]] = []
+@dataclass(slots=True)
+class _ValueList:
+    """Values separated by commas. `print` takes them singly; elsewhere they form one subscript."""
+
+    values: list[Value]
+
+    def __call__(self, run: Program) -> str:
+        return _SUBSEP.join(text(value(run)) for value in self.values)
+
+
+def split_tokens(source: str) -> list[Token]:
+    tokens: list[Token] = []
     at = 0
     while at < len(source):
-        after_value = scanned and scanned[-1][0] != "regex" and _BEFORE_DIVISION.match(scanned[-1][1][-1:])
-        regex = _REGEX.match(source, at) if not after_value else None
+        # A slash is a division after an operand, and starts a regular expression elsewhere.
+        is_after_operand = tokens and _ends_operand(tokens[-1])
+        regex = None if is_after_operand else _REGEX.match(source, at)
         match = regex or _TOKEN.match(source, at)
         if match is None:
             raise ValueError(f"syntax error at {source[at : at + 20]}")
+
         at = match.end()
         if regex:
-            scanned.append(("regex", regex[1].replace("\\/", "/")))
+            tokens.append(Token("regex", regex[1].replace("\\/", "/")))
         elif match.lastgroup != "blank":
-            scanned.append((str(match.lastgroup), match[0]))
-    return scanned
+            tokens.append(Token(str(match.lastgroup), match[0]))
+    return tokens
+
+
+def _ends_operand(token: Token) -> bool:
+    return token.kind != "regex" and _BEFORE_DIVISION.match(token.text[-1]) is not None
 
 
 class Parser:
     """A recursive-descent parser that compiles an awk program into closures."""
 
     def __init__(self, source: str) -> None:
-        self.rest = split_tokens(source)[::-1]
+        self.tokens = split_tokens(source)[::-1]
+        """The remaining tokens, with the next one last."""
         self.depth = 0
 
-    def _next(self) -> str:
-        return self.rest[-1][1] if self.rest and self.rest[-1][0] in ("sign", "name") else ""
+    def _peek_kind(self) -> str:
+        return self.tokens[-1].kind if self.tokens else ""
+
+    def _peek(self) -> str:
+        """The next token if it is an operator, punctuation or a name; otherwise an empty string."""
+        return self.tokens[-1].text if self._peek_kind() in ("sign", "name") else ""
+
+    def _take(self) -> str:
+        """Consume the next token, and return its text."""
+        return self.tokens.pop().text
 
     def _accept(self, *signs: str) -> str:
-        return self.rest.pop()[1] if self._next() in signs and self.rest else ""
+        """Consume and return the next token if it is one of these; otherwise return an empty string."""
+        return self._take() if self._peek() in signs else ""
 
     def _expect(self, sign: str) -> None:
         if not self._accept(sign):
-            raise ValueError(f"syntax error: {sign} is missing before {self.rest[-1][1] if self.rest else 'the end'}")
+            following = self.tokens[-1].text if self.tokens else "the end"
+            raise ValueError(f"syntax error: {sign} is missing before {following}")
 
     def _skip(self, *signs: str) -> None:
         while self._accept(*signs):
@@ -85,44 +137,43 @@ class Parser:
 
     def rules(self) -> list[Rule]:
         """All rules of the program."""
-        parsed: list[Rule] = []
+        rules: list[Rule] = []
         self._skip("\n", ";")
-        while self.rest:
+        while self.tokens:
             patterns: list[Value | str] = []
-            if self._next() in ("BEGIN", "END"):
-                patterns = [self.rest.pop()[1]]
-            elif self._next() != "{":
+            if self._peek() in ("BEGIN", "END"):
+                patterns = [self._take()]
+            elif self._peek() != "{":
                 patterns = [self._expression().value]
                 if self._accept(","):
                     patterns.append(self._expression().value)
-            parsed.append(
-                Rule(patterns, self._block() if self._next() == "{" else lambda run: run.print([run.field(0)]))
-            )
+            action = self._block() if self._peek() == "{" else _print_record
+            rules.append(Rule(patterns, action))
             self._skip("\n", ";")
-        return parsed
+        return rules
 
-    def _block(self) -> Work:
+    def _block(self) -> Statement:
         self._expect("{")
-        works: list[Work] = []
+        statements: list[Statement] = []
         self._skip("\n", ";")
         while not self._accept("}"):
-            works.append(self._statement())
+            statements.append(self._statement())
             self._skip("\n", ";")
 
-        def work(run: Program) -> None:
-            for each in works:
+        def execute(run: Program) -> None:
+            for statement in statements:
                 run.count()
-                each(run)
+                statement(run)
 
-        return work
+        return execute
 
-    def _statement(self) -> Work:
+    def _statement(self) -> Statement:
         self.depth += 1
         if self.depth > MAX_DEPTH:
             raise ValueError("the program is nested too deeply")
         self._skip("\n")
         try:
-            match self._next():
+            match self._peek():
                 case "{":
                     return self._block()
                 case "if":
@@ -132,21 +183,23 @@ class Parser:
                 case "for":
                     return self._for()
                 case "print" | "printf":
-                    return self._print(self.rest.pop()[1])
+                    return self._print(self._take())
                 case "next" | "exit" | "break" | "continue":
-                    return self._leave(self.rest.pop()[1])
+                    return self._jump(self._take())
                 case "delete":
-                    self.rest.pop()
+                    self.tokens.pop()
                     place = self._primary()
                     return lambda run: run.delete(place.name, place.index(run) if place.index else None)
-            value = self._expression().value
-            return lambda run: (value(run), None)[1]
+            return self._expression().value
         finally:
             self.depth -= 1
 
-    def _leave(self, command: str) -> Work:
-        status = self._expression().value if command == "exit" and self._next() not in ("", ";", "\n", "}") else None
-        return lambda run: run.leave(command, int(number(status(run))) if status else 0)
+    def _jump(self, command: str) -> Statement:
+        """The rest of `next`, `exit`, `break` or `continue`."""
+        if command != "exit" or self._peek() in ("", ";", "\n", "}"):
+            return lambda run: run.leave(command, 0)
+        status = self._expression().value
+        return lambda run: run.leave(command, int(number(status(run))))
 
     def _condition(self) -> Value:
         self._expect("(")
@@ -154,65 +207,71 @@ class Parser:
         self._expect(")")
         return value
 
-    def _if(self) -> Work:
-        self.rest.pop()
+    def _if(self) -> Statement:
+        self.tokens.pop()
         condition = self._condition()
         body = self._statement()
-        before = list(self.rest)
+
+        # Look for `else` behind the separators, and put them back if there is none.
+        before = list(self.tokens)
         self._skip("\n", ";")
         otherwise = self._statement() if self._accept("else") else None
         if otherwise is None:
-            self.rest = before
+            self.tokens = before
 
-        def work(run: Program) -> None:
+        def execute(run: Program) -> None:
             if truth(condition(run)):
                 body(run)
             elif otherwise:
                 otherwise(run)
 
-        return work
+        return execute
 
-    def _while(self) -> Work:
-        self.rest.pop()
+    def _while(self) -> Statement:
+        self.tokens.pop()
         condition = self._condition()
         body = self._statement()
         return lambda run: run.loop(lambda: truth(condition(run)), lambda: body(run))
 
-    def _for(self) -> Work:
-        self.rest.pop()
+    def _for(self) -> Statement:
+        self.tokens.pop()
         self._expect("(")
-        if len(self.rest) > 2 and self.rest[-2][1] == "in":
-            name, _, array = (self.rest.pop()[1] for _ in range(3))
+        if len(self.tokens) > 2 and self.tokens[-2].text == "in":
+            name = self._take()
+            self._take()
+            array = self._take()
             self._expect(")")
             inner = self._statement()
             return lambda run: run.each(name, array, lambda: inner(run))
-        first = self._simple(";")
-        condition = self._expression().value if self._next() != ";" else lambda run: 1
-        self._expect(";")
-        then = self._simple(")")
+
+        initialize = self._for_clause(";")
+        condition = self._for_clause(";")
+        update = self._for_clause(")")
         body = self._statement()
 
-        def work(run: Program) -> None:
-            first(run)
-            run.loop(lambda: truth(condition(run)), lambda: body(run), lambda: then(run))
+        def execute(run: Program) -> None:
+            initialize(run)
+            run.loop(lambda: truth(condition(run)), lambda: body(run), lambda: update(run))
 
-        return work
+        return execute
 
-    def _simple(self, last: str) -> Value:
-        value = self._expression().value if self._next() != last else lambda run: None
-        self._expect(last)
+    def _for_clause(self, terminator: str) -> Value:
+        """One of the three clauses of `for`, with its terminator. An empty clause is true."""
+        value = _constant(1) if self._peek() == terminator else self._expression().value
+        self._expect(terminator)
         return value
 
-    def _print(self, kind: str) -> Work:
+    def _print(self, kind: str) -> Statement:
         values: list[Value] = []
-        while self.rest and self._next() not in (";", "\n", "}", ">", "|"):
+        while self.tokens and self._peek() not in (";", "\n", "}", ">", "|"):
             values.append(self._expression(redirect=True).value)
             if not self._accept(","):
                 break
-        if self._next() in (">", "|"):
+        if self._peek() in (">", "|"):
             raise ValueError("print: the lab's awk writes to its output only")
-        if len(values) == 1 and getattr(values[0], "parts", None):
-            values = values[0].parts  # type: ignore[attr-defined]
+
+        if len(values) == 1 and isinstance(values[0], _ValueList):
+            values = values[0].values
         if kind == "printf":
             return lambda run: run.out(FUNCTIONS["sprintf"](run, [value(run) for value in values]))
         return lambda run: run.print([value(run) for value in values] or [run.field(0)])
@@ -220,22 +279,22 @@ class Parser:
     # Expressions, from the lowest precedence to the highest
 
     def _expression(self, *, redirect: bool = False) -> Expression:
+        """An expression, which may be an assignment. With `redirect`, `>` ends it instead of comparing."""
         self.depth += 1
         if self.depth > MAX_DEPTH:
             raise ValueError("the program is nested too deeply")
-        left = self._choice(redirect)
-        operator = self._accept("=", "+=", "-=", "*=", "/=", "%=", "^=") if left.kind in _PLACES else ""
-        if operator:
-            right = self._expression(redirect=redirect).value
-            change = OPERATORS.get(operator[0]) if operator != "=" else None
-            left = Expression(
-                lambda run, left=left: _assign(run, left, change(left.value(run), right(run)) if change else right(run))  # type: ignore[misc]
-            )
+
+        left = self._conditional(redirect)
+        if left.target and (operator := self._accept("=", "+=", "-=", "*=", "/=", "%=", "^=")):
+            right = self._expression(redirect=redirect)
+            if operator != "=":
+                right = _operation(OPERATORS[operator[0]], left, right)
+            left = _assignment(left, right)
         self.depth -= 1
         return left
 
-    def _choice(self, redirect: bool) -> Expression:
-        condition = self._either(redirect)
+    def _conditional(self, redirect: bool) -> Expression:
+        condition = self._or(redirect)
         if not self._accept("?"):
             return condition
         yes = self._expression().value
@@ -243,196 +302,241 @@ class Parser:
         no = self._expression(redirect=redirect).value
         return Expression(lambda run: yes(run) if truth(condition.value(run)) else no(run))
 
-    def _either(self, redirect: bool) -> Expression:
-        left = self._both(redirect)
+    def _or(self, redirect: bool) -> Expression:
+        left = self._and(redirect)
         while self._accept("||"):
-            a = left.value
-            b = self._both(redirect).value
-            left = Expression(lambda run, a=a, b=b: int(truth(a(run)) or truth(b(run))))  # type: ignore[misc]
+            left = _logical_or(left, self._and(redirect))
         return left
 
-    def _both(self, redirect: bool) -> Expression:
-        left = self._member(redirect)
+    def _and(self, redirect: bool) -> Expression:
+        left = self._in(redirect)
         while self._accept("&&"):
-            a = left.value
-            b = self._member(redirect).value
-            left = Expression(lambda run, a=a, b=b: int(truth(a(run)) and truth(b(run))))  # type: ignore[misc]
+            left = _logical_and(left, self._in(redirect))
         return left
 
-    def _member(self, redirect: bool) -> Expression:
+    def _in(self, redirect: bool) -> Expression:
         left = self._match(redirect)
         while self._accept("in"):
-            name = self.rest.pop()[1]
-            key = left.value
-            left = Expression(lambda run, key=key, name=name: int(text(key(run)) in run.arrays.get(name, {})))  # type: ignore[misc]
+            left = _membership_test(left, self._take())
         return left
 
     def _match(self, redirect: bool) -> Expression:
         left = self._comparison(redirect)
         while operator := self._accept("~", "!~"):
-            constant = self.rest.pop()[1] if self.rest and self.rest[-1][0] == "regex" else None
-            wanted = _constant(constant) if constant is not None else self._comparison(redirect).value
-            left = _matching(left.value, wanted, negated=operator == "!~")
+            if self._peek_kind() == "regex":
+                pattern = _constant(self._take())
+            else:
+                pattern = self._comparison(redirect).value
+            left = _regex_test(left.value, pattern, negated=operator == "!~")
         return left
 
     def _comparison(self, redirect: bool) -> Expression:
-        left = self._joined(redirect)
+        left = self._concatenation()
         signs = [sign for sign in COMPARISONS if not (redirect and sign == ">")]
-        if operator := self._accept(*signs):
-            a = left.value
-            b = self._joined(redirect).value
-            compare = COMPARISONS[operator]
-            return Expression(lambda run: int(compare(a(run), b(run))))
-        return left
+        operator = self._accept(*signs)
+        if not operator:
+            return left
+        right = self._concatenation()
+        compare = COMPARISONS[operator]
+        return Expression(lambda run: int(compare(left.value(run), right.value(run))))
 
-    def _joined(self, redirect: bool) -> Expression:
-        """String concatenation."""
+    def _concatenation(self) -> Expression:
         left = self._sum()
-        while self.rest and (
-            self.rest[-1][0] in ("string", "number") or self._next() in ("$", "(", "!", "-") or self._names_value()
-        ):
-            a = left.value
-            b = self._sum().value
-            left = Expression(lambda run, a=a, b=b: text(a(run)) + text(b(run)))  # type: ignore[misc]
+        while self._is_before_operand():
+            left = _concatenate(left, self._sum())
         return left
 
-    def _names_value(self) -> bool:
-        return self.rest[-1][0] == "name" and self._next() not in ("in", "else", "while")
+    def _is_before_operand(self) -> bool:
+        kind = self._peek_kind()
+        if kind == "name":
+            return self._peek() not in ("in", "else", "while")
+        return kind in ("string", "number") or self._peek() in ("$", "(", "!", "-")
 
     def _sum(self) -> Expression:
-        return self._binary(("+", "-"), lambda: self._binary(("*", "/", "%"), self._power))
+        left = self._product()
+        while operator := self._accept("+", "-"):
+            left = _operation(OPERATORS[operator], left, self._product())
+        return left
 
-    def _binary(self, signs: tuple[str, ...], inner: Callable[[], Expression]) -> Expression:
-        left = inner()
-        while operator := self._accept(*signs):
-            a = left.value
-            b = inner().value
-            change = OPERATORS[operator]
-            left = Expression(lambda run, a=a, b=b, change=change: change(a(run), b(run)))  # type: ignore[misc]
+    def _product(self) -> Expression:
+        left = self._power()
+        while operator := self._accept("*", "/", "%"):
+            left = _operation(OPERATORS[operator], left, self._power())
         return left
 
     def _power(self) -> Expression:
+        """A unary operator or `^`. Both group from the right."""
         if sign := self._accept("!", "-", "+"):
-            value = self._power().value
-            return Expression(
-                lambda run: (
-                    int(not truth(value(run))) if sign == "!" else number(value(run)) * (-1 if sign == "-" else 1)
-                )
-            )
-        left = self._step()
-        if not self._accept("^"):
-            return left
-        power = self._power().value
-        return Expression(lambda run: OPERATORS["^"](left.value(run), power(run)))
+            operand = self._power().value
+            if sign == "!":
+                return Expression(lambda run: int(not truth(operand(run))))
+            factor = -1 if sign == "-" else 1
+            return Expression(lambda run: number(operand(run)) * factor)
 
-    def _step(self) -> Expression:
-        """`++x`, `x++`."""
-        before = self._accept("++", "--")
-        place = self._primary()
-        sign = before or (self._accept("++", "--") if place.kind in _PLACES else "")
-        if not sign:
-            return place
-        by = 1 if sign == "++" else -1
-        return Expression(
-            lambda run: number(_assign(run, place, number(place.value(run)) + by)) - (0 if before else by)
-        )
+        base = self._increment()
+        if not self._accept("^"):
+            return base
+        return _operation(OPERATORS["^"], base, self._power())
+
+    def _increment(self) -> Expression:
+        """`++x`, `x++`, `--x` or `x--`."""
+        operator = self._accept("++", "--")
+        is_prefix = bool(operator)
+        operand = self._primary()
+        if not is_prefix and operand.target:
+            operator = self._accept("++", "--")
+        if not operator:
+            return operand
+        change = 1 if operator == "++" else -1
+
+        def increment(run: Program) -> float:
+            new_value = number(operand.value(run)) + change
+            _assign(run, operand, new_value)
+            return new_value if is_prefix else new_value - change
+
+        return Expression(increment)
 
     def _primary(self) -> Expression:
-        if not self.rest:
+        if not self.tokens:
             raise ValueError("syntax error: the program ends within an expression")
-        kind, word = self.rest.pop()
+        kind, word = self.tokens.pop()
         if kind == "number":
-            return Expression(lambda run: float(word))
+            return Expression(_constant(float(word)))
         if kind == "string":
-            content = re.sub(
-                r"\\(.)", lambda match: _ESCAPES.get(match[1], match[1] if match[1] in '"\\/' else match[0]), word[1:-1]
-            )
-            return Expression(lambda run: content)
+            content = re.sub(r"\\(.)", lambda escape: _ESCAPES.get(escape[1], escape[0]), word[1:-1])
+            return Expression(_constant(content))
         if kind == "regex":
-            compile_regex(word)
+            compile_regex(word)  # Report an invalid expression before the program runs.
             return Expression(lambda run: int(run.matches(word, run.field(0))))
         if word == "$":
-            index = self._step().value
-            return Expression(lambda run: run.field(int(number(index(run)))), "field", "", index)
+            return _field(self._increment().value)
         if word == "(":
             return self._parenthesis()
         if kind == "name":
             return self._name(word)
         raise ValueError(f"syntax error near {word.strip() or 'the end of a line'}")
 
-    def _parenthesis(self) -> Expression:
-        """`(a)`, or the list `(a, b)` that `print` takes."""
+    def _expression_list(self, terminator: str) -> list[Value]:
         values = [self._expression().value]
         while self._accept(","):
             values.append(self._expression().value)
-        self._expect(")")
+        self._expect(terminator)
+        return values
+
+    def _parenthesis(self) -> Expression:
+        """`(a)`, or the list `(a, b)` that `print` takes."""
+        values = self._expression_list(")")
         if len(values) == 1:
             return Expression(values[0])
-
-        def several(run: Program) -> str:
-            return "\x1c".join(text(value(run)) for value in values)
-
-        several.parts = values  # type: ignore[attr-defined]
-        return Expression(several)
+        return Expression(_ValueList(values))
 
     def _name(self, name: str) -> Expression:
+        """An array element, a function call or a variable."""
         if self._accept("["):
-            keys = [self._expression().value]
-            while self._accept(","):
-                keys.append(self._expression().value)
-            self._expect("]")
-
-            def index(run: Program) -> str:
-                return "\x1c".join(text(key(run)) for key in keys)
-
-            return Expression(lambda run: run.arrays.setdefault(name, {}).get(index(run), ""), "item", name, index)
+            subscript = _ValueList(self._expression_list("]"))
+            return _element(name, subscript)
         if name in FUNCTIONS:
             return self._function(name)
-        if self._next() == "(" or name in ("getline", "function", "system"):
+        if self._peek() == "(" or name in ("getline", "function", "system"):
             raise ValueError(f"{name}: not a function that the lab's awk knows")
-        return Expression(lambda run: run.variables.get(name, ""), "name", name)
+        return Expression(lambda run: run.variables.get(name, ""), Target.VARIABLE, name)
 
     def _function(self, name: str) -> Expression:
         arguments: list[Expression] = []
         if self._accept("("):
             while not self._accept(")"):
-                constant = bool(self.rest) and self.rest[-1][0] == "regex"
-                arguments.append(Expression(_constant(self.rest.pop()[1])) if constant else self._expression())
+                if self._peek_kind() == "regex":
+                    arguments.append(Expression(_constant(self._take())))
+                else:
+                    arguments.append(self._expression())
                 self._accept(",")
         elif name != "length":
             raise ValueError(f"{name}: ( is missing")
-        function = FUNCTIONS[name]
+
         if name in ("sub", "gsub"):
-            place = (
-                arguments[2] if len(arguments) > 2 else Expression(lambda run: run.field(0), "field", "", lambda run: 0)
-            )
-            return Expression(
-                lambda run: _substitute(run, place, function(run, [a.value(run) for a in [*arguments[:2], place]]))
-            )
+            return _substitution(name, arguments)
         if name == "split":
+            # The function gets the array's name instead of a value.
             arguments[1] = Expression(_constant(arguments[1].name))
+        function = FUNCTIONS[name]
         return Expression(lambda run: function(run, [argument.value(run) for argument in arguments]))
 
 
-def _constant(content: str) -> Value:
-    return lambda run: content
+def _print_record(run: Program) -> None:
+    """The action of a rule that has only a pattern."""
+    run.print([run.field(0)])
 
 
-def _matching(subject: Value, wanted: Value, *, negated: bool) -> Expression:
-    return Expression(lambda run: int(run.matches(text(wanted(run)), text(subject(run))) != negated))
+def _constant(value: str | float) -> Value:
+    return lambda run: value
+
+
+def _field(index: Value) -> Expression:
+    return Expression(lambda run: run.field(int(number(index(run)))), Target.FIELD, index=index)
+
+
+def _element(name: str, subscript: Value) -> Expression:
+    def read(run: Program) -> Any:
+        array = run.arrays.setdefault(name, {})
+        return array.get(subscript(run), "")
+
+    return Expression(read, Target.ELEMENT, name, subscript)
+
+
+def _operation(operator: Callable[[Any, Any], Any], left: Expression, right: Expression) -> Expression:
+    return Expression(lambda run: operator(left.value(run), right.value(run)))
+
+
+def _concatenate(left: Expression, right: Expression) -> Expression:
+    return Expression(lambda run: text(left.value(run)) + text(right.value(run)))
+
+
+def _logical_or(left: Expression, right: Expression) -> Expression:
+    return Expression(lambda run: int(truth(left.value(run)) or truth(right.value(run))))
+
+
+def _logical_and(left: Expression, right: Expression) -> Expression:
+    return Expression(lambda run: int(truth(left.value(run)) and truth(right.value(run))))
+
+
+def _membership_test(key: Expression, array: str) -> Expression:
+    return Expression(lambda run: int(text(key.value(run)) in run.arrays.get(array, {})))
+
+
+def _regex_test(subject: Value, pattern: Value, *, negated: bool) -> Expression:
+    def test(run: Program) -> int:
+        is_match = run.matches(text(pattern(run)), text(subject(run)))
+        return int(is_match != negated)
+
+    return Expression(test)
+
+
+def _assignment(left: Expression, right: Expression) -> Expression:
+    return Expression(lambda run: _assign(run, left, right.value(run)))
+
+
+def _substitution(name: str, arguments: list[Expression]) -> Expression:
+    """`sub` or `gsub`, which changes its third argument or `$0`, and returns the number of replacements."""
+    subject = arguments[2] if len(arguments) > 2 else _field(_constant(0))
+
+    def substitute(run: Program) -> Any:
+        values = [argument.value(run) for argument in (*arguments[:2], subject)]
+        result, replacements = FUNCTIONS[name](run, values)
+        if replacements:
+            _assign(run, subject, result)
+        return replacements
+
+    return Expression(substitute)
 
 
 def _assign(run: Program, place: Expression, value: Any) -> Any:
-    if place.kind == "name":
+    """Store a value in a variable, an array element or a field, and return it."""
+    if place.target is Target.VARIABLE:
         run.variables[place.name] = value
-    elif place.index is not None and place.kind == "item":
-        run.arrays.setdefault(place.name, {})[text(place.index(run))] = value
+    elif place.index is not None and place.target is Target.ELEMENT:
+        array = run.arrays.setdefault(place.name, {})
+        array[text(place.index(run))] = value
     elif place.index is not None:
-        run.set_field(int(number(place.index(run))), text(value))
+        field_number = int(number(place.index(run)))
+        run.set_field(field_number, text(value))
     return value
-
-
-def _substitute(run: Program, place: Expression, result: tuple[str, int]) -> int:
-    if result[1]:
-        _assign(run, place, result[0])
-    return result[1]

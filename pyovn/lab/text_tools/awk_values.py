@@ -115,7 +115,7 @@ class Program:
         raise Left(command, status)
 
     def loop(
-        self, condition: Callable[[], bool], body: Callable[[], None], then: Callable[[], object] = lambda: None
+        self, condition: Callable[[], bool], body: Callable[[], object], then: Callable[[], object] = lambda: None
     ) -> None:
         """Run a `while` or `for` loop. `then` is the step of `for`."""
         while condition():
@@ -124,7 +124,7 @@ class Program:
                 return
             then()
 
-    def each(self, name: str, array: str, body: Callable[[], None]) -> None:
+    def each(self, name: str, array: str, body: Callable[[], object]) -> None:
         """Run a loop over an array's keys."""
         for key in list(self.arrays.get(array, {})):
             self.count()
@@ -132,7 +132,7 @@ class Program:
             if not self._once(body):
                 return
 
-    def _once(self, body: Callable[[], None]) -> bool:
+    def _once(self, body: Callable[[], object]) -> bool:
         try:
             body()
         except Left as left:

@@ -1,5 +1,6 @@
-"""Prints a flow statistics reply directly from its bytes. The text equals that of `format_flow_stats`, but is produced
-many times faster.
+"""Prints a flow statistics reply directly from its bytes.
+
+The text equals that of `format_flow_stats`, but is produced many times faster.
 
 A host can have hundreds of thousands of flows, but they share few distinct match entries and actions. Each distinct
 entry and action is decoded and formatted once, then cached.
@@ -55,7 +56,7 @@ class _Unusual(Exception):
     """Raised when the optimized code cannot handle a reply, so that the general decoder is used instead."""
 
 
-def _reader(header: bytes) -> Callable[[bytes], Conditions]:
+def _entry_formatter(header: bytes) -> Callable[[bytes], Conditions]:
     """Return a function that formats match entries with this NXM or OXM header.
 
     That function returns () for entries that must be formatted together with others (see `_TOGETHER`).
@@ -65,45 +66,53 @@ def _reader(header: bytes) -> Callable[[bytes], Conditions]:
         raise _Unusual
     if field.slot in _TOGETHER or size != field.size << has_mask:
         return lambda entry: ()
-    fields = (
-        [field] if field.parts == 1 else [FIELDS[f"reg{field.slot - slot.REG0 + part}"] for part in range(field.parts)]
-    )
-    places = [(start + 4 * part, each.size, each.full, *condition_style(each)) for part, each in enumerate(fields)]
-    number = int.from_bytes
-    to_mask = field.size
-    if field.parts == 1 and not has_mask:
-        full, rank, label, show = places[0][2:]
-        if show:
-            return lambda entry: ((rank, label + show(number(entry[start:]), full, full)),)
 
-    def read(entry: bytes) -> Conditions:
+    # A wide register, such as `xxreg0`, is printed as its 32-bit registers.
+    parts = [field]
+    if field.parts != 1:
+        first_register = field.slot - slot.REG0
+        parts = [FIELDS[f"reg{first_register + index}"] for index in range(field.parts)]
+    styles = [(start + 4 * index, part.size, part.full, *condition_style(part)) for index, part in enumerate(parts)]
+    from_bytes = int.from_bytes
+    mask_offset = field.size
+
+    if field.parts == 1 and not has_mask:
+        # The most common kind of entry needs no loop.
+        _, _, full, rank, label, show = styles[0]
+        if show:
+            return lambda entry: ((rank, label + show(from_bytes(entry[start:]), full, full)),)
+
+    def format_entry(entry: bytes) -> Conditions:
         conditions: Conditions = ()
-        for at, width, full, rank, label, show in places:
-            mask = number(entry[at + to_mask : at + to_mask + width]) & full if has_mask else full
+        for at, width, full, rank, label, show in styles:
+            mask = full
+            if has_mask:
+                mask_at = at + mask_offset
+                mask &= from_bytes(entry[mask_at : mask_at + width])
             if mask and show:
-                conditions += ((rank, label + show(number(entry[at : at + width]), mask, full)),)
+                value = from_bytes(entry[at : at + width])
+                conditions += ((rank, label + show(value, mask, full)),)
         return conditions
 
-    return read
+    return format_entry
 
 
 class FlowPrinter:
-    """Prints the messages of a flow statistics reply for one OpenFlow version, with caches that last across
-    messages.
-    """
+    """Prints flow statistics replies of one OpenFlow version, with caches that last across messages."""
 
     def __init__(self, version: int, names: Names = None, *, stats: bool = True) -> None:
         self._version = version
         self._names = names
         self._stats = stats
+
         self._entries: dict[bytes, Conditions] = {}
-        self._readers, self._lists = Memo(_reader), Memo(self._list)
-        self._together = Memo(lambda key: self._conditions(*key))
+        self._entry_formatters = Memo(_entry_formatter)
+        self._instructions = Memo(self._format_instructions)
+        self._together = Memo(lambda key: self._format_together(*key))
         self._actions = Memo(lambda data: format_action(decode_action(data, version), names))
         self._durations = Memo(lambda data: format_duration(*_TWO_WORDS.unpack(data)))
         self._tables = Memo(lambda table: format_table(table, names))
-        kept = 8 if version >= OF14 else 6 if version == OF13 else 4
-        self._settings = Memo(lambda data: format_settings(*_FOUR_SHORTS.unpack(data[:kept].ljust(8, b"\0"))))
+        self._settings = Memo(self._format_settings)
 
     def lines(self, data: bytes) -> str:
         """A line for each flow of a message.
@@ -116,97 +125,145 @@ class FlowPrinter:
         try:
             if self._version < OF12 and not form.vendor:
                 raise _Unusual
-            return "".join(self._lines(data, start))
+            return "".join(self._fast_lines(data, start))
         except (_Unusual, OpenFlowError, error, IndexError, RecursionError):
-            return "".join(self._one_by_one(form, data, start))
+            return "".join(self._decoded_lines(form, data, start))
 
-    def _one_by_one(self, form: WireForm, data: bytes, start: int) -> Iterator[str]:
+    def _decoded_lines(self, form: WireForm, data: bytes, start: int) -> Iterator[str]:
+        """Format each flow with the general decoder, as a reply of its own."""
         at = start
-        while entry := data[at : (at := at + (int.from_bytes(data[at : at + 2]) or len(data)))]:
+        while at < len(data):
+            # An entry with the invalid length 0 takes the rest of the message.
+            size = int.from_bytes(data[at : at + 2]) or len(data)
+            entry = data[at : at + size]
+            at += size
             try:
                 reply = form.read(data[:start] + entry, start)
             except OpenFlowError as problem:
                 yield f" ***decode error: {problem.fault.name}*** {entry.hex()}\n"
             else:
                 assert isinstance(reply, FlowStatsReply)
-                yield from (f" {format_flow_stats(flow, self._names, stats=self._stats)}\n" for flow in reply.flows)
+                for flow in reply.flows:
+                    yield f" {format_flow_stats(flow, self._names, stats=self._stats)}\n"
 
-    def _lines(self, data: bytes, at: int) -> Iterator[str]:
+    def _fast_lines(self, data: bytes, at: int) -> Iterator[str]:
+        """Format the flows from offset `at` on, with the caches.
+
+        An entry has a fixed header, a match that is padded to eight bytes, counters (in OpenFlow 1.5 only), and
+        instructions. The loop reads all versions itself, to save a call for each flow.
+        """
         version = self._version
         stats = self._stats
         end = len(data)
         while at < end:
             if version == OF10:
-                size, table, duration, priority, settings, length, idle, hard, cookie, packets, octets = (
-                    _NICIRA.unpack_from(data, at)
-                )
-                first = at + 48
-                last = at + 48 + length
+                header = _NICIRA.unpack_from(data, at)
+                size, table, duration, priority, settings, match_size, idle, hard, cookie, packets, octets = header
+                match_at = at + 48
+                match_end = at + 48 + match_size
+                # The ages are sent plus one, so that 0 can mean "unknown".
                 ages = f"idle_age={idle - 1}, " if idle else ""
                 if hard and hard - 1 != int.from_bytes(duration[:4]):
                     ages += f"hard_age={hard - 1}, "
             elif version < OF15:
-                size, table, duration, priority, settings, cookie, packets, octets, length = _STANDARD.unpack_from(
-                    data, at
-                )
-                first = at + 52
-                last = at + 48 + length
+                header = _STANDARD.unpack_from(data, at)
+                size, table, duration, priority, settings, cookie, packets, octets, match_size = header
+                match_at = at + 52
+                match_end = at + 48 + match_size
                 ages = ""
             else:
-                size, table, priority, settings, cookie, length = _HEAD15.unpack_from(data, at)
-                first = at + 28
-                last = at + 24 + length
-            rest = last + -length % 8
+                size, table, priority, settings, cookie, match_size = _HEAD15.unpack_from(data, at)
+                match_at = at + 28
+                match_end = at + 24 + match_size
+
+            instructions_at = match_end + -match_size % 8
             if version == OF15:
-                counters = _COUNTERS15.unpack_from(data, rest)
+                # After the length, headers and values alternate.
+                counters = _COUNTERS15.unpack_from(data, instructions_at)
                 if counters[:1] + counters[1::2] != USUAL_COUNTERS:
                     raise _Unusual
                 duration, idle, packets, octets = counters[2::2]
-                rest = rest + _COUNTERS15.size
+                instructions_at += _COUNTERS15.size
                 ages = f"idle_age={idle}, "
+
             at += size
-            if not first <= last <= rest <= at <= end or packets | octets == ONES64:
+            if not match_at <= match_end <= instructions_at <= at <= end:
                 raise _Unusual
+            if packets | octets == ONES64:
+                # The switch does not have one of these counters.
+                raise _Unusual
+
             table = self._tables[table]
             if stats:
                 counts = f"n_packets={packets}, n_bytes={octets}" if packets or octets else "n_packets=0, n_bytes=0"
                 head = f"cookie={hex(cookie)}, duration={self._durations[duration]}, table={table}, {counts}, "
             else:
-                head = (f"cookie={cookie:#x}, " if cookie else "") + ("" if table == "0" else f"table={table}, ")
+                head = f"cookie={cookie:#x}, " if cookie else ""
+                if table != "0":
+                    head += f"table={table}, "
                 ages = ""
-            yield (
-                f" {head}{self._settings[settings]}{ages}{self._match(data, first, last, priority)}"
-                f"actions={self._lists[data[rest:at]]}\n"
-            )
 
-    def _match(self, data: bytes, at: int, last: int, priority: int) -> str:
-        known = self._entries
+            match = self._format_match(data, match_at, match_end, priority)
+            actions = self._instructions[data[instructions_at:at]]
+            yield f" {head}{self._settings[settings]}{ages}{match}actions={actions}\n"
+
+    def _format_settings(self, data: bytes) -> str:
+        """Format a flow's timeouts, flags and importance. Older versions have padding in place of the last two."""
+        idle_timeout, hard_timeout, flags, importance = _FOUR_SHORTS.unpack(data.ljust(8, b"\0"))
+        if self._version < OF13:
+            flags = 0
+        if self._version < OF14:
+            importance = 0
+        return format_settings(idle_timeout, hard_timeout, flags, importance)
+
+    def _format_match(self, data: bytes, at: int, end: int, priority: int) -> str:
+        """Format the priority and the match entries between two offsets, followed by a space."""
+        cache = self._entries
         together = b""
         parts: list[tuple[int, str]] = []
-        while at < last:
-            entry = data[at : (at := at + 4 + data[at + 3])]
-            conditions = known.get(entry)
+        while at < end:
+            entry_end = at + 4 + data[at + 3]
+            entry = data[at:entry_end]
+            at = entry_end
+
+            conditions = cache.get(entry)
             if conditions is None:
-                conditions = known[entry] = self._readers[entry[: 8 if entry[0] == 0xFF else 4]](entry)
+                is_experimenter = entry[0] == 0xFF
+                header = entry[:8] if is_experimenter else entry[:4]
+                conditions = cache[entry] = self._entry_formatters[header](entry)
             if conditions:
                 parts += conditions
             else:
                 together += entry
+
         parts += self._together[priority, together]
+        if not parts:
+            return ""
         parts.sort()
-        return ",".join(dict(parts).values()) + " " if parts else ""
+        return ",".join(dict(parts).values()) + " "
 
-    def _conditions(self, priority: int, data: bytes) -> Conditions:
-        found = tuple(format_conditions(decode_fields(data, loose=True), self._names))
-        return found if priority == DEFAULT_PRIORITY else ((0, f"priority={priority}"), *found)
+    def _format_together(self, priority: int, data: bytes) -> Conditions:
+        """Format the priority, and the match entries that depend on each other."""
+        match = decode_fields(data, loose=True)
+        conditions = tuple(format_conditions(match, self._names))
+        if priority == DEFAULT_PRIORITY:
+            return conditions
+        return ((0, f"priority={priority}"), *conditions)
 
-    def _list(self, data: bytes) -> str:
-        at = 0 if self._version == OF10 else 8
-        last = len(data)
-        known = self._actions
-        found = []
-        if at and data[:4] != _APPLY_ACTIONS + last.to_bytes(2):
+    def _format_instructions(self, data: bytes) -> str:
+        """Format a flow's instructions. Only a plain list of actions uses the cache of single actions."""
+        end = len(data)
+        if self._version == OF10:
+            at = 0
+        elif data[:4] == _APPLY_ACTIONS + end.to_bytes(2):
+            at = 8
+        else:
             return format_actions(decode_instructions(data, self._version), self._names)
-        while at < last:
-            found.append(known[data[at : (at := at + (data[at + 2] << 8 | data[at + 3]))]])
-        return ",".join(found) or "drop"
+
+        cache = self._actions
+        texts = []
+        while at < end:
+            action_end = at + (data[at + 2] << 8 | data[at + 3])
+            texts.append(cache[data[at:action_end]])
+            at = action_end
+        return ",".join(texts) or "drop"

@@ -29,22 +29,26 @@ def _without_datapath(switch: Switch, words: Sequence[str]) -> list[str]:
 
     An unknown name stays, so the caller refuses it as an invalid argument.
     """
-    known = {name for each in datapaths(switch) for name in (each, each.partition("@")[2])}
+    known = set()
+    for full_name in datapaths(switch):
+        _type, _, short_name = full_name.partition("@")
+        known |= {full_name, short_name}
     return [word for word in words if word not in known and not word.startswith("-")]
 
 
 def dump_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/dump-conntrack [-m] [-s] [DATAPATH] [zone=N]`: print the tracked connections."""
-    zone = _zone(_without_datapath(switch, words))
+    zone = _parse_zone(_without_datapath(switch, words))
     more = "-m" in words or "--more" in words
-    counted = "-s" in words or "--statistics" in words
-    return (
-        "".join(f"{_connection(each, more=more, counted=counted)}\n" for each in some)
-        for some in _slices(switch, zone, now)
-    )
+    statistics = "-s" in words or "--statistics" in words
+
+    def format_batch(batch: list[Connection]) -> str:
+        return "".join(_format_connection(connection, more=more, statistics=statistics) + "\n" for connection in batch)
+
+    return (format_batch(batch) for batch in _dump_in_batches(switch, zone, now))
 
 
-def _slices(switch: Switch, zone: int | None, now: float) -> Iterator[list[Connection]]:
+def _dump_in_batches(switch: Switch, zone: int | None, now: float) -> Iterator[list[Connection]]:
     """The connections of a dump, in batches between which the caller may pause."""
     batch: list[Connection] = []
     for connection in switch.ofproto.datapath.connections.dump(zone, now):
@@ -56,41 +60,50 @@ def _slices(switch: Switch, zone: int | None, now: float) -> Iterator[list[Conne
     yield batch
 
 
-def _zone(words: Sequence[str]) -> int | None:
-    for word in words:
-        if not word.startswith("zone=") or not _is_zone(word[5:]):
-            raise CommandRefused(f"datapath not found {INVALID}")
-        return int(word[5:])
-    return None
+def _parse_zone(words: Sequence[str]) -> int | None:
+    """The zone of an optional argument `zone=N`."""
+    if not words:
+        return None
+    name, _, number = words[0].partition("=")
+    if name != "zone" or not _is_zone(number):
+        raise CommandRefused(f"datapath not found {INVALID}")
+    return int(number)
 
 
-def _connection(connection: Connection, *, more: bool, counted: bool) -> str:
+def _format_connection(connection: Connection, *, more: bool, statistics: bool) -> str:
     key = connection.original
-    states = connection.tcp_states
     parts = [
         _PROTOCOLS.get(key.protocol, str(key.protocol)),
-        f"orig=({_tuple(key)})",
-        f"reply=({_tuple(connection.reply)})",
+        f"orig=({_format_tuple(key)})",
+        f"reply=({_format_tuple(connection.reply)})",
     ]
-    parts += [f"zone={key.zone}"] if key.zone else []
-    parts += ["status=" + "|".join(str(each.name) for each in connection.status)] if more else []
-    parts += [f"timeout={max(0, int(connection.timeout_s))}"] if counted else []
-    parts += [f"mark={connection.mark}"] if connection.mark else []
-    parts += [f"labels={connection.label:#x}"] if connection.label else []
-    if states:
-        parts.append(
-            f"protoinfo=(state_orig={states[1]},state_reply={states[2]})" if more else f"protoinfo=(state={states[0]})"
-        )
-    parts += [f"helper={connection.helper}"] if connection.helper else []
+    if key.zone:
+        parts.append(f"zone={key.zone}")
+    if more:
+        parts.append("status=" + "|".join(str(flag.name) for flag in connection.status))
+    if statistics:
+        parts.append(f"timeout={max(0, int(connection.timeout_s))}")
+    if connection.mark:
+        parts.append(f"mark={connection.mark}")
+    if connection.label:
+        parts.append(f"labels={connection.label:#x}")
+    if connection.tcp_states:
+        state, original_state, reply_state = connection.tcp_states
+        if more:
+            parts.append(f"protoinfo=(state_orig={original_state},state_reply={reply_state})")
+        else:
+            parts.append(f"protoinfo=(state={state})")
+    if connection.helper:
+        parts.append(f"helper={connection.helper}")
     return ",".join(parts)
 
 
-def _tuple(key: Key) -> str:
-    text = format_ipv4 if key.family == 4 else format_ipv6
-    ends = f"src={text(key.src)},dst={text(key.dst)}"
+def _format_tuple(key: Key) -> str:
+    format_address = format_ipv4 if key.family == 4 else format_ipv6
+    addresses = f"src={format_address(key.src)},dst={format_address(key.dst)}"
     if key.protocol in (ICMP, ICMPV6):
-        return f"{ends},id={key.sport},type={key.dport},code=0"
-    return f"{ends},sport={key.sport},dport={key.dport}"
+        return f"{addresses},id={key.sport},type={key.dport},code=0"
+    return f"{addresses},sport={key.sport},dport={key.dport}"
 
 
 def flush_connections(switch: Switch, words: list[str], now: float) -> Iterator[str]:
@@ -98,29 +111,34 @@ def flush_connections(switch: Switch, words: list[str], now: float) -> Iterator[
     match every argument.
     """
     try:
-        wanted = parse_flush(_without_datapath(switch, words))
+        selection = parse_flush(_without_datapath(switch, words))
     except ValueError as error:
         raise CommandRefused(f"{error} {INVALID}") from None
-    return ("" for request in directed(wanted) for _ in switch.ofproto.datapath.connections.flush(request))
+    connections = switch.ofproto.datapath.connections
+    # The command prints nothing. Each empty string lets the caller pause.
+    return ("" for request in directed(selection) for _ in connections.flush(request))
 
 
 def show_statistics(switch: Switch, words: list[str], now: float) -> Iterator[str]:
     """`dpctl/ct-stats-show [-m] [DATAPATH] [zone=N]`: print the number of connections of each protocol."""
-    zone = _zone(_without_datapath(switch, words))
-    counts = Counter[str]()
-    phases = Counter[str]()
-    for some in _slices(switch, zone, now):
-        counts.update(_PROTOCOLS.get(each.original.protocol, "other").upper() for each in some)
-        phases.update(each.tcp_states[0] for each in some if each.tcp_states)
+    zone = _parse_zone(_without_datapath(switch, words))
+    protocols = Counter[str]()
+    states = Counter[str]()
+    for batch in _dump_in_batches(switch, zone, now):
+        for connection in batch:
+            protocol = _PROTOCOLS.get(connection.original.protocol, "other")
+            protocols[protocol.upper()] += 1
+            if connection.tcp_states:
+                states[connection.tcp_states[0]] += 1
         yield ""
-    lines = ["Connections Stats:", f"    Total: {counts.total()}"]
-    for name in ("TCP", "UDP", "SCTP", "ICMP", "ICMPV6", "OTHER"):
-        lines += [f"  {name}: {counts[name]}"] if counts[name] else []
-        if name == "TCP" and phases and "-m" in words:
-            lines += [
-                "    Conn per TCP states:",
-                *(f"\t  [{phase}]={phases[phase]}" for phase in _TCP_STATES if phases[phase]),
-            ]
+
+    lines = ["Connections Stats:", f"    Total: {protocols.total()}"]
+    for protocol in ("TCP", "UDP", "SCTP", "ICMP", "ICMPV6", "OTHER"):
+        if protocols[protocol]:
+            lines.append(f"  {protocol}: {protocols[protocol]}")
+        if protocol == "TCP" and states and "-m" in words:
+            lines.append("    Conn per TCP states:")
+            lines += [f"\t  [{state}]={states[state]}" for state in _TCP_STATES if states[state]]
     yield "\n".join(lines) + "\n"
 
 
@@ -176,17 +194,18 @@ def set_interval(switch: Switch, words: list[str], now: float) -> str:
 
 def show_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-get-limits [DATAPATH] [zone=N[,N]…]`: print the connection limit and count of zones."""
-    default, limits = switch.ofproto.datapath.connections.limits(_zones(_without_datapath(switch, words)))
-    return f"default limit={default}\n" + "".join(
-        f"zone={zone},limit={limit},count={count}\n" for zone, limit, count in limits
-    )
+    zones = _parse_zones(_without_datapath(switch, words))
+    default, limits = switch.ofproto.datapath.connections.limits(zones)
+    lines = [f"default limit={default}\n"]
+    lines += [f"zone={zone},limit={limit},count={count}\n" for zone, limit, count in limits]
+    return "".join(lines)
 
 
 def _is_zone(text: str) -> bool:
     return text.isdecimal() and int(text) <= 0xFFFF
 
 
-def _zones(words: Sequence[str]) -> list[int]:
+def _parse_zones(words: Sequence[str]) -> list[int]:
     numbers = [text for word in words for text in word.removeprefix("zone=").split(",") if text]
     if not all(map(_is_zone, numbers)):
         raise CommandRefused(f"invalid zone {INVALID}")
@@ -195,23 +214,36 @@ def _zones(words: Sequence[str]) -> list[int]:
 
 def set_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-set-limits [DATAPATH] [default=L] [zone=N,limit=L]…`: limit the number of connections of zones."""
-    limits: dict[int | None, int] = {}
-    for word in _without_datapath(switch, words):
-        parts = dict(part.partition("=")[::2] for part in word.split(","))
-        zone = parts.get("zone", "")
-        limit = parts.get("default", parts.get("limit", ""))
-        if not limit.isdecimal() or int(limit) >> 32 or ("default" not in parts and not _is_zone(zone)):
-            raise CommandRefused(f"failed to parse zone limit {INVALID}")
-        limits[None if "default" in parts else int(zone)] = int(limit)
+    limits = dict(_parse_limit(word) for word in _without_datapath(switch, words))
     _change_limits(switch, limits)
     return ""
 
 
+def _parse_limit(word: str) -> tuple[int | None, int]:
+    """The zone and limit of `zone=N,limit=L`, or None and the limit of `default=L`."""
+    settings = {}
+    for setting in word.split(","):
+        name, _, value = setting.partition("=")
+        settings[name] = value
+
+    zone = settings.get("zone", "")
+    limit = settings.get("default", settings.get("limit", ""))
+    if limit.isdecimal() and int(limit) <= 0xFFFFFFFF:
+        if "default" in settings:
+            return None, int(limit)
+        if _is_zone(zone):
+            return int(zone), int(limit)
+    raise CommandRefused(f"failed to parse zone limit {INVALID}")
+
+
 def remove_limits(switch: Switch, words: list[str], now: float) -> str:
     """`dpctl/ct-del-limits [DATAPATH] [default] [zone=N[,N]…]`: remove the connection limits of zones."""
-    rest = _without_datapath(switch, words)
-    zones = (*_zones([word for word in rest if word != "default"]), *[None] * ("default" in rest))
-    _change_limits(switch, dict.fromkeys(zones))
+    arguments = _without_datapath(switch, words)
+    zones = _parse_zones([word for word in arguments if word != "default"])
+    limits: dict[int | None, None] = dict.fromkeys(zones)
+    if "default" in arguments:
+        limits[None] = None
+    _change_limits(switch, limits)
     return ""
 
 

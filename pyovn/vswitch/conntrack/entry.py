@@ -8,7 +8,7 @@ from __future__ import annotations
 
 import logging
 from collections import OrderedDict
-from collections.abc import Callable, Iterator, Mapping
+from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import dataclass, field
 from functools import cache
 from itertools import chain, islice
@@ -47,13 +47,14 @@ log = logging.getLogger("bridge")
 TIMEOUTS = stages.timeouts_of({})
 """The idle timeout in seconds for each stage, in zones without a timeout policy."""
 
-SWEEP_S, SWEPT_AT_ONCE = 5.0, 5000
-"""The interval between sweeps for expired connections, and the number of connections examined per event
-loop iteration.
-"""
+SWEEP_S = 5.0
+"""The interval between sweeps for expired connections."""
+SWEPT_AT_ONCE = 5000
+"""The number of connections that a sweep examines per event loop iteration."""
 MAX_CONNECTIONS = 3_000_000
 
-SHORT_SEARCH, SHORT_SEARCH_S = 128, 1.0
+SHORT_SEARCH = 128
+SHORT_SEARCH_S = 1.0
 """After NAT has exhausted a range, it tries only `SHORT_SEARCH` tuples per packet for `SHORT_SEARCH_S` seconds. This
 bounds the cost of a flood.
 """
@@ -75,6 +76,11 @@ PLAIN = None, Nat(""), Nat("src")
 `Nat("src")`.
 """
 
+_FINAL_STATUS = REPLIED | ASSURED
+"""The status of a TCP connection that no segment can change any more."""
+_NOT_ACCEPTED = REJECTS | REOPENS
+"""The outcomes of a segment that does not continue its connection."""
+
 _Conversation = as_dataclass(Conversation)
 _Side = as_dataclass(Side)
 _read_side = attrgetter(*(name for name, *_ in Side._fields_))
@@ -91,7 +97,8 @@ def copy_conversation(source: Any) -> Conversation:
 
     `source` may be in the eBPF datapath's map, where `sides` is a ctypes array and not a list.
     """
-    return _Conversation([_Side(*_read_side(side)) for side in source.sides], *_read_conversation(source))
+    sides = [_Side(*_read_side(side)) for side in source.sides]
+    return _Conversation(sides, *_read_conversation(source))
 
 
 class CommitError(Exception):
@@ -131,10 +138,13 @@ class CtEntry:
         through only one of them or misses the packet cache. If the first zone rejects a cached segment, both entries
         record the segment, although it never reaches the second zone.
         """
+
         _, _, protocol, src, dst, sport, dport = original
-        self.translated = (
-            reply[3:] != (dst, src, dport, sport) if protocol in WITH_PORTS else reversed_key(reply) != original
-        )
+        if protocol in WITH_PORTS:
+            # The same comparison as below, without the cost of building a key.
+            self.translated = reply[3:] != (dst, src, dport, sport)
+        else:
+            self.translated = reversed_key(reply) != original
 
 
 @dataclass(slots=True, eq=False)
@@ -186,19 +196,24 @@ class Conntrack:
 
 
 def _load_of(tracker: Conntrack, key: Key) -> int:
-    return len(tracker.zones.get(key.zone, ())) + CLIENT_WEIGHT * tracker.clients.get((key.zone, key.src), 0)
+    """The weighted number of connections of a key's zone and source address."""
+    zone_count = len(tracker.zones.get(key.zone, ()))
+    client_count = tracker.clients.get((key.zone, key.src), 0)
+    return zone_count + CLIENT_WEIGHT * client_count
 
 
 def has_share(tracker: Conntrack, key: Key) -> bool:
     """Whether the connection's zone and source address are within their fair share of the table's free space."""
-    return _load_of(tracker, key) < SHARE * (tracker.max_connections - len(tracker.by_key) // 2)
+    free = tracker.max_connections - len(tracker.by_key) // 2
+    return _load_of(tracker, key) < SHARE * free
 
 
 def begin(
-    tracker: Conntrack, key: Key, segment: Segment, want: Nat | None, *, now: float, is_admitted: bool
+    tracker: Conntrack, key: Key, segment: Segment, nat_action: Nat | None, *, now: float, is_admitted: bool
 ) -> CtEntry:
-    """Create a connection from its first packet. Raises `CommitError` if the table or the zone is full, or if no tuple
-    is free.
+    """Create a connection from its first packet.
+
+    Raises `CommitError` if the table or the zone is full, or if no tuple is free.
 
     `is_admitted` says that the packet passed the fair-share check (`has_share`) in this zone or in a zone that it
     traversed before.
@@ -207,29 +222,41 @@ def begin(
     if limit and len(tracker.zones.get(key.zone, ())) >= limit:
         ZONE_FULL.count += 1
         raise CommitError
-    if not (is_admitted and len(tracker.by_key) < 2 * tracker.max_connections):
+
+    has_room = is_admitted and len(tracker.by_key) < 2 * tracker.max_connections
+    if not has_room:
         if not _evict(tracker, key, now):
             FULL.count += 1
             raise CommitError
         if not has_share(tracker, key):
             _evict(tracker, key, now)
-    connection = new_entry(tracker, key, _free_answer(tracker, key, want, now), segment, now)
+
+    reply = _choose_reply_tuple(tracker, key, nat_action, now)
+    connection = new_entry(tracker, key, reply, segment, now)
     connection.is_spared = is_admitted and not has_share(tracker, key)
-    add(tracker, connection, now, has_chosen_address=want is not None and want.kind == "src" and want.last > want.first)
+    has_chosen_address = nat_action is not None and nat_action.kind == "src" and nat_action.last > nat_action.first
+    add(tracker, connection, now, has_chosen_address=has_chosen_address)
     return connection
 
 
-def new_entry(tracker: Conntrack, key: Key, answer: Key, segment: Segment, now: float) -> CtEntry:
+def new_entry(tracker: Conntrack, key: Key, reply: Key, segment: Segment, now: float) -> CtEntry:
     """Build the entry of a connection from its first packet, without adding it to the table."""
+    conversation: Conversation | None = None
+    limit = 0
     if key.protocol == TCP:
-        stage, limit, _, _ = _parts_of(tcp.begin(conversation := new_conversation(), segment))
+        conversation = new_conversation()
+        outcome = tcp.begin(conversation, segment)
+        stage, limit, _, _ = _split_outcome(outcome)
     else:
-        stage = _first_stage(key.protocol, key.dport if key.protocol not in WITH_PORTS else 0)
-        limit = 0
-        conversation = None
-    seconds = tracker.policies.get(key.zone, TIMEOUTS)
-    expires = now + (min(seconds[stage], seconds[limit]) if limit else seconds[stage])
-    connection = CtEntry(key, answer, stage, now, expires)
+        icmp_type = 0 if key.protocol in WITH_PORTS else key.dport
+        stage = _first_stage(key.protocol, icmp_type)
+
+    timeouts = tracker.policies.get(key.zone, TIMEOUTS)
+    timeout = timeouts[stage]
+    if limit:
+        timeout = min(timeout, timeouts[limit])
+
+    connection = CtEntry(key, reply, stage, now, now + timeout)
     connection.tcp = conversation
     return connection
 
@@ -239,31 +266,32 @@ def _first_stage(protocol: int, icmp_type: int) -> int:
     return int(stages.first_stage(protocol, 0, icmp_type))
 
 
-def new_twin(first: CtEntry, key: Key, answer: Key) -> CtEntry:
+def new_twin(first: CtEntry, key: Key, reply: Key) -> CtEntry:
     """Create the twin of `first` in another zone, from the same first packet.
 
     Both zones must have the same timeouts.
     """
-    second = first.twin = CtEntry(key, answer, first.state, first.began, first.expires)
+    second = CtEntry(key, reply, first.state, first.began, first.expires)
     second.tcp = first.tcp
+    first.twin = second
     second.twin = first
     return second
 
 
 def join(first: CtEntry, second: CtEntry) -> None:
     """Let two entries of a TCP connection share their TCP state (see `CtEntry.twin`), if their states are equal."""
-    if first.tcp is None or first is second or first.twin or second.twin or first.assured != second.assured:
+    if first.tcp is None or first is second or first.twin or second.twin:
         return
-    if (first.state, first.expires, first.replied, first.tcp) == (
-        second.state,
-        second.expires,
-        second.replied,
-        second.tcp,
-    ):
-        first.twin, second.twin, second.tcp = second, first, first.tcp
+    if first.assured != second.assured or first.replied != second.replied:
+        return
+    if first.state == second.state and first.expires == second.expires and first.tcp == second.tcp:
+        first.twin = second
+        second.twin = first
+        second.tcp = first.tcp
 
 
 def _separate(connection: CtEntry, twin: CtEntry) -> None:
+    """Give a connection its own copy of the TCP state that it has shared with its twin."""
     assert twin.tcp is not None
     connection.twin = twin.twin = None
     connection.tcp = copy_conversation(twin.tcp)
@@ -274,11 +302,16 @@ def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
 
     The largest zone is tried first if it is much larger than the zone of `key`.
     """
-    largest = max(tracker.unassured, key=lambda each: len(tracker.zones[each]), default=key.zone)
+    largest = max(tracker.unassured, key=lambda zone: len(tracker.zones[zone]), default=key.zone)
     is_larger = len(tracker.zones.get(largest, ())) >= LARGER * len(tracker.zones.get(key.zone, ()))
-    victim = (_victim(tracker, largest, key, now) if is_larger else None) or _victim(tracker, key.zone, key, now)
+    victim = None
+    if is_larger:
+        victim = _choose_victim(tracker, largest, key, now)
+    if victim is None:
+        victim = _choose_victim(tracker, key.zone, key, now)
     if victim is None:
         return False
+
     if not EVICTED.count:
         log.warning(FIRST_EVICTION)
     EVICTED.count += 1
@@ -286,15 +319,16 @@ def _evict(tracker: Conntrack, key: Key, now: float) -> bool:
     return True
 
 
-def _victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | None:
+def _choose_victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | None:
     """The oldest connection of `zone` that may be evicted for `key`.
 
     Skipped connections move to the end of the queue.
     """
     unassured = tracker.unassured.get(zone)
-    load = _load_of(tracker, key)
     if unassured is None:
         return None
+
+    load = _load_of(tracker, key)
     for _ in range(min(len(unassured), VICTIM_TRIES)):
         connection = next(iter(unassured))
         is_spared = connection.is_spared and now - connection.began < SPARED_S
@@ -304,25 +338,38 @@ def _victim(tracker: Conntrack, zone: int, key: Key, now: float) -> CtEntry | No
     return None
 
 
-def _free_answer(tracker: Conntrack, key: Key, want: Nat | None, now: float) -> Key:
+def _choose_reply_tuple(tracker: Conntrack, key: Key, nat_action: Nat | None, now: float) -> Key:
     """Choose an unused reply tuple for a new connection, applying NAT. Raises `CommitError` if none is free."""
-    if want in PLAIN and find(tracker, answer := reversed_key(key), now) is None:
-        return answer
-    if want is not None and (others := tracker.by_source.get(nat.source_of(key))):
-        other = next(reversed(others))
-        wire = nat.with_mapping(key, reversed_key(other.reply), want) if other.expires > now else None
-        if wire is not None and find(tracker, answer := reversed_key(wire), now) is None:
-            return answer
-    is_short = now < tracker.short_search_until
+    # First try the tuple without translation.
+    if nat_action in PLAIN:
+        reply = reversed_key(key)
+        if find(tracker, reply, now) is None:
+            return reply
+
+    # Then try the mapping that the same source got last.
+    if nat_action is not None and (same_source := tracker.by_source.get(nat.source_of(key))):
+        latest = next(reversed(same_source))
+        if latest.expires > now:
+            mapped = nat.with_mapping(key, reversed_key(latest.reply), nat_action)
+            if mapped is not None:
+                reply = reversed_key(mapped)
+                if find(tracker, reply, now) is None:
+                    return reply
+
+    # Finally search the NAT range.
+    candidates: Iterable[Key]
+    if nat_action is None or not nat_action.kind:
+        candidates = [key]
+    else:
+        max_tries = SHORT_SEARCH if now < tracker.short_search_until else None
+        candidates = islice(nat.candidates(key, nat_action), max_tries)
     tries = 0
-    for wire in (
-        (key,)
-        if want is None or not want.kind
-        else islice(nat.candidates(key, want), SHORT_SEARCH if is_short else None)
-    ):
-        if find(tracker, answer := reversed_key(wire), now) is None:
-            return answer
+    for candidate in candidates:
+        reply = reversed_key(candidate)
+        if find(tracker, reply, now) is None:
+            return reply
         tries += 1
+
     if tries > SHORT_SEARCH:
         tracker.short_search_until = now + SHORT_SEARCH_S
     NAT_EXHAUSTED.count += 1
@@ -333,24 +380,33 @@ def add(tracker: Conntrack, connection: CtEntry, now: float, *, has_chosen_addre
     """Add a connection to the table. Neither of its tuples may be in use."""
     key = connection.original
     zone = key.zone
-    tracker.by_key[key] = tracker.by_key[connection.reply] = connection
-    (tracker.zones.get(zone) or tracker.zones.setdefault(zone, set())).add(connection)
+    tracker.by_key[key] = connection
+    tracker.by_key[connection.reply] = connection
+
+    members = tracker.zones.get(zone)
+    if members is None:
+        members = tracker.zones[zone] = set()
+    members.add(connection)
+
     client = zone, key.src
     tracker.clients[client] = tracker.clients.get(client, 0) + 1
+
     if not connection.assured:
-        (tracker.unassured.get(zone) or tracker.unassured.setdefault(zone, OrderedDict()))[connection] = None
-    if (
-        connection.translated
-        and connection.reply.dst != key.src
-        and (has_chosen_address or reversed_key(connection.reply).sport != key.sport)
-    ):
+        unassured = tracker.unassured.get(zone)
+        if unassured is None:
+            unassured = tracker.unassured[zone] = OrderedDict()
+        unassured[connection] = None
+
+    has_snat = connection.translated and connection.reply.dst != key.src
+    if has_snat and (has_chosen_address or reversed_key(connection.reply).sport != key.sport):
         tracker.by_source.setdefault(nat.source_of(key), {})[connection] = None
+
     if tracker.sweep_at > now + tracker.sweep_s:
         tracker.sweep_at = now + tracker.sweep_s
 
 
 def find(tracker: Conntrack, key: Key, now: float) -> CtEntry | None:
-    """The connection with this key in either direction."""
+    """The connection with this key in either direction. An expired one is removed instead."""
     connection = tracker.by_key.get(key)
     if connection is not None and connection.expires <= now:
         remove(tracker, connection)
@@ -375,11 +431,12 @@ def advance(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Se
 
 def advance_datagram(tracker: Conntrack, connection: CtEntry, is_reply: bool, now: float) -> None:
     """Update a non-TCP connection for a packet. Such packets are never rejected."""
-    stage, is_lasting = _next_datagram_stage(
-        connection.state, is_reply, connection.replied, now // 1 - connection.began // 1 > STREAM_S
-    )
-    seconds = tracker.policies.get(connection.original[0], TIMEOUTS) if tracker.policies else TIMEOUTS
-    connection.state, connection.expires = stage, now + seconds[stage]
+    is_old = now // 1 - connection.began // 1 > STREAM_S
+    stage, is_lasting = _next_datagram_stage(connection.state, is_reply, connection.replied, is_old)
+    timeouts = tracker.policies.get(connection.original.zone, TIMEOUTS) if tracker.policies else TIMEOUTS
+    connection.state = stage
+    connection.expires = now + timeouts[stage]
+
     if is_lasting and not connection.assured:
         _assure(tracker, connection)
     if is_reply and not connection.replied:
@@ -394,8 +451,9 @@ def _next_datagram_stage(stage: int, is_reply: bool, was_replied: bool, is_old: 
 
 
 def _assure(tracker: Conntrack, connection: CtEntry) -> None:
+    """Mark a connection as assured, which protects it from eviction."""
     connection.assured = True
-    _unlist(tracker.unassured, connection.original[0], connection)
+    _unlist(tracker.unassured, connection.original.zone, connection)
 
 
 def _advance_tcp(tracker: Conntrack, connection: CtEntry, is_reply: bool, segment: Segment, now: float) -> int:
@@ -403,107 +461,129 @@ def _advance_tcp(tracker: Conntrack, connection: CtEntry, is_reply: bool, segmen
     conversation = connection.tcp
     twin = connection.twin or connection
     assert conversation is not None
-    status = (REPLIED if connection.replied else 0) + (ASSURED if connection.assured else 0)
-    outcome = tcp.advance(
-        conversation,
-        segment,
-        connection.state,
-        1 if is_reply else 0,
-        status + STRICT if tracker.checks_sequence else status,
-    )
-    seconds = tracker.policies.get(connection.original[0], TIMEOUTS) if tracker.policies else TIMEOUTS
-    stage, limit, renews, ends = _parts_of(outcome)
-    expires = now + seconds[stage] if renews else now if ends else connection.expires
-    if limit and now + seconds[limit] < expires:
-        expires = now + seconds[limit]
+
+    status = REPLIED if connection.replied else 0
+    if connection.assured:
+        status += ASSURED
+    flags = status + STRICT if tracker.checks_sequence else status
+    direction = 1 if is_reply else 0
+    outcome = tcp.advance(conversation, segment, connection.state, direction, flags)
+
+    timeouts = tracker.policies.get(connection.original.zone, TIMEOUTS) if tracker.policies else TIMEOUTS
+    stage, limit, renews, ends = _split_outcome(outcome)
+    if renews:
+        expires = now + timeouts[stage]
+    elif ends:
+        expires = now
+    else:
+        expires = connection.expires
+    if limit and now + timeouts[limit] < expires:
+        expires = now + timeouts[limit]
     connection.state = twin.state = stage
     connection.expires = twin.expires = expires
-    if status != _SETTLED:
+
+    if status != _FINAL_STATUS:
         if outcome & ASSURES and not connection.assured:
             _assure(tracker, connection)
             if twin is not connection:
                 _assure(tracker, twin)
-        if is_reply and not (connection.replied or outcome & _DEVIATES):
+        if is_reply and not (connection.replied or outcome & _NOT_ACCEPTED):
             connection.replied = twin.replied = True
             connection.version += 1
             twin.version += 1
     return outcome
 
 
-_SETTLED = REPLIED | ASSURED
-_DEVIATES = REJECTS | REOPENS
-
-
 @cache
-def _parts_of(outcome: int) -> tuple[int, int, bool, bool]:
-    return outcome & STAGE, outcome >> LIMIT_SHIFT & STAGE, bool(outcome & RENEWS), bool(outcome & ENDS)
+def _split_outcome(outcome: int) -> tuple[int, int, bool, bool]:
+    """Split an outcome into the next stage, a stage whose timeout is a limit (or 0), `RENEWS` and `ENDS`."""
+    stage = outcome & STAGE
+    limit = (outcome >> LIMIT_SHIFT) & STAGE
+    return stage, limit, bool(outcome & RENEWS), bool(outcome & ENDS)
 
 
 def advance_all(tracker: Conntrack, passes: list[tuple[CtEntry, bool, int]], segment: Segment, now: float) -> bool:
-    """Apply a TCP segment from the packet cache to each connection in `passes` (at least one), and return whether all
-    accepted it.
+    """Apply a TCP segment from the packet cache to its connections, and return whether all accepted it.
 
-    If not, the segment must go through the megaflows. `Conntrack.advanced` then keeps the outcomes so far, so that no
+    `passes` has at least one connection, each with the segment's direction and the connection's version.
+
+    A rejected segment must go through the megaflows. `Conntrack.advanced` then keeps the outcomes so far, so that no
     connection sees the segment twice; the caller clears it afterwards.
     """
     first, is_reply, _ = passes[0]
     twin = first.twin
     # Shortcut for the common case: one connection, or a connection and its twin, needs only one state update.
     if twin is None:
-        is_one = len(passes) == 1
+        has_one_state = len(passes) == 1
+    elif len(passes) == 2:
+        second, second_is_reply, _ = passes[1]
+        has_one_state = second is twin and second_is_reply is is_reply and not tracker.policies
     else:
-        is_one = len(passes) == 2 and passes[1][0] is twin and passes[1][1] is is_reply and not tracker.policies
-    if is_one and not tracker.advanced:
-        if (outcome := _advance_tcp(tracker, first, is_reply, segment, now)) & _DEVIATES:
+        has_one_state = False
+    if has_one_state and not tracker.advanced:
+        outcome = _advance_tcp(tracker, first, is_reply, segment, now)
+        if outcome & _NOT_ACCEPTED:
             tracker.advanced = {(first, is_reply): outcome, (twin or first, is_reply): outcome}
             return False
         return True
+
     outcomes = {}
     for connection, is_reply, _ in passes:
-        outcome = outcomes[connection, is_reply] = advance(tracker, connection, is_reply, segment, now)
-        if outcome & _DEVIATES:
+        outcome = advance(tracker, connection, is_reply, segment, now)
+        outcomes[connection, is_reply] = outcome
+        if outcome & _NOT_ACCEPTED:
             tracker.advanced = outcomes
             return False
     return True
 
 
-def write_marks(connection: CtEntry, how: Ct) -> None:
+def write_marks(connection: CtEntry, action: Ct) -> None:
     """Apply the mark and label of a `ct(commit)` action to the connection."""
     mark = connection.mark
     label = connection.label
-    if how.mark is not None:
-        value, mask = how.mark
+    if action.mark is not None:
+        value, mask = action.mark
         connection.mark ^= (mark ^ value) & mask
-    if how.label is not None:
-        value, mask = how.label
+    if action.label is not None:
+        value, mask = action.label
         connection.label ^= (label ^ value) & mask
-    connection.version += mark != connection.mark or label != connection.label
+    if connection.mark != mark or connection.label != label:
+        connection.version += 1
 
 
 def remove(tracker: Conntrack, connection: CtEntry) -> None:
+    """Remove a connection from the table and its indexes. This reverses `add`."""
     connection.version += 1
     if connection.twin is not None:
         connection.twin.twin = None
         connection.twin = None
-    del tracker.by_key[connection.original]
+
+    key = connection.original
+    del tracker.by_key[key]
     tracker.by_key.pop(connection.reply, None)
     if not connection.assured:
-        _unlist(tracker.unassured, connection.original.zone, connection)
-    if connection.translated and connection in tracker.by_source.get(source := nat.source_of(connection.original), ()):
-        _unlist(tracker.by_source, source, connection)
-    if count := tracker.clients.pop(client := (connection.original.zone, connection.original.src)) - 1:
-        tracker.clients[client] = count
-    members = tracker.zones[connection.original.zone]
+        _unlist(tracker.unassured, key.zone, connection)
+    if connection.translated:
+        source = nat.source_of(key)
+        if connection in tracker.by_source.get(source, ()):
+            _unlist(tracker.by_source, source, connection)
+
+    client = key.zone, key.src
+    remaining = tracker.clients.pop(client) - 1
+    if remaining:
+        tracker.clients[client] = remaining
+
+    members = tracker.zones[key.zone]
     members.remove(connection)
     if not members:
-        del tracker.zones[connection.original.zone]
+        del tracker.zones[key.zone]
 
 
-def _unlist(lists: dict[Any, Any], name: object, connection: CtEntry) -> None:
-    members = lists[name]
+def _unlist(index: dict[Any, Any], key: object, connection: CtEntry) -> None:
+    members = index[key]
     del members[connection]
     if not members:
-        del lists[name]
+        del index[key]
 
 
 def connections(tracker: Conntrack) -> Iterator[CtEntry]:
@@ -513,9 +593,10 @@ def connections(tracker: Conntrack) -> Iterator[CtEntry]:
             yield connection
 
 
-def flush(tracker: Conntrack, meant: Callable[[CtEntry], bool], zone: int | None = None) -> int:
+def flush(tracker: Conntrack, is_selected: Callable[[CtEntry], bool], zone: int | None = None) -> int:
     """Delete the matching connections of a zone, or of all; returns their number."""
-    matching = list(filter(meant, connections(tracker) if zone is None else tracker.zones.get(zone, ())))
+    candidates: Iterable[CtEntry] = connections(tracker) if zone is None else tracker.zones.get(zone, ())
+    matching = list(filter(is_selected, candidates))
     for connection in matching:
         remove(tracker, connection)
     return len(matching)
@@ -525,12 +606,16 @@ def tick(tracker: Conntrack, now: float) -> None:
     """Delete some expired connections, if a sweep is due or under way."""
     if now < tracker.sweep_at:
         return
-    unswept = tracker.unswept = tracker.unswept or list(chain.from_iterable(tracker.zones.values()))
+    if not tracker.unswept:
+        tracker.unswept = list(chain.from_iterable(tracker.zones.values()))
+
+    unswept = tracker.unswept
     for connection in unswept[-SWEPT_AT_ONCE:]:
         if connection.expires <= now and tracker.by_key.get(connection.original) is connection:
             remove(tracker, connection)
     del unswept[-SWEPT_AT_ONCE:]
+
     if not unswept:
-        tracker.sweep_at = min(
-            now + tracker.sweep_s if tracker.by_key else NEVER, fragments.expire(tracker.fragments, now)
-        )
+        next_sweep = now + tracker.sweep_s if tracker.by_key else NEVER
+        next_fragment_expiry = fragments.expire(tracker.fragments, now)
+        tracker.sweep_at = min(next_sweep, next_fragment_expiry)

@@ -35,6 +35,7 @@ class StpPort:
     delay.
     """
     held_until: float = -NEVER
+    """The Hold Timer: the port sends no configuration BPDU before this time."""
 
 
 class Stp:
@@ -60,33 +61,36 @@ class Stp:
     def role(self, port: str) -> Role:
         if self.ports[port].state is State.DISABLED:
             return Role.DISABLED
-        return (
-            Role.ROOT
-            if port == self.root_port
-            else Role.DESIGNATED
-            if self._is_designated(self.ports[port])
-            else Role.ALTERNATE
-        )
+        if port == self.root_port:
+            return Role.ROOT
+        if self._is_designated(self.ports[port]):
+            return Role.DESIGNATED
+        return Role.ALTERNATE
 
     def configure(self, settings: BridgeSettings, ports: Mapping[str, PortSettings], now: float) -> None:
         """Apply new bridge and port settings (8.8)."""
         self._now = now
         designated = [port for port in self.ports.values() if self._is_designated(port)]
         was_active = [port for port in self.ports.values() if port.state in (State.LEARNING, State.FORWARDING)]
-        self.settings, before, self.ports = settings, self.ports, {}
-        for name, wanted in ports.items():
-            port = before.get(name)
-            if port is None or not wanted.port_enabled or port.state is State.DISABLED:
-                port = StpPort(
-                    name, wanted, PriorityVector(), State.BLOCKING if wanted.port_enabled else State.DISABLED
-                )
+
+        old_ports = self.ports
+        self.settings = settings
+        self.ports = {}
+        for name, port_settings in ports.items():
+            port = old_ports.get(name)
+            if port is None or not port_settings.port_enabled or port.state is State.DISABLED:
+                state = State.BLOCKING if port_settings.port_enabled else State.DISABLED
+                port = StpPort(name, port_settings, PriorityVector(), state)
                 designated.append(port)
-            port.settings = wanted
+            port.settings = port_settings
             self.ports[name] = port
+
         for port in designated:
             self._become_designated_port(port)
         self._update()
-        if any(self.ports.get(port.name) is not port for port in was_active):
+
+        has_lost_port = any(self.ports.get(port.name) is not port for port in was_active)
+        if has_lost_port:
             self._topology_change_detection()
 
     def change_topology(self, now: float) -> None:
@@ -98,15 +102,16 @@ class Stp:
 
         RST BPDUs are ignored, because an RSTP neighbor falls back to STP on receiving STP BPDUs.
         """
-        self._now, by = now, self.ports[port]
-        if by.state is State.DISABLED:
+        self._now = now
+        in_port = self.ports[port]
+        if in_port.state is State.DISABLED:
             return
         if data.type == bpdu.CONFIGURATION:
-            self._received_config_bpdu(by, data)
-        elif data.type == bpdu.TCN and self._is_designated(by):
+            self._received_config_bpdu(in_port, data)
+        elif data.type == bpdu.TCN and self._is_designated(in_port):
             self._topology_change_detection()
-            by.topology_change_acknowledge = True
-            self._transmit_config(by)
+            in_port.topology_change_acknowledge = True
+            self._transmit_config(in_port)
 
     def tick(self, now: float) -> None:
         """Handle the timers that have expired (8.7.3 to 8.7.8)."""
@@ -119,6 +124,7 @@ class Stp:
             self._hello()
         if now >= self._tcn_timer:
             self._transmit_tcn()
+
         for port in self.ports.values():
             if now >= port.originated + self.root_times.max_age:
                 self._become_designated_port(port)
@@ -133,8 +139,9 @@ class Stp:
         due = min(self._hello_timer, self._tcn_timer, self._topology_change_timer)
         times = self.root_times
         for port in self.ports.values():
-            held = port.held_until if port.config_pending else NEVER
-            due = min(due, held, port.originated + times.max_age, port.forward_delay_timer + times.forward_delay)
+            due = min(due, port.originated + times.max_age, port.forward_delay_timer + times.forward_delay)
+            if port.config_pending:
+                due = min(due, port.held_until)
         return due
 
     def take(self) -> list[Send | Flush]:
@@ -142,10 +149,12 @@ class Stp:
         return effects
 
     def _received_config_bpdu(self, port: StpPort, config: Bpdu) -> None:
+        """Record a superior configuration BPDU and relay it, or answer an inferior one (8.7.1)."""
         if not self._supersedes_port_info(port, config.priority):
             if self._is_designated(port):
                 self._transmit_config(port)
             return
+
         port.port_priority = config.priority
         port.originated = self._now - config.times.message_age
         self._update()
@@ -158,31 +167,39 @@ class Stp:
                 self._tcn_timer = NEVER
 
     def _supersedes_port_info(self, port: StpPort, offer: PriorityVector) -> bool:
-        held = port.port_priority
-        return offer <= held or (offer[:3] == held[:3] and offer.bridge != self.settings.bridge_id)
+        """Whether a received priority vector replaces the one that the port has stored."""
+        stored = port.port_priority
+        if offer <= stored:
+            return True
+        # The designated bridge may move to a worse port of its own.
+        is_same_path = (offer.root, offer.cost, offer.bridge) == (stored.root, stored.cost, stored.bridge)
+        return is_same_path and offer.bridge != self.settings.bridge_id
 
     def _is_designated(self, port: StpPort) -> bool:
-        return port.port_priority[2:] == (self.settings.bridge_id, port.settings.port_id)
+        designated = port.port_priority
+        return designated.bridge == self.settings.bridge_id and designated.port == port.settings.port_id
 
-    def _offer(self, port: StpPort) -> PriorityVector:
-        return PriorityVector(
-            self.root_priority.root, self.root_priority.cost, self.settings.bridge_id, port.settings.port_id
-        )
+    def _designated_priority(self, port: StpPort) -> PriorityVector:
+        """The priority vector that this bridge would send on a port."""
+        best = self.root_priority
+        return PriorityVector(best.root, best.cost, self.settings.bridge_id, port.settings.port_id)
 
     def _become_designated_port(self, port: StpPort) -> None:
-        port.port_priority = self._offer(port)
+        port.port_priority = self._designated_priority(port)
         port.originated = NEVER
 
     def _update(self) -> None:
-        """The procedures Configuration Update and Port State Selection, and the timer changes for a bridge that becomes
-        the root or stops being the root.
+        """Run the procedures Configuration Update and Port State Selection.
+
+        In between, change the timers if the bridge has become the root, or has stopped being the root.
         """
         was_root = self.root_port is None
         self._root_selection()
         for port in self.ports.values():
             is_other_root = port.port_priority.root != self.root_priority.root
-            if self._is_designated(port) or is_other_root or self._offer(port) <= port.port_priority:
+            if self._is_designated(port) or is_other_root or self._designated_priority(port) <= port.port_priority:
                 self._become_designated_port(port)
+
         if self.root_port is None:
             self.root_times = self.settings.times
         if was_root and self.root_port is not None:
@@ -193,20 +210,24 @@ class Stp:
             self._tcn_timer = NEVER
             self._topology_change_detection()
             self._hello()
+
         self._port_state_selection()
 
     def _root_selection(self) -> None:
-        own = self.settings.bridge_id
-        paths = [
-            (
-                port.port_priority._replace(cost=port.port_priority.cost + port.settings.path_cost),
-                port.settings.port_id,
-                port.name,
-            )
-            for port in self.ports.values()
-            if not self._is_designated(port) and port.port_priority.root < own and port.port_priority.bridge != own
-        ]
-        self.root_priority, _, self.root_port = min(paths) if paths else (PriorityVector(own, 0, own), 0, None)
+        """Choose the port with the best path to the root. Without such a path, this bridge is the root."""
+        bridge_id = self.settings.bridge_id
+        paths = []
+        for port in self.ports.values():
+            received = port.port_priority
+            if not self._is_designated(port) and received.root < bridge_id and received.bridge != bridge_id:
+                priority = received._replace(cost=received.cost + port.settings.path_cost)
+                paths.append((priority, port.settings.port_id, port.name))
+
+        if paths:
+            self.root_priority, _, self.root_port = min(paths)
+        else:
+            self.root_priority = PriorityVector(bridge_id, 0, bridge_id)
+            self.root_port = None
 
     def _port_state_selection(self) -> None:
         for port in self.ports.values():
@@ -252,20 +273,26 @@ class Stp:
                 self._transmit_config(port)
 
     def _transmit_config(self, port: StpPort) -> None:
+        """Send a configuration BPDU, unless the hold timer postpones it or the root's information is too old."""
         port.config_pending = self._now < port.held_until
-        age = (
-            0.0 if self.root_port is None else self._now - self.ports[self.root_port].originated + MESSAGE_AGE_INCREMENT
-        )
-        if port.config_pending or age + bpdu.TIME_UNIT_S >= self.root_times.max_age:
+        if port.config_pending:
             return
-        flags = (
-            bpdu.TOPOLOGY_CHANGE * self._topology_change | bpdu.TOPOLOGY_CHANGE_ACK * port.topology_change_acknowledge
-        )
-        self._effects.append(
-            Send(
-                port.name, Bpdu(bpdu.CONFIGURATION, flags, self._offer(port), self.root_times._replace(message_age=age))
-            )
-        )
+
+        age = 0.0
+        if self.root_port is not None:
+            age = self._now - self.ports[self.root_port].originated + MESSAGE_AGE_INCREMENT
+        if age + bpdu.TIME_UNIT_S >= self.root_times.max_age:
+            return
+
+        flags = 0
+        if self._topology_change:
+            flags |= bpdu.TOPOLOGY_CHANGE
+        if port.topology_change_acknowledge:
+            flags |= bpdu.TOPOLOGY_CHANGE_ACK
+        times = self.root_times._replace(message_age=age)
+        config = Bpdu(bpdu.CONFIGURATION, flags, self._designated_priority(port), times)
+        self._effects.append(Send(port.name, config))
+
         port.topology_change_acknowledge = False
         port.held_until = self._now + HOLD_TIME
 

@@ -81,15 +81,9 @@ def _tunnel(megaflow: Megaflow, bridge: Bridge, *, whole: bool) -> str:
     """Format the tunnel match. It always includes the key and the addresses, because they select the tunnel port."""
     flow = megaflow.key
     masks = dict(megaflow.mask)
-    shown = [
-        slot.TUN_ID,
-        slot.TUN_SRC,
-        slot.TUN_DST,
-        slot.TUN_IPV6_SRC,
-        slot.TUN_IPV6_DST,
-        slot.TUN_TOS,
-        *[slot.TUN_TTL] * whole,
-    ]
+    shown = [slot.TUN_ID, slot.TUN_SRC, slot.TUN_DST, slot.TUN_IPV6_SRC, slot.TUN_IPV6_DST, slot.TUN_TOS]
+    if whole:
+        shown.append(slot.TUN_TTL)
     ends = format_key("tunnel", dict(enumerate(flow)), {at: -1 for at in shown if flow[at] or at == slot.TUN_ID})
     options = "".join(
         option_text(mapping.option_class, mapping.option_type, flow[at].to_bytes(mapping.length, "big"), masks[at])

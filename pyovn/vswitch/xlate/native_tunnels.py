@@ -99,9 +99,13 @@ def _tunnel_text(op: TunnelOutput, config: TunnelConfig, header: bytes) -> str:
     if config.gre.version:
         return erspan_text(config.gre, f"sid={op.key:#x},")
     if op.port.kind.is_gre:
-        optional = (
-            ",csum=0x0" * config.gre.summed + f",key={op.key:#x}" * config.gre.keyed + ",seq=0x0" * config.gre.numbered
-        )
+        optional = ""
+        if config.gre.summed:
+            optional += ",csum=0x0"
+        if config.gre.keyed:
+            optional += f",key={op.key:#x}"
+        if config.gre.numbered:
+            optional += ",seq=0x0"
         return f"gre((flags={header[0] << 8:#x},proto={gre.TRANSPARENT_ETHERNET:#x}){optional})"
     udp = f"udp(src=0,dst={config.port},csum={0xFFFF * config.has_checksum(op.family):#x})"
     if op.port.kind is Kind.VXLAN:

@@ -31,22 +31,14 @@ from pyovn.packet.offload import whole_frames
 from pyovn.packet.packet import Packet
 from pyovn.vswitch.datapath.actions import Clone, Controller, DpAction, Meter, Output, TunnelOutput, flattened
 from pyovn.vswitch.datapath.ebpf import keys
+from pyovn.vswitch.datapath.ebpf.action_table import Actions, ActionTable
 from pyovn.vswitch.datapath.ebpf.actions import Step, Steps, UnsupportedError, encode
 from pyovn.vswitch.datapath.ebpf.connections import KernelConnections
 from pyovn.vswitch.datapath.ebpf.kernel import Kernel, TableSizes
+from pyovn.vswitch.datapath.ebpf.kernel_flows import FlowTable, KernelFlow, MaskedKey, MasksFullError, masked
 from pyovn.vswitch.datapath.ebpf.ports import Ports
 from pyovn.vswitch.datapath.ebpf.program.counters import Reason
-from pyovn.vswitch.datapath.ebpf.tables import (
-    REST_S,
-    Actions,
-    ActionTable,
-    FlowTable,
-    FullError,
-    KernelFlow,
-    MaskedKey,
-    MasksFullError,
-    masked,
-)
+from pyovn.vswitch.datapath.ebpf.slots import REST_S, FullError
 from pyovn.vswitch.datapath.ebpf.tunnels import Tunnels
 from pyovn.vswitch.datapath.ebpf.upcalls import Upcall
 from pyovn.vswitch.datapath.inheritance import InheritedFlow
@@ -69,7 +61,7 @@ GROWTH = 4
 LOG_INTERVAL_S = 60.0
 """The minimum time between two equal log lines about a table without room."""
 _BLOCKS_AT_ONCE = 32
-_TAG = keys.field("headers.inner_tag.tci")
+_INNER_TAG = keys.field("headers.inner_tag.tci")
 _FROM_THE_KERNEL = keys.IN_PORT.bits | keys.RECIRC_ID.bits | keys.field("tunnel").bits
 _FOR_THE_SLOW_PATH = frozenset(map(int, (Reason.UPCALL_MISS, Reason.UPCALL_USERSPACE, Reason.UPCALL_PROTOCOL)))
 
@@ -81,8 +73,10 @@ class _Handle:
     def __init__(self, key: bytes, mru: int) -> None:
         self.key = key
         self.mru = mru
-        self.placed: tuple[object, Actions] | None = None
-        """The actions of the flow that was installed for the packet, and their place in the kernel."""
+        self.actions: object = None
+        """The actions of the flow that was installed for the packet, to be compared by identity."""
+        self.first_action = 0
+        """The slot at which those actions start in the kernel."""
 
 
 @final
@@ -131,15 +125,20 @@ class EbpfDatapath:
         """The flows that were installed with a more specific mask than their megaflow's, oldest first, each with its
         key in `_Installed.flows`.
         """
+
         self.inherited = list(self._flows.inherit())
         """The kernel flows that a previous ovs-vswitchd has left."""
         for flow in self.inherited:
             self._actions.inherit(self._flows.first_action(flow))
         self._actions.reserve_spare_slots()
         kernel.inherited_ports = self._flows.inherited_ports | self._actions.inherited_ports
+
         # Keep matching the previous process's generation of flows. If that process never got its OpenFlow flows, keep
         # the generation that it had inherited instead.
-        settings.inherited_generation = (settings.inherited_generation or settings.generation) if self.inherited else 0
+        if not self.inherited:
+            settings.inherited_generation = 0
+        elif not settings.inherited_generation:
+            settings.inherited_generation = settings.generation
         settings.generation = settings.generation % 0xFFFF + 1
         self._generation: int = settings.generation
 
@@ -149,16 +148,18 @@ class EbpfDatapath:
             key, first_action = self._flows.read(flow)
             if keys.GENERATION.of(key) == self._kernel.settings.inherited_generation:
                 ids = tuple(self._actions.recirc_ids(first_action))
-                used = self._flows.take_usage(flow)[2]
+                _, _, used = self._flows.take_usage(flow)
                 yield InheritedFlow(keys.RECIRC_ID.of(key), ids, used, partial(self._packet_of, key))
 
     def _packet_of(self, inherited: int) -> DpPacket:
+        """A packet without a frame that has the fields of an inherited flow's key."""
         key = keys.GENERATION.replaced(keys.stored(inherited), self._generation)
         flow = empty_flow()
-        for at, place in keys.fields_for(keys.ETH_TYPE.read(key)).items():
-            flow[at] = place.read(key)
+        for at, field in keys.fields_for(keys.ETH_TYPE.read(key)).items():
+            flow[at] = field.read(key)
         tunnel = keys.read_metadata(key, flow)
-        return DpPacket(b"", flow, self._kernel.names.get(keys.IN_PORT.read(key), ""), 0, 0, tunnel, _Handle(key, 0))
+        port = self._kernel.names.get(keys.IN_PORT.read(key), "")
+        return DpPacket(b"", flow, port, 0, 0, tunnel, _Handle(key, 0))
 
     def delete_inherited(self) -> Iterator[None]:
         """Deactivate the flows of a previous ovs-vswitchd at once.
@@ -196,50 +197,60 @@ class EbpfDatapath:
         """Subtract the frames that exceeded the ports' MTUs from their transmit counters."""
         self.count_ports()
         for port in ports:
-            counted = self._kernel.ports[self._kernel.numbers.get(port.name, 0)]
-            packets = counted.too_long.take()
-            octets = counted.too_long_octets.take()
-            port.tx_packets, port.tx_bytes = max(port.tx_packets - packets, 0), max(port.tx_bytes - octets, 0)
+            number = self._kernel.numbers.get(port.name, 0)
+            counters = self._kernel.ports[number]
+            packets = counters.too_long.take()
+            octets = counters.too_long_octets.take()
+            port.tx_packets = max(port.tx_packets - packets, 0)
+            port.tx_bytes = max(port.tx_bytes - octets, 0)
             port.tx_dropped += packets
 
     def put(self, megaflow: Megaflow, packet: DpPacket) -> None:
-        _count_received(megaflow, bool(packet.frame), len(packet.frame))
+        """Install a megaflow for a missed packet. If that is impossible, its packets keep taking the slow path."""
+        if packet.frame:
+            _count_received(megaflow, 1, len(packet.frame))
+
         handle: _Handle = packet.handle
         key = handle.key
         recirc_id = megaflow.point.recirc_id
         if packet.recirc_id != recirc_id or not packet.frame:
             key = keys.RECIRC_ID.replaced(key, recirc_id)
+
         eth_type = keys.ETH_TYPE.read(key)
-        installed = self._installed.get(megaflow) or self._installed.setdefault(
-            megaflow, _Installed(megaflow, eth_type)
-        )
+        installed = self._installed.get(megaflow)
+        if installed is None:
+            installed = self._installed[megaflow] = _Installed(megaflow, eth_type)
+
         mask = keys.mask_of(megaflow.mask, eth_type, not recirc_id, packet.tunnel is not None)
         try:
-            actions = self._install(installed, key, mask)
-            handle.placed = megaflow.metered_actions(), actions
+            handle.first_action = self._install(installed, key, mask).first
+            handle.actions = megaflow.metered_actions()
         except FullError:
             self._note_full_table()
         except UnsupportedError:
             pass
 
-    def _install(self, installed: _Installed, key: bytes, wanted: int) -> Actions:
+    def _install(self, installed: _Installed, key: bytes, megaflow_mask: int) -> Actions:
         """Add a kernel flow with the widest mask that fits, and return its actions.
 
         Raises `FullError` if a table has no room. No mask fits only if a previous process's masks fill the list.
         """
-        for mask, reserve in _masks_for(wanted, installed.eth_type):
+        for mask, reserve in _masks_for(megaflow_mask, installed.eth_type):
             flow_key = masked(key, mask)
             if flow_key in installed.flows:
-                return installed.flows[flow_key][1]
-            actions = self._place(installed.megaflow.metered_actions(), installed.eth_type)
+                _, actions = installed.flows[flow_key]
+                return actions
+
+            actions = self._place_actions(installed.megaflow.metered_actions(), installed.eth_type)
             try:
                 flow = self._flows.put(flow_key, actions.first, reserve)
             except MasksFullError:
                 continue
+
             installed.flows[flow_key] = (flow, actions)
             self._owners[flow] = installed
             actions.users += 1
-            if mask != wanted:
+            if mask != megaflow_mask:
                 self._add_narrowed(flow, installed, flow_key)
             return actions
         raise FullError
@@ -262,43 +273,51 @@ class EbpfDatapath:
             self._quiet_until[text] = now + LOG_INTERVAL_S
             log.log(level, text)
 
-    def _add_narrowed(self, flow: KernelFlow, installed: _Installed, place: MaskedKey) -> None:
+    def _add_narrowed(self, flow: KernelFlow, installed: _Installed, flow_key: MaskedKey) -> None:
+        """Record a narrowed flow, and delete the oldest one if there are too many."""
         if not NARROWED.count:
             log.info(
                 "the eBPF datapath has too many masks, so some megaflows are cached for single addresses or connections"
             )
         NARROWED.count += 1
-        self._narrowed[flow] = installed, place
+        self._narrowed[flow] = installed, flow_key
         if len(self._narrowed) > MAX_NARROWED:
             owner, oldest = next(iter(self._narrowed.values()))
             self._delete_flow(owner, oldest)
 
-    def _delete_flow(self, installed: _Installed, place: MaskedKey) -> None:
-        flow, actions = installed.flows.pop(place)
+    def _delete_flow(self, installed: _Installed, flow_key: MaskedKey) -> None:
+        flow, actions = installed.flows.pop(flow_key)
         self._flows.delete(flow)
         self._narrowed.pop(flow, None)
         del self._owners[flow]
         actions.users -= 1
         self._collect_flow(installed, flow)
 
-    def _place(self, actions: Sequence[DpAction], eth_type: int) -> Actions:
+    def _place_actions(self, actions: Sequence[DpAction], eth_type: int) -> Actions:
         return self._actions.place(encode(actions, eth_type, self._kernel.numbers))
 
     def modify(self, changes: Sequence[tuple[Megaflow, Megaflow]]) -> Iterable[Usage]:
+        """Give the kernel flows of each old megaflow to its replacement, or delete them if that is impossible."""
         usages = []
         for old, new in changes:
             installed = self._installed.get(old)
-            if installed is not None and not new.is_slow:
-                usages.append(self._usage(installed))
-                with suppress(FullError, UnsupportedError):
-                    self._change(installed, new.metered_actions())
-                    self._installed[new] = self._installed.pop(old)
-                    installed.megaflow = new
-        return [*(usage for usage in usages if usage.packets), *self.delete([old for old, _ in changes])]
+            if installed is None or new.is_slow:
+                continue
+            usage = self._collect_usage(installed)
+            if usage.packets:
+                usages.append(usage)
+            with suppress(FullError, UnsupportedError):
+                self._replace_actions(installed, new.metered_actions())
+                self._installed[new] = self._installed.pop(old)
+                installed.megaflow = new
 
-    def _change(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
+        # An old megaflow is still installed only if it could not be modified.
+        usages.extend(self.delete([old for old, _ in changes]))
+        return usages
+
+    def _replace_actions(self, installed: _Installed, actions: Sequence[DpAction]) -> None:
         for flow_key, (flow, old) in installed.flows.items():
-            new = self._place(actions, installed.eth_type)
+            new = self._place_actions(actions, installed.eth_type)
             self._flows.set_actions(flow, new.first)
             installed.flows[flow_key] = flow, new
             old.users -= 1
@@ -307,59 +326,70 @@ class EbpfDatapath:
     def delete(self, megaflows: Sequence[Megaflow]) -> Iterable[Usage]:
         usages = []
         for megaflow in megaflows:
-            if (installed := self._installed.pop(megaflow, None)) is not None:
-                for place in list(installed.flows):
-                    self._delete_flow(installed, place)
-                usages.append(self._usage(installed))
+            installed = self._installed.pop(megaflow, None)
+            if installed is not None:
+                for flow_key in list(installed.flows):
+                    self._delete_flow(installed, flow_key)
+                usages.append(self._collect_usage(installed))
         return [usage for usage in usages if usage.packets]
 
     def dump(self, now: float) -> Iterator[Usage | None]:
+        """Yield the usage of the megaflows with new hits, and None wherever the caller may pause."""
         self._actions.count_meters()
         for flows in self._flows.perhaps_used():
             self._collect_flows(flows)
             yield None
         for installed in drain(list(self._unreported)):
-            yield self._report(installed) if installed in self._unreported else None
+            yield self._take_unreported(installed) if installed in self._unreported else None
 
     def _collect_flows(self, flows: list[KernelFlow]) -> None:
         for flow in flows:
-            if (installed := self._owners.get(flow)) is not None:
+            installed = self._owners.get(flow)
+            if installed is not None:
                 self._collect_flow(installed, flow)
 
     def _collect_flow(self, installed: _Installed, flow: KernelFlow) -> None:
+        """Add a kernel flow's new hits to the unreported usage of its megaflow, and to the port counters."""
         packets, octets, used = self._flows.take_usage(flow)
         if packets:
-            installed.packets = installed.packets + packets
-            installed.octets = installed.octets + octets
+            installed.packets += packets
+            installed.octets += octets
             installed.used = max(installed.used, used)
             self._unreported[installed] = None
             _count_received(installed.megaflow, packets, octets)
             _count_sent(installed.megaflow.actions, packets, octets)
 
-    def _usage(self, installed: _Installed) -> Usage:
+    def _collect_usage(self, installed: _Installed) -> Usage:
         for flow, _ in installed.flows.values():
             self._collect_flow(installed, flow)
-        return self._report(installed)
+        return self._take_unreported(installed)
 
-    def _report(self, installed: _Installed) -> Usage:
+    def _take_unreported(self, installed: _Installed) -> Usage:
+        """Return a megaflow's unreported usage, and reset it."""
         self._unreported.pop(installed, None)
         usage = Usage(installed.megaflow, installed.packets, installed.octets, installed.used)
         installed.packets = installed.octets = 0
         return usage
 
     def execute(self, packet: DpPacket, actions: Sequence[DpAction], now: float) -> bool:
+        """Inject a packet with its actions. Returns False if the caller must execute the actions one by one."""
         frame = packet.frame
         handle: _Handle = packet.handle or _Handle(b"", 0)
-        if len(actions) == 1 and isinstance(only := actions[0], (Output, TunnelOutput)) and only.max_len:
-            frame = frame[: only.max_len]
-            actions = (only._replace(max_len=0),)
+        if len(actions) == 1:
+            action = actions[0]
+            if isinstance(action, (Output, TunnelOutput)) and action.max_len:
+                # Truncate here, so that the kernel needs only a plain output.
+                frame = frame[: action.max_len]
+                actions = (action._replace(max_len=0),)
+
         try:
-            if handle.placed is not None and handle.placed[0] is actions:
-                first, key = handle.placed[1].first, handle.key
+            if handle.actions is actions:
+                first_action = handle.first_action
+                key = handle.key
             else:
                 steps = encode(actions, packet.flow[slot.ETH_TYPE], self._kernel.numbers)
-                first = self._place_for_packet(steps).first
-                key = self._metadata(handle, packet.flow)
+                first_action = self._place_for_packet(steps).first
+                key = self._key_for(handle, packet.flow)
         except UnsupportedError:
             return False
         except FullError:
@@ -369,22 +399,26 @@ class EbpfDatapath:
                 REFUSED.count += 1
                 return True
             return False
+
         _count_sent(actions, 1, len(frame))
-        if first and not self._upcalls.execute(frame, key, first, handle.mru):
+        if first_action and not self._upcalls.execute(frame, key, first_action, handle.mru):
             REFUSED.count += 1
         return True
 
     def _place_for_packet(self, steps: Steps) -> Actions:
+        """Write the actions of one packet to the kernel; if the table is full, to its reserved slots."""
         try:
             return self._actions.place(steps)
         except FullError:
             self._note_full_table()
         return self._actions.place_once(steps, self._upcalls.awaited_actions)
 
-    def _metadata(self, handle: _Handle, flow: PacketFields) -> bytes:
+    def _key_for(self, handle: _Handle, flow: PacketFields) -> bytes:
         """The key of a packet that ovs-vswitchd has made or may have changed."""
-        kept = int.from_bytes(handle.key) & _FROM_THE_KERNEL
-        return keys.stored(kept | self._generation << keys.GENERATION.shift | keys.metadata_of(flow))
+        key = int.from_bytes(handle.key) & _FROM_THE_KERNEL
+        key |= self._generation << keys.GENERATION.shift
+        key |= keys.metadata_of(flow)
+        return keys.stored(key)
 
     def take(self, upcall: Upcall, now: float) -> list[DpPacket]:
         """Convert an upcall to packets for the slow path.
@@ -394,25 +428,27 @@ class EbpfDatapath:
         key = upcall.key
         step = self._actions.steps.get(upcall.action)
         port = self._kernel.names.get(upcall.port)
+        # After `REST_S`, the slot of the upcall's action may belong to another action.
         is_stale = upcall.action and (step is None or time.monotonic_ns() - upcall.sent_ns > REST_S * 1e9)
         if is_stale or not upcall.frame or port is None or keys.GENERATION.read(key) != self._generation:
             STALE.count += 1
             return []
         if upcall.reason not in _FOR_THE_SLOW_PATH:
-            self._help(upcall, step, now)
+            self._execute_for_kernel(upcall, step, now)
             return []
+
+        recirc_id = keys.RECIRC_ID.read(key)
+        userdata = 0 if step is None else step.number
         packets = []
         for frame in _frames_of(upcall, step):
             packet = self._parse(frame, key)
             frame = packet.frame
             tunnel = keys.read_metadata(key, packet.flow)
-            userdata = 0 if step is None else step.number
-            packets.append(
-                DpPacket(frame, packet.flow, port, keys.RECIRC_ID.read(key), userdata, tunnel, _Handle(key, upcall.mru))
-            )
+            handle = _Handle(key, upcall.mru)
+            packets.append(DpPacket(frame, packet.flow, port, recirc_id, userdata, tunnel, handle))
         return packets
 
-    def _help(self, upcall: Upcall, step: Step | None, now: float) -> None:
+    def _execute_for_kernel(self, upcall: Upcall, step: Step | None, now: float) -> None:
         """Execute an action that the eBPF program cannot execute for this packet."""
         subject = None if step is None else step.subject
         if upcall.reason == Reason.UPCALL_TAP and isinstance(subject, Output):
@@ -427,20 +463,23 @@ class EbpfDatapath:
 
     def _parse(self, frame: bytes, key: bytes) -> Packet:
         """Parse the frame of an upcall, and rewrite its SCTP ports from the key, because the eBPF program cannot."""
-        packet = Packet(frame, vlan_limit=2 if _TAG.read(key) else self._kernel.settings.vlan_limit)
+        vlan_limit = 2 if _INNER_TAG.read(key) else self._kernel.settings.vlan_limit
+        packet = Packet(frame, vlan_limit=vlan_limit)
         flow = packet.flow
         if flow[slot.NW_PROTO] == SCTP and packet.layers.l4 >= 0:
             fields = keys.fields_for(flow[slot.ETH_TYPE])
-            flow[slot.TP_SRC], flow[slot.TP_DST] = fields[slot.TP_SRC].read(key), fields[slot.TP_DST].read(key)
+            flow[slot.TP_SRC] = fields[slot.TP_SRC].read(key)
+            flow[slot.TP_DST] = fields[slot.TP_DST].read(key)
         return packet
 
     def _send_back(self, packet: Packet, upcall: Upcall) -> None:
         """Send a packet to its output port; a reassembled packet is fragmented again."""
-        for frame in (
-            fragment(packet, upcall.mru, secrets.randbits(32))
-            if upcall.mru and packet.layers.l4 >= 0
-            else (packet.frame,)
-        ):
+        frames: Iterable[bytes]
+        if upcall.mru and packet.layers.l4 >= 0:
+            frames = fragment(packet, upcall.mru, secrets.randbits(32))
+        else:
+            frames = [packet.frame]
+        for frame in frames:
             self._upcalls.execute(frame, upcall.key, upcall.action, is_single=True)
 
     def _sizes(self) -> TableSizes:
@@ -450,10 +489,10 @@ class EbpfDatapath:
         """The sizes to which the tables should grow now; None if each has room, or has reached its maximum."""
         flows = self._flows.slots
         if self._flows.is_crowded():
-            flows = _grown(flows, self.max_sizes.flows)
+            flows = _next_size(flows, self.max_sizes.flows)
         actions = self._actions.slots
         if self._actions.is_crowded():
-            actions = _grown(actions, self.max_sizes.actions)
+            actions = _next_size(actions, self.max_sizes.actions)
         if flows == self._flows.slots and actions == self._actions.slots:
             return None
         return TableSizes(flows, actions)
@@ -484,28 +523,28 @@ def _frames_of(upcall: Upcall, step: Step | None) -> list[bytes]:
     return whole_frames(upcall.frame, upcall.offload, 1 if is_counted else None)
 
 
-def _masks_for(wanted: int, eth_type: int) -> Iterator[tuple[int, int]]:
+def _masks_for(megaflow_mask: int, eth_type: int) -> Iterator[tuple[int, int]]:
     """Successively narrower masks, each with the number of entries that it must leave free in the mask list."""
-    yield wanted, RESERVED_MASKS
-    yield keys.whole_fields(wanted, eth_type), 1
+    yield megaflow_mask, RESERVED_MASKS
+    yield keys.whole_fields(megaflow_mask, eth_type), 1
     yield keys.EXACT, 0
 
 
-def _grown(slots: int, limit: int) -> int:
+def _next_size(slots: int, limit: int) -> int:
     """The next size of a crowded table. It never shrinks, even if the limit has become lower."""
     return max(slots, min(GROWTH * slots, limit))
 
 
 def _count_received(megaflow: Megaflow, packets: int, octets: int) -> None:
-    if not megaflow.point.recirc_id and (port := megaflow.point.origin) is not None:
-        port.rx_packets = port.rx_packets + packets
-        port.rx_bytes = port.rx_bytes + octets
+    """Count packets at their input port, unless they were counted before a recirculation."""
+    port = megaflow.point.origin
+    if port is not None and not megaflow.point.recirc_id:
+        port.rx_packets += packets
+        port.rx_bytes += octets
 
 
 def _count_sent(actions: Iterable[DpAction], packets: int, octets: int) -> None:
     for action in flattened(actions):
         if type(action) is Output or type(action) is TunnelOutput:
-            action.port.tx_packets, action.port.tx_bytes = (
-                action.port.tx_packets + packets,
-                action.port.tx_bytes + octets,
-            )
+            action.port.tx_packets += packets
+            action.port.tx_bytes += octets

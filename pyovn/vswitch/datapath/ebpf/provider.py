@@ -51,14 +51,15 @@ LOST_AFTER_TURNS = 10
 nothing is read.
 """
 _MEMORY = os.sysconf("SC_PHYS_PAGES") * os.sysconf("SC_PAGE_SIZE")
-DEFAULT_SLOTS, MAX_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1), min(_MEMORY >> 10, 1 << 24)
-"""The default and maximum size of the connection table: one entry per 64 KB and one per KB of the host's memory. An
-entry takes 264 bytes.
-"""
-FIRST_FLOW_SLOTS, MIN_FLOW_SLOTS, MAX_FLOW_SLOTS = 1 << 13, 1 << 16, min(_MEMORY >> 13, 1 << 22)
-"""The first size of the flow table, and the bounds of the size to which it may grow. An entry takes about 440 bytes,
-with its counters.
-"""
+DEFAULT_SLOTS = 1 << max(16, (_MEMORY >> 16).bit_length() - 1)
+"""The default size of the connection table: one entry per 64 KB of the host's memory. An entry takes 264 bytes."""
+MAX_SLOTS = min(_MEMORY >> 10, 1 << 24)
+"""The maximum size of the connection table: one entry per KB of the host's memory."""
+FIRST_FLOW_SLOTS = 1 << 13
+"""The first size of the flow table. An entry takes about 440 bytes, with its counters."""
+MIN_FLOW_SLOTS = 1 << 16
+MAX_FLOW_SLOTS = min(_MEMORY >> 13, 1 << 22)
+"""The bounds of the size to which the flow table may grow."""
 MAX_ACTION_SLOTS = 2 * MAX_FLOW_SLOTS
 """The bound of the size to which the table of actions may grow. An entry takes 112 bytes."""
 GROWTH_PAUSE_S = 0.016
@@ -77,47 +78,61 @@ class EbpfProvider:
     """The `Provider` for the eBPF datapath. Raises `OSError` or `NetdevError` if the kernel rejects the programs."""
 
     def __init__(self, context: ProviderContext, leftovers: Leftovers) -> None:
-        self._loop, self._switch, self._intake, *_ = context
-        self._leftovers = leftovers
+        self._loop = context.loop
+        self._switch = context.switch
+        self._intake = context.intake
         self._renew = context.renew
-        tracker = self._tracker = context.switch.userspace.conntrack
-        self._chosen_max = tracker.chosen_max
-        kernel = self._kernel = Kernel(
-            min(max(DEFAULT_SLOTS, tracker.chosen_max or 0), MAX_SLOTS), FIRST_FLOW_SLOTS, context.rundir
-        )
+        self._leftovers = leftovers
+        self._tracker = context.switch.userspace.conntrack
+        self._chosen_max = self._tracker.chosen_max
+
+        connection_slots = min(max(DEFAULT_SLOTS, self._chosen_max or 0), MAX_SLOTS)
+        kernel = self._kernel = Kernel(connection_slots, FIRST_FLOW_SLOTS, context.rundir)
         self._ports = Ports(kernel, context)
         self._tunnels = Tunnels(kernel, context)
         self.datapath = EbpfDatapath(kernel, self._ports, self._tunnels)
-        slots = leftovers.take_connections(is_wanted=kernel.has_new_table)
-        if kernel.has_new_table:
-            self.datapath.connections.adopt((pack(entry.connections(tracker)) + slots)[: kernel.slots * SLOT_SIZE])
-        entry.flush(tracker, lambda connection: True)
-        _copy_limits(context.switch.userspace.connections, self.datapath.connections)
-        for zone, limit in leftovers.limits.items() if kernel.has_new_table else ():
-            self.datapath.connections.set_limit(zone, limit)
-        tracker.default_max = kernel.slots
+        self._adopt_connections()
+
         self._counters = kernel.maps.array(COUNTERS)
         self._senders = kernel.maps.array(SENDERS)
-        self._counted = {reason: self._counters[reason].value for reason in Reason}
+        self._last_totals = {reason: self._counters[reason].value for reason in Reason}
+
         self._turn_at = self._loop.now()
         self._turns_ns: deque[int] = deque([0], maxlen=LOST_AFTER_TURNS)
         """The times of the latest turns."""
         self._long_work: deque[Iterator[object]] = deque()
         """Each call of `turn` advances the first of these by one share of time."""
-        self._takeover = Takeover(
-            self._switch.ofproto, self._loop.now(), self.datapath.inherited_flows if self.datapath.inherited else None
-        )
-        self._intake.watch(kernel.upcall_tap.fileno(), self._read)
+        inherited_flows = self.datapath.inherited_flows if self.datapath.inherited else None
+        self._takeover = Takeover(self._switch.ofproto, self._loop.now(), inherited_flows)
+
+        self._intake.watch(kernel.upcall_tap.fileno(), self._read_upcalls)
         self._links = context.links
         self._inlet = link_inlet(kernel, context.links)
         self._links.add_inlet(self._inlet)
-        self._repairing, self._recreating = (
-            Chore(context.worker, self._repair, interval_s=TURN_S),
-            Chore(context.worker, self._recreate),
-        )
+
+        self._repairing = Chore(context.worker, self._repair, interval_s=TURN_S)
+        self._recreating = Chore(context.worker, self._recreate_upcall_tap)
         self._growing = Chore(context.worker, self._grow)
         self._may_grow_at = 0.0
         self.datapath.max_sizes = self._max_sizes()
+
+    def _adopt_connections(self) -> None:
+        """Take over the connections and zone limits of the Python datapath and of a leftover eBPF program."""
+        kernel = self._kernel
+        tracker = self._tracker
+        connections = self.datapath.connections
+
+        leftover_slots = self._leftovers.take_connections(is_wanted=kernel.has_new_table)
+        if kernel.has_new_table:
+            slots = pack(entry.connections(tracker)) + leftover_slots
+            connections.adopt(slots[: kernel.slots * SLOT_SIZE])
+        entry.flush(tracker, lambda connection: True)
+
+        _copy_limits(self._switch.userspace.connections, connections)
+        if kernel.has_new_table:
+            for zone, limit in self._leftovers.limits.items():
+                connections.set_limit(zone, limit)
+        tracker.default_max = kernel.slots
 
     def _max_sizes(self) -> TableSizes:
         """The sizes to which the tables may grow.
@@ -156,24 +171,27 @@ class EbpfProvider:
         if self.datapath.wanted_sizes() is not None:
             self._growing.request(self._may_grow_at)
 
-    def _read(self) -> None:
+    def _read_upcalls(self) -> None:
+        """Move the waiting upcalls from the TAP device to the scheduler's queues."""
         try:
             for upcall in self._kernel.upcalls.read():
-                self._intake.put(URGENT if upcall.is_urgent else upcall.port, upcall.destination, upcall, self._serve)
+                queue = URGENT if upcall.is_urgent else upcall.port
+                self._intake.put(queue, upcall.destination, upcall, self._serve_upcall)
         except NetdevError:
             log.warning("%s was deleted; recreating it", UPCALL_TAP_NAME)
             self._intake.forget(self._kernel.upcall_tap.fileno())
             self._recreating.request()
 
-    async def _recreate(self) -> None:
+    async def _recreate_upcall_tap(self) -> None:
         await in_worker(self._kernel.renew_upcall_tap)
         await in_worker(self._ports.follow_upcall_tap)
         self._links.remove_inlet(self._inlet)
         self._links.add_inlet(self._inlet)
-        self._intake.watch(self._kernel.upcall_tap.fileno(), self._read)
+        self._intake.watch(self._kernel.upcall_tap.fileno(), self._read_upcalls)
 
-    def _serve(self, upcall: Upcall, now: float) -> None:
-        lost = self._switch.ofproto.lost
+    def _serve_upcall(self, upcall: Upcall, now: float) -> None:
+        """Pass an upcall's packets to the switch, and return its cost to its budget in the kernel."""
+        lost_before = self._switch.ofproto.lost
         upcalls = self._kernel.upcalls
         upcalls.refund(upcall, upcall.cost)
         try:
@@ -183,7 +201,9 @@ class EbpfProvider:
             log_skipped("a packet from the kernel", error)
         upcalls.note_served(upcall)
         self._grow_if_crowded()
-        if self._switch.ofproto.lost != lost:
+
+        # The switch had no room for the packet. Withhold a unit of the budget for a while, to slow the sender down.
+        if self._switch.ofproto.lost != lost_before:
             upcalls.refund(upcall, -1)
             self._intake.hold(partial(upcalls.refund, upcall, 1))
 
@@ -209,70 +229,95 @@ class EbpfProvider:
         await in_worker(self._leftovers.remove, but=self._kernel.program)
 
     def turn(self, now: float) -> None:
+        """Apply changed settings, run the periodic work if it is due, and advance the long work."""
         tracker = self._tracker
-        settings = self._kernel.settings
-        lacks_slots = (
-            tracker.chosen_max != self._chosen_max and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots
-        )
-        if lacks_slots:
+        has_new_maximum = tracker.chosen_max != self._chosen_max
+        if has_new_maximum and min(tracker.max_connections, MAX_SLOTS) > self._kernel.slots:
+            # Only a new provider can enlarge the connection table.
             self._renew()
             return
+
         self.datapath.max_sizes = self._max_sizes()
-        settings.vlan_limit, settings.usable_slots = (
-            self._switch.ofproto.vlan_limit,
-            min(tracker.max_connections, self._kernel.slots),
-        )
-        settings.checks_sequence = tracker.checks_sequence
-        fragments = tracker.fragments
-        settings.shortest_fragments[:] = (fragments.min_size[4], fragments.min_size[6])
-        settings.max_fragments = fragments.max_waiting
-        settings.gathered_families = sum(
-            1 << version for version, is_enabled in fragments.enabled.items() if is_enabled
-        )
+        self._write_settings()
         self._tunnels.ports.turn()
         if self._takeover.turn(now):
             self._long_work.append(self.datapath.delete_inherited())
+
         if now >= self._turn_at:
             self._turn_at = now + TURN_S
             self.datapath.tidy()
             if not self._long_work:
                 self._long_work.append(self.datapath.connections.sweep(TURN_S / tracker.sweep_s))
-            self._count()
+            self._collect_counters()
             self._grow_if_crowded()
-        if self._long_work and self._switch.ofproto.budget.run(self._long_work[0]):
-            self._long_work.popleft()
+
+        if self._long_work:
+            is_finished = self._switch.ofproto.budget.run(self._long_work[0])
+            if is_finished:
+                self._long_work.popleft()
+
+    def _write_settings(self) -> None:
+        """Copy the settings of the switch and its connection tracker to the kernel."""
+        tracker = self._tracker
+        settings = self._kernel.settings
+        settings.vlan_limit = self._switch.ofproto.vlan_limit
+        settings.usable_slots = min(tracker.max_connections, self._kernel.slots)
+        settings.checks_sequence = tracker.checks_sequence
+
+        fragments = tracker.fragments
+        settings.shortest_fragments[:] = (fragments.min_size[4], fragments.min_size[6])
+        settings.max_fragments = fragments.max_waiting
+        families = 0
+        for version, is_enabled in fragments.enabled.items():
+            if is_enabled:
+                families |= 1 << version
+        settings.gathered_families = families
 
     async def _repair(self) -> None:
         await in_worker(self._check_devices)
         await self._tunnels.repair()
 
     def _check_devices(self) -> None:
-        if (state := netdev.read_link(UPCALL_TAP_NAME)) is not None and not state.up:
+        state = netdev.read_link(UPCALL_TAP_NAME)
+        if state is not None and not state.up:
             log.warning("%s was set down; bringing it up again", UPCALL_TAP_NAME)
             netdev.set_up(UPCALL_TAP_NAME)
         self._ports.check_some()
 
-    def _count(self) -> None:
-        before, self._counted = self._counted, {reason: self._counters[reason].value for reason in Reason}
-        increased = {reason for reason in Reason if self._counted[reason] != before[reason]}
-        for reason, own_counter in _COUNTERS.items():
-            if reason in _FIRST_WARNINGS and reason in increased and not own_counter.count:
+    def _collect_counters(self) -> None:
+        """Add the kernel's counters to those of `coverage/show`, the fragments and the ports."""
+        previous = self._last_totals
+        self._last_totals = {reason: self._counters[reason].value for reason in Reason}
+        increases = {reason: self._last_totals[reason] - previous[reason] for reason in Reason}
+        for reason, coverage in _COUNTERS.items():
+            if reason in _FIRST_WARNINGS and increases[reason] and not coverage.count:
                 log.warning(_FIRST_WARNINGS[reason])
-            own_counter.count += self._counted[reason] - before[reason]
+            coverage.count += increases[reason]
+
         ofproto = self._switch.ofproto
         kernel = self._kernel
         kernel.fragments.count(self._tracker.fragments)
         for number in kernel.upcalls.reclaim_tickets(self._turns_ns[0]):
             count_lost(ofproto, kernel.names.get(number), 1)
         self._turns_ns.append(time.monotonic_ns())
-        if increased & {Reason.LOST_OVER_BUDGET, Reason.LOST_QUEUE_FULL}:
-            for number, name in kernel.names.items():
-                count_lost(ofproto, name, kernel.ports[number].lost.take())
-            for sender in map(self._senders.__getitem__, range(self._senders.length)):
-                if packets := sender.lost.take():
-                    count_lost(ofproto, tunnel_name(ofproto, int.from_bytes(bytes(sender.address))), packets)
-        if Reason.DROP_TOO_LONG in increased:
+
+        # Visit all ports only if a total says that one of them has changed.
+        if increases[Reason.LOST_OVER_BUDGET] or increases[Reason.LOST_QUEUE_FULL]:
+            self._count_lost_upcalls()
+        if increases[Reason.DROP_TOO_LONG]:
             self.datapath.count_too_long(port for _, port in ofproto.by_device.values())
+
+    def _count_lost_upcalls(self) -> None:
+        """Attribute the upcalls that the kernel has dropped to their ports and tunnels."""
+        ofproto = self._switch.ofproto
+        for number, name in self._kernel.names.items():
+            count_lost(ofproto, name, self._kernel.ports[number].lost.take())
+
+        for index in range(self._senders.length):
+            sender = self._senders[index]
+            if packets := sender.lost.take():
+                address = int.from_bytes(bytes(sender.address))
+                count_lost(ofproto, tunnel_name(ofproto, address), packets)
 
     def due(self) -> float:
         return 0.0 if self._long_work or self._takeover.is_renewing() else self._turn_at
@@ -285,8 +330,10 @@ class EbpfProvider:
         self._recreating.cancel()
         self._growing.cancel()
         self._links.remove_inlet(self._inlet)
+
         self._tracker.limits.clear()
         _copy_limits(self.datapath.connections, self._switch.userspace.connections)
+
         self._intake.forget(self._kernel.upcall_tap.fileno())
         self._intake.drop_waiting()
         self._ports.close(is_final=is_final)
