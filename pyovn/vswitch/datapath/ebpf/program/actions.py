@@ -38,8 +38,10 @@ from pyovn.vswitch.datapath.ebpf.program.tuples import has_ports
 from pyovn.vswitch.datapath.ebpf.program.upcall import divert, send_up
 from pyovn.vswitch.datapath.ebpf.program.validation import validate
 
-MAX_ACTIONS, CHANGES = 1 << 17, 4
-FIRST_SOURCE_PORT, SOURCE_PORTS = 32768, 28233
+MAX_ACTIONS = 1 << 17
+CHANGES = 4
+FIRST_SOURCE_PORT = 32768
+SOURCE_PORTS = 28233
 _MIN_MTU = 576
 """A datagram of up to this size fits any path, so its path MTU is not checked."""
 
@@ -345,11 +347,9 @@ def _tunnel(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
 
 @separate
 def _by_device(skb: Skb, packet: Packet, how: Encap, device: int) -> int:
-    return (
-        _send(skb, packet, device)
-        if _finish_frame(skb, packet) and tunnel_devices.write_outer(skb, packet, how)
-        else AGAIN
-    )
+    if _finish_frame(skb, packet) and tunnel_devices.write_outer(skb, packet, how):
+        return _send(skb, packet, device)
+    return AGAIN
 
 
 def _encapsulate(skb: Skb, packet: Packet, how: Encap, path: Path) -> bool:

@@ -14,8 +14,13 @@ from pyovn.ebpf.language import PerCpu, Struct, clear, i64, separate, sizeof, u8
 from pyovn.vswitch.datapath.ebpf.program.index import NUMBER
 from pyovn.vswitch.datapath.ebpf.program.key import Key
 
-MAX_FIELDS, BUCKETS_A_STEP = 16, 24
-_MAX_DIGITS, _LIMBS, _DIGEST_SIZE = 39, 4, 6
+MAX_FIELDS = 16
+BUCKETS_A_STEP = 24
+
+_MAX_DIGITS = 39
+_LIMBS = 4
+_DIGEST_SIZE = 6
+
 _ZERO, _SPACE, _COMMA, _BRACKET, _PARENTHESIS = b"0 ,])"
 _POLYNOMIAL = 0xEDB88320
 _IV0, _IV1, _IV2, _IV3, _IV4, _IV5, _IV6, _IV7 = map(

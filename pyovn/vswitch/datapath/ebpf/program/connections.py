@@ -32,21 +32,26 @@ from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 from pyovn.vswitch.datapath.ebpf.program.tcp import Conversation
 
 SECOND = 1_000_000_000
-FREE, BUSY = 0, 2**63 - 1
+FREE = 0
+BUSY = 2**63 - 1
 STAGE = 0xFF
 """The mask of the stage in a slot's `state`. The remaining bits hold the expiry time in nanoseconds."""
-ORIGINAL, REPLY = 0, 1
+ORIGINAL = 0
+REPLY = 1
 NOWHERE = -1
 """The result of a failed search for a slot or a *place*. A place is `2 * slot + direction`, and identifies
 one tuple.
 """
-MAX_STAGES, MAX_POLICIES = 32, 1024
-SHARE, CLIENT_WEIGHT = 16, 4
-"""The parameters of the fair share of a source address.
+MAX_STAGES = 32
+MAX_POLICIES = 1024
 
-It may take free slots while its zone's connection count, plus `CLIENT_WEIGHT` times its own count, is below `SHARE`
-times the number of free slots.
-"""
+# The parameters of the fair share of a source address.
+#
+# It may take free slots while its zone's connection count, plus `CLIENT_WEIGHT` times its own count, is below `SHARE`
+# times the number of free slots.
+SHARE = 16
+CLIENT_WEIGHT = 4
+
 LARGER = 2
 """A zone evicts from another zone only if the other holds `LARGER` times as many slots.
 
@@ -54,10 +59,15 @@ A router's zone is always a little larger than the zone of its busiest VM, which
 Likewise, no client evicts from a client whose load is `LARGER` times smaller.
 """
 SPARED_S = 10
-_SLOT_TRIES, _LOCK_TRIES = 128, 256
-_VICTIM_TRIES, _VICTIMS = 64, 8
-"""The maximum number of random slots that an eviction examines, and the number of candidates among which it chooses."""
-_SLOTS_FOR_A_SOURCE_BUCKET, _LISTED_FOR_A_SOURCE = 16, 4
+_SLOT_TRIES = 128
+_LOCK_TRIES = 256
+
+# The maximum number of random slots that an eviction examines, and the number of candidates among which it chooses.
+_VICTIM_TRIES = 64
+_VICTIMS = 8
+
+_SLOTS_FOR_A_SOURCE_BUCKET = 16
+_LISTED_FOR_A_SOURCE = 4
 
 
 class Connection(Struct):

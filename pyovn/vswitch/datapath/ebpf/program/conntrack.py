@@ -37,8 +37,14 @@ from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 from pyovn.vswitch.datapath.ebpf.program.tuples import NO_TYPE, counterpart, has_ports, invert, is_icmp
 from pyovn.vswitch.datapath.ebpf.program.validation import VALID
 
-NEW, ESTABLISHED, RELATED, IS_REPLY, INVALID, TRACKED = (1 << bit for bit in range(6))
-"""Bits of `ct_state`."""
+# Bits of `ct_state`.
+NEW = 0x01
+ESTABLISHED = 0x02
+RELATED = 0x04
+IS_REPLY = 0x08
+INVALID = 0x10
+TRACKED = 0x20
+
 _END = -1
 """An internal outcome of tracking: delete the connection, then retry the action."""
 _SEARCHES = 8
@@ -153,13 +159,13 @@ def _track_known(packet: Packet, ct: Ct, connection: Connection, direction: int,
             return _set_invalid(packet.current.key.ct, ct)
     if ct.commit and not connection.is_replied:
         packet.has_share |= connections.has_share(ct.zone, connection.client)
-    _set_ct_state(
-        packet,
-        ct,
-        connection,
-        direction,
-        translated | (RELATED if is_error else ESTABLISHED if connection.is_replied else NEW),
-    )
+    if is_error:
+        ct_state = RELATED
+    elif connection.is_replied:
+        ct_state = ESTABLISHED
+    else:
+        ct_state = NEW
+    _set_ct_state(packet, ct, connection, direction, translated | ct_state)
     return GO_ON
 
 
@@ -202,7 +208,12 @@ def _state_after(outcome: int, state: int, zone: int, now: int) -> int:
     seconds = connections.POLICIES[ZONES[zone].policy].seconds
     stage = outcome & STAGE
     limit = outcome >> tcp.LIMIT_SHIFT & STAGE
-    expires = now + seconds[stage] * SECOND if outcome & tcp.RENEWS else now - STAGE if outcome & tcp.ENDS else state
+    if outcome & tcp.RENEWS:
+        expires = now + seconds[stage] * SECOND
+    elif outcome & tcp.ENDS:
+        expires = now - STAGE
+    else:
+        expires = state
     if limit:
         expires = min(expires, now + seconds[limit] * SECOND)
     return expires & ~STAGE | stage

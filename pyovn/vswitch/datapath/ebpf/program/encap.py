@@ -32,10 +32,24 @@ from pyovn.vswitch.datapath.ebpf.program.skb import RECOMPUTE_CSUM, Skb
 
 MAX_PATHS = 1 << 14
 _DEFAULT_TTL = 64
-_ECN, _ECT_1, _ECT_0, _CE = 3, 1, 2, 3
-GENEVE_OAM, _TRANSPARENT_ETHERNET, _VXLAN_HAS_VNI = 0x80, 0x6558, 0x0800
-_AFTER_MAC, _KEEP_GSO_SIZE = 1, 1
-_OUTER_IPV4, _OUTER_IPV6, _INNER_IPV4, _INNER_IPV6 = 1 << 1, 1 << 2, 1 << 7, 1 << 8
+
+_ECN = 3
+_ECT_1 = 1
+_ECT_0 = 2
+_CE = 3
+
+GENEVE_OAM = 0x80
+_TRANSPARENT_ETHERNET = 0x6558
+_VXLAN_HAS_VNI = 0x0800
+
+_AFTER_MAC = 1
+_KEEP_GSO_SIZE = 1
+
+_OUTER_IPV4 = 1 << 1
+_OUTER_IPV6 = 1 << 2
+_INNER_IPV4 = 1 << 7
+_INNER_IPV6 = 1 << 8
+
 _UDP_AND_ETHERNET = 1 << 4 | 1 << 6 | sizeof(Ethernet) << 56
 """The flags for `adjust_room`."""
 
@@ -92,13 +106,8 @@ PEERS = Hash("peers", Tuple, Peer, MAX_PATHS)
 
 def overhead(encap: Encap) -> int:
     """The encapsulation overhead in bytes."""
-    return (
-        sizeof(Ethernet)
-        + (sizeof(Ipv4) if encap.ends.family == 4 else sizeof(Ipv6))
-        + sizeof(Udp)
-        + _FIXED
-        + encap.option_bytes
-    )
+    ip_size = sizeof(Ipv4) if encap.ends.family == 4 else sizeof(Ipv6)
+    return sizeof(Ethernet) + ip_size + sizeof(Udp) + _FIXED + encap.option_bytes
 
 
 def outer_tos(packet: Packet, encap: Encap) -> int:
@@ -108,7 +117,8 @@ def outer_tos(packet: Packet, encap: Encap) -> int:
 
 def outer_ttl(packet: Packet, encap: Encap) -> int:
     """The outer TTL, which is never 0."""
-    return encap.ttl if encap.ttl else packet.wire.ttl if packet.wire.ttl else _DEFAULT_TTL
+    ttl = encap.ttl if encap.ttl else packet.wire.ttl
+    return ttl if ttl else _DEFAULT_TTL
 
 
 @separate
@@ -162,7 +172,12 @@ def decapsulate(skb: Skb, packet: Packet) -> bool:
     if not packet.layers.l2:
         return True
     family = packet.wire.ends.family
-    flags = 0 if family == packet.current.key.tunnel.family else _INNER_IPV4 if family == 4 else _INNER_IPV6
+    if family == packet.current.key.tunnel.family:
+        flags = 0
+    elif family == 4:
+        flags = _INNER_IPV4
+    else:
+        flags = _INNER_IPV6
     if skb.adjust_room(-packet.layers.l2, _AFTER_MAC, flags | _KEEP_GSO_SIZE):
         return False
     packet.layers.l2 = 0

@@ -14,7 +14,8 @@ from pyovn.vswitch.datapath.ebpf.program.index import ENTRIES, ENTRIES_IN_USE, N
 from pyovn.vswitch.datapath.ebpf.program.key import WORDS, Packet, Words
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 
-MAX_MASKS, MAX_LISTED_MASKS = 1 << 12, 255
+MAX_MASKS = 1 << 12
+MAX_LISTED_MASKS = 255
 DELETED = 1
 """The index entry of a deleted flow. A search of the bucket skips this value, whereas 0 ends the search."""
 SHARDS = 4

@@ -40,24 +40,34 @@ from pyovn.vswitch.datapath.ebpf.program.rewrite import sum_of_header, update_he
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS, Tally
 from pyovn.vswitch.datapath.ebpf.program.skb import RECOMPUTE_CSUM, Skb
 
-SHELVES, SHELF = 8, 16
-LIFE_NS, LOAN_NS = 30 * SECOND, 10 * SECOND
-"""The reassembly timeout, and the time for which a complete datagram's buffer is reserved for ovs-vswitchd."""
+SHELVES = 8
+SHELF = 16
+LIFE_NS = 30 * SECOND
+"""The reassembly timeout."""
+LOAN_NS = 10 * SECOND
+"""The time for which a complete datagram's buffer is reserved for ovs-vswitchd."""
 HEAD = 1280
 """The number of payload bytes of a reassembled packet that are in the frame. The rest stays in the
 reassembly buffer.
 """
-_LONGEST, _LONGEST_FRAGMENT, _LONGEST_HEADER = 0xFFFF, 15000, 1536
-_UNIT, _CHUNK = 8, 2048
-"""Fragment offsets count in 8-byte units. Bytes are copied in chunks, because the verifier adds the largest size to the
-largest offset.
-"""
+
+_LONGEST = 0xFFFF
+_LONGEST_FRAGMENT = 15000
+_LONGEST_HEADER = 1536
+
+_UNIT = 8
+"""Fragment offsets count in units of this many bytes."""
+_CHUNK = 2048
+"""Bytes are copied in chunks, because the verifier adds the largest size to the largest offset."""
 _UNITS = (_LONGEST + 1) // _UNIT
-_MORE, _OFFSET = 0x2000, 0x1FFF
-"""The masks of IPv4's more-fragments flag and offset. `place` arguments use this encoding in both families; 0 means
-unfragmented.
-"""
-_FRESH, _SEEN = 1, 2
+
+# The masks of IPv4's more-fragments flag and offset. `place` arguments use this encoding in both families; 0 means
+# unfragmented.
+_MORE = 0x2000
+_OFFSET = 0x1FFF
+
+_FRESH = 1
+_SEEN = 2
 
 
 class Fate(IntEnum):
@@ -246,7 +256,10 @@ def _slot_for(part: _Part, first: int, now: int) -> int:
     for position in range(SHELF):
         if _consider(part, first + position, now):
             return first + position
-    number = part.free if part.free != NOWHERE else part.oldest_own if part.own >= SHELF // 2 else part.oldest
+    if part.free != NOWHERE:
+        number = part.free
+    else:
+        number = part.oldest_own if part.own >= SHELF // 2 else part.oldest
     if number == NOWHERE:
         return NOWHERE
     datagram = DATAGRAMS[number]
@@ -324,11 +337,9 @@ def _add(skb: Skb, packet: Packet, part: _Part, number: int) -> int:
         datagram.received += part.end - part.start
         if datagram.received == datagram.size:
             return _complete(skb, packet, number)
-    return (
-        _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_NO_ROOM)
-        if datagram.waiting > SETTINGS[0].max_fragments
-        else STOP
-    )
+    if datagram.waiting > SETTINGS[0].max_fragments:
+        return _discard(datagram, Fate.PURGED, Reason.DROP_FRAGMENT_NO_ROOM)
+    return STOP
 
 
 @separate

@@ -6,7 +6,8 @@ from typing import Annotated
 
 from pyovn.ebpf.language import Array, Atomic, Struct, i64, monotonic_ns, separate
 
-MAX_METERS, MAX_BANDS = 1 << 14, 4
+MAX_METERS = 1 << 14
+MAX_BANDS = 4
 _TRIES = 16
 
 

@@ -22,8 +22,10 @@ from pyovn.vswitch.datapath.ebpf.program.key import Address, Branch, Tuple
 from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 from pyovn.vswitch.datapath.ebpf.program.tuples import has_ports, invert, is_icmp
 
-SNAT, DNAT = 0x40, 0x80
-"""Bits of `ct_state`."""
+# Bits of `ct_state`.
+SNAT = 0x40
+DNAT = 0x80
+
 AS_COMMITTED = 1
 
 _ROWS = _COLUMNS = 256
@@ -179,10 +181,16 @@ def _change_source_port(original: Tuple, reply: Tuple, scattered: int) -> None:
     if is_icmp(original.protocol):
         _set_source_port(reply, scattered)
     elif has_ports(original.protocol):
-        _set_source_port(
-            reply,
-            1 + scattered % 511 if port < 512 else 600 + scattered % 424 if port < 1024 else 1024 + scattered % 64512,
-        )
+        _set_source_port(reply, _similar_port(port, scattered))
+
+
+def _similar_port(port: int, scattered: int) -> int:
+    """A port of the same class as `port`: below 512, below 1024, or unprivileged."""
+    if port < 512:
+        return 1 + scattered % 511
+    if port < 1024:
+        return 600 + scattered % 424
+    return 1024 + scattered % 64512
 
 
 def _set_source_port(reply: Tuple, port: int) -> None:

@@ -30,12 +30,22 @@ from pyovn.vswitch.datapath.ebpf.program.settings import SETTINGS
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 from pyovn.vswitch.datapath.ebpf.program.tuples import NO_TYPE, counterpart, has_ports, is_error, is_icmp
 
-_HOP_BY_HOP, _ROUTING, FRAGMENT, _AUTHENTICATION, _DESTINATION_OPTIONS = 0, 43, 44, 51, 60
-_MAX_EXTENSIONS, _MAX_ND_OPTIONS = 192, 192
-"""The limits for extension headers and ND options; more do not fit into 1,500 bytes. A packet with more extension
-headers counts as having no valid IP header.
-"""
-_MIN_ETH_TYPE, _BOTTOM_OF_STACK, _NEXT_HEADER_AT, _SOLICITATION, _ADVERTISEMENT = 0x600, 0x100, 6, 135, 136
+_HOP_BY_HOP = 0
+_ROUTING = 43
+FRAGMENT = 44
+_AUTHENTICATION = 51
+_DESTINATION_OPTIONS = 60
+
+# The limits for extension headers and ND options; more do not fit into 1,500 bytes. A packet with more extension
+# headers counts as having no valid IP header.
+_MAX_EXTENSIONS = 192
+_MAX_ND_OPTIONS = 192
+
+_MIN_ETH_TYPE = 0x600
+_BOTTOM_OF_STACK = 0x100
+_NEXT_HEADER_AT = 6
+_SOLICITATION = 135
+_ADVERTISEMENT = 136
 
 
 class Cursor(Struct):

@@ -26,12 +26,13 @@ from pyovn.vswitch.datapath.ebpf.program.settings import (
 from pyovn.vswitch.datapath.ebpf.program.skb import NEXT_PROGRAM, SHOT, Skb, redirect, redirect_neigh
 from pyovn.vswitch.datapath.ebpf.program.upcall import EXECUTIONS
 
-_ROUNDS, _STEPS = 128, 64
-"""A packet gets at most `_ROUNDS` × `_STEPS` actions.
+# A packet gets at most `_ROUNDS` × `_STEPS` actions.
+#
+# The verifier walks every iteration of a loop. With nested loops in two BPF subprograms, it walks only the sum of the
+# two counts.
+_ROUNDS = 128
+_STEPS = 64
 
-The verifier walks every iteration of a loop. With nested loops in two BPF subprograms, it walks only the sum of the two
-counts.
-"""
 _VLAN_ID = 0xFFF
 _PACKET_OTHERHOST = 3
 _PACKET = PerCpu("packet", Packet, 1)
@@ -88,11 +89,10 @@ def _arrive(skb: Skb, packet: Packet, kind: int, port: int) -> int:
     key = packet.current.key
     key.pkt_mark = skb.mark
     if kind in (UNDERLAY, IP_UNDERLAY):
-        return (
-            _begin(skb, packet)
-            if encap.parse_tunnel(skb, packet, sizeof(Ethernet) * (kind == UNDERLAY))
-            else NEXT_PROGRAM
-        )
+        link_size = sizeof(Ethernet) if kind == UNDERLAY else 0
+        if encap.parse_tunnel(skb, packet, link_size):
+            return _begin(skb, packet)
+        return NEXT_PROGRAM
     if _is_for_vlan_device(skb):
         return NEXT_PROGRAM
     if kind == TUNNEL_DEVICE and not tunnel_devices.read_outer(skb, packet):

@@ -18,7 +18,8 @@ from pyovn.vswitch.datapath.ebpf.program.skb import PSEUDO_HEADER, RECOMPUTE_CSU
 from pyovn.vswitch.datapath.ebpf.program.tuples import has_ports, is_icmp
 
 _NO_CHANGE = 0xFFFF
-_IDENTIFIER_AT, _ICMP_CHECKSUM_AT = 4, 2
+_IDENTIFIER_AT = 4
+_ICMP_CHECKSUM_AT = 2
 
 
 class _Parts(Struct):
@@ -63,7 +64,13 @@ def update_header_checksum(ip: Ipv4, before: int) -> None:
 
 def checksum_at(protocol: int) -> int:
     """The offset of the Internet checksum in the transport header; 0 if the protocol has none."""
-    return 16 if protocol == TCP else 6 if protocol == UDP else _ICMP_CHECKSUM_AT if is_icmp(protocol) else 0
+    if protocol == TCP:
+        return 16
+    if protocol == UDP:
+        return 6
+    if is_icmp(protocol):
+        return _ICMP_CHECKSUM_AT
+    return 0
 
 
 def lacks_sctp_ports(packet: Packet) -> bool:
@@ -142,16 +149,14 @@ def _transport(skb: Skb, packet: Packet) -> bool:
             old.identifier + (old.ends.sport << 8 | old.ends.dport),
             new.identifier + (new.ends.sport << 8 | new.ends.dport),
         )
-        failed = _store_short(skb, at, new.ends.sport << 8 | new.ends.dport) | _store_short(
-            skb, at + _IDENTIFIER_AT, new.identifier
-        )
+        type_failed = _store_short(skb, at, new.ends.sport << 8 | new.ends.dport)
+        failed = type_failed | _store_short(skb, at + _IDENTIFIER_AT, new.identifier)
     else:
         own = _change(old.ends.sport + old.ends.dport, new.ends.sport + new.ends.dport)
-        failed = (
-            0
-            if own == _NO_CHANGE and old.ends == new.ends
-            else skb.store_bytes(at, Ports(new.ends.sport, new.ends.dport), 4, 0)
-        )
+        if own == _NO_CHANGE and old.ends == new.ends:
+            failed = 0
+        else:
+            failed = skb.store_bytes(at, Ports(new.ends.sport, new.ends.dport), 4, 0)
     old.ends = new.ends
     old.identifier = new.identifier
     # With checksum offload, the field covers only the pseudo-header so far, so pass the changes of the pseudo-header to
@@ -242,8 +247,7 @@ def _pop(skb: Skb, tag: Tag) -> int:
 
 
 def _push(skb: Skb, tag: Tag) -> int:
-    return (
-        skb.vlan_push(swap16(tag.tpid if tag.tpid else ETH_VLAN), tag.tci & ~VLAN_PRESENT)
-        if tag.tci & VLAN_PRESENT
-        else 0
-    )
+    if not tag.tci & VLAN_PRESENT:
+        return 0
+    tpid = tag.tpid if tag.tpid else ETH_VLAN
+    return skb.vlan_push(swap16(tpid), tag.tci & ~VLAN_PRESENT)

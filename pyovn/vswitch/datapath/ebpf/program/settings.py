@@ -52,7 +52,8 @@ class Tally(Struct):
 
     def take(self) -> int:
         """The increase since the last call. Only the daemon calls this."""
-        before, self.reported = self.reported, self.total.value
+        before = self.reported
+        self.reported = self.total.value
         return self.reported - before
 
 

@@ -6,12 +6,17 @@ from typing import Annotated, ClassVar
 
 from pyovn.ebpf.language import Context, Struct, be16, helper, u8, u32
 
-NEXT_PROGRAM, SHOT = -1, 2
-"""Return values of a program: NEXT_PROGRAM leaves the frame to other programs and the host, and SHOT drops it."""
+# Return values of a program: NEXT_PROGRAM leaves the frame to other programs and the host, and SHOT drops it.
+NEXT_PROGRAM = -1
+SHOT = 2
+
 RECOMPUTE_CSUM = 1
 """A flag of `store_bytes`: update a network card's sum over the whole packet."""
-PSEUDO_HEADER, ZERO_IS_NONE = 0x10, 0x20
-"""The flags of `l4_csum_replace`."""
+
+# The flags of `l4_csum_replace`.
+PSEUDO_HEADER = 0x10
+ZERO_IS_NONE = 0x20
+
 QUERY_LEVEL = 0
 """The request that makes `csum_level` return the number of checksums that the network card has verified, minus one."""
 

@@ -11,7 +11,11 @@ from enum import IntEnum, auto
 from pyovn.packet.flow import SCTP, TCP, UDP
 from pyovn.vswitch.datapath.ebpf.program.tuples import is_icmp, is_request
 
-FIN, SYN, RST, ACK, URG = 1, 2, 4, 16, 32
+FIN = 1
+SYN = 2
+RST = 4
+ACK = 16
+URG = 32
 
 
 class Stage(IntEnum):
@@ -70,7 +74,11 @@ def kind_of(flags: int) -> int:
         return ACK
     if flags in (SYN, SYN | URG, SYN | ACK):
         return flags & ~URG
-    return FIN if flags in (FIN | ACK, FIN | ACK | URG) else RST if flags in (RST, RST | ACK) else INVALID
+    if flags in (FIN | ACK, FIN | ACK | URG):
+        return FIN
+    if flags in (RST, RST | ACK):
+        return RST
+    return INVALID
 
 
 def first_stage(protocol: int, kind: int, icmp_type: int) -> int:
@@ -79,10 +87,22 @@ def first_stage(protocol: int, kind: int, icmp_type: int) -> int:
     For TCP, `kind` is the result of `kind_of`.
     """
     if protocol == TCP:
-        return Stage.TCP_SYN_SENT if kind == SYN else Stage.TCP_ESTABLISHED if kind == ACK else INVALID
+        return _first_tcp_stage(kind)
     if is_icmp(protocol):
         return Stage.ICMP_FIRST if is_request(protocol, icmp_type) else INVALID
-    return Stage.UDP_SINGLE if protocol == UDP else Stage.SCTP_FIRST if protocol == SCTP else Stage.OTHER
+    return _first_datagram_stage(protocol)
+
+
+def _first_tcp_stage(kind: int) -> int:
+    if kind == SYN:
+        return Stage.TCP_SYN_SENT
+    return Stage.TCP_ESTABLISHED if kind == ACK else INVALID
+
+
+def _first_datagram_stage(protocol: int) -> int:
+    if protocol == UDP:
+        return Stage.UDP_SINGLE
+    return Stage.SCTP_FIRST if protocol == SCTP else Stage.OTHER
 
 
 def next_datagram_stage(stage: int, is_reply: int, was_replied: int, is_old: int) -> int:
@@ -94,13 +114,11 @@ def next_datagram_stage(stage: int, is_reply: int, was_replied: int, is_old: int
         return Stage.UDP_MULTIPLE if was_replied and is_old else stage
     if not is_reply:
         return stage
-    return (
-        Stage.ICMP_REPLY
-        if stage == Stage.ICMP_FIRST
-        else Stage.SCTP_ESTABLISHED
-        if stage == Stage.SCTP_FIRST
-        else stage
-    )
+    if stage == Stage.ICMP_FIRST:
+        return Stage.ICMP_REPLY
+    if stage == Stage.SCTP_FIRST:
+        return Stage.SCTP_ESTABLISHED
+    return stage
 
 
 def is_lasting(stage: int) -> bool:

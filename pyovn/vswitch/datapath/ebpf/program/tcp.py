@@ -29,52 +29,81 @@ from pyovn.vswitch.datapath.ebpf.program.key import Segment
 from pyovn.vswitch.datapath.ebpf.program.stages import ACK, FIN, RST, SYN, Stage
 
 # Copy the stages to globals, which CPython reads faster than members of an enumeration.
-_SYN_SENT, _SYN_RECV, _ESTABLISHED, _FIN_WAIT, _CLOSE_WAIT, _LAST_ACK, _TIME_WAIT, _CLOSE, _UNACK = map(
-    int, list(Stage)[:9]
-)
-_SYN_SENT2, _RETRANSMIT = int(Stage.TCP_SYN_SENT2), int(Stage.TCP_RETRANSMIT)
+_SYN_SENT = int(Stage.TCP_SYN_SENT)
+_SYN_RECV = int(Stage.TCP_SYN_RECV)
+_ESTABLISHED = int(Stage.TCP_ESTABLISHED)
+_FIN_WAIT = int(Stage.TCP_FIN_WAIT)
+_CLOSE_WAIT = int(Stage.TCP_CLOSE_WAIT)
+_LAST_ACK = int(Stage.TCP_LAST_ACK)
+_TIME_WAIT = int(Stage.TCP_TIME_WAIT)
+_CLOSE = int(Stage.TCP_CLOSE)
+_UNACK = int(Stage.TCP_UNACK)
+_SYN_SENT2 = int(Stage.TCP_SYN_SENT2)
+_RETRANSMIT = int(Stage.TCP_RETRANSMIT)
 
-REPLIED, ASSURED, STRICT = 1, 2, 4
-"""The bits of the `status` argument, which describes a connection before the current segment."""
-_ASSURED_AND_STRICT, _SYN_OR_RST = ASSURED | STRICT, SYN | RST
+# The bits of the `status` argument, which describes a connection before the current segment.
+REPLIED = 1
+ASSURED = 2
+STRICT = 4
 
-STAGE, LIMIT_SHIFT = 0xFF, 8
-"""The layout of an *outcome*, the result of tracking a segment. Its low byte is the next stage. Its second byte, if not
-0, is another stage whose timeout caps the connection's remaining life.
-"""
-RENEWS, ASSURES, ENDS, REJECTS, REOPENS = (1 << bit for bit in range(16, 21))
-"""The flag bits of an outcome.
+_ASSURED_AND_STRICT = ASSURED | STRICT
+_SYN_OR_RST = SYN | RST
 
-RENEWS restarts the timeout, ASSURES marks the connection as assured, and ENDS deletes it after this segment. REJECTS
-makes the segment invalid. REOPENS means that the segment begins a new connection with the same tuple, and has not
-changed this one.
-"""
-_IGNORES, _TRUSTS = 1 << 21, 1 << 22
-"""Flags in the result of `next_stage`. `_IGNORES` passes the segment without any change; `_TRUSTS` skips the window
-check.
-"""
+# The layout of an *outcome*, the result of tracking a segment. Its low byte is the next stage. Its second byte, if not
+# 0, is another stage whose timeout caps the connection's remaining life.
+STAGE = 0xFF
+LIMIT_SHIFT = 8
+
+# The flag bits of an outcome.
+#
+# RENEWS restarts the timeout, ASSURES marks the connection as assured, and ENDS deletes it after this segment. REJECTS
+# makes the segment invalid. REOPENS means that the segment begins a new connection with the same tuple, and has not
+# changed this one.
+RENEWS = 1 << 16
+ASSURES = 1 << 17
+ENDS = 1 << 18
+REJECTS = 1 << 19
+REOPENS = 1 << 20
+
+# Flags in the result of `next_stage`. `_IGNORES` passes the segment without any change; `_TRUSTS` skips the window
+# check.
+_IGNORES = 1 << 21
+_TRUSTS = 1 << 22
+
 _UNCHANGED = REJECTS | REOPENS | _IGNORES
-_RENEWS_UNACK, _RENEWS_RETRANSMIT = (RENEWS | limit << LIMIT_SHIFT for limit in (_UNACK, _RETRANSMIT))
+_RENEWS_UNACK = RENEWS | _UNACK << LIMIT_SHIFT
+_RENEWS_RETRANSMIT = RENEWS | _RETRANSMIT << LIMIT_SHIFT
 
-SCALE, SCALES, SELECTS, HAS_OPTIONS = 0xF, 0x10, 0x20, 0x40
-"""The bits of `Segment.options`: the window scale (RFC 7323), whether that option is present, whether SACK is permitted
-(RFC 2018), and whether the header has any options.
-"""
+# The bits of `Segment.options`: the window scale (RFC 7323), whether that option is present, whether SACK is permitted
+# (RFC 2018), and whether the header has any options.
+SCALE = 0xF
+SCALES = 0x10
+SELECTS = 0x20
+HAS_OPTIONS = 0x40
+
 MAX_SCALE = 14
-HEADER, LONGEST_HEADER = 20, 60
-TIMESTAMPS, WITH_TIMESTAMPS = 0x0101080A, 32
-"""The first four option bytes of a segment that has only timestamps (RFC 7323, appendix A), and its header size. Such
-options need no parsing.
-"""
+HEADER = 20
+LONGEST_HEADER = 60
 
-NUMBERS, _BEFORE = 0xFFFFFFFF, 0x80000000
+# The first four option bytes of a segment that has only timestamps (RFC 7323, appendix A), and its header size. Such
+# options need no parsing.
+TIMESTAMPS = 0x0101080A
+WITH_TIMESTAMPS = 32
+
+NUMBERS = 0xFFFFFFFF
+_BEFORE = 0x80000000
 _MIN_ACK_LAG = 66000
 """An acknowledgment may lag behind the data by the acknowledging side's window, or by this many bytes if
 that is more.
 """
 _MAX_REPEATS = 3
 _FITS, _STALE, _IMPOSSIBLE = range(3)
-_END_OF_OPTIONS, _NO_OPERATION, _WINDOW_SCALE, _SACK_PERMITTED, _SACK = 0, 1, 3, 4, 5
+
+_END_OF_OPTIONS = 0
+_NO_OPERATION = 1
+_WINDOW_SCALE = 3
+_SACK_PERMITTED = 4
+_SACK = 5
 
 
 class Side(Struct):
@@ -256,9 +285,11 @@ def next_stage(tcp: Conversation, segment: Segment, stage: int, direction: int, 
     if kind == FIN:
         if stage in (_SYN_RECV, _ESTABLISHED):
             return _FIN_WAIT
-        return (
-            _LAST_ACK if stage in (_FIN_WAIT, _CLOSE_WAIT) else REJECTS if stage in (_SYN_SENT, _SYN_SENT2) else stage
-        )
+        if stage in (_FIN_WAIT, _CLOSE_WAIT):
+            return _LAST_ACK
+        if stage in (_SYN_SENT, _SYN_SENT2):
+            return REJECTS
+        return stage
     if kind == RST:
         return _after_reset(tcp, segment, stage, direction, status)
     return _after_syn(tcp, segment, stage, direction) if kind == SYN else _after_syn_ack(tcp, segment, stage, direction)

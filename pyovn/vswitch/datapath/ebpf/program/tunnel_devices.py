@@ -11,8 +11,12 @@ from pyovn.vswitch.datapath.ebpf.program.encap import GENEVE_OAM, Encap, outer_t
 from pyovn.vswitch.datapath.ebpf.program.key import MAX_OPTION_BYTES, Packet
 from pyovn.vswitch.datapath.ebpf.program.skb import Quad, Skb, TunnelKey
 
-_IPV6, _ZERO_CHECKSUM, _DONT_FRAGMENT, _WITH_FLAGS = 1, 2, 4, 16
-"""The flags of the tunnel helpers."""
+# The flags of the tunnel helpers.
+_IPV6 = 1
+_ZERO_CHECKSUM = 2
+_DONT_FRAGMENT = 4
+_WITH_FLAGS = 16
+
 _OAM = 0x0200
 _ENOENT = 2
 

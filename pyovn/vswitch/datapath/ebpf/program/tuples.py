@@ -5,7 +5,13 @@ from __future__ import annotations
 from pyovn.packet.flow import ICMP, ICMPV6, SCTP, TCP, UDP
 from pyovn.vswitch.datapath.ebpf.program.key import Tuple
 
-_ECHO_REPLY, _ECHO, _TIMESTAMP, _MASK_REPLY, _ECHO_6, _ECHO_REPLY_6 = 0, 8, 13, 18, 128, 129
+_ECHO_REPLY = 0
+_ECHO = 8
+_TIMESTAMP = 13
+_MASK_REPLY = 18
+_ECHO_6 = 128
+_ECHO_REPLY_6 = 129
+
 NO_TYPE = -1
 
 

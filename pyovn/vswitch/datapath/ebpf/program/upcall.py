@@ -17,10 +17,12 @@ from pyovn.vswitch.datapath.ebpf.program.key import Address, Branch, Key, Packet
 from pyovn.vswitch.datapath.ebpf.program.settings import PORTS, SETTINGS, Backlog, Tally
 from pyovn.vswitch.datapath.ebpf.program.skb import Skb
 
-MAX_TICKETS, URGENT_TICKETS, BUDGET = 4096, 1024, 256
-"""The numbers of ordinary and urgent upcall tickets, which follow each other in `UPCALLS`, and the maximum number of
-waiting upcalls for one destination.
-"""
+# The numbers of ordinary and urgent upcall tickets, which follow each other in `UPCALLS`, and the maximum number of
+# waiting upcalls for one destination.
+MAX_TICKETS = 4096
+URGENT_TICKETS = 1024
+BUDGET = 256
+
 NO_TICKET = -1
 _LOAN_COST = 8
 """The cost of an upcall that borrows a reassembly buffer, chosen so that one destination borrows at most a quarter of

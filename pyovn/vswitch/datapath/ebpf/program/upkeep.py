@@ -61,7 +61,8 @@ class _Words(Struct):
     at: Annotated[list[i64], WORDS]
 
 
-REQUEST, FOUND = Array("upkeep", Request, 1), Array("found", Found, 1)
+REQUEST = Array("upkeep", Request, 1)
+FOUND = Array("found", Found, 1)
 
 
 def upkeep(skb: Skb) -> int:

@@ -19,9 +19,12 @@ from pyovn.vswitch.datapath.ebpf.program.rewrite import checksum_at, fold, sum_o
 from pyovn.vswitch.datapath.ebpf.program.skb import QUERY_LEVEL, Skb, csum_diff
 from pyovn.vswitch.datapath.ebpf.program.stages import FIN, SYN
 
-VALID, _INVALID = 1, 2
-"""Values of `Packet.validity`."""
-_CHUNK, _CHUNKS = 512, 128
+# Values of `Packet.validity`.
+VALID = 1
+_INVALID = 2
+
+_CHUNK = 512
+_CHUNKS = 128
 
 
 class _Bytes(Struct):
