@@ -218,8 +218,12 @@ def _subjects(db: Engine, change: Change) -> Iterable[str]:
 def _subjects_of(db: Engine, row: object) -> Iterator[str]:
     match row:
         case sb.LogicalFlow():
-            yield from (row.logical_datapath,) if row.logical_datapath else _group(db, row.logical_dp_group)
-            yield from _names(expand_variables(db, row.match)) if names_sets(row) else ()
+            if row.logical_datapath:
+                yield row.logical_datapath
+            else:
+                yield from _group(db, row.logical_dp_group)
+            if names_sets(row):
+                yield from _names(expand_variables(db, row.match))
         case sb.PortBinding():
             yield from (row.datapath, row.logical_port)
         case sb.MulticastGroup():

@@ -152,7 +152,9 @@ def _of_encryption(db: Engine, ref: str) -> Iterator[Problem]:
 def _of_certificates(db: Engine, ref: str) -> Iterator[Problem]:
     """Certificates that expire soon. The level is DEBUG, because the daemon already logs them once a day."""
     expiring = db.get(Expiring, ref)
-    for line in expiring.lines if expiring else ():
+    if expiring is None:
+        return
+    for line in expiring.lines:
         yield Problem("main", logging.DEBUG, line, "ovn-ctl renew-central  # and then on each host: ovn-ctl renew-host")
 
 

@@ -59,7 +59,10 @@ IN_PARTS = "in parts"
 
 def own_groups(db: Engine) -> Iterator[str]:
     """The HA chassis groups that this host is a member of."""
-    for member in db.find(sb.HAChassis, "chassis", ours) if (ours := chassis_ref(db)) else ():
+    chassis = chassis_ref(db)
+    if not chassis:
+        return
+    for member in db.find(sb.HAChassis, "chassis", chassis):
         yield from db.find(sb.HAChassisGroup, "ha_chassis", member)
 
 

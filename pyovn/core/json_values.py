@@ -65,7 +65,10 @@ _compact = _encoder(COMPACT, False)
 
 def text_of(value: Any, *, spaced: bool = False, sort_keys: bool = False) -> str:
     """A value as JSON in one line; characters beyond ASCII are not escaped."""
-    encode = _encoder(SPACED if spaced else COMPACT, sort_keys) if spaced or sort_keys else _compact
+    encode = _compact
+    if spaced or sort_keys:
+        separators = SPACED if spaced else COMPACT
+        encode = _encoder(separators, sort_keys)
     return "".join(encode(value, 0))
 
 

@@ -242,9 +242,12 @@ def _status(endpoint: Endpoint, server: Server, now: float) -> tuple[bool, dict[
     """Whether a remote is connected, and its status for the row (ovs-vswitchd.conf.db(5), Manager:status)."""
     status: dict[str, str] = {}
     if not is_passive(endpoint.remote):
-        status["state"] = (
-            "ACTIVE" if endpoint.since else "BACKOFF" if endpoint.reconnect.state is State.BACKOFF else "CONNECTING"
-        )
+        if endpoint.since:
+            status["state"] = "ACTIVE"
+        elif endpoint.reconnect.state is State.BACKOFF:
+            status["state"] = "BACKOFF"
+        else:
+            status["state"] = "CONNECTING"
     if endpoint.error:
         status["last_error"] = endpoint.error
     if endpoint.since or endpoint.listener is not None:

@@ -332,7 +332,12 @@ class ServerCommands:
         for change in committed.changes:
             table = change.table.__table__
             if (name, table) in self.logged:
-                word = "insert" if change.old is None else "delete" if change.new is None else "modify"
+                if change.old is None:
+                    word = "insert"
+                elif change.new is None:
+                    word = "delete"
+                else:
+                    word = "modify"
                 log.info("%s: %s %s %s: %r", name, table, word, change.uuid, change.new or change.old)
 
     def list_logged(self, words: list[str]) -> str:
@@ -404,7 +409,9 @@ def _atoms(data: TableData) -> tuple[int, int]:
 
 
 def _size(value: Any) -> int:
-    return 0 if value is None else len(value) if isinstance(value, tuple | dict) else 1
+    if isinstance(value, tuple | dict):
+        return len(value)
+    return 0 if value is None else 1
 
 
 def _sync_status(offer: Offer) -> str:

@@ -47,10 +47,12 @@ def offer_standby(
 
 
 def _status(machine: Daemon, southbound: Store) -> str:
+    if machine.paused:
+        return "paused"
     # A replica that has requested no lock reports that it holds the lock. That is the case after another database
     # reconnects, until `follow_lock` requests the lock again. Report "standby" during that time.
     is_asking = not isinstance(southbound, Replica) or southbound.lock is not None
-    return "paused" if machine.paused else "active" if machine.is_active and is_asking else "standby"
+    return "active" if machine.is_active and is_asking else "standby"
 
 
 def follow_lock(machine: Daemon, lock: str, southbound: Replica, others: Iterable[Store]) -> bool:

@@ -107,7 +107,8 @@ class PortRouteOptions(NamedTuple):
 def port_settings(db: Engine, ref: str) -> PortRouteOptions:
     row = db.get(nb.LogicalRouterPort, ref)
     options = row.options if row else {}
-    networks = (parse_prefix(network) for network in (row.networks if row else ()))
+    texts = row.networks if row else ()
+    networks = (parse_prefix(text) for text in texts)
     table, tag, filter_tag = (
         options.get(name, "")
         for name in (

@@ -72,12 +72,17 @@ def advertisement(db: Engine, name: str, kind: str) -> Advertisement | None:
     chassis = redirect.chassis if redirect else None
     if chassis is None and kind == "switch":
         chassis = binding.chassis
-    # A port that connects to another switch has no fixed addresses, so it advertises "unknown".
-    address = "unknown" if kind == "switch" else next(iter(peer.mac), "") if peer else ""
+
+    address = ""
+    if kind == "switch":
+        # A port that connects to another switch has no fixed addresses.
+        address = "unknown"
+    elif peer and peer.mac:
+        address = peer.mac[0]
     datapath = db.get(sb.DatapathBinding, peer.datapath) if peer else None
-    return Advertisement(
-        address, chassis_name(db, chassis) if chassis else "", (datapath.nb_uuid or "") if datapath else ""
-    )
+    router = datapath.nb_uuid if datapath else None
+    gateway = chassis_name(db, chassis) if chassis else ""
+    return Advertisement(address, gateway, router or "")
 
 
 @query

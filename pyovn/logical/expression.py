@@ -74,7 +74,9 @@ def conjoin(parts: Iterable[Expression]) -> Expression:
             flat += part.parts
         else:
             flat.append(part)
-    return flat[0] if len(flat) == 1 else And(tuple(flat)) if flat else TRUE
+    if len(flat) == 1:
+        return flat[0]
+    return And(tuple(flat)) if flat else TRUE
 
 
 def disjoin(parts: Iterable[Expression]) -> Expression:
@@ -85,7 +87,9 @@ def disjoin(parts: Iterable[Expression]) -> Expression:
             flat += part.parts
         else:
             flat.append(part)
-    return flat[0] if len(flat) == 1 else Or(tuple(flat)) if flat else FALSE
+    if len(flat) == 1:
+        return flat[0]
+    return Or(tuple(flat)) if flat else FALSE
 
 
 def negate(expression: Expression) -> Expression:
@@ -132,5 +136,6 @@ def format_expression(expression: Expression) -> str:
             for part in expression.parts
         )
     if isinstance(expression, Resident):
-        return f"{'!' * expression.negated}is_chassis_resident({quote(expression.port)})"
+        sign = "!" if expression.negated else ""
+        return f"{sign}is_chassis_resident({quote(expression.port)})"
     return "1" if expression.value else "0"

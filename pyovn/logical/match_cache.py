@@ -74,9 +74,13 @@ def constant(address: str | None, mac: str | None, number: str | None) -> tuple[
         return int(mac.replace(":", ""), 16), 48
     if number:
         return int(number), int(number).bit_length()
-    wide = ":" in (address or "")
-    value = (parse_ipv6 if wide else parse_ipv4)(address or "")
-    return None if value is None else (value, 128 if wide else 32)
+    if address and ":" in address:
+        value = parse_ipv6(address)
+        width = 128
+    else:
+        value = parse_ipv4(address or "")
+        width = 32
+    return None if value is None else (value, width)
 
 
 def _prefix(length: str | None, symbol: Symbol, bits: int) -> int:
@@ -156,7 +160,8 @@ def _is_filled_in(part: Expression, filled: Sequence[FilledPart]) -> bool:
     matches.
     """
     if isinstance(part, Resident):
-        return any(each.port == part.port and each.about == _RESIDENT["!" * part.negated] for each in filled)
+        about = _RESIDENT["!" if part.negated else ""]
+        return any(other.port == part.port and other.about == about for other in filled)
     if not isinstance(part, Compare) or part.operator != "==":
         return False
     if isinstance(part.value, str):

@@ -71,8 +71,12 @@ def _status(expression: Expression, known: _Known) -> bool | None:
         return known.settle(expression)
     if isinstance(expression, And | Or):
         decisive = isinstance(expression, Or)
-        found = [_status(part, known) for part in expression.parts]
-        return decisive if decisive in found else None if None in found else not decisive
+        results = [_status(part, known) for part in expression.parts]
+        if decisive in results:
+            return decisive
+        if None in results:
+            return None
+        return not decisive
     return expression.value if isinstance(expression, Truth) else True
 
 

@@ -104,10 +104,10 @@ SWITCHING: tuple[Callable[[Engine, Switching], Iterator[Flow]], ...] = (
 """Flows that every switch has."""
 
 FILTERING: tuple[Callable[[Engine, Filtering], Iterator[Flow]], ...] = (
-    acl_stages.tracked,
+    acl_stages.pre_acl_flows,
     acl_stages.hints,
     acl_stages.evaluation,
-    acl_stages.established,
+    acl_stages.ct_state_flows,
     acl_stages.verdicts,
     load_balancing.connections,
 )
@@ -116,7 +116,7 @@ FILTERING: tuple[Callable[[Engine, Filtering], Iterator[Flow]], ...] = (
 SWITCH: tuple[Callable[[Engine, Switch], Iterator[Flow]], ...] = (
     load_balancing.hairpins,
     dns.answers,
-    network_functions.redirected,
+    network_functions.redirect_flows,
     snooping.reports,
     snooping.unknown_groups,
     unknown.unknown_destinations,
@@ -126,8 +126,8 @@ SWITCH: tuple[Callable[[Engine, Switch], Iterator[Flow]], ...] = (
 
 SWITCH_PORT: tuple[Callable[[Engine, SwitchPort], Iterator[Flow]], ...] = (
     port_security.port_admission,
-    port_security.too_big_turned_around,
-    shaping.queued,
+    port_security.too_big_flows,
+    shaping.queue_flows,
     mirrors.copies,
     snooping.remote_reports,
     defaults.router_and_localnet_bypass,
@@ -135,14 +135,14 @@ SWITCH_PORT: tuple[Callable[[Engine, SwitchPort], Iterator[Flow]], ...] = (
     unknown.learning,
     virtual.bindings,
     arp_responder.replies,
-    arp_responder.addressed_to_owner,
+    arp_responder.unicast_requests,
     arp_proxy.replies,
-    backend_probes.of_port,
+    backend_probes.port_check_flows,
     dhcp.dhcpv4,
     dhcp.dhcpv6,
     dhcp_relay.from_clients,
     vtep.admission,
-    external.only_its_chassis,
+    external.other_chassis_drops,
     l2_lookup.unicast,
     l2_lookup.router_addresses,
     unknown.disabled_port,
@@ -161,11 +161,11 @@ ROUTING: tuple[Callable[[Engine, Routing], Iterator[Flow]], ...] = (
 """Flows that every router has."""
 
 ROUTER: tuple[Callable[[Engine, Router], Iterator[Flow]], ...] = (
-    nat_flows.tracking,
-    nat_flows.translated_before,
+    nat_flows.gateway_router_conntrack,
+    nat_flows.local_lb_destinations,
     ct_commit.ct_commit_all_flows,
     router_balancing.connections,
-    force_snat.forced,
+    force_snat.force_snat_flows,
     mcast_relay.forwarding,
 )
 """Other flows of a router that belong to no port."""
@@ -173,12 +173,12 @@ ROUTER: tuple[Callable[[Engine, Router], Iterator[Flow]], ...] = (
 ROUTER_PORT: tuple[Callable[[Engine, RouterPort], Iterator[Flow]], ...] = (
     admission.port_admission,
     neighbors.port_lookup,
-    own_addresses.spoofed,
+    own_addresses.spoofing_drops,
     own_addresses.answers,
     vip_addresses.answers,
     own_addresses.unreachable,
     own_addresses.ttl_exceeded,
-    connected.connected,
+    connected.connected_routes,
     connected.network_numbers,
     static_routes.port_route_table,
     ecmp.symmetric_replies,
@@ -189,11 +189,11 @@ ROUTER_PORT: tuple[Callable[[Engine, RouterPort], Iterator[Flow]], ...] = (
     admission.delivery,
     mcast_relay.port_forwarding,
     gateway.redirection,
-    gateway.one_chassis_listens,
+    gateway.other_chassis_flows,
     bridged.to_gateway,
-    path_mtu.leaving,
-    path_mtu.refusals,
-    force_snat.port_forced,
+    path_mtu.egress_checks,
+    path_mtu.ingress_errors,
+    force_snat.router_ip_flows,
 )
 """Flows that each port adds to its router."""
 
@@ -202,8 +202,8 @@ ADDRESSING: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     external_addresses.resolution,
     external_addresses.own_mac,
     bridged.from_own_chassis,
-    router_balancing.not_replies,
-    path_mtu.refusal_by_translation,
+    router_balancing.skip_unsnat_flows,
+    path_mtu.nat_errors,
 )
 """Generators of the flows for a NAT rule's external address, such as ARP and ND replies."""
 
@@ -212,10 +212,10 @@ TRANSLATION: tuple[Callable[[Engine, Nat], Iterator[Flow]], ...] = (
     nat_flows.dnat_flows,
     nat_flows.undnat_flows,
     nat_flows.snat_flows,
-    nat_flows.tracked,
+    nat_flows.gateway_port_conntrack,
     nat_flows.local_destinations,
     nat_flows.hairpin,
-    nat_flows.without_detour,
+    nat_flows.distributed_egress,
     bridged.to_external_address,
     shared_backends.replies,
 )
@@ -335,11 +335,11 @@ def flows_of_nat(db: Engine, ref: str) -> Iterator[Placed]:
                 yield Placed(rule.router, flow)
 
 
-def nat_switch_flows(db: Engine, beside: external_addresses.Beside) -> Iterator[Placed]:
+def nat_switch_flows(db: Engine, rule: external_addresses.NatOnSwitch) -> Iterator[Placed]:
     """Flows of a NAT rule on the switches attached to its router."""
-    if _is_enabled(db, beside.router):
-        for flow in external_addresses.on_switch(db, beside):
-            yield Placed(beside.side.switch, flow)
+    if _is_enabled(db, rule.router):
+        for flow in external_addresses.on_switch(db, rule):
+            yield Placed(rule.side.switch, flow)
 
 
 def next_hop_flows(db: Engine, hop: static_routes.NextHop) -> Iterator[Placed]:
@@ -376,7 +376,7 @@ def probe_flows(db: Engine, ref: str) -> Iterator[Placed]:
 
 def foreign_probe_flows(db: Engine, ref: str) -> Iterator[Placed]:
     """Flows for health checks by another availability zone's load balancer."""
-    yield from (Placed(switch, flow) for switch, flow in backend_probes.asked_for_elsewhere(db, ref))
+    yield from (Placed(switch, flow) for switch, flow in backend_probes.remote_zone_flows(db, ref))
 
 
 def switch_balancer_flows(db: Engine, placed: load_balancers.Placed) -> Iterator[Placed]:
@@ -437,7 +437,7 @@ _UNITS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Placed]]], ...] = (
     (LoadBalancer, vip_flows),
     (LogicalRouterPolicy, policy_flows),
     (NAT, flows_of_nat),
-    (external_addresses.BESIDE, nat_switch_flows),
+    (external_addresses.NAT_ON_SWITCHES, nat_switch_flows),
 )
 
 FLOWS = bag(*((source, _with_drop_samples(unit)) for source, unit in _UNITS))
@@ -465,7 +465,7 @@ COMMON_FLOWS = bag(
 
 FlowCollections = tuple[Each[Placed] | Cross[Placed], ...]
 
-COLLECTIONS: FlowCollections = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_mtu.REFUSALS)
+COLLECTIONS: FlowCollections = (FLOWS, COMMON_FLOWS, resolve.ROUTER_PAIRS, path_mtu.EGRESS_ERRORS)
 """Every collection of logical flows; together they are the desired contents of the Logical_Flow table."""
 
 _OF_PORTS = (switch_port_flows, router_port_flows)

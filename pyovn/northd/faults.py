@@ -144,9 +144,14 @@ def _references(table: type[Table], values: Mapping[str, Any]) -> Iterator[tuple
     columns = table_schema(table).columns
     for name, value in values.items():
         type_ = columns[name].type
-        if value and (type_.value or type_.key).ref_table:
-            atoms = value.values() if isinstance(value, dict) else value if isinstance(value, tuple) else (value,)
-            yield from ((name, uuid) for uuid in atoms)
+        if not value or not (type_.value or type_.key).ref_table:
+            continue
+        if isinstance(value, dict):
+            yield from ((name, uuid) for uuid in value.values())
+        elif isinstance(value, tuple):
+            yield from ((name, uuid) for uuid in value)
+        else:
+            yield name, value
 
 
 def blame(

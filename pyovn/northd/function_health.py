@@ -71,8 +71,10 @@ def is_healthy(db: Engine, ref: str) -> bool:
 def active(db: Engine, group: str) -> str | None:
     """The UUID of the group's active network function; None if no member is healthy."""
     row = db.get(NetworkFunctionGroup, group)
-    working = [member for member in (row.network_function if row else ()) if is_healthy(db, member)]
-    if row is not None and row.network_function_active in working:
+    if row is None:
+        return None
+    working = [member for member in row.network_function if is_healthy(db, member)]
+    if row.network_function_active in working:
         return row.network_function_active
     return working[0] if working else None
 

@@ -166,8 +166,11 @@ class Lease:
     @property
     def held(self) -> tuple[str, str]:
         """The MAC and the IPv4 address in `dynamic_addresses`."""
-        found = parse_addresses(self.request.held)
-        return (found.mac, found.ipv4[0].address if found.ipv4 else "") if found else ("", "")
+        addresses = parse_addresses(self.request.held)
+        if addresses is None:
+            return "", ""
+        ipv4 = addresses.ipv4[0].address if addresses.ipv4 else ""
+        return addresses.mac, ipv4
 
     @property
     def text(self) -> str:

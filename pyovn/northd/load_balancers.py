@@ -150,9 +150,9 @@ def holders_by(db: Engine, ways: tuple[str, ...], table: Holder) -> tuple[str, .
 
 def _lenders(db: Engine, switch: str) -> Iterator[str]:
     """The attached routers whose load balancers the switch also applies, if `install_ls_lb_from_router` is set."""
-    for ref in (
-        sides_towards_routers(db, switch) if global_options.is_on(db, GlobalOptions.install_ls_lb_from_router) else ()
-    ):
+    if not global_options.is_on(db, GlobalOptions.install_ls_lb_from_router):
+        return
+    for ref in sides_towards_routers(db, switch):
         side = switch_port(db, ref)
         port = router_port(db, side.peer) if side and side.peer else None
         if port is not None:
@@ -261,7 +261,9 @@ def _vips_of(db: Engine, ref: str) -> tuple[str, ...]:
 def _vips_of_group(db: Engine, ref: str) -> frozenset[str]:
     """The addresses of the VIPs of a group's load balancers."""
     row = db.get(nb.LoadBalancerGroup, ref)
-    return frozenset(address for each in (row.load_balancer if row else ()) for address in _vips_of(db, each))
+    if row is None:
+        return frozenset()
+    return frozenset(address for member in row.load_balancer for address in _vips_of(db, member))
 
 
 @query

@@ -146,8 +146,10 @@ def _asked(db: Engine, row: sb.IGMPGroup) -> Iterator[str]:
     """The names of the ports that have joined a group, except those that receive its traffic anyway."""
     for ref in row.ports:
         binding = db.get(sb.PortBinding, ref)
-        for found in db.find(nb.LogicalSwitchPort, "name", binding.logical_port) if binding else ():
-            port = switch_port(db, found)
+        if binding is None:
+            continue
+        for port_ref in db.find(nb.LogicalSwitchPort, "name", binding.logical_port):
+            port = switch_port(db, port_ref)
             if port is not None and not gets_all(port) and not gets_reports(port) and not leads_to_relay(db, port):
                 yield port.name
 

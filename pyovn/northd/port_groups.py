@@ -11,8 +11,10 @@ from pyovn.schemas import nb
 
 def _group_members(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
     port = topology.switch_port(db, ref)
-    for group in db.referrers(nb.PortGroup, "ports", ref) if port else ():
-        yield (group, port.switch if port else ""), port.name if port else ""
+    if port is None:
+        return
+    for group in db.referrers(nb.PortGroup, "ports", ref):
+        yield (group, port.switch), port.name
 
 
 GROUPS_ON_SWITCHES = index((nb.LogicalSwitchPort, _group_members))

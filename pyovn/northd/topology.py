@@ -187,11 +187,10 @@ def own_addresses_of(db: Engine, port: SwitchPort) -> tuple[Addresses, ...]:
     if not port.is_router:
         return port.addresses
     row = db.get(LogicalSwitchPort, port.uuid)
-    return tuple(
-        found
-        for text in (row.addresses if row else ())
-        if text != "router" and (found := parse_addresses(text)) is not None
-    )
+    if row is None:
+        return ()
+    parsed = [parse_addresses(text) for text in row.addresses if text != "router"]
+    return tuple(addresses for addresses in parsed if addresses is not None)
 
 
 def _resolved_addresses(db: Engine, row: LogicalSwitchPort, peer: str | None, text: str) -> Addresses | None:

@@ -44,7 +44,7 @@ def verdict(db: Engine, balancer: Balancer, vip: Vip, *, on_switch: bool) -> Ver
         refusal = f"reg0 = 0; reject {{ outport <-> inport; next(pipeline=egress,table={stage.number});}};"
         return Verdict(refusal, False, True)
     # Store the VIP in registers if a later stage needs it: for hairpin traffic on a switch, and for session affinity.
-    known = remembered(vip) if on_switch or balancer.affinity_s else ""
+    known = save_vip_actions(vip) if on_switch or balancer.affinity_s else ""
     action = "ct_lb_mark_local" if balancer.has(LoadBalancerOptions.distributed) else "ct_lb_mark"
     fields = f'; hash_fields="{balancer.hash_fields}"' if balancer.hash_fields else ""
     return Verdict(f"{known}{action}(backends={backends}{fields}", True, False)
@@ -55,19 +55,19 @@ def register_of(vip: Vip) -> str:
     return VIP_IPV6 if vip.seen.is_ipv6 else VIP_IPV4
 
 
-def remembered(vip: Vip) -> str:
+def save_vip_actions(vip: Vip) -> str:
     """The actions that store the VIP in registers."""
     port = f"{VIP_PORT} = {vip.seen.port}; " if vip.seen.port else ""
     return f"{register_of(vip)} = {vip.seen.address}; {port}"
 
 
-def addressed(balancer: Balancer, vip: Vip) -> str:
+def vip_match(balancer: Balancer, vip: Vip) -> str:
     """The match for packets to a VIP, with the L4 port taken from the packet header and not from conntrack."""
     port = f" && {balancer.protocol}.dst == {vip.seen.port}" if vip.seen.port else ""
     return f"{vip.ip}.dst == {vip.seen.address}{port}"
 
 
-def tracked(balancer: Balancer, vip: Vip) -> str:
+def ct_vip_match(balancer: Balancer, vip: Vip) -> str:
     """Matches packets to a VIP, with the L4 port taken from conntrack."""
     port = f" && {TRACKED_PROTOCOL} == {PROTOCOL_NUMBERS[balancer.protocol]} && {TRACKED_PORT} == {vip.seen.port}"
     return f"{vip.ip}.dst == {vip.seen.address}{port if vip.seen.port else ''}"
@@ -92,7 +92,7 @@ def is_backend(vip: Vip, backend: Endpoint) -> str:
     return f"{register_of(vip)} == {backend.address}{port}"
 
 
-def kept_backends(vip: Vip) -> Iterator[Endpoint]:
+def affinity_backends(vip: Vip) -> Iterator[Endpoint]:
     """The backends as affinity flows write them.
 
     A template variable gets no port, because its value may contain one.
@@ -101,7 +101,7 @@ def kept_backends(vip: Vip) -> Iterator[Endpoint]:
         yield backend._replace(port=0) if backend.address.startswith(PREFIX) else backend
 
 
-def learned(lb: Balancer, vip: Vip, backend: Endpoint) -> tuple[str, str]:
+def learn_affinity(lb: Balancer, vip: Vip, backend: Endpoint) -> tuple[str, str]:
     """The match and actions that record the backend chosen for a client, for session affinity."""
     seen_port = f" && {VIP_PORT} == {vip.seen.port}" if vip.seen.port else ""
     backend_port = f" && {lb.protocol}.dst == {backend.port}" if backend.port else ""

@@ -86,9 +86,11 @@ def router_port(db: Engine, ref: str) -> Iterator[WriteBack]:
 def port_health(db: Engine, ref: str) -> Iterator[WriteBack]:
     """Copies the status of a port's health check from its Service_Monitor row."""
     row = db.get(nb.LogicalSwitchPortHealthCheck, ref)
-    for holder in db.referrers(nb.LogicalSwitchPort, "health_checks", ref) if row else ():
+    if row is None:
+        return
+    for holder in db.referrers(nb.LogicalSwitchPort, "health_checks", ref):
         port = topology.switch_port(db, holder)
-        found = status(db, Probed(port.name, row.address, row.port, row.protocol)) if port and row else None
+        found = status(db, Probed(port.name, row.address, row.port, row.protocol)) if port else None
         if found is not None:
             yield from _differing(row, status=found)
 

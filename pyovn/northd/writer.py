@@ -110,7 +110,8 @@ class Writer:
     def left_out(self) -> list[str]:
         """A line for each row that is left out."""
         lines = [line for fault in (*self._standing(), *self._retried) for line in fault.lines]
-        lines += [f"everything is left out: {self._failure}"] if self._failure else []
+        if self._failure:
+            lines.append(f"everything is left out: {self._failure}")
         return [f"{self._name} database: {line}" for line in dict.fromkeys(lines)]
 
     def _standing(self) -> list[Fault]:

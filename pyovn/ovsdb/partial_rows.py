@@ -38,6 +38,8 @@ def typed_rows(table: type[T], rows: Sequence[Mapping[str, Any]]) -> list[T]:
             values = [tuple(value) if type(value) is list else (value,) for value in values]
         elif default is None or list in map(type, values):
             # A column that an older server lacks is empty too, and a newer server may make a column optional.
-            values = [value if type(value) is not list else value[0] if value else default for value in values]
+            for position, value in enumerate(values):
+                if type(value) is list:
+                    values[position] = value[0] if value else default
         columns.append(values)
     return [make(table, row.get("_uuid", ""), values) for row, values in zip(rows, zip(*columns))]

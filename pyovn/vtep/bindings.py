@@ -78,10 +78,12 @@ def release(db: Engine, ref: str) -> Iterator[Edit]:
     """Clears `chassis` in each Port_Binding that is bound to a physical switch's chassis but should no longer be."""
     switch = db.get(vtep.PhysicalSwitch, ref)
     chassis = chassis_named(db, switch.name) if switch else None
-    for port in db.find(sb.PortBinding, "chassis", chassis) if switch and chassis else ():
+    if switch is None or not chassis:
+        return
+    for port in db.find(sb.PortBinding, "chassis", chassis):
         row = db.get(sb.PortBinding, port)
         best = winner(db, *place(row)) if row and is_vtep(row) else None
-        if best is None or best.uuid != port or place(best)[1] != (switch.name if switch else ""):
+        if best is None or best.uuid != port or place(best)[1] != switch.name:
             yield Put(sb.PortBinding, port, "chassis", None)
 
 

@@ -99,7 +99,9 @@ def unicast(db: Engine, key: MacKey) -> Iterator[Edit]:
     """Adds the missing Ucast_Macs_Remote rows for a MAC address, one for each VTEP logical switch on its network."""
     network, mac = key
     hosts = HOSTED(db, key)
-    for switch in ATTACHED(db, network) if hosts and mac != UNKNOWN else ():
+    if not hosts or mac == UNKNOWN:
+        return
+    for switch in ATTACHED(db, network):
         if not _existing(db, vtep.UcastMacsRemote, mac, switch):
             yield new(vtep.UcastMacsRemote, MAC=mac, logical_switch=switch, locator=locator(db, hosts[0][1]))
 
@@ -160,9 +162,11 @@ def stale_flooded(db: Engine, ref: str) -> Iterator[Edit]:
 def duplicate(db: Engine, key: MacKey) -> Iterator[str]:
     """Yields a log message for each port that has the same MAC address as an earlier port on its logical switch."""
     network, mac = key
-    first, *others = HOSTED(db, key) or (("", ""),)
-    for port, _ in others if mac != UNKNOWN and ATTACHED(db, network) else ():
+    ports = [port for port, _ in HOSTED(db, key)]
+    if mac == UNKNOWN or not ATTACHED(db, network):
+        return
+    for port in ports[1:]:
         yield (
-            f"MAC address ({mac}) has already been known to be on logical port ({first[0]}) in the same logical "
+            f"MAC address ({mac}) has already been known to be on logical port ({ports[0]}) in the same logical "
             f"datapath, so just ignore this logical port ({port})"
         )

@@ -219,7 +219,7 @@ LOOKED_AT = {
     "Port_Group.acls of everybody 0": BY_GROUP,
     "Port_Group.acls of everybody 1": BY_GROUP,
     "ACL.tier of acl 0": ("contents.switch_port_flows",),
-    "ACL.network_function_group of acl 0": (*BY_GROUP, "switch.acl_policy.policy", "contents.redirected"),
+    "ACL.network_function_group of acl 0": (*BY_GROUP, "switch.acl_policy.policy_of", "contents.redirect_flows"),
 }
 """For some test cases, the queries whose cost may grow, because the change affects an ACL that applies on every logical
 switch.

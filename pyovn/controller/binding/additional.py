@@ -69,16 +69,14 @@ def companion_operations(db: Engine) -> Iterator[Operation]:
         ours = chassis_ref(db)
         assert row is not None and ours is not None
         if companion.joins is not (ours in row.additional_chassis):
-            log.info(
-                "%s lport %s %s this additional chassis",
-                *(
-                    ("Claiming", row.logical_port, "for")
-                    if companion.joins
-                    else ("Releasing", row.logical_port, "from")
-                ),
-            )
+            if companion.joins:
+                log.info("Claiming lport %s for this additional chassis", row.logical_port)
+            else:
+                log.info("Releasing lport %s from this additional chassis", row.logical_port)
         stale = tuple(ref for ref in _held_encaps(db, row) if ref != companion.encap)
         changes = [Mutation("additional_chassis", "insert" if companion.joins else "delete", (ours,))]
-        changes += [Mutation("additional_encap", "delete", stale)] if stale else []
-        changes += [Mutation("additional_encap", "insert", (companion.encap,))] if companion.encap else []
+        if stale:
+            changes.append(Mutation("additional_encap", "delete", stale))
+        if companion.encap:
+            changes.append(Mutation("additional_encap", "insert", (companion.encap,)))
         yield Mutate(sb.PortBinding, by_uuid(companion.port), changes)

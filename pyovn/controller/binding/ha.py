@@ -263,8 +263,11 @@ class Outages:
 def members_of(db: Engine, group: str) -> tuple[Member, ...]:
     """The existing chassis of a group in order of preference."""
     row = db.get(sb.HAChassisGroup, group)
+    if row is None:
+        return ()
     members = []
-    for member in (db.get(sb.HAChassis, ref) for ref in row.ha_chassis) if row else ():
+    for ref in row.ha_chassis:
+        member = db.get(sb.HAChassis, ref)
         chassis = db.get(sb.Chassis, member.chassis) if member and member.chassis else None
         if member and chassis:
             members.append(Member(member.priority, chassis.name, chassis.uuid))

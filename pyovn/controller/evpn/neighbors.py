@@ -97,21 +97,28 @@ def advertised_port(db: Engine, ref: str) -> str | None:
     row = db.get(sb.PortBinding, ref)
     if row is None:
         return None
-    peer_ref = peer_of(db, ref) if row.type in PEERED else None
-    peer = db.get(sb.PortBinding, peer_ref) if peer_ref else None
-    holder = (
-        (gateway_of(db, peer) if peer else None) if row.type in PEERED else ref if row.type in ("", "virtual") else None
-    )
+    if row.type in PEERED:
+        peer_ref = peer_of(db, ref)
+        peer = db.get(sb.PortBinding, peer_ref) if peer_ref else None
+        holder = gateway_of(db, peer) if peer else None
+    elif row.type in ("", "virtual"):
+        holder = ref
+    else:
+        return None
     return holder if holder and is_main(db, holder) else None
 
 
 def _macs(db: Engine, vni: int) -> Iterator[tuple[tuple[int, Family], Address]]:
     """The MAC addresses of the logical switch's ports that this host advertises."""
     switch = switch_of(db, vni)
-    for ref in db.find(sb.PortBinding, "datapath", switch) if switch else ():
+    if not switch:
+        return
+    for ref in db.find(sb.PortBinding, "datapath", switch):
         holder = advertised_port(db, ref)
         row = db.get(sb.PortBinding, holder) if holder else None
-        for parsed in parse_address_lists(row.mac if row else ()):
+        if row is None:
+            continue
+        for parsed in parse_address_lists(row.mac):
             yield (vni, Family.FDB), Address(format_mac(parsed.mac))
 
 

@@ -245,10 +245,14 @@ def _limit(options: Mapping[str, str]) -> int | None:
 def _of_port(db: Engine, ref: str) -> Iterator[tuple[str, int]]:
     """The port's conntrack limit: its own `ct-zone-limit`, or else that of its logical switch."""
     row = db.get(sb.PortBinding, ref)
-    datapath = db.get(sb.DatapathBinding, row.datapath) if row else None
-    options = row.options if row and KEY in row.options else datapath.external_ids if datapath else {}
+    if row is None:
+        return
+    datapath = db.get(sb.DatapathBinding, row.datapath)
+    options = row.options
+    if KEY not in options:
+        options = datapath.external_ids if datapath else {}
     limit = _limit(options)
-    if row and limit is not None:
+    if limit is not None:
         yield row.logical_port, limit
 
 

@@ -32,8 +32,9 @@ def _attached(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     row = db.get(sb.PortBinding, ref)
     interface = interface_of(db, row.logical_port) if row and is_here(db, ref) else None
     port = port_of(db, interface) if interface else None
-    for mirror in row.mirror_rules if row and port else ():
-        assert port is not None
+    if row is None or not port:
+        return
+    for mirror in row.mirror_rules:
         yield mirror, port
 
 
@@ -145,14 +146,17 @@ def _outdated(db: Engine, wanted: Wanted) -> Iterator[Outdated]:
     for held in HELD(db, wanted.name):
         row = db.get(vswitch.Mirror, held.mirror)
         port = db.get(vswitch.Port, held.tunnel) if held.tunnel else None
-        columns = [("select_src_port", wanted.sources), ("select_dst_port", wanted.targets)]
         wanted_columns: list[tuple[str, object]] = [
-            *columns,
-            *((("output_port", wanted.output),) if wanted.output else ()),
+            ("select_src_port", wanted.sources),
+            ("select_dst_port", wanted.targets),
         ]
+        if wanted.output:
+            wanted_columns.append(("output_port", wanted.output))
         if row and any(getattr(row, name) != value for name, value in wanted_columns):
             yield Outdated(vswitch.Mirror, held.mirror, tuple(wanted_columns))
-        for ref in port.interfaces if port and wanted.tunnel else ():
+        if port is None or not wanted.tunnel:
+            continue
+        for ref in port.interfaces:
             interface = db.get(vswitch.Interface, ref)
             if interface and (interface.type, interface.options) != (wanted.tunnel, dict(wanted.options)):
                 yield Outdated(vswitch.Interface, ref, (("type", wanted.tunnel), ("options", wanted.options)))

@@ -131,12 +131,9 @@ def patch_operations(db: Engine) -> list[Operation]:
         for bridge, gone in db.items(SURPLUS)
     ]
     for ref, half in db.items(UNMARKED):
-        row = db.get(vswitch.Port, ref)
-        operations += (
-            [set_keys(vswitch.Port, ref, "external_ids", row.external_ids, {half.key: half.logical_port})]
-            if row
-            else []
-        )
+        if row := db.get(vswitch.Port, ref):
+            mark = {half.key: half.logical_port}
+            operations.append(set_keys(vswitch.Port, ref, "external_ids", row.external_ids, mark))
     for number, half in enumerate(sorted(db.items(MISSING))):
         port = Named(f"patch{number}")
         interface = Named(f"half{number}")

@@ -155,7 +155,8 @@ def qos_operations(db: Engine) -> Iterator[Operation]:
             yield Mutate(vswitch.QoS, by_uuid(row.uuid), [Mutation("queues", "delete", (number,))])
             yield Delete(vswitch.Queue, by_uuid(queue))
     for port, empty in [key for key, count in queue_counts.items() if not count]:
-        yield from [Update(vswitch.Port, by_uuid(port), {"qos": None})] if port else []
+        if port:
+            yield Update(vswitch.Port, by_uuid(port), {"qos": None})
         yield Delete(vswitch.QoS, by_uuid(empty))
 
 

@@ -133,13 +133,15 @@ class NeighborTables:
     def _update(self, table: Table) -> Iterator[Neighbor]:
         """Write the wanted addresses to a table; returns the entries of other programs."""
         device = _index(table.device)
-        entries = list(self._read(table.family, device)) if device else []
+        if not device:
+            return iter(())
+        entries = list(self._read(table.family, device))
         ours = {entry for entry in entries if entry.is_ours}
         held = {Address(entry.mac, entry.ip) for entry in ours if not entry.port}
         for entry in sorted(ours):
             if entry.port or Address(entry.mac, entry.ip) not in table.addresses:
                 self._change(_DELETE, table, device, entry)
-        for mac, ip in table.addresses if device else ():
+        for mac, ip in table.addresses:
             if Address(mac, ip) not in held:
                 self._change(_NEW, table, device, Entry(_STATIC, 0, mac, ip, 0, None))
         return (neighbor for entry in entries if (neighbor := entry.as_neighbor(table)))

@@ -49,10 +49,15 @@ class Backlog:
         """Queue a packet. A packet that arrives before the southbound rows that it needs waits for `release_early`."""
         values = {at: value for at, value, _ in packet.metadata.terms}
         sender = values.get(slot.IN_PORT), values.get(METADATA.slot), values.get(INPORT.slot)
-        queue = self._early if is_early else self._urgent if is_urgent else self._ordinary
-        if (
-            dropped := queue.append(sender, (values.get(OUTPORT.slot), destination_of(packet.data)), packet)
-        ) is not None:
+        destination = values.get(OUTPORT.slot), destination_of(packet.data)
+        if is_early:
+            queue = self._early
+        elif is_urgent:
+            queue = self._urgent
+        else:
+            queue = self._ordinary
+        dropped = queue.append(sender, destination, packet)
+        if dropped is not None:
             OVERFLOW.count += 1
             self._dropped[dropped.metadata.at(METADATA.slot), dropped.metadata.at(INPORT.slot)] += 1
             if now >= self._warn_at:

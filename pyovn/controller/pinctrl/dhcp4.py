@@ -143,8 +143,11 @@ def _build(frame: bytes, message: Message, kind: int, offer: Offer) -> bytes:
     at = message.at
     # A NAK has none of the configured options, and the reply to a DHCPINFORM has no lease times or netmask (RFC 2131
     # 4.3.5).
-    kept_back = {code for code, _ in offer.options} if kind == NAK else OF_A_LEASE if message.kind == INFORM else set()
-    given = tuple((code, value) for code, value in offer.options if code not in kept_back)
+    given = tuple(offer.options)
+    if kind == NAK:
+        given = ()
+    elif message.kind == INFORM:
+        given = tuple((code, value) for code, value in given if code not in OF_A_LEASE)
     by_code = dict(given)
     address = bytes(4) if kind == NAK or message.kind == INFORM else offer.address
     fixed = bytearray(frame[at : at + FIXED])

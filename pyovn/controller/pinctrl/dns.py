@@ -48,11 +48,12 @@ class Recorded(NamedTuple):
 
 def _records(db: Engine, ref: str) -> Iterator[tuple[tuple[int, str], Recorded]]:
     row = db.get(sb.DNS, ref)
-    for datapath in row.datapaths if row else ():
-        found = db.get(sb.DatapathBinding, datapath)
-        if row and found:
+    if row is None:
+        return
+    for datapath in row.datapaths:
+        if binding := db.get(sb.DatapathBinding, datapath):
             for name, value in row.records.items():
-                yield (found.tunnel_key, name.lower()), Recorded(value, DNSOptions.ovn_owned(row.options))
+                yield (binding.tunnel_key, name.lower()), Recorded(value, DNSOptions.ovn_owned(row.options))
 
 
 RECORDS = index((sb.DNS, _records))

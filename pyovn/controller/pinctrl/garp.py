@@ -105,9 +105,13 @@ def _rivals(db: Engine, of: Garp) -> Iterator[tuple[Garp, str, bool]]:
     """
     row = db.get(sb.PortBinding, of.resident)
     ours = chassis_ref(db)
-    if row is not None and row.chassis is not None and row.chassis != ours:
+    if row is None:
+        return
+    if row.chassis is not None and row.chassis != ours:
         yield of, row.chassis, True
-    for member in members_of(db, row.ha_chassis_group) if row is not None and row.ha_chassis_group else ():
+    if not row.ha_chassis_group:
+        return
+    for member in members_of(db, row.ha_chassis_group):
         if member.chassis != ours and not is_alive(db, member.chassis):
             yield of, member.chassis, False
 

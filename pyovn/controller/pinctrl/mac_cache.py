@@ -60,13 +60,17 @@ def _allowed(db: Engine, datapath: str, key: str) -> int:
 def _neighbor(db: Engine, ref: str) -> Iterator[tuple[tuple[int, int], Ageing]]:
     row = db.get(sb.MACBinding, ref)
     age_s = _allowed(db, row.datapath, RouterOptions.mac_binding_age_threshold) if row else 0
-    for table in (HEARD, SENT_TO) if age_s else ():
+    if not age_s:
+        return
+    for table in (HEARD, SENT_TO):
         yield (table, cookie_of(ref)), Ageing(sb.MACBinding, ref, age_s)
 
 
 def _station(db: Engine, ref: str) -> Iterator[tuple[tuple[int, int], Ageing]]:
     row = db.get(sb.FDB, ref)
-    for datapath in db.find(sb.DatapathBinding, "tunnel_key", row.dp_key) if row else ():
+    if row is None:
+        return
+    for datapath in db.find(sb.DatapathBinding, "tunnel_key", row.dp_key):
         if age_s := _allowed(db, datapath, SwitchConfig.fdb_age_threshold):
             yield (STATIONS, cookie_of(ref)), Ageing(sb.FDB, ref, age_s)
 

@@ -74,9 +74,11 @@ UPLINKS = index((sb.PortBinding, _uplink))
 
 def _wish(db: Engine, ref: str) -> Iterator[PrefixRequest]:
     row = db.get(sb.PortBinding, ref)
-    mac = first_mac(row.mac) if row and PortOptions.ipv6_prefix(row.options) else None
-    for uplink in UPLINKS(db, row.datapath)[:1] if row and mac is not None else ():
-        yield PrefixRequest(ref, row.logical_port if row else "", mac or 0, uplink)
+    if row is None or not PortOptions.ipv6_prefix(row.options):
+        return
+    mac = first_mac(row.mac)
+    if mac is not None and (uplinks := UPLINKS(db, row.datapath)):
+        yield PrefixRequest(ref, row.logical_port, mac, uplinks[0])
 
 
 WISHES = each((some(sb.PortBinding, lambda row: PortOptions.ipv6_prefix in row.options), _wish))
@@ -108,9 +110,11 @@ class Delegations:
     def receive(self, request: Request, now: float) -> bool:
         """Pass a server's message to the client that awaits it; False if there is none."""
         message = parse_message(request.frame)
-        for wish in self._db.items(WISHES) if message else ():
+        if not message:
+            return False
+        for wish in self._db.items(WISHES):
             client = self._clients.get(wish)
-            if client and message and client.receive(message, now):
+            if client and client.receive(message, now):
                 self._timers.schedule(wish, client.due)
                 return True
         return False

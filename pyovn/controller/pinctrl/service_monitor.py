@@ -273,7 +273,9 @@ def _belongs(probe: Probe, frame: bytes, ip: Ip) -> bool:
         return False
     if of.protocol == UDP:
         inner = data[8:]
-        head = 40 if of.version == 6 else (inner[0] & 15) * 4 if inner else 0
+        if not inner:
+            return False
+        head = 40 if of.version == 6 else (inner[0] & 15) * 4
         unreachable = b"\x03\x03" if of.version == 4 else b"\x01\x04"
         return data[:2] == unreachable and inner[head : head + 4] == _ports(probe.src_port, of.number)
     return _is_echo(probe, ip, data)

@@ -106,7 +106,11 @@ class CtNat(Value, frozen=True):
         if not self.address:
             return f"{self.keyword};"
         first, last = self.ports
-        ports = f",{first}-{last}" if last else f",{first}" if first else ""
+        ports = ""
+        if last:
+            ports = f",{first}-{last}"
+        elif first:
+            ports = f",{first}"
         return f"{self.keyword}({self.address}{ports});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

@@ -8,14 +8,10 @@ from pyovn.openflow.fields import Subfield
 
 
 def _nat(nat: openflow.Nat) -> str:
-    host = (
-        f"[{nat.address}]:{nat.port}"
-        if nat.port and ":" in nat.address
-        else f"{nat.address}:{nat.port}"
-        if nat.port
-        else nat.address
-    )
-    return f"nat(dst={host})"
+    if not nat.port:
+        return f"nat(dst={nat.address})"
+    host = f"[{nat.address}]" if ":" in nat.address else nat.address
+    return f"nat(dst={host}:{nat.port})"
 
 
 def _place(target: Subfield) -> str:

@@ -109,7 +109,7 @@ def _route_info(setting: Setting, mode: int) -> bytes:
         if value is None or preference not in PREFERENCES or whole_number(length, 129) > 128:
             raise BadOption
         bits = int(length)
-        size = 0 if not bits else 8 if bits <= 64 else 16
+        size = (bits + 63) // 64 * 8  # The prefix takes 0, 8 or 16 bytes.
         prefix = value & ~((1 << 128 - bits) - 1)
         encoded += (
             struct.pack("!BBBBI", 24, 1 + size // 8, bits, PREFERENCES[preference], FOREVER)

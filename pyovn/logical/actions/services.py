@@ -28,7 +28,8 @@ class Log(Value, frozen=True):
     def format(self) -> str:
         parts = [f"name={quote(self.name)}"] if self.name else []
         parts += [f"verdict={self.verdict}", f"severity={self.severity}"]
-        parts += [f"meter={quote(self.meter)}"] if self.meter else []
+        if self.meter:
+            parts.append(f"meter={quote(self.meter)}")
         return f"log({', '.join(parts)});"
 
     def encode(self, environment: EncodeEnvironment) -> OpenFlowActions:

@@ -53,13 +53,12 @@ class Sample(Value, frozen=True):
     point: int | str | FieldRef = 0
 
     def format(self) -> str:
-        point = (
-            format_ref(self.point)
-            if isinstance(self.point, FieldRef)
-            else f"${self.point}"
-            if self.point == COOKIE
-            else self.point
-        )
+        if isinstance(self.point, FieldRef):
+            point = format_ref(self.point)
+        elif self.point == COOKIE:
+            point = f"${self.point}"
+        else:
+            point = str(self.point)
         return (
             f"sample(probability={self.probability},collector_set={self.collector_set},obs_domain={self.domain},"
             f"obs_point={point});"

@@ -217,20 +217,16 @@ def relaying_switch(db: Engine, ref: str) -> Iterator[Problem]:
 def control_plane(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports an unknown protocol in a Copp row, or a meter that does not exist."""
     row = db.get(Copp, ref)
-    for protocol, meter in row.meters.items() if row else ():
-        name = row.name if row else ""
+    if row is None:
+        return
+    for protocol, meter in row.meters.items():
         if protocol not in PROTOCOLS:
             fact = f'meters "{protocol}" is not a known protocol; the choices are {", ".join(PROTOCOLS)}'
-            yield Problem(
-                "Copp",
-                name,
-                fact,
-                nbctl("remove", "Copp", ref, "meters", quoted(protocol)),
-                unknown=f"meters:{protocol}",
-            )
+            remedy = nbctl("remove", "Copp", ref, "meters", quoted(protocol))
+            yield Problem("Copp", row.name, fact, remedy, unknown=f"meters:{protocol}")
         elif not db.find(Meter, "name", meter):
             fact = f'meter "{meter}" of {protocol} does not exist; no limit applies until you create it with meter-add'
-            yield Problem("Copp", name, fact, nbctl("meter-add", meter, "drop", Blank("RATE"), "pktps"))
+            yield Problem("Copp", row.name, fact, nbctl("meter-add", meter, "drop", Blank("RATE"), "pktps"))
 
 
 def router(db: Engine, ref: str) -> Iterator[Problem]:
@@ -262,9 +258,11 @@ def port(db: Engine, ref: str) -> Iterator[Problem]:
         yield Problem(PORT, row.name, fact, remedy, unknown=f"ipv6_ra_configs:address_mode={mode}")
     if RouterPortOptions.routing_protocol_redirect in row.options:
         yield from _daemon(db, row.name, facts)
-    if row.peer and facts.peer_router_port is None:
+    if not row.peer:
+        return
+    if facts.peer_router_port is None:
         yield _without_peer(db, row, row.peer)
-    for attached in topology.PORTS_TOWARDS(db, row.name) if row.peer else ():
+    for attached in topology.PORTS_TOWARDS(db, row.name):
         side = db.get(LogicalSwitchPort, attached)
         whose = f"The peer of the switch port '{side.name if side else ''}' (LRP peer: '{row.name}')"
         fact = f"Bad configuration: {whose} has its own peer configuration: '{row.peer}'; clear one of the two"

@@ -47,7 +47,9 @@ def _looking_at(table: type[Table], columns: Sequence[str]) -> Callable[[Engine,
 
     def problems(db: Engine, ref: str) -> Iterator[Problem]:
         row = db.get(table, ref)
-        for column in columns if row is not None else ():
+        if row is None:
+            return
+        for column in columns:
             for key, value in getattr(row, column).items():
                 found = _fault(f"{table.__table__}.{column}", key, value)
                 if found:

@@ -25,7 +25,7 @@ from pyovn.northd.problems.hosts import all_hosts, bindings_with, problem_of
 from pyovn.northd.problems.matches import FAMILY
 from pyovn.northd.southbound.groups import GROUP_ADDRESSES
 from pyovn.northd.switch.acl import REFUSING
-from pyovn.northd.switch.acl_policy import place_of
+from pyovn.northd.switch.acl_policy import phase_of
 from pyovn.northd.topology import switches_with
 from pyovn.query import Engine, index, query, some
 from pyovn.schemas.nb import ACL, AddressSet, LogicalSwitch, PortGroup
@@ -82,7 +82,7 @@ def _precedes(rival: ACL, row: ACL) -> bool:
     is_earlier = (
         rival.priority > row.priority if rival.tier == row.tier else rival.tier < row.tier and rival.action != "pass"
     )
-    return is_earlier and place_of(rival) == place_of(row)
+    return is_earlier and phase_of(rival) == phase_of(row)
 
 
 def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
@@ -99,7 +99,8 @@ def _shadows(db: Engine, row: ACL, switch: str) -> list[ACL] | None:
         return None
     for rival, boxes in rivals:
         rest = uncovered(left, boxes)
-        shadowing += [] if rest is left else [rival]
+        if rest is not left:
+            shadowing.append(rival)
         left = rest
     return None if left else shadowing
 

@@ -152,17 +152,21 @@ def virtual_port(db: Engine, ref: str) -> Iterator[Problem]:
 def forwarding_group(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports child ports of a forwarding group that do not exist."""
     row = db.get(ForwardingGroup, ref)
-    for name in row.child_port if row else ():
-        if row is not None and not db.find(LogicalSwitchPort, "name", name):
+    if row is None:
+        return
+    for name in row.child_port:
+        if not db.find(LogicalSwitchPort, "name", name):
             fact = f'child_port "{name}" does not exist; packets that are sent to it are lost'
             yield Problem("Forwarding_Group", row.name, fact, nbctl("lsp-add", Blank("SWITCH"), name))
 
 
 def _addresses(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
     port = topology.switch_port(db, ref)
-    for addresses in port.addresses if port else ():
+    if port is None:
+        return
+    for addresses in port.addresses:
         for network in (*addresses.ipv4, *addresses.ipv6):
-            yield (port.switch if port else "", network.address), port.name if port else ""
+            yield (port.switch, network.address), port.name
 
 
 BY_ADDRESS = index((LogicalSwitchPort, _addresses))
@@ -219,10 +223,11 @@ def _joints(db: Engine, ref: str) -> Iterator[tuple[str, tuple[str, str]]]:
     """For a port of type `switch`, yields (its switch, (the peer's switch, the port's name))."""
     port = topology.switch_port(db, ref)
     other = topology.joined(db, ref)
-    for found in db.find(LogicalSwitchPort, "name", other) if port and other else ():
-        there = topology.switch_port(db, found)
-        if port and there:
-            yield port.switch, (there.switch, port.name)
+    if port is None or not other:
+        return
+    for peer_ref in db.find(LogicalSwitchPort, "name", other):
+        if peer := topology.switch_port(db, peer_ref):
+            yield port.switch, (peer.switch, port.name)
 
 
 _JOINING = some(LogicalSwitchPort, lambda row: row.type == "switch")

@@ -15,7 +15,7 @@ from pyovn.northd.ipam import good_prefix, good_subnet
 from pyovn.northd.load_balancers import balancer, is_stateless
 from pyovn.northd.router.gateway import arp_responder_chassis
 from pyovn.northd.switch.acl import REDIRECTING, REFUSING
-from pyovn.northd.switch.acl_policy import policy, redirections
+from pyovn.northd.switch.acl_policy import policy_of, redirections
 from pyovn.northd.switch.network_functions import pair_on
 from pyovn.northd.switch.qos import MAX_DSCP
 from pyovn.query import Engine
@@ -39,18 +39,14 @@ def switch(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports an invalid `subnet` or `ipv6_prefix`, and network functions that the switch cannot reach."""
     facts = topology.switch(db, ref)
     yield from reachable_functions(db, ref)
-    for key, understood in (
-        ((SwitchConfig.subnet, good_subnet), (SwitchConfig.ipv6_prefix, good_prefix)) if facts else ()
-    ):
-        text = facts.other_config.get(key, "") if facts else ""
-        if text and not understood(text):
+    if facts is None:
+        return
+    for key, is_valid in ((SwitchConfig.subnet, good_subnet), (SwitchConfig.ipv6_prefix, good_prefix)):
+        text = facts.other_config.get(key, "")
+        if text and not is_valid(text):
             fact = f'other_config:{key} "{text}" is not a valid network; it is ignored'
-            yield Problem(
-                SWITCH,
-                facts.name if facts else "",
-                fact,
-                nbctl("set", SWITCH, ref, f"other_config:{key}=" + Blank("NETWORK")),
-            )
+            remedy = nbctl("set", SWITCH, ref, f"other_config:{key}=" + Blank("NETWORK"))
+            yield Problem(SWITCH, facts.name, fact, remedy)
 
 
 def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
@@ -67,7 +63,7 @@ def routed_vlan(db: Engine, ref: str) -> Iterator[Problem]:
         return
     port = topology.router_port(db, side.peer)
     facts = topology.switch(db, side.switch)
-    asked = policy(db, side.switch)
+    asked = policy_of(db, side.switch)
     if port is None or facts is None or not (asked.has_vips and asked.has_acls):
         return
     if not _is_bypassed(db, port) or is_stateless(db, side.switch) or not is_on(db, GlobalOptions.use_ct_inv_match):
@@ -92,18 +88,18 @@ def _is_bypassed(db: Engine, port: topology.RouterPort) -> bool:
 def load_balancer(db: Engine, ref: str) -> Iterator[Problem]:
     """Reports an invalid VIP or backend, backends of another address family, or a mismatch in the use of L4 ports."""
     row = db.get(LoadBalancer, ref)
+    if row is None:
+        return
     found = balancer(db, ref)
     understood = {vip.key for vip in found.vips} if found else set()
-    for key, value in row.vips.items() if row else ():
+    for key, value in row.vips.items():
         if key not in understood:
             fact = (
                 f'vips "{key}" = "{value}" is not IP[:PORT] with backends IP[:PORT] of the same family; '
                 "a VIP with a port needs backends with ports"
             )
-            remedy = nbctl(
-                "lb-del", ref, key, "--", "lb-add", row.name if row else "", Blank("IP:PORT"), Blank("IP:PORT,IP:PORT")
-            )
-            yield Problem("Load_Balancer", row.name if row else "", f"{fact}; it is ignored", remedy)
+            remedy = nbctl("lb-del", ref, key, "--", "lb-add", row.name, Blank("IP:PORT"), Blank("IP:PORT,IP:PORT"))
+            yield Problem("Load_Balancer", row.name, f"{fact}; it is ignored", remedy)
 
 
 def port_mappings(db: Engine, ref: str) -> Iterator[Problem]:
@@ -206,10 +202,12 @@ def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
     redirecting replies needs.
     """
     switch = topology.switch(db, ref)
-    for members, _ in redirections(db, ref) if switch else ():
+    if switch is None:
+        return
+    name = switch.name
+    for members, _ in redirections(db, ref):
         row = db.get(NetworkFunction, active(db, members) or "")
         used_by = db.get(NetworkFunctionGroup, members)
-        name = switch.name if switch else ""
         if row is not None and pair_on(db, ref, row) is None:
             fact = (
                 f"ports not found on switch {name}; give it children of {port_name(db, row.inport)} and "
@@ -217,17 +215,13 @@ def reachable_functions(db: Engine, ref: str) -> Iterator[Problem]:
             )
             remedy = nbctl("lsp-add", name, Blank("PORT"), port_name(db, row.inport), Blank("TAG"))
             yield Problem("Network_Function", row.name, fact, remedy)
-        if used_by is not None and not policy(db, ref).is_stateful:
+        if used_by is not None and not policy_of(db, ref).is_stateful:
             fact = (
                 f"switch {name} tracks no connections; ACLs with network functions are ignored there until one "
                 "is allow-related"
             )
-            yield Problem(
-                "Network_Function_Group",
-                used_by.name,
-                fact,
-                nbctl("acl-add", name, "from-lport", "1", "ip", "allow-related"),
-            )
+            remedy = nbctl("acl-add", name, "from-lport", "1", "ip", "allow-related")
+            yield Problem("Network_Function_Group", used_by.name, fact, remedy)
 
 
 PARTS: tuple[tuple[Any, Callable[[Engine, Any], Iterator[Problem]]], ...] = (

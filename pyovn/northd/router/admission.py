@@ -8,7 +8,7 @@ from pyovn.northd.flow import DROP, NEXT, OUTPUT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import PORT_MAC
 from pyovn.northd.router.gateway import PATH_MTU_ERROR, serves_vtep, where_central
-from pyovn.northd.router.path_mtu import measuring, unmeasured
+from pyovn.northd.router.path_mtu import bypass_match, length_check
 from pyovn.northd.router.traits import Routing
 from pyovn.northd.switch.arp_proxy import router_macs
 from pyovn.northd.topology import RouterPort
@@ -33,15 +33,16 @@ def port_admission(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """
     if not port.enabled:
         return
-    keep = f"{PORT_MAC} = {port.mac}; {NEXT}"
-    yield Flow(ADMISSION, 50, f"eth.mcast && inport == {port.json}", keep, hint=port.uuid)
-    addressed = (
-        f"eth.dst == {router_macs(db, port)} "
-        f"&& inport == {port.json}{'' if serves_vtep(db, port) else where_central(db, port)}"
-    )
-    yield Flow(ADMISSION, 50, addressed, measuring(db, port) + keep, hint=port.uuid)
-    if measuring(db, port):
-        yield Flow(ADMISSION, 55, f"{addressed} && {unmeasured(port)}", keep, hint=port.uuid)
+    accept = f"{PORT_MAC} = {port.mac}; {NEXT}"
+    yield Flow(ADMISSION, 50, f"eth.mcast && inport == {port.json}", accept, hint=port.uuid)
+
+    macs = router_macs(db, port)
+    residency = "" if serves_vtep(db, port) else where_central(db, port)
+    unicast = f"eth.dst == {macs} && inport == {port.json}{residency}"
+    check_length = length_check(db, port)
+    yield Flow(ADMISSION, 50, unicast, check_length + accept, hint=port.uuid)
+    if check_length:
+        yield Flow(ADMISSION, 55, f"{unicast} && {bypass_match(port)}", accept, hint=port.uuid)
 
 
 def delivery(db: Engine, port: RouterPort) -> Iterator[Flow]:

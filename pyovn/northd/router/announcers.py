@@ -8,7 +8,7 @@ from __future__ import annotations
 from collections.abc import Iterator
 from typing import NamedTuple
 
-from pyovn.northd.router.dynamic_routing import LB, NAT, PORTS, announced
+from pyovn.northd.router.dynamic_routing import LB, NAT, PORTS, advertised_kinds
 from pyovn.northd.router.resolve import ATTACHED
 from pyovn.northd.topology import RouterPort, router_port, switch_of
 from pyovn.query import Engine, index
@@ -29,18 +29,25 @@ class Announcer(NamedTuple):
 
 def _for_routers(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], Announcer]]:
     port = router_port(db, ref)
-    kinds = announced(db, ref).intersection((LB, NAT))
+    kinds = advertised_kinds(db, ref).intersection((LB, NAT))
     if port is None or not kinds:
         return
-    beside = [(other.router, other.name) for other in _beside(db, port)]
-    for router, via in ((port.router, ""), *beside):
-        yield from (((router, kind), Announcer(port.router, port.name, via)) for kind in kinds)
+    owners = [(port.router, "")]
+    owners += [(other.router, other.name) for other in _neighbor_ports(db, port)]
+    for router, via in owners:
+        for kind in kinds:
+            yield (router, kind), Announcer(port.router, port.name, via)
 
 
-def _beside(db: Engine, port: RouterPort) -> Iterator[RouterPort]:
+def _neighbor_ports(db: Engine, port: RouterPort) -> Iterator[RouterPort]:
     """The router ports that are connected to `port`, directly or through its switch."""
     switch = switch_of(db, port.peer) if port.peer else None
-    for ref in (port.peer_router_port,) if port.peer_router_port else ATTACHED(db, switch) if switch else ():
+    refs: tuple[str, ...] = ()
+    if port.peer_router_port:
+        refs = (port.peer_router_port,)
+    elif switch:
+        refs = ATTACHED(db, switch)
+    for ref in refs:
         other = router_port(db, ref)
         if other is not None and ref != port.uuid:
             yield other

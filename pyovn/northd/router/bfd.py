@@ -20,8 +20,8 @@ def messages(db: Engine, port: RouterPort) -> Iterator[Flow]:
     meter = controller_meter(db, port.router, "bfd")
     for ip, networks in (("ip4", port.ipv4), ("ip6", port.ipv6)):
         if networks:
-            own = any_of(networks)
-            yield Flow(INPUT, 110, f"{ip}.src == {own} && udp.dst == {PORT}", "next; ", hint=port.uuid)
-            yield Flow(
-                INPUT, 110, f"{ip}.dst == {own} && udp.dst == {PORT}", "handle_bfd_msg(); ", hint=port.uuid, meter=meter
-            )
+            addresses = any_of(networks)
+            outgoing = f"{ip}.src == {addresses} && udp.dst == {PORT}"
+            incoming = f"{ip}.dst == {addresses} && udp.dst == {PORT}"
+            yield Flow(INPUT, 110, outgoing, "next; ", hint=port.uuid)
+            yield Flow(INPUT, 110, incoming, "handle_bfd_msg(); ", hint=port.uuid, meter=meter)

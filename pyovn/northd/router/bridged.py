@@ -1,5 +1,4 @@
-"""`redirect-type=bridged`: packets for a gateway port reach its chassis through the physical network, not through a
-tunnel.
+"""`redirect-type=bridged`: packets for a gateway port reach its chassis through the physical network, not a tunnel.
 
 They are sent from and to the port's MAC address, and the gateway chassis routes them a second time, as if they came
 from outside.
@@ -23,22 +22,18 @@ BEFORE_NAT = 34000
 
 
 def to_gateway(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that make other chassis send outbound packets to the gateway port's MAC address, even if they know the next
-    hop's MAC address.
-    """
+    """Make other chassis send outbound packets to the gateway port's MAC address, even if they know the next hop's."""
     if port.redirect and port.is_bridged:
         elsewhere = f"!{resident(port.redirect)}"
         to_port = f"eth.dst = {port.mac};"
-        yield Flow(
-            Stage.LR_IN_ARP_RESOLVE, 50, f"outport == {port.json} && {elsewhere}", f"{to_port} {NEXT}", hint=port.uuid
-        )
+        match = f"outport == {port.json} && {elsewhere}"
+        yield Flow(Stage.LR_IN_ARP_RESOLVE, 50, match, f"{to_port} {NEXT}", hint=port.uuid)
         match = f"outport == {quoted(port.redirect)} && {elsewhere}"
         yield Flow(Stage.LR_IN_ARP_REQUEST, 210, match, f"{to_port} {OUTPUT}", hint=port.uuid)
 
 
 def to_external_address(db: Engine, nat: Nat) -> Iterator[Flow]:
-    """Flows that skip ingress NAT for packets that another chassis has redirected here and that are addressed to a NAT
-    address.
+    """Skip ingress NAT for packets to a NAT address that another chassis has redirected here.
 
     Such packets are outbound, although they enter by the gateway port. Their destination is translated only after they
     have left by that port, where their source is translated.
@@ -52,10 +47,10 @@ def to_external_address(db: Engine, nat: Nat) -> Iterator[Flow]:
     match = f"{redirected} && {nat.ip}.dst == {nat.external.address}"
     yield Flow(Stage.LR_IN_UNSNAT, BEFORE_NAT, match, f"{IS_REDIRECTED} = 1; {NEXT}", hint=nat.uuid)
     yield Flow(Stage.LR_IN_DNAT, BEFORE_NAT, match, NEXT, hint=nat.uuid)
+
     match = f"{IS_REDIRECTED} == 1 && outport == {nat.port.json} && {nat.ip}.dst == {nat.external.address}"
-    yield Flow(
-        Stage.LR_IN_ARP_RESOLVE, BEFORE_NAT, match, f"eth.dst = {nat.mac or nat.port.mac}; {NEXT}", hint=nat.uuid
-    )
+    mac = nat.mac or nat.port.mac
+    yield Flow(Stage.LR_IN_ARP_RESOLVE, BEFORE_NAT, match, f"eth.dst = {mac}; {NEXT}", hint=nat.uuid)
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -71,6 +66,6 @@ _BRIDGED = index((some(LogicalRouterPort, lambda row: is_bridged_redirect(row.op
 def from_own_chassis(db: Engine, nat: Nat) -> Iterator[Flow]:
     """With a bridged gateway port, packets of a distributed NAT rule still leave directly from the VM's chassis."""
     if nat.port is not None and nat.mac and _BRIDGED(db, nat.router):
-        match = f"outport == {nat.port.json} && {nat.ip}.src == {nat.internal.address} && {resident(nat.place)}"
+        match = f"outport == {nat.port.json} && {nat.ip}.src == {nat.internal.address} && {resident(nat.resident_port)}"
         lookup = f"get_nd(outport, {NEXT_HOP_IPV6})" if nat.external.is_ipv6 else f"get_arp(outport, {NEXT_HOP_IPV4})"
         yield Flow(Stage.LR_IN_ARP_RESOLVE, 90, match, f"{lookup}; {NEXT}", hint=nat.uuid)

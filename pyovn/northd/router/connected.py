@@ -39,20 +39,22 @@ def priority(prefix_length: int, origin: int) -> int:
 
 
 def to_next_hop(next_hop: str | None, source: Network | None, port: RouterPort, *, ipv6: bool) -> str:
-    """The actions that set a route's next hop (None: the destination), source address (None: the port has none) and
-    egress port.
+    """The actions that set a route's next hop, source address and egress port.
+
+    Without `next_hop`, the packet's destination is the next hop. `source` is None if the port has no address.
     """
-    register, source_register, field = (
-        (NEXT_HOP_IPV6, SOURCE_IPV6, "ip6.dst") if ipv6 else (NEXT_HOP_IPV4, SOURCE_IPV4, "ip4.dst")
-    )
-    own = f"{source_register} = {source.address}; " if source else ""
-    return f"{register} = {next_hop or field}; {own}eth.src = {port.mac}; outport = {port.json}; "
+    if ipv6:
+        set_next_hop = f"{NEXT_HOP_IPV6} = {next_hop or 'ip6.dst'}; "
+        source_register = SOURCE_IPV6
+    else:
+        set_next_hop = f"{NEXT_HOP_IPV4} = {next_hop or 'ip4.dst'}; "
+        source_register = SOURCE_IPV4
+    set_source = f"{source_register} = {source.address}; " if source else ""
+    return f"{set_next_hop}{set_source}eth.src = {port.mac}; outport = {port.json}; "
 
 
-def scoped(port: RouterPort, network: str, match: str) -> str:
-    """Restrict the match of an IPv6 link-local route to packets from `port`, because every router port has the same
-    link-local network.
-    """
+def restrict_link_local(port: RouterPort, network: str, match: str) -> str:
+    """Restrict the match of an IPv6 link-local route to packets from `port`, because all ports have that network."""
     return f"inport == {port.json} && {match}" if network.startswith("fe80:") else match
 
 
@@ -70,18 +72,19 @@ def routing(db: Engine, traits: Routing) -> Iterator[Flow]:
     yield Flow(NETWORK_ID, 105, ALWAYS, f"flags.network_id = 0; {NEXT}")
 
 
-def connected(db: Engine, port: RouterPort) -> Iterator[Flow]:
+def connected_routes(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """The routes to a port's own networks, whose hosts are reached directly."""
     for network in port.ipv4 + port.ipv6:
-        match = scoped(port, network.network, f"ip{6 if network.is_ipv6 else 4}.dst == {network.cidr}")
+        ip = "ip6" if network.is_ipv6 else "ip4"
+        match = restrict_link_local(port, network.network, f"{ip}.dst == {network.cidr}")
         registers = to_next_hop(None, network, port, ipv6=network.is_ipv6)
-        chosen = f"{registers}flags.loopback = 1; {IS_IPV4_NEXT_HOP} = {int(not network.is_ipv6)}; "
-        yield from forwarding(db, port, match, priority(network.prefix, CONNECTED), chosen, hint=port.uuid)
+        set_hop = f"{registers}flags.loopback = 1; {IS_IPV4_NEXT_HOP} = {int(not network.is_ipv6)}; "
+        yield from route_flows(db, port, match, priority(network.prefix, CONNECTED), set_hop, hint=port.uuid)
 
 
-def forwarding(db: Engine, port: RouterPort, match: str, priority: int, chosen: str, *, hint: str) -> Iterator[Flow]:
-    """The flows of a route through a port; `chosen` are the actions that set the next hop."""
-    actions = f"{ECMP_GROUP} = 0; {chosen}{NEXT}"
+def route_flows(db: Engine, port: RouterPort, match: str, priority: int, set_hop: str, *, hint: str) -> Iterator[Flow]:
+    """The flows of a route through a port; `set_hop` are the actions that set the next hop."""
+    actions = f"{ECMP_GROUP} = 0; {set_hop}{NEXT}"
     yield Flow(ROUTING, priority, match, f"ip.ttl--; {actions}", hint=hint)
     if is_run(db, port.name):
         # Do not decrement the TTL of BFD packets, because the receiver requires TTL 255 (RFC 5881 5).
@@ -96,6 +99,5 @@ def network_numbers(db: Engine, port: RouterPort) -> Iterator[Flow]:
     for version, register, networks in ((4, NEXT_HOP_IPV4, port.ipv4), (6, NEXT_HOP_IPV6, port.given_ipv6)):
         for number, network in enumerate(networks):
             match = f"outport == {port.json} && ip{version} && {register} == {network.address}/{network.prefix}"
-            yield Flow(
-                NETWORK_ID, 110, match, f"flags.network_id = {number if number <= MAX_NETWORK_ID else 0}; {NEXT}"
-            )
+            network_id = number if number <= MAX_NETWORK_ID else 0
+            yield Flow(NETWORK_ID, 110, match, f"flags.network_id = {network_id}; {NEXT}")

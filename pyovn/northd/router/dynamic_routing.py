@@ -26,8 +26,8 @@ ROUTERS = some(LogicalRouter, lambda row: RouterOptions.dynamic_routing(row.opti
 
 
 def _ports(db: Engine, ref: str) -> Iterator[str]:
-    row = db.get(LogicalRouter, ref)
-    yield from row.ports if row else ()
+    if row := db.get(LogicalRouter, ref):
+        yield from row.ports
 
 
 PORTS = each((ROUTERS, _ports))
@@ -37,34 +37,36 @@ PORTS = each((ROUTERS, _ports))
 @query
 def is_dynamic(db: Engine, ref: str) -> bool:
     """Whether a router has dynamic routing enabled."""
-    facts = router(db, ref)
-    return facts is not None and RouterOptions.dynamic_routing(facts.options)
+    config = router(db, ref)
+    return config is not None and RouterOptions.dynamic_routing(config.options)
 
 
 @query
-def redistributed(db: Engine, ref: str) -> frozenset[str]:
+def redistribution_kinds(db: Engine, ref: str) -> frozenset[str]:
     """The kinds of routes that a router port advertises: its own option, or the router's."""
     port = router_port(db, ref)
-    holder = router(db, port.router) if port else None
-    if port is None or holder is None:
+    own_router = router(db, port.router) if port else None
+    if port is None or own_router is None:
         return frozenset()
-    kinds = frozenset(port.options.get(REDISTRIBUTE, holder.options.get(REDISTRIBUTE, "")).split(",")).intersection(
-        KINDS
-    )
-    return kinds | {CONNECTED} if AS_HOST in kinds else kinds
+    default = own_router.options.get(REDISTRIBUTE, "")
+    names = port.options.get(REDISTRIBUTE, default).split(",")
+    kinds = frozenset(names).intersection(KINDS)
+    if AS_HOST in kinds:
+        kinds |= {CONNECTED}
+    return kinds
 
 
 @query
-def announced(db: Engine, ref: str) -> frozenset[str]:
+def advertised_kinds(db: Engine, ref: str) -> frozenset[str]:
     """The kinds of routes that a port advertises; empty unless its router has `dynamic-routing`."""
     port = router_port(db, ref)
-    return redistributed(db, ref) if port and is_dynamic(db, port.router) else frozenset()
+    return redistribution_kinds(db, ref) if port and is_dynamic(db, port.router) else frozenset()
 
 
 def binding_options(db: Engine, port: RouterPort, *, is_redirect: bool) -> dict[str, str]:
     """The dynamic routing options for the Port_Binding of a router port, or of its chassis-redirect port."""
-    holder = router(db, port.router)
-    if holder is None or not is_dynamic(db, port.router):
+    own_router = router(db, port.router)
+    if own_router is None or not is_dynamic(db, port.router):
         return {}
     options: dict[str, str] = {}
     if is_redirect or gateway_chassis(db, port.router):
@@ -72,24 +74,22 @@ def binding_options(db: Engine, port: RouterPort, *, is_redirect: bool) -> dict[
         if RouterPortOptions.dynamic_routing_maintain_vrf(port.options):
             options[RouterPortOptions.dynamic_routing_maintain_vrf] = "true"
         for name, source in (
-            (RouterOptions.dynamic_routing_vrf_name, holder.options),
+            (RouterOptions.dynamic_routing_vrf_name, own_router.options),
             (RouterPortOptions.dynamic_routing_port_name, port.options),
         ):
             if name in source:
                 options[name] = source[name]
-    for wish in (
+    for option in (
         RouterPortOptions.dynamic_routing_redistribute_local_only,
         RouterPortOptions.dynamic_routing_no_learning,
     ):
-        if flag(port.options, wish, wish(holder.options)):
-            options[wish] = "true"
+        if flag(port.options, option, option(own_router.options)):
+            options[option] = "true"
     return options
 
 
 def datapath_ids(options: dict[str, str]) -> dict[str, str]:
-    """The dynamic routing options that ovn-controller reads from the `external_ids` of the router's
-    Datapath_Binding.
-    """
+    """The dynamic routing options that ovn-controller reads from the datapath's `external_ids`."""
     table = number64(options, RouterOptions.dynamic_routing_vrf_id, 0)
     ids: dict[str, str] = {RouterOptions.dynamic_routing_vrf_id: str(table)} if table > 0 else {}
     for name in (RouterOptions.dynamic_routing_v4_prefix_nexthop, RouterOptions.dynamic_routing_v6_prefix_nexthop):

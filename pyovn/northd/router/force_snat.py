@@ -23,8 +23,8 @@ REASONS = ("dnat", "lb")
 @query
 def named_addresses(db: Engine, ref: str, reason: str) -> tuple[Network, ...]:
     """The addresses in a router's `dnat_force_snat_ip` or `lb_force_snat_ip`, as `reason` selects."""
-    facts = router(db, ref)
-    text = facts.options.get(f"{reason}_force_snat_ip", "") if facts else ""
+    config = router(db, ref)
+    text = config.options.get(f"{reason}_force_snat_ip", "") if config else ""
     return tuple(network for word in text.split() if (network := parse_network(word)) is not None)
 
 
@@ -36,34 +36,32 @@ def forced_addresses(db: Engine, ref: str, reason: str) -> tuple[Network, ...]:
 @query
 def uses_port_addresses(db: Engine, ref: str) -> bool:
     """Whether `lb_force_snat_ip=router_ip` is set, which selects the address of the egress port."""
-    facts = router(db, ref)
-    return (
-        facts is not None
-        and facts.options.get(RouterOptions.lb_force_snat_ip) == "router_ip"
-        and gateway_chassis(db, ref) is not None
-    )
+    config = router(db, ref)
+    if config is None or config.options.get(RouterOptions.lb_force_snat_ip) != "router_ip":
+        return False
+    return gateway_chassis(db, ref) is not None
 
 
-def forced(db: Engine, router: Router) -> Iterator[Flow]:
+def force_snat_flows(db: Engine, router: Router) -> Iterator[Flow]:
     """Flows that SNAT to the addresses in `dnat_force_snat_ip` and `lb_force_snat_ip`."""
-    for priority, reason in zip((100, 100), REASONS):
+    for reason in REASONS:
         for network in forced_addresses(db, router.uuid, reason):
             ip = "ip6" if network.is_ipv6 else "ip4"
             # Undo SNAT for replies to the forced SNAT address.
             yield Flow(UNSNAT, 110, f"{ip} && {ip}.dst == {network.address}", "ct_snat;")
-            yield Flow(SNAT, priority, f"flags.force_snat_for_{reason} == 1 && {ip}", f"ct_snat({network.address});")
+            yield Flow(SNAT, 100, f"flags.force_snat_for_{reason} == 1 && {ip}", f"ct_snat({network.address});")
 
 
-def port_forced(db: Engine, port: RouterPort) -> Iterator[Flow]:
+def router_ip_flows(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """For `lb_force_snat_ip=router_ip`: flows that SNAT to the port's address in the next hop's network."""
     if not uses_port_addresses(db, port.router) or (port.peer is None and port.peer_router_port is None):
         return
     for ip, networks in (("ip4", port.ipv4), ("ip6", port.given_ipv6)):
-        leaves = f"{ip} && outport == {port.json}"
+        outbound = f"{ip} && outport == {port.json}"
         for network in networks:
             yield Flow(UNSNAT, 110, f"inport == {port.json} && {ip}.dst == {network.address}", "ct_snat;")
         for number, network in enumerate(networks[: MAX_NETWORK_ID + 1]):
-            match = f"flags.force_snat_for_lb == 1 && flags.network_id == {number} && {leaves}"
+            match = f"flags.force_snat_for_lb == 1 && flags.network_id == {number} && {outbound}"
             yield Flow(SNAT, 110, match, f"ct_snat({network.address});")
         if networks:
-            yield Flow(SNAT, 105, f"flags.force_snat_for_lb == 1 && {leaves}", f"ct_snat({networks[0].address});")
+            yield Flow(SNAT, 105, f"flags.force_snat_for_lb == 1 && {outbound}", f"ct_snat({networks[0].address});")

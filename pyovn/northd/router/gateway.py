@@ -42,44 +42,36 @@ def arp_responder_chassis(db: Engine, port: RouterPort) -> str:
 
 
 def arp_responder_port(db: Engine, port: RouterPort) -> str | None:
-    """The chassis-redirect port whose chassis answers ARP and ND for the port; None if every chassis with the router
-    does.
+    """The chassis-redirect port whose chassis answers ARP and ND for the port; None if every chassis does.
 
     On a physical network only one chassis may answer, so that physical switches learn the MAC address in one place. It
     is the gateway port's chassis or, with `reside-on-redirect-chassis`, the chassis of the router's only gateway port.
     """
-    side = switch_port(db, port.peer) if port.peer else None
-    if side is None or not ports_of_type(db, side.switch, "localnet") or is_distributing(db, port.router):
+    peer = switch_port(db, port.peer) if port.peer else None
+    if peer is None or not ports_of_type(db, peer.switch, "localnet") or is_distributing(db, port.router):
         return None
     if port.redirect or not RouterPortOptions.reside_on_redirect_chassis(port.options):
         return port.redirect
-    only = only_gateway_port(db, port.router)
-    found = router_port(db, only) if only else None
-    return found.redirect if found else None
+    ref = only_gateway_port(db, port.router)
+    gateway = router_port(db, ref) if ref else None
+    return gateway.redirect if gateway else None
 
 
 def serves_vtep(db: Engine, port: RouterPort) -> bool:
     """Whether the port's switch has a VTEP gateway."""
-    side = switch_port(db, port.peer) if port.peer else None
-    return side is not None and bool(ports_of_type(db, side.switch, "vtep"))
+    peer = switch_port(db, port.peer) if port.peer else None
+    return peer is not None and bool(ports_of_type(db, peer.switch, "vtep"))
 
 
 def redirection(db: Engine, port: RouterPort) -> Iterator[Flow]:
     """Packets that leave by a gateway port go to its chassis, unless distributed NAT has translated them."""
     if port.redirect and not serves_vtep(db, port):
-        yield Flow(
-            Stage.LR_IN_GW_REDIRECT,
-            50,
-            f"outport == {port.json}",
-            f"outport = {quoted(port.redirect)}; {NEXT}",
-            hint=port.uuid,
-        )
+        actions = f"outport = {quoted(port.redirect)}; {NEXT}"
+        yield Flow(Stage.LR_IN_GW_REDIRECT, 50, f"outport == {port.json}", actions, hint=port.uuid)
 
 
-def one_chassis_listens(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that handle path MTU errors and multicast ND for a gateway port, on every chassis except the gateway
-    chassis.
-    """
+def other_chassis_flows(db: Engine, port: RouterPort) -> Iterator[Flow]:
+    """Handle a gateway port's path MTU errors and multicast ND, on every chassis except the gateway chassis."""
     if not port.redirect:
         return
     elsewhere = f"!{resident(port.redirect)}"

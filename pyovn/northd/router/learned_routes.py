@@ -19,15 +19,15 @@ def learner(db: Engine, binding: str, datapath: str) -> RouterPort | None:
     None if the port was deleted, is an unbound gateway port, or its router has no dynamic routing.
     """
     name = port_name(db, binding)
-    named = router_port_named(db, name) if name else None
-    port = router_port(db, named) if named else None
+    ref = router_port_named(db, name) if name else None
+    port = router_port(db, ref) if ref else None
     if port is None or port.router != owner(db, datapath) or not is_dynamic(db, port.router):
         return None
     return port if port.redirect is None or is_claimed(db, port.redirect) else None
 
 
 @query
-def learned(db: Engine, ref: str) -> Route | None:
+def learned_route(db: Engine, ref: str) -> Route | None:
     """Parse a Learned_Route row; None if its port cannot use it or an address is invalid."""
     row = db.get(LearnedRoute, ref)
     port = learner(db, row.logical_port, row.datapath) if row else None
@@ -38,4 +38,5 @@ def learned(db: Engine, ref: str) -> Route | None:
     if prefix is None or next_hop is None or not next_hop.is_host:
         return None
     source = source_towards(port, next_hop.address, ipv6=next_hop.is_ipv6)
-    return Route(ref, Destination(port.router, "", prefix.cidr, False, LEARNED), next_hop.address, port, source)
+    destination = Destination(port.router, table="", network=prefix.cidr, by_source=False, origin=LEARNED)
+    return Route(ref, destination, next_hop.address, port, source)

@@ -17,8 +17,8 @@ TO_GROUPS = "ip4.mcast || ip6.mcast"
 REPORTS = ("igmp", "(mldv1 || mldv2)")
 
 
-def _copy(forwarding: str) -> str:
-    return f'clone {{ outport = "{STATIC}"; {forwarding}next; }};'
+def _copy(actions: str) -> str:
+    return f'clone {{ outport = "{STATIC}"; {actions}next; }};'
 
 
 def forwarding(db: Engine, router: Router) -> Iterator[Flow]:
@@ -32,30 +32,28 @@ def forwarding(db: Engine, router: Router) -> Iterator[Flow]:
     yield Flow(INPUT, 82, TO_GROUPS, NEXT if relaying else DROP)
     if floods:
         # Let IGMP and MLD through despite their TTL of 1, so that they can be flooded.
-        for talk in REPORTS:
-            yield Flow(INPUT, 120, f"{talk} && ip.ttl == 1", NEXT)
+        for protocol in REPORTS:
+            yield Flow(INPUT, 120, f"{protocol} && ip.ttl == 1", NEXT)
     if not relaying:
         return
     if not floods:
         yield Flow(ROUTING, 10450, TO_GROUPS, DROP)
         return
-    for talk in ("igmp", "mldv1 || mldv2"):
-        yield Flow(ROUTING, 10460, talk, _copy(""))
+    for protocol in ("igmp", "mldv1 || mldv2"):
+        yield Flow(ROUTING, 10460, protocol, _copy(""))
     yield Flow(ROUTING, 10450, TO_GROUPS, _copy("ip.ttl--; "))
 
 
 def port_forwarding(db: Engine, port: RouterPort) -> Iterator[Flow]:
-    """Flows that set the egress port's MAC address as the source of relayed multicast, and drop IGMP and MLD messages
-    that the router itself has flooded.
-    """
+    """Give relayed multicast the port's MAC address, and drop the IGMP and MLD that the router itself has flooded."""
     if not relays(db, port.router):
         return
     if port.enabled:
         match = f"(ip4.mcast || ip6.mcast) && outport == {port.json}"
         yield Flow(Stage.LR_OUT_DELIVERY, 110, match, f"eth.src = {port.mac}; output;")
     if router_floods(db, port.router):
-        for talk in REPORTS:
-            yield Flow(ROUTING, 10550, f"eth.src == {port.mac} && {talk}", DROP)
+        for protocol in REPORTS:
+            yield Flow(ROUTING, 10550, f"eth.src == {port.mac} && {protocol}", DROP)
 
 
 def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
@@ -64,6 +62,5 @@ def group_flows(db: Engine, group: SnoopedGroup) -> Iterator[Flow]:
         return
     ip = "ip6" if ":" in group.name else "ip4"
     static = _copy("ip.ttl--; ") if router_floods(db, group.datapath) else ""
-    yield Flow(
-        ROUTING, 10500, f"{ip} && {ip}.dst == {group.name} ", f"{static}outport = {quoted(group.name)}; ip.ttl--; next;"
-    )
+    actions = f"{static}outport = {quoted(group.name)}; ip.ttl--; next;"
+    yield Flow(ROUTING, 10500, f"{ip} && {ip}.dst == {group.name} ", actions)

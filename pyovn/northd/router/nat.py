@@ -75,18 +75,15 @@ class Nat:
 
     @property
     def own_mac(self) -> str | None:
-        """The `external_mac` of a rule that is configured as distributed, even if `is_central` overrides that;
-        otherwise None.
-        """
+        """The `external_mac` of a rule that is configured as distributed, even if `is_central` overrides that."""
         distributed = self.port is not None and is_distributed_nat(self.kind, self.logical_port, self.external_mac)
         return self.external_mac if distributed else None
 
     @property
-    def place(self) -> str:
-        """The name of the port whose chassis answers for the external address: the VM's port for distributed NAT,
-        otherwise the chassis-redirect port.
+    def resident_port(self) -> str:
+        """The name of the port whose chassis answers for the external address.
 
-        Valid only for a rule with a gateway port.
+        It is the VM's port for distributed NAT, otherwise the chassis-redirect port. The rule must have a gateway port.
         """
         assert self.port is not None and self.port.redirect is not None
         return self.logical_port if self.mac and self.logical_port else self.port.redirect
@@ -102,8 +99,8 @@ def contradiction(db: Engine, ref: str) -> str:
     """The reason why a rule with valid addresses has no effect; empty if the rule is effective."""
     row = db.get(NAT, ref)
     internal = _internal(db, ref)
-    holders = db.referrers(LogicalRouter, "nat", ref)
-    if row is None or internal is None or not holders:
+    routers = db.referrers(LogicalRouter, "nat", ref)
+    if row is None or internal is None or not routers:
         return ""
     if row.external_mac and parse_mac(row.external_mac) is None:
         return f'external_mac "{row.external_mac}" is not a MAC address'
@@ -111,9 +108,9 @@ def contradiction(db: Engine, ref: str) -> str:
         return "allowed_ext_ips and exempted_ext_ips exclude each other; clear one"
     if row.type != "snat" and not internal.is_host:
         return f'logical_ip "{row.logical_ip}" must be a single address unless the type is snat'
-    if row.gateway_port or len(GATEWAY_PORTS(db, holders[0])) > 1:
+    if row.gateway_port or len(GATEWAY_PORTS(db, routers[0])) > 1:
         external = parse_network(row.external_ip)
-        if external is not None and not _gateway_ports(db, holders[0], row, external.address):
+        if external is not None and not _gateway_ports(db, routers[0], row, external.address):
             return (
                 "no gateway port of the router fits; set gateway_port to the port that the external address belongs to"
             )
@@ -129,26 +126,29 @@ def _internal(db: Engine, ref: str) -> Network | None:
 def nat(db: Engine, ref: str) -> Nat | None:
     """Parse a NAT row; None if it belongs to no router, has an invalid address, or contradicts itself."""
     row = db.get(NAT, ref)
-    holders = db.referrers(LogicalRouter, "nat", ref)
-    external = parse_network(row.external_ip) if row else None
-    internal = parse_network(row.logical_ip) if row else None
-    if row is None or not holders or external is None or internal is None or external.is_ipv6 is not internal.is_ipv6:
+    routers = db.referrers(LogicalRouter, "nat", ref)
+    if row is None or not routers:
         return None
-    central = gateway_chassis(db, holders[0]) is not None
-    responding_ports = () if central else _gateway_ports(db, holders[0], row, external.address)
+    external = parse_network(row.external_ip)
+    internal = parse_network(row.logical_ip)
+    if external is None or internal is None or external.is_ipv6 != internal.is_ipv6:
+        return None
+
+    is_gateway_router = gateway_chassis(db, routers[0]) is not None
+    responding_ports = () if is_gateway_router else _gateway_ports(db, routers[0], row, external.address)
     port = responding_ports[0] if responding_ports else None
     mac = parse_mac(row.external_mac or "")
     if contradiction(db, ref):
         return None
     return Nat(
         uuid=ref,
-        router=holders[0],
+        router=routers[0],
         kind=row.type,
         external=external,
         internal=internal,
         port=port,
         responding_ports=responding_ports,
-        is_placed=central or port is not None,
+        is_placed=is_gateway_router or port is not None,
         is_central=bool(port and port.peer and redirect_port_of(db, port.peer)),
         gateway_port=row.gateway_port,
         logical_port=row.logical_port,
@@ -165,13 +165,10 @@ def nat(db: Engine, ref: str) -> Nat | None:
 
 
 def _gateway_ports(db: Engine, router: str, row: NAT, external: str) -> tuple[RouterPort, ...]:
-    """The rule's `gateway_port`, or the router's only gateway port, or the gateway ports whose networks contain the
-    external address.
-    """
+    """The rule's `gateway_port`, or the router's only one, or those whose networks contain the external address."""
     refs = (row.gateway_port,) if row.gateway_port else GATEWAY_PORTS(db, router)
-    ports = tuple(
-        port for ref in refs if (port := router_port(db, ref)) is not None and port.redirect and port.router == router
-    )
+    candidates = [router_port(db, ref) for ref in refs]
+    ports = tuple(port for port in candidates if port is not None and port.redirect and port.router == router)
     if row.gateway_port or len(refs) == 1:
         return ports
     return tuple(port for port in ports if any(in_network(external, network) for network in port.ipv4 + port.ipv6))
@@ -183,9 +180,9 @@ def _set_name(db: Engine, ref: str | None) -> str | None:
 
 
 def _sources(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
-    found = nat(db, ref)
-    if found is not None and found.kind == "snat":
-        yield (found.router, found.external.address), ref
+    rule = nat(db, ref)
+    if rule is not None and rule.kind == "snat":
+        yield (rule.router, rule.external.address), ref
 
 
 _SOURCES = index((NAT, _sources))
@@ -194,8 +191,8 @@ _SOURCES = index((NAT, _sources))
 @query
 def is_source(db: Engine, router: str, address: str) -> bool:
     """Whether a router uses `address` for SNAT, so that packets to it may be replies."""
-    named = (network for reason in REASONS for network in named_addresses(db, router, reason))
-    return bool(_SOURCES(db, (router, address))) or any(network.address == address for network in named)
+    forced = (network for reason in REASONS for network in named_addresses(db, router, reason))
+    return bool(_SOURCES(db, (router, address))) or any(network.address == address for network in forced)
 
 
 def belongs(db: Engine, rule: Nat, port: RouterPort) -> bool:
@@ -203,7 +200,7 @@ def belongs(db: Engine, rule: Nat, port: RouterPort) -> bool:
 
     With several gateway ports, its networks must contain the address.
     """
-    return any_port_responds(db, port.router) or any(speaker.uuid == port.uuid for speaker in rule.responding_ports)
+    return any_port_responds(db, port.router) or any(other.uuid == port.uuid for other in rule.responding_ports)
 
 
 def any_port_responds(db: Engine, router: str) -> bool:
@@ -217,15 +214,15 @@ def is_port_source(db: Engine, rule: Nat) -> bool:
 
 
 def _macs(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    found = nat(db, ref)
-    if found is not None and found.translates_destinations and found.external_mac:
-        yield found.router, found.external_mac
+    rule = nat(db, ref)
+    if rule is not None and rule.translates_destinations and rule.external_mac:
+        yield rule.router, rule.external_mac
 
 
 def _distributed(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
-    found = nat(db, ref)
-    if found is not None and is_distributed_nat(found.kind, found.logical_port, found.external_mac):
-        yield found.router, True
+    rule = nat(db, ref)
+    if rule is not None and is_distributed_nat(rule.kind, rule.logical_port, rule.external_mac):
+        yield rule.router, True
 
 
 DISTRIBUTED = index((NAT, _distributed))
@@ -236,9 +233,9 @@ EXTERNAL_MACS = index((NAT, _macs))
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
-    found = nat(db, ref)
-    if found is not None:
-        yield found.router, ref
+    rule = nat(db, ref)
+    if rule is not None:
+        yield rule.router, ref
 
 
 NATS = index((NAT, _by_router))
@@ -247,8 +244,10 @@ NATS = index((NAT, _by_router))
 
 def _own(db: Engine, ref: str) -> Iterator[tuple[tuple[str, str], str]]:
     port = router_port(db, ref)
-    for network in port.ipv4 + port.ipv6 if port else ():
-        yield (port.router if port else "", network.address), ref
+    if port is None:
+        return
+    for network in port.ipv4 + port.ipv6:
+        yield (port.router, network.address), ref
 
 
 OWN = index((LogicalRouterPort, _own))
@@ -263,9 +262,9 @@ def translates(db: Engine, router: str) -> bool:
 
 
 def _stateful(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
-    found = nat(db, ref)
-    if found is not None and found.is_placed and not found.stateless:
-        yield found.router, True
+    rule = nat(db, ref)
+    if rule is not None and rule.is_placed and not rule.stateless:
+        yield rule.router, True
 
 
 _STATEFUL = index((NAT, _stateful))

@@ -30,20 +30,25 @@ NetworkKey = tuple[str, bool, int, int]
 
 
 def _key(router: str, address: str, ipv6: bool, length: int) -> NetworkKey:
-    return router, ipv6, length, number_of(address) >> _bits(ipv6) - length
+    host_bits = _bits(ipv6) - length
+    return router, ipv6, length, number_of(address) >> host_bits
 
 
 def _ports(db: Engine, ref: str) -> Iterator[tuple[NetworkKey, tuple[str, str]]]:
     port = router_port(db, ref)
-    for network in port.ipv4 + port.ipv6 if port else ():
-        for router in (port.router, EVERY_ROUTER) if port else ():
-            yield _key(router, network.address, network.is_ipv6, network.prefix), (port.name if port else "", ref)
+    if port is None:
+        return
+    for network in port.ipv4 + port.ipv6:
+        for router in (port.router, EVERY_ROUTER):
+            yield _key(router, network.address, network.is_ipv6, network.prefix), (port.name, ref)
 
 
 def _lengths(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], int]]:
     port = router_port(db, ref)
-    for network in port.ipv4 + port.ipv6 if port else ():
-        for router in (port.router, EVERY_ROUTER) if port else ():
+    if port is None:
+        return
+    for network in port.ipv4 + port.ipv6:
+        for router in (port.router, EVERY_ROUTER):
             yield (router, network.is_ipv6), network.prefix
 
 
@@ -54,6 +59,7 @@ _LENGTHS = index((LogicalRouterPort, _lengths))
 def ports_towards(db: Engine, router: str, address: str) -> list[RouterPort]:
     """The ports of a router (or of `EVERY_ROUTER`) whose networks contain an address, sorted by name."""
     ipv6 = ":" in address
-    found = (_PORTS(db, _key(router, address, ipv6, length)) for length in _LENGTHS(db, (router, ipv6)))
-    named = sorted({name_and_ref for some in found for name_and_ref in some})
-    return [port for _, ref in named if (port := router_port(db, ref)) is not None]
+    names_and_refs: set[tuple[str, str]] = set()
+    for length in _LENGTHS(db, (router, ipv6)):
+        names_and_refs.update(_PORTS(db, _key(router, address, ipv6, length)))
+    return [port for _, ref in sorted(names_and_refs) if (port := router_port(db, ref)) is not None]

@@ -23,7 +23,7 @@ class PeerPort(NamedTuple):
     """The switch's uuid."""
     port: str
     """The router port's uuid."""
-    half: str | None
+    redirect: str | None
     """The name of its chassis-redirect port, if there is one."""
     is_shared: bool
     """Whether the switch also has ports that do not connect to a router, such as VM ports."""
@@ -38,10 +38,10 @@ def peer_port_of(db: Engine, ref: str) -> PeerPort | None:
     """The switch port that connects to a router port."""
     port = router_port(db, ref)
     side = switch_port(db, port.peer) if port and port.peer and port.enabled else None
-    return facing(db, side, ref) if side else None
+    return make_peer_port(db, side, ref) if side else None
 
 
-def facing(db: Engine, side: SwitchPort, port: str) -> PeerPort:
+def make_peer_port(db: Engine, side: SwitchPort, port: str) -> PeerPort:
     """The `PeerPort` for the switch port `side`, which connects to the router port with UUID `port`."""
     return PeerPort(
         side.uuid,

@@ -35,8 +35,8 @@ class Hop:
     @property
     def registers(self) -> str:
         """The actions that select this next hop."""
-        chosen = to_next_hop(self.address, self.source, self.port, ipv6=self.source.is_ipv6)
-        return f"{chosen}flags.loopback = 1; "
+        selection = to_next_hop(self.address, self.source, self.port, ipv6=self.source.is_ipv6)
+        return f"{selection}flags.loopback = 1; "
 
     @property
     def family(self) -> str:
@@ -47,8 +47,8 @@ class Hop:
 @query
 def router_of_policy(db: Engine, ref: str) -> str | None:
     """The UUID of the router that a policy belongs to; None if there is none."""
-    holders = db.referrers(LogicalRouter, "policies", ref)
-    return holders[0] if holders else None
+    routers = db.referrers(LogicalRouter, "policies", ref)
+    return routers[0] if routers else None
 
 
 def hops(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
@@ -56,34 +56,34 @@ def hops(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
     output = db.get(LogicalRouterPort, row.output_port) if row.output_port else None
     if output is not None and len(row.nexthops) != 1:
         return ()
+    output_name = output.name if output else None
     reachable = []
     for text in row.nexthops:
         address = parse_network(text)
-        towards = (
-            egress_towards(db, router, output.name if output else None, address.address, address.is_ipv6)
-            if address
-            else None
-        )
-        if address and towards:
-            reachable.append(Hop(address.address, *towards))
+        if address is None:
+            continue
+        egress = egress_towards(db, router, output_name, address.address, address.is_ipv6)
+        if egress:
+            port, source = egress
+            reachable.append(Hop(address.address, port, source))
     return tuple(reachable)
 
 
-def watchers(db: Engine, row: LogicalRouterPolicy, towards: tuple[Hop, ...]) -> Iterator[tuple[Hop, Session]]:
+def bfd_sessions(db: Engine, row: LogicalRouterPolicy, next_hops: tuple[Hop, ...]) -> Iterator[tuple[Hop, Session]]:
     """Yields (next hop, BFD session) for each of a policy's next hops that has a BFD session."""
-    sessions = [found for ref in row.bfd_sessions if (found := session(db, ref)) is not None]
-    for hop in towards:
-        watching = next((one for one in sessions if one == (hop.port.name, hop.address)), None)
-        if watching is not None:
-            yield hop, watching
+    sessions = [session(db, ref) for ref in row.bfd_sessions]
+    for hop in next_hops:
+        bfd = next((candidate for candidate in sessions if candidate == (hop.port.name, hop.address)), None)
+        if bfd is not None:
+            yield hop, bfd
 
 
-def answering(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
+def usable_hops(db: Engine, row: LogicalRouterPolicy, router: str) -> tuple[Hop, ...]:
     """The next hops of a policy that are reachable and not down according to BFD; none if they mix IPv4 and IPv6."""
-    towards = hops(db, row, router)
-    silent = [hop for hop, watching in watchers(db, row, towards) if not answers(db, watching)]
-    good = tuple(hop for hop in towards if hop not in silent)
-    return good if len({hop.source.is_ipv6 for hop in good}) == 1 else ()
+    next_hops = hops(db, row, router)
+    down = [hop for hop, bfd in bfd_sessions(db, row, next_hops) if not answers(db, bfd)]
+    usable = tuple(hop for hop in next_hops if hop not in down)
+    return usable if len({hop.source.is_ipv6 for hop in usable}) == 1 else ()
 
 
 def _chain(db: Engine, ref: str) -> Iterator[KeyRequest]:
@@ -111,8 +111,10 @@ _CHAINED = index((CHAINS, _in_chain))
 
 def chain_number(db: Engine, router: str, name: str | None) -> int | None:
     """A chain's number in registers: 0 for the unnamed default chain, and None for a chain without policies."""
-    row = db.get(RoutingNumber, chain_of(router, name)) if name else None
-    return row.key if row else None if name else 0
+    if not name:
+        return 0
+    row = db.get(RoutingNumber, chain_of(router, name))
+    return row.key if row else None
 
 
 @query
@@ -150,7 +152,7 @@ def policy_flows(db: Engine, ref: str) -> Iterator[Flow]:
     if row is None or router is None or row.nexthop:
         return
     if _is_group(row):
-        yield from _one_of_several(db, row, router)
+        yield from _ecmp_flows(db, row, router)
         return
     actions = _actions(db, row, router)
     if actions:
@@ -166,21 +168,24 @@ def _actions(db: Engine, row: LogicalRouterPolicy, router: str) -> str | None:
         number = chain_number(db, router, row.jump_chain)
         return f"{POLICY_CHAIN}={number}; next(pipeline=ingress, table={POLICY.number});" if number else None
     if row.action == "reroute":
-        towards = answering(db, row, router)
-        return f"{_mark(row)}{towards[0].registers}{ECMP_GROUP} = 0; {towards[0].family}{NEXT}" if towards else None
+        next_hops = usable_hops(db, row, router)
+        if not next_hops:
+            return None
+        hop = next_hops[0]
+        return f"{_mark(row)}{hop.registers}{ECMP_GROUP} = 0; {hop.family}{NEXT}"
     return f"{_mark(row)}{ECMP_GROUP} = 0; {NEXT}"
 
 
-def _one_of_several(db: Engine, row: LogicalRouterPolicy, router: str) -> Iterator[Flow]:
+def _ecmp_flows(db: Engine, row: LogicalRouterPolicy, router: str) -> Iterator[Flow]:
     """ECMP: a hash of the connection chooses a next hop; the next stage applies it."""
-    towards = answering(db, row, router)
+    next_hops = usable_hops(db, row, router)
     allotted = db.get(RoutingNumber, row.uuid)
-    if not towards or allotted is None:
+    if not next_hops or allotted is None:
         return
     number = allotted.key
-    members = range(1, len(towards) + 1)
-    chosen = f"select({', '.join(map(str, members))});" if len(towards) > 1 else f"1; {NEXT}"
-    yield Flow(POLICY, row.priority, row.match, f"{ECMP_GROUP} = {number}; {ECMP_MEMBER} = {chosen}", hint=row.uuid)
-    for member, hop in zip(members, towards):
+    members = range(1, len(next_hops) + 1)
+    selection = f"select({', '.join(map(str, members))});" if len(next_hops) > 1 else f"1; {NEXT}"
+    yield Flow(POLICY, row.priority, row.match, f"{ECMP_GROUP} = {number}; {ECMP_MEMBER} = {selection}", hint=row.uuid)
+    for member, hop in zip(members, next_hops):
         match = f"{ECMP_GROUP} == {number} && {ECMP_MEMBER} == {member}"
         yield Flow(Stage.LR_IN_POLICY_ECMP, 100, match, f"{_mark(row)}{hop.registers}{hop.family}{NEXT}", hint=row.uuid)

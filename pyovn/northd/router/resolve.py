@@ -1,6 +1,4 @@
-"""Flows that find the next hop's MAC address: from the northbound database, from MAC_Binding, or by sending ARP or ND
-requests.
-"""
+"""Flows that find the next hop's MAC address: in the northbound database, in MAC_Binding, or by ARP or ND."""
 
 from __future__ import annotations
 
@@ -58,26 +56,24 @@ NEIGHBORS = some(LogicalSwitchPort, lambda row: row.type not in SILENT_TYPES)
 
 
 def vm_resolution(db: Engine, port: SwitchPort) -> Iterator[tuple[str, Flow]]:
-    """Yields (router UUID, flow) to resolve a VM's IP addresses to its MAC address, for each router on the
-    VM's switch.
-    """
+    """Yields (router UUID, flow) to resolve a VM's IP addresses, for each router on the VM's switch."""
     if not port.enabled:
         return
     for ref in ATTACHED(db, port.switch):
-        towards = router_port(db, ref)
-        if towards is None:
+        egress = router_port(db, ref)
+        if egress is None:
             continue
-        for mac, network in _neighbors(port, towards):
+        for mac, network in _neighbors(port, egress):
             # With `redirect-type=bridged`, IPv4 addresses of VMs are resolved by ARP.
-            if towards.is_bridged and not network.is_ipv6:
+            if egress.is_bridged and not network.is_ipv6:
                 continue
-            match = f"outport == {towards.json} && {_register(network)} == {network.address}"
-            yield towards.router, Flow(RESOLVE, 100, match, f"eth.dst = {mac}; {NEXT}", hint=port.uuid)
+            match = f"outport == {egress.json} && {_register(network)} == {network.address}"
+            yield egress.router, Flow(RESOLVE, 100, match, f"eth.dst = {mac}; {NEXT}", hint=port.uuid)
 
 
-def _neighbors(port: SwitchPort, towards: RouterPort) -> Iterator[tuple[str, Network]]:
+def _neighbors(port: SwitchPort, egress: RouterPort) -> Iterator[tuple[str, Network]]:
     """Addresses of a switch port within the router port's networks, with the MAC address."""
-    networks = towards.ipv4 + towards.ipv6
+    networks = egress.ipv4 + egress.ipv6
     for addresses in port.addresses:
         for network in addresses.ipv4 + addresses.ipv6:
             if any(in_network(network.address, own) for own in networks):
@@ -85,9 +81,7 @@ def _neighbors(port: SwitchPort, towards: RouterPort) -> Iterator[tuple[str, Net
 
 
 class Learner(NamedTuple):
-    """A router port that gets static flows to resolve the IP addresses of other routers on its switch to
-    MAC addresses.
-    """
+    """A router port that gets static flows to resolve the addresses of the other routers on its switch."""
 
     router: str
     port: str
@@ -96,62 +90,64 @@ class Learner(NamedTuple):
     hint: str
 
 
-class Known(NamedTuple):
+class NeighborRouter(NamedTuple):
     """A router port as a next hop for the other routers on its switch."""
 
     port: str
     """The port's uuid."""
-    asked: tuple[str, ...]
+    matches: tuple[str, ...]
     """Matches for the port's addresses as next hops, one for each address family."""
     actions: str
 
 
 def _learner(db: Engine, ref: str) -> Iterator[tuple[str, Learner]]:
     """A router port as a `Learner`, unless its router has `dynamic_neigh_routers`."""
-    side = switch_port(db, ref)
-    port = router_port(db, side.peer) if side and side.peer else None
-    if side is not None and port is not None and not learns_neighbors(db, port):
-        yield side.switch, Learner(port.router, port.uuid, port.json, port.peer or "")
+    peer = switch_port(db, ref)
+    port = router_port(db, peer.peer) if peer and peer.peer else None
+    if peer is not None and port is not None and not learns_neighbors(db, port):
+        yield peer.switch, Learner(port.router, port.uuid, port.json, port.peer or "")
 
 
-def _known(db: Engine, ref: str) -> Iterator[tuple[str, Known]]:
-    side = switch_port(db, ref)
-    port = router_port(db, side.peer) if side and side.peer else None
-    if side is not None and port is not None:
-        yield side.switch, Known(port.uuid, tuple(_asked(port, " ")), f"eth.dst = {port.mac}; {NEXT}")
+def _neighbor_router(db: Engine, ref: str) -> Iterator[tuple[str, NeighborRouter]]:
+    peer = switch_port(db, ref)
+    port = router_port(db, peer.peer) if peer and peer.peer else None
+    if peer is not None and port is not None:
+        yield (
+            peer.switch,
+            NeighborRouter(port.uuid, tuple(_next_hop_matches(port, " ")), f"eth.dst = {port.mac}; {NEXT}"),
+        )
 
 
-def _pair_flows(learner: Learner, known: Known) -> Iterator[Placed]:
-    """The flows by which the router port `learner` resolves the IP addresses of the router port `known` to that port's
-    MAC address.
-    """
-    if learner.port != known.port:
-        for asked in known.asked:
-            yield Placed(
-                learner.router, Flow(RESOLVE, 100, f"outport == {learner.json} && {asked}", known.actions, learner.hint)
-            )
+def _pair_flows(learner: Learner, neighbor: NeighborRouter) -> Iterator[Placed]:
+    """The flows by which one router port resolves the IP addresses of another."""
+    if learner.port == neighbor.port:
+        return
+    for is_next_hop in neighbor.matches:
+        flow = Flow(RESOLVE, 100, f"outport == {learner.json} && {is_next_hop}", neighbor.actions, learner.hint)
+        yield Placed(learner.router, flow)
 
 
-ROUTER_PAIRS = cross(index((SIDES, _learner)), index((SIDES, _known)), _pair_flows)
+ROUTER_PAIRS = cross(index((SIDES, _learner)), index((SIDES, _neighbor_router)), _pair_flows)
 """The flows that resolve next hops for each pair of router ports on the same switch."""
 
 
 def peer_resolution(db: Engine, port: RouterPort) -> Iterator[tuple[str, Flow]]:
     """Yields (router UUID, flow) for the directly connected peer router to resolve this port's addresses."""
     other = router_port(db, port.peer_router_port) if port.peer_router_port else None
-    for asked in _asked(port, "") if other else ():
-        if other is not None:
-            match = f"outport == {other.json} && {asked}"
-            yield other.router, Flow(RESOLVE, 100, match, f"eth.dst = {port.mac}; {NEXT}", hint=port.uuid)
+    if other is None:
+        return
+    for is_next_hop in _next_hop_matches(port, ""):
+        match = f"outport == {other.json} && {is_next_hop}"
+        yield other.router, Flow(RESOLVE, 100, match, f"eth.dst = {port.mac}; {NEXT}", hint=port.uuid)
 
 
 def learns_neighbors(db: Engine, port: RouterPort) -> bool:
     """Whether the port's router has `dynamic_neigh_routers`."""
-    holder = router(db, port.router)
-    return holder is not None and RouterOptions.dynamic_neigh_routers(holder.options)
+    own_router = router(db, port.router)
+    return own_router is not None and RouterOptions.dynamic_neigh_routers(own_router.options)
 
 
-def _asked(port: RouterPort, blank: str) -> Iterator[str]:
+def _next_hop_matches(port: RouterPort, blank: str) -> Iterator[str]:
     """Matches for a port's addresses as next hops, one for each family.
 
     `blank` reproduces upstream's spacing after the IPv4 register.

@@ -55,9 +55,7 @@ class Route:
 def egress_towards(
     db: Engine, router: str, output_port: str | None, next_hop: str | None, ipv6: bool
 ) -> tuple[RouterPort, Network] | None:
-    """The router port through which a next hop is reached, and the port's source address for it; None if there is no
-    such port.
-    """
+    """The router port through which a next hop is reached, and its source address for it; None if there is none."""
     if output_port:
         ref = router_port_named(db, output_port)
         port = router_port(db, ref) if ref else None
@@ -69,7 +67,7 @@ def egress_towards(
     if len(ports) > 1 and is_link_local(next_hop):
         ports = uplinks(db, ports) or ports
     for port in ports:
-        source = _member(_networks(port, next_hop, ipv6), next_hop)
+        source = _network_containing(_networks(port, next_hop, ipv6), next_hop)
         if source:
             return port, source
     return None
@@ -87,8 +85,8 @@ def uplinks(db: Engine, ports: list[RouterPort]) -> list[RouterPort]:
     """
     physical = []
     for port in ports:
-        side = switch_port(db, port.peer) if port.peer else None
-        if side is not None and wires(db, side.switch):
+        peer = switch_port(db, port.peer) if port.peer else None
+        if peer is not None and wires(db, peer.switch):
             physical.append(port)
     return [port for port in physical if port.redirect] or physical
 
@@ -96,14 +94,16 @@ def uplinks(db: Engine, ports: list[RouterPort]) -> list[RouterPort]:
 def source_towards(port: RouterPort, next_hop: str | None, *, ipv6: bool) -> Network | None:
     """The port's address in the next hop's network, or else its first address of that IP version."""
     networks = _networks(port, next_hop, ipv6)
-    return _member(networks, next_hop) or next(iter(networks), None)
+    return _network_containing(networks, next_hop) or next(iter(networks), None)
 
 
 def _networks(port: RouterPort, next_hop: str | None, ipv6: bool) -> tuple[Network, ...]:
     """The port's networks of the next hop's family."""
-    return port.ipv6 if (":" in next_hop if next_hop else ipv6) else port.ipv4
+    if next_hop:
+        ipv6 = ":" in next_hop
+    return port.ipv6 if ipv6 else port.ipv4
 
 
-def _member(networks: tuple[Network, ...], next_hop: str | None) -> Network | None:
+def _network_containing(networks: tuple[Network, ...], next_hop: str | None) -> Network | None:
     """The first of `networks` that contains the next hop, or None."""
     return next((network for network in networks if next_hop and in_network(next_hop, network)), None)

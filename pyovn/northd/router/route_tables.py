@@ -45,11 +45,11 @@ def table_number(db: Engine, name: str) -> int:
     return row.key if row else 0
 
 
-_ENTRY = re.compile(r'inport == "(.*)"')
-_CHOSEN = re.compile(rf"{ROUTE_TABLE} = (\d+); ")
-_ASKED = re.compile(rf"{ROUTE_TABLE} == ([1-9]\d*) && ")
-_SELECTED = re.compile(rf"{re.escape(ECMP_GROUP)} = ([1-9]\d*); ")
-_MEMBER = re.compile(rf"{re.escape(ECMP_GROUP)} == (\d+) && ")
+_INPORT = re.compile(r'inport == "(.*)"')
+_SETS_TABLE = re.compile(rf"{ROUTE_TABLE} = (\d+); ")
+_TESTS_TABLE = re.compile(rf"{ROUTE_TABLE} == ([1-9]\d*) && ")
+_SETS_GROUP = re.compile(rf"{re.escape(ECMP_GROUP)} = ([1-9]\d*); ")
+_TESTS_GROUP = re.compile(rf"{re.escape(ECMP_GROUP)} == (\d+) && ")
 
 _STAGES = {
     stage.stage_name for stage in (Stage.LR_IN_IP_ROUTING_PRE, Stage.LR_IN_IP_ROUTING, Stage.LR_IN_IP_ROUTING_ECMP)
@@ -58,28 +58,31 @@ _STAGES = {
 
 def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int]:
     """The route table numbers, by table name, that the logical flows of a previous ovn-northd use."""
-    numbers: dict[str, int] = {}
-    routes = [
-        (ref, row.route_table)
-        for ref in db.every(LogicalRouterStaticRoute)
-        if (row := db.get(LogicalRouterStaticRoute, ref))
-    ]
-    tables = {ref[:8]: name for ref, name in routes}
+    tables = {}  # The table of each static route, by its stage hint.
+    for route in db.every(LogicalRouterStaticRoute):
+        if row := db.get(LogicalRouterStaticRoute, route):
+            tables[route[:8]] = row.route_table
     routing = [flow for flow in flows if FlowIds.stage_name(flow.external_ids) in _STAGES]
     of_groups = _tables_of_groups(routing, tables)
+
+    numbers: dict[str, int] = {}
     for flow in routing:
-        entry = _ENTRY.fullmatch(flow.match)
-        chosen = _CHOSEN.match(flow.actions)
-        asked = _ASKED.match(flow.match)
-        if entry and chosen:
-            ref = router_port_named(db, entry[1])
+        inport = _INPORT.fullmatch(flow.match)
+        sets_table = _SETS_TABLE.match(flow.actions)
+        tests_table = _TESTS_TABLE.match(flow.match)
+        if inport and sets_table:
+            ref = router_port_named(db, inport[1])
             port = db.get(LogicalRouterPort, ref) if ref else None
-            numbers[RouterPortOptions.route_table(port.options) if port else ""] = int(chosen[1])
-        elif asked and (selected := _SELECTED.search(flow.actions)):
-            names = of_groups.get((flow.logical_datapath, selected[1]), set())
-            numbers |= dict.fromkeys(names, int(asked[1])) if len(names) == 1 else {}
-        elif asked:
-            numbers[tables.get(FlowIds.stage_hint(flow.external_ids), "")] = int(asked[1])
+            name = RouterPortOptions.route_table(port.options) if port else ""
+            numbers[name] = int(sets_table[1])
+        elif tests_table and (sets_group := _SETS_GROUP.search(flow.actions)):
+            names = of_groups.get((flow.logical_datapath, sets_group[1]), set())
+            if len(names) == 1:
+                (name,) = names
+                numbers[name] = int(tests_table[1])
+        elif tests_table:
+            name = tables.get(FlowIds.stage_hint(flow.external_ids), "")
+            numbers[name] = int(tests_table[1])
     return numbers
 
 
@@ -92,9 +95,9 @@ def _tables_of_groups(
     """
     by_group: dict[tuple[str | None, str], set[str]] = {}
     for flow in flows:
-        member = _MEMBER.match(flow.match)
+        member = _TESTS_GROUP.match(flow.match)
         name = tables.get(FlowIds.stage_hint(flow.external_ids))
-        for datapath in (flow.logical_datapath, None):
-            if member and name:
+        if member and name:
+            for datapath in (flow.logical_datapath, None):
                 by_group.setdefault((datapath, member[1]), set()).add(name)
     return by_group

@@ -12,30 +12,30 @@ from pyovn.northd.router.connected import (
     LEARNED,
     ROUTING,
     STATIC_SOURCE,
-    forwarding,
     priority,
-    scoped,
+    restrict_link_local,
+    route_flows,
     to_next_hop,
 )
-from pyovn.northd.router.learned_routes import learned
+from pyovn.northd.router.learned_routes import learned_route
 from pyovn.northd.router.route import Destination, Route
 from pyovn.northd.router.route_tables import table_number
-from pyovn.northd.router.static_routes import route
+from pyovn.northd.router.static_routes import static_route
 from pyovn.query import Engine, index, query
 from pyovn.schemas.nb import LogicalRouterStaticRoute
 from pyovn.schemas.sb import LearnedRoute
 
 
 def _configured(db: Engine, ref: str) -> Iterator[tuple[Destination, str]]:
-    found = route(db, ref)
-    if found is not None:
-        yield found.destination, ref
+    route = static_route(db, ref)
+    if route is not None:
+        yield route.destination, ref
 
 
 def _learned(db: Engine, ref: str) -> Iterator[tuple[Destination, str]]:
-    found = learned(db, ref)
-    if found is not None:
-        yield found.destination, ref
+    route = learned_route(db, ref)
+    if route is not None:
+        yield route.destination, ref
 
 
 ROUTES_TO = index((LogicalRouterStaticRoute, _configured), (LearnedRoute, _learned))
@@ -45,9 +45,9 @@ ROUTES_TO = index((LogicalRouterStaticRoute, _configured), (LearnedRoute, _learn
 @query
 def routes_to(db: Engine, destination: Destination) -> tuple[Route, ...]:
     """The usable routes to a destination."""
-    facts = learned if destination.origin == LEARNED else route
-    found = (facts(db, ref) for ref in ROUTES_TO(db, destination))
-    return tuple(route for route in found if route is not None)
+    parse = learned_route if destination.origin == LEARNED else static_route
+    candidates = (parse(db, ref) for ref in ROUTES_TO(db, destination))
+    return tuple(candidate for candidate in candidates if candidate is not None)
 
 
 def is_group(destination: Destination, routes: tuple[Route, ...]) -> bool:
@@ -55,15 +55,17 @@ def is_group(destination: Destination, routes: tuple[Route, ...]) -> bool:
     return destination.origin != CONNECTED and (len(routes) > 1 or any(route.symmetric for route in routes))
 
 
-def rank(destination: Destination) -> int:
+def route_priority(destination: Destination) -> int:
     """The priority of a route's flows."""
-    length = int(destination.network.partition("/")[2])
-    return priority(length, STATIC_SOURCE if destination.by_source else destination.origin)
+    _, _, length = destination.network.partition("/")
+    origin = STATIC_SOURCE if destination.by_source else destination.origin
+    return priority(int(length), origin)
 
 
-def selects(db: Engine, destination: Destination) -> str:
+def route_match(db: Engine, destination: Destination) -> str:
     """The match for packets that are routed by a destination's routes."""
-    field = f"ip{6 if ':' in destination.network else 4}.{'src' if destination.by_source else 'dst'}"
+    ip = "ip6" if ":" in destination.network else "ip4"
+    field = f"{ip}.src" if destination.by_source else f"{ip}.dst"
     number = table_number(db, destination.table)
     table = f"{ROUTE_TABLE} == {number} && " if number or destination.origin != CONNECTED else ""
     return f"{table}{field} == {destination.network}"
@@ -72,16 +74,18 @@ def selects(db: Engine, destination: Destination) -> str:
 def destination_flows(db: Engine, destination: Destination) -> Iterator[Placed]:
     """Flows for the routes to a destination, unless they form an ECMP group."""
     routes = routes_to(db, destination)
-    match = selects(db, destination)
-    for one in routes if not is_group(destination, routes) else ():
-        if one.port is None:
-            yield Placed(destination.router, Flow(ROUTING, rank(destination), match, DROP, hint=one.uuid))
+    match = route_match(db, destination)
+    if is_group(destination, routes):
+        return
+    for route in routes:
+        if route.port is None:
+            yield Placed(destination.router, Flow(ROUTING, route_priority(destination), match, DROP, hint=route.uuid))
             continue
-        chosen = f"{registers(one)}flags.loopback = 1; {family(one)}"
-        here = scoped(one.port, destination.network, match)
-        for flow in forwarding(db, one.port, here, rank(destination), chosen, hint=one.uuid):
+        set_hop = f"{registers(route)}flags.loopback = 1; {family(route)}"
+        port_match = restrict_link_local(route.port, destination.network, match)
+        for flow in route_flows(db, route.port, port_match, route_priority(destination), set_hop, hint=route.uuid):
             # If the output port belongs to another router, the flow goes on that router.
-            yield Placed(one.port.router, flow)
+            yield Placed(route.port.router, flow)
 
 
 def registers(route: Route) -> str:

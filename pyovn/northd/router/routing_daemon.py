@@ -29,38 +29,40 @@ def protocols(port: RouterPort) -> tuple[str, ...]:
 
 def daemon(db: Engine, port: RouterPort) -> SwitchPort | None:
     """The switch port named by `routing-protocol-redirect`; None unless it is on the router port's switch."""
-    side = switch_port(db, port.peer) if port.peer else None
-    found = (
-        db.find(LogicalSwitchPort, "name", RouterPortOptions.routing_protocol_redirect(port.options)) if side else ()
-    )
-    machine = switch_port(db, found[0]) if found else None
-    return machine if side and machine and machine.switch == side.switch else None
+    peer = switch_port(db, port.peer) if port.peer else None
+    if peer is None:
+        return None
+    refs = db.find(LogicalSwitchPort, "name", RouterPortOptions.routing_protocol_redirect(port.options))
+    vm_port = switch_port(db, refs[0]) if refs else None
+    return vm_port if vm_port and vm_port.switch == peer.switch else None
 
 
 def redirection(db: Engine, port: RouterPort) -> Iterator[tuple[str, Flow]]:
-    """Yields (switch UUID, flow) to send routing protocol packets to the daemon's VM, and to drop that VM's ARP replies
-    and ND advertisements.
-    """
-    machine = (
-        daemon(db, port) if RouterPortOptions.routing_protocol_redirect in port.options and protocols(port) else None
-    )
-    side = switch_port(db, port.peer) if port.peer else None
-    if machine is None or side is None:
+    """Yields (switch UUID, flow) to send routing protocols to the daemon's VM, and to drop its ARP and ND replies."""
+    is_configured = RouterPortOptions.routing_protocol_redirect in port.options and protocols(port)
+    vm_port = daemon(db, port) if is_configured else None
+    peer = switch_port(db, port.peer) if port.peer else None
+    if vm_port is None or peer is None:
         return
-    to_daemon = f"outport = {machine.json}; {OUTPUT}"
-    both = f"clone {{ outport = {machine.json}; output; }}; outport = {side.json}; {OUTPUT}"
+
+    to_daemon = f"outport = {vm_port.json}; {OUTPUT}"
+    to_both = f"clone {{ outport = {vm_port.json}; output; }}; outport = {peer.json}; {OUTPUT}"
     for network in port.ipv4 + port.ipv6:
         for name in protocols(port):
             # If OVN runs BFD sessions on the port too, both the router and the VM get the packets.
-            actions = both if name == "BFD" and bfd.is_run(db, port.name) else to_daemon
+            actions = to_both if name == "BFD" and bfd.is_run(db, port.name) else to_daemon
             for end in ("dst", "src"):
-                yield side.switch, Flow(LOOKUP, 100, f"{_for(network)} && {PROTOCOLS[name].format(side=end)}", actions)
-        reply = f"{_for(network)} && nd_na" if network.is_ipv6 else f"arp.op == 2 && arp.tpa == {network.address}"
-        yield side.switch, Flow(LOOKUP, 100, reply, both)
+                match = f"{_to_address(network)} && {PROTOCOLS[name].format(side=end)}"
+                yield peer.switch, Flow(LOOKUP, 100, match, actions)
+        reply = (
+            f"{_to_address(network)} && nd_na" if network.is_ipv6 else f"arp.op == 2 && arp.tpa == {network.address}"
+        )
+        yield peer.switch, Flow(LOOKUP, 100, reply, to_both)
+
     for answer in ("arp.op == 2", "nd_na", "nd_ra"):
-        match = f"inport == {quoted(machine.name)} && {answer}"
-        yield side.switch, Flow(Stage.LS_IN_CHECK_PORT_SEC, 80, match, f"{PORT_SEC_DROP} = 1; {NEXT}")
+        match = f"inport == {quoted(vm_port.name)} && {answer}"
+        yield peer.switch, Flow(Stage.LS_IN_CHECK_PORT_SEC, 80, match, f"{PORT_SEC_DROP} = 1; {NEXT}")
 
 
-def _for(network: Network) -> str:
+def _to_address(network: Network) -> str:
     return f"ip{6 if network.is_ipv6 else 4}.dst == {network.address}"

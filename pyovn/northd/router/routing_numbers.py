@@ -35,15 +35,16 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
 
     A flow's `stage-hint` identifies its route or policy.
     """
-    places = {ref[:8]: ref for _, ref in db.items(ROUTES_TO)}
-    routes = {ref[:8]: ecmp.owner(destination) for destination, ref in db.items(ROUTES_TO)}
-    hinted = {ref[:8]: ref for ref in db.every(LogicalRouterPolicy)}
-    chains = {hint: chain for hint, ref in hinted.items() if (chain := _chain(db, ref))}
+    route_refs = {ref[:8]: ref for _, ref in db.items(ROUTES_TO)}
+    route_groups = {ref[:8]: ecmp.owner(destination) for destination, ref in db.items(ROUTES_TO)}
+    policy_refs = {ref[:8]: ref for ref in db.every(LogicalRouterPolicy)}
+    chains = {hint: chain for hint, ref in policy_refs.items() if (chain := _chain(db, ref))}
     patterns = {
-        Stage.LR_IN_IP_ROUTING_ECMP.stage_name: (_OF_GROUP, routes),
-        Stage.LR_IN_POLICY_ECMP.stage_name: (_OF_GROUP, hinted),
+        Stage.LR_IN_IP_ROUTING_ECMP.stage_name: (_OF_GROUP, route_groups),
+        Stage.LR_IN_POLICY_ECMP.stage_name: (_OF_GROUP, policy_refs),
         Stage.LR_IN_POLICY.stage_name: (_IN_CHAIN, chains),
     }
+
     numbers: dict[str, int] = {}
     for flow in flows:
         stage = FlowIds.stage_name(flow.external_ids)
@@ -53,8 +54,8 @@ def numbers_in_use(db: Engine, flows: Iterable[LogicalFlow]) -> Mapping[str, int
         owner = owners.get(hint)
         if number and owner:
             numbers[owner] = int(number[1])
-            member = _MEMBER.match(flow.match) if owners is routes else None
-            numbers |= {places[hint]: int(member[1])} if member else {}
+            if owners is route_groups and (member := _MEMBER.match(flow.match)):
+                numbers[route_refs[hint]] = int(member[1])
     return numbers
 
 

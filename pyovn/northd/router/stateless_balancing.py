@@ -16,44 +16,47 @@ from pyovn.northd.vips import Vip
 from pyovn.schemas.nb_settings import LoadBalancerOptions
 
 
-def from_backends(found: Balancer, vip: Vip) -> str:
+def from_backends(lb: Balancer, vip: Vip) -> str:
     """Matches replies of a VIP's backends."""
     sources = []
     for backend in vip.backends:
-        from_port = f" && {found.protocol}.src == {backend.port}" if backend.port else ""
+        from_port = f" && {lb.protocol}.src == {backend.port}" if backend.port else ""
         sources.append(f"({vip.ip}.src == {backend.address}{from_port})")
     return f"{vip.ip} && ({' || '.join(sources)})"
 
 
-def picked_by_hash(found: Balancer, vip: Vip) -> str:
+def select_action(lb: Balancer, vip: Vip) -> str:
     """The action that chooses a backend."""
     if len(vip.backends) < 2:
         return NEXT
     numbers = ",".join(str(number) for number in range(len(vip.backends)))
-    chosen = f'values=({numbers}); hash_fields="{found.hash_fields}"' if found.hash_fields else numbers
-    return f"{BACKEND_INDEX} = select({chosen});"
+    arguments = f'values=({numbers}); hash_fields="{lb.hash_fields}"' if lb.hash_fields else numbers
+    return f"{BACKEND_INDEX} = select({arguments});"
 
 
 def without_conntrack(lb: Balancer, vip: Vip, port: str, redirect: str, meter: str | None) -> Iterator[Flow]:
     """Flows for a VIP and its replies on a router with several gateway ports."""
-    here = resident(redirect) if vip.backends or not lb.has(LoadBalancerOptions.reject) else ""
-    to_vip = f"{here} && {vip.ip} && {vip.ip}.dst == {vip.seen.address}"
+    residency = resident(redirect) if vip.backends or not lb.has(LoadBalancerOptions.reject) else ""
+    to_vip = f"{residency} && {vip.ip} && {vip.ip}.dst == {vip.seen.address}"
     if vip.seen.port:
         to_vip += f" && {lb.protocol} && {lb.protocol}.dst == {vip.seen.port}"
+    priority = 120 if vip.seen.port else 110
     for number, backend in enumerate(vip.backends):
-        picked = f" && {BACKEND_INDEX} == {number}" if len(vip.backends) > 1 else ""
+        is_selected = f" && {BACKEND_INDEX} == {number}" if len(vip.backends) > 1 else ""
         to_port = f"{lb.protocol}.dst = {backend.port}; " if vip.seen.port else ""
         actions = f"{vip.ip}.dst = {backend.address}; {to_port}{NEXT}"
-        yield Flow(Stage.LR_IN_DNAT, 120 if vip.seen.port else 110, to_vip + picked, actions, hint=lb.uuid, meter=meter)
+        yield Flow(Stage.LR_IN_DNAT, priority, to_vip + is_selected, actions, hint=lb.uuid, meter=meter)
     if vip.backends:
-        yield from _answers(lb, vip, quoted(port), redirect)
+        yield from _reply_flows(lb, vip, quoted(port), redirect)
 
 
-def _answers(lb: Balancer, vip: Vip, port: str, redirect: str) -> Iterator[Flow]:
+def _reply_flows(lb: Balancer, vip: Vip, port: str, redirect: str) -> Iterator[Flow]:
     match = from_backends(lb, vip)
-    central = f"outport = {quoted(redirect)}; {NEXT}"
-    yield Flow(Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {port}", central, hint=lb.uuid)
-    passes = f"{match} && (inport == {port} || outport == {port}) && {resident(redirect)} && {lb.protocol}"
-    yield Flow(Stage.LR_OUT_UNDNAT, 120, passes, NEXT, hint=lb.uuid)
+    to_gateway = f"outport = {quoted(redirect)}; {NEXT}"
+    yield Flow(Stage.LR_IN_GW_REDIRECT, 200, f"{match} && outport == {port}", to_gateway, hint=lb.uuid)
+    at_gateway = f"{match} && (inport == {port} || outport == {port}) && {resident(redirect)} && {lb.protocol}"
+    yield Flow(Stage.LR_OUT_UNDNAT, 120, at_gateway, NEXT, hint=lb.uuid)
     from_port = f"{lb.protocol}.src = {vip.seen.port}; " if vip.seen.port else ""
-    yield Flow(Stage.LR_OUT_SNAT, 160, passes, f"{vip.ip}.src = {vip.seen.address}; {from_port}{NEXT}", hint=lb.uuid)
+    yield Flow(
+        Stage.LR_OUT_SNAT, 160, at_gateway, f"{vip.ip}.src = {vip.seen.address}; {from_port}{NEXT}", hint=lb.uuid
+    )

@@ -22,35 +22,42 @@ from pyovn.schemas.nb_settings import RouteOptions, RouterPortOptions
 
 
 @query
-def route(db: Engine, ref: str) -> Route | None:
+def static_route(db: Engine, ref: str) -> Route | None:
     """Parse a static route; None if no port reaches the next hop, or its BFD session is down."""
-    found = configured_route(db, ref)
-    return found if found and (found.session is None or bfd.answers(db, found.session)) else None
+    candidate = configured_route(db, ref)
+    if candidate and candidate.session is not None and not bfd.answers(db, candidate.session):
+        return None
+    return candidate
 
 
 @query
 def configured_route(db: Engine, ref: str) -> Route | None:
     """A static route regardless of its BFD status; None if no port reaches the next hop."""
     row = db.get(LogicalRouterStaticRoute, ref)
-    holders = db.referrers(LogicalRouter, "static_routes", ref)
+    routers = db.referrers(LogicalRouter, "static_routes", ref)
     prefix = parse_network(row.ip_prefix) if row else None
-    if row is None or not holders or prefix is None:
+    if row is None or not routers or prefix is None:
         return None
+
     origin = CONNECTED if row.options.get(RouteOptions.origin) == "connected" else STATIC
-    destination = Destination(holders[0], row.route_table, prefix.cidr, row.policy == "src-ip", origin)
+    destination = Destination(routers[0], row.route_table, prefix.cidr, row.policy == "src-ip", origin)
     symmetric = RouteOptions.ecmp_symmetric_reply(row.options)
     if row.nexthop == "discard":
         return Route(ref, destination, None, None, None, symmetric, row.selection_fields)
+
     next_hop = parse_network(row.nexthop) if row.nexthop else None
     if row.nexthop and (next_hop is None or not next_hop.is_host):
         return None
     address = next_hop.address if next_hop else None
-    towards = egress_towards(db, holders[0], row.output_port, address, prefix.is_ipv6)
-    if towards is None:
+    egress = egress_towards(db, routers[0], row.output_port, address, prefix.is_ipv6)
+    if egress is None:
         return None
+    port, source = egress
+
     session = bfd.session(db, row.bfd) if row.bfd else None
-    watched = session if session and session.dst_ip == row.nexthop else None
-    return Route(ref, destination, address, *towards, symmetric, row.selection_fields, watched)
+    if session and session.dst_ip != row.nexthop:
+        session = None
+    return Route(ref, destination, address, port, source, symmetric, row.selection_fields, session)
 
 
 class NextHop(NamedTuple):
@@ -62,10 +69,10 @@ class NextHop(NamedTuple):
 
 def _next_hop(db: Engine, ref: str) -> Iterator[NextHop]:
     row = db.get(LogicalRouterStaticRoute, ref)
-    holders = db.referrers(LogicalRouter, "static_routes", ref)
+    routers = db.referrers(LogicalRouter, "static_routes", ref)
     address = parse_network(row.nexthop) if row else None
-    if row is not None and address is not None and address.is_ipv6 and address.is_host and holders:
-        yield NextHop(holders[0], row.nexthop)
+    if row is not None and address is not None and address.is_ipv6 and address.is_host and routers:
+        yield NextHop(routers[0], row.nexthop)
 
 
 def _by_next_hop(db: Engine, ref: str) -> Iterator[tuple[NextHop, str]]:

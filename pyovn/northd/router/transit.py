@@ -14,8 +14,8 @@ from pyovn.schemas.nb_settings import RouterPortOptions
 def remote_chassis(db: Engine, port: RouterPort) -> str | None:
     """The UUID of the remote chassis in a port's `requested-chassis`; None for a port in this availability zone."""
     name = port.options.get(RouterPortOptions.requested_chassis)
-    found = chassis_called(db, name) if name and not gateway_chassis(db, port.router) else None
-    return found if found and is_remote(db, found) else None
+    chassis = chassis_called(db, name) if name and not gateway_chassis(db, port.router) else None
+    return chassis if chassis and is_remote(db, chassis) else None
 
 
 def _by_router(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
@@ -29,7 +29,5 @@ REMOTE_PORTS = index((LogicalRouterPort, _by_router))
 
 
 def flood_to_remote_zones(db: Engine, router: str) -> str:
-    """The action that floods ARP and ND replies to other availability zones; empty if the router has no port in another
-    zone.
-    """
+    """The action that floods ARP and ND replies to other availability zones, if the router has a port in one."""
     return "flood_remote; " if REMOTE_PORTS(db, router) else ""

@@ -5,7 +5,7 @@
 
 from __future__ import annotations
 
-from collections.abc import Iterator
+from collections.abc import Iterable, Iterator
 
 from pyovn.northd.allotted import DatapathKey
 from pyovn.northd.copp import controller_meter
@@ -24,14 +24,12 @@ from pyovn.schemas.nb import LoadBalancer, LogicalRouter
 from pyovn.schemas.nb_settings import LoadBalancerOptions
 
 
-def _mode(found: Balancer) -> str:
-    """The load balancer's `neighbor_responder` mode: routers answer for `all` VIPs, `none`, or those `reachable` in
-    their networks.
-    """
-    mode = found.options.get(LoadBalancerOptions.neighbor_responder)
+def _mode(lb: Balancer) -> str:
+    """The `neighbor_responder` mode: routers answer for `all` VIPs, `none`, or those `reachable` in their networks."""
+    mode = lb.options.get(LoadBalancerOptions.neighbor_responder)
     if mode in ("all", "none"):
         return mode
-    return "none" if found.has(LoadBalancerOptions.template) else "reachable"
+    return "none" if lb.has(LoadBalancerOptions.template) else "reachable"
 
 
 def _answered(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], str]]:
@@ -40,8 +38,12 @@ def _answered(db: Engine, ref: str) -> Iterator[tuple[tuple[str, bool], str]]:
         return
     for vip in lb.vips:
         address = vip.seen.address
-        beside = (port.router for port in _ports_towards(db, ref, address))
-        for router in holders(db, ref, LogicalRouter) if mode == "all" else dict.fromkeys(beside):
+        routers: Iterable[str]
+        if mode == "all":
+            routers = holders(db, ref, LogicalRouter)
+        else:
+            routers = dict.fromkeys(port.router for port in _ports_towards(db, ref, address))
+        for router in routers:
             # A variable's address family is unknown, so all VIPs of a template load balancer are listed as IPv6.
             yield (router, vip.seen.is_ipv6 or lb.has(LoadBalancerOptions.template)), address
 
@@ -66,10 +68,10 @@ def is_answering(db: Engine, router: str, ipv6: bool) -> bool:
 @query
 def is_answered(db: Engine, router: str, address: str) -> bool:
     """Whether `address` is a VIP for which the router answers ARP or ND."""
-    modes = {_mode(found) for ref in BY_ADDRESS(db, address) if is_on(db, ref, router) and (found := balancer(db, ref))}
-    return "all" in modes or (
-        "reachable" in modes and any(port.router == router for port in ports_towards(db, EVERY_ROUTER, address))
-    )
+    modes = {_mode(lb) for ref in BY_ADDRESS(db, address) if is_on(db, ref, router) and (lb := balancer(db, ref))}
+    if "all" in modes:
+        return True
+    return "reachable" in modes and any(port.router == router for port in ports_towards(db, EVERY_ROUTER, address))
 
 
 def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
@@ -77,34 +79,27 @@ def answers(db: Engine, port: RouterPort) -> Iterator[Flow]:
 
     The flows use an address set, so new VIPs add no flows.
     """
-    allotted = db.get(DatapathKey, port.router)
-    if allotted is None:
+    datapath = db.get(DatapathKey, port.router)
+    if datapath is None:
         return
     if is_answering(db, port.router, False):
-        match = (
-            f"inport == {port.json} && arp.op == 1 "
-            f"&& arp.tpa == ${set_name(allotted.key, ipv6=False)}{on_gateway(port)}"
-        )
+        vips = set_name(datapath.key, ipv6=False)
+        match = f"inport == {port.json} && arp.op == 1 && arp.tpa == ${vips}{on_gateway(port)}"
         yield Flow(INPUT, 90, match, arp_reply(PORT_MAC))
     if is_answering(db, port.router, True):
-        match = f"inport == {port.json} && nd_ns && nd.target == ${set_name(allotted.key, ipv6=True)}{on_gateway(port)}"
+        vips = set_name(datapath.key, ipv6=True)
+        match = f"inport == {port.json} && nd_ns && nd.target == ${vips}{on_gateway(port)}"
         reply = f"nd_na {{ eth.src = {PORT_MAC}; ip6.src = nd.target; nd.tll = {PORT_MAC}; {SEND_BACK} }};"
         yield Flow(INPUT, 90, match, reply, meter=controller_meter(db, port.router, "nd-na"))
 
 
 def on_switches(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
-    """Yields (switch UUID, flow) to send ARP and ND requests for a load balancer's VIPs from each attached switch to
-    the router.
-    """
-    found = balancer(db, ref)
-    if (
-        found is None
-        or found.has(LoadBalancerOptions.template)
-        or found.options.get(LoadBalancerOptions.neighbor_responder) == "none"
-    ):
+    """Yields (switch UUID, flow) to send ARP and ND requests for a load balancer's VIPs to its routers."""
+    lb = balancer(db, ref)
+    if lb is None or lb.has(LoadBalancerOptions.template) or _mode(lb) == "none":
         return
-    for address in dict.fromkeys(vip.seen.address for vip in found.vips):
+    for address in dict.fromkeys(vip.seen.address for vip in lb.vips):
         for port in _ports_towards(db, ref, address):
-            side = peer_port_of(db, port.uuid)
-            if side is not None:
-                yield from ((side.switch, flow) for flow in request_flows(side, address))
+            peer = peer_port_of(db, port.uuid)
+            if peer is not None:
+                yield from ((peer.switch, flow) for flow in request_flows(peer, address))

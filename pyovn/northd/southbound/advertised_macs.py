@@ -15,8 +15,8 @@ from pyovn.schemas import nb, sb
 
 
 def _announced(db: Engine, ref: str) -> Iterator[str]:
-    row = db.get(nb.LogicalSwitch, ref) if announces_addresses(db, ref) else None
-    yield from row.ports if row else ()
+    if announces_addresses(db, ref) and (row := db.get(nb.LogicalSwitch, ref)):
+        yield from row.ports
 
 
 ANNOUNCED = each((SWITCHES, _announced))
@@ -26,9 +26,13 @@ ANNOUNCED = each((SWITCHES, _announced))
 def advertised_mac_binding(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Advertised_MAC_Binding rows of a port."""
     port = switch_port(db, ref)
-    addresses = _addresses_of(db, port) if port and db.get(PortKey, port.name) else None
-    for network in addresses.ipv4 + addresses.ipv6 if addresses else ():
-        if port is not None and addresses is not None and not network.address.startswith("fe80:"):
+    if port is None or not db.get(PortKey, port.name):
+        return
+    addresses = _addresses_of(db, port)
+    if addresses is None:
+        return
+    for network in addresses.ipv4 + addresses.ipv6:
+        if not network.address.startswith("fe80:"):
             yield wanted(
                 sb.AdvertisedMACBinding,
                 (port.name, network.address, addresses.mac),

@@ -22,12 +22,12 @@ from pyovn.northd.router.dynamic_routing import (
     PORTS,
     ROUTERS,
     STATIC,
-    announced,
+    advertised_kinds,
     is_dynamic,
-    redistributed,
+    redistribution_kinds,
 )
 from pyovn.northd.router.nat import Nat, nat
-from pyovn.northd.router.static_routes import route
+from pyovn.northd.router.static_routes import static_route
 from pyovn.northd.southbound.datapaths import datapath, is_numbered
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.topology import (
@@ -73,7 +73,7 @@ def _is_link_local(network: Network) -> bool:
 def _port_claims(db: Engine, ref: str) -> Iterator[Claim]:
     """The advertisements of a port's networks or, with `connected-as-host`, of its peer router port's addresses."""
     port = router_port(db, ref)
-    kinds = announced(db, ref)
+    kinds = advertised_kinds(db, ref)
     if port is None or CONNECTED not in kinds:
         return
     if AS_HOST in kinds:
@@ -102,7 +102,7 @@ class Host(NamedTuple):
 
 def _hosts(db: Engine, ref: str) -> Iterator[Host]:
     port = router_port(db, ref)
-    if port is None or not port.peer or AS_HOST not in announced(db, ref):
+    if port is None or not port.peer or AS_HOST not in advertised_kinds(db, ref):
         return
     switch = switch_of(db, port.peer)
     row = db.get(nb.LogicalSwitch, switch) if switch else None
@@ -145,23 +145,18 @@ STATIC_ROUTES = each((ROUTERS, _routes))
 
 def _static_route_claims(db: Engine, ref: str) -> Iterator[Claim]:
     """The advertisement of a static route."""
-    static_route = route(db, ref)
+    parsed = static_route(db, ref)
     row = db.get(nb.LogicalRouterStaticRoute, ref)
     network = parse_network(row.ip_prefix) if row else None
-    if (
-        static_route is None
-        or static_route.port is None
-        or network is None
-        or not is_dynamic(db, static_route.destination.router)
-    ):
+    if parsed is None or parsed.port is None or network is None or not is_dynamic(db, parsed.destination.router):
         return
-    kinds = redistributed(db, static_route.port.uuid)
-    if static_route.destination.origin == connected.CONNECTED:
+    kinds = redistribution_kinds(db, parsed.port.uuid)
+    if parsed.destination.origin == connected.CONNECTED:
         is_advertised = CONNECTED in kinds and AS_HOST not in kinds
     else:
         is_advertised = STATIC in kinds
     if is_advertised and not _is_link_local(network):
-        yield Claim(Announcement(static_route.destination.router, static_route.port.name, _prefix(network)), "")
+        yield Claim(Announcement(parsed.destination.router, parsed.port.name, _prefix(network)), "")
 
 
 def _nat_rules(db: Engine, key: tuple[str, str]) -> Iterator[str]:

@@ -23,9 +23,11 @@ def _vips(db: Engine, row: nb.LoadBalancer) -> dict[str, str]:
     """The southbound `vips`: in an IPv6 template, a variable is put in brackets like an address."""
     if not is_template(row) or row.options.get(LoadBalancerOptions.address_family) != "ipv6":
         return row.vips
+    lb = balancer(db, row.uuid)
+    if lb is None:
+        return row.vips
     vips = {}
-    found = balancer(db, row.uuid)
-    for vip in found.vips if found else ():
+    for vip in lb.vips:
         address = f"[{vip.seen.address}]" if vip.seen.address.startswith(PREFIX) else vip.seen.address
         vips[f"{address}:{vip.seen.port}" if vip.seen.port else address] = vip.text
     return vips or row.vips
@@ -135,8 +137,10 @@ def vip_sets(db: Engine, ref: str) -> Iterator[Wanted]:
     """The address sets with a router's VIPs."""
     allotted = db.get(DatapathKey, ref)
     router = topology.router(db, ref)
-    for ipv6 in (False, True) if allotted and router and router.enabled else ():
+    if allotted is None or router is None or not router.enabled:
+        return
+    for ipv6 in (False, True):
         addresses = ANSWERED(db, (ref, ipv6))
-        if addresses and allotted:
+        if addresses:
             name = set_name(allotted.key, ipv6=ipv6)
             yield wanted(sb.AddressSet, name, name=name, addresses=addresses)

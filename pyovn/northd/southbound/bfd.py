@@ -11,7 +11,7 @@ from collections.abc import Iterator
 from pyovn.northd import bfd
 from pyovn.northd.allotted import PortKey, SessionPort
 from pyovn.northd.bfd import Session
-from pyovn.northd.router.policies import hops, router_of_policy, watchers
+from pyovn.northd.router.policies import bfd_sessions, hops, router_of_policy
 from pyovn.northd.router.static_routes import configured_route
 from pyovn.northd.southbound.datapaths import KeyRequest
 from pyovn.northd.southbound.ha_groups import gateway_members
@@ -37,7 +37,7 @@ def _of_policies(db: Engine, ref: str) -> Iterator[tuple[Session, str]]:
     row = db.get(nb.LogicalRouterPolicy, ref)
     router = router_of_policy(db, ref)
     if row is not None and router is not None and row.action == "reroute" and not row.nexthop:
-        for _, watching in watchers(db, row, hops(db, row, router)):
+        for _, watching in bfd_sessions(db, row, hops(db, row, router)):
             yield watching, ref
 
 

@@ -44,8 +44,10 @@ def port_group_on_switch(db: Engine, pair: tuple[str, str]) -> Iterator[Wanted]:
 
 def _group_addresses(db: Engine, ref: str) -> Iterator[tuple[tuple[str, int], str]]:
     port = topology.switch_port(db, ref)
-    for group in db.referrers(nb.PortGroup, "ports", ref) if port else ():
-        for addresses in topology.own_addresses_of(db, port) if port else ():
+    if port is None:
+        return
+    for group in db.referrers(nb.PortGroup, "ports", ref):
+        for addresses in topology.own_addresses_of(db, port):
             yield from (((group, 4), network.address) for network in addresses.ipv4)
             yield from (((group, 6), network.address) for network in addresses.ipv6)
 
@@ -56,7 +58,9 @@ GROUP_ADDRESSES = index((nb.LogicalSwitchPort, _group_addresses))
 
 def port_group_sets(db: Engine, ref: str) -> Iterator[Wanted]:
     """Addresses of a port group's members, as address sets for matches (`$GROUP_ip4`)."""
-    named = group_name(db, ref)
-    for version in (4, 6) if named is not None else ():
-        name = f"{named}_ip{version}"
+    group = group_name(db, ref)
+    if group is None:
+        return
+    for version in (4, 6):
+        name = f"{group}_ip{version}"
         yield wanted(sb.AddressSet, name, name=name, addresses=GROUP_ADDRESSES(db, (ref, version)))

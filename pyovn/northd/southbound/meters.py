@@ -23,8 +23,10 @@ def acl_meter(db: Engine, ref: str) -> Iterator[Wanted]:
     if acl is None or not acl.log or acl.meter is None:
         return
     name = log_meter(db, acl)
-    for found in db.find(nb.Meter, "name", acl.meter) if name != acl.meter else ():
-        row = db.get(nb.Meter, found)
+    if name == acl.meter:
+        return
+    for meter_ref in db.find(nb.Meter, "name", acl.meter):
+        row = db.get(nb.Meter, meter_ref)
         if row is not None:
             yield from _called(db, row, name)
 

@@ -33,15 +33,19 @@ def mirrors_of_port(db: Engine, port: SwitchPort) -> tuple[Key, ...]:
 def exit_key(db: Engine, ref: str) -> Iterator[KeyRequest]:
     """Requests tunnel keys for mirror ports."""
     port = topology.switch_port(db, ref)
-    for target in targets(db, port) if port else ():
-        yield KeyRequest(port.switch if port else "", target.exit, 0, fleeting=True)
+    if port is None:
+        return
+    for target in targets(db, port):
+        yield KeyRequest(port.switch, target.exit, 0, fleeting=True)
 
 
 def exits(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Port_Binding rows of a switch port's mirror ports."""
     port = topology.switch_port(db, ref)
-    for target in targets(db, port) if port else ():
-        if port is not None and (key := port_key(db, port.switch, target.exit)):
+    if port is None:
+        return
+    for target in targets(db, port):
+        if key := port_key(db, port.switch, target.exit):
             yield wanted(
                 sb.PortBinding,
                 target.exit,

@@ -33,9 +33,11 @@ from pyovn.schemas.sb_settings import MonitorOptions
 def service_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Service_Monitor rows for a load balancer's backends."""
     lb = balancer(db, ref)
-    for vip, probe in probes_of(db, lb) if lb else ():
-        check = check_of(db, lb, vip) if lb else None
-        if lb is None or check is None or not is_probed(db, probe):
+    if lb is None:
+        return
+    for vip, probe in probes_of(db, lb):
+        check = check_of(db, lb, vip)
+        if check is None or not is_probed(db, probe):
             continue
         source = prober(db, lb, probe)
         options = {**check.options, MonitorOptions.az_name: probe.az} if probe.az else check.options
@@ -64,8 +66,10 @@ CHECKED_PORTS = some(nb.LogicalSwitchPort, lambda row: bool(row.health_checks))
 def port_monitors(db: Engine, ref: str) -> Iterator[Wanted]:
     """The Service_Monitor rows for a switch port's health checks."""
     port = topology.switch_port(db, ref)
-    for check in checks(db, port) if port and port.enabled else ():
-        key = Probed(port.name if port else "", check.address, check.port, check.protocol)
+    if port is None or not port.enabled:
+        return
+    for check in checks(db, port):
+        key = Probed(port.name, check.address, check.port, check.protocol)
         yield wanted(
             sb.ServiceMonitor,
             tuple(key),

@@ -64,7 +64,7 @@ def _translated(db: Engine, side: SwitchPort, port: RouterPort) -> list[str]:
             continue
         address = rule.external.address
         if rule.mac:
-            alone.append(f"{rule.mac} {address} {resident(rule.place)}")
+            alone.append(f"{rule.mac} {address} {resident(rule.resident_port)}")
         elif port.uuid not in OWN(db, (rule.router, address)):
             central.append(address)
     if not SwitchPortOptions.exclude_lb_vips_from_garp(side.options):

@@ -6,7 +6,7 @@ from collections.abc import Iterator
 
 from pyovn.northd.allotted import DatapathKey, PortKey
 from pyovn.northd.global_options import is_on
-from pyovn.northd.router.static_routes import route
+from pyovn.northd.router.static_routes import static_route
 from pyovn.northd.southbound.datapaths import datapath
 from pyovn.northd.southbound.wanted import Key, Wanted, wanted
 from pyovn.northd.topology import router_port, router_port_named
@@ -37,7 +37,7 @@ def next_hop(db: Engine, ref: str) -> Iterator[Wanted]:
 
     Chassis flush its connections when the next hop's MAC changes.
     """
-    usable = route(db, ref)
+    usable = static_route(db, ref)
     if usable is None or not usable.symmetric or usable.port is None or usable.next_hop is None:
         return
     if is_on(db, GlobalOptions.ecmp_nexthop_monitor_enable) and db.get(PortKey, usable.port.name) is not None:

@@ -10,7 +10,9 @@ def port_kind(type_: str, parent: str | None) -> str:
     """`machine` (a VM), `container` or `virtual`; empty for ports of other types."""
     if type_ == "virtual":
         return "virtual"
-    return "" if type_ else "container" if parent else "machine"
+    if type_:
+        return ""
+    return "container" if parent else "machine"
 
 
 def needs_release(before: str, after: str) -> bool:

@@ -76,11 +76,15 @@ _ISLAND = index((nb.NBGlobal, _islands))
 
 def _hosts(db: Engine, ref: str) -> Iterator[tuple[str, str]]:
     port = topology.switch_port(db, ref)
-    for found in db.find(sb.PortBinding, "logical_port", port.name) if port else ():
-        binding = db.get(sb.PortBinding, found)
-        for chassis in (binding.chassis, *binding.additional_chassis) if binding else ():
+    if port is None:
+        return
+    for binding_ref in db.find(sb.PortBinding, "logical_port", port.name):
+        binding = db.get(sb.PortBinding, binding_ref)
+        if binding is None:
+            continue
+        for chassis in (binding.chassis, *binding.additional_chassis):
             if chassis:
-                yield from ((island, str(chassis)) for island in _ISLAND(db, port.switch if port else ""))
+                yield from ((island, str(chassis)) for island in _ISLAND(db, port.switch))
 
 
 _HOSTS = index((nb.LogicalSwitchPort, _hosts))

@@ -8,12 +8,12 @@ from pyovn.northd.chassis_features import SAMPLE_REGISTERS, everywhere
 from pyovn.northd.flow import Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import COLLECTOR_NEW, OBSERVED_BY, POINT_NEW
-from pyovn.northd.switch.acl_policy import Policy, place_of
+from pyovn.northd.switch.acl_policy import TO_LPORT, Policy, phase_of
 from pyovn.query import Engine
 from pyovn.schemas.nb import ACL, Sample, SampleCollector, SamplingApp
 
 SAMPLE = (Stage.LS_IN_ACL_SAMPLE, Stage.LS_IN_ACL_AFTER_LB_SAMPLE, Stage.LS_OUT_ACL_SAMPLE)
-GOES_ON = "flags.pkt_sampled == 0 && ip && ct.trk && (ct.est || ct.rel) && "
+ESTABLISHED = "flags.pkt_sampled == 0 && ip && ct.trk && (ct.est || ct.rel) && "
 
 
 def collector_of(db: Engine, sample: Sample) -> SampleCollector | None:
@@ -21,70 +21,81 @@ def collector_of(db: Engine, sample: Sample) -> SampleCollector | None:
     return db.get(SampleCollector, sample.collectors[0]) if len(sample.collectors) == 1 else None
 
 
-def samples(db: Engine, row: ACL, asked: Policy) -> Iterator[Flow]:
+def sample_flows(db: Engine, row: ACL, policy: Policy) -> Iterator[Flow]:
     """Sample flows of an ACL on its switch."""
     new = db.get(Sample, row.sample_new or "")
     established = db.get(Sample, row.sample_est or "")
-    tracked = asked.stateful_acls and row.action != "allow-stateless"
-    if new is None and not (asked.stateful_acls and established and row.action == "allow-related"):
+    tracked = policy.stateful_acls and row.action != "allow-stateless"
+    if new is None and not (policy.stateful_acls and established and row.action == "allow-related"):
         return
     if new is not None:
-        yield from _begins(db, row, new, tracked)
+        yield from _new_connection_flows(db, row, new, tracked)
     if established is not None and tracked:
-        yield from _goes_on(db, row, established)
+        yield from _established_flows(db, row, established)
 
 
-def _begins(db: Engine, row: ACL, sample: Sample, tracked: bool) -> Iterator[Flow]:
-    place = place_of(row)
-    # In the egress pipeline, also match untracked packets, because `ct_state` is cleared for ports that do not use
-    # conntrack.
-    state = ("ip && (ct.new || !ct.trk)" if place == 2 else "ip && ct.new") if tracked else "ip"
+def _new_connection_flows(db: Engine, row: ACL, sample: Sample, tracked: bool) -> Iterator[Flow]:
+    """The sample flow for the first packet of a connection, or for every packet without conntrack."""
+    phase = phase_of(row)
+    if not tracked:
+        state = "ip"
+    elif phase is TO_LPORT:
+        # Also match untracked packets, because `ct_state` is cleared for ports that do not use conntrack.
+        state = "ip && (ct.new || !ct.trk)"
+    else:
+        state = "ip && ct.new"
+
     collector = collector_of(db, sample) if everywhere(db, SAMPLE_REGISTERS) else None
     if collector is None:
         match = f"{state} && {POINT_NEW} == {row.label or sample.metadata}"
-        yield Flow(SAMPLE[place], 1100, match, _each_collector(db, row, sample, "acl-new"))
+        yield Flow(SAMPLE[phase], 1100, match, _sample_actions(db, row, sample, "acl-new"))
     else:
-        match = f"{state} && {COLLECTOR_NEW} == {collector.id} && {OBSERVED_BY} == {place}"
-        actions = f"flags.pkt_sampled = 1; {_to(collector, _domain(db, 'acl-new'), POINT_NEW)} next;"
-        yield Flow(SAMPLE[place], 1000 if tracked else 900, match, actions)
+        match = f"{state} && {COLLECTOR_NEW} == {collector.id} && {OBSERVED_BY} == {phase}"
+        actions = f"flags.pkt_sampled = 1; {_sample_action(collector, _domain(db, 'acl-new'), POINT_NEW)} next;"
+        yield Flow(SAMPLE[phase], 1000 if tracked else 900, match, actions)
 
 
-def _goes_on(db: Engine, row: ACL, sample: Sample) -> Iterator[Flow]:
+def _established_flows(db: Engine, row: ACL, sample: Sample) -> Iterator[Flow]:
     """Sample flows for established connections; replies are sampled in the opposite pipeline."""
-    place = place_of(row)
-    reply_stage = SAMPLE[0] if place == 2 else SAMPLE[2]
+    phase = phase_of(row)
+    reply_stage = Stage.LS_IN_ACL_SAMPLE if phase is TO_LPORT else Stage.LS_OUT_ACL_SAMPLE
     collector = collector_of(db, sample) if everywhere(db, SAMPLE_REGISTERS) else None
     if collector is None:
         label = f"ct_label.obs_point_id == {row.label or sample.metadata} && ct_label.obs_unused == 0"
-        actions = _each_collector(db, row, sample, "acl-est")
-        yield Flow(SAMPLE[place], 1200, f"{GOES_ON}!ct.rpl && {label}", actions)
-        yield Flow(reply_stage, 1200, f"{GOES_ON}ct.rpl && {label}", actions)
+        actions = _sample_actions(db, row, sample, "acl-est")
+        yield Flow(SAMPLE[phase], 1200, f"{ESTABLISHED}!ct.rpl && {label}", actions)
+        yield Flow(reply_stage, 1200, f"{ESTABLISHED}ct.rpl && {label}", actions)
         return
-    known = f"{GOES_ON}ct_label.obs_unused == 0 && "
-    actions = f"flags.pkt_sampled = 1; {_to(collector, _domain(db, 'acl-est'), 'ct_label.obs_point_id')} next;"
-    mine = f"ct_mark.obs_collector_id == {collector.id}"
-    yield Flow(SAMPLE[place], 1000, f"{known}!ct.rpl && {mine} && ct_mark.obs_stage == {place}", actions)
-    yield Flow(reply_stage, 1000, f"{known}ct.rpl && {mine}", actions)
+
+    state = f"{ESTABLISHED}ct_label.obs_unused == 0 && "
+    actions = (
+        f"flags.pkt_sampled = 1; {_sample_action(collector, _domain(db, 'acl-est'), 'ct_label.obs_point_id')} next;"
+    )
+    has_collector = f"ct_mark.obs_collector_id == {collector.id}"
+    yield Flow(SAMPLE[phase], 1000, f"{state}!ct.rpl && {has_collector} && ct_mark.obs_stage == {phase}", actions)
+    yield Flow(reply_stage, 1000, f"{state}ct.rpl && {has_collector}", actions)
 
 
-def _each_collector(db: Engine, row: ACL, sample: Sample, app: str) -> str:
+def _sample_actions(db: Engine, row: ACL, sample: Sample, app: str) -> str:
+    """The actions that send a sample to all of its collectors; empty without a Sampling_App of the type `app`."""
     domain = _domain(db, app)
     if not domain:
         return ""
-    point = row.label or sample.metadata
-    found = (db.get(SampleCollector, ref) for ref in sample.collectors)
-    sent = "".join(
-        _to(collector, 0 if row.label else domain, str(point)) for collector in found if collector is not None
-    )
-    return ("flags.pkt_sampled = 1; " if sent else "") + f"{sent} next;"
+    if row.label:
+        domain = 0
+    point = str(row.label or sample.metadata)
+    collectors = (db.get(SampleCollector, ref) for ref in sample.collectors)
+    actions = "".join(_sample_action(collector, domain, point) for collector in collectors if collector is not None)
+    mark = "flags.pkt_sampled = 1; " if actions else ""
+    return f"{mark}{actions} next;"
 
 
-def _to(collector: SampleCollector, domain: int, point: str) -> str:
-    where = f"collector_set={collector.set_id},obs_domain={domain},obs_point={point}"
-    return f"sample(probability={collector.probability},{where});"
+def _sample_action(collector: SampleCollector, domain: int, point: str) -> str:
+    target = f"collector_set={collector.set_id},obs_domain={domain},obs_point={point}"
+    return f"sample(probability={collector.probability},{target});"
 
 
 def _domain(db: Engine, app: str) -> int:
     """The observation domain of a Sampling_App; 0 if there is none."""
-    found = (db.get(SamplingApp, ref) for ref in db.find(SamplingApp, "type", app))
-    return next((row.id for row in found if row is not None), 0)
+    apps = (db.get(SamplingApp, ref) for ref in db.find(SamplingApp, "type", app))
+    return next((row.id for row in apps if row is not None), 0)

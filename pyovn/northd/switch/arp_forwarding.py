@@ -18,26 +18,28 @@ FLOOD_L2 = f'outport = "_MC_flood_l2"; {OUTPUT}'
 FLOOD_UNKNOWN = f'outport = "_MC_unknown"; {OUTPUT}'
 
 
-def request_flows(side: PeerPort, address: str) -> Iterator[Flow]:
-    """Flows that send broadcast ARP or ND requests for a router's `address` to the switch port that connects to the
-    router.
-    """
+def request_flows(port: PeerPort, address: str) -> Iterator[Flow]:
+    """Flows that send broadcast ARP or ND requests for a router's `address` to the router's switch port."""
     if ":" in address:
         match = f"flags[1] == 0 && eth.mcast && nd_ns && nd.target == {address}"
     else:
         match = f"flags[1] == 0 && eth.dst == ff:ff:ff:ff:ff:ff && arp.op == 1 && arp.tpa == {address}"
-        if side.is_shared:
+        if port.is_shared:
             # Flood a gratuitous ARP for the address, because all VMs must see it.
-            yield Flow(LOOKUP, 90, f"{match} && arp.spa == {address}", FLOOD_L2, hint=side.uuid)
-    if side.half is None:
-        yield Flow(LOOKUP, 80, match, _bring(side, side.json), hint=side.uuid)
+            yield Flow(LOOKUP, 90, f"{match} && arp.spa == {address}", FLOOD_L2, hint=port.uuid)
+
+    to_router = _output_actions(port, port.json)
+    if port.redirect is None:
+        yield Flow(LOOKUP, 80, match, to_router, hint=port.uuid)
     else:
-        yield Flow(LOOKUP, 80, f"{match} && {resident(side.half)}", _bring(side, side.json), hint=side.uuid)
-        yield Flow(LOOKUP, 80, f"{match} && !{resident(side.half)}", _bring(side, quoted(side.half)), hint=side.uuid)
+        on_gateway = resident(port.redirect)
+        to_gateway = _output_actions(port, quoted(port.redirect))
+        yield Flow(LOOKUP, 80, f"{match} && {on_gateway}", to_router, hint=port.uuid)
+        yield Flow(LOOKUP, 80, f"{match} && !{on_gateway}", to_gateway, hint=port.uuid)
 
 
-def _bring(side: PeerPort, exit_: str) -> str:
+def _output_actions(port: PeerPort, outport: str) -> str:
     # Also send a copy to ports with the address `unknown`, unless the switch has only router ports.
-    return (
-        f"clone {{outport = {exit_}; output; }}; {FLOOD_UNKNOWN}" if side.is_shared else f"outport = {exit_}; {OUTPUT}"
-    )
+    if port.is_shared:
+        return f"clone {{outport = {outport}; output; }}; {FLOOD_UNKNOWN}"
+    return f"outport = {outport}; {OUTPUT}"

@@ -27,37 +27,33 @@ def parse_proxy(text: str) -> Addresses | None:
     """Parse `[MAC] IP[/LEN]…`; None if the text is invalid. A missing MAC address is returned as all zeros."""
     if (with_mac := parse_addresses(text)) is not None:
         return with_mac
-    found = parse_addresses(f"{NO_MAC} {text}")
-    return found if found and (found.ipv4 or found.ipv6) else None
+    addresses = parse_addresses(f"{NO_MAC} {text}")
+    return addresses if addresses and (addresses.ipv4 or addresses.ipv6) else None
 
 
-def proxied(port: SwitchPort) -> Addresses | None:
+def proxy_addresses(port: SwitchPort) -> Addresses | None:
     """The parsed `arp_proxy` option of a port that connects to a router; None if it is missing or invalid."""
-    return (
-        parse_proxy(port.options[SwitchPortOptions.arp_proxy])
-        if port.peer and SwitchPortOptions.arp_proxy in port.options
-        else None
-    )
+    if not port.peer or SwitchPortOptions.arp_proxy not in port.options:
+        return None
+    return parse_proxy(port.options[SwitchPortOptions.arp_proxy])
 
 
 def own_mac(port: SwitchPort) -> str | None:
     """The MAC address in a port's `arp_proxy`; None if the option names none."""
-    found = proxied(port)
-    return found.mac if found and found.mac != NO_MAC else None
+    addresses = proxy_addresses(port)
+    return addresses.mac if addresses and addresses.mac != NO_MAC else None
 
 
 def router_macs(db: Engine, peer: RouterPort) -> str:
-    """The destination MAC addresses that a router port accepts, formatted for a match: its own and that of its peer's
-    `arp_proxy`.
-    """
-    side = switch_port(db, peer.peer) if peer.peer else None
-    proxy = own_mac(side) if side else None
+    """The MAC addresses that a router port accepts, for a match: its own and that of its peer's `arp_proxy`."""
+    port = switch_port(db, peer.peer) if peer.peer else None
+    proxy = own_mac(port) if port else None
     return f"{{ {proxy}, {peer.mac} }}" if proxy else peer.mac
 
 
 def _by_switch(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
     port = switch_port(db, ref)
-    if port is not None and proxied(port) is not None:
+    if port is not None and proxy_addresses(port) is not None:
         yield port.switch, True
 
 
@@ -71,9 +67,7 @@ def has_proxy(db: Engine, switch: str) -> bool:
 
 
 def _gateway(db: Engine, port: SwitchPort, peer: RouterPort) -> str | None:
-    """The port whose chassis alone may answer requests from a physical network; None if there is no such network, or no
-    such chassis.
-    """
+    """The port whose chassis alone may answer requests from a physical network, if there are both."""
     if gateway_chassis(db, peer.router) and ports_of_type(db, port.switch, "localnet"):
         return port.name
     return arp_responder_port(db, peer)
@@ -81,43 +75,33 @@ def _gateway(db: Engine, port: SwitchPort, peer: RouterPort) -> str | None:
 
 def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Answers ARP and ND requests for the `arp_proxy` networks, unless they come from a router."""
-    proxy = proxied(port)
+    proxy = proxy_addresses(port)
     peer = router_port(db, port.peer) if port.peer else None
     if proxy is None or peer is None:
         return
+
     mac = own_mac(port) or peer.mac
-    asked = f"{SKIP_ARP_REPLY} == 0 &&"
+    not_from_router = f"{SKIP_ARP_REPLY} == 0 &&"
     gateway = _gateway(db, port, peer)
     flows = []
     if proxy.ipv4:
         networks = ",".join(f"{network.address}/{network.prefix}" for network in proxy.ipv4)
-        flows.append(
-            Flow(
-                Stage.LS_IN_ARP_RSP,
-                30,
-                f"{asked} arp.op == 1 && arp.tpa == {{{networks}}}",
-                arp_reply(mac),
-                hint=port.uuid,
-            )
-        )
+        match = f"{not_from_router} arp.op == 1 && arp.tpa == {{{networks}}}"
+        flows.append(Flow(Stage.LS_IN_ARP_RSP, 30, match, arp_reply(mac), hint=port.uuid))
     if proxy.ipv6:
         targets = ", ".join(f"{network.address}/{network.prefix}" for network in proxy.ipv6)
         groups = ", ".join(
             f"{network.address}/{network.prefix}, {network.solicited_node}/{network.prefix}" for network in proxy.ipv6
         )
-        match = f"{asked} nd_ns && ip6.dst == {{ {groups} }} && nd.target == {{ {targets} }}"
+        match = f"{not_from_router} nd_ns && ip6.dst == {{ {groups} }} && nd.target == {{ {targets} }}"
         advert = f"eth.src = {mac}; ip6.src = nd.target; nd.target = nd.target; nd.tll = {mac}; {SEND_BACK}"
         meter = controller_meter(db, port.switch, "nd-na")
         flows.append(Flow(Stage.LS_IN_ARP_RSP, 30, match, f"nd_na_router {{ {advert} }};", hint=port.uuid, meter=meter))
+
     for flow in flows:
         yield flow
         if gateway:
             # Every chassis receives a request from a physical network. If all answered, the physical switches would
             # learn the MAC address on any of them.
-            yield Flow(
-                Stage.LS_IN_ARP_RSP,
-                31,
-                f"{flow.match} && flags.localnet == 1 && !{resident(gateway)}",
-                NEXT,
-                hint=port.uuid,
-            )
+            match = f"{flow.match} && flags.localnet == 1 && !{resident(gateway)}"
+            yield Flow(Stage.LS_IN_ARP_RSP, 31, match, NEXT, hint=port.uuid)

@@ -1,6 +1,4 @@
-"""ARP and ND responders: requests for known addresses are answered on the sender's chassis, instead of
-being flooded.
-"""
+"""ARP and ND responders: the sender's chassis answers requests for known addresses, instead of flooding them."""
 
 from __future__ import annotations
 
@@ -46,48 +44,43 @@ def solicitation(network: Network) -> str:
 
 def replies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Flows that answer ARP requests and neighbor solicitations for a port's addresses."""
-    if not _is_answered_for(db, port):
+    if not _has_responder(db, port):
         return
     meter = controller_meter(db, port.switch, "nd-na")
     nd_action = "nd_na_router" if port.is_router else "nd_na"
     # Let only the VM's chassis answer requests from a physical network, because every chassis receives them.
-    where = ""
+    residency = ""
     if ports_of_type(db, port.switch, "localnet"):
-        where = f" && ((flags.localnet == 1 && is_chassis_resident({port.json})) || flags.localnet == 0)"
+        residency = f" && ((flags.localnet == 1 && is_chassis_resident({port.json})) || flags.localnet == 0)"
     for addresses in port.addresses:
         for network in addresses.ipv4:
-            asked = arp_request(network.address)
-            yield from _answer(port, asked, where, arp_reply(addresses.mac, network.address))
+            request = arp_request(network.address)
+            yield from _reply_flows(port, request, residency, arp_reply(addresses.mac, network.address))
         for network in addresses.ipv6:
-            asked = solicitation(network)
-            yield from _answer(port, asked, where, nd_reply(nd_action, addresses.mac, network.address), meter)
+            request = solicitation(network)
+            yield from _reply_flows(
+                port, request, residency, nd_reply(nd_action, addresses.mac, network.address), meter
+            )
 
 
-def addressed_to_owner(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """On a switch with `arp_proxy`, unicast ARP and ND requests for a port's address go to that port instead of the
-    proxy.
-    """
-    if not has_proxy(db, port.switch) or not _is_answered_for(db, port):
+def unicast_requests(db: Engine, port: SwitchPort) -> Iterator[Flow]:
+    """With `arp_proxy`, unicast ARP and ND requests for a port's address go to that port instead of the proxy."""
+    if not has_proxy(db, port.switch) or not _has_responder(db, port):
         return
     meter = controller_meter(db, port.switch, "nd-na")
     for addresses in port.addresses:
         for network in addresses.ipv4:
-            yield Flow(
-                ARP_RSP,
-                50,
-                f"arp.tpa == {network.address} && arp.op == 1 && eth.dst == {addresses.mac}",
-                NEXT,
-                hint=port.uuid,
-            )
+            match = f"arp.tpa == {network.address} && arp.op == 1 && eth.dst == {addresses.mac}"
+            yield Flow(ARP_RSP, 50, match, NEXT, hint=port.uuid)
         for network in addresses.ipv6:
             match = f"nd_ns && ip6.dst == {network.address} && nd.target == {network.address}"
             yield Flow(ARP_RSP, 50, match, NEXT, hint=port.uuid, meter=meter)
 
 
-def _is_answered_for(db: Engine, port: SwitchPort) -> bool:
-    holder = switch(db, port.switch)
+def _has_responder(db: Engine, port: SwitchPort) -> bool:
+    own_switch = switch(db, port.switch)
     # With `vlan-passthru`, do not answer ARP or ND: the target may be in another VLAN.
-    if holder is None or holder.carries_vlans or port.unknown or port.type in ("virtual", "external"):
+    if own_switch is None or own_switch.carries_vlans or port.unknown or port.type in ("virtual", "external"):
         return False
     if port.is_vif and SwitchPortOptions.disable_arp_nd_rsp(port.options):
         return False
@@ -101,7 +94,9 @@ def _is_up(db: Engine, ref: str) -> bool:
     return row is not None and row.up is True
 
 
-def _answer(port: SwitchPort, asked: str, where: str, reply: str, meter: str | None = None) -> Iterator[Flow]:
-    yield Flow(ARP_RSP, 50, asked + where, reply, hint=port.uuid, meter=meter)
+def _reply_flows(
+    port: SwitchPort, request: str, residency: str, reply: str, meter: str | None = None
+) -> Iterator[Flow]:
+    yield Flow(ARP_RSP, 50, request + residency, reply, hint=port.uuid, meter=meter)
     # Do not answer a port's request for its own address, because the VM would take the reply for an address conflict.
-    yield Flow(ARP_RSP, 100, f"{asked} && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)
+    yield Flow(ARP_RSP, 100, f"{request} && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)

@@ -18,7 +18,7 @@ from pyovn.northd.registers import (
     NETWORK_FUNCTION_ID,
     SKIP_ARP_REPLY,
 )
-from pyovn.northd.switch.acl_policy import policy
+from pyovn.northd.switch.acl_policy import policy_of
 from pyovn.northd.switch.traits import Switching
 from pyovn.northd.topology import SwitchPort, redirect_port_of
 from pyovn.query import Engine
@@ -37,7 +37,7 @@ PASS_BY_DEFAULT = (
 )  # fmt: skip
 """The stages whose default flow continues in the next stage."""
 
-NEIGHBOR_TALK = "nd || nd_rs || nd_ra || mldv1 || mldv2"
+ND_OR_MLD = "nd || nd_rs || nd_ra || mldv1 || mldv2"
 TOO_BIG = "(ip4 && icmp4.type == 3 && icmp4.code == 4)"
 TOO_BIG_V6 = "(ip6 && icmp6.type == 2 && icmp6.code == 0)"
 
@@ -52,7 +52,7 @@ def conntrack(db: Engine, traits: Switching) -> Iterator[Flow]:
     """Flows that send packets to conntrack as the register bits request, and exempt packets that never need it."""
     # Keep ND and MLD out of conntrack, because they do not belong to connections.
     for stage in (Stage.LS_IN_PRE_LB, Stage.LS_OUT_PRE_LB):
-        yield Flow(stage, 110, NEIGHBOR_TALK, NEXT)
+        yield Flow(stage, 110, ND_OR_MLD, NEXT)
         # Multicast is not load balanced.
         yield Flow(stage, 110, "eth.mcast", NEXT)
         # Packets of a stateless ACL bypass conntrack.
@@ -73,21 +73,17 @@ OBSERVATION = "ct_mark.obs_stage = reg8[19..20]; ct_mark.obs_collector_id = reg8
 
 
 def commits() -> Iterator[Flow]:
-    """Commits a connection with the state that later packets need: the ACL that allowed it, its samples, its network
-    function.
-    """
+    """Commit a connection with the state that later packets need: its ACL, its samples and its network function."""
     for stage in (Stage.LS_IN_STATEFUL, Stage.LS_OUT_STATEFUL):
         for labelled, observation in ((0, ""), (1, OBSERVATION)):
-            allowed = (
+            marks = (
                 f"ct_mark.blocked = 0; ct_mark.allow_established = {ACL_PERSIST}; "
                 f"{observation}ct_label.acl_id = reg2[16..31]; "
             )
-            wanted = f"{COMMIT_WANTED} == 1 && {ACL_LABEL} == {labelled}"
-            redirected = f"ct_label.nf = 1; ct_label.nf_id = {NETWORK_FUNCTION_ID}; "
-            yield Flow(
-                stage, 110, f"{wanted} && {NETWORK_FUNCTION} == 1", f"ct_commit {{ {allowed}{redirected}}}; next;"
-            )
-            yield Flow(stage, 100, wanted, f"ct_commit {{ {allowed}ct_label.nf = 0; ct_label.nf_id = 0; }}; next;")
+            match = f"{COMMIT_WANTED} == 1 && {ACL_LABEL} == {labelled}"
+            commit = f"ct_commit {{ {marks}ct_label.nf = 1; ct_label.nf_id = {NETWORK_FUNCTION_ID}; }}; next;"
+            yield Flow(stage, 110, f"{match} && {NETWORK_FUNCTION} == 1", commit)
+            yield Flow(stage, 100, match, f"ct_commit {{ {marks}ct_label.nf = 0; ct_label.nf_id = 0; }}; next;")
 
 
 def service_monitor(db: Engine, traits: Switching) -> Iterator[Flow]:
@@ -96,28 +92,29 @@ def service_monitor(db: Engine, traits: Switching) -> Iterator[Flow]:
         yield Flow(stage, 110, "eth.dst == $svc_monitor_mac", NEXT)
     for stage in (Stage.LS_OUT_PRE_ACL, Stage.LS_OUT_PRE_LB):
         yield Flow(stage, 110, "eth.src == $svc_monitor_mac", NEXT)
-    answered = "eth.dst == $svc_monitor_mac && (tcp || icmp || icmp6)"
-    yield Flow(Stage.LS_IN_L2_LKUP, 110, answered, "handle_svc_check(inport);", meter=traits.monitor_meter)
+    is_reply = "eth.dst == $svc_monitor_mac && (tcp || icmp || icmp6)"
+    yield Flow(Stage.LS_IN_L2_LKUP, 110, is_reply, "handle_svc_check(inport);", meter=traits.monitor_meter)
 
 
 def router_and_localnet_bypass(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Flows that let packets from routers skip port security and ARP proxies, and packets of router, switch and
-    localnet ports bypass conntrack.
+    """Packets of router, switch and localnet ports bypass conntrack.
+
+    Those from routers also skip port security and ARP proxies.
     """
     if port.is_router and port.enabled:
         for name in (port.name, redirect_port_of(db, port.uuid)):
             if name is not None:
-                marked = f"{SKIP_ARP_REPLY} = 1; next;"
-                yield Flow(
-                    Stage.LS_IN_CHECK_PORT_SEC, 70, f"inport == {quoted(name)}", marked, hint=port.uuid, port=name
-                )
+                match = f"inport == {quoted(name)}"
+                actions = f"{SKIP_ARP_REPLY} = 1; next;"
+                yield Flow(Stage.LS_IN_CHECK_PORT_SEC, 70, match, actions, hint=port.uuid, port=name)
+
     if not port.peer and port.type not in ("switch", "localnet"):
         return
-    asked = policy(db, port.switch)
+    policy = policy_of(db, port.switch)
     # Do not bypass conntrack for a localnet port on a switch with VIPs, because its packets may need load balancing.
-    if port.is_localnet and asked.has_vips:
+    if port.is_localnet and policy.has_vips:
         return
     yield Flow(Stage.LS_IN_PRE_LB, 110, f"ip && inport == {port.json}", NEXT, hint=port.uuid, port=port.name)
     # With stateful ACLs, keep `ct_state` for the `to-lport` ACLs.
-    leave = NEXT if asked.stateful_acls or port.type == "switch" else UNTRACK
-    yield Flow(Stage.LS_OUT_PRE_LB, 110, f"ip && outport == {port.json}", leave, hint=port.uuid, port=port.name)
+    actions = NEXT if policy.stateful_acls or port.type == "switch" else UNTRACK
+    yield Flow(Stage.LS_OUT_PRE_LB, 110, f"ip && outport == {port.json}", actions, hint=port.uuid, port=port.name)

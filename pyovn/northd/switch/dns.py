@@ -8,7 +8,7 @@ from pyovn.northd.copp import controller_meter
 from pyovn.northd.flow import NEXT, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.registers import ACL_ALLOW, DNS_RESULT
-from pyovn.northd.switch.acl_policy import policy
+from pyovn.northd.switch.acl_policy import policy_of
 from pyovn.northd.topology import Switch
 from pyovn.query import Engine, index, query
 from pyovn.schemas.nb import DNS, LogicalSwitch
@@ -18,7 +18,9 @@ QUERY = "udp.dst == 53"
 
 def _with_records(db: Engine, ref: str) -> Iterator[tuple[str, bool]]:
     row = db.get(DNS, ref)
-    for switch in db.referrers(LogicalSwitch, "dns_records", ref) if row and row.records else ():
+    if row is None or not row.records:
+        return
+    for switch in db.referrers(LogicalSwitch, "dns_records", ref):
         yield switch, True
 
 
@@ -42,5 +44,5 @@ def answers(db: Engine, switch: Switch) -> Iterator[Flow]:
         back = f"{swap}; outport = inport; flags.loopback = 1; output;"
         yield Flow(Stage.LS_IN_DNS_RESPONSE, 100, f"{QUERY} && {DNS_RESULT}", back)
     # The answer bypasses `to-lport` ACLs.
-    commit = "ct_commit; " if policy(db, switch.uuid).is_stateful else ""
+    commit = "ct_commit; " if policy_of(db, switch.uuid).is_stateful else ""
     yield Flow(Stage.LS_OUT_ACL_EVAL, 34000, "flags.from_ctrl && udp.src == 53", f"{ACL_ALLOW} = 1; {commit}{NEXT}")

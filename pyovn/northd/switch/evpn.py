@@ -4,11 +4,12 @@ from __future__ import annotations
 
 from collections.abc import Iterator
 
+from pyovn.northd import topology
 from pyovn.northd.flow import ALWAYS, DROP, NEXT, OUTPUT, UNTRACK, Flow
 from pyovn.northd.pipeline import Stage
 from pyovn.northd.settings import number64
-from pyovn.northd.switch.acl_policy import policy
-from pyovn.northd.topology import Switch, switch, unknown_ports
+from pyovn.northd.switch.acl_policy import policy_of
+from pyovn.northd.topology import Switch, unknown_ports
 from pyovn.query import Engine, query, some
 from pyovn.schemas.nb import LogicalSwitch
 from pyovn.schemas.nb_settings import SwitchConfig
@@ -32,20 +33,18 @@ SWITCHES = some(LogicalSwitch, lambda row: VNI in row.other_config)
 """Switches with `dynamic-routing-vni`."""
 
 
-def is_evpn(facts: Switch) -> bool:
+def is_evpn(switch: Switch) -> bool:
     """Whether the switch has a valid VNI."""
-    return 0 <= number64(facts.other_config, VNI, -1) <= MAX_VNI
+    return 0 <= number64(switch.other_config, VNI, -1) <= MAX_VNI
 
 
 @query
 def announces_addresses(db: Engine, ref: str) -> bool:
     """Whether an EVPN switch advertises IP addresses as well as MAC addresses."""
-    facts = switch(db, ref)
-    return (
-        facts is not None
-        and is_evpn(facts)
-        and "ip" in SwitchConfig.dynamic_routing_redistribute(facts.other_config).split(",")
-    )
+    switch = topology.switch(db, ref)
+    if switch is None or not is_evpn(switch):
+        return False
+    return "ip" in SwitchConfig.dynamic_routing_redistribute(switch.other_config).split(",")
 
 
 def datapath_ids(config: dict[str, str]) -> dict[str, str]:
@@ -63,16 +62,16 @@ def fits(option: str, value: str) -> bool:
     return all(len(name.encode()) <= MAX_INTERFACE_NAME for name in names)
 
 
-def other_vteps(db: Engine, facts: Switch) -> Iterator[Flow]:
+def other_vteps(db: Engine, switch: Switch) -> Iterator[Flow]:
     """Flows for packets from and to other VTEPs."""
-    if is_evpn(facts):
-        yield from _untracked(db, facts)
-        yield from _unknown_destinations(db, facts)
+    if is_evpn(switch):
+        yield from _conntrack_bypass(db, switch)
+        yield from _unknown_destinations(db, switch)
 
 
-def _untracked(db: Engine, facts: Switch) -> Iterator[Flow]:
+def _conntrack_bypass(db: Engine, switch: Switch) -> Iterator[Flow]:
     """Packets from and to other VTEPs skip conntrack, because they have no conntrack zone."""
-    stateful = policy(db, facts.uuid).stateful_acls
+    stateful = policy_of(db, switch.uuid).stateful_acls
     if stateful:
         yield Flow(Stage.LS_IN_PRE_ACL, 110, "from_evpn_vtep", NEXT)
         yield Flow(Stage.LS_OUT_PRE_ACL, 110, "to_evpn_vtep", NEXT)
@@ -80,23 +79,22 @@ def _untracked(db: Engine, facts: Switch) -> Iterator[Flow]:
     yield Flow(Stage.LS_OUT_PRE_LB, 110, "to_evpn_vtep", NEXT if stateful else UNTRACK)
 
 
-def _unknown_destinations(db: Engine, facts: Switch) -> Iterator[Flow]:
+def _unknown_destinations(db: Engine, switch: Switch) -> Iterator[Flow]:
     """Flows that look up unknown MAC addresses in the local and the remote FDB.
 
     The remote entry wins, unless `dynamic-routing-fdb-prefer-local` is set.
     """
-    yield Flow(
-        Stage.LS_IN_L2_LKUP, 0, ALWAYS, f"outport = get_fdb(eth.dst); remote_outport = get_remote_fdb(eth.dst); {NEXT}"
-    )
-    nowhere = 'outport == "none" && remote_outport == "none"'
-    if unknown_ports(db, facts.uuid):
-        yield Flow(UNKNOWN, 50, nowhere, f'outport = "_MC_unknown"; {OUTPUT}')
+    lookup = f"outport = get_fdb(eth.dst); remote_outport = get_remote_fdb(eth.dst); {NEXT}"
+    yield Flow(Stage.LS_IN_L2_LKUP, 0, ALWAYS, lookup)
+    is_unknown = 'outport == "none" && remote_outport == "none"'
+    if unknown_ports(db, switch.uuid):
+        yield Flow(UNKNOWN, 50, is_unknown, f'outport = "_MC_unknown"; {OUTPUT}')
     else:
-        yield Flow(UNKNOWN, 50, nowhere, DROP, desc="No L2 destination")
-    there = f"outport = remote_outport; {OUTPUT}"
-    if SwitchConfig.dynamic_routing_fdb_prefer_local(facts.other_config):
-        yield Flow(UNKNOWN, 25, 'outport == "none"', there)
+        yield Flow(UNKNOWN, 50, is_unknown, DROP, desc="No L2 destination")
+    to_remote = f"outport = remote_outport; {OUTPUT}"
+    if SwitchConfig.dynamic_routing_fdb_prefer_local(switch.other_config):
+        yield Flow(UNKNOWN, 25, 'outport == "none"', to_remote)
         yield Flow(UNKNOWN, 0, ALWAYS, OUTPUT)
     else:
         yield Flow(UNKNOWN, 25, 'remote_outport == "none"', OUTPUT)
-        yield Flow(UNKNOWN, 0, ALWAYS, there)
+        yield Flow(UNKNOWN, 0, ALWAYS, to_remote)

@@ -18,26 +18,26 @@ from pyovn.query import Engine
 STAGE = Stage.LS_IN_EXTERNAL_PORT
 
 
-def only_its_chassis(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Flows that drop an external host's packets and ARP or ND requests for a router, on every chassis except the one
-    that has bound the external port.
-    """
+def other_chassis_drops(db: Engine, port: SwitchPort) -> Iterator[Flow]:
+    """Drop an external host's packets and ARP or ND requests for a router, except on the external port's chassis."""
     if port.type != "external":
         return
-    sides = (switch_port(db, ref) for ref in sides_towards_routers(db, port.switch))
-    routers = [router for side in sides if side for router in side.addresses]
-    for localnet, own, router in product(ports_of_type(db, port.switch, "localnet"), port.addresses, routers):
-        yield from _barred_from(router, port, f"inport == {quoted(localnet)} && eth.src == {own.mac}", localnet)
+    peers = (switch_port(db, ref) for ref in sides_towards_routers(db, port.switch))
+    routers = [router for peer in peers if peer for router in peer.addresses]
+    for localnet, addresses, router in product(ports_of_type(db, port.switch, "localnet"), port.addresses, routers):
+        yield from _drop_flows(router, port, f"inport == {quoted(localnet)} && eth.src == {addresses.mac}", localnet)
 
 
-def _barred_from(router: Addresses, port: SwitchPort, sender: str, localnet: str) -> Iterator[Flow]:
+def _drop_flows(router: Addresses, port: SwitchPort, sender: str, localnet: str) -> Iterator[Flow]:
     elsewhere = f"!is_chassis_resident({port.json})"
     for network in router.ipv4:
         match = f"{sender} && {elsewhere} && arp.tpa == {network.address} && arp.op == 1"
         yield Flow(STAGE, 100, match, DROP, hint=port.uuid, port=localnet, desc="Drop ARP for unknown router ports")
     for network in router.ipv6:
-        asked = f"nd_ns && ip6.dst == {{{network.address}, {network.solicited_node}}} && nd.target == {network.address}"
-        match = f"{sender} && {elsewhere} && {asked}"
+        solicitation = (
+            f"nd_ns && ip6.dst == {{{network.address}, {network.solicited_node}}} && nd.target == {network.address}"
+        )
+        match = f"{sender} && {elsewhere} && {solicitation}"
         yield Flow(STAGE, 100, match, DROP, hint=port.uuid, port=localnet, desc="Drop ND for unbound router ports")
     match = f"{sender} && eth.dst == {router.mac} && {elsewhere}"
     yield Flow(

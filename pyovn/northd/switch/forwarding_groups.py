@@ -15,10 +15,11 @@ from pyovn.schemas.nb import ForwardingGroup
 def group(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
     """Flows of a forwarding group; yields the switch with each flow."""
     row = db.get(ForwardingGroup, ref)
-    for switch in switches_with(db, "forwarding_groups", ref) if row and row.child_port else ():
-        assert row is not None
-        asked = f"arp.tpa == {row.vip} && arp.op == 1"
-        yield switch, Flow(Stage.LS_IN_ARP_RSP, 50, asked, arp_reply(row.vmac, row.vip), hint=ref)
-        alive = 'liveness="true",' if row.liveness else ""
-        chosen = f"fwd_group({alive}childports={','.join(map(quoted, row.child_port))});"
-        yield switch, Flow(Stage.LS_IN_L2_LKUP, 50, f"eth.dst == {row.vmac}", chosen, hint=ref)
+    if row is None or not row.child_port:
+        return
+    for switch in switches_with(db, "forwarding_groups", ref):
+        request = f"arp.tpa == {row.vip} && arp.op == 1"
+        yield switch, Flow(Stage.LS_IN_ARP_RSP, 50, request, arp_reply(row.vmac, row.vip), hint=ref)
+        liveness = 'liveness="true",' if row.liveness else ""
+        actions = f"fwd_group({liveness}childports={','.join(map(quoted, row.child_port))});"
+        yield switch, Flow(Stage.LS_IN_L2_LKUP, 50, f"eth.dst == {row.vmac}", actions, hint=ref)

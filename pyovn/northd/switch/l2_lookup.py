@@ -8,7 +8,7 @@ from pyovn.northd.flow import DROP, OUTPUT, Flow, quoted
 from pyovn.northd.registers import FROM_NETWORK_FUNCTION
 from pyovn.northd.router.gateway import arp_responder_chassis, resident
 from pyovn.northd.router.nat import EXTERNAL_MACS
-from pyovn.northd.router.peer_ports import facing
+from pyovn.northd.router.peer_ports import make_peer_port
 from pyovn.northd.switch.arp_forwarding import FLOOD_L2, FLOOD_UNKNOWN, LOOKUP, request_flows
 from pyovn.northd.switch.arp_proxy import router_macs
 from pyovn.northd.switch.traits import Switching
@@ -40,21 +40,19 @@ def unicast(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         return
     peer = router_port(db, port.peer) if port.peer else None
     if peer is None:
-        yield from (
-            Flow(LOOKUP, 50, f"eth.dst == {addresses.mac}", _reached(db, port), hint=port.uuid)
-            for addresses in port.addresses
-        )
+        for addresses in port.addresses:
+            yield Flow(LOOKUP, 50, f"eth.dst == {addresses.mac}", _output_actions(db, port), hint=port.uuid)
         return
+
     macs = router_macs(db, peer)
-    half = redirect_port_of(db, port.uuid)
-    if half is not None:
-        afar = _reached(db, port, quoted(half))
-        yield Flow(LOOKUP, 50, f"eth.dst == {peer.mac} && !{resident(half)}", afar, hint=port.uuid)
-        yield Flow(LOOKUP, 50, f"eth.dst == {macs} && {resident(half)}", _reached(db, port), hint=port.uuid)
+    redirect = redirect_port_of(db, port.uuid)
+    if redirect is None:
+        match = f"eth.dst == {macs}{arp_responder_chassis(db, peer)}"
     else:
-        yield Flow(
-            LOOKUP, 50, f"eth.dst == {macs}{arp_responder_chassis(db, peer)}", _reached(db, port), hint=port.uuid
-        )
+        to_gateway = _output_actions(db, port, quoted(redirect))
+        yield Flow(LOOKUP, 50, f"eth.dst == {peer.mac} && !{resident(redirect)}", to_gateway, hint=port.uuid)
+        match = f"eth.dst == {macs} && {resident(redirect)}"
+    yield Flow(LOOKUP, 50, match, _output_actions(db, port), hint=port.uuid)
 
 
 def _is_learned(port: SwitchPort) -> bool:
@@ -62,15 +60,15 @@ def _is_learned(port: SwitchPort) -> bool:
     return port.is_vif and port.unknown and SwitchPortOptions.force_fdb_lookup(port.options)
 
 
-def _reached(db: Engine, port: SwitchPort, exit_: str | None = None) -> str:
-    """The actions that output a packet to the port (or to `exit_`); a drop if the port is disabled."""
+def _output_actions(db: Engine, port: SwitchPort, outport: str | None = None) -> str:
+    """The actions that output a packet to the port (or to `outport`); a drop if the port is disabled."""
     if not port.enabled:
         return DROP
     # `pkt_clone_type=mc_unknown`: ports with unknown addresses get a copy.
-    copied = port.is_vif and SwitchPortOptions.pkt_clone_type(port.options).lower() == "mc_unknown"
-    if copied and unknown_ports(db, port.switch):
+    is_cloned = port.is_vif and SwitchPortOptions.pkt_clone_type(port.options).lower() == "mc_unknown"
+    if is_cloned and unknown_ports(db, port.switch):
         return f'clone {{outport = {port.json}; output; }};outport = "_MC_unknown"; {OUTPUT}'
-    return f"outport = {exit_ or port.json}; {OUTPUT}"
+    return f"outport = {outport or port.json}; {OUTPUT}"
 
 
 def router_addresses(db: Engine, port: SwitchPort) -> Iterator[Flow]:
@@ -78,11 +76,12 @@ def router_addresses(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     peer = router_port(db, port.peer) if port.peer else None
     if peer is None or not peer.enabled:
         return
-    side = facing(db, port, peer.uuid)
+    side = make_peer_port(db, port, peer.uuid)
     for network in (*peer.ipv4, *peer.ipv6):
         yield from request_flows(side, network.address)
     if side.is_shared:
         # A router's own ARP and ND broadcasts are flooded to VMs only, not to other routers.
-        asks = "eth.dst == ff:ff:ff:ff:ff:ff && (arp.op == 1 || rarp.op == 3 || nd_ns)"
-        macs = ", ".join((peer.mac, *(mac for mac in EXTERNAL_MACS(db, peer.router) if mac != peer.mac)))
-        yield Flow(LOOKUP, 75, f"eth.src == {{{macs}}} && {asks}", FLOOD_L2)
+        is_request = "eth.dst == ff:ff:ff:ff:ff:ff && (arp.op == 1 || rarp.op == 3 || nd_ns)"
+        nat_macs = [mac for mac in EXTERNAL_MACS(db, peer.router) if mac != peer.mac]
+        macs = ", ".join([peer.mac, *nat_macs])
+        yield Flow(LOOKUP, 75, f"eth.src == {{{macs}}} && {is_request}", FLOOD_L2)

@@ -17,9 +17,18 @@ from pyovn.schemas.nb import LogicalSwitch, LogicalSwitchPort, Mirror, MirrorRul
 ALL = 100
 """The priority of the flow that mirrors all packets. Mirror rules take precedence."""
 
-SIDES = (
-    ("from-lport", "inport", Stage.LS_IN_MIRROR),
-    ("to-lport", "outport", Stage.LS_OUT_MIRROR),
+
+class Direction(NamedTuple):
+    """A value of a mirror's `filter`, with the field that holds the mirrored port and the stage that copies."""
+
+    filter: str
+    field: str
+    stage: Stage
+
+
+DIRECTIONS = (
+    Direction("from-lport", "inport", Stage.LS_IN_MIRROR),
+    Direction("to-lport", "outport", Stage.LS_OUT_MIRROR),
 )
 
 
@@ -37,42 +46,45 @@ class Target(NamedTuple):
 @query
 def is_port(db: Engine, name: str) -> bool:
     """Whether some switch or router has a port with this name."""
-    routers = router_port_named(db, name)
-    return any(switch_port(db, ref) for ref in db.find(LogicalSwitchPort, "name", name)) or (
-        routers is not None and router_port(db, routers) is not None
-    )
+    router_ref = router_port_named(db, name)
+    if any(switch_port(db, ref) for ref in db.find(LogicalSwitchPort, "name", name)):
+        return True
+    return router_ref is not None and router_port(db, router_ref) is not None
 
 
 def targets(db: Engine, port: SwitchPort) -> Iterator[Target]:
     """The targets of a port's mirrors to logical ports."""
-    holder = switch(db, port.switch) if port.mirrors else None
+    own_switch = switch(db, port.switch) if port.mirrors else None
+    if own_switch is None:
+        return
     # The mirror port is named after its switch, so of two switches with the same name only the first gets one.
-    is_first = holder is not None and db.find(LogicalSwitch, "name", holder.name)[:1] == (port.switch,)
-    for ref in port.mirrors if is_first else ():
+    if db.find(LogicalSwitch, "name", own_switch.name)[:1] != (port.switch,):
+        return
+    for ref in port.mirrors:
         row = db.get(Mirror, ref)
-        if row is not None and holder is not None and row.type == "lport" and is_port(db, row.sink):
-            yield Target(ref, f"mp-{holder.name}-{row.sink}", row.sink)
+        if row is not None and row.type == "lport" and is_port(db, row.sink):
+            yield Target(ref, f"mp-{own_switch.name}-{row.sink}", row.sink)
 
 
 def copies(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Copies the packets that a port sends or receives."""
     for target in targets(db, port):
         row = db.get(Mirror, target.mirror)
-        for side in SIDES:
-            if row is not None and row.filter in (side[0], "both"):
-                yield from _one_way(db, port, row, target, side)
+        for direction in DIRECTIONS:
+            if row is not None and row.filter in (direction.filter, "both"):
+                yield from _direction_flows(db, port, row, target, direction)
 
 
-def _one_way(db: Engine, port: SwitchPort, row: Mirror, target: Target, side: tuple[str, str, Stage]) -> Iterator[Flow]:
-    _, field, stage = side
-    here = f"{field} == {port.json}"
-    copied = f"mirror({quoted(target.exit)}); "
-    yield Flow(stage, ALL, here, copied + NEXT)
+def _direction_flows(db: Engine, port: SwitchPort, row: Mirror, target: Target, direction: Direction) -> Iterator[Flow]:
+    _, field, stage = direction
+    of_port = f"{field} == {port.json}"
+    copy = f"mirror({quoted(target.exit)}); "
+    yield Flow(stage, ALL, of_port, copy + NEXT)
     # Copies skip conntrack and ACLs, and go straight to the last egress stage.
-    leave = f"next(pipeline=egress, table={Stage.LS_OUT_APPLY_PORT_SEC.number});"
-    yield Flow(Stage.LS_OUT_PRE_ACL, 65535, f"outport == {quoted(target.exit)}", leave)
+    skip = f"next(pipeline=egress, table={Stage.LS_OUT_APPLY_PORT_SEC.number});"
+    yield Flow(Stage.LS_OUT_PRE_ACL, 65535, f"outport == {quoted(target.exit)}", skip)
     for ref in row.mirror_rules:
         rule = db.get(MirrorRule, ref)
         if rule is not None:
-            action = copied if rule.action == "mirror" else ""
-            yield Flow(stage, ALL + rule.priority, f"{here} && ({rule.match})", action + NEXT)
+            action = copy if rule.action == "mirror" else ""
+            yield Flow(stage, ALL + rule.priority, f"{of_port} && ({rule.match})", action + NEXT)

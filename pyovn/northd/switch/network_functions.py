@@ -45,12 +45,12 @@ class Pair(NamedTuple):
     second: SwitchPort
 
 
-def redirected(db: Engine, switch: Switch) -> Iterator[Flow]:
+def redirect_flows(db: Engine, switch: Switch) -> Iterator[Flow]:
     """Packets that ACLs redirect go to the active member of the group."""
-    for ref, on_the_way_in in redirections(db, switch.uuid):
+    for ref, is_ingress in redirections(db, switch.uuid):
         group = db.get(NetworkFunctionGroup, ref)
         if group is not None:
-            yield from _through(db, switch, group, on_the_way_in)
+            yield from _group_flows(db, switch, group, is_ingress)
 
 
 def no_member(db: Engine, traits: Switching) -> Iterator[Flow]:
@@ -63,48 +63,49 @@ def no_member(db: Engine, traits: Switching) -> Iterator[Flow]:
         yield Flow(stage, 1, f"{NETWORK_FUNCTION} == 1", DROP)
 
 
-def _through(db: Engine, switch: Switch, group: NetworkFunctionGroup, on_the_way_in: bool) -> Iterator[Flow]:
-    choose = PRE_IN if on_the_way_in else PRE_OUT
-    asked = f"{REQUESTED} && {NETWORK_FUNCTION_ID} == {group.id}"
+def _group_flows(db: Engine, switch: Switch, group: NetworkFunctionGroup, is_ingress: bool) -> Iterator[Flow]:
+    """The flows that choose a group's active member, and send packets through it."""
+    stage = PRE_IN if is_ingress else PRE_OUT
+    match = f"{REQUESTED} && {NETWORK_FUNCTION_ID} == {group.id}"
     if fallback(group) == FAIL_OPEN:
-        yield Flow(choose, 10, asked, f"{NETWORK_FUNCTION} = 0; {NETWORK_FUNCTION_ID} = 0; {NEXT}")
+        yield Flow(stage, 10, match, f"{NETWORK_FUNCTION} = 0; {NETWORK_FUNCTION_ID} = 0; {NEXT}")
     function = db.get(NetworkFunction, active(db, group.uuid) or "")
     pair = pair_on(db, switch.uuid, function) if function else None
     if function is None or pair is None:
         return
-    yield Flow(choose, 99, asked, f"{NETWORK_FUNCTION_ID} = {function.id}; {NEXT}")
-    yield from _sent(function, pair, on_the_way_in=on_the_way_in)
-    yield from _passing(pair)
+    yield Flow(stage, 99, match, f"{NETWORK_FUNCTION_ID} = {function.id}; {NEXT}")
+    yield from _output_flows(function, pair, is_ingress=is_ingress)
+    yield from _bypass_flows(pair)
     for port in pair:
-        yield from _remembered(port)
+        yield from _save_tunnel_flows(port)
 
 
 def pair_on(db: Engine, switch: str, function: NetworkFunction) -> Pair | None:
     """The ports of a network function on a switch; None if it cannot be reached there."""
-    first = _standing_for(db, switch, function.inport)
-    second = _standing_for(db, switch, function.outport)
+    first = _port_or_child(db, switch, function.inport)
+    second = _port_or_child(db, switch, function.outport)
     return Pair(first, second) if first and second else None
 
 
-def _standing_for(db: Engine, switch: str, ref: str) -> SwitchPort | None:
+def _port_or_child(db: Engine, switch: str, ref: str) -> SwitchPort | None:
     """The switch port with UUID `ref` if it is on `switch`; otherwise one of its child ports on `switch`, or None."""
     children = db.find(LogicalSwitchPort, "parent_name", port_name(db, ref))
-    found = [port for each in (ref, *children) if (port := switch_port(db, each)) and port.switch == switch]
-    return min(found, key=lambda port: (port.uuid != ref, port.name), default=None)
+    ports = [port for candidate in (ref, *children) if (port := switch_port(db, candidate)) and port.switch == switch]
+    return min(ports, key=lambda port: (port.uuid != ref, port.name), default=None)
 
 
-def _sent(function: NetworkFunction, pair: Pair, *, on_the_way_in: bool) -> Iterator[Flow]:
+def _output_flows(function: NetworkFunction, pair: Pair, *, is_ingress: bool) -> Iterator[Flow]:
     """Flows that send requests to the chosen member, and replies to the member that conntrack has recorded."""
     requests = f"{REQUESTED} && {NETWORK_FUNCTION_ID} == {function.id}"
-    answers = f"{NETWORK_FUNCTION} == 1 && {IS_REQUEST} == 0 && ct_label.nf_id == {function.id}"
-    here, there = (requests, answers) if on_the_way_in else (answers, requests)
-    yield Flow(IN, 99, here, f"outport = {pair.first.json}; {OUTPUT}")
+    replies = f"{NETWORK_FUNCTION} == 1 && {IS_REQUEST} == 0 && ct_label.nf_id == {function.id}"
+    ingress_match, egress_match = (requests, replies) if is_ingress else (replies, requests)
+    yield Flow(IN, 99, ingress_match, f"outport = {pair.first.json}; {OUTPUT}")
     # The egress pipeline cannot output to another port, so the packet goes back to the L2 lookup.
-    anew = f"{FROM_NETWORK_FUNCTION} = 1; next(pipeline=ingress, table={Stage.LS_IN_L2_LKUP.number});"
-    yield Flow(OUT, 99, there, f"outport = {pair.second.json}; {anew}")
+    to_lookup = f"{FROM_NETWORK_FUNCTION} = 1; next(pipeline=ingress, table={Stage.LS_IN_L2_LKUP.number});"
+    yield Flow(OUT, 99, egress_match, f"outport = {pair.second.json}; {to_lookup}")
 
 
-def _passing(pair: Pair) -> Iterator[Flow]:
+def _bypass_flows(pair: Pair) -> Iterator[Flow]:
     """Flows that keep packets from or to a network function's own ports from being redirected again."""
     for port in pair:
         # Load the tunnel by which the packet reached the network function, so that the packet returns through that
@@ -113,13 +114,13 @@ def _passing(pair: Pair) -> Iterator[Flow]:
         yield Flow(OUT, 100, f"outport == {port.json}", NEXT)
     # Skip the earlier egress stages, because a packet that was redirected in the egress pipeline has already passed
     # them and conntrack.
-    skipped = f"next(pipeline=egress, table={OUT.number + 1});"
-    yield Flow(Stage.LS_OUT_PRE_ACL, 110, f"inport == {pair.first.json}", skipped)
+    skip = f"next(pipeline=egress, table={OUT.number + 1});"
+    yield Flow(Stage.LS_OUT_PRE_ACL, 110, f"inport == {pair.first.json}", skip)
 
 
-def _remembered(port: SwitchPort) -> Iterator[Flow]:
+def _save_tunnel_flows(port: SwitchPort) -> Iterator[Flow]:
     """Store in conntrack the tunnel by which a connection's packets reached the function."""
     for labelled, observation in ((0, ""), (1, OBSERVATION)):
-        allowed = f"ct_mark.blocked = 0; ct_mark.allow_established = {ACL_PERSIST}; ct_label.acl_id = {ACL_ID}; "
-        commit = f"ct_commit {{ {allowed}{observation}ct_label.tun_if_id = {TUNNEL_INTERFACE}; }}; {NEXT}"
+        marks = f"ct_mark.blocked = 0; ct_mark.allow_established = {ACL_PERSIST}; ct_label.acl_id = {ACL_ID}; "
+        commit = f"ct_commit {{ {marks}{observation}ct_label.tun_if_id = {TUNNEL_INTERFACE}; }}; {NEXT}"
         yield Flow(Stage.LS_OUT_STATEFUL, 120, f"outport == {port.json} && {ACL_LABEL} == {labelled}", commit)

@@ -22,7 +22,7 @@ UNDERLAY_TOO_BIG = f"({TOO_BIG} || {TOO_BIG_V6})"
 
 def switch_port_security(db: Engine, traits: Switching) -> Iterator[Flow]:
     """The port security flows that are the same for all ports of a switch."""
-    # Drop ICMP errors about tunnel packets, unless a flow of `too_big_turned_around` matches them.
+    # Drop ICMP errors about tunnel packets, unless a flow of `too_big_flows` matches them.
     yield Flow(CHECK, 105, f"{UNDERLAY_TOO_BIG} && flags.tunnel_rx == 1", DROP, desc="ICMP: packet too big")
     # Drop VLAN-tagged frames (unless `vlan-passthru` is set) and frames with a multicast source address.
     if not traits.carries_vlans:
@@ -44,19 +44,24 @@ def port_admission(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         yield Flow(CHECK, 100, f"inport == {port.json}", f"{PORT_SEC_DROP} = 1; next;", hint=port.uuid, port=port.name)
 
 
-def too_big_turned_around(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """Swaps `inport` and `outport` of an ICMP error about an oversized tunnel packet, so that it reaches the inner
-    packet's sender.
-    """
+def too_big_flows(db: Engine, port: SwitchPort) -> Iterator[Flow]:
+    """Swap `inport` and `outport` of an ICMP error about a tunnel packet, so that it reaches the inner sender."""
     if port.is_router:
-        yield from _turned_to_router(db, port)
+        yield from _router_too_big_flows(db, port)
     else:
         for addresses in port.addresses:
-            here = f"eth.src == {addresses.mac} && outport == {port.json} && !is_chassis_resident({port.json})"
-            yield Flow(CHECK, 110, f"{UNDERLAY_TOO_BIG} && {here} && flags.tunnel_rx == 1", "outport <-> inport; next;")
+            to_remote_port = (
+                f"eth.src == {addresses.mac} && outport == {port.json} && !is_chassis_resident({port.json})"
+            )
+            yield Flow(
+                CHECK,
+                110,
+                f"{UNDERLAY_TOO_BIG} && {to_remote_port} && flags.tunnel_rx == 1",
+                "outport <-> inport; next;",
+            )
 
 
-def _turned_to_router(db: Engine, port: SwitchPort) -> Iterator[Flow]:
+def _router_too_big_flows(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     peer = router_port(db, port.peer) if port.peer else None
     if peer is None:
         return

@@ -17,8 +17,9 @@ MAX_DSCP = 63
 def rule(db: Engine, ref: str) -> Iterator[tuple[str, Flow]]:
     """Yields (switch UUID, flow) for each switch that has the QoS rule."""
     row = db.get(QoS, ref)
-    for switch in switches_with(db, "qos_rules", ref) if row else ():
-        assert row is not None
+    if row is None:
+        return
+    for switch in switches_with(db, "qos_rules", ref):
         stage = Stage.LS_IN_QOS if row.direction == "from-lport" else Stage.LS_OUT_QOS
         yield switch, Flow(stage, row.priority, row.match, _meter(row) + _marks(row) + NEXT, hint=ref)
 
@@ -34,5 +35,9 @@ def _meter(row: QoS) -> str:
 def _marks(row: QoS) -> str:
     dscp = row.action.get("dscp")
     mark = row.action.get("mark")
-    marks = f"ip.dscp = {dscp}; " if dscp is not None and dscp <= MAX_DSCP else ""
-    return marks + (f"pkt.mark = {mark}; " if mark is not None else "")
+    actions = ""
+    if dscp is not None and dscp <= MAX_DSCP:
+        actions += f"ip.dscp = {dscp}; "
+    if mark is not None:
+        actions += f"pkt.mark = {mark}; "
+    return actions

@@ -20,21 +20,20 @@ def queue(db: Engine, port: SwitchPort) -> str:
     return f"set_queue({number}); " if number and not port.is_router else ""
 
 
-def queued(db: Engine, port: SwitchPort) -> Iterator[Flow]:
-    """A port's packets are put into its queue where they enter the switch, and where they leave for the physical
-    network.
-    """
-    into = queue(db, port)
-    if not into or not port.enabled or port.type in ("vtep", "external"):
+def queue_flows(db: Engine, port: SwitchPort) -> Iterator[Flow]:
+    """Put a port's packets into its queue where they enter the switch, and where they leave by a localnet port."""
+    set_queue = queue(db, port)
+    if not set_queue or not port.enabled or port.type in ("vtep", "external"):
         return
-    check = f"{into}{PORT_SEC_DROP} = check_in_port_sec(); next;"
+    check = f"{set_queue}{PORT_SEC_DROP} = check_in_port_sec(); next;"
     yield Flow(Stage.LS_IN_CHECK_PORT_SEC, 70, f"inport == {port.json}", check, hint=port.uuid, port=port.name)
-    leaving = Stage.LS_OUT_APPLY_PORT_SEC
+
+    egress = Stage.LS_OUT_APPLY_PORT_SEC
     if port.is_localnet:
-        yield Flow(leaving, 100, f"outport == {port.json}", f"{into}output;", hint=port.uuid, port=port.name)
+        yield Flow(egress, 100, f"outport == {port.json}", f"{set_queue}output;", hint=port.uuid, port=port.name)
         return
-    found = wires(db, port.switch)
-    wire = switch_port(db, found[0]) if found else None
-    if wire is not None:
-        match = f"outport == {wire.json} && inport == {port.json}"
-        yield Flow(leaving, 110, match, f"{into}output;", hint=wire.uuid, port=wire.name)
+    localnets = wires(db, port.switch)
+    localnet = switch_port(db, localnets[0]) if localnets else None
+    if localnet is not None:
+        match = f"outport == {localnet.json} && inport == {port.json}"
+        yield Flow(egress, 110, match, f"{set_queue}output;", hint=localnet.uuid, port=localnet.name)

@@ -10,7 +10,7 @@ from typing import NamedTuple
 from pyovn.northd import topology
 from pyovn.northd.copp import controller_meter
 from pyovn.northd.load_balancers import is_stateless
-from pyovn.northd.switch.acl_policy import Policy, policy
+from pyovn.northd.switch.acl_policy import Policy, policy_of
 from pyovn.query import Engine
 from pyovn.schemas.nb_settings import SwitchConfig
 
@@ -46,4 +46,4 @@ def filtering(db: Engine, ref: str) -> Filtering | None:
     """The `Filtering` traits of a switch; None if it does not exist or has no tunnel key."""
     if topology.switch(db, ref) is None:
         return None
-    return Filtering(policy(db, ref), is_stateless(db, ref), controller_meter(db, ref, "reject"))
+    return Filtering(policy_of(db, ref), is_stateless(db, ref), controller_meter(db, ref, "reject"))

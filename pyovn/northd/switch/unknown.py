@@ -39,19 +39,13 @@ def learning(db: Engine, port: SwitchPort) -> Iterator[Flow]:
         lookup = f"{localnet}{FDB_KNOWN} = lookup_fdb(inport, eth.src); {NEXT}"
         # For a remote port, learn in the egress pipeline, because its packets passed the ingress pipeline in their own
         # availability zone.
-        look, keep = OUT_STAGES if port.type == "remote" else IN_STAGES
-        yield Flow(look, 100, f"inport == {port.json}", lookup, hint=port.uuid, port=port.name)
-        put = f"inport == {port.json} && {FDB_KNOWN} == 0"
-        yield Flow(keep, 100, put, f"put_fdb(inport, eth.src); {NEXT}", hint=port.uuid, port=port.name)
+        lookup_stage, learn_stage = OUT_STAGES if port.type == "remote" else IN_STAGES
+        yield Flow(lookup_stage, 100, f"inport == {port.json}", lookup, hint=port.uuid, port=port.name)
+        is_new = f"inport == {port.json} && {FDB_KNOWN} == 0"
+        yield Flow(learn_stage, 100, is_new, f"put_fdb(inport, eth.src); {NEXT}", hint=port.uuid, port=port.name)
     if port.is_localnet:
-        yield Flow(
-            Stage.LS_IN_LOOKUP_FDB,
-            50,
-            f"inport == {port.json}",
-            f"flags.localnet = 1; {NEXT}",
-            hint=port.uuid,
-            port=port.name,
-        )
+        mark = f"flags.localnet = 1; {NEXT}"
+        yield Flow(Stage.LS_IN_LOOKUP_FDB, 50, f"inport == {port.json}", mark, hint=port.uuid, port=port.name)
 
 
 def _learns(port: SwitchPort) -> bool:

@@ -19,9 +19,10 @@ from pyovn.schemas.nb_settings import SwitchPortOptions
 def bindings(db: Engine, port: SwitchPort) -> Iterator[Flow]:
     """Flows that bind a virtual port to the parent port whose VM announces the virtual IP address by ARP or ND."""
     address = virtual_ip(port)
-    for parent in parents(db, port) if address else ():
-        assert address is not None
-        match = f"inport == {parent.json} && ({_claims(address)})"
+    if address is None:
+        return
+    for parent in parents(db, port):
+        match = f"inport == {parent.json} && ({_announcement_match(address)})"
         actions = f"bind_vport({port.json}, inport); {NEXT}"
         yield Flow(Stage.LS_IN_ARP_RSP, 100, match, actions, hint=parent.uuid, port=parent.name)
 
@@ -35,17 +36,17 @@ def virtual_ip(port: SwitchPort) -> Network | None:
 def parents(db: Engine, port: SwitchPort) -> Iterator[SwitchPort]:
     """The ports in a virtual port's `virtual-parents` that exist on the same switch."""
     for name in SwitchPortOptions.virtual_parents(port.options).split(","):
-        for ref in db.find(LogicalSwitchPort, "name", name) if name else ():
+        if not name:
+            continue
+        for ref in db.find(LogicalSwitchPort, "name", name):
             parent = switch_port(db, ref)
             if parent is not None and parent.switch == port.switch:
                 yield parent
 
 
-def _claims(address: Network) -> str:
+def _announcement_match(address: Network) -> str:
     ip = address.address
     if address.is_ipv6:
-        return (
-            f"(nd_ns && ip6.dst == {{{ip}, {address.solicited_node}}} && nd.target == {ip}) ||(nd_na "
-            f"&& nd.target == {ip})"
-        )
+        solicitation = f"nd_ns && ip6.dst == {{{ip}, {address.solicited_node}}} && nd.target == {ip}"
+        return f"({solicitation}) ||(nd_na && nd.target == {ip})"
     return f"(arp.op == 1 && arp.spa == {ip} && arp.tpa == {ip}) || (arp.op == 2 && arp.spa == {ip})"

@@ -70,7 +70,11 @@ def parse_text(type_: Type, text: str, resolve: Resolve = None) -> Any:
     found = dict(sorted(pairs, key=lambda pair: pair[0]))
     if len(found) != len(pairs):
         raise OvsdbError("", f"{text}: {kind} contains duplicate {'key' if type_.is_map else 'value'}")
-    return found if type_.is_map else tuple(found) if type_.is_set else next(iter(found), None)
+    if type_.is_map:
+        return found
+    if type_.is_set:
+        return tuple(found)
+    return next(iter(found), None)
 
 
 def next_token(text: str, start: int, whole: str = "") -> tuple[str, int]:

@@ -83,8 +83,10 @@ class Audience:
 
         A change of other columns reaches only the monitors whose clauses it enters or leaves.
         """
+        if not self.sessions:
+            return {}
         by_table: dict[type[Table], list[Change]] = {}
-        for change in changes if self.sessions else ():
+        for change in changes:
             by_table.setdefault(change.table, []).append(change)
         shares: dict[Watch, list[list[Change]]] = {}
         for table, changed in by_table.items():

@@ -417,9 +417,10 @@ def copy_rows(database: Database, target: Database) -> Database:
     rows = []
     for name, data in target.tables.items():
         source = database.tables.get(name)
-        for uuid, row in source.rows.items() if source is not None else ():
-            assert source is not None
-            shared = [column for column in data.readers if column in source.writers]
+        if source is None:
+            continue
+        shared = [column for column in data.readers if column in source.writers]
+        for uuid, row in source.rows.items():
             values = {
                 column: data.readers[column](source.writers[column](getattr(row, column)), None) for column in shared
             }

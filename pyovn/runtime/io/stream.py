@@ -94,13 +94,11 @@ class Stream:
         a revocation takes effect at once.
         """
         self._recorder = loop.recorder
-        self._number = (
-            loop.recorder.number()
-            if loop.recorder is not None
-            else loop.player.add(self)
-            if loop.player is not None
-            else 0
-        )
+        self._number = 0
+        if loop.recorder is not None:
+            self._number = loop.recorder.number()
+        elif loop.player is not None:
+            self._number = loop.player.add(self)
 
     def _name_shown(self) -> str:
         shown = self._sock.getpeercert() if isinstance(self._sock, ssl.SSLSocket) else None
@@ -546,11 +544,12 @@ def _client_side(remote: Remote, tls: Tls | None) -> Callable[[socket.socket], s
 
 def listen(loop: Loop, remote: Remote, accept: Callable[[Stream], object], *, tls: Tls | None = None) -> Listener:
     """Listen on `remote`; `RemoteError` if that fails."""
-    name = (
-        f"punix:{remote.file}"
-        if remote.file
-        else f"{remote.scheme}:{remote.port}" + (f":{remote.host}" if remote.host else "")
-    )
+    if remote.file:
+        name = f"punix:{remote.file}"
+    elif remote.host:
+        name = f"{remote.scheme}:{remote.port}:{remote.host}"
+    else:
+        name = f"{remote.scheme}:{remote.port}"
     LISTENERS.count += 1
     if loop.player is not None:
         loop.player.asked("listen", RemoteError)

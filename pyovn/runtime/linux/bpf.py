@@ -50,10 +50,12 @@ def _call(command: int, layout: str, *values: int | bytes | Buffer | None) -> tu
     """
     if _SYSCALL is None:
         return -errno.ENOSYS, b""
-    plain = [
-        ctypes.addressof(value) if isinstance(value, ctypes.Array) else 0 if value is None else value
-        for value in values
-    ]
+    plain: list[int | bytes] = []
+    for value in values:
+        if isinstance(value, ctypes.Array):
+            plain.append(ctypes.addressof(value))
+        else:
+            plain.append(0 if value is None else value)
     attributes = ctypes.create_string_buffer(struct.pack("=" + layout, *plain), _ATTRIBUTES_SIZE)
     result: int = libc().syscall(_SYSCALL, command, attributes, _ATTRIBUTES_SIZE)
     return (result if result >= 0 else -ctypes.get_errno()), attributes.raw

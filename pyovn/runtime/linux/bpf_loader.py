@@ -105,13 +105,12 @@ class Maps:
     def _kernel_map(self, declared: Map[Any]) -> bpf.Map:
         name = self._name_of(declared)
         if name not in self._open:
-            kind = (
-                bpf.HASH
-                if isinstance(declared, Hash)
-                else bpf.PER_CPU_ARRAY
-                if isinstance(declared, PerCpu)
-                else bpf.ARRAY
-            )
+            if isinstance(declared, Hash):
+                kind = bpf.HASH
+            elif isinstance(declared, PerCpu):
+                kind = bpf.PER_CPU_ARRAY
+            else:
+                kind = bpf.ARRAY
             key_size = sizeof(declared.key) if isinstance(declared, Hash) else 4
             self._open[name] = bpf.create_map(
                 kind, key_size, sizeof(declared.value), self._lengths.get(declared, declared.length), name

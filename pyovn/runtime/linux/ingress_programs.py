@@ -123,7 +123,8 @@ def _programs(ifindex: int, hook: int = bpf.INGRESS) -> Iterator[tuple[list[int]
             # Skip a program that has been unloaded since it was listed.
             with suppress(FileNotFoundError, bpf.BpfError):
                 opened.callback(os.close, program := bpf.open_program(number))
-                ours += [program] * bpf.name_of(program).startswith(_OURS)
+                if bpf.name_of(program).startswith(_OURS):
+                    ours.append(program)
         yield ours, len(every) - len(ours)
 
 

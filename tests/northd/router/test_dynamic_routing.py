@@ -4,7 +4,7 @@ from __future__ import annotations
 
 import pytest
 
-from pyovn.northd.router.dynamic_routing import announced, binding_options, datapath_ids
+from pyovn.northd.router.dynamic_routing import advertised_kinds, binding_options, datapath_ids
 from pyovn.northd.topology import router_port as facts
 from tests.northd.compiled import engine, router, router_port
 
@@ -28,8 +28,8 @@ def test_redistribute_option_of_a_port_overrides_that_of_its_router(
     said = {} if port_says is None else {"dynamic-routing-redistribute": port_says}
     options = {"dynamic-routing-redistribute": router_says}
     port = router_port("lrp", MAC, "10.0.0.1/24", options=said)
-    assert " ".join(sorted(announced(engine(router(port, options={**ON, **options})), "lrp"))) == expected
-    assert not announced(engine(router(port, options=options)), "lrp")
+    assert " ".join(sorted(advertised_kinds(engine(router(port, options={**ON, **options})), "lrp"))) == expected
+    assert not advertised_kinds(engine(router(port, options=options)), "lrp")
 
 
 PLACED = {**ON, "chassis": "hv", "dynamic-routing-vrf-name": "vrf"}

@@ -30,7 +30,7 @@ def test_nat_rule_applies_on_the_vms_chassis_only_if_it_is_distributed(
 ) -> None:
     found = facts(rule, at_port=at_port)
     assert found is not None and found.is_placed and found.mac == mac
-    assert place is None or found.place == place
+    assert place is None or found.resident_port == place
 
 
 def test_gateway_port_of_a_nat_rule_is_chosen_by_external_ip_or_the_gateway_port_column() -> None:
