@@ -16,7 +16,7 @@ from typing import Any
 
 sys.path.insert(0, str(Path(__file__).resolve().parent.parent))
 
-from tests.interconnect.differential import World, is_there, reference
+from tests.interconnect.differential import World, has_upstream, reference
 
 ROUTES = 2000
 IN_ONE = 500
@@ -105,7 +105,7 @@ def measure(name: str, command: str | None, routes: int) -> None:
 
 
 if __name__ == "__main__":
-    if not is_there():
+    if not has_upstream():
         sys.exit("PYOVN_REFERENCE does not name a directory of upstream's programs and schemas")
     wanted = int(sys.argv[1]) if len(sys.argv) > 1 else ROUTES
     measure("reference", None, wanted)

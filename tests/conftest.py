@@ -72,7 +72,7 @@ def pytest_collection_finish():
     gc.freeze()
 
 
-class Ear(logging.Handler):
+class LogCapture(logging.Handler):
     """A handler for the `failure` log, which reports skipped rows and packets.
 
     It fails the test unless `expected` is a list.
@@ -89,9 +89,9 @@ class Ear(logging.Handler):
 
 
 @pytest.fixture(autouse=True)
-def ear():
+def failure_log():
     """Fail any test in which a row or packet is skipped because of an error, unless it uses `left_out`."""
-    handler = Ear()
+    handler = LogCapture()
     log = logging.getLogger("failure")
     forget_logged()
     log.addHandler(handler)
@@ -100,7 +100,7 @@ def ear():
 
 
 @pytest.fixture(autouse=True)
-def own_log():
+def restore_log_handlers():
     """Remove the log handlers that an in-process program has installed, because their streams are closed after the
     test.
     """
@@ -114,7 +114,7 @@ def own_log():
 
 
 @pytest.fixture(autouse=True)
-def own_collector():
+def restore_gc_settings():
     """Restore the garbage collector's settings, which an in-process program may have changed."""
     thresholds = gc.get_threshold()
     was_enabled = gc.isenabled()
@@ -126,7 +126,7 @@ def own_collector():
 
 
 @pytest.fixture(autouse=True, scope="module")
-def thawed():
+def unfreeze_garbage():
     """Free the garbage that a test file has frozen.
 
     Daemons and the loading of large databases freeze all objects of the process, and Python never frees a frozen cycle,
@@ -141,17 +141,17 @@ def thawed():
 
 
 @pytest.fixture(autouse=True, scope="module")
-def nothing_stays(tmp_path_factory):
+def remove_leftovers(tmp_path_factory):
     """Remove the processes and network namespaces that a test file leaves behind, however its tests end."""
     yield
     leftovers.remove(tmp_path_factory.getbasetemp())
 
 
 @pytest.fixture
-def left_out(ear):
+def left_out(failure_log):
     """Allow rows or packets to be skipped in this test. Returns the list that collects the log messages about them."""
-    ear.expected = []
-    return ear.expected
+    failure_log.expected = []
+    return failure_log.expected
 
 
 @pytest.fixture

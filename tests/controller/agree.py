@@ -87,7 +87,7 @@ def our_rules(db: Engine) -> list[str]:
     return sorted(normal(text, groups) for text in texts)
 
 
-def unwritten(db: Engine) -> list[object]:
+def pending_host_changes(db: Engine) -> list[object]:
     """The changes to ports, tunnels, mirrors and queues that pyovn's ovn-controller would make if it took over this
     host.
     """

@@ -17,7 +17,7 @@ import pytest
 
 from pyovn.controller.evpn.neighbors import TABLES, Neighbor
 from pyovn.controller.kernel.neighbor_tables import NeighborTables
-from tests.controller.agree import RECORDED, engine, leeway, our_rules, read, unwritten, write
+from tests.controller.agree import RECORDED, engine, leeway, our_rules, pending_host_changes, read, write
 from tests.controller.networks import NETWORKS, Network
 from tests.controller.reference import HOSTS, Deployment, deployment
 from tests.integration.needs import need
@@ -30,7 +30,7 @@ def check(recording: dict[str, Any]) -> None:
     ours, theirs = (leeway(recording, flows) for flows in (our_rules(db), recording["flows"]))
     assert sorted(ours - theirs) == [], "flows that only pyovn has"
     assert sorted(theirs - ours) == [], "flows that only upstream has"
-    assert unwritten(db) == []
+    assert pending_host_changes(db) == []
 
 
 @pytest.mark.parametrize("path", sorted(RECORDED.glob("*.json.gz")), ids=lambda path: path.name.split(".")[0])

@@ -238,7 +238,7 @@ TABLES = [
 def test_invalid_column_value_affects_only_its_own_row(module, table, host):
     """`PYOVN_SEEDS` multiplies the number of attempts.
 
-    The test also fails if any exception is logged; the `ear` fixture checks that.
+    The test also fails if any exception is logged; the `failure_log` fixture checks that.
     """
     for _ in hostility(host, module, table, Random(table.__table__)):
         host.run(0.5)

@@ -56,9 +56,9 @@ def cloud(tenants):
     localnet = Insert(
         nb.LogicalSwitchPort, {"name": "ln", "type": "localnet", "options": {"network_name": "phys"}}, "ln"
     )
-    pair.say(localnet, Insert(nb.LogicalSwitch, {"ports": (Named("ln"),)}, uuid=PROVIDER))
+    pair.commit_nb(localnet, Insert(nb.LogicalSwitch, {"ports": (Named("ln"),)}, uuid=PROVIDER))
     for number in range(tenants):
-        pair.say(*tenant(number))
+        pair.commit_nb(*tenant(number))
     host = Remote(pair.sb_database)
     host.run()
     return pair, host
@@ -87,7 +87,7 @@ def test_first_port_of_a_network_takes_three_round_trips(tenants):
 @pytest.mark.parametrize("tenants", [2, MANY + 2])
 def test_gateway_loads_a_new_router_in_three_round_trips(tenants):
     pair, host = cloud(tenants)
-    pair.say(*tenant(tenants, "hv1"))
+    pair.commit_nb(*tenant(tenants, "hv1"))
     host.wire.run(0.1)
     assert round_trips(host) <= 3
 
@@ -96,7 +96,7 @@ def test_port_that_is_created_after_its_interface_takes_three_round_trips():
     pair, host = cloud(1)
     host.near.plug("tap", "a1", 5)
     host.run()
-    pair.say(*tenant(1))
+    pair.commit_nb(*tenant(1))
     host.wire.run(0.1)
     assert round_trips(host) <= 3
 

@@ -708,7 +708,7 @@ def omniscient(host):
 def test_conditional_monitoring_gives_the_same_flows_as_full_monitoring(name, seed, monkeypatch):
     if seed % 2:
         monkeypatch.setattr("pyovn.controller.needs.MANY", 1)
-    central = differential.followed(differential.recorded(name)[0])
+    central = differential.run_steps(differential.recorded(name)[0])
     random = Random(f"{name} {seed}")
     host = Remote(central.sb)
     rows = RandomRows(seed, central.nb)

@@ -15,7 +15,7 @@ from pyovn.ovsdb.operation import Insert, Named
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import sb, vswitch
 from tests.controller.host import Host
-from tests.ovsdb.nonsense import Nonsense, say
+from tests.ovsdb.nonsense import Nonsense, commit_valid
 
 pytestmark = pytest.mark.long
 
@@ -61,7 +61,7 @@ def test_invalid_southbound_rows_do_not_affect_valid_ones(seed: int, sizes: list
     host.run()
     draws = Nonsense(schema_of(sb), random, SOUTHBOUND)
     for size in sizes:
-        say(host.southbound, draws.operations(size))
+        commit_valid(host.southbound, draws.operations(size))
         host.run(1.0)
     sane_network(host)
     host.run(10.0)
@@ -79,9 +79,9 @@ def test_random_database_contents_raise_no_exception(seed: int, sizes: list[int]
     southbound = Nonsense(schema_of(sb), random, SOUTHBOUND)
     switch = Nonsense(schema_of(vswitch), random, SWITCH)
     for size in sizes:
-        say(host.southbound, southbound.operations(size))
+        commit_valid(host.southbound, southbound.operations(size))
         if random.random() < 0.5:
-            say(host.switchdb, switch.operations(random.randint(1, 15)))
+            commit_valid(host.switchdb, switch.operations(random.randint(1, 15)))
         host.run(1.0)
 
 

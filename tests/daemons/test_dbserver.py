@@ -21,7 +21,7 @@ from pyovn.runtime.io.storage import disk_world
 from pyovn.runtime.io.stream import open_stream
 from pyovn.schemas import nb
 from tests.runtime.processes import Place
-from tests.runtime.test_stream import Ear
+from tests.runtime.test_stream import Receiver
 
 
 @pytest.fixture
@@ -94,11 +94,11 @@ def test_compacting_makes_a_file_small_and_keeps_the_rows(server: DatabaseServer
 def test_removing_a_remote_closes_its_sessions(server: DatabaseServer, tmp_path: Path) -> None:
     loop = server._network.loop
     server.add_remote("punix:sock")
-    ear = Ear()
-    open_stream(loop, parse_remote(f"unix:{tmp_path}/sock"), "x", ear)
+    receiver = Receiver()
+    open_stream(loop, parse_remote(f"unix:{tmp_path}/sock"), "x", receiver)
     assert loop.run(until=lambda: bool(server.server.sessions), timeout_s=120)
     server.remove_remote("punix:sock")
-    assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
+    assert loop.run(until=lambda: receiver.reason is not None, timeout_s=120)
     assert not server.server.sessions and not (tmp_path / "sock").exists()
 
 

@@ -148,7 +148,7 @@ def with_routers(dump: Dump) -> Dump:
     return dump
 
 
-def shown(dumps: Dumps) -> list[str]:
+def format_rows(dumps: Dumps) -> list[str]:
     """A sorted list with one line for each compared row."""
     names = names_of(dumps)
     return sorted(line for place, dump in dumps.items() for line in lines_of(place, with_routers(dump), dumps, names))
@@ -214,7 +214,7 @@ class World:
         while True:
             for zone in self.zones.values():
                 zone.settle()
-            now = shown(self.dumps())
+            now = format_rows(self.dumps())
             if now == before:
                 return now
             assert time.monotonic() < end, f"upstream's databases keep changing: {sorted(set(now) ^ set(before))}"
@@ -242,7 +242,7 @@ def ours(zones: Zones) -> list[str]:
     dumps = {
         f"{name} {which}": dump_of(getattr(zone, which)) for name, zone in zones.zones.items() for which in ("nb", "sb")
     }
-    return shown({"ic_nb": dump_of(zones.ic_nb), "ic_sb": dump_of(zones.ic_sb), **dumps})
+    return format_rows({"ic_nb": dump_of(zones.ic_nb), "ic_sb": dump_of(zones.ic_sb), **dumps})
 
 
 def differences(lines: Sequence[str]) -> Iterator[str]:
@@ -264,7 +264,7 @@ def differences(lines: Sequence[str]) -> Iterator[str]:
                 return
 
 
-def is_there() -> bool:
+def has_upstream() -> bool:
     """Whether all required upstream programs and schemas are available."""
     programs = (
         "ovsdb-tool",

@@ -57,8 +57,8 @@ def test_gateway_appears_as_a_chassis_in_the_other_zone(
 ) -> None:
     zones = Zones("az1", "az2")
     zones.run(*lines)
-    assert zones.said("az2", sb.Chassis, "name", "hostname", "other_config") == expected
-    assert zones.said("az2", sb.Encap, "ip", "chassis_name", "type") == encaps
+    assert zones.values("az2", sb.Chassis, "name", "hostname", "other_config") == expected
+    assert zones.values("az2", sb.Encap, "ip", "chassis_name", "type") == encaps
 
 
 def test_gateway_name_used_by_two_zones_gets_only_one_gateway_row() -> None:
@@ -68,4 +68,4 @@ def test_gateway_name_used_by_two_zones_gets_only_one_gateway_row() -> None:
     zones.run("az2: ovn-sbctl set Chassis gw1 other_config:is-interconn=true")
     zones.zones["az2"].ic.paused = False
     zones.settle()
-    assert zones.said("az1", ic_sb.Gateway, "name") == [("gw1",)]
+    assert zones.values("az1", ic_sb.Gateway, "name") == [("gw1",)]

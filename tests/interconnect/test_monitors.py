@@ -16,7 +16,7 @@ BALANCER = (
 
 
 def monitors(zones: Zones, name: str) -> list[tuple[object, ...]]:
-    return zones.said(name, sb.ServiceMonitor, "logical_port", "remote", "ic_learned", "src_mac", "status")
+    return zones.values(name, sb.ServiceMonitor, "logical_port", "remote", "ic_learned", "src_mac", "status")
 
 
 def test_service_monitor_requested_by_one_zone_is_created_in_the_zone_of_the_backend() -> None:
@@ -24,7 +24,7 @@ def test_service_monitor_requested_by_one_zone_is_created_in_the_zone_of_the_bac
     zones.run(*BACKEND, *BALANCER)
     assert monitors(zones, "az1") == [("p2", True, False, "00:00:00:00:00:01", None)]
     assert monitors(zones, "az2") == [("p2", False, True, "00:00:00:00:00:02", None)]
-    assert zones.said("az2", ic_sb.ServiceMonitor, "source_availability_zone", "target_availability_zone") == [
+    assert zones.values("az2", ic_sb.ServiceMonitor, "source_availability_zone", "target_availability_zone") == [
         ("az1", "az2")
     ]
     (asked,) = zones.rows("az2", sb.ServiceMonitor)

@@ -46,7 +46,7 @@ def test_port_appears_as_remote_in_the_other_zone(
 ) -> None:
     zones = Zones("az1", "az2")
     zones.run(*START, *lines)
-    assert zones.said("az2", nb.LogicalSwitchPort, "name", "type", "addresses", "options") == ports
+    assert zones.values("az2", nb.LogicalSwitchPort, "name", "type", "addresses", "options") == ports
     names: dict[str | None, str] = {row.uuid: row.name for row in zones.rows("az2", sb.Chassis)}
     assert [names.get(row.chassis) for row in zones.rows("az2", sb.PortBinding)] == hosts
 
@@ -71,6 +71,6 @@ def test_port_keys_are_unique_and_shared_by_all_zones() -> None:
         "-- lsp-add-router-port ts1 lsp2 lrp2"
     )
     keys = [("lsp1", 1), ("lsp2", 2)]
-    assert zones.said("az1", ic_sb.PortBinding, "logical_port", "tunnel_key") == keys
+    assert zones.values("az1", ic_sb.PortBinding, "logical_port", "tunnel_key") == keys
     for name in ("az1", "az2"):
-        assert set(keys) < set(zones.said(name, sb.PortBinding, "logical_port", "tunnel_key"))
+        assert set(keys) < set(zones.values(name, sb.PortBinding, "logical_port", "tunnel_key"))

@@ -55,7 +55,7 @@ def test_transit_switch_is_created_in_every_zone(lines: tuple[str, ...], expecte
     zones = Zones("az1", "az2")
     zones.run(*lines)
     for name in ("az1", "az2"):
-        assert zones.said(name, nb.LogicalSwitch, "name", "other_config") == expected
+        assert zones.values(name, nb.LogicalSwitch, "name", "other_config") == expected
     assert len(zones.rows("az1", ic_sb.DatapathBinding)) == len(expected)
 
 
@@ -63,14 +63,14 @@ def test_transit_router_is_created_in_every_zone() -> None:
     zones = Zones("az1", "az2")
     zones.run("az1: ovn-ic-nbctl tr-add tr1 -- ts-add ts1")
     for name in ("az1", "az2"):
-        assert zones.said(name, nb.LogicalRouter, "name", "options") == [
+        assert zones.values(name, nb.LogicalRouter, "name", "options") == [
             ("tr1", {"interconn-tr": "tr1", "requested-tnl-key": "16711682"}),
         ]
     zones.run("az1: ovn-nbctl lr-del tr1")
-    assert zones.said("az1", nb.LogicalRouter, "name") == [("tr1",)]
+    assert zones.values("az1", nb.LogicalRouter, "name") == [("tr1",)]
     zones.run("az1: ovn-ic-nbctl tr-del tr1")
-    assert zones.said("az2", nb.LogicalRouter, "name") == []
-    assert zones.said("az2", ic_sb.DatapathBinding, "transit_switch") == [("ts1",)]
+    assert zones.values("az2", nb.LogicalRouter, "name") == []
+    assert zones.values("az2", ic_sb.DatapathBinding, "transit_switch") == [("ts1",)]
 
 
 def test_transit_router_port_is_kept_when_its_ic_southbound_binding_is_deleted() -> None:
@@ -79,7 +79,7 @@ def test_transit_router_port_is_kept_when_its_ic_southbound_binding_is_deleted()
     (before,) = [row.uuid for row in zones.rows("az1", nb.LogicalRouterPort)]
     zones.run("az2: ovn-ic-sbctl destroy Port_Binding p1")
     assert [row.uuid for row in zones.rows("az1", nb.LogicalRouterPort)] == [before]
-    assert zones.said("az2", nb.LogicalRouterPort, "name") == [("p1",)]
+    assert zones.values("az2", nb.LogicalRouterPort, "name") == [("p1",)]
 
 
 PORT = "tr-add tr1 -- trp-add tr1 p1 00:00:00:00:00:01 10.0.0.1/24 chassis="
@@ -112,5 +112,5 @@ def test_every_zone_has_the_ports_of_a_transit_router(lines: tuple[str, ...], ex
     zones = Zones("az1", "az2")
     zones.run(*chassis("gw1", "az1", "192.0.2.1"), *chassis("gw2", "az2", "192.0.2.2"), *lines)
     for name in ("az1", "az2"):
-        assert zones.said(name, nb.LogicalRouterPort, "name", "mac", "networks", "options") == expected
+        assert zones.values(name, nb.LogicalRouterPort, "name", "mac", "networks", "options") == expected
     assert len(zones.rows("az1", ic_sb.PortBinding)) == len(expected)

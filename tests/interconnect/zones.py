@@ -105,7 +105,7 @@ class Zones:
         databases = {module.__name__: database for module, database in places}
         return list(Local(databases[table.__module__]).rows(table).values())
 
-    def said(self, name: str, table: type[Table], *columns: str) -> list[tuple[object, ...]]:
+    def values(self, name: str, table: type[Table], *columns: str) -> list[tuple[object, ...]]:
         """The values of `columns` in each row of a table, as sorted tuples."""
         return sorted((tuple(getattr(row, column) for column in columns) for row in self.rows(name, table)), key=repr)
 

@@ -268,10 +268,10 @@ def network(cells: int) -> Pair:
     pair = Pair()
     numbers = range(cells)
     pair.load([*shared(numbers), *(row for number in numbers for row in cell(number))])
-    pair.hear(
+    pair.commit_sb(
         *(Insert(type(row), values_of(row), uuid=row.uuid) for number in numbers for row in chassis(number)), now=1.0
     )
-    pair.hear(*(operation for number in numbers for operation in learned(pair, number)), now=1.0)
+    pair.commit_sb(*(operation for number in numbers for operation in learned(pair, number)), now=1.0)
     return pair
 
 

@@ -69,18 +69,18 @@ def flows(rows: Iterable[Table]) -> list[Flow]:
     return [flow for collection in COLLECTIONS for _, flow in db.items(collection)]
 
 
-def shown(flow: Flow) -> str:
+def format_flow(flow: Flow) -> str:
     """A flow as `priority match -> actions`."""
     return f"{flow.priority} {flow.match} -> {flow.actions}"
 
 
 def check(rows: Iterable[Table], stage: Stage, *expected: str, default: bool = False) -> None:
     """Assert that a stage has exactly the `expected` flows. Flows of priority 0 are ignored unless `default` is set."""
-    found = sorted(shown(flow) for flow in flows(rows) if flow.stage is stage and (default or flow.priority))
+    found = sorted(format_flow(flow) for flow in flows(rows) if flow.stage is stage and (default or flow.priority))
     assert found == sorted(expected)
 
 
 def check_among(rows: Iterable[Table], stage: Stage, *expected: str) -> None:
     """Assert that a stage has at least the `expected` flows."""
-    found = {shown(flow) for flow in flows(rows) if flow.stage is stage}
+    found = {format_flow(flow) for flow in flows(rows) if flow.stage is stage}
     assert set(expected) <= found, f"only {sorted(found)}"

@@ -31,7 +31,7 @@ from pyovn.ovsdb.data.value import to_json
 from pyovn.ovsdb.engine.database import Database
 from pyovn.ovsdb.row import Table, replace, schema_of, table_schema, tables_of, values_of
 from pyovn.schemas import nb, sb
-from tests.northd.leeway import Past, in_common, inexcusable, is_refusal_with_group, with_upstream_faults
+from tests.northd.leeway import Past, in_common, is_refusal_with_group, unexplained_differences, with_upstream_faults
 from tests.northd.networks import NETWORKS, commands
 from tests.northd.reference import Dump, Fault, central
 from tests.northd.rows import NB_TABLES, SB_TABLES, fingerprint, normal, row_from_json
@@ -101,15 +101,15 @@ def _history(commands: Sequence[Command], done: list[Step]) -> History:
     with central() as node:
         node.settle()
         for command in commands:
-            node.obey(command)
+            node.execute(command)
             node.settle()
-            done.append(Step(node.dump("nb"), foreign(node.dump("sb"))))
+            done.append(Step(node.dump("nb"), chassis_rows(node.dump("sb"))))
         node.recompute()
-        last = Step(node.dump("nb"), foreign(node.dump("sb")))
+        last = Step(node.dump("nb"), chassis_rows(node.dump("sb")))
         return History((*done, last), tuple(sorted(outcome(node.dump("nb"), node.dump("sb")))))
 
 
-def foreign(dump: Dump) -> Dump:
+def chassis_rows(dump: Dump) -> Dump:
     """The parts of a southbound dump that chassis wrote, rather than ovn-northd."""
     names = {uuid: row["logical_port"] for uuid, row in dump["Port_Binding"].items()}
     bindings = {
@@ -126,7 +126,7 @@ def foreign(dump: Dump) -> Dump:
         "MAC_Binding": learned,
         "Port_Binding": bindings,
         "BFD": sessions,
-        "IGMP_Group": _heard_groups(dump, names),
+        "IGMP_Group": _igmp_groups(dump, names),
         "Service_Monitor": _found(dump),
         "Learned_Route": _learned_routes(dump, names),
     }
@@ -141,7 +141,7 @@ def _probed(row: dict[str, Any]) -> str:
     return f"{row['logical_port']} {row['ip']} {row['port']} {row['protocol']}"
 
 
-def _heard_groups(dump: Dump, names: dict[str, Any]) -> dict[str, dict[str, Any]]:
+def _igmp_groups(dump: Dump, names: dict[str, Any]) -> dict[str, dict[str, Any]]:
     """The IGMP_Group rows, with each switch given by its northbound UUID and each port by its name."""
     found = {}
     for uuid, row in dump["IGMP_Group"].items():
@@ -182,7 +182,7 @@ def new_database(module: ModuleType) -> Database:
     return Database(schema_of(module), tables_of(module), lambda: str(UUID(int=next(numbers) << 64 | 0x8000 << 48)))
 
 
-class Ours:
+class InProcessNorthd:
     """pyovn's ovn-northd on two in-process databases."""
 
     def __init__(self) -> None:
@@ -196,12 +196,15 @@ class Ours:
         """Load a step's northbound rows and chassis data, and let ovn-northd compile them."""
         put(self.nb, {table: self._northbound_rows(table, rows) for table, rows in step.northbound.items()})
         self.northd.tick(0.0)
-        said = {**step.southbound, "MAC_Binding": self._learned(step.southbound["MAC_Binding"])}
-        put(self.sb, {name: [row_from_json(SB_TABLES[name], *item) for item in said[name].items()] for name in FOREIGN})
+        recorded_rows = {**step.southbound, "MAC_Binding": self._learned(step.southbound["MAC_Binding"])}
+        put(
+            self.sb,
+            {name: [row_from_json(SB_TABLES[name], *item) for item in recorded_rows[name].items()] for name in FOREIGN},
+        )
         bindings = []
         for row in self.sb.tables["Port_Binding"].rows.values():
-            said = step.southbound["Port_Binding"].get(row.logical_port, {})  # type: ignore[attr-defined]
-            full = {**row_to_json(row), **said}
+            recorded_rows = step.southbound["Port_Binding"].get(row.logical_port, {})  # type: ignore[attr-defined]
+            full = {**row_to_json(row), **recorded_rows}
             full["options"] = [
                 "map",
                 [[name, value] for name, value in (dict(full["options"][1]) | dict(full.pop("notes", []))).items()],
@@ -214,7 +217,7 @@ class Ours:
             {
                 "Port_Binding": bindings,
                 "BFD": sessions,
-                "IGMP_Group": self._heard_groups(step),
+                "IGMP_Group": self._igmp_groups(step),
                 "Service_Monitor": monitors,
             },
         )
@@ -222,21 +225,21 @@ class Ours:
         self.northd.tick(0.0)
         self.past.note()
 
-    def _learned(self, said: dict[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
+    def _learned(self, recorded_rows: dict[str, dict[str, Any]]) -> dict[str, dict[str, Any]]:
         """The recorded MAC_Binding rows, rewritten to refer to this database's datapaths."""
         ours = {row.nb_uuid: uuid for uuid, row in self.sb.tables["Datapath_Binding"].rows.items()}  # type: ignore[attr-defined]
         return {
             uuid: {**row, "datapath": ["uuid", ours[row["datapath"]]]}
-            for uuid, row in said.items()
+            for uuid, row in recorded_rows.items()
             if row["datapath"] in ours
         }
 
-    def _learned_routes(self, said: dict[str, dict[str, Any]]) -> list[Table]:
+    def _learned_routes(self, recorded_rows: dict[str, dict[str, Any]]) -> list[Table]:
         """The recorded Learned_Route rows, rewritten to refer to this database's datapaths and ports."""
         datapaths = {row.nb_uuid: uuid for uuid, row in self.sb.tables["Datapath_Binding"].rows.items()}  # type: ignore[attr-defined]
         ports = {row.logical_port: uuid for uuid, row in self.sb.tables["Port_Binding"].rows.items()}  # type: ignore[attr-defined]
         rows = []
-        for uuid, row in said.items():
+        for uuid, row in recorded_rows.items():
             datapath = datapaths.get(row["datapath"][1])
             port = ports.get(row["logical_port"])
             if datapath and port:
@@ -244,28 +247,28 @@ class Ours:
                 rows.append(row_from_json(SB_TABLES["Learned_Route"], uuid, full))
         return rows
 
-    def _sessions(self, said: dict[str, dict[str, Any]]) -> list[Table]:
+    def _sessions(self, recorded_rows: dict[str, dict[str, Any]]) -> list[Table]:
         """This database's BFD rows, with the recorded status copied in if a chassis would have set it: a change to up
         or init, or from these to down.
         """
         sessions = []
         for row in self.sb.tables["BFD"].rows.values():
             own = row_to_json(row)
-            status = said.get(f"{own['logical_port']} {own['dst_ip']}", own)["status"]
+            status = recorded_rows.get(f"{own['logical_port']} {own['dst_ip']}", own)["status"]
             if status in ("up", "init") or (status == "down" and own["status"] in ("up", "init")):
                 own["status"] = status
             sessions.append(row_from_json(SB_TABLES["BFD"], row.uuid, own))
         return sessions
 
-    def _monitors(self, said: dict[str, dict[str, Any]]) -> list[Table]:
+    def _monitors(self, recorded_rows: dict[str, dict[str, Any]]) -> list[Table]:
         """This database's Service_Monitor rows, with the recorded status."""
         own = [(row.uuid, row_to_json(row)) for row in self.sb.tables["Service_Monitor"].rows.values()]
         return [
-            row_from_json(SB_TABLES["Service_Monitor"], uuid, {**row, **said.get(_probed(row), {})})
+            row_from_json(SB_TABLES["Service_Monitor"], uuid, {**row, **recorded_rows.get(_probed(row), {})})
             for uuid, row in own
         ]
 
-    def _heard_groups(self, step: Step) -> list[Table]:
+    def _igmp_groups(self, step: Step) -> list[Table]:
         datapaths = {row.nb_uuid: row.uuid for row in self.sb.tables["Datapath_Binding"].rows.values()}  # type: ignore[attr-defined]
         ports = {row.logical_port: row.uuid for row in self.sb.tables["Port_Binding"].rows.values()}  # type: ignore[attr-defined]
         rows = []
@@ -328,12 +331,12 @@ def dump_of(database: Database) -> Dump:
 
 def our_outcome(steps: Iterable[Step]) -> list[str]:
     """The normalized rows that pyovn's ovn-northd produces for a history."""
-    return followed(steps).outcome()
+    return run_steps(steps).outcome()
 
 
-def followed(steps: Iterable[Step]) -> Ours:
-    """pyovn's ovn-northd and its databases (`Ours`), after it has processed all steps."""
-    ours = Ours()
+def run_steps(steps: Iterable[Step]) -> InProcessNorthd:
+    """pyovn's ovn-northd and its databases (`InProcessNorthd`), after it has processed all steps."""
+    ours = InProcessNorthd()
     for step in steps:
         ours.follow(step)
     return ours
@@ -341,8 +344,8 @@ def followed(steps: Iterable[Step]) -> Ours:
 
 def essential_differences(history: History) -> list[str]:
     """The differences from upstream's rows, except the accepted ones that `leeway.py` lists."""
-    ours = followed(history.steps)
-    return inexcusable(differences(history.rows, ours.outcome()), ours.past)
+    ours = run_steps(history.steps)
+    return unexplained_differences(differences(history.rows, ours.outcome()), ours.past)
 
 
 def differences(theirs: Iterable[str], ours: Iterable[str]) -> list[str]:

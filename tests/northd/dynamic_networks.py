@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 from tests.northd.gateway_networks import AT_A_GATEWAY_PORT
-from tests.northd.random_dynamic import found, random_dynamic_commands
+from tests.northd.random_dynamic import find_uuid, random_dynamic_commands
 
 ANNOUNCED = (
     AT_A_GATEWAY_PORT
@@ -22,8 +22,8 @@ ovn-nbctl set logical_router beside options:dynamic-routing=true options:dynamic
 )
 
 AT_PUBLIC = (
-    f"datapath={found('datapath_binding', 'external_ids:name=lr0')} "
-    f"logical_port={found('port_binding', 'logical_port=lr0-public')}"
+    f"datapath={find_uuid('datapath_binding', 'external_ids:name=lr0')} "
+    f"logical_port={find_uuid('port_binding', 'logical_port=lr0-public')}"
 )
 
 LEARNED = (

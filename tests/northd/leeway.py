@@ -78,7 +78,7 @@ class Past:
         return [row for row in found if row is not None]
 
 
-def inexcusable(lines: Iterable[str], past: Past, excuses: Excuses | None = None) -> list[str]:
+def unexplained_differences(lines: Iterable[str], past: Past, excuses: Excuses | None = None) -> list[str]:
     """The differences in `lines` (`-` upstream, `+` pyovn) that remain after removing each pair of rows that differ
     only in an accepted way.
     """

@@ -78,7 +78,7 @@ class Chassis:
             f"other_config:{self.random.choice(FEATURES)}={self.random.choice(('true', 'false'))}"
         )
 
-    def hear_group(self) -> str:
+    def join_group(self) -> str:
         """Report that a port has joined a multicast group."""
         port = f"p{self.number(12)}"
         name = self.name()
@@ -93,5 +93,5 @@ class Chassis:
 
 SAYINGS: tuple[Callable[[Chassis], str], ...] = (
     Chassis.claim, Chassis.claim, Chassis.claim, Chassis.release, Chassis.take, Chassis.learn_neighbor,
-    Chassis.learn_route, Chassis.can, Chassis.hear_group,
+    Chassis.learn_route, Chassis.can, Chassis.join_group,
 )  # fmt: skip

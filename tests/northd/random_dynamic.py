@@ -16,14 +16,14 @@ def kinds(draft: Draft) -> str:
     return '"' + ",".join(kind for kind in KINDS if draft.random.random() < 0.5) + '"'
 
 
-def found(table: str, condition: str) -> str:
+def find_uuid(table: str, condition: str) -> str:
     """A shell substitution that looks up the UUID of a southbound row."""
     return f"$(ovn-sbctl --bare --columns=_uuid find {table} {condition})"
 
 
-def beginning(draft: Draft) -> Iterator[str]:
+def initial_commands(draft: Draft) -> Iterator[str]:
     """Create a router with dynamic routing and three neighbors: two on its outer switch, and one connected directly."""
-    yield from random_routers.beginning(draft)
+    yield from random_routers.initial_commands(draft)
     yield (
         "ovn-nbctl set logical_router r options:dynamic-routing=true "
         f"options:dynamic-routing-redistribute={kinds(draft)}"
@@ -67,7 +67,7 @@ def announce(draft: Draft) -> Iterator[str]:
         yield f"ovn-nbctl set logical_router_port {where} options:dynamic-routing-redistribute={kinds(draft)}"
 
 
-def tell_chassis(draft: Draft) -> Iterator[str]:
+def set_controller_option(draft: Draft) -> Iterator[str]:
     """Set a dynamic routing option that ovn-northd only passes on to ovn-controller."""
     yield draft.random.choice(
         [
@@ -94,12 +94,12 @@ def learn(draft: Draft) -> Iterator[str]:
         [("r", port(draft)), ("r", port(draft)), ("r", "r-p"), ("n4", "n4-out"), ("p", "p-r")]
     )
     if draft.random.random() < 0.2:
-        yield f"ovn-sbctl --all destroy learned_route {found('learned_route', f'ip_prefix={prefix}')}".replace(
+        yield f"ovn-sbctl --all destroy learned_route {find_uuid('learned_route', f'ip_prefix={prefix}')}".replace(
             "--all ", ""
         )
         return
-    datapath = found("datapath_binding", f"external_ids:name={router}")
-    binding = found("port_binding", f"logical_port={where}")
+    datapath = find_uuid("datapath_binding", f"external_ids:name={router}")
+    binding = find_uuid("port_binding", f"logical_port={where}")
     next_hop = draft.random.choice([hop(draft), hop(draft), "10.7.0.2", "fe80::9", "10.3.0.0/24"])
     yield (
         f"ovn-sbctl create learned_route datapath={datapath} logical_port={binding} ip_prefix='\"{prefix}\"' "
@@ -117,8 +117,8 @@ def claim(draft: Draft) -> Iterator[str]:
             "ovn-nbctl lsp-add s1 vip && ovn-nbctl lsp-set-type vip virtual && ovn-nbctl lsp-set-addresses vip "
             "'00:00:00:00:0f:01 10.1.0.200' && ovn-nbctl set logical_switch_port vip options:virtual-ip=10.1.0.200 "
             "options:virtual-parents=vm1",
-            f"ovn-sbctl set port_binding {found('port_binding', 'logical_port=vip')} virtual_parent=vm1",
-            f"ovn-sbctl set port_binding {found('port_binding', 'logical_port=vip')} virtual_parent=nobody",
+            f"ovn-sbctl set port_binding {find_uuid('port_binding', 'logical_port=vip')} virtual_parent=vm1",
+            f"ovn-sbctl set port_binding {find_uuid('port_binding', 'logical_port=vip')} virtual_parent=nobody",
         ]
     )
 
@@ -145,15 +145,15 @@ def extend(draft: Draft) -> Iterator[str]:
 
 
 STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
-    *random_routers.STEPS, take_part, announce, announce, announce, tell_chassis, learn, learn, learn, learn, claim,
-    claim, extend, extend,
+    *random_routers.STEPS, take_part, announce, announce, announce, set_controller_option, learn, learn, learn,
+    learn, claim, claim, extend, extend,
 )  # fmt: skip
 
 
 def random_dynamic_commands(seed: int, length: int = 35) -> list[str]:
     """The commands for a random network with dynamic routing. The same seed gives the same commands."""
     draft = Draft(seed)
-    commands = list(beginning(draft))
+    commands = list(initial_commands(draft))
     for _ in range(length):
         commands += draft.random.choice(STEPS)(draft)
     return [f"{command} || true" for command in commands]

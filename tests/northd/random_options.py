@@ -8,13 +8,13 @@ from pyovn.northd.copp import PROTOCOLS
 from pyovn.northd.southbound.constants import DHCPV4, DHCPV6
 from pyovn.schemas import nb_settings
 from pyovn.schemas.setting import Choice, Flag, Number, Setting, settings_of
-from tests.northd.random_values import Draw, Drawn
+from tests.northd.random_values import Draw, RandomValues
 
 SPELLINGS = ("true",) * 9 + ("false",) * 9 + ("True", "FALSE", "maybe")
 """Values for boolean options, with a few misspelled ones."""
 
 
-def _flag(drawn: Drawn) -> str:
+def _flag(drawn: RandomValues) -> str:
     return drawn.of(SPELLINGS)
 
 

@@ -10,7 +10,7 @@ from tests.northd.random_network import Draft, add_port, change_port, connect, r
 CAN_ALL = " ".join(f"other_config:{feature}=true" for feature in FEATURES.values())
 
 
-def beginning(draft: Draft) -> Iterator[str]:
+def initial_commands(draft: Draft) -> Iterator[str]:
     """Create two chassis, with all features or with none, and a router between three switches, usually with
     a gateway.
     """
@@ -181,7 +181,7 @@ def balance(draft: Draft) -> Iterator[str]:
         yield f"ovn-nbctl set load_balancer lb{number} options:{draft.random.choice(options)}"
 
 
-def small_things(draft: Draft) -> Iterator[str]:
+def add_minor_feature(draft: Draft) -> Iterator[str]:
     """Add a DHCP relay, a static MAC binding, or another router on the outer switch."""
     number = next(draft.numbers)
     yield draft.random.choice(
@@ -226,14 +226,14 @@ def undo(draft: Draft) -> Iterator[str]:
 
 STEPS: tuple[Callable[[Draft], Iterator[str]], ...] = (
     translate, translate, translate, distribute, settings, settings, port_settings, port_settings, route, route, route,
-    watch, policy, policy, balance, small_things, protect, undo, add_port, change_port, connect, remove,
+    watch, policy, policy, balance, add_minor_feature, protect, undo, add_port, change_port, connect, remove,
 )  # fmt: skip
 
 
 def random_router_commands(seed: int, length: int = 25) -> list[str]:
     """The commands for a random network around one router. The same seed gives the same commands."""
     draft = Draft(seed)
-    found = list(beginning(draft))
+    found = list(initial_commands(draft))
     for _ in range(length):
         found += draft.random.choice(STEPS)(draft)
     return [f"{command} || true" for command in found]

@@ -16,7 +16,7 @@ from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import Table
 from tests.northd.random_chassis import Chassis
 from tests.northd.random_options import MAPS
-from tests.northd.random_values import KEPT_OUT, OFTEN, RARELY, SAID_BACK, SETS, WORDS, Drawn
+from tests.northd.random_values import KEPT_OUT, OFTEN, RARELY, SAID_BACK, SETS, WORDS, RandomValues
 
 Row = dict[str, Any]
 Transaction = list[Row]
@@ -70,7 +70,7 @@ class RandomRows:
         self.strays = strays
         """Whether to generate rows that upstream cannot handle, such as a BFD session on a missing router port."""
         self.database = database
-        self.drawn = Drawn(self.random)
+        self.drawn = RandomValues(self.random)
         tables = database.schema.tables
         self.tables = [name for name in tables if name not in without and (tables[name].is_root or name in PARENTS)]
         self._weights = [OFTEN.get(name, 1) for name in self.tables]

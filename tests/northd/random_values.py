@@ -7,7 +7,7 @@ from random import Random
 from typing import Any
 
 
-class Drawn:
+class RandomValues:
     """Draws names and addresses from small sets, so that different rows often use the same value."""
 
     def __init__(self, random: Random) -> None:
@@ -92,10 +92,10 @@ class Drawn:
         return ",".join(f"{self.ipv4()}:{self.number(8080, 8082)}" for _ in range(self.number(0, 3)))
 
 
-Draw = Callable[[Drawn], Any]
+Draw = Callable[[RandomValues], Any]
 
 
-def _vips(drawn: Drawn) -> Any:
+def _vips(drawn: RandomValues) -> Any:
     if drawn.random.random() < 0.1:
         return [
             "map",
@@ -110,7 +110,7 @@ def _vips(drawn: Drawn) -> Any:
     return ["map", [[vip, _backends_of(vip, drawn)] for vip in pairs]]
 
 
-def _backends_of(vip: str, drawn: Drawn) -> str:
+def _backends_of(vip: str, drawn: RandomValues) -> str:
     if drawn.random.random() < 0.1:
         return drawn.backends()
     port = drawn.number(8080, 8082) if vip.startswith("[") or vip.count(":") == 1 else None
@@ -121,12 +121,12 @@ def _backends_of(vip: str, drawn: Drawn) -> str:
     return ",".join(f"[{address}]:{port}" if is_ipv6 else f"{address}:{port}" for address in addresses)
 
 
-def _mappings(drawn: Drawn) -> Any:
+def _mappings(drawn: RandomValues) -> Any:
     names = {drawn.ipv4(): f"{drawn.name('p', 12)}:{drawn.ipv4()}" for _ in range(drawn.number(0, 2))}
     return ["map", [list(pair) for pair in names.items()]]
 
 
-def _variables(drawn: Drawn) -> Any:
+def _variables(drawn: RandomValues) -> Any:
     """Template variables for the VIPs, ports and backends of template load balancers."""
     backends = f"{drawn.ipv4()}:8080,{drawn.ipv4()}:8081"
     values = {
@@ -139,7 +139,7 @@ def _variables(drawn: Drawn) -> Any:
     return ["map", [[name, value] for name, value in values.items() if drawn.random.random() < 0.7]]
 
 
-def _records(drawn: Drawn) -> Any:
+def _records(drawn: RandomValues) -> Any:
     return ["map", [[drawn.name("vm", 4) + ".ovn.org", drawn.ip()]]]
 
 

@@ -112,7 +112,7 @@ class Central:
         text = self.run("ovsdb-client", "transact", self.remote("nb"), json.dumps(["OVN_Northbound", *operations]))
         assert "error" not in text, text
 
-    def obey(self, command: str | list[dict[str, Any]]) -> None:
+    def execute(self, command: str | list[dict[str, Any]]) -> None:
         """Run a shell command or a northbound transaction."""
         if isinstance(command, str):
             self.shell(command)

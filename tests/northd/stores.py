@@ -37,16 +37,17 @@ class Pair:
         self.locks.request("ovn_northd", former.sb)
         former.tick(0.0)
         successor.tick(0.0)
-        assert successor.is_active and not former.is_active
+        assert successor.is_active
+        assert not former.is_active
         return former
 
-    def say(self, *operations: Operation, now: float = 0.0) -> None:
+    def commit_nb(self, *operations: Operation, now: float = 0.0) -> None:
         """Run a northbound transaction, then tick ovn-northd."""
         outcome = self.nb.transact(operations)
         assert outcome.error is None, outcome.error
         self.northd.tick(now)
 
-    def hear(self, *operations: Operation, now: float = 0.0) -> None:
+    def commit_sb(self, *operations: Operation, now: float = 0.0) -> None:
         """Run a southbound transaction, as a chassis would, then tick ovn-northd."""
         outcome = self.sb.transact(operations)
         assert outcome.error is None, outcome.error
@@ -67,7 +68,7 @@ class Pair:
         return list(self.nb.rows(table).values())
 
 
-def differs(pair: Pair) -> str:
+def restart_differences(pair: Pair) -> str:
     """Describe the changes that a freshly started ovn-northd would write; "" if it writes nothing."""
     before = dump_of(pair.sb_database), dump_of(pair.nb_database)
     anew = Northd(Local(pair.nb_database), Local(pair.sb_database))

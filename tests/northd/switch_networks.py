@@ -234,7 +234,7 @@ ovn-nbctl mirror-del m3
 """
 
 
-def heard(address: str, chassis: str, port: str) -> str:
+def igmp_report(address: str, chassis: str, port: str) -> str:
     """The command by which a chassis reports that a port of the switch `sw` has joined a multicast group."""
     found = {
         name: f"$(ovn-sbctl --bare --columns _uuid find {table} {condition})"
@@ -256,15 +256,15 @@ ovn-nbctl lsp-add sw p3
 ovn-nbctl set logical_switch sw other_config:mcast_snoop=true other_config:mcast_querier=true other_config:mcast_eth_src=00:00:00:00:00:99 \
 other_config:mcast_ip4_src=10.0.0.99 other_config:mcast_ip6_src='"fe80::99"'
 ovn-sbctl chassis-add hv1 geneve 10.0.0.1 -- chassis-add hv2 geneve 10.0.0.2
-{heard("239.0.1.68", "hv1", "p1")}
+{igmp_report("239.0.1.68", "hv1", "p1")}
 ovn-nbctl --wait=sb sync
-{heard("ff0a::1", "hv1", "p2")}
+{igmp_report("ff0a::1", "hv1", "p2")}
 ovn-nbctl --wait=sb sync
-{heard("239.0.1.68", "hv2", "p2")}
+{igmp_report("239.0.1.68", "hv2", "p2")}
 ovn-nbctl --wait=sb sync
-{heard("mrouters", "hv2", "p3")}
+{igmp_report("mrouters", "hv2", "p3")}
 ovn-nbctl --wait=sb sync
-{heard("224.0.0.7", "hv2", "p3")}
+{igmp_report("224.0.0.7", "hv2", "p3")}
 ovn-nbctl --wait=sb sync
 ovn-nbctl lsp-add sw p4
 ovn-nbctl set logical_switch_port p4 options:mcast_flood=true
@@ -311,13 +311,13 @@ ovn-nbctl lsp-add-router-port sx sx-lr lr-sx
 """
 
 RELAYED = SNOOPED.replace(
-    heard("239.0.1.68", "hv1", "p1"),
+    igmp_report("239.0.1.68", "hv1", "p1"),
     ROUTERS_AROUND
     + """
 ovn-nbctl set logical_router lr options:mcast_relay=true
 ovn-nbctl lrp-set-gateway-chassis lr-sx hv1
 """
-    + heard("239.0.1.68", "hv1", "p1"),
+    + igmp_report("239.0.1.68", "hv1", "p1"),
 )
 
 RELAYED_AND_FLOODED = (

@@ -9,7 +9,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.ovsdb.change import Change
 from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas.nb import ACL, Copp, Meter, NBGlobal, PortGroup, Sample, SampleCollector, SamplingApp
-from tests.northd.compiled import check_among, engine, port, shown, switch
+from tests.northd.compiled import check_among, engine, format_flow, port, switch
 
 EVAL = Stage.LS_IN_ACL_EVAL
 
@@ -30,7 +30,7 @@ BLOCK = "ct_commit { ct_mark.blocked = 1; ct_label.obs_point_id = 0; }; next;"
 
 def of_acl(*acls: ACL) -> list[str]:
     """The flows that the first ACL adds."""
-    return sorted(shown(flow) for _, flow in engine(with_acls(*acls)).items(FLOWS) if flow.hint == acls[0].uuid)
+    return sorted(format_flow(flow) for _, flow in engine(with_acls(*acls)).items(FLOWS) if flow.hint == acls[0].uuid)
 
 
 @pytest.mark.parametrize(

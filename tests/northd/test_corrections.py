@@ -79,7 +79,7 @@ def test_new_member_of_large_sets_is_the_only_element_that_northd_sends(monkeypa
     sent = []
     transact = pair.northd.sb.transact
     monkeypatch.setattr(pair.northd.sb, "transact", lambda operations: sent.extend(operations) or transact(operations))
-    pair.say(
+    pair.commit_nb(
         Insert(nb.LogicalSwitchPort, {"name": "new", "addresses": ("02:00:00:00:00:02 2.0.0.1",)}, "new"),
         Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "insert", (Named("new"),))]),
         Mutate(nb.PortGroup, by_uuid("group"), [Mutation("ports", "insert", (Named("new"),))]),

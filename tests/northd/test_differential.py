@@ -20,19 +20,19 @@ from pyovn.ovsdb.client.local import Local
 from pyovn.schemas import nb, sb
 from tests.northd.differential import (
     Step,
+    chassis_rows,
     differences,
     dump_of,
     essential_differences,
     fingerprints,
-    followed,
-    foreign,
     new_database,
     our_outcome,
     put,
     recorded,
     reference_history,
+    run_steps,
 )
-from tests.northd.leeway import ON_TAKING_OVER, Excuses, in_common, inexcusable, with_upstream_faults
+from tests.northd.leeway import ON_TAKING_OVER, Excuses, in_common, unexplained_differences, with_upstream_faults
 from tests.northd.networks import NETWORKS, commands
 from tests.northd.random_dynamic import random_dynamic_commands
 from tests.northd.random_functions import random_function_commands
@@ -124,7 +124,7 @@ def test_takeover_between_pyovn_and_upstream_northd_rewrites_no_rows(seed: int) 
     with central() as node:
         node.settle()
         for command in random_history(seed, IN_ONE, new_database(nb)):
-            node.obey(command)
+            node.execute(command)
         node.settle()
         node.recompute()
         for next_one in (ours, (str(program("ovn-northd")),)):
@@ -139,9 +139,9 @@ def rewritten(before: Dump, after: Dump, northbound: Dump, excuses: Excuses = ON
     """The southbound rows that changed between two dumps in a way that `excuses` does not accept."""
     tables = [(before[table], after[table]) for table in after]
     changed = {uuid for old, new in tables for uuid in {*old, *new} if old.get(uuid) != new.get(uuid)}
-    past = followed([Step(northbound, foreign(after))]).past
+    past = run_steps([Step(northbound, chassis_rows(after))]).past
     old_rows, new_rows = (in_common(normal(dump, changed)) for dump in (before, after))
-    return inexcusable(differences(old_rows, new_rows), past, excuses)
+    return unexplained_differences(differences(old_rows, new_rows), past, excuses)
 
 
 def written(node: Central) -> Dump:

@@ -13,7 +13,7 @@ import pytest
 from pyovn.ovsdb.operation import Delete, Insert, Named, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.northd.random_rows import RandomRows
-from tests.northd.stores import Pair, differs
+from tests.northd.stores import Pair, restart_differences
 
 TRANSACTIONS = int(os.environ.get("PYOVN_TRANSACTIONS", "120"))
 """The total number of random transactions."""
@@ -38,7 +38,7 @@ def started() -> Pair:
         encap = Insert(
             sb.Encap, {"type": "geneve", "ip": f"192.0.2.{number}", "chassis_name": f"hv{number}"}, f"e{number}"
         )
-        pair.hear(
+        pair.commit_sb(
             encap,
             Insert(sb.Chassis, {"name": f"hv{number}", "hostname": f"hv{number}", "encaps": (Named(f"e{number}"),)}),
         )
@@ -51,7 +51,7 @@ def claim(pair: Pair, random: Random) -> None:
     chassis = pair.southbound(sb.Chassis)
     if bindings:
         owner = random.choice([None, *(row.uuid for row in chassis)])
-        pair.hear(
+        pair.commit_sb(
             Update(sb.PortBinding, by_uuid(random.choice(bindings).uuid), {"chassis": owner, "up": owner is not None})
         )
 
@@ -100,5 +100,5 @@ def test_incremental_result_equals_a_full_compilation(seed: int) -> None:
         if rows.random.random() < LEARNED:
             learn(pair, rows.random)
         pair.northd.tick(0.0)
-        found = differs(pair)
+        found = restart_differences(pair)
         assert not found, f"{transaction}\n{found}"

@@ -14,7 +14,7 @@ from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Update, by_u
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb
 from tests.northd.compiled import port, router, router_port, switch, towards
-from tests.northd.stores import Pair, differs
+from tests.northd.stores import Pair, restart_differences
 
 MAC = "00:00:00:00:00:01"
 GLOBAL = nb.NBGlobal("global", options={"mac_prefix": "0a:00:00"})
@@ -152,7 +152,7 @@ def test_port_in_a_full_subnet_gets_only_its_mac_until_an_ip_address_is_free() -
     given = {row.name: row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)}
     assert given == {"a": "0a:00:00:00:00:03 10.0.0.2", "b": MAC}
     assert [problem.row for problem in pair.northd.problems] == ["b"]
-    pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", ("a",))]))
+    pair.commit_nb(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", ("a",))]))
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == [f"{MAC} 10.0.0.2"]
     assert not pair.northd.problems
 
@@ -160,14 +160,14 @@ def test_port_in_a_full_subnet_gets_only_its_mac_until_an_ip_address_is_free() -
 def test_static_mac_is_replaced_when_the_addresses_become_fully_dynamic() -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(port("a", f"{MAC} dynamic"), other_config={"subnet": "10.0.0.0/24"})])
-    pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"addresses": ("dynamic",)}))
+    pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid("a"), {"addresses": ("dynamic",)}))
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == ["0a:00:00:00:00:03 10.0.0.2"]
 
 
 def test_dynamic_addresses_survive_a_northd_restart() -> None:
     pair = Pair()
     pair.load([GLOBAL, *switch(port("a", "dynamic"), port("b", "dynamic"), other_config={"subnet": "10.0.0.0/24"})])
-    pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", ("a",))]))
+    pair.commit_nb(Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", ("a",))]))
     before = [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)]
     pair.hand_over(pair.another_northd())
     assert [row.dynamic_addresses for row in pair.northbound(nb.LogicalSwitchPort)] == before
@@ -189,15 +189,17 @@ def with_ports(subnet: str, *names: str) -> Pair:
 
 
 def ask(pair: Pair, **wishes: str) -> None:
-    pair.say(*(Update(nb.LogicalSwitchPort, by_uuid(name), {"addresses": (wish,)}) for name, wish in wishes.items()))
+    pair.commit_nb(
+        *(Update(nb.LogicalSwitchPort, by_uuid(name), {"addresses": (wish,)}) for name, wish in wishes.items())
+    )
 
 
 def test_ports_waiting_for_an_address_do_not_take_one_from_another_port() -> None:
     pair = with_ports("10.0.0.0/29", *"gfedcba")
     before = ipv4_of(pair)
     assert [name for name, address in sorted(before.items()) if not address] == ["a", "b"]
-    assert not differs(pair)
-    pair.say(Update(nb.LogicalSwitch, by_uuid("sw"), {"other_config": {"subnet": "10.0.0.0/28"}}))
+    assert not restart_differences(pair)
+    pair.commit_nb(Update(nb.LogicalSwitch, by_uuid("sw"), {"other_config": {"subnet": "10.0.0.0/28"}}))
     assert ipv4_of(pair) == before | {"a": "10.0.0.7", "b": "10.0.0.8"}
 
 
@@ -208,7 +210,7 @@ def test_requested_address_is_not_taken_from_its_current_holder() -> None:
     assert [problem.fact for problem in pair.northd.problems] == [
         "addresses: another port has 10.0.0.2; 10.0.0.3 is used instead"
     ]
-    assert not differs(pair)
+    assert not restart_differences(pair)
     ask(pair, z="unknown")
     assert ipv4_of(pair) == {"z": "", "a": "10.0.0.2"}
     assert not pair.northd.problems
@@ -239,7 +241,7 @@ def test_a_routers_address_displaces_a_dynamic_one() -> None:
 )
 def test_dynamic_address_written_by_a_client_is_kept_if_valid(chosen: str, kept: str) -> None:
     pair = with_ports("10.0.0.0/24", "a", "b")
-    pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"dynamic_addresses": f"0a:00:00:00:00:03 {chosen}"}))
+    pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid("a"), {"dynamic_addresses": f"0a:00:00:00:00:03 {chosen}"}))
     assert ipv4_of(pair) == {"a": kept, "b": "10.0.0.3"}
 
 
@@ -257,16 +259,16 @@ def test_no_address_is_assigned_twice(history: list[tuple[str, str]]) -> None:
         there = {row.name: row.uuid for row in pair.northbound(nb.LogicalSwitchPort)}
         addresses = (wish,) if wish else ()
         if wish == "gone":
-            pair.say(
+            pair.commit_nb(
                 Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "delete", tuple(there.values()))]),
                 Delete(nb.DNS, []),
             )
         elif name in there:
-            pair.say(Update(nb.LogicalSwitchPort, by_uuid(there[name]), {"addresses": addresses}))
+            pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid(there[name]), {"addresses": addresses}))
         else:
             uuid = f"00000000-0000-4000-8000-00000000000{name}"
             new = Insert(nb.LogicalSwitchPort, {"name": name, "addresses": addresses}, uuid=uuid)
-            pair.say(new, Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "insert", (uuid,))]))
+            pair.commit_nb(new, Mutate(nb.LogicalSwitch, by_uuid("sw"), [Mutation("ports", "insert", (uuid,))]))
     given_now = [parse_addresses(row.dynamic_addresses or "") for row in pair.northbound(nb.LogicalSwitchPort)]
     addresses_now = [network.address for found in given_now if found for network in found.ipv4]
     assert len(addresses_now) == len(set(addresses_now))

@@ -10,7 +10,7 @@ from pyovn.ovsdb.operation import Delete, Insert, Mutate, Mutation, Named, Updat
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import port, switch
 from tests.northd.reference import central, program
-from tests.northd.stores import Pair, differs
+from tests.northd.stores import Pair, restart_differences
 
 LAST = "ovn-last-tunnel-key"
 
@@ -18,7 +18,7 @@ LAST = "ovn-last-tunnel-key"
 def with_host(encap="geneve", **columns):
     pair = Pair()
     pair.load([nb.NBGlobal("global"), *switch(port("a"), **columns)])
-    pair.hear(
+    pair.commit_sb(
         Insert(sb.Encap, {"type": encap, "ip": "192.0.2.1"}, "e"),
         Insert(sb.Chassis, {"name": "hv", "encaps": (Named("e"),)}),
     )
@@ -31,7 +31,7 @@ def keys(pair):
 
 
 def add(pair, name):
-    pair.say(
+    pair.commit_nb(
         Insert(nb.LogicalSwitchPort, {"name": name}, uuid=name),
         Mutate(nb.LogicalSwitch, [], [Mutation("ports", "insert", (name,))]),
     )
@@ -59,10 +59,10 @@ def test_key_returns_only_after_the_whole_range_although_northd_restarts(monkeyp
     for number in range(10):
         given.append(add(pair, f"p{number}"))
         if number != 3:
-            pair.say(removal(f"p{number}"))
+            pair.commit_nb(removal(f"p{number}"))
         restart(pair)
     assert given == [2, 3, 4, 5, 2, 3, 4, 2, 3, 4]
-    assert not differs(pair)
+    assert not restart_differences(pair)
 
 
 def test_key_of_a_port_that_was_deleted_while_no_northd_ran_is_not_reused():
@@ -119,7 +119,7 @@ def test_keys_fit_vxlan_before_the_hosts_have_returned_to_a_lost_database(encap,
 
 def test_key_of_a_deleted_switch_is_not_reused_after_a_restore_of_the_northbound_database():
     pair = with_host()
-    pair.say(Delete(nb.LogicalSwitch, []))
+    pair.commit_nb(Delete(nb.LogicalSwitch, []))
     pair.nb.transact([Update(nb.NBGlobal, [], {"external_ids": {}}), Insert(nb.LogicalSwitch, {"name": "new"})])
     restart(pair)
     assert keys(pair) == {"new": 2}
@@ -128,7 +128,7 @@ def test_key_of_a_deleted_switch_is_not_reused_after_a_restore_of_the_northbound
 def test_position_that_a_client_overwrites_is_stored_again():
     pair = with_host()
     add(pair, "b")
-    pair.say(Update(nb.LogicalSwitch, by_uuid("sw"), {"external_ids": {"owner": "cms"}}))
+    pair.commit_nb(Update(nb.LogicalSwitch, by_uuid("sw"), {"external_ids": {"owner": "cms"}}))
     assert pair.northbound(nb.LogicalSwitch)[0].external_ids == {LAST: "2", "owner": "cms"}
 
 

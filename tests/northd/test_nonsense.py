@@ -14,7 +14,7 @@ from pyovn.ovsdb.protocol.wire import transact_json
 from pyovn.ovsdb.row import schema_of
 from pyovn.schemas import nb, sb
 from tests.northd.stores import Pair
-from tests.ovsdb.nonsense import Nonsense, say
+from tests.ovsdb.nonsense import Nonsense, commit_valid
 
 FAVOURITES = (
     "Logical_Switch", "Logical_Switch_Port", "Logical_Switch_Port", "Logical_Router", "Logical_Router_Port",
@@ -44,9 +44,9 @@ def test_invalid_northbound_rows_do_not_affect_valid_ones(seed: int, sizes: list
     pair = Pair()
     draws = Nonsense(schema_of(nb), Random(seed), FAVOURITES)
     for now, size in enumerate(sizes):
-        say(pair.nb_database, draws.operations(size))
+        commit_valid(pair.nb_database, draws.operations(size))
         pair.northd.tick(float(now))
-    pair.say(*sane_network(), now=100.0)
+    pair.commit_nb(*sane_network(), now=100.0)
     assert serves(pair)
 
 
@@ -91,7 +91,7 @@ def test_contradictory_northbound_rows_do_not_affect_other_rows(what: str) -> No
     results = transact_json(pair.nb_database, CONTRADICTIONS[what], elapsed_ms=0)
     assert results is not None and not any("error" in result for result in results)
     pair.northd.tick(0.0)
-    pair.say(*sane_network())
+    pair.commit_nb(*sane_network())
     assert serves(pair)
 
 

@@ -42,7 +42,7 @@ def test_change_reruns_only_dependent_queries_and_writes_only_differences() -> N
     ran: set[str] = set()
     pair.northd.db.on_run = lambda function, args: ran.add(function.__name__)
     pair.sb.take_changes()
-    pair.say(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"external_ids": {"note": "new"}}))
+    pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"external_ids": {"note": "new"}}))
     (change,) = pair.sb.take_changes()
     assert change.table is sb.PortBinding
     assert "switch_port" in ran and "switch_port_flows" not in ran
@@ -53,7 +53,7 @@ def test_addresses_that_the_network_no_longer_has_leave_the_cache(monkeypatch) -
     pair = Pair()
     pair.load(NETWORK)
     for number in range(60):
-        pair.say(Update(nb.LogicalRouterPort, by_uuid("lr-sw"), {"networks": (f"10.1.{number}.1/24",)}))
+        pair.commit_nb(Update(nb.LogicalRouterPort, by_uuid("lr-sw"), {"networks": (f"10.1.{number}.1/24",)}))
     assert parse_network.cache_info().currsize < 60
 
 
@@ -62,7 +62,7 @@ def test_reconnections_do_not_postpone_the_clearing_of_caches(monkeypatch) -> No
     pair = Pair()
     pair.load(NETWORK)
     for number in range(60):
-        pair.say(Update(nb.LogicalRouterPort, by_uuid("lr-sw"), {"networks": (f"10.2.{number}.1/24",)}))
+        pair.commit_nb(Update(nb.LogicalRouterPort, by_uuid("lr-sw"), {"networks": (f"10.2.{number}.1/24",)}))
         if number % 3 == 0:
             pair.northd.compare_everything()
             pair.northd.tick(0.0)
@@ -73,7 +73,7 @@ def test_identical_flows_of_two_switches_share_rows_through_a_datapath_group() -
     pair = Pair()
     pair.load(NETWORK)
     before = {row.uuid for row in pair.southbound(sb.LogicalFlow)}
-    pair.say(Insert(nb.LogicalSwitch, {"name": "second"}))
+    pair.commit_nb(Insert(nb.LogicalSwitch, {"name": "second"}))
     rows = pair.southbound(sb.LogicalFlow)
     assert {row.uuid for row in rows} == before
     (group,) = pair.southbound(sb.LogicalDPGroup)
@@ -84,7 +84,7 @@ def test_identical_flows_of_two_switches_share_rows_through_a_datapath_group() -
 def test_deleting_switches_and_routers_removes_their_southbound_rows() -> None:
     pair = Pair()
     pair.load(NETWORK)
-    pair.say(Delete(nb.LogicalSwitch, by_uuid("sw")), Delete(nb.LogicalRouter, by_uuid("lr")))
+    pair.commit_nb(Delete(nb.LogicalSwitch, by_uuid("sw")), Delete(nb.LogicalRouter, by_uuid("lr")))
     for table in (sb.DatapathBinding, sb.PortBinding, sb.LogicalFlow, sb.MulticastGroup, sb.IPMulticast):
         assert not pair.southbound(table)
 
@@ -93,9 +93,11 @@ def test_mac_bindings_are_deleted_with_their_port() -> None:
     pair = Pair()
     pair.load(NETWORK)
     datapath = next(row for row in pair.southbound(sb.DatapathBinding) if row.type == "logical-router")
-    pair.hear(Insert(sb.MACBinding, {"logical_port": "lr-sw", "ip": "10.0.0.9", "mac": MAC, "datapath": datapath.uuid}))
+    pair.commit_sb(
+        Insert(sb.MACBinding, {"logical_port": "lr-sw", "ip": "10.0.0.9", "mac": MAC, "datapath": datapath.uuid})
+    )
     assert pair.southbound(sb.MACBinding)
-    pair.say(Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("ports", "delete", ("lr-sw",))]))
+    pair.commit_nb(Mutate(nb.LogicalRouter, by_uuid("lr"), [Mutation("ports", "delete", ("lr-sw",))]))
     assert not pair.southbound(sb.MACBinding)
 
 
@@ -105,7 +107,7 @@ def test_southbound_row_changed_by_another_client_is_repaired() -> None:
     before = dump_of(pair.sb_database)
     flow = pair.southbound(sb.LogicalFlow)[0]
     binding = pair.southbound(sb.PortBinding)[0]
-    pair.hear(
+    pair.commit_sb(
         Delete(sb.LogicalFlow, by_uuid(flow.uuid)), Update(sb.PortBinding, by_uuid(binding.uuid), {"mac": ("bad",)})
     )
     assert dump_of(pair.sb_database) == before
@@ -142,7 +144,7 @@ def test_unwritable_database_is_retried_later() -> None:
     pair.load(NETWORK)
     (datapath,) = (row for row in pair.southbound(sb.DatapathBinding) if row.type == "logical-router")
     pair.sb_database.journal = full
-    pair.say(Delete(nb.LogicalRouter, by_uuid("lr")), now=5.0)
+    pair.commit_nb(Delete(nb.LogicalRouter, by_uuid("lr")), now=5.0)
     pair.northd.tick(5.5)
     assert datapath.uuid in {row.uuid for row in pair.southbound(sb.DatapathBinding)}
     assert pair.northd.due() == 6.0
@@ -162,7 +164,7 @@ def test_northd_that_regains_the_lock_keeps_the_keys_tags_and_addresses_assigned
     ports = port("p", "dynamic", parent_name="vm", tag_request=0), port("q", parent_name="vm")
     pair.load([nb.NBGlobal("global"), *switch(*ports, other_config={"subnet": "10.0.0.0/24"})])
     first = pair.hand_over(pair.another_northd())
-    pair.say(
+    pair.commit_nb(
         Update(
             nb.LogicalSwitchPort,
             by_uuid("p"),
@@ -170,7 +172,7 @@ def test_northd_that_regains_the_lock_keeps_the_keys_tags_and_addresses_assigned
         )
     )
     for name in "qp":
-        pair.say(Update(nb.LogicalSwitchPort, by_uuid(name), asking))
+        pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid(name), asking))
     before = holdings()
     pair.hand_over(first)
     assert holdings() == before
@@ -180,7 +182,7 @@ def test_nothing_is_written_without_a_connection_to_the_northbound_database() ->
     pair = Pair()
     pair.load(NETWORK)
     pair.northd.nb.connected = False
-    pair.hear(Delete(sb.MulticastGroup, []))
+    pair.commit_sb(Delete(sb.MulticastGroup, []))
     assert not pair.northd.is_active and not pair.southbound(sb.MulticastGroup)
     pair.northd.nb.connected = True
     pair.northd.tick(0.0)
@@ -190,11 +192,11 @@ def test_nothing_is_written_without_a_connection_to_the_northbound_database() ->
 def test_southbound_connection_rows_survive_the_deletion_of_nb_global() -> None:
     pair = Pair()
     pair.load(NETWORK)
-    pair.hear(
+    pair.commit_sb(
         Insert(sb.Connection, {"target": "ptcp:6642"}, uuid="remote"),
         Update(sb.SBGlobal, [], {"connections": ("remote",)}),
     )
-    pair.say(Delete(nb.NBGlobal, []))
+    pair.commit_nb(Delete(nb.NBGlobal, []))
     assert pair.southbound(sb.Connection)
 
 
@@ -202,7 +204,9 @@ def test_flow_changed_by_another_client_is_repaired() -> None:
     pair = Pair()
     pair.load(NETWORK)
     before = sorted(row.actions for row in pair.southbound(sb.LogicalFlow))
-    pair.hear(Update(sb.LogicalFlow, by_uuid(pair.southbound(sb.LogicalFlow)[0].uuid), {"actions": "reg0 = 1; drop;"}))
+    pair.commit_sb(
+        Update(sb.LogicalFlow, by_uuid(pair.southbound(sb.LogicalFlow)[0].uuid), {"actions": "reg0 = 1; drop;"})
+    )
     assert sorted(row.actions for row in pair.southbound(sb.LogicalFlow)) == before
 
 
@@ -212,7 +216,7 @@ def test_long_running_standby_frees_the_state_of_deleted_rows(monkeypatch) -> No
     pair.load(NETWORK)
     first = pair.hand_over(pair.another_northd())
     for operation in (Insert(nb.LogicalSwitch, {}, uuid="brief"), Delete(nb.LogicalSwitch, by_uuid("brief"))):
-        pair.say(operation)
+        pair.commit_nb(operation)
         first.tick(0.0)
     looks = first.db.looks
     sent = first.transactions
@@ -239,7 +243,7 @@ def test_replaced_switch_and_its_port_bindings_change_in_one_transaction() -> No
         return pending
 
     pair.northd.sb.transact = transact_and_count
-    pair.say(
+    pair.commit_nb(
         Delete(nb.LogicalSwitch, by_uuid("sw")),
         Insert(nb.LogicalSwitchPort, {"name": "vm"}, uuid_name="vm"),
         Insert(nb.LogicalSwitch, {"name": "sw", "ports": (Named("vm"),)}),

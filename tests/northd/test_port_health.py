@@ -31,7 +31,7 @@ def test_health_check_of_a_ports_own_address_creates_a_monitor_and_reports_its_s
         {"interval": "5"},
     )
     assert any(flow.match == "arp.tpa == 10.0.0.9 && arp.op == 1" for flow in pair.southbound(sb.LogicalFlow))
-    pair.hear(Update(sb.ServiceMonitor, by_uuid(monitor.uuid), {"status": "error"}))
+    pair.commit_sb(Update(sb.ServiceMonitor, by_uuid(monitor.uuid), {"status": "error"}))
     assert [check.status for check in pair.northbound(nb.LogicalSwitchPortHealthCheck)] == ["error"]
 
 

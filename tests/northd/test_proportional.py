@@ -21,7 +21,7 @@ from pyovn.ovsdb.store import Store
 from pyovn.schemas import nb, sb
 from tests.northd.cell_values import OTHERWISE, ROWS, cases
 from tests.northd.cells import binding_of, network
-from tests.northd.stores import Pair, differs
+from tests.northd.stores import Pair, restart_differences
 
 SMALL = 4
 """The number of cells (copies of one sample topology) in the smaller network. The larger network has twice as many."""
@@ -152,16 +152,16 @@ def cost(pair: Pair, store: Store, make: Callable[[], None]) -> tuple[Cost, list
 
 def cost_of(pair: Pair, change: list[Operation]) -> Cost:
     """The cost of a northbound change, which is undone afterwards."""
-    found, changes = cost(pair, pair.nb, lambda: pair.say(*change, now=2.0))
-    pair.say(*_taken_back(changes), now=3.0)
+    found, changes = cost(pair, pair.nb, lambda: pair.commit_nb(*change, now=2.0))
+    pair.commit_nb(*_taken_back(changes), now=3.0)
     return found
 
 
 def cost_of_news(pair: Pair, change: list[Operation]) -> Cost:
     """The cost of a southbound change by a chassis, which is undone afterwards."""
     mine = {operation.uuid if isinstance(operation, Insert) else operation.where[0].value for operation in change}  # type: ignore[union-attr]
-    found, changes = cost(pair, pair.sb, lambda: pair.hear(*change, now=2.0))
-    pair.hear(*_taken_back([each for each in changes if each.uuid in mine]), now=3.0)
+    found, changes = cost(pair, pair.sb, lambda: pair.commit_sb(*change, now=2.0))
+    pair.commit_sb(*_taken_back([each for each in changes if each.uuid in mine]), now=3.0)
     return found
 
 
@@ -274,8 +274,8 @@ def test_cost_of_any_column_change_does_not_grow_with_the_network(table: type[Ta
 
 def test_southbound_database_equals_a_full_compilation_after_all_measured_changes() -> None:
     for pair in networks():
-        pair.say(now=5.0)
-        assert not differs(pair)
+        pair.commit_nb(now=5.0)
+        assert not restart_differences(pair)
 
 
 def test_measured_changes_cover_every_table_and_column() -> None:

@@ -14,7 +14,7 @@ from pyovn.ovsdb.errors import OvsdbError
 from pyovn.ovsdb.operation import EVERY, Delete, Insert, InsertRows, Mutate, Mutation, Result, Update, by_uuid
 from pyovn.ovsdb.store import Pending
 from pyovn.schemas import nb, sb
-from tests.northd.stores import Pair, differs
+from tests.northd.stores import Pair, restart_differences
 
 RED, BLUE, ACL, SET, DNS, VM, NEW = (f"00000000-0000-4000-8000-00000000000{number}" for number in range(1, 8))
 
@@ -72,11 +72,11 @@ class Refusing(Pair):
     def relent(self):
         """Stop refusing, and assert that the next change after `OLD_FAULT_S` writes all rows that were left out."""
         self.test = lambda change: False
-        self.say(NEXT_CFG, now=2 * OLD_FAULT_S)
+        self.commit_nb(NEXT_CFG, now=2 * OLD_FAULT_S)
         assert (
             not self.northd.left_out and not self.closed() and self.sb_cfg() == self.northbound(nb.NBGlobal)[0].nb_cfg
         )
-        assert not differs(self)
+        assert not restart_differences(self)
 
 
 def of(table):
@@ -85,7 +85,7 @@ def of(table):
 
 def test_other_rows_are_written_and_the_refused_row_is_named(caplog):
     pair = Refusing(of(sb.DNS))
-    pair.say(*NEW_RECORD, *new_port(BLUE), NEXT_CFG)
+    pair.commit_nb(*NEW_RECORD, *new_port(BLUE), NEXT_CFG)
     line = f"southbound database: the new DNS {DNS} is left out: constraint violation: row {DNS} is refused"
     assert pair.northd.left_out == [line] and line in caplog.messages
     assert pair.northbound(nb.NBGlobal)[0].external_ids == {"ovn-left-out": line, "ovn-problem-count": "1"}
@@ -96,24 +96,24 @@ def test_other_rows_are_written_and_the_refused_row_is_named(caplog):
 
 def test_refused_row_is_retried_only_after_a_relevant_change():
     pair = Refusing(of(sb.DNS))
-    pair.say(*NEW_RECORD)
-    pair.say(*new_port(BLUE), now=5.0)
+    pair.commit_nb(*NEW_RECORD)
+    pair.commit_nb(*new_port(BLUE), now=5.0)
     pair.northd.tick(1000.0)
     assert (pair.refusals, pair.northd.due()) == (1, float("inf"))
-    pair.say(Update(nb.DNS, by_uuid(DNS), {"records": {}}), now=1000.0)
+    pair.commit_nb(Update(nb.DNS, by_uuid(DNS), {"records": {}}), now=1000.0)
     assert pair.refusals == 2
 
 
 def test_refusal_is_no_longer_reported_when_its_northbound_row_is_deleted():
     pair = Refusing(of(sb.DNS))
-    pair.say(*NEW_RECORD, NEXT_CFG)
-    pair.say(Delete(nb.DNS, EVERY))
+    pair.commit_nb(*NEW_RECORD, NEXT_CFG)
+    pair.commit_nb(Delete(nb.DNS, EVERY))
     assert (pair.northd.left_out, pair.sb_cfg()) == ([], 1)
 
 
 def test_recompute_retries_refused_rows():
     pair = Refusing(of(sb.DNS))
-    pair.say(*NEW_RECORD)
+    pair.commit_nb(*NEW_RECORD)
     pair.test = lambda change: False
     pair.northd.compare_everything()
     pair.northd.tick(0.0)
@@ -123,11 +123,11 @@ def test_recompute_retries_refused_rows():
 def test_refused_deletion_is_retried_when_the_referring_row_is_removed():
     pair = Refusing(lambda change: change.table is sb.MACBinding and change.new is None)
     red, blue = sorted(pair.southbound(sb.DatapathBinding), key=lambda row: row.nb_uuid)
-    pair.hear(Insert(sb.MACBinding, {"logical_port": "gone", "datapath": blue.uuid}, uuid=NEW))
-    pair.say(Delete(nb.LogicalSwitch, by_uuid(BLUE)))
+    pair.commit_sb(Insert(sb.MACBinding, {"logical_port": "gone", "datapath": blue.uuid}, uuid=NEW))
+    pair.commit_nb(Delete(nb.LogicalSwitch, by_uuid(BLUE)))
     assert ["the deletion of Datapath_Binding" in line for line in pair.northd.left_out] == [False, True]
     pair.test = lambda change: False
-    pair.hear(Delete(sb.MACBinding, EVERY), now=1.0)
+    pair.commit_sb(Delete(sb.MACBinding, EVERY), now=1.0)
     assert pair.southbound(sb.DatapathBinding) == [red] and not pair.northd.left_out
 
 
@@ -173,7 +173,7 @@ WHOLE_RED = [("red", "1"), ("red", "1")]
 )
 def test_switch_fails_closed_if_its_acl_data_is_refused(test, change, closed):
     pair = Refusing(test)
-    pair.say(change, *new_port(BLUE), NEXT_CFG)
+    pair.commit_nb(change, *new_port(BLUE), NEXT_CFG)
     assert pair.northd.left_out
     assert ("new" in pair.ports(), pair.closed(), pair.sb_cfg()) == (True, closed, 0)
     pair.relent()
@@ -181,17 +181,17 @@ def test_switch_fails_closed_if_its_acl_data_is_refused(test, change, closed):
 
 def test_nothing_is_written_if_a_switch_cannot_fail_closed():
     pair = Refusing(lambda change: change.table is sb.AddressSet or REASON in getattr(change.new, "actions", ""))
-    pair.say(Update(nb.AddressSet, EVERY, {"addresses": ("10.0.0.9",)}), *new_port(RED))
+    pair.commit_nb(Update(nb.AddressSet, EVERY, {"addresses": ("10.0.0.9",)}), *new_port(RED))
     assert "everything is left out" in pair.northd.left_out[-1]
     refusals = pair.refusals
-    pair.say(NEXT_CFG, now=5.0)
+    pair.commit_nb(NEXT_CFG, now=5.0)
     assert (pair.ports(), pair.refusals) == ({"vm"}, refusals)
     pair.relent()
 
 
 def test_database_error_that_names_no_row_blocks_the_whole_transaction():
     pair = Refusing(of(sb.DNS), "no reason")
-    pair.say(*NEW_RECORD, *new_port(BLUE))
+    pair.commit_nb(*NEW_RECORD, *new_port(BLUE))
     assert pair.northd.left_out == ["southbound database: everything is left out: constraint violation: no reason"]
     assert (pair.ports(), pair.refusals) == ({"vm"}, 1)
     pair.relent()
@@ -199,10 +199,10 @@ def test_database_error_that_names_no_row_blocks_the_whole_transaction():
 
 def test_rows_that_depend_on_a_refused_row_are_left_out_too():
     pair = Refusing(of(sb.DatapathBinding))
-    pair.say(Insert(nb.LogicalSwitch, {"name": "green"}, uuid=SET), *new_port(SET), *NEW_RECORD)
+    pair.commit_nb(Insert(nb.LogicalSwitch, {"name": "green"}, uuid=SET), *new_port(SET), *NEW_RECORD)
     sent = pair.northd.transactions
     assert (len(pair.northd.left_out), pair.refusals, pair.ports(), len(pair.southbound(sb.DNS))) == (1, 1, {"vm"}, 1)
-    pair.hear(Insert(sb.ChassisPrivate, {"name": "hv"}), now=30.0)
+    pair.commit_sb(Insert(sb.ChassisPrivate, {"name": "hv"}), now=30.0)
     assert pair.northd.transactions == sent
     pair.relent()
 
@@ -210,7 +210,7 @@ def test_rows_that_depend_on_a_refused_row_are_left_out_too():
 def test_table_with_many_refused_rows_is_left_out_entirely(monkeypatch):
     monkeypatch.setattr(faults, "MAX_REPEATED", 100)
     pair = Refusing(of(sb.AddressSet))
-    pair.say(*(Insert(nb.AddressSet, {"name": f"set{number}"}) for number in range(50)), *new_port(BLUE))
+    pair.commit_nb(*(Insert(nb.AddressSet, {"name": f"set{number}"}) for number in range(50)), *new_port(BLUE))
     while pair.northd.due() == 0.0:
         pair.northd.tick(0.0)
     assert (len(pair.northd.left_out), pair.refusals, pair.ports()) == (50, faults.MIN_FAULTS + 1, {"vm", "new"})
@@ -218,7 +218,7 @@ def test_table_with_many_refused_rows_is_left_out_entirely(monkeypatch):
 
 def test_refused_northbound_write_delays_sb_cfg_but_blocks_no_southbound_row():
     pair = Refusing(lambda change: getattr(change.new, "dynamic_addresses", None))
-    pair.say(*new_port(RED, "dynamic"), NEXT_CFG)
+    pair.commit_nb(*new_port(RED, "dynamic"), NEXT_CFG)
     (line,) = pair.northd.left_out
     assert line.startswith(
         f"northbound database: the change of dynamic_addresses, up in Logical_Switch_Port {NEW} (new) is left out"
@@ -243,7 +243,7 @@ def test_refused_problem_report_causes_no_retry_loop():
     pair = Refusing(
         lambda change: change.table is sb.DNS or (change.table is nb.NBGlobal and change.new.external_ids), '"{}"'
     )
-    pair.say(*NEW_RECORD)
+    pair.commit_nb(*NEW_RECORD)
     refusals = pair.refusals
     pair.northd.tick(30.0)
     assert (len(pair.northd.left_out), pair.refusals, pair.northd.due()) == (2, refusals, float("inf"))
@@ -252,7 +252,7 @@ def test_refused_problem_report_causes_no_retry_loop():
 def test_accepted_transaction_that_changed_nothing_is_retried_only_after_a_delay(monkeypatch):
     pair = Refusing(lambda change: False)
     monkeypatch.setattr(pair.northd.sb, "transact", lambda operations: Pending(done=True))
-    pair.say(*NEW_RECORD)
+    pair.commit_nb(*NEW_RECORD)
     assert pair.northd.due() == 1.0
     assert pair.northd.left_out == [
         "southbound database: everything is left out: a transaction was accepted and changed nothing"

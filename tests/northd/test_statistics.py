@@ -57,7 +57,7 @@ def test_engine_node_counts_a_compute_only_for_changes_that_affect_it(
 ) -> None:
     pair, statistics = counting()
     statistics.clear()
-    pair.say(*said)
+    pair.commit_nb(*said)
     assert [numbers(statistics, node) for node in busy] == [("0", "1")] * len(busy)
     assert [numbers(statistics, node) for node in idle] == [("0", "0")] * len(idle)
 
@@ -75,7 +75,7 @@ def test_learned_route_increments_only_the_counters_of_the_route_and_flow_engine
     }
     for news in (Insert(sb.LearnedRoute, columns, uuid="learned"), Delete(sb.LearnedRoute, by_uuid("learned"))):
         statistics.clear()
-        pair.hear(news)
+        pair.commit_sb(news)
         assert {numbers(statistics, node) for node in ("learned_route_sync", "group_ecmp_route", "lflow")} == {
             ("0", "1")
         }
@@ -96,7 +96,7 @@ def test_recompute_counter_rises_only_on_a_full_recompute() -> None:
 def test_show_stats_reports_the_runs_of_a_single_query() -> None:
     pair, statistics = counting()
     statistics.clear()
-    pair.say(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"addresses": ("unknown",)}))
+    pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"addresses": ("unknown",)}))
     assert statistics.show(["topology.switch_port", "compute"]) == "1\n"
     assert statistics.show(["topology.switch_port", "recompute"]) == "0\n"
     assert "Node: contents.switch_port_flows\n" in statistics.show([])

@@ -20,16 +20,16 @@ def test_port_is_up_when_its_chassis_reports_it_up() -> None:
     assert ups == {"vm": False, "side": True}
     (binding,) = (row for row in pair.southbound(sb.PortBinding) if row.logical_port == "vm")
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "10.0.0.1", "chassis_name": "hv1"}, uuid_name="encap")
-    pair.hear(encap, Insert(sb.Chassis, {"name": "hv1", "encaps": (Named("encap"),)}))
+    pair.commit_sb(encap, Insert(sb.Chassis, {"name": "hv1", "encaps": (Named("encap"),)}))
     (chassis,) = pair.southbound(sb.Chassis)
-    pair.hear(Update(sb.PortBinding, by_uuid(binding.uuid), {"up": True, "chassis": chassis.uuid}))
+    pair.commit_sb(Update(sb.PortBinding, by_uuid(binding.uuid), {"up": True, "chassis": chassis.uuid}))
     assert {row.up for row in pair.northbound(nb.LogicalSwitchPort)} == {True}
 
 
 def test_sb_cfg_is_set_when_the_southbound_transaction_commits() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global")])
-    pair.say(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 7}), Insert(nb.LogicalSwitch, {"name": "sw"}))
+    pair.commit_nb(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 7}), Insert(nb.LogicalSwitch, {"name": "sw"}))
     assert progress(pair) == (7, 7, 7), "without chassis, hv_cfg follows at once"
     assert pair.southbound(sb.SBGlobal)[0].nb_cfg == 7
 
@@ -37,13 +37,13 @@ def test_sb_cfg_is_set_when_the_southbound_transaction_commits() -> None:
 def test_hv_cfg_is_that_of_the_slowest_chassis() -> None:
     pair = Pair()
     pair.load([nb.NBGlobal("global")])
-    pair.hear(*(Insert(sb.ChassisPrivate, {"name": name, "nb_cfg": 0}) for name in ("hv1", "hv2")))
-    pair.say(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 3}))
+    pair.commit_sb(*(Insert(sb.ChassisPrivate, {"name": name, "nb_cfg": 0}) for name in ("hv1", "hv2")))
+    pair.commit_nb(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 3}))
     assert progress(pair) == (3, 3, 0)
     first, second = pair.southbound(sb.ChassisPrivate)
-    pair.hear(Update(sb.ChassisPrivate, by_uuid(first.uuid), {"nb_cfg": 3, "nb_cfg_timestamp": 1000}))
+    pair.commit_sb(Update(sb.ChassisPrivate, by_uuid(first.uuid), {"nb_cfg": 3, "nb_cfg_timestamp": 1000}))
     assert progress(pair) == (3, 3, 0)
-    pair.hear(Update(sb.ChassisPrivate, by_uuid(second.uuid), {"nb_cfg": 3, "nb_cfg_timestamp": 2000}))
+    pair.commit_sb(Update(sb.ChassisPrivate, by_uuid(second.uuid), {"nb_cfg": 3, "nb_cfg_timestamp": 2000}))
     assert progress(pair) == (3, 3, 3)
     assert pair.northbound(nb.NBGlobal)[0].hv_cfg_timestamp == 2000
 
@@ -52,7 +52,7 @@ def test_sb_cfg_timestamp_uses_the_wall_clock() -> None:
     pair = Pair()
     pair.northd.wall_ms = lambda: 1_000_002_500
     pair.load([nb.NBGlobal("global")])
-    pair.say(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 1}), now=2.5)
+    pair.commit_nb(Update(nb.NBGlobal, by_uuid("global"), {"nb_cfg": 1}), now=2.5)
     assert pair.northbound(nb.NBGlobal)[0].sb_cfg_timestamp == 1_000_002_500
 
 
@@ -77,7 +77,7 @@ def test_hv_cfg_ignores_remote_chassis() -> None:
     pair = Pair()
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "10.0.0.1", "chassis_name": "far"}, "encap")
     chassis = Insert(sb.Chassis, {"name": "far", "encaps": (Named("encap"),), "other_config": {"is-remote": "true"}})
-    pair.hear(encap, chassis, Insert(sb.ChassisPrivate, {"name": "far"}))
+    pair.commit_sb(encap, chassis, Insert(sb.ChassisPrivate, {"name": "far"}))
     pair.load([nb.NBGlobal("global", nb_cfg=3)])
     assert progress(pair) == (3, 3, 3)
 
@@ -99,7 +99,7 @@ def tags(pair: Pair) -> dict[str, int | None]:
 
 def test_requested_vlan_tag_displaces_an_automatically_assigned_one() -> None:
     pair = containers(a=0, b=0, c=9)
-    pair.say(Update(nb.LogicalSwitchPort, by_uuid("c"), {"tag_request": 1}))
+    pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid("c"), {"tag_request": 1}))
     assert tags(pair) == {"a": 3, "b": 2, "c": 1}
 
 
@@ -114,7 +114,7 @@ def test_tag_without_a_request_is_kept_and_is_not_assigned_to_another_container(
 def test_tag_is_cleared_with_its_request_even_if_northd_was_paused_meanwhile() -> None:
     pair = containers(a=0, b=5)
     pair.northd.paused = True
-    pair.say(*(Update(nb.LogicalSwitchPort, by_uuid(name), {"tag_request": None}) for name in "ab"))
+    pair.commit_nb(*(Update(nb.LogicalSwitchPort, by_uuid(name), {"tag_request": None}) for name in "ab"))
     assert tags(pair) == {"a": 1, "b": 5}
     pair.northd.paused = False
     pair.northd.tick(1.0)
@@ -124,5 +124,5 @@ def test_tag_is_cleared_with_its_request_even_if_northd_was_paused_meanwhile() -
 def test_tag_written_by_a_client_is_kept_unless_it_is_in_use() -> None:
     pair = containers(a=0, b=0)
     for chosen, kept in ((77, 77), (2, 1)):
-        pair.say(Update(nb.LogicalSwitchPort, by_uuid("a"), {"tag": chosen}))
+        pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid("a"), {"tag": chosen}))
         assert tags(pair) == {"a": kept, "b": 2}

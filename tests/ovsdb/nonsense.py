@@ -300,7 +300,7 @@ def _can_be_missing(column: Column) -> bool:
     return column.type.min == 0 or (base.kind != "uuid" and base.enum is None and not (base.low or 0) > 0)
 
 
-def say(database: Database, operations: list[dict[str, Any]]) -> int:
+def commit_valid(database: Database, operations: list[dict[str, Any]]) -> int:
     """Run the operations as one transaction, removing failing operations until it commits.
 
     Returns how many operations remained.

@@ -18,7 +18,7 @@ from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 
 
-class Ear:
+class Receiver:
     """A `StreamUser` that records the connection's state, the received data and the reason for closing."""
 
     def __init__(self) -> None:
@@ -36,26 +36,26 @@ class Ear:
         self.reason = reason
 
 
-class Hall:
+class Acceptor:
     """A listener, with the streams that it has accepted."""
 
     def __init__(self, loop: Loop, remote: str) -> None:
         self.loop = loop
-        self.accepted: list[tuple[Stream, Ear]] = []
+        self.accepted: list[tuple[Stream, Receiver]] = []
         self.listener: Listener = listen(loop, parse_remote(remote), self._accept)
 
     def _accept(self, stream: Stream) -> None:
-        ear = Ear()
-        stream.user = ear
+        receiver = Receiver()
+        stream.user = receiver
         stream.begin()
-        self.accepted.append((stream, ear))
+        self.accepted.append((stream, receiver))
 
-    def connect(self, remote: str) -> tuple[Stream, Ear, Stream, Ear]:
+    def connect(self, remote: str) -> tuple[Stream, Receiver, Stream, Receiver]:
         """Connect to the listener; returns the client's stream and user, and then the server's."""
-        ear = Ear()
-        stream = open_stream(self.loop, parse_remote(remote), remote, ear)
-        assert self.loop.run(until=lambda: bool(self.accepted) and ear.up, timeout_s=120)
-        return stream, ear, *self.accepted.pop()
+        receiver = Receiver()
+        stream = open_stream(self.loop, parse_remote(remote), remote, receiver)
+        assert self.loop.run(until=lambda: bool(self.accepted) and receiver.up, timeout_s=120)
+        return stream, receiver, *self.accepted.pop()
 
 
 @pytest.fixture
@@ -66,54 +66,60 @@ def loop() -> Iterator[Loop]:
 
 
 @pytest.fixture(params=["unix", "unix with a long name", "tcp", "tcp6", "by name"])
-def ends(request: pytest.FixtureRequest, loop: Loop, tmp_path: Path) -> tuple[Stream, Ear, Stream, Ear]:
+def ends(request: pytest.FixtureRequest, loop: Loop, tmp_path: Path) -> tuple[Stream, Receiver, Stream, Receiver]:
     kind = request.param
     if kind.startswith("unix"):
         folder = tmp_path / ("deep" * 20 if "long" in kind else "d") / ("deeper" * 10 if "long" in kind else "d")
         folder.mkdir(parents=True)
-        return Hall(loop, f"punix:{folder}/s").connect(f"unix:{folder}/s")
+        return Acceptor(loop, f"punix:{folder}/s").connect(f"unix:{folder}/s")
     address = "[::1]" if kind == "tcp6" else "127.0.0.1"
-    hall = Hall(loop, f"ptcp:0:{address}")
-    return hall.connect(f"tcp:{'localhost' if kind == 'by name' else address}:{hall.listener.port}")
+    acceptor = Acceptor(loop, f"ptcp:0:{address}")
+    return acceptor.connect(f"tcp:{'localhost' if kind == 'by name' else address}:{acceptor.listener.port}")
 
 
-def test_bytes_pass_both_ways_and_close_is_reported(loop: Loop, ends: tuple[Stream, Ear, Stream, Ear]) -> None:
-    near, near_ear, far, far_ear = ends
+def test_bytes_pass_both_ways_and_close_is_reported(
+    loop: Loop, ends: tuple[Stream, Receiver, Stream, Receiver]
+) -> None:
+    near, near_receiver, far, far_receiver = ends
     near.send(b"hello ")
     near.send(b"there")
     near.flush()
     far.send(b"x" * 3_000_000)
     far.flush()
-    assert loop.run(until=lambda: far_ear.data == b"hello there" and len(near_ear.data) == 3_000_000, timeout_s=120)
+    assert loop.run(
+        until=lambda: far_receiver.data == b"hello there" and len(near_receiver.data) == 3_000_000, timeout_s=120
+    )
     assert far.backlog == 0
     near.close()
-    assert loop.run(until=lambda: far_ear.reason is not None, timeout_s=120)
-    assert near_ear.reason is None
+    assert loop.run(until=lambda: far_receiver.reason is not None, timeout_s=120)
+    assert near_receiver.reason is None
 
 
-def test_backlog_grows_while_the_peer_is_not_reading(loop: Loop, ends: tuple[Stream, Ear, Stream, Ear]) -> None:
-    near, near_ear, far, _ = ends
+def test_backlog_grows_while_the_peer_is_not_reading(
+    loop: Loop, ends: tuple[Stream, Receiver, Stream, Receiver]
+) -> None:
+    near, near_receiver, far, _ = ends
     near.want_reading(False)
     for _ in range(10):
         far.send(b"x" * 1_000_000)
         far.flush()
     loop.run(timeout_s=0.01)
-    assert far.backlog > 0 and near_ear.data == b""
+    assert far.backlog > 0 and near_receiver.data == b""
     near.want_reading(True)
-    assert loop.run(until=lambda: len(near_ear.data) == 10_000_000, timeout_s=120)
+    assert loop.run(until=lambda: len(near_receiver.data) == 10_000_000, timeout_s=120)
     assert far.backlog == 0
 
 
 def test_reading_of_a_slow_tcp_peer_is_noticed_until_little_is_left(loop: Loop) -> None:
-    hall = Hall(loop, "ptcp:0:127.0.0.1")
+    acceptor = Acceptor(loop, "ptcp:0:127.0.0.1")
     noticed_at = [0]
     received = 0
     size = 6_000_000
     with socket.socket() as peer:
         peer.setsockopt(socket.SOL_SOCKET, socket.SO_RCVBUF, 65536)
-        peer.connect(("127.0.0.1", hall.listener.port))
-        assert loop.run(until=lambda: bool(hall.accepted), timeout_s=120)
-        stream, _ = hall.accepted.pop()
+        peer.connect(("127.0.0.1", acceptor.listener.port))
+        assert loop.run(until=lambda: bool(acceptor.accepted), timeout_s=120)
+        stream, _ = acceptor.accepted.pop()
         stream.on_progress = lambda: noticed_at.append(received)
         stream.send(bytes(size))
         stream.flush()
@@ -122,7 +128,7 @@ def test_reading_of_a_slow_tcp_peer_is_noticed_until_little_is_left(loop: Loop) 
                 received += len(peer.recv(65536, socket.MSG_DONTWAIT))
             loop.run(timeout_s=0)
     stream.close()
-    hall.listener.close()
+    acceptor.listener.close()
     # An inactivity probe would have to wait behind the rest.
     assert size - noticed_at[-1] < 1_000_000
 
@@ -141,16 +147,16 @@ def test_connect_or_listen_error_has_the_system_error_text(loop: Loop, remote: R
         if remote.passive:
             listen(loop, remote, lambda stream: None)
         else:
-            open_stream(loop, remote, "x", Ear())
+            open_stream(loop, remote, "x", Receiver())
     assert str(caught.value) == reason
 
 
 def test_connection_to_a_closed_port_is_refused(loop: Loop, reserved_port: int) -> None:
     listen(loop, parse_remote(f"ptcp:{reserved_port}:127.0.0.1"), lambda stream: None).close()
-    ear = Ear()
-    open_stream(loop, Remote("tcp", host="127.0.0.1", port=reserved_port), "x", ear)
-    assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
-    assert (ear.reason, ear.up) == ("Connection refused", False)
+    receiver = Receiver()
+    open_stream(loop, Remote("tcp", host="127.0.0.1", port=reserved_port), "x", receiver)
+    assert loop.run(until=lambda: receiver.reason is not None, timeout_s=120)
+    assert (receiver.reason, receiver.up) == ("Connection refused", False)
 
 
 def test_unix_socket_replaces_a_stale_file_and_is_removed_on_close(loop: Loop, tmp_path: Path) -> None:
@@ -170,49 +176,49 @@ def known_by(monkeypatch, *addresses):
 
 def test_connect_tries_each_address_of_a_hostname(loop, monkeypatch):
     known_by(monkeypatch, "::1", "127.0.0.9", "127.0.0.1")
-    hall = Hall(loop, "ptcp:0:127.0.0.1")
-    _, ear, _, _ = hall.connect(f"tcp:central.example:{hall.listener.port}")
-    assert ear.up and ear.reason is None
+    acceptor = Acceptor(loop, "ptcp:0:127.0.0.1")
+    _, receiver, _, _ = acceptor.connect(f"tcp:central.example:{acceptor.listener.port}")
+    assert receiver.up and receiver.reason is None
 
 
 def test_unresponsive_address_is_tried_last_next_time(loop, monkeypatch, reserved_port):
     port = reserved_port
     with socket.create_server(("127.0.0.8", port), backlog=0):
         known_by(monkeypatch, "127.0.0.8", "127.0.0.1")
-        hall = Hall(loop, f"ptcp:{port}:127.0.0.1")
+        acceptor = Acceptor(loop, f"ptcp:{port}:127.0.0.1")
         with socket.socket() as first:
             first.connect(("127.0.0.8", port))  # Fill the listen queue, so that the next attempt gets no answer.
-            ear = Ear()
-            given_up = open_stream(loop, Remote("tcp", host="central.example", port=port), "x", ear)
-            assert not loop.run(until=lambda: ear.up or ear.reason is not None, timeout_s=0.2)
+            receiver = Receiver()
+            given_up = open_stream(loop, Remote("tcp", host="central.example", port=port), "x", receiver)
+            assert not loop.run(until=lambda: receiver.up or receiver.reason is not None, timeout_s=0.2)
             given_up.close()
-            assert hall.connect(f"tcp:central.example:{port}")[1].up
+            assert acceptor.connect(f"tcp:central.example:{port}")[1].up
 
 
 def test_last_error_is_reported_if_all_addresses_fail(loop, monkeypatch):
     known_by(monkeypatch, "127.0.0.9", "127.0.0.8")
-    ear = Ear()
-    open_stream(loop, Remote("tcp", host="central.example", port=1), "x", ear)
-    assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
-    assert ear.reason == "Connection refused"
+    receiver = Receiver()
+    open_stream(loop, Remote("tcp", host="central.example", port=1), "x", receiver)
+    assert loop.run(until=lambda: receiver.reason is not None, timeout_s=120)
+    assert receiver.reason == "Connection refused"
 
 
 def test_listener_recovers_from_too_many_open_files(loop, caplog):
     caplog.set_level(logging.WARNING)
-    hall = Hall(loop, "ptcp:0:127.0.0.1")
+    acceptor = Acceptor(loop, "ptcp:0:127.0.0.1")
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
-    with ExitStack() as open_files, socket.create_connection(("127.0.0.1", hall.listener.port)):
+    with ExitStack() as open_files, socket.create_connection(("127.0.0.1", acceptor.listener.port)):
         # With a limit of 0, no descriptor can be opened even if the garbage collector closes a socket of an earlier
         # test.
         resource.setrlimit(resource.RLIMIT_NOFILE, (0, before[1]))
         open_files.callback(resource.setrlimit, resource.RLIMIT_NOFILE, before)
         with pytest.raises(RemoteError, match=os.strerror(errno.EMFILE)):
-            open_stream(loop, Remote("tcp", host="127.0.0.1", port=hall.listener.port), "x", Ear())
+            open_stream(loop, Remote("tcp", host="127.0.0.1", port=acceptor.listener.port), "x", Receiver())
         turns = []
         loop.run(until=lambda: bool(turns.append(1)), timeout_s=0.3)
-        assert len(turns) < 10 and not hall.accepted
+        assert len(turns) < 10 and not acceptor.accepted
         assert [record.getMessage() for record in caplog.records] == [
-            f"{hall.listener.name}: accept: {os.strerror(errno.EMFILE)}"
+            f"{acceptor.listener.name}: accept: {os.strerror(errno.EMFILE)}"
         ]
         open_files.close()
-        assert loop.run(until=lambda: bool(hall.accepted), timeout_s=120)
+        assert loop.run(until=lambda: bool(acceptor.accepted), timeout_s=120)

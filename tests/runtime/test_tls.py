@@ -23,7 +23,7 @@ from pyovn.core.tls_settings import TlsSettings
 from pyovn.runtime.io.loop import Loop
 from pyovn.runtime.io.stream import Listener, Stream, listen, open_stream
 from pyovn.runtime.io.tls import EVERY_VERSION, Tls, protocol_range
-from tests.runtime.test_stream import Ear
+from tests.runtime.test_stream import Receiver
 from tests.waiting import PATIENCE_S
 
 pytestmark = pytest.mark.skipif(shutil.which("openssl") is None, reason="no openssl to make certificates with")
@@ -65,10 +65,10 @@ def loop() -> Iterator[Loop]:
     made.close()
 
 
-def connect(loop: Loop, server: Tls, client: Tls) -> tuple[Ear, Ear, Stream]:
+def connect(loop: Loop, server: Tls, client: Tls) -> tuple[Receiver, Receiver, Stream]:
     """Open a TLS connection; returns the client's and the server's stream users, and the client's stream."""
-    near = Ear()
-    far = Ear()
+    near = Receiver()
+    far = Receiver()
 
     def accept(stream: Stream) -> None:
         stream.user = far
@@ -247,10 +247,10 @@ def test_connection_to_a_closed_port_is_refused(loop, identity, reserved_port):
         loop, Remote("pssl", host="127.0.0.1", port=reserved_port), lambda stream: None, tls=Tls(identity)
     )
     listener.close()
-    ear = Ear()
-    open_stream(loop, Remote("ssl", host="127.0.0.1", port=listener.port), "x", ear, tls=Tls(identity))
-    assert loop.run(until=lambda: ear.reason is not None, timeout_s=120)
-    assert (ear.reason, ear.up) == ("Connection refused", False)
+    receiver = Receiver()
+    open_stream(loop, Remote("ssl", host="127.0.0.1", port=listener.port), "x", receiver, tls=Tls(identity))
+    assert loop.run(until=lambda: receiver.reason is not None, timeout_s=120)
+    assert (receiver.reason, receiver.up) == ("Connection refused", False)
 
 
 def test_tls_handshake_succeeds_after_a_delayed_tcp_connect(loop, identity):
@@ -261,8 +261,8 @@ def test_tls_handshake_succeeds_after_a_delayed_tcp_connect(loop, identity):
     server = socket.create_server(("127.0.0.1", 0), backlog=0)
     server.setblocking(False)
     with socket.create_connection(server.getsockname()):
-        near = Ear()
-        far = Ear()
+        near = Receiver()
+        far = Receiver()
         open_stream(loop, Remote("ssl", host="127.0.0.1", port=server.getsockname()[1]), "x", near, tls=Tls(identity))
         assert not loop.run(until=lambda: near.reason is not None, timeout_s=0.1)
 
@@ -276,11 +276,11 @@ def test_tls_handshake_succeeds_after_a_delayed_tcp_connect(loop, identity):
 
 def test_client_resets_do_not_affect_the_server(loop, identity):
     """Clients reset their connections before or during the handshake, as port scanners and health checks do."""
-    ears = []
+    receivers = []
 
     def accept(stream):
-        ears.append(Ear())
-        stream.user = ears[-1]
+        receivers.append(Receiver())
+        stream.user = receivers[-1]
         stream.begin()
 
     listener = listen(loop, Remote("pssl", host="127.0.0.1", port=0), accept, tls=Tls(identity))
@@ -290,10 +290,10 @@ def test_client_resets_do_not_affect_the_server(loop, identity):
             client.sendall(b"x" * (number % 3))
             if number % 2:
                 loop.run(timeout_s=0)
-    assert loop.run(until=lambda: all(ear.reason is not None for ear in ears), timeout_s=120)
-    near = Ear()
+    assert loop.run(until=lambda: all(receiver.reason is not None for receiver in receivers), timeout_s=120)
+    near = Receiver()
     open_stream(loop, Remote("ssl", host="127.0.0.1", port=listener.port), "x", near, tls=Tls(identity))
-    assert loop.run(until=lambda: near.up and ears[-1].up, timeout_s=120)
+    assert loop.run(until=lambda: near.up and receivers[-1].up, timeout_s=120)
 
 
 def test_clean_shutdown_sends_close_notify(loop, identity):

@@ -306,7 +306,7 @@ def test_databases_of_every_cloud_agree(path):
     "name", ["lent balancers", "virtual ports", "link-local addresses that are given", "random router 1", "random 2"]
 )
 def test_databases_of_unusual_networks_agree(name):
-    compiled = differential.followed(differential.recorded(name)[0])
+    compiled = differential.run_steps(differential.recorded(name)[0])
     assert differing(Local(compiled.nb), Local(compiled.sb)) == []
 
 

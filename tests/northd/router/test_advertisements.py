@@ -107,7 +107,7 @@ def test_delegated_prefix_is_written_back_until_its_option_is_removed(left: str)
     pair.load([nb.NBGlobal("global"), *rows({}, options={"prefix": "true", "prefix_delegation": "true"})])
     binding = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")
     assert binding.options["ipv6_prefix"] == "true"
-    pair.hear(
+    pair.commit_sb(
         Update(
             sb.PortBinding, by_uuid(binding.uuid), {"options": {**binding.options, "ipv6_ra_pd_list": "1:aef0::/64"}}
         ),
@@ -116,7 +116,7 @@ def test_delegated_prefix_is_written_back_until_its_option_is_removed(left: str)
     assert pair.northbound(nb.LogicalRouterPort)[0].ipv6_prefix == ("aef0::/64",)
     after = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp")
     assert after.options["ipv6_ra_pd_list"] == "1:aef0::/64"
-    pair.say(Update(nb.LogicalRouterPort, by_uuid("lrp"), {"options": {left: "true"}}), now=2.0)
+    pair.commit_nb(Update(nb.LogicalRouterPort, by_uuid("lrp"), {"options": {left: "true"}}), now=2.0)
     assert pair.northbound(nb.LogicalRouterPort)[0].ipv6_prefix == ()
     assert (
         next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "lrp").options["ipv6_ra_pd_list"]

@@ -8,7 +8,7 @@ from pyovn.northd.pipeline import Stage
 from pyovn.northd.router.own_addresses import arp_reply
 from pyovn.ovsdb.row import Table, replace
 from pyovn.schemas.nb import GatewayChassis, LoadBalancer, LogicalSwitch
-from tests.northd.compiled import check_among, flows, router, router_port, shown, towards
+from tests.northd.compiled import check_among, flows, format_flow, router, router_port, towards
 from tests.northd.router.gateways import HERE, MAC, at_a_gateway_port, at_a_gateway_router, distributed, floating, snat
 
 ASKS = "arp.op == 1 && arp.tpa == 172.16.0.3"
@@ -88,7 +88,7 @@ def test_snat_to_the_router_ports_own_address_adds_no_duplicate_arp_flows() -> N
     ]
     assert sorted(flow.priority for flow in found) == [80, 90]
     # Packets to this address may be SNAT replies, so they are dropped only in a late stage, after unSNAT.
-    dropped = [shown(flow) for flow in flows(rows) if flow.match == "ip4.dst == {172.16.0.1}"]
+    dropped = [format_flow(flow) for flow in flows(rows) if flow.match == "ip4.dst == {172.16.0.1}"]
     assert dropped == ["2 ip4.dst == {172.16.0.1} -> drop;"]
 
 

@@ -21,7 +21,7 @@ def learn(pair: Pair, prefix: str, *next_hops: str, at: str = "out") -> None:
     (datapath,) = pair.southbound(sb.DatapathBinding)
     binding = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == at)
     columns = {"datapath": datapath.uuid, "logical_port": binding.uuid, "ip_prefix": prefix}
-    pair.hear(*(Insert(sb.LearnedRoute, {**columns, "nexthop": hop}) for hop in next_hops))
+    pair.commit_sb(*(Insert(sb.LearnedRoute, {**columns, "nexthop": hop}) for hop in next_hops))
 
 
 def routes(pair: Pair, word: str) -> list[str]:
@@ -103,7 +103,7 @@ def test_invalid_learned_route_is_kept_but_gets_no_flow(prefix: str, hop: str) -
 def test_router_without_dynamic_routing_learns_no_routes() -> None:
     pair = compiled()
     learn(pair, "172.16.0.0/24", "10.0.0.9")
-    pair.say(Update(nb.LogicalRouter, by_uuid("lr"), {"options": {}}))
+    pair.commit_nb(Update(nb.LogicalRouter, by_uuid("lr"), {"options": {}}))
     assert not routes(pair, "172.16.0.0")
     assert not pair.southbound(sb.LearnedRoute)
 
@@ -116,9 +116,9 @@ def test_gateway_port_learns_routes_only_while_it_is_bound() -> None:
     learn(pair, "172.16.0.0/24", "10.0.0.9")
     assert not pair.southbound(sb.LearnedRoute)
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "192.0.2.1", "chassis_name": "hv"}, "encap")
-    pair.hear(encap, Insert(sb.Chassis, {"name": "hv", "hostname": "hv", "encaps": (Named("encap"),)}))
+    pair.commit_sb(encap, Insert(sb.Chassis, {"name": "hv", "hostname": "hv", "encaps": (Named("encap"),)}))
     half = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "cr-out")
-    pair.hear(Update(sb.PortBinding, by_uuid(half.uuid), {"chassis": pair.southbound(sb.Chassis)[0].uuid}))
+    pair.commit_sb(Update(sb.PortBinding, by_uuid(half.uuid), {"chassis": pair.southbound(sb.Chassis)[0].uuid}))
     learn(pair, "172.16.0.0/24", "10.0.0.9")
     assert len(routes(pair, "172.16.0.0")) == 1
 

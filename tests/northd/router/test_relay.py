@@ -6,7 +6,7 @@ from typing import Any
 
 from pyovn.northd.allotted import PortKey
 from pyovn.northd.pipeline import Stage
-from tests.northd.compiled import check_among, flows, router, router_port, shown
+from tests.northd.compiled import check_among, flows, format_flow, router, router_port
 
 MAC = "00:00:00:00:00:01"
 RELAY = {"mcast_relay": "true"}
@@ -39,4 +39,4 @@ def test_mcast_flood_port_gets_all_multicast() -> None:
 
 def test_router_without_mcast_relay_gets_no_multicast_routing_flows() -> None:
     rows = router(router_port("end", MAC, "10.0.0.1/24", options={"mcast_flood": "true"}))
-    assert not [flow for flow in flows(rows) if flow.stage is Stage.LR_IN_IP_ROUTING and "mcast" in shown(flow)]
+    assert not [flow for flow in flows(rows) if flow.stage is Stage.LR_IN_IP_ROUTING and "mcast" in format_flow(flow)]

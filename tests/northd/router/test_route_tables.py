@@ -8,7 +8,7 @@ from pyovn.ovsdb.operation import Insert, Update, by_uuid
 from pyovn.schemas import nb, sb
 from tests.northd.compiled import router, router_port
 from tests.northd.router.gateways import MAC
-from tests.northd.stores import Pair, differs
+from tests.northd.stores import Pair, restart_differences
 
 
 def chosen(pair: Pair) -> dict[str, str]:
@@ -28,14 +28,14 @@ def choosing() -> Pair:
         router_port("two", MAC, "10.0.1.1/24"),
     ]
     pair.load([nb.NBGlobal("global"), *router(*ports, static_routes=(route.uuid,)), route])
-    pair.say(Update(nb.LogicalRouterPort, by_uuid("two"), {"options": {"route_table": "a"}}))
+    pair.commit_nb(Update(nb.LogicalRouterPort, by_uuid("two"), {"options": {"route_table": "a"}}))
     return pair
 
 
 def test_route_table_keeps_its_id_when_another_table_is_removed() -> None:
     pair = choosing()
     assert chosen(pair) == {'inport == "one"': "reg7 = 1; next;", 'inport == "two"': "reg7 = 3; next;"}
-    pair.say(Update(nb.LogicalRouterPort, by_uuid("one"), {"options": {}}))
+    pair.commit_nb(Update(nb.LogicalRouterPort, by_uuid("one"), {"options": {}}))
     assert chosen(pair) == {'inport == "two"': "reg7 = 3; next;"}
 
 
@@ -67,5 +67,5 @@ def test_new_northd_keeps_the_id_of_a_route_table_with_only_ecmp_routes() -> Non
         ]
     )
     idle = Insert(nb.LogicalRouterStaticRoute, {"route_table": "a"}, uuid="idle")
-    pair.say(idle, Insert(nb.LogicalRouter, {"static_routes": ("idle",)}))
-    assert not differs(pair)
+    pair.commit_nb(idle, Insert(nb.LogicalRouter, {"static_routes": ("idle",)}))
+    assert not restart_differences(pair)

@@ -78,7 +78,7 @@ def test_ecmp_groups_and_policy_chains_keep_their_ids_when_another_is_removed(
     pair = choosing()
     before = numbers(pair, stage)
     assert set(before.values()) == {1, 2, 3}
-    pair.say(change)
+    pair.commit_nb(change)
     assert numbers(pair, stage) == {hint: number for hint, number in before.items() if hint not in gone}
     successor = Northd(Local(pair.nb_database), Local(pair.sb_database))
     successor.tick(0.0)

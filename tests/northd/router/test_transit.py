@@ -22,7 +22,7 @@ def asking_for(wanted_on: str, **options: str) -> Pair:
     for name in ("far", "near"):
         encap = Insert(sb.Encap, {"type": "geneve", "ip": name, "chassis_name": name}, uuid_name="encap")
         config = {"is-remote": "true"} if name == "far" else {}
-        pair.hear(encap, Insert(sb.Chassis, {"name": name, "other_config": config, "encaps": (Named("encap"),)}))
+        pair.commit_sb(encap, Insert(sb.Chassis, {"name": name, "other_config": config, "encaps": (Named("encap"),)}))
     port = router_port("tr-az2", MAC, "192.168.100.3/31", options={"requested-chassis": wanted_on})
     pair.load([nb.NBGlobal("global"), *router(port, options=options)])
     return pair
@@ -48,7 +48,7 @@ def test_port_of_another_zone_is_bound_to_its_remote_chassis(
 def test_transit_router_port_is_remote_or_patch_depending_on_the_zone_of_its_chassis() -> None:
     pair = asking_for("near")
     for config, kind in (({"is-remote": "true"}, "remote"), ({}, "patch")):
-        pair.hear(Update(sb.Chassis, by_uuid(chassis(pair, "near").uuid), {"other_config": config}))
+        pair.commit_sb(Update(sb.Chassis, by_uuid(chassis(pair, "near").uuid), {"other_config": config}))
         assert [row.type for row in pair.southbound(sb.PortBinding)] == [kind]
 
 

@@ -169,7 +169,7 @@ def test_each_kind_of_route_is_advertised_with_the_expected_tracked_port(case: s
 
 def test_router_without_dynamic_routing_advertises_nothing() -> None:
     pair = compiled(router("r", A, kinds="connected"))
-    pair.say(Update(nb.LogicalRouter, by_uuid("r"), {"options": {"dynamic-routing-redistribute": "connected"}}))
+    pair.commit_nb(Update(nb.LogicalRouter, by_uuid("r"), {"options": {"dynamic-routing-redistribute": "connected"}}))
     assert announced(pair) == []
 
 
@@ -183,7 +183,7 @@ def test_route_of_a_distributed_nat_rule_has_the_vms_port_as_tracked_port() -> N
         nb.NAT("nat", logical_port="vm", **rule),
     )
     assert announced(pair) == ["r a 9.9.9.9 vm"]
-    pair.say(Update(nb.NAT, by_uuid("nat"), {"logical_port": "nobody"}))
+    pair.commit_nb(Update(nb.NAT, by_uuid("nat"), {"logical_port": "nobody"}))
     assert announced(pair) == ["r a 9.9.9.9"]
 
 
@@ -194,5 +194,5 @@ def test_virtual_ip_is_advertised_only_after_a_parent_port_claims_it() -> None:
     )
     assert announced(pair) == ["r a 10.0.0.1 a"]
     binding = next(row for row in pair.southbound(sb.PortBinding) if row.logical_port == "virtual")
-    pair.hear(Update(sb.PortBinding, by_uuid(binding.uuid), {"virtual_parent": "vm"}))
+    pair.commit_sb(Update(sb.PortBinding, by_uuid(binding.uuid), {"virtual_parent": "vm"}))
     assert announced(pair) == ["r a 10.0.0.1 a", "r a 10.0.0.5 vm"]

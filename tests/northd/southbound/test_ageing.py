@@ -29,12 +29,12 @@ def learned(text: str = "10", *addresses: str, **options: str) -> Pair:
     bindings = {row.type: row for row in pair.southbound(sb.DatapathBinding)}
     seen = {"timestamp": 100_000, "mac": "00:00:00:00:00:09"}
     owner = {"logical_port": "out", "datapath": bindings["logical-router"].uuid}
-    pair.hear(
+    pair.commit_sb(
         *(Insert(sb.MACBinding, {**seen, **owner, "ip": address}) for address in addresses or ("172.16.0.9",)),
         now=100.0,
     )
     place = {"dp_key": bindings["logical-switch"].tunnel_key, "port_key": 1}
-    pair.hear(Insert(sb.FDB, {**seen, **place}), now=100.0)
+    pair.commit_sb(Insert(sb.FDB, {**seen, **place}), now=100.0)
     return pair
 
 
@@ -58,7 +58,7 @@ def test_mac_bindings_and_fdb_entries_expire_at_their_age_thresholds() -> None:
 def test_refreshed_mac_binding_does_not_expire() -> None:
     pair = learned()
     (row,) = pair.southbound(sb.MACBinding)
-    pair.hear(Update(sb.MACBinding, by_uuid(row.uuid), {"timestamp": 105_000}), now=105.0)
+    pair.commit_sb(Update(sb.MACBinding, by_uuid(row.uuid), {"timestamp": 105_000}), now=105.0)
     pair.northd.tick(112.0)
     assert counts(pair) == (1, 1)
     pair.northd.tick(115.0)
@@ -86,6 +86,6 @@ def test_mac_binding_removal_limit_caps_the_rows_deleted_per_batch() -> None:
 def test_mac_bindings_do_not_expire_if_a_chassis_lacks_timestamp_support() -> None:
     pair = learned()
     encap = Insert(sb.Encap, {"type": "geneve", "ip": "1.1.1.1"}, "e")
-    pair.hear(encap, Insert(sb.Chassis, {"name": "old", "encaps": (Named("e"),)}), now=101.0)
+    pair.commit_sb(encap, Insert(sb.Chassis, {"name": "old", "encaps": (Named("e"),)}), now=101.0)
     pair.northd.tick(111.0)
     assert counts(pair)[0] == 1

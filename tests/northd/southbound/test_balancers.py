@@ -36,7 +36,7 @@ def test_new_switch_with_a_load_balancer_group_rewrites_no_load_balancer_row() -
     pair = grouped()
     (before,) = groups(pair)
     pair.sb.take_changes()
-    pair.say(Insert(nb.LogicalSwitch, {"name": "more", "load_balancer_group": ("lbg",)}))
+    pair.commit_nb(Insert(nb.LogicalSwitch, {"name": "more", "load_balancer_group": ("lbg",)}))
     assert groups(pair) == {before}
     assert [len(row.datapaths) for row in pair.southbound(sb.LogicalDPGroup) if row.uuid == before] == [2]
     assert sb.LoadBalancer not in {change.table for change in pair.sb.take_changes()}
@@ -46,7 +46,7 @@ def test_load_balancers_on_the_same_switches_share_one_datapath_group() -> None:
     other = nb.LogicalSwitch("other", name="other", load_balancer=SERVICES[:1], load_balancer_group=("lbg",))
     pair = grouped(other)
     assert len(groups(pair)) == 1
-    pair.say(Update(nb.LogicalSwitch, by_uuid("other"), {"load_balancer_group": ()}))
+    pair.commit_nb(Update(nb.LogicalSwitch, by_uuid("other"), {"load_balancer_group": ()}))
     assert len(groups(pair)) == 2
 
 
@@ -56,12 +56,14 @@ def test_datapath_group_of_another_northd_is_reused() -> None:
     (group,) = (row for row in pair.southbound(sb.LogicalDPGroup) if row.uuid == made)
     theirs = Insert(sb.LogicalDPGroup, {"datapaths": group.datapaths}, uuid="theirs")
     pair.northd.paused = True
-    pair.hear(theirs, *(Update(sb.LoadBalancer, by_uuid(name), {"ls_datapath_group": "theirs"}) for name in SERVICES))
+    pair.commit_sb(
+        theirs, *(Update(sb.LoadBalancer, by_uuid(name), {"ls_datapath_group": "theirs"}) for name in SERVICES)
+    )
     pair.northd = pair.another_northd()
     pair.sb.take_changes()
     pair.northd.tick(1.0)
     assert not pair.sb.take_changes()
-    pair.say(Insert(nb.LogicalSwitch, {"name": "more", "load_balancer_group": ("lbg",)}))
+    pair.commit_nb(Insert(nb.LogicalSwitch, {"name": "more", "load_balancer_group": ("lbg",)}))
     assert groups(pair) == {"theirs"}
 
 
@@ -76,10 +78,10 @@ def test_load_balancer_that_changes_its_datapaths_leaves_the_shared_group_intact
         ]
     )
     for alone in ((), SERVICES[:1], ()):
-        pair.say(Update(nb.LogicalSwitch, by_uuid("ls"), {"load_balancer": alone}))
+        pair.commit_nb(Update(nb.LogicalSwitch, by_uuid("ls"), {"load_balancer": alone}))
         assert len(groups(pair)) == 1
-    pair.say(Insert(nb.LogicalSwitch, {"name": "more", "load_balancer_group": ("lbg",)}))
-    pair.say(Update(nb.LogicalSwitch, by_uuid("ls"), {"load_balancer": SERVICES[1:2]}))
+    pair.commit_nb(Insert(nb.LogicalSwitch, {"name": "more", "load_balancer_group": ("lbg",)}))
+    pair.commit_nb(Update(nb.LogicalSwitch, by_uuid("ls"), {"load_balancer": SERVICES[1:2]}))
     members = {str(row.uuid): len(row.datapaths) for row in pair.southbound(sb.LogicalDPGroup)}
     assert {row.name: members[row.ls_datapath_group or ""] for row in pair.southbound(sb.LoadBalancer)} == {
         "lb-0": 2,

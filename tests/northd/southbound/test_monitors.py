@@ -33,11 +33,11 @@ CHECKED = [BALANCER, nb.LoadBalancerHealthCheck("hc", vip="10.1.1.1:80")]
 def test_monitor_requested_by_another_zone_is_kept_until_a_local_load_balancer_takes_it_over() -> None:
     pair = Pair()
     pair.load(NETWORK)
-    pair.hear(Insert(sb.ServiceMonitor, COLUMNS))
+    pair.commit_sb(Insert(sb.ServiceMonitor, COLUMNS))
     assert [row.ic_learned for row in pair.southbound(sb.ServiceMonitor)] == [True]
     pair.load([*NETWORK[:1], *switch(port("p"), load_balancer=("lb",)), *CHECKED])
     assert [row.ic_learned for row in pair.southbound(sb.ServiceMonitor)] == [False]
-    pair.say(Delete(nb.LoadBalancer, by_uuid("lb")))
+    pair.commit_nb(Delete(nb.LoadBalancer, by_uuid("lb")))
     assert pair.southbound(sb.ServiceMonitor) == []
 
 

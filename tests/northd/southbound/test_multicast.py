@@ -34,7 +34,7 @@ def heard(pair: Pair, address: str, *names: str) -> None:
         "chassis_name": "hv1",
         "ports": ports,
     }
-    pair.hear(encap, chassis, Insert(sb.IGMPGroup, row))
+    pair.commit_sb(encap, chassis, Insert(sb.IGMPGroup, row))
 
 
 def relayed(**options: Any) -> Pair:
@@ -103,12 +103,12 @@ def test_port_with_receive_multicast_off_is_not_in_the_flood_group() -> None:
 def test_igmp_groups_are_deleted_with_their_switch() -> None:
     pair = relayed()
     heard(pair, "239.0.0.1", "vm")
-    pair.say(Delete(nb.LogicalSwitch, by_uuid("sw")))
+    pair.commit_nb(Delete(nb.LogicalSwitch, by_uuid("sw")))
     assert not pair.southbound(sb.IGMPGroup) and not groups(pair)
 
 
 def test_port_leaves_the_l2_flood_group_while_its_type_is_router() -> None:
     pair = relayed()
     for type_, members in (("virtual", ("other", "side", "vm")), ("router", ("other", "vm"))):
-        pair.say(Update(nb.LogicalSwitchPort, by_uuid("side"), {"type": type_}))
+        pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid("side"), {"type": type_}))
         assert groups(pair)["sw", "_MC_flood_l2"] == members

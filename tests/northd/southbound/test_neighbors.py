@@ -51,9 +51,9 @@ def test_ecmp_next_hop_gets_the_learned_mac() -> None:
     learned = Insert(
         sb.MACBinding, {"logical_port": "out", "ip": hop.nexthop, "mac": "00:00:00:00:00:09", "datapath": hop.datapath}
     )
-    pair.hear(learned, now=1.0)
+    pair.commit_sb(learned, now=1.0)
     assert pair.southbound(sb.ECMPNexthop)[0].mac == "00:00:00:00:00:09"
-    pair.hear(
+    pair.commit_sb(
         Update(sb.MACBinding, by_uuid(pair.southbound(sb.MACBinding)[0].uuid), {"mac": "00:00:00:00:00:0a"}), now=2.0
     )
     assert pair.southbound(sb.ECMPNexthop)[0].mac == "00:00:00:00:00:0a"

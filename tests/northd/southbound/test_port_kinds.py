@@ -40,7 +40,7 @@ def claimed() -> Pair:
     """A network in which the port `vm` is up."""
     pair = Pair()
     pair.load([nb.NBGlobal("global"), nb.LogicalSwitch("other", name="other"), *switch(port("vm"), port("last"))])
-    pair.hear(Update(sb.PortBinding, by_uuid(binding(pair).uuid), {"up": True}))
+    pair.commit_sb(Update(sb.PortBinding, by_uuid(binding(pair).uuid), {"up": True}))
     return pair
 
 
@@ -52,7 +52,7 @@ def binding(pair: Pair) -> sb.PortBinding:
 
 def test_port_binding_is_recreated_when_the_port_becomes_a_container_port() -> None:
     pair = claimed()
-    pair.say(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"parent_name": "last"}))
+    pair.commit_nb(Update(nb.LogicalSwitchPort, by_uuid("vm"), {"parent_name": "last"}))
     assert (binding(pair).up, binding(pair).parent_port) == (False, "last")
 
 
@@ -60,5 +60,7 @@ def test_port_binding_is_recreated_when_the_port_moves_to_another_switch() -> No
     pair = claimed()
     leaves = Mutation("ports", "delete", ("vm",))
     comes = Mutation("ports", "insert", ("vm",))
-    pair.say(Mutate(nb.LogicalSwitch, by_uuid("sw"), [leaves]), Mutate(nb.LogicalSwitch, by_uuid("other"), [comes]))
+    pair.commit_nb(
+        Mutate(nb.LogicalSwitch, by_uuid("sw"), [leaves]), Mutate(nb.LogicalSwitch, by_uuid("other"), [comes])
+    )
     assert (binding(pair).up, binding(pair).tunnel_key) == (False, 1)

@@ -73,7 +73,9 @@ def test_requested_chassis_matches_name_or_hostname() -> None:
     pair = Pair()
     for name in ("hv1", "hv2"):
         encap = Insert(sb.Encap, {"type": "geneve", "ip": name, "chassis_name": name}, uuid_name="encap")
-        pair.hear(encap, Insert(sb.Chassis, {"name": name, "hostname": f"{name}.example", "encaps": (Named("encap"),)}))
+        pair.commit_sb(
+            encap, Insert(sb.Chassis, {"name": name, "hostname": f"{name}.example", "encaps": (Named("encap"),)})
+        )
     pair.load([nb.NBGlobal("global"), *switch(port("vm", options={"requested-chassis": "hv1.example,hv2"}))])
     (row,) = pair.southbound(sb.PortBinding)
     names = {chassis.uuid: chassis.name for chassis in pair.southbound(sb.Chassis)}

@@ -43,7 +43,7 @@ def compiled(found: list[Table]) -> Pair:
 
 def says(pair: Pair, status: str) -> None:
     """Set the session's southbound status, as its chassis would."""
-    pair.hear(Update(sb.BFD, by_uuid(pair.southbound(sb.BFD)[0].uuid), {"status": status}), now=1.0)
+    pair.commit_sb(Update(sb.BFD, by_uuid(pair.southbound(sb.BFD)[0].uuid), {"status": status}), now=1.0)
 
 
 def binds(pair: Pair, name: str, port: str) -> None:
@@ -51,13 +51,13 @@ def binds(pair: Pair, name: str, port: str) -> None:
     (binding,) = (row for row in pair.southbound(sb.PortBinding) if row.logical_port == port)
     encap = Insert(sb.Encap, {"type": "geneve", "ip": name}, "encap")
     chassis = Insert(sb.Chassis, {"name": name, "encaps": (Named("encap"),)}, "chassis")
-    pair.hear(encap, chassis, Update(sb.PortBinding, by_uuid(binding.uuid), {"chassis": Named("chassis")}))
+    pair.commit_sb(encap, chassis, Update(sb.PortBinding, by_uuid(binding.uuid), {"chassis": Named("chassis")}))
 
 
 def leaves(pair: Pair, name: str) -> None:
     """Delete a chassis."""
     (chassis,) = (row for row in pair.southbound(sb.Chassis) if row.name == name)
-    pair.hear(Delete(sb.Chassis, by_uuid(chassis.uuid)), now=2.0)
+    pair.commit_sb(Delete(sb.Chassis, by_uuid(chassis.uuid)), now=2.0)
 
 
 def ways(pair: Pair) -> tuple[bool, int]:
@@ -95,7 +95,7 @@ def test_bfd_sessions_keep_their_udp_source_ports() -> None:
     pair = compiled([*rows(), nb.BFD("more", logical_port="out", dst_ip="172.16.0.10")])
     ports = {row.dst_ip: row.src_port for row in pair.southbound(sb.BFD)}
     assert sorted(ports.values()) == [49152, 49153]
-    pair.say(Delete(nb.BFD, by_uuid("bfd")), now=1.0)
+    pair.commit_nb(Delete(nb.BFD, by_uuid("bfd")), now=1.0)
     assert {row.dst_ip: row.src_port for row in pair.southbound(sb.BFD)} == {"172.16.0.10": ports["172.16.0.10"]}
 
 
@@ -163,5 +163,5 @@ def test_session_goes_down_if_its_registered_standby_never_takes_over() -> None:
         binds(pair, name, "cr-out")
     says(pair, "up")
     leaves(pair, "hv1")
-    pair.hear(now=600.0)
+    pair.commit_sb(now=600.0)
     assert pair.southbound(sb.BFD)[0].status == "down"

@@ -11,7 +11,7 @@ from pyovn.northd.southbound.monitors import function_monitor
 from pyovn.ovsdb.operation import Update, by_uuid
 from pyovn.ovsdb.row import Table
 from pyovn.schemas import nb, sb
-from tests.northd.compiled import check, check_among, engine, flows, port, shown, switch
+from tests.northd.compiled import check, check_among, engine, flows, format_flow, port, switch
 from tests.northd.stores import Pair
 
 SEND_ON = f"next(pipeline=ingress, table={Stage.LS_IN_L2_LKUP.number});"
@@ -126,7 +126,7 @@ def test_requests_and_replies_are_redirected_through_the_active_network_function
     ],
 )
 def test_only_allowed_stateful_traffic_is_redirected(action: str, expected: list[str]) -> None:
-    assert sorted(shown(flow) for flow in flows(redirecting(action=action)) if flow.hint == "acl") == expected
+    assert sorted(format_flow(flow) for flow in flows(redirecting(action=action)) if flow.hint == "acl") == expected
 
 
 @pytest.mark.parametrize(
@@ -183,14 +183,14 @@ def test_active_function_is_written_back_and_monitored() -> None:
     assert (monitor.type, monitor.logical_port, monitor.logical_input_port) == ("network-function", "f1-out", "f1-in")
     assert (monitor.ip, monitor.src_ip, monitor.port, monitor.protocol) == ("169.254.0.2", "169.254.0.1", 0, "icmp")
     bindings = {row.logical_port: row.uuid for row in pair.southbound(sb.PortBinding)}
-    pair.hear(
+    pair.commit_sb(
         Update(sb.ServiceMonitor, by_uuid(monitor.uuid), {"status": "online"}),
         *(Update(sb.PortBinding, by_uuid(bindings[name]), {"up": True}) for name in ("f1-in", "f1-out")),
     )
     assert [row.network_function_active for row in pair.northbound(nb.NetworkFunctionGroup)] == ["f2"], (
         "the active function stays, because it is still healthy"
     )
-    pair.hear(Update(sb.PortBinding, by_uuid(bindings["f1-in"]), {"up": False}))
+    pair.commit_sb(Update(sb.PortBinding, by_uuid(bindings["f1-in"]), {"up": False}))
     assert [row.status for row in pair.southbound(sb.ServiceMonitor)] == ["offline"]
 
 

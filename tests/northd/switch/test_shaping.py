@@ -6,7 +6,7 @@ from typing import Any
 
 from pyovn.northd.allotted import Queue
 from pyovn.northd.pipeline import Stage
-from tests.northd.compiled import check_among, flows, port, shown, switch
+from tests.northd.compiled import check_among, flows, format_flow, port, switch
 
 QUEUE: list[Any] = [Queue("vm", 7)]
 SHAPED = {"qos_max_rate": "1000"}
@@ -21,4 +21,6 @@ def test_rate_limited_port_uses_its_queue_on_ingress_and_towards_the_localnet_po
 
 
 def test_switch_without_a_localnet_port_has_no_egress_queue() -> None:
-    assert not [flow for flow in flows([*QUEUE, *switch(port("vm", options=SHAPED))]) if "110 outport" in shown(flow)]
+    assert not [
+        flow for flow in flows([*QUEUE, *switch(port("vm", options=SHAPED))]) if "110 outport" in format_flow(flow)
+    ]
