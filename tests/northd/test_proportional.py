@@ -212,7 +212,7 @@ LISTS = {
 
 BY_GROUP = (
     "looks",
-    *(f"switch.acl_policy.{query}" for query in ("_traits_by_group", "_place_by_group", "member_by_group")),
+    *(f"switch.acl_policy.{query}" for query in ("_traits_by_group", "_scope_by_group", "member_by_group")),
 )
 
 LOOKED_AT = {

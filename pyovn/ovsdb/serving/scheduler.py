@@ -179,7 +179,7 @@ class Scheduler:
         return self.has_time()
 
     def may_answer(
-        self, session: Session, message: Message | None, queue: Queue, has_waited: bool, answered: int, now: float
+        self, session: Session, message: Message | None, queue: Queue, now: float, *, has_waited: bool, answered: int
     ) -> bool:
         """Whether a session's next message is handled now, instead of waiting in `queue`.
 

@@ -445,7 +445,7 @@ class Server(ServerState):
             message = decode(frame) if len(frame) <= LARGE else None
             queue = scheduler.queue_for(session, message)
             has_waited = queue is from_queue
-            if not scheduler.may_answer(session, message, queue, has_waited, answered, self._now):
+            if not scheduler.may_answer(session, message, queue, self._now, has_waited=has_waited, answered=answered):
                 queue[session] = None
                 if message is not None and isinstance(frame, dict):
                     # A decoded request takes ten times as much memory.
