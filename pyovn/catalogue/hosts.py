@@ -3,7 +3,7 @@
 from __future__ import annotations
 
 import re
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Collection, Iterable, Mapping, Sequence
 from difflib import get_close_matches
 from typing import NamedTuple
 
@@ -93,6 +93,7 @@ def unmapped(
     column = host.column("other_config")
     if not localnets or not mapped.keys().isdisjoint(localnets):
         return None
+    usable = _networks_for_another_segment(host, localnets, hosts)
     if "" in localnets:
         localnets = {"": localnets[""]}
     if len(localnets) > 1 and (similar := [name for name in sorted(localnets) if similar_network(name, unused)]):
@@ -112,12 +113,12 @@ def unmapped(
         sentence += f", only to {some_of(sorted(mapped))}"
     if not usual and (stated in mapped or close or not network):
         # No host knows that network, so the port's `network_name` is probably wrong.
-        if stated in mapped:
+        if stated in usable:
             meant = stated
         elif close:
             meant = as_similar_name(close, "NETWORK")
         else:
-            meant = Blank("NETWORK", mapped or None)
+            meant = Blank("NETWORK", usable or None)
         return evidence_of(
             Kind.BRIDGE_MAPPING, sentence, Row("Logical_Switch_Port", port, "options"), network_fix(port, meant)
         )
@@ -129,6 +130,18 @@ def unmapped(
     return evidence_of(
         Kind.BRIDGE_MAPPING, sentence, column, mapping_fix(host.title, mapped | {network: bridge}, advice)
     )
+
+
+def _networks_for_another_segment(host: Host, segments: Collection[str], hosts: Sequence[Host]) -> set[str]:
+    """The networks of a host that a switch with these segments can be connected to.
+
+    A host that mapped two networks of one switch would forward between them, and two such hosts would make a loop.
+    """
+    networks = set(host.mappings)
+    for other in hosts:
+        if not other.mappings.keys().isdisjoint(segments):
+            networks -= other.mappings.keys()
+    return networks
 
 
 def _misspelled_mapping(host: Host, network: str, port: str, unused: Sequence[str]) -> Evidence:

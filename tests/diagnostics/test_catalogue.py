@@ -4,6 +4,7 @@ import json
 
 import pytest
 
+from pyovn.catalogue.hosts import Host, unmapped
 from pyovn.catalogue.reports import Report, decode, encode
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.report import examine
@@ -284,3 +285,17 @@ def test_traps_of_upstreams_northd_are_listed_only_if_it_runs():
     )
     proxy, rule = problems(lab)
     assert "every host answer" in proxy["text"] and "may see a conflict" in rule["text"]
+
+
+def test_fix_for_a_segment_without_a_network_does_not_bridge_two_segments():
+    """A host that maps two networks of one switch forwards between them, and two such hosts make a loop."""
+
+    def host(name, mappings):
+        return Host(name, name, name, {"ovn-bridge-mappings": mappings}, (), frozenset(), frozenset())
+
+    hosts = [host("hv1", "public:br-ex,rack1:br-rack"), host("hv2", "public:br-ex,rack2:br-rack")]
+    fault = unmapped(hosts[0], {"": "wire1", "rack2": "wire2"}, hosts, stated="public")
+    (fix,) = fault.remedy
+    assert "wire1 options:network_name=NETWORK" in fix
+    assert "rack1" in fix
+    assert "public" not in fix
