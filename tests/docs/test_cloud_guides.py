@@ -39,9 +39,6 @@ def reader(tmp_path):
     net = copy_of(NEUTRON_DATABASES)
     for name in ("web1", "web3", "app1", "db1"):
         net.find(name)
-    net.must("central", "ovn-nbctl set-connection ptcp:6641; ovn-sbctl set-connection ptcp:6642")
-    for host in (H1, H3):
-        net.must(host, "export OVN_NB_DB=tcp:198.18.0.1:6641 OVN_SB_DB=tcp:198.18.0.1:6642")
     return Reader(net, tmp_path)
 
 

@@ -113,7 +113,7 @@ def _run_with_probe_or_size(call: QuestionRun, words: list[str]) -> int:
     lacks_northbound = False
     if "probe" in call.options:
         lacks_northbound = probing.use_database_of_host(call)
-    host = LocalHost.read(call)
+    host = _in_only_zone(call, "--size")
     return probing.run(call, words, host.interfaces, host.add_faults, lacks_northbound=lacks_northbound)
 
 
@@ -121,12 +121,16 @@ def _run_with_history(call: QuestionRun, words: list[str]) -> int:
     reach_packages()
     from pyovn.cli.why import history
 
-    if call.bundle:
-        call.choose_only_zone("--history")
-        host = LocalHost(call, interfaces=[])
-    else:
-        host = LocalHost.read(call)
+    host = _in_only_zone(call, "--history")
     return history.run(call, words, host.interfaces, host.add_faults)
+
+
+def _in_only_zone(call: QuestionRun, option: str) -> LocalHost:
+    """Prepare for an option that works in one zone. This machine's switch says nothing about collected files."""
+    if not call.bundle:
+        return LocalHost.read(call)
+    call.choose_only_zone(option)
+    return LocalHost(call, interfaces=[])
 
 
 def _run_across_zones(call: QuestionRun, words: list[str]) -> int:

@@ -50,8 +50,6 @@ def check_options(call: QuestionRun) -> None:
         raise CommandError(
             "--probe needs the running databases of this host's zone, because it must know which ports the host has now"
         )
-    if call.bundle:
-        raise CommandError("--size needs the databases of one zone")
     for option, conflicts in _CONFLICTS.items():
         for other in conflicts:
             if option in options and other in options:

@@ -29,6 +29,7 @@ if TYPE_CHECKING:
 
 SERVICES = ("dhcp", "dns", "metadata")
 SEARCH_HISTORY = "the rows do not show a fix; if this has worked before, add --history to find the change that broke it"
+STATE_FACT = "write the missing fact into a file, and ask again with --outside=FILE"
 CHECK_HOSTS = (
     "if the traffic fails, run `pyovn doctor --probe` on each host of the path, and start any host that is down"
 )
@@ -179,7 +180,11 @@ def reply_for(
 
     has_next_step = answer.remedy or answer.advice or answer.suggestion
     if answer.verdict is not Verdict.YES and not has_next_step:
-        advice = CHECK_HOSTS if answer.reached else last_resort
+        advice = last_resort
+        if answer.reached:
+            advice = CHECK_HOSTS
+        elif answer.missing and not answer.certain:
+            advice = STATE_FACT
         answer = replace(answer, advice=(advice,))
 
     output = as_json(answer) if "json" in options else as_text(answer_lines(answer))

@@ -84,6 +84,10 @@ class CloudCopy(Network):
         if node.central is not None:
             node.central.databases.words.append(f"--remote=ptcp:{SOUTHBOUND_PORT}")
             node.central.databases.watchers.append(self._on_commit)
+        else:
+            # The tools on a host need both databases, and this port serves both.
+            remote = f"tcp:{CENTRAL_ADDRESS}:{SOUTHBOUND_PORT}"
+            node.shell.run(f"export OVN_NB_DB={remote} OVN_SB_DB={remote}")
         node.ovn_controller.make_replica = partial(HidingReplica, self.dormant_datapaths, self._dormant_groups)
         node.ovn_controller.stop()
         node.ovn_controller.start()

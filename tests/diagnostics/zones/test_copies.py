@@ -156,3 +156,14 @@ def test_note_on_a_cut_off_copy_does_not_say_that_its_zone_is_left_out(dropped, 
     store(tmp_path, {"1/ovnnb_db.db": whole[: schema_length + 70], "2/ovnnb_db.db": whole})
     status, text = run(capsys, f"why --nb={tmp_path} {SSH}")
     assert (status, "this file is left out" in text, "zone is left out" in text) == (1, True, False), text
+
+
+def test_size_may_be_asked_in_the_zone_that_a_text_selects(dropped, tmp_path, capsys):
+    store(tmp_path, {"cloud/ovnnb_db.db": dropped[0].file(nb), "other/ovnnb_db.db": node_files(1)[0]})
+    status, text = run(capsys, f"why --size=500 --no-preview '--nb={tmp_path}#cloud/' a b tcp/22")
+    assert status == 1
+    assert "ACL" in text
+
+    status, text = run(capsys, f"why --size=500 --nb={tmp_path} a b tcp/22")
+    assert status == 2
+    assert "--size needs the files of one zone" in text
