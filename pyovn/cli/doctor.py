@@ -99,13 +99,11 @@ def run(
         out.write(json.dumps({"checks": [_as_json(result) for result in results]}, indent=2) + "\n")
     else:
         out.write("".join(f"{printable(line)}\n" for line in _lines(results, has_probed="probe" in options)))
-    return (
-        FAULTY
-        if any(each.findings for each in results)
-        else INCOMPLETE
-        if any(each.not_checked for each in results)
-        else HEALTHY
-    )
+    if any(result.findings for result in results):
+        return FAULTY
+    if any(result.not_checked for result in results):
+        return INCOMPLETE
+    return HEALTHY
 
 
 def _mismatch(node: Node) -> str:
@@ -134,7 +132,12 @@ def _newer_release(node: Node) -> str:
 
 
 def _as_json(result: Result) -> dict[str, object]:
-    status = "failed" if result.findings else "not checked" if result.not_checked else "passed"
+    if result.findings:
+        status = "failed"
+    elif result.not_checked:
+        status = "not checked"
+    else:
+        status = "passed"
     return {
         "name": result.check,
         "status": status,

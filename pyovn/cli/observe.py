@@ -109,7 +109,8 @@ class Observation:
             )
         self._has_begun = True
         lines = [*text.lines(self._wanted(batch.events), around.clock, as_json=as_json)]
-        lines += [text.left_out(batch.left_out, around.now(), around.clock, as_json=as_json)] if batch.left_out else []
+        if batch.left_out:
+            lines.append(text.left_out(batch.left_out, around.now(), around.clock, as_json=as_json))
         around.out.write("".join(f"{line}\n" for line in lines))
         around.out.flush()
 

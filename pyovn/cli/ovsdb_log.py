@@ -55,7 +55,8 @@ def cluster_log_lines(records: Iterable[Mapping[str, Any]], more: int = 0) -> It
             )
         if transaction:
             yield f"{_date(transaction)}{_comment(transaction)}"
-            yield from _tables(schema, transaction, names, more) if more and schema is not None else ()
+            if more and schema is not None:
+                yield from _tables(schema, transaction, names, more)
         yield ""
 
 

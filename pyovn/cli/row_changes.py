@@ -26,7 +26,13 @@ def change_title(change: Change) -> str:
     """The sign of a change (`+`, `-` or `~`), followed by the title of its row."""
     row = change.new or change.old
     assert row is not None
-    return f"{'+' if change.old is None else '-' if change.new is None else '~'} {row_title(row)}"
+    if change.old is None:
+        sign = "+"
+    elif change.new is None:
+        sign = "-"
+    else:
+        sign = "~"
+    return f"{sign} {row_title(row)}"
 
 
 def change_lines(changes: Sequence[Change]) -> Iterator[str]:

@@ -163,9 +163,12 @@ def options(program: str) -> tuple[Option, ...]:
 
 def _option(usage: str, reason: str) -> Option:
     name = usage.removeprefix("--").partition("=")[0].removesuffix("[")
-    return Option(
-        name, "optional" if "[=" in usage else "required" if "=" in usage else "no", help=f"has no effect: {reason}"
-    )
+    description = f"has no effect: {reason}"
+    if "[=" in usage:
+        return Option(name, "optional", help=description)
+    if "=" in usage:
+        return Option(name, "required", help=description)
+    return Option(name, "no", help=description)
 
 
 def offer_without_effect(commands: Commands, program: str) -> None:

@@ -203,8 +203,9 @@ class Control:
                 start(daemon, self.settings, self.ovn)
             if daemon.name == SOUTHBOUND_SERVER:
                 invitation_server.resume(self.ovn)
-            for line in service.revocation_faults(daemon) if daemon.name.startswith("ovsdb-server") else ():
-                warn(f"Warning: {daemon.name}: {line}")
+            if daemon.name.startswith("ovsdb-server"):
+                for line in service.revocation_faults(daemon):
+                    warn(f"Warning: {daemon.name}: {line}")
         return 0
 
     def _switch(self) -> Daemon:
@@ -295,9 +296,10 @@ class Control:
         except ServiceError:
             # ovn-northd is not running, or is upstream's, which lacks this command.
             return ""
-        return (
-            f"{len(found)} problem{'s' if len(found) > 1 else ''}: `ovn-nbctl problems` lists them\n" if found else ""
-        )
+        if not found:
+            return ""
+        noun = "problems" if len(found) > 1 else "problem"
+        return f"{len(found)} {noun}: `ovn-nbctl problems` lists them\n"
 
     def _store_source(self, name: str, *, is_backup: bool) -> None:
         """Make a running server keep its new role when it starts again.

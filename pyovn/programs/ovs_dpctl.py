@@ -35,7 +35,12 @@ def main() -> None:
     if {"-V", "--version"} & set(words):
         sys.stdout.write(version_text(NAME))
         end(0)
-    target = words[:2] if words[0] in ("-t", "--target") else words[:1] if words[0].startswith("--target=") else []
+    if words[0] in ("-t", "--target"):
+        target = words[:2]
+    elif words[0].startswith("--target="):
+        target = words[:1]
+    else:
+        target = []
     rest = words[len(target) :]
     # Separate the options from the operands, because a command's options may precede its name.
     options = [word for word in rest if word.startswith("-")]

@@ -140,7 +140,12 @@ class Monitor:
         for tunnel in self._tunnels:
             connection = self._applied.connections.get(tunnel.row.name) if self._applied else None
             peer = f" {tunnel.remote_ip}/"
-            state = f"INVALID: {tunnel.problem}" if tunnel.problem else "CONFIGURED" if connection else "INIT"
+            if tunnel.problem:
+                state = f"INVALID: {tunnel.problem}"
+            elif connection:
+                state = "CONFIGURED"
+            else:
+                state = "INIT"
             lines += [f"Interface name: {tunnel.row.name} ({state})", *self._settings(tunnel)]
             lines += ["Kernel policies installed:", *(f"  {line}" for line in policies if peer in line)]
             lines += ["Kernel security associations installed:", *(f"  {line}" for line in states if peer in line)]

@@ -113,7 +113,8 @@ class PortMirror:
         columns = (
             ["select_all=true"] if "--span" in self._options else ["select_src_port=@port", "select_dst_port=@port"]
         )
-        columns += [f"filter={json.dumps(self._options['--filter'])}"] if "--filter" in self._options else []
+        if "--filter" in self._options:
+            columns.append(f"filter={json.dumps(self._options['--filter'])}")
         self._vsctl(
             "add-port",
             self._bridge,

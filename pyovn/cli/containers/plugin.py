@@ -94,7 +94,8 @@ class Plugin:
         wiring.check_wishes(attachment, switch, wishes)
         self._restart_clock()
         gateways = wiring.attach_host(switch, mtu) if wishes.host_gateway else switch.gateways
-        routes += default_routes(gateways) if wishes.host_gateway or wishes.routes is None else []
+        if wishes.host_gateway or wishes.routes is None:
+            routes += default_routes(gateways)
         self._restart_clock()
         with wiring.undoing(attachment):
             lease = wiring.attach(attachment, request.namespace, switch, wishes, mtu)
@@ -217,8 +218,9 @@ class Plugin:
             yield f"the gateway {gateway} is no longer on logical switch {switch.name}"
         for gateway in sorted(gateways & northbound.disabled_gateways(self._northbound, switch)):
             yield f"the gateway {gateway} is disabled"
-        for subnet in wiring.unrouted_subnets(switch) if gateways.intersection(own) else ():
-            yield f"the host lacks the route to {subnet} on {gateway_of(switch.name).interface}"
+        if gateways.intersection(own):
+            for subnet in wiring.unrouted_subnets(switch):
+                yield f"the host lacks the route to {subnet} on {gateway_of(switch.name).interface}"
 
     def status(self) -> None:
         """Check whether ADD can succeed."""

@@ -93,7 +93,8 @@ def result_of(
     ips = []
     for address in lease.addresses:
         entry = {"address": str(address), "interface": len(previous["interfaces"]) + len(interfaces) - 1}
-        entry |= {"gateway": gateways[address.version]} if address.version in gateways else {}
+        if address.version in gateways:
+            entry["gateway"] = gateways[address.version]
         ips.append(entry | ({"version": str(address.version)} if version < "1.0.0" else {}))
     return {
         **previous,

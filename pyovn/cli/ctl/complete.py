@@ -253,7 +253,8 @@ def meaning_of(program: Program, command: str, name: str) -> str:
     meanings = []
     for part in name.split("|"):
         key = next((key for key in (f"{command}:{part}", f"{family}:{part}", part) if key in known), "")
-        meanings += [known[key]] if key else []
+        if key:
+            meanings.append(known[key])
     return "|".join(meanings)
 
 

@@ -45,8 +45,9 @@ def look_ahead(db: Rows, name: str, arguments: list[str], options: dict[str, Any
         columns_of(table, options["columns"])
     if name in SETTINGS_FROM:
         check_names(table, arguments[SETTINGS_FROM[name] :], writable=name == "set")
-    for column in arguments[COLUMNS[name]] if name in COLUMNS else ():
-        find_column(table, column, writable=True)
+    if name in COLUMNS:
+        for column in arguments[COLUMNS[name]]:
+            find_column(table, column, writable=True)
 
 
 def columns_of(table: Table, given: str | None) -> list[Column]:

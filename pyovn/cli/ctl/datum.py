@@ -31,7 +31,9 @@ def from_wire(column: Column, json: Any) -> Any:
     if column.type.value is not None:
         return plain(json)
     atoms = elements(json)
-    return atoms if column.type.max != 1 else atoms[0] if atoms else None
+    if column.type.max != 1:
+        return atoms
+    return atoms[0] if atoms else None
 
 
 def keys(column: Column, value: Any) -> list[Any]:
@@ -42,7 +44,9 @@ def keys(column: Column, value: Any) -> list[Any]:
 def of_keys(column: Column, atoms: Iterable[Any]) -> Any:
     """The value with exactly these atoms; the inverse of `keys`, except for maps."""
     chosen = sorted(set(atoms))
-    return chosen if column.type.is_set else chosen[0] if chosen else None
+    if column.type.is_set:
+        return chosen
+    return chosen[0] if chosen else None
 
 
 def atom_to_wire(atom: Any, base: BaseType, is_named: Callable[[str], bool]) -> Any:

@@ -180,8 +180,8 @@ def closes_within(text: str) -> bool:
 
 def completion_argument(text: str, missing: bool) -> str:
     """One argument with its prefix for tab completion (`!`, `?`, `*` or `+`)."""
-    many = text.endswith("...")
-    mark = ("*" if missing else "+") if many else ("?" if missing else "!")
+    for_one, for_many = ("?", "*") if missing else ("!", "+")
+    mark = for_many if text.endswith("...") else for_one
     return mark + text.removesuffix("...").replace("[", "?").replace("]", "")
 
 

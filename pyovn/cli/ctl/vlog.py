@@ -88,6 +88,8 @@ def written(
             form = (argument or "%Y-%m-%d %H:%M:%S.###").replace("###", f"{now.microsecond // 1000:03}")
             return now.strftime(form)
         known = values[letter]
-        return known.ljust(int(width or 0)) if left else known.rjust(int(width or 0), "0" if zero else " ")
+        if left:
+            return known.ljust(int(width or 0))
+        return known.rjust(int(width or 0), "0" if zero else " ")
 
     return ESCAPE.sub(value, pattern)

@@ -83,10 +83,11 @@ def _unchanged(tables: dict[str, list[Any]]) -> list[Any]:
     """
     guards = []
     for table, rows in tables.items():
-        columns = (
-            ["options"]
-            if table == "NB_Global"
-            else [column for column in (rows[0] if rows else ["_uuid"]) if column not in STATUS]
-        )
+        if table == "NB_Global":
+            columns = ["options"]
+        elif rows:
+            columns = [column for column in rows[0] if column not in STATUS]
+        else:
+            columns = ["_uuid"]
         guards.append(ops.wait(table, [], columns, [{column: row[column] for column in columns} for row in rows]))
     return guards

@@ -47,7 +47,10 @@ def pointer(nb: Rows) -> str:
     """A hint to run `ovn-nbctl problems`, if ovn-northd or a host has reported problems."""
     ids: dict[str, str] = next((row["external_ids"] for row in nb.all("NB_Global", "external_ids")), {})
     count = int(ids.get("ovn-problem-count", "0")) + len(ids.get("ovn-problems", "").splitlines())
-    return f"{count} problem{'s' if count > 1 else ''}: `ovn-nbctl problems` lists them\n" if count else ""
+    if not count:
+        return ""
+    noun = "problems" if count > 1 else "problem"
+    return f"{count} {noun}: `ovn-nbctl problems` lists them\n"
 
 
 def heading(kind: str, row: Row, alias: str) -> str:

@@ -63,10 +63,14 @@ def server(name: str, settings: Settings) -> Daemon:
         f"--unixctl={get['ctrl-sock']}",
     ]
     command += [f"--config-file={get['config-file']}"] if get["config-file"] else [f"--remote=punix:{get['sock']}"]
-    command += [f"--user={settings['ovn-user']}"] if settings["ovn-user"] else []
-    command += [] if is_cluster else settings.rotation()
-    command += ["--keep-history"] if name == "sb" and not is_cluster else []
-    command += ["--disable-file-column-diff"] if settings.is_on("ovsdb-disable-file-column-diff") else []
+    if settings["ovn-user"]:
+        command.append(f"--user={settings['ovn-user']}")
+    if not is_cluster:
+        command += settings.rotation()
+    if name == "sb" and not is_cluster:
+        command.append("--keep-history")
+    if settings.is_on("ovsdb-disable-file-column-diff"):
+        command.append("--disable-file-column-diff")
     if get["detach"] != "no":
         command += ["--detach", *(["--monitor"] if settings.is_monitored else [])]
     if get["use-remote-in-db"] != "no" and not get["config-file"]:
@@ -77,9 +81,8 @@ def server(name: str, settings: Settings) -> Daemon:
         # lack that option.
         del columns["ssl-ciphersuites"]
     command += settings.tls(f"ovn-{name}-db", columns)
-    command += (
-        [f"--remote=ptcp:{get['port']}:{bracketed(get['addr'])}"] if get["create-insecure-remote"] == "yes" else []
-    )
+    if get["create-insecure-remote"] == "yes":
+        command.append(f"--remote=ptcp:{get['port']}:{bracketed(get['addr'])}")
     if is_backup:
         command.append(f"--sync-from={_address(get, 'sync-from')}")
     command += settings.extra
@@ -131,9 +134,11 @@ def _program(name: str, settings: Settings, folders: Folders, *arguments: str, p
     log = settings.options.get(f"{name}-logfile") or f"{folders.logs}/{name}.log"
     pidfile = f"{folders.run}/{name}.pid"
     command = [name, *arguments, *settings[f"{prefix}-log"].split(), *settings.rotation(), *settings.tls(prefix)]
-    command += [f"--user={settings['ovn-user']}"] if settings["ovn-user"] else []
+    if settings["ovn-user"]:
+        command.append(f"--user={settings['ovn-user']}")
     command += [*settings.extra, "--no-chdir", f"--log-file={log}", f"--pidfile={pidfile}", "--detach"]
-    command += ["--monitor"] if settings.is_monitored else []
+    if settings.is_monitored:
+        command.append("--monitor")
     return Daemon(
         name,
         tuple(command),

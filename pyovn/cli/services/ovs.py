@@ -12,7 +12,8 @@ def _daemon(name: str, settings: Settings, folders: Folders, *arguments: str) ->
     log = f"{folders.logs}/{name}.log"
     pidfile = f"{folders.run}/{name}.pid"
     command = [name, *arguments, "-vconsole:emer", "-vsyslog:err", "-vfile:info", *settings.rotation()]
-    command += [f"--user={settings['ovs-user']}"] if settings["ovs-user"] else []
+    if settings["ovs-user"]:
+        command.append(f"--user={settings['ovs-user']}")
     command += [
         *settings[f"{name}-options"].split(),
         "--no-chdir",
@@ -20,7 +21,8 @@ def _daemon(name: str, settings: Settings, folders: Folders, *arguments: str) ->
         f"--pidfile={pidfile}",
         "--detach",
     ]
-    command += ["--monitor"] if settings.is_monitored else []
+    if settings.is_monitored:
+        command.append("--monitor")
     priority = settings[f"{name}-priority"]
     user = settings["ovs-user"]
     umask = settings[f"{name}-umask"]

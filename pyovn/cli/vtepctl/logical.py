@@ -83,7 +83,12 @@ def ls_exists(vtep: Rows, ls: str) -> None:
 
 def vlan_of(text: str) -> int:
     """A VLAN in decimal, hexadecimal (0x) or octal (0); 0 if it is not a number."""
-    base = 16 if text.lower().startswith("0x") else 8 if text.startswith("0") and len(text) > 1 else 10
+    if text.lower().startswith("0x"):
+        base = 16
+    elif text.startswith("0") and len(text) > 1:
+        base = 8
+    else:
+        base = 10
     try:
         return int(text, base)
     except ValueError:

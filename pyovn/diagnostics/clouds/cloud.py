@@ -197,13 +197,18 @@ def port_groups(network: ReadNetwork, port: LogicalPort | None) -> list[nb.PortG
 
 def causing(rows: Iterable[object] | None, *words: object, notes: Iterable[str] = (), shell: str = "") -> Fix:
     """A cloud's command. `rows` are the arguments of `ovn-nbctl` that have the same effect; None if that is unknown."""
-    change = None if rows is None else tuple(word if isinstance(word, str) else str(word) for word in rows)
+    change = None
+    if rows is not None:
+        change = tuple(word if isinstance(word, str) else str(word) for word in rows)
     marked = (with_blanks(word, CIDR) if type(word) is str else word for word in words)
     return command(*marked, is_northbound=True, change=change, notes=tuple(notes), shell=shell)
 
 
 def prefix(address: str) -> str:
-    return address if address == CIDR else f"{address}/{128 if ':' in address else 32}"
+    if address == CIDR:
+        return address
+    length = 128 if ":" in address else 32
+    return f"{address}/{length}"
 
 
 def address_match(need: Allow, side: str) -> str:

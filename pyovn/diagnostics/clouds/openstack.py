@@ -274,7 +274,8 @@ def _add_rule(network: ReadNetwork, need: needs.Allow) -> Proposal:
         )
     rules = network.northbound.among(nb.ACL, "_uuid", [acl for group in groups for acl in group.acls])
     is_stateless = any(rule.action == "allow-stateless" for rule in rules)
-    subject = f"no {way} rule in the {'stateless ' * is_stateless}security groups of {called(port)}"
+    kind_of_groups = "stateless security groups" if is_stateless else "security groups"
+    subject = f"no {way} rule in the {kind_of_groups} of {called(port)}"
     fact = (
         f"{subject} allows {'the reply' if need.is_reply else 'it'}: {some_of([_id(group.name) for group in groups])}"
     )

@@ -156,7 +156,9 @@ def _between_databases(network: ReadNetwork, datapath: Datapath, provenance: Pro
     configuration = _configuration(network)
     owner = configuration.owner(datapath.northbound, is_router=datapath.is_router)
     if owner is None:
-        fact = f"only the southbound database has {place(datapath)}{', or has it enabled' * datapath.is_router}"
+        fact = f"only the southbound database has {place(datapath)}"
+        if datapath.is_router:
+            fact += ", or has it enabled"
         yield Difference(fact + ending, _owner_row(datapath, "name"), EVERYTHING)
     compilation = Compilation(network, datapath)
     if compilation.has_named_stages:

@@ -82,11 +82,15 @@ def conditions_for(table: type[Table], column: str, values: list[Any]) -> list[l
     if kind.is_map:
         return [[column, "includes", ["map", [list(pair)]]] for pair in values]
     function = "==" if kind.max == 1 else "includes"
-    is_empty = [column, "==", ["set", []]]
-    return [
-        is_empty if value is None else [column, function, ["uuid", value] if kind.key.ref_table else value]
-        for value in values
-    ]
+    conditions: list[list[Any]] = []
+    for value in values:
+        if value is None:
+            conditions.append([column, "==", ["set", []]])
+        elif kind.key.ref_table:
+            conditions.append([column, function, ["uuid", value]])
+        else:
+            conditions.append([column, function, value])
+    return conditions
 
 
 class FetchedRows:

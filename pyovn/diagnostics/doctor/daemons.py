@@ -52,7 +52,14 @@ def read_sequence_numbers(node: Node) -> None:
     """Read all sequence numbers now, so that the daemons' `SETTLING_S` periods overlap with each other and with other
     waits.
     """
-    for database in [SWITCH] * node.is_host + [NORTHBOUND] * node.is_central + [SOUTHBOUND]:
+    databases = []
+    if node.is_host:
+        databases.append(SWITCH)
+    if node.is_central:
+        databases.append(NORTHBOUND)
+    databases.append(SOUTHBOUND)
+
+    for database in databases:
         with suppress(CannotCheck):
             node.sequence_number(database)
 
@@ -145,9 +152,8 @@ def _daemon_faults(node: Node) -> Iterator[Finding]:
         evidence = f"its connection-status is `{status}`; {failure or 'the database answers this command'}"
         cause, fix = _tls_fault(node.client_tls_files(), failure) or ("", _REMOTE_FIX)
         problem = f"ovn-controller is not connected to the southbound database {remote}"
-        yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(
-            problem + f", because {cause}" * bool(cause), evidence, fix
-        )
+        full_problem = f"{problem}, because {cause}" if cause else problem
+        yield _older_cluster(node, "ovn-controller", "sb", problem) or Finding(full_problem, evidence, fix)
     elif finding := _wrong_certificate(node):
         yield finding
     elif reason := _registration_failure(node):
@@ -410,13 +416,13 @@ def certificate_files(node: Node) -> dict[str, set[str]]:
     """The certificate files of the local daemons and of their CA in sorted order, each with the TLS options that name
     it.
     """
-    users = [("ovn-controller", SWITCH)] * node.is_host + [
-        (server, database) for database, server in node.servers.items()
-    ]
+    users = [("ovn-controller", SWITCH)] if node.is_host else []
+    users += [(server, database) for database, server in node.servers.items()]
     if node.has_northbound_server and not node.servers:
         users += [(server, database) for database, server in node.expected_servers.items()]
     settings = [*(node.tls_files(daemon, database) for daemon, database in users), node.tls_options("ovn-northd")]
-    settings += [_relay_files(node)] if node.has_relay else []
+    if node.has_relay:
+        settings.append(_relay_files(node))
     named = {
         (path, option)
         for each in settings

@@ -125,7 +125,7 @@ def _redirected(
         own = set(map(str, addresses_in(entry.port.mac)))
         if hops.get(_EVERYWHERE) in own:
             limit, port = min((limits.get(name, guest.mtu), name) for name in (inside, outside))
-            condition = f"path MTU discovery fails, because {port} has a gateway_mtu" * (limit < guest.mtu)
+            condition = f"path MTU discovery fails, because {port} has a gateway_mtu" if limit < guest.mtu else ""
             yield guest._replace(sure_mtu=min(limit, guest.mtu), condition=condition)
         elif _EVERYWHERE not in hops or not own.isdisjoint(hops.values()) or have_ipv6(vm, gateway.port):
             yield guest._replace(sure_mtu=0, condition=f"{guest.port} reaches the outside through {inside}")

@@ -43,7 +43,8 @@ def southbound_listeners(node: Node) -> Iterator[Finding]:
     # Only one member of a cluster can have an address that they share.
     targets = [each.target for each in listeners if not each.failure or (status and is_foreign(node, each.address))]
     with suppress(CannotCheck):
-        targets += [each.target for each in listeners_of(node, RELAY) if not each.failure] if node.has_relay else []
+        if node.has_relay:
+            targets += [each.target for each in listeners_of(node, RELAY) if not each.failure]
     if others and (targets or _is_behind_proxy(node, others)):
         # A closed listener may be meant for another server, so it counts only if the hosts seem to need it.
         if closed and are_all_behind(node, others):

@@ -23,7 +23,9 @@ def mac_tables(node: Node) -> Iterator[Finding]:
     """
     for network, bridge in mapped_bridges(node).items():
         learned = _learned_on_uplinks(node, bridge) if bridge in node.bridges else {}
-        for port, localnets in _own_ports(node) if learned else []:
+        if not learned:
+            continue
+        for port, localnets in _own_ports(node):
             vlans = {bridge_vlan(node, bridge, row) for row in localnets if network_of(row) == network}
             for (vlan, mac), device in learned.items():
                 if vlan in vlans and mac in macs_in(port.mac) and (port.chassis or is_received_here(node, port)):

@@ -180,9 +180,11 @@ def _too_large(vms: list[Guest], way: Way, name: str) -> Iterator[Finding]:
     problem, limit, advice = small_mtu(name, narrowest.name, narrowest.mtu, way.overhead)
     evidence = f"{vm.port} has the MTU {vm.mtu}, {'' if way.overhead else 'and '}{limit}"
     needed = vm.mtu + way.overhead
-    evidence += f"; {vm.port} is on a physical network, but {vm.reason}" * bool(vm.reason)
+    if vm.reason:
+        evidence += f"; {vm.port} is on a physical network, but {vm.reason}"
     fix = " && ".join(_widening(hop, needed) for hop in way.hops if hop.mtu < needed) + f"  # or {advice}"
-    fix += f", or options:gateway_mtu={way.fits} on {vm.router_port}" * bool(vm.router_port and is_lost(vm))
+    if vm.router_port and is_lost(vm):
+        fix += f", or options:gateway_mtu={way.fits} on {vm.router_port}"
     condition = vm.condition if vm.sure_mtu <= way.fits else f"they pass {narrowest.name}"
     yield (
         Finding(problem, evidence, fix)

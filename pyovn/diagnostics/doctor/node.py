@@ -271,7 +271,9 @@ class Node:
     @cached_property
     def database_files(self) -> list[str]:
         """The files of the local database servers, if they are at their default paths."""
-        files = [*map(self.database_file, self.servers), *[self._switch_database_file] * self.has_switch]
+        files = [self.database_file(database) for database in self.servers]
+        if self.has_switch:
+            files.append(self._switch_database_file)
         return [file for file in files if self.system.exists(file)]
 
     @cached_property

@@ -186,7 +186,9 @@ def _unnamed_devices(node: Node) -> Iterator[Finding]:
     ]
     macs = {mac: row.name for row in interfaces if (mac := InterfaceIds.attached_mac(row.external_ids).lower())}
     names = {row.name for row in interfaces if row.type in ("", "system", "internal")} - {node.integration_bridge}
-    for row in node.unbound_ports if macs or names else ():
+    if not macs and not names:
+        return
+    for row in node.unbound_ports:
         signs = {row.logical_port: "the device has the name of the port"} if row.logical_port in names else {}
         for mac in macs.keys() & {text.partition(" ")[0].lower() for text in row.mac}:
             signs[macs[mac]] = f"the attached-mac of {macs[mac]} is that of the port"

@@ -237,7 +237,9 @@ class NodeProbeHost:
         for side, router_port in self._distributed_links(binding.datapath):
             peers = self._peers_with_router(router_port.datapath, [tunnel for tunnel in tunnels if tunnel.number > 0])
             keys = switch_key, binding.tunnel_key, side.tunnel_key
-            for source in addresses_in(binding.mac) if peers else ():
+            if not peers:
+                continue
+            for source in addresses_in(binding.mac):
                 if router := next((each for each in addresses_in(router_port.mac) if each.covers(source)), None):
                     pings.append(RouterPing(vm, source, router, keys, peers))
         return pings

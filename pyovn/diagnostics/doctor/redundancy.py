@@ -50,7 +50,10 @@ def _absentees(status: ClusterStatus) -> str:
     names = []
     for member in status.members:
         if member.absence:
-            names.append(f"{member.id} at {member.address}{', which has been replaced' * (member.address in present)}")
+            name = f"{member.id} at {member.address}"
+            if member.address in present:
+                name += ", which has been replaced"
+            names.append(name)
     return f"; of {len(status.members)} members, it has no contact with {' and '.join(names)}" if names else ""
 
 

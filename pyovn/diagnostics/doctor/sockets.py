@@ -92,7 +92,8 @@ def listeners_of(node: Node, server: str) -> list[Listener]:
             found.append(listener)
         # A listener without an address accepts only IPv4. One at `::` accepts both versions.
         elif listener.target.startswith(("ptcp:", "pssl:")) and (":" in listener.address or ip_versions(node) != {6}):
-            found += [] if is_loopback(listener.address) else [_examined(node, server, listener, status)]
+            if not is_loopback(listener.address):
+                found.append(_examined(node, server, listener, status))
     return found
 
 
@@ -169,7 +170,8 @@ def _examined(node: Node, server: str, listener: Listener, status: dict[str, str
         return listener._replace(
             failure="another program has that port", fix=f"ss -ltnp sport = :{listener.port}  # and stop that program"
         )
-    fix = with_its_options(f"restart_sb_{'relay_' * (server == RELAY)}ovsdb", advice="first fix the cause")
+    restart = "restart_sb_relay_ovsdb" if server == RELAY else "restart_sb_ovsdb"
+    fix = with_its_options(restart, advice="first fix the cause")
     return listener._replace(failure=error or "the server has no such socket, and its log has the reason", fix=fix)
 
 
@@ -181,11 +183,12 @@ def _readdressing(node: Node, server: str, listener: Listener) -> str:
     address = "[" + address + "]" if is_ipv6 else address
     note = f"give this machine {listener.address}"
     if not listener.row:
-        kind = "relay_" * (server == RELAY)
-        option = [] if kind else ["--db-sb-addr=" + address]
-        return with_its_options(f"restart_sb_{kind}ovsdb", *option, advice=f"use its own address, or {note}")
+        advice = f"use its own address, or {note}"
+        if server == RELAY:
+            return with_its_options("restart_sb_relay_ovsdb", advice=advice)
+        return with_its_options("restart_sb_ovsdb", "--db-sb-addr=" + address, advice=advice)
     if server == RELAY or SOUTHBOUND in node.settled_clusters:
-        address = "[::]" * is_ipv6
+        address = "[::]" if is_ipv6 else ""
         note = "other servers use the same row, so it should have no address, and be the only row with this port"
     else:
         note = f"and correct the hosts' ovn-remote; or {note}"

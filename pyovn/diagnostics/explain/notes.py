@@ -83,16 +83,15 @@ def _outer_addresses(question: Question) -> Iterator[str]:
         )
         if (is_near or is_private(address)) and not is_known and not is_inside_address(network, goal):
             yield f"no port, VIP or NAT rule has {address}, so it is assumed to be a machine outside"
-    for rule in question.northbound.where(nb.NAT, "external_ip", address) if there.port.kind == "localnet" else ():
-        sides = (
-            network.port_at(step.packet[OUTPORT]) for step in there.tables if step.datapath.uuid == there.port.datapath
-        )
+    if there.port.kind != "localnet":
+        return
+    for rule in question.northbound.where(nb.NAT, "external_ip", address):
+        steps = (step for step in there.tables if step.datapath.uuid == there.port.datapath)
+        sides = (network.port_at(step.packet[OUTPORT]) for step in steps)
         side = next((each for each in sides if each and each.kind in PAIRED), None)
-        row = (
-            question.northbound.named(nb.LogicalSwitchPort, side.name)
-            if side and rule.type == "dnat_and_snat"
-            else None
-        )
+        if not side or rule.type != "dnat_and_snat":
+            continue
+        row = question.northbound.named(nb.LogicalSwitchPort, side.name)
         if row and not SwitchPortOptions.nat_addresses(row.options) and not question.ipv6:
             fact = f"{row.name} has no options:nat-addresses, so no gratuitous ARP announces {address}"
             yield f"{fact}; after it has moved, machines outside keep its old MAC address until their entries expire"
@@ -166,7 +165,8 @@ def machine_mtu(question: Question, default: int = ETHERNET_MTU) -> int:
     known = []
     for port in _machines(question):
         options = _dhcp(question, port)
-        known += [whole_number(options.options.get("mtu", ""))] if options else []
+        if options:
+            known.append(whole_number(options.options.get("mtu", "")))
         known += [row.mtu or 0 for row in question.interfaces if InterfaceIds.iface_id(row.external_ids) == port.name]
     return min(filter(None, known), default=default)
 

@@ -81,7 +81,8 @@ def _beyond_pipeline(attempts: Sequence[Question]) -> str:
 
 
 def _path(trace: PacketTrace) -> str:
-    return " → ".join(trace.path) + " (lost)" * (trace.received is None)
+    path = " → ".join(trace.path)
+    return f"{path} (lost)" if trace.received is None else path
 
 
 def _failure(outcome: Outcome) -> str:

@@ -50,12 +50,12 @@ class PacketKind(Value, frozen=True):
         """The packet's fields, named as in logical matches."""
         if self.number == ICMP:
             return {"icmp6.type": 128} if ipv6 else {"icmp4.type": 8}
-        ports = {f"{self.protocol}.src": self.source_port, f"{self.protocol}.dst": self.port}
-        return (
-            ports | ({"tcp.flags": 2} if self.protocol == "tcp" else {})
-            if self.number in NAMES
-            else {"ip.proto": self.number}
-        )
+        if self.number not in NAMES:
+            return {"ip.proto": self.number}
+        fields = {f"{self.protocol}.src": self.source_port, f"{self.protocol}.dst": self.port}
+        if self.protocol == "tcp":
+            fields["tcp.flags"] = 2  # SYN
+        return fields
 
     def box(self, *, ipv6: bool) -> Box:
         """The packet set that contains only this packet."""

@@ -90,7 +90,7 @@ def _dhcp(question: Question, port: LogicalPort) -> Answer:
             elif isinstance(lease := _lease(question, port, addresses), Evidence):
                 failures.append(lease)
             else:
-                gains.append(f"{lease} by DHCP{'v6' * ipv6}")
+                gains.append(f"{lease} by DHCPv6" if ipv6 else f"{lease} by DHCP")
     sentence = f"{question.start.name} gets {' and '.join(gains)}"
     if gains and not failures:
         late = (

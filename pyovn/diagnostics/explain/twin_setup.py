@@ -114,13 +114,12 @@ def _bystander(network: ReadNetwork, ports: list[LogicalPort], hosts: set[str]) 
     Such a host sees the networks' broadcasts on the physical network, and may answer them.
     """
     for port in ports:
-        members = (
-            [port.chassis]
-            if port.kind == ""
-            else _standby_hosts(network, port)
-            if port.kind == "chassisredirect"
-            else []
-        )
+        if port.kind == "chassisredirect":
+            members = _standby_hosts(network, port)
+        elif port.kind == "":
+            members = [port.chassis]
+        else:
+            continue
         for host in members:
             if host and host not in hosts:
                 return {host: port.datapath}

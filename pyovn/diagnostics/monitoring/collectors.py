@@ -48,19 +48,24 @@ _OF_A_DATAPATH = (
 
 
 def _local_daemons(node: Node) -> list[str]:
-    has_northd = (
-        bool(node.arguments("ovn-northd"))
-        if node.is_backup
-        else node.has_northbound_server and not node.relies_on_other_northd
-    )
-    return (
-        ["ovsdb-server", "ovs-vswitchd"] * node.has_switch
-        + ["ovs-monitor-ipsec"] * node.has_ipsec_monitor
-        + ["ovn-controller"] * node.is_host
-        + [*node.expected_servers.values()]
-        + ["ovn-northd"] * has_northd
-        + [RELAY] * node.has_relay
-    )
+    if node.is_backup:
+        has_northd = bool(node.arguments("ovn-northd"))
+    else:
+        has_northd = node.has_northbound_server and not node.relies_on_other_northd
+
+    names = []
+    if node.has_switch:
+        names += ["ovsdb-server", "ovs-vswitchd"]
+    if node.has_ipsec_monitor:
+        names.append("ovs-monitor-ipsec")
+    if node.is_host:
+        names.append("ovn-controller")
+    names += node.expected_servers.values()
+    if has_northd:
+        names.append("ovn-northd")
+    if node.has_relay:
+        names.append(RELAY)
+    return names
 
 
 def _replies(node: Node, *words: str) -> dict[str, str]:
@@ -116,9 +121,8 @@ def databases(node: Node) -> Iterator[Metric]:
     On a host, the southbound database is not queried; `controller` reports that connection.
     """
     cut_off = {database for database, status in node.clusters().items() if status.fault}
-    names = [SWITCH] * node.has_switch + [
-        name for name in (NORTHBOUND, SOUTHBOUND) if node.is_central or name in node.servers
-    ]
+    names = [SWITCH] if node.has_switch else []
+    names += [name for name in (NORTHBOUND, SOUTHBOUND) if node.is_central or name in node.servers]
     yield connections(
         {name: name not in cut_off and not failure_of(partial(node.current_rows, ROOTS[name], "")) for name in names}
     )

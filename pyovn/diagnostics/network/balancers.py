@@ -20,7 +20,12 @@ from pyovn.schemas.nb_settings import LoadBalancerOptions
 def without_port(text: str) -> str:
     """The address of a load balancer's VIP or backend: `IP`, `IP:PORT` or `[IP]:PORT`. Empty if the text has none."""
     word = text.strip()
-    address = word[1:].partition("]")[0] if word.startswith("[") else word.partition(":")[0] if "." in word else word
+    if word.startswith("["):
+        address = word[1:].partition("]")[0]
+    elif "." in word:
+        address = word.partition(":")[0]
+    else:
+        address = word
     if parse_ipv4(address) is not None:
         return address
     return "" if "/" in address else str(parse_address(address) or "")

@@ -46,7 +46,11 @@ class RangeSet(tuple[int, ...]):
     def nearest(self, number: int) -> int:
         """`number` if it is in the set; otherwise the next higher element, or the highest element if there is none."""
         at = bisect_right(self, number)
-        return number if at % 2 else self[at] if at < len(self) else self[-1] - 1
+        if at % 2:
+            return number
+        if at < len(self):
+            return self[at]
+        return self[-1] - 1
 
     def __and__(self, other: RangeSet) -> RangeSet:
         if self is other:
@@ -74,7 +78,11 @@ def _common(one: RangeSet, other: RangeSet) -> RangeSet:
     for first, end in zip(short[::2], short[1::2]):
         low = bisect_right(long, first)
         high = bisect_left(long, end)
-        bounds += (first,) * (low % 2) + long[low:high] + (end,) * (high % 2)
+        if low % 2:
+            bounds.append(first)
+        bounds += long[low:high]
+        if high % 2:
+            bounds.append(end)
     return RangeSet(bounds)
 
 

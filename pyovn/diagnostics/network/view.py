@@ -303,9 +303,10 @@ class ReadNetwork:
                 and not self.datapath(port.datapath).is_router
             ):
                 joined.append(port.datapath)
-        for home in () if addresses else self.homes(switch).values():
-            if router := self.peer(home):
-                addresses += [(router, address) for address in addresses_in(router.addresses)]
+        if not addresses:
+            for home in self.homes(switch).values():
+                if router := self.peer(home):
+                    addresses += [(router, address) for address in addresses_in(router.addresses)]
         return sorted(addresses, key=lambda each: each[1].ip)
 
     def localnets(self, datapath: str) -> list[LogicalPort]:

@@ -30,7 +30,8 @@ def lines(
                 )
             )
         else:
-            count = f"    {len(some)} {'packets' if described.is_dropped else 'connections'}" * (len(some) > 1)
+            unit = "packets" if described.is_dropped else "connections"
+            count = f"    {len(some)} {unit}" if len(some) > 1 else ""
             ends_text = f"{_called(described.sender)} → {_called(described.receiver)}"
             yield printable(f"{clock(some[0].time)}  {ends_text}  {traffic}  {verdict}  {described.cause.text}{count}")
 

@@ -88,7 +88,8 @@ def _converted(value: object, kind: Any, place: Place) -> Any:
     if get_origin(kind) is tuple:
         element = get_args(kind)[0]
         if not isinstance(value, list):
-            form = f"[[{key}]]" if len(place) == 1 else f"{key} = [{'…' if element in _SCALARS else '{ … }'}]"
+            sample = "…" if element in _SCALARS else "{ … }"
+            form = f"[[{key}]]" if len(place) == 1 else f"{key} = [{sample}]"
             raise _Mistake(place, f"{key} is a list; write {form}")
         is_flat = element in _SCALARS
         return tuple(
@@ -139,11 +140,8 @@ def _address(text: str, key: str, place: Place) -> str:
     if address is None:
         raise _Mistake(place, f'{key} = "{text}" is not an IP {"prefix" if key in _PREFIXES else "address"}')
     if key not in _PREFIXES and ("/" in text) != is_interface:
-        form = (
-            f'with a prefix length, such as "{address}/{64 if address.ipv6 else 24}"'
-            if is_interface
-            else "without a prefix length"
-        )
+        example = f"{address}/64" if address.ipv6 else f"{address}/24"
+        form = f'with a prefix length, such as "{example}"' if is_interface else "without a prefix length"
         raise _Mistake(place, f'{key} = "{text}" must be an IP address {form}')
     return address.with_length if key in _PREFIXES or is_interface else str(address)
 

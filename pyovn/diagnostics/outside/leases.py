@@ -79,7 +79,8 @@ def leases(network: ReadNetwork, switch: str, number: int | None = None) -> list
             # With this netmask, a VM sends everything to its router, as on Incus's `l3only` networks.
             routes = [] if _words(row.options, "netmask") == ["255.255.255.255"] else [(subnet, ON_LINK)]
             routes += ((prefix, hop.ip) for prefix, hop in parsed if prefix and hop)
-            routes += [] if default_routes(row.options) else [(PortAddress(0, False, 0), NO_ROUTE)]
+            if not default_routes(row.options):
+                routes.append((PortAddress(0, False, 0), NO_ROUTE))
             found.append(
                 Lease(
                     row,

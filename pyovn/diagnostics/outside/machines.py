@@ -212,7 +212,8 @@ def _entry_of(network: ReadNetwork, sender: End, goal: End) -> LogicalPort | Non
     ):
         near = [port.datapath for name in router_port_for(network, asked) if (port := network.port(name))]
         near = near or [each for each in translating(network, str(asked)) if network.datapath(each).is_router]
-    near += [goal.port.datapath] if goal.port else []
+    if goal.port:
+        near.append(goal.port.datapath)
     if asked is not None and not near and str(asked) in balanced(network):
         near = [*translating(network, str(asked)), *physical_ports(network)]
     found = next(filter(None, (_nearest_outside(network, datapath) for datapath in near)), [])

@@ -70,7 +70,8 @@ def _floating_ips(store: Store, all_links: Iterable[Link]) -> dict[tuple[str, st
     by_router: dict[str, list[nb.NAT]] = {str(ref): rows for ref, rows in rules.items() if rows}
     for router, switch in (ends for link in all_links for ends in (link.ends, link.ends[::-1]) if ends[0] in by_router):
         for rule in by_router[router]:
-            found[switch, rule.logical_ip] += [rule.external_ip] if rule.external_ip != rule.logical_ip else []
+            if rule.external_ip != rule.logical_ip:
+                found[switch, rule.logical_ip].append(rule.external_ip)
     return found
 
 
@@ -201,8 +202,10 @@ def _routers(store: Store, hosts: _Hosts, faults: Faults, rules: Rules, names: D
         # as `cr-PORT`.
         gateways = dict.fromkeys(host for port in held if (host := hosts.of(f"cr-{port.name}") or hosts.of(port.name)))
         notes = [f"gateway on {host}" for host in gateways]
-        notes += [counted(len(row.nat), "NAT rule")] if row.nat else []
-        notes += ["disabled"] if row.enabled is False else []
+        if row.nat:
+            notes.append(counted(len(row.nat), "NAT rule"))
+        if row.enabled is False:
+            notes.append("disabled")
         wrong = _wrong(row, faults)
         joints = [problem for port in held for problem in faults.get(port.uuid, ())]
         addresses = (

@@ -102,7 +102,12 @@ def consequences(
     )
     traffic, behind = comparison.differences()
     needs = tuple(preview.dependencies())
-    verdict = CHANGED if traffic or behind else UNKNOWN if needs or comparison.left_out or not unusual else UNCHANGED
+    if traffic or behind:
+        verdict = CHANGED
+    elif needs or comparison.left_out or not unusual:
+        verdict = UNKNOWN
+    else:
+        verdict = UNCHANGED
     limits = (*NOT_EXAMINED, OTHER_ZONES) if any(map(all_remote_ports, networks)) else NOT_EXAMINED
     return Consequences(verdict, tuple(listed), problems, traffic, behind, needs, tuple(comparison.left_out), limits)
 

@@ -107,7 +107,8 @@ def parse_expectations(name: str, text: str) -> list[Expectation]:
     for number, line in enumerate(re.split("\r\n?|\n", text.removeprefix("\ufeff").replace("\xa0", " ")), 1):
         try:
             words = shlex.split(_COMMENT.sub(r"\1", line))
-            expectations += [_expectation(number, words)] if words else []
+            if words:
+                expectations.append(_expectation(number, words))
         except (Unclear, ValueError) as error:
             raise Unclear(f"{name}:{number}: {error}") from None
     if not expectations:
@@ -180,7 +181,8 @@ def _must(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], o
     incomplete = tuple(sorted({gap for part in parts for gap in part.gaps()}))
     zones: tuple[str, ...] = (f"{OTHER_ZONES}: {incomplete[0]}",) if incomplete else ()
     unchecked = unchecked_hosts(network, hosts_of_parts(parts), "whether") if on_hosts else ""
-    zones += (unchecked,) if unchecked else ()
+    if unchecked:
+        zones += (unchecked,)
     return replace(
         found, not_examined=(*limits, *skipped, *zones), only_ipv4=only_ipv4, only_ipv6=only_ipv6, incomplete=incomplete
     )
@@ -220,7 +222,8 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     packets.
     """
     limits = list(_strangers(network, {end for group in groups for end in group.get(OUTSIDE, ())}))
-    limits += [FORWARDED] if OUTSIDE in groups[0] | groups[1] and all_remote_ports(network) else []
+    if OUTSIDE in groups[0] | groups[1] and all_remote_ports(network):
+        limits.append(FORWARDED)
     external = sorted(end.port.name for end in ends_in(groups[1]) if end.port and end.port.kind == "external")
     limits += [f"forged packets for the external port {name}" for name in dict.fromkeys(external)]
     known = [grouped(end for end in ends_in(group) if end.addresses) for group in groups]
@@ -242,11 +245,10 @@ def _never(network: ReadNetwork, expected: Expectation, groups: list[EndGroup], 
     # receiver.
     is_routed_back = any(each.doubt == OUTSIDE_ROUTER for each in arrived)
     if not sure and not is_routed_back and (plain.result != OK or not arrived):
-        return (
-            replace(plain, not_examined=(*limits, *[TRUSTED] * well_behaved, *NOT_EXAMINED))
-            if plain.result == OK
-            else plain
-        )
+        if plain.result != OK:
+            return plain
+        assumptions = [TRUSTED] if well_behaved else []
+        return replace(plain, not_examined=(*limits, *assumptions, *NOT_EXAMINED))
     example = best_witness(sure or arrived).answer()
     listed = lines(network, [Exposed(network, sure or arrived)], lambda part: part.boxes)
     if sure:

@@ -232,9 +232,12 @@ def _outsider(network: ReadNetwork, end: End, watch: Watch, terms: ExposureTerms
             if is_far and end != INTERNET:
                 # A named subnet may be the operator's own, with routes to the private addresses that are used outside.
                 destinations = union([destinations, *routes_toward(network, port.datapath, watch).values()])
-            sources = (
-                span if end != INTERNET else span - _inside(network, ipv6) if terms.well_behaved else ANY_ADDRESS[ipv6]
-            )
+            if end != INTERNET:
+                sources = span
+            elif terms.well_behaved:
+                sources = span - _inside(network, ipv6)
+            else:
+                sources = ANY_ADDRESS[ipv6]
             usual = own or PortAddress(span.nearest(on_link[-1] - 2 if on_link else 1), ipv6, -1)
             macs, source_macs = (UNICAST, _source_macs(network)) if is_far else (ANY_MAC, UNICAST)
             yield Spoofer(PartyMember(port, usual), sources, macs, destinations, source_macs, (end.key, is_far))

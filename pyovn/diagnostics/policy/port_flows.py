@@ -36,14 +36,18 @@ class Needed(NamedTuple):
 
 def _switch_ports(db: Engine, ref: str) -> tuple[str, ...]:
     row = db.get(nb.LogicalSwitch, ref)
+    if not row:
+        return ()
     # A port that is in two switches or routers has its flows in only one of them.
-    ports = (topology.switch_port(db, uuid) for uuid in (row.ports if row else ()))
+    ports = (topology.switch_port(db, uuid) for uuid in row.ports)
     return tuple(port.uuid for port in ports if port and port.switch == ref)
 
 
 def _router_ports(db: Engine, ref: str) -> tuple[str, ...]:
     row = db.get(nb.LogicalRouter, ref)
-    ports = (topology.router_port(db, uuid) for uuid in (row.ports if row else ()))
+    if not row:
+        return ()
+    ports = (topology.router_port(db, uuid) for uuid in row.ports)
     return tuple(port.uuid for port in ports if port and port.router == ref)
 
 

@@ -326,9 +326,12 @@ class _Side:
         if field.endswith("src"):
             ends &= ~self._translated_for(datapath, addresses, ipv6)
         ends |= self._nodes
-        pairs = (
-            [(EVERYBODY, ends)] if field.endswith("dst") else [(ends | (self._forgers if is_forged else 0), EVERYBODY)]
-        )
+        if field.endswith("dst"):
+            pairs = [(EVERYBODY, ends)]
+        elif is_forged:
+            pairs = [(ends | self._forgers, EVERYBODY)]
+        else:
+            pairs = [(ends, EVERYBODY)]
         if is_forged and field.endswith("dst"):
             # A forged packet counts for the port that gets it, which may be a next hop or a backend.
             pairs = [

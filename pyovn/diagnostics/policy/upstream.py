@@ -73,7 +73,9 @@ def _vips_on_snat(network: ReadNetwork) -> Iterator[tuple[str, str, tuple[str, .
     northbound = network.northbound
     vips = {row.uuid: set(map(plain_address, row.vips)) - {""} for row in northbound.where(nb.LoadBalancer)}
     columns = "name nat ports load_balancer load_balancer_group"
-    for router in northbound.where(nb.LogicalRouter, columns=columns) if any(vips.values()) else ():
+    if not any(vips.values()):
+        return
+    for router in northbound.where(nb.LogicalRouter, columns=columns):
         groups = northbound.among(nb.LoadBalancerGroup, "_uuid", router.load_balancer_group)
         attached = {
             vip

@@ -204,7 +204,12 @@ def witness_of(arrival: Arrival, box: Box) -> Witness:
     protocol = next(
         (each for each in (headers.icmp_of(ipv6=ipv6), *NAMES) if box[PROTOCOL] >> each & 1), lowest(box[PROTOCOL])
     )
-    ports = (CLIENT_PORT, 1) if protocol in NAMES else (ANSWERS[protocol][0], 0) if protocol in ANSWERS else (0, 0)
+    if protocol in NAMES:
+        ports = (CLIENT_PORT, 1)
+    elif protocol in ANSWERS:
+        ports = (ANSWERS[protocol][0], 0)
+    else:
+        ports = (0, 0)
     usual = (
         element,
         0,
@@ -281,11 +286,10 @@ class Exposed:
                     for element in members(spread(each.packets.boxes, SENDER))
                     if each.senders[element] == start
                 )
-                theirs += (
-                    [each._replace(packets=each.packets.copy(divide(each.packets.boxes, SENDER, elements)[0]))]
-                    if elements
-                    else []
-                )
+                if elements:
+                    theirs.append(
+                        each._replace(packets=each.packets.copy(divide(each.packets.boxes, SENDER, elements)[0]))
+                    )
         found = best_witness(theirs)
         how = f"{found.kind} {', '.join(found.oddities())}".strip()
         return Example(start, goal, found.microflow(), how, found.unusual_source)

@@ -159,7 +159,9 @@ class LocalPath:
         """The tunnel by which the request, or the reply, should leave this host."""
         for attempt in self.plan.attempts:
             leg = attempt.back if for_reply else attempt.there
-            for near, far in tunnels(attempt, leg) if leg else ():
+            if not leg:
+                continue
+            for near, far in tunnels(attempt, leg):
                 if near == self._here:
                     return self._tunnels.get(far)
         return None

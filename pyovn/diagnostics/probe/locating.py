@@ -109,7 +109,9 @@ class Locator:
         if tunnel := self._path.tunnel_at(arrival):
             return self._host.receiving_fault(tunnel, outer_peer(arrival))
         uplink = self._path.uplink_at(arrival)
-        for card in uplink.cards if uplink else ():
+        if not uplink:
+            return None
+        for card in uplink.cards:
             if card.name == arrival.device and card.entrance.vlan != arrival.packet.vlan:
                 problem = f"the physical network delivers the packets to {self._host.name} in another VLAN"
                 evidence = f"they arrive {self._path.where_from(arrival)}, and should have {_tag(card.entrance.vlan)}"

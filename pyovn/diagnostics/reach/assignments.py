@@ -42,7 +42,12 @@ def load(walk: SetWalk, packets: PacketSet, action: fields.Load) -> None:
     if mask is not None:
         found = read(packets.fields, target)
         value |= found & ~mask if isinstance(found, int) else 0
-    own = receiver.mac if at in _MACS else receiver.ip if at in _ADDRESSES[receiver.ipv6] else 0
+    if at in _MACS:
+        own = receiver.mac
+    elif at in _ADDRESSES[receiver.ipv6]:
+        own = receiver.ip
+    else:
+        own = 0
     write(packets.fields, target, symbolic(value, own, packets.boxes) if own and target.bits == WIDTHS[at] else value)
 
 

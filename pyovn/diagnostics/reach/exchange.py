@@ -320,11 +320,8 @@ def _send(context: WalkContext, packets: PacketSet, arrived: Callable[[PacketSet
     routers = [own for _, own in context.network.routers(packets.datapath.uuid)]
     is_external = context.network.kind_at(packets.fields[INPORT]) == "localnet"
     for hop, routed in _by_known_routes(context, packets):
-        sendings = (
-            [Sending(routed)]
-            if hop == NO_ROUTE
-            else _to_hop(context, routed, packets.destination if hop == ON_LINK else hop, arrived)
-        )
+        next_hop = packets.destination if hop == ON_LINK else hop
+        sendings = [Sending(routed)] if hop == NO_ROUTE else _to_hop(context, routed, next_hop, arrived)
         for sending in sendings:
             # Clouds name a router in DHCP even for a subnet that has none. The cause is then the missing router, and
             # not the route.

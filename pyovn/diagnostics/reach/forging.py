@@ -252,11 +252,16 @@ def _with_symbolic_sources(packets: PacketSet) -> PacketSet:
     """Move the source addresses that routers have set into extra dimensions, so that the packets of all routers merge
     into one set.
     """
-    extra = []
+    extra: list[RangeSet | None] = []
     for field, (value, anything) in headers.REWRITTEN[packets.ipv6].items():
         source = packets.fields[field]
-        extra.append(exactly([source]) if isinstance(source, int) else None if source == value else anything)
-        packets.fields[field] = value if isinstance(source, int) else source
+        if isinstance(source, int):
+            extra.append(exactly([source]))
+            packets.fields[field] = value
+        elif source == value:
+            extra.append(None)
+        else:
+            extra.append(anything)
     packets.boxes = [
         (*box[:DIMENSIONS], *(box[at] if values is None else values for at, values in enumerate(extra, DIMENSIONS)))
         for box in packets.boxes
@@ -284,7 +289,8 @@ def standing_for(packets: PacketSet, boxes: Collection[Box]) -> Collection[Box]:
     if packets.doubt != OUTSIDE_ROUTER:
         return boxes
     free = {ETH_SRC: headers.ANY_MAC, ETH_DST: headers.ANY_MAC}
-    free |= {} if packets.source == headers.SOURCE[packets.ipv6] else {IP_SRC: ANY_ADDRESS[packets.ipv6]}
+    if packets.source != headers.SOURCE[packets.ipv6]:
+        free[IP_SRC] = ANY_ADDRESS[packets.ipv6]
     return dict.fromkeys(tuple(free.get(at, values) for at, values in enumerate(box)) for box in boxes).keys()
 
 

@@ -92,15 +92,13 @@ def _cost(part: str) -> int:
     Registers, logical ports and ARP come first: they exclude most packets before an address set must be fetched or
     packets are split by L4 port.
     """
-    return (
-        0
-        if part.startswith(("reg", "flags"))
-        else 1
-        if part.startswith(("inport", "outport", "(arp.op"))
-        else 3
-        if "$" in part
-        else 2
-    )
+    if part.startswith(("reg", "flags")):
+        return 0
+    if part.startswith(("inport", "outport", "(arp.op")):
+        return 1
+    if "$" not in part:
+        return 2
+    return 3
 
 
 def _split_plain(part: str, network: ReadNetwork, packets: PacketSet, boxes: list[Box]) -> Divided:

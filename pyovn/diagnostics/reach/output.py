@@ -77,7 +77,8 @@ def alternatives(packets: PacketSet, count: int) -> Iterator[PacketSet]:
     """
     for choice in range(count):
         further = packets.onward()
-        further.choices += (choice,) if count > 1 else ()
+        if count > 1:
+            further.choices += (choice,)
         yield further
 
 
@@ -314,7 +315,8 @@ def _leave(walk: SetWalk, packets: PacketSet) -> None:
     elif port is not None and port.kind == "remote" and cut(packets.fields[slot.ETH_DST], MULTICAST_BIT, 1) != 1:
         network.remote_exits.add(port.name)
     if not isinstance(outport, int) or (port is not None and (port.kind not in PAIRED or walk.exits(packets))):
-        walk.delivered += [packets] if packets.boxes else []
+        if packets.boxes:
+            walk.delivered.append(packets)
     elif port is None or (peer := network.peer(port)) is None:
         walk.lost.append(packets)
     else:

@@ -72,7 +72,8 @@ class Passage:
             answered = subtract(answered, equal(arrival.source, arrival.destination, arrival.boxes)[0])
             self.arrives += arrival.boxes
             self.answered += answered
-            self.at_risk += subtract(arrival.boxes, answered) if arrival.choices else []
+            if arrival.choices:
+                self.at_risk += subtract(arrival.boxes, answered)
 
     def _established(self, sending: Sending, reply: PacketSet) -> list[Box]:
         """The replies that match the request, and after which the TCP handshake completes."""

@@ -58,7 +58,9 @@ def by_next_hop(network: ReadNetwork, packets: PacketSet) -> dict[int, list[Box]
             routed, boxes = in_networks(packets.destination, [prefix], boxes)
             found.setdefault(hop, []).extend(routed)
             left = left if sources else subtract(left, routed)
-    for gateway in stated_gateways(network, switch) if network.kind_at(inport) not in OUTWARD else ():
+    if network.kind_at(inport) in OUTWARD:
+        return found
+    for gateway in stated_gateways(network, switch):
         # A VM without such a route uses the stated router of its subnet, unless a logical router is there too.
         unrouted = subtract(left, (box for boxes in found.values() for box in boxes))
         alone = in_networks(packets.source, [own for _, own in network.routers(switch)], unrouted)[1]

@@ -134,9 +134,12 @@ def _look_up(packets: PacketSet, zone: Zone, *, nat: bool) -> Iterator[PacketSet
         if known is None:
             yield from _unknown(part)
             continue
-        state = (
-            ct.ESTABLISHED | ct.REPLY if is_reply else ct.ESTABLISHED if part.fields[slot.TCP_FLAGS] == ACK else ct.NEW
-        )
+        if is_reply:
+            state = ct.ESTABLISHED | ct.REPLY
+        elif part.fields[slot.TCP_FLAGS] == ACK:
+            state = ct.ESTABLISHED
+        else:
+            state = ct.NEW
         if is_reply:
             part.connections = tuple(
                 each._replace(is_answered=True) if each is known else each for each in part.connections

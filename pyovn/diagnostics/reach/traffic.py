@@ -86,10 +86,13 @@ def _traffic(word: str) -> list[Box]:
         return [PING]
     if name in PROTOCOLS:
         return [with_ports(PROTOCOLS[name], numbers(map(_range, ports.split(","))) if slash else ANY_PORT)]
-    protocols = OTHERS if word == "other" else numbers(map(_range, ports.split(","))) if name == "ip" else -1
-    if protocols & ~OTHERS:
-        raise BadTraffic(f"{word}: traffic is written as icmp, tcp/443, udp/53,123, tcp/8000-8080, sctp, ip/47 or all")
-    return [(ANYBODY, ANYBODY, protocols, NO_PORT, NO_PORT)]
+    if word == "other":
+        return [(ANYBODY, ANYBODY, OTHERS, NO_PORT, NO_PORT)]
+    if name == "ip":
+        protocols = numbers(map(_range, ports.split(",")))
+        if not protocols & ~OTHERS:
+            return [(ANYBODY, ANYBODY, protocols, NO_PORT, NO_PORT)]
+    raise BadTraffic(f"{word}: traffic is written as icmp, tcp/443, udp/53,123, tcp/8000-8080, sctp, ip/47 or all")
 
 
 def _range(text: str) -> Range:
@@ -109,7 +112,11 @@ def describe(boxes: Iterable[Box]) -> str:
     traffic = [(ANYBODY, ANYBODY, *box[PROTOCOL:]) for box in boxes]
     named = " ".join(_words(traffic))
     missing = " ".join(_words(subtract(list(ALL), traffic)))
-    return "nothing" if not named else "all" if not missing else min(named, f"all except {missing}", key=len)
+    if not named:
+        return "nothing"
+    if not missing:
+        return "all"
+    return min(named, f"all except {missing}", key=len)
 
 
 def _words(boxes: list[Box]) -> Iterator[str]:
@@ -133,7 +140,8 @@ def _by_sources(boxes: list[Box]) -> dict[int, int]:
         before, grouped = grouped, {}
         for sources, ports in before.items():
             for key, part in ((sources | box[SOURCE_PORT], ports & box[PORT]), (sources, ports & ~box[PORT])):
-                grouped |= {key: grouped.get(key, 0) | part} if part else {}
+                if part:
+                    grouped[key] = grouped.get(key, 0) | part
     return {sources: ports for sources, ports in grouped.items() if sources}
 
 

@@ -128,7 +128,9 @@ class Step:
         if port is not None:
             return port.name
         group = self.trace.network.multicast_groups(self.datapath).get(key)
-        return group[0] if group else f"(key {key})" if key else ""
+        if group:
+            return group[0]
+        return f"(key {key})" if key else ""
 
     def scope(self) -> Scope:
         """The address sets and port groups that matches on this datapath can name."""
@@ -240,7 +242,12 @@ def walk(step: Step, table: int) -> None:
             break
         table += 1
     stage = flows[0].stage if flows else ""
-    title = _title(flow) if flow else f"{table:2d}. {f'{stage}: ' if stage else ''}no match (implicit drop)"
+    if flow:
+        title = _title(flow)
+    elif stage:
+        title = f"{table:2d}. {stage}: no match (implicit drop)"
+    else:
+        title = f"{table:2d}. no match (implicit drop)"
     node = step.add_node(Kind.TABLE, title)
     if flow is None:
         return
@@ -277,5 +284,6 @@ def pipeline_title(step: Step, datapath: Datapath, pipeline: Pipeline) -> str:
     inport = step.port_name(INPORT)
     outport = step.port_name(OUTPORT)
     parts = [f'dp="{step.trace.names.datapath(datapath)}"'] + ([f'inport="{inport}"'] if inport else [])
-    parts += [f'outport="{outport}"'] if pipeline is Pipeline.EGRESS else []
+    if pipeline is Pipeline.EGRESS:
+        parts.append(f'outport="{outport}"')
     return f"{pipeline.word}({', '.join(parts)})"

@@ -108,6 +108,7 @@ def format_trace(nodes: list[Node], forms: list[str]) -> str:
     lines: list[str] = []
     for name, form in FORMS.items():
         if name in forms:
-            lines += [f"# {name.capitalize()} trace."] if len(forms) > 1 else []
+            if len(forms) > 1:
+                lines.append(f"# {name.capitalize()} trace.")
             lines += form(nodes, 0)
     return "".join(line + "\n" for line in lines)

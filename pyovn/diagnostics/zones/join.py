@@ -100,7 +100,8 @@ class Joined:
                             f"{name}.{re.sub(r'[^A-Za-z0-9_.-]+', '-', zone.name).strip('-.')}"
                         )
                     elif kind not in MACHINES and (kind == "remote") == is_remote:
-                        self.renamings[zone].ports |= {name: f"{name}{_MARK}{number}"} if name in taken else {}
+                        if name in taken:
+                            self.renamings[zone].ports[name] = f"{name}{_MARK}{number}"
                         taken.add(name)
 
     def _name_sets(self) -> None:

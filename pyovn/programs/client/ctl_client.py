@@ -161,7 +161,12 @@ def _temporary_reasons(target: Target, patience_s: float) -> list[str]:
     """The errors after which several remotes are tried again, the most informative first: an election may be in
     progress, or a server may be busy.
     """
-    return [CUT_OFF, NOT_THE_LEADER] * target.leader_only + [TIMED_OUT] * (patience_s < MAX_CONTACT_S)
+    reasons = []
+    if target.leader_only:
+        reasons += [CUT_OFF, NOT_THE_LEADER]
+    if patience_s < MAX_CONTACT_S:
+        reasons.append(TIMED_OUT)
+    return reasons
 
 
 def first_contact(target: Target, remote: str, secure: Secure | None, patience_s: float | None) -> CtlClient:

@@ -107,10 +107,12 @@ class LocalSystem:
             )
             raise Refused(f"{peer}: {str(reason).strip()}") from None
         except _FAILURES as error:
-            details = (
-                "; ".join(_without_codes(text) for _, _, text in error.log) if isinstance(error, Unreachable) else ""
-            )
-            raise CannotCheck(f"{peer}: {error}" + f": {details}" * bool(details)) from None
+            message = f"{peer}: {error}"
+            if isinstance(error, Unreachable):
+                details = "; ".join(_without_codes(text) for _, _, text in error.log)
+                if details:
+                    message += f": {details}"
+            raise CannotCheck(message) from None
 
     def database(self, name: str, remote: str, tls: Mapping[str, str]) -> PlainFetch:
         """Connect to a database.

@@ -66,11 +66,12 @@ class DeviceFinder:
 
 
 def _search(device: Watched) -> Place:
-    for file in other_namespaces() if device.mac else ():
-        with suppress(OSError):
-            if name := _name_in(file, device):
-                # The descriptor stays open until the process ends.
-                return Place(name, f"/proc/self/fd/{os.open(file, os.O_RDONLY)}")
+    if device.mac:
+        for file in other_namespaces():
+            with suppress(OSError):
+                if name := _name_in(file, device):
+                    # The descriptor stays open until the process ends.
+                    return Place(name, f"/proc/self/fd/{os.open(file, os.O_RDONLY)}")
     raise CannotCheck(f"there is no device {device.name}")
 
 

@@ -101,9 +101,9 @@ def _table(name: str, table: type[Table], settings: dict[str, type[Settings]]) -
 
 def _options(column: str) -> Iterator[Part]:
     """The entries for the DHCP options, if `column` is `DHCP_Options.options`."""
-    for family, options in (
-        (("DHCPv4", DHCPV4_OPTIONS), ("DHCPv6", DHCPV6_OPTIONS)) if column == "DHCP_Options.options" else ()
-    ):
+    if column != "DHCP_Options.options":
+        return
+    for family, options in (("DHCPv4", DHCPV4_OPTIONS), ("DHCPv6", DHCPV6_OPTIONS)):
         for name, option in sorted(options.items()):
             yield Entry(f"options:{name}", f"{family} option {option.code}.", option.kind, depth=1)
 
@@ -117,21 +117,17 @@ def type_text(type_: Type) -> str:
         return f"optional {key}"
     if not type_.is_set:
         return key
-    minimum = type_.min
-    maximum = type_.max
-    count = (
-        f", at least {minimum}"
-        if minimum and maximum is None
-        else f", at most {maximum}"
-        if maximum is not None
-        else ""
-    )
-    return f"set of {key}{count}"
+    if type_.max is not None:
+        return f"set of {key}, at most {type_.max}"
+    if type_.min:
+        return f"set of {key}, at least {type_.min}"
+    return f"set of {key}"
 
 
 def _atom_text(base: BaseType) -> str:
     if base.ref_table:
-        return f"{'weak ' * base.weak}reference to {base.ref_table}"
+        reference = "weak reference" if base.weak else "reference"
+        return f"{reference} to {base.ref_table}"
     if base.enum:
         return "one of " + ", ".join(f"`{atom}`" for atom in base.enum)
     if base.kind != "string" and base.high is not None:

@@ -77,7 +77,12 @@ def _meaning(symbol: Symbol) -> str:
 def _size(symbol: Symbol) -> str:
     if symbol.predicate:
         return ""
-    size = "a port's name" if not symbol.bits else "1 bit" if symbol.bits == 1 else f"{symbol.bits} bits"
+    if not symbol.bits:
+        size = "a port's name"
+    elif symbol.bits == 1:
+        size = "1 bit"
+    else:
+        size = f"{symbol.bits} bits"
     return size if symbol.modifiable else f"{size}, read only"
 
 

@@ -181,7 +181,8 @@ def _daemon(program: Program, text: str) -> Page:
         *_entries(program.options),
     ]
     for title, group in shared_options(program).items():
-        parts += [Heading(title, 2), *_entries(group)] if group else []
+        if group:
+            parts += [Heading(title, 2), *_entries(group)]
     target = f"`{'ovn' if program.name.startswith('ovn') else 'ovs'}-appctl -t {program.name} COMMAND`"
     control = (
         f"Run these with {target}, see ovs-appctl(8). pyovn-compatibility(7) lists the commands that are refused or "

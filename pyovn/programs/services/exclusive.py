@@ -28,8 +28,12 @@ def exclusive(daemons: Iterable[Daemon], settings: Settings) -> Iterator[None]:
     (--supervised) take no locks: systemd already orders them, and a command that holds the locks may be waiting for the
     unit.
     """
+    if settings["supervised"]:
+        yield
+        return
+
     with ExitStack() as locks:
-        for daemon in () if settings["supervised"] else daemons:
+        for daemon in daemons:
             make_folders(os.path.dirname(daemon.pidfile))
             try:
                 lock = os.open(lock_file_of(daemon.pidfile), os.O_RDWR | os.O_CREAT | os.O_NOFOLLOW, 0o600)

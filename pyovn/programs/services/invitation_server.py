@@ -156,7 +156,9 @@ def resume(folders: Folders) -> None:
     if not (ends := known_ends(invitations)):
         return
     with _as_warning(), invitations.authorities.locked():
-        for end, file in ends.items() if invitations.expire() else ():
+        if not invitations.expire():
+            return
+        for end, file in ends.items():
             with _as_warning():
                 start(invitations, end, _record(invitations, file), folders.logs, is_resumed=True)
 
@@ -204,7 +206,9 @@ def _serve(invitations: Invitations, listener: socket.socket, record: Record, ru
                 listener.close()
                 os.close(running)
                 break
-        if select.select([listener] * (len(clients) < MAX_CLIENTS), [], [], LOOK_S)[0]:
+        listeners = [listener] if len(clients) < MAX_CLIENTS else []
+        readable, _, _ = select.select(listeners, [], [], LOOK_S)
+        if readable:
             with suppress(ConnectionError):
                 clients.append(threading.Thread(target=_attend, args=(invitations, record, *listener.accept())))
                 clients[-1].start()

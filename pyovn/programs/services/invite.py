@@ -184,7 +184,8 @@ def cancel_invitation(settings: Settings, folders: Folders) -> None:
             count = invitations.cancel(host)
     if not count:
         raise ServiceError(f"there is no unused invitation for {host}")
-    say(f"Cancelled {count} invitation{'s' * (count > 1)} for {host}.")
+    noun = "invitations" if count > 1 else "invitation"
+    say(f"Cancelled {count} {noun} for {host}.")
 
 
 def _readable(folders: Folders) -> Invitations:

@@ -55,7 +55,12 @@ def need_switch_access(daemon: Daemon, socket: str) -> None:
 def _can_read(user: str, file: Path) -> bool:
     uid, gid = ids_of(user)
     status = file.stat()
-    permission = stat.S_IRUSR if status.st_uid == uid else stat.S_IRGRP if status.st_gid == gid else stat.S_IROTH
+    if status.st_uid == uid:
+        permission = stat.S_IRUSR
+    elif status.st_gid == gid:
+        permission = stat.S_IRGRP
+    else:
+        permission = stat.S_IROTH
     return not uid or bool(status.st_mode & permission)
 
 

@@ -37,7 +37,9 @@ def switch_listener_warnings(settings: Settings) -> Iterator[str]:
 
 def _warnings(schema: str, server: Daemon, listeners: Listeners) -> Iterator[str]:
     try:
-        for target, remedy in listeners if service.pid_of(server) else ():
+        if not service.pid_of(server):
+            return
+        for target, remedy in listeners:
             if target.startswith("ptcp:"):
                 yield f"Warning: {schema} accepts anybody at {target}, without TLS. To close that port, {remedy}"
     except ServiceError as error:

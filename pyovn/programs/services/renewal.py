@@ -151,4 +151,8 @@ def list_certificates(settings: Settings, folders: Folders) -> None:
 def _validity(certificate: Certificate) -> str:
     left_s = certificate.ends - time.time()
     end = format_time(certificate.ends)
-    return f"expired at {end}" if left_s < 0 else f"valid until {end}{', which is soon' * (left_s < EXPIRY_WARNING_S)}"
+    if left_s < 0:
+        return f"expired at {end}"
+    if left_s < EXPIRY_WARNING_S:
+        return f"valid until {end}, which is soon"
+    return f"valid until {end}"

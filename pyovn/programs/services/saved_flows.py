@@ -304,7 +304,9 @@ def _dump_tlv(client: OpenFlowClient) -> Iterator[str]:
 
 
 def _dump_meters(client: OpenFlowClient) -> Iterator[str]:
-    for reply in client.ask(of.MeterConfigRequest(), of.MeterConfigReply) if client.version >= OF13 else ():
+    if client.version < OF13:
+        return
+    for reply in client.ask(of.MeterConfigRequest(), of.MeterConfigReply):
         yield from (_text(client, replace(reply, meters=(meter,))) for meter in reply.meters)
 
 

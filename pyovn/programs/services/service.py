@@ -290,8 +290,10 @@ def _troubles(daemon: Daemon) -> Iterator[str]:
         if REMOTE_ERRORS in known:
             yield from (f"{line}; it keeps trying" for line in ask(daemon, REMOTE_ERRORS).splitlines())
         for command in (LEFT_OUT, EXPIRING):
-            yield from ask(daemon, command).splitlines() if command in known else ()
-        yield from revocation_faults(daemon) if REVOCATION_FILE in known else ()
+            if command in known:
+                yield from ask(daemon, command).splitlines()
+        if REVOCATION_FILE in known:
+            yield from revocation_faults(daemon)
         if CHASSIS_STATUS in known and (chassis := ask(daemon, CHASSIS_STATUS).strip()).startswith(CHASSIS_FAILED):
             yield f"this host is unusable: {chassis.removeprefix(CHASSIS_FAILED)}"
         for database in _unreached(daemon, known):

@@ -101,7 +101,10 @@ def _prepare(prompt: LinePrompt, history: Path) -> None:
     def complete(text: str, state: int) -> str | None:
         if not state:
             words[:] = prompt.complete(readline.get_line_buffer()[: readline.get_endidx()])
-        return words[state] + " " * (not words[state].endswith("=")) if state < len(words) else None
+        if state >= len(words):
+            return None
+        word = words[state]
+        return word if word.endswith("=") else word + " "
 
     readline.set_completer(complete)
     readline.set_completer_delims(" ")

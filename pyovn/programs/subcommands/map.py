@@ -191,7 +191,11 @@ class ZoneQuestions(Questions):
         self._boxes = boxes
 
     def _answer(self, words: Sequence[str], rows: list[Change], *, tests_fix: bool) -> Answer:
-        options = ["no-hosts"] * (not self._network.on_hosts) + ["no-preview"] * (not tests_fix)
+        options = []
+        if not self._network.on_hosts:
+            options.append("no-hosts")
+        if not tests_fix:
+            options.append("no-preview")
         found = answer_across(self._network, words, options)
         if found is None:
             raise Unclear("name two ports, VMs or addresses that exist, and one protocol and port")

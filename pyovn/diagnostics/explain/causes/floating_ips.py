@@ -32,8 +32,10 @@ def misplaced_floating_ips(question: Question) -> Iterator[Evidence]:
     ports = northbound.where(nb.LogicalRouterPort)
     for port in (port for port in ports if covers(port, address)):
         router = router_of(question, port) if is_meant_as_uplink(question, port) else None
-        for rule in rules_of(question, router) if router else []:
-            is_near = any(covers(each, rule.external_ip) for each in ports if router and each.uuid in router.ports)
+        if not router:
+            continue
+        for rule in rules_of(question, router):
+            is_near = any(covers(each, rule.external_ip) for each in ports if each.uuid in router.ports)
             is_taken = any(has_address(each, rule.external_ip) for each in ports if each is not port)
             if rule.type != "snat" and (":" in rule.external_ip) == (":" in address) and (is_taken or not is_near):
                 found.append(rule)

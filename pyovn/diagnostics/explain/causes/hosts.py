@@ -178,17 +178,13 @@ def _renamed_member(question: Question, column: Row, hosts: list[Host]) -> tuple
     `lrp-set-gateway-chassis` would collide with that name.
     """
     row = question.northbound.named(nb.LogicalRouterPort, column.name) if column.column == "gateway_chassis" else None
-    for member in question.northbound.among(nb.GatewayChassis, "_uuid", row.gateway_chassis) if row else ():
+    if not row:
+        return ()
+    for member in question.northbound.among(nb.GatewayChassis, "_uuid", row.gateway_chassis):
         for host in hosts:
             if member.name == f"{column.name}-{host.name}" and member.chassis_name != host.name:
-                return (
-                    nbctl(
-                        "set",
-                        "Gateway_Chassis",
-                        member.uuid,
-                        "chassis_name=" + atom(Guess(host.name, "HOST", "the row is called after it")),
-                    ),
-                )
+                chassis = Guess(host.name, "HOST", "the row is called after it")
+                return (nbctl("set", "Gateway_Chassis", member.uuid, "chassis_name=" + atom(chassis)),)
     return ()
 
 
@@ -275,11 +271,8 @@ def _physical(question: Question, leg: Leg) -> Iterator[Evidence]:
     first = next((table.host for table in leg.tables if table.host), ANY_HOST)
     needed = [(first, [leg.port])] if leg.port.kind == "localnet" else []
     needed += _crossings(question, leg)
-    needed += (
-        [(leg.tables[-1].host, [leg.departed])]
-        if leg.arrived and leg.departed and leg.departed.kind == "localnet"
-        else []
-    )
+    if leg.arrived and leg.departed and leg.departed.kind == "localnet":
+        needed.append((leg.tables[-1].host, [leg.departed]))
     for number, ports in needed:
         yield from _without_bridge(question, number, ports[0].datapath)
 

@@ -71,7 +71,9 @@ def contradicted_bindings(question: Question, leg: Leg) -> Iterator[Evidence]:
     The user may have stated that address, or, for a static binding, a router on that network may have learned it.
     """
     network = question.network
-    for binding in used_bindings(question, leg) if leg.arrived else ():
+    if not leg.arrived:
+        return
+    for binding in used_bindings(question, leg):
         port, address, _ = binding
         side = network.peer(port)
         static = question.southbound.where(sb.StaticMACBinding, "logical_port", port.name)

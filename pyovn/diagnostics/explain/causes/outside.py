@@ -70,9 +70,9 @@ def unknown_outside(question: Question) -> Iterator[Evidence]:
     else:
         router, free = _free_address(question, port)
         remedy = _published(question, port, router, free, address)
-        family = (
-            f"IPv{6 if question.ipv6 else 4} " if any((":" in each) != question.ipv6 for each in ips_of(port)) else ""
-        )
+        family = ""
+        if any((":" in ip) != question.ipv6 for ip in ips_of(port)):
+            family = "IPv6 " if question.ipv6 else "IPv4 "
         fact = f"{called(port)} has only the {family}address {address}, which is unreachable from outside"
         yield Evidence(
             f"{fact}: no NAT rule gives it an external address", Row("Logical_Router", router, "nat"), (remedy,)
@@ -220,7 +220,9 @@ def untranslated(question: Question, leg: Leg) -> Iterator[Evidence]:
     address = leg.destination
     wanted = address_of(leg.destination)
     is_unapplied = leg.seen_destination == address and not leg.is_refused and question.goal.port is None
-    for router in external_addresses(network).get(address, ()) if is_unapplied or leg.port.kind in PHYSICAL else ():
+    if not is_unapplied and leg.port.kind not in PHYSICAL:
+        return
+    for router in external_addresses(network).get(address, ()):
         near = [
             port for port in network.ports(router) if any(own.covers(wanted) for own in addresses_in(port.addresses))
         ]
@@ -267,7 +269,9 @@ def by_nat(question: Question, there: Leg, fact: str) -> Evidence:
             rule_row(rule, "logical_ip"),
         )
     source = question.back.seen_source if question.back and there.seen_destination == there.destination else ""
-    for row in question.northbound.where(nb.LoadBalancer) if source else ():
+    if not source:
+        return Evidence(fact)
+    for row in question.northbound.where(nb.LoadBalancer):
         if LoadBalancerOptions.use_stateless_nat(row.options) and source in map(without_port, row.vips):
             name = question.balancer_name(row)
             remedy = nbctl("remove", "Load_Balancer", row.uuid, "options", "use_stateless_nat")
@@ -419,11 +423,10 @@ def _not_applied(rule: nb.NAT, fact: str, own: str, subnet: str) -> Evidence:
             (nbctl("set", "NAT", rule.uuid, "type=" + SNAT),),
         )
     is_foreign = rule.type == "snat" and not is_within(rule.external_ip, subnet)
-    return Evidence(
-        fact,
-        rule_row(rule, "external_ip"),
-        (nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(as_uplink_address(own))),) * is_foreign,
-    )
+    if not is_foreign:
+        return Evidence(fact, rule_row(rule, "external_ip"))
+    remedy = nbctl("set", "NAT", rule.uuid, "external_ip=" + atom(as_uplink_address(own)))
+    return Evidence(fact, rule_row(rule, "external_ip"), (remedy,))
 
 
 def _sources(network: ReadNetwork, router: str) -> list[nb.NAT]:

@@ -33,13 +33,13 @@ def with_safe_fix(question: Question, found: Answer) -> Answer:
     direct = northbound_changes(remedy)
     if cloud is not None and direct:
         fix = cloud.fix_for(question.network, direct[0])
-        advice = (
-            ()
-            if fix.commands
-            else (fix.advice,)
-            if fix.advice
-            else (cloud.advice(direct), *guesses_of(direct), *notes_of(direct))
-        )
+        advice: tuple[str, ...]
+        if fix.commands:
+            advice = ()
+        elif fix.advice:
+            advice = (fix.advice,)
+        else:
+            advice = (cloud.advice(direct), *guesses_of(direct), *notes_of(direct))
         owner = f"{subject}, in {cloud.title}" if subject else cloud.title
         # The cloud's sentence names a fault. A *yes* has a fix if one of its backends or routes fails, and keeps its
         # own sentence.

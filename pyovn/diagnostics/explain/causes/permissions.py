@@ -119,9 +119,8 @@ def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
         return _by_datapath(question, last, found) if leg is question.later else found
     if leg is question.back and leg.resolved:
         # Without an ACL, conntrack has dropped the reply. A stateless rule would let it bypass conntrack too.
-        need = _need(
-            question, leg, last, acl.row if acl else nb.ACL(direction="from-lport" if last.is_ingress else "to-lport")
-        )
+        blank_rule = nb.ACL(direction="from-lport" if last.is_ingress else "to-lport")
+        need = _need(question, leg, last, acl.row if acl else blank_rule)
         if found := by_stateless(question, last.datapath, f"{subject} the reply", need):
             return found
     if is_invalid and leg is question.later:
@@ -330,8 +329,10 @@ def acl_above(question: Question, switch: Datapath, held: HeldAcl, *, is_turned:
         question.northbound.where(table, "name", holder, columns="") for table in (nb.LogicalSwitch, nb.PortGroup)
     )
     options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
-    options += [f"--tier={acl.tier}"] if acl.tier else []
-    options += ["--apply-after-lb"] if ACLOptions.apply_after_lb(acl.options) and not is_turned else []
+    if acl.tier:
+        options.append(f"--tier={acl.tier}")
+    if ACLOptions.apply_after_lb(acl.options) and not is_turned:
+        options.append("--apply-after-lb")
     direction = OPPOSITE[acl.direction] if is_turned else acl.direction
     return *make_room("ACL", acl), *options, "acl-add", holder, direction, min(acl.priority + 1, HIGHEST)
 
@@ -351,7 +352,8 @@ def _need(question: Question, leg: Leg, last: TraceStep, acl: nb.ACL) -> Allow |
     source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if question.ipv6 else (slot.NW_SRC, slot.NW_DST)
     ports = question.network.port_at(packet[INPORT]), question.network.port_at(packet[OUTPORT])
     addresses = _in_rule(question, packet[source]), _in_rule(question, packet[destination])
-    number = packet[slot.TP_SRC if is_reply else slot.TP_DST] if question.traffic.port else 0
+    server_port = slot.TP_SRC if is_reply else slot.TP_DST
+    number = packet[server_port] if question.traffic.port else 0
     return Allow(
         acl,
         *ports,
@@ -417,7 +419,8 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     packet = last.packet
     ipv6 = last.packet[slot.ETH_TYPE] == ETH_IPV6
     mac = format_mac(packet[slot.ETH_SRC if sends else slot.ETH_DST])
-    at = (slot.IPV6_SRC if ipv6 else slot.NW_SRC) if sends else (slot.IPV6_DST if ipv6 else slot.NW_DST)
+    source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if ipv6 else (slot.NW_SRC, slot.NW_DST)
+    at = source if sends else destination
     used = f"{mac} {text_of(packet[at], ipv6=ipv6)}"
     fact = f"port_security of {port.name} does not let it {'send from' if sends else 'receive for'} {used}"
     remedy = nbctl(

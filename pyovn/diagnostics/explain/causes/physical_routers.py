@@ -130,19 +130,12 @@ def _to_nobody(question: Question, leg: Leg, port: LogicalPort, hop: str) -> Ite
                 f"{hop}, the next hop of {called(step.datapath)}'s route {route.ip_prefix}, is not an address of a "
                 "physical router"
             )
-            remedy = (
-                (
-                    nbctl(
-                        "set",
-                        ROUTE,
-                        route.uuid,
-                        "nexthop=" + atom(near[0] if len(near) == 1 else Blank("NEXTHOP", near)),
-                    ),
-                )
-                if near
-                else ()
-            )
-            fact += f"; they have {some_of(known)}" if known else ""
+            remedy: tuple[str, ...] = ()
+            if near:
+                new_hop = near[0] if len(near) == 1 else Blank("NEXTHOP", near)
+                remedy = (nbctl("set", ROUTE, route.uuid, "nexthop=" + atom(new_hop)),)
+            if known:
+                fact += f"; they have {some_of(known)}"
             yield Evidence(
                 fact, route_row(step.datapath, route), remedy, Fate.PERHAPS_LOST, missing=missing_place(network, hop)
             )

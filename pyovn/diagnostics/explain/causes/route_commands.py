@@ -228,7 +228,9 @@ def _stated_gateways(question: Question, port: LogicalPort) -> Iterator[str]:
     """The addresses that the user's physical routers have in the subnets of a router port."""
     network = question.network
     side = question.network.peer(port)
-    for gateway in stated_gateways(network, side.datapath) if side else ():
+    if not side:
+        return
+    for gateway in stated_gateways(network, side.datapath):
         if gateway.ipv6 == question.ipv6 and any(own.covers(gateway) for own in addresses_in(port.addresses)):
             yield str(gateway)
 

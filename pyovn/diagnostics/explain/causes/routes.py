@@ -106,9 +106,10 @@ def _missing(question: Question, leg: Leg, last: TraceStep, fact: str) -> Eviden
     if cause := unused_routes(question, leg, last):
         return cause
     is_inside = question.receiver(leg) is not None or is_private(destination)
-    prefix = network_of(question, destination) or str(
-        ip_network(destination if is_inside else "::/0" if question.ipv6 else "0.0.0.0/0")
-    )
+    default_prefix = "::/0" if question.ipv6 else "0.0.0.0/0"
+    prefix = network_of(question, destination)
+    if not prefix:
+        prefix = str(ip_network(destination)) if is_inside else default_prefix
     hop = commands.next_hop(question, leg, router)
     words = "lr-route-add", question.record(router), prefix, hop
     decided = Row("Logical_Router", called(router), "static_routes", router.northbound)

@@ -148,11 +148,8 @@ def no_common_path(question: Question) -> Iterator[Evidence]:
         if goal.port:
             yield from behind_disabled_router(question, goal.port)
         for row in question.northbound.where(nb.LogicalSwitchPort, "type", "router"):
-            yield from (
-                port_faults(question, question.network.port(row.name))
-                if SwitchPortOptions.network_name in row.options
-                else ()
-            )
+            if SwitchPortOptions.network_name in row.options:
+                yield from port_faults(question, question.network.port(row.name))
         outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
         reason = (
             ": no connected switch has a port of type localnet"

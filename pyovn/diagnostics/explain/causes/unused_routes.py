@@ -169,7 +169,9 @@ def _session_back(question: Question, peer: LogicalPort, port: LogicalPort) -> I
     if not has_gateway(peer) and own:
         yield _without_host(question, peer, own[0])
     for route in static_routes(question, router):
-        for session in northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION) if route.bfd else ():
+        if not route.bfd:
+            continue
+        for session in northbound.where(nb.BFD, "_uuid", route.bfd, columns=_SESSION):
             if session.dst_ip in own and session.logical_port != peer.name:
                 fact = f"the BFD session of {called(router)} is on {session.logical_port}, and not on {peer.name}"
                 yield _corrected(session, "logical_port", peer.name, fact)
