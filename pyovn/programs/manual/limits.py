@@ -52,6 +52,10 @@ _PARTS = (
         "as their NAT addresses. So a rule involves other tenants only if it applies to outgoing traffic, or if it "
         "admits these addresses to a floating IP.",
     ),
+    Entry(
+        "Port bindings under --check",
+        "If a change alters port bindings, only one connection of a `must` line is tested in the hosts' pipeline.",
+    ),
     Entry("Faults of this host", "Tables and `pyovn check` read only the databases, even on a host of the path."),
     Entry("Shared names", "An answer about one packet may show such a name without its ending `~ID`."),
     Heading("THE OUTSIDE"),
@@ -99,7 +103,8 @@ _PARTS = (
     Entry(
         "Databases out of use",
         "A Kubernetes node may still have the files of a former central database. These are left out if databases "
-        "that are at least a day newer serve all their nodes. Any other database of that age is used, with a note.",
+        "that are at least a day newer serve all their nodes. Any other database of that age is used, with a note. "
+        "The nodes of a database are found from ovn-kubernetes's management ports, or else from its gateway routers.",
     ),
     Entry(
         "Compared between northbound and southbound",
@@ -178,6 +183,7 @@ _PARTS = (
         "Settings",
         "It reads them from `external_ids`, and ignores `system-id-override` files and settings for one chassis name.",
     ),
+    Entry("Files", "The check `database files` needs `--sb`. The time limit for daemons does not apply to files."),
     Entry("VMs", "It assumes that a VM uses the MTU and routes that DHCP offers."),
     Entry("Clusters", "Only the leader notices a member that hangs or has lost power."),
     Entry("Central nodes", "One without `ovn-northd` has a fault, unless it is a cluster member."),
