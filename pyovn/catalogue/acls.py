@@ -98,6 +98,8 @@ def only_local_senders(acl: nb.ACL, group: str, need: Need | None = None) -> Evi
     sentence = f"inport == @{group} in the to-lport ACL {acl.priority} matches only senders on the receiver's host"
     by_address = _by_address(acl.match)
     fix = nbctl("set", "ACL", acl.uuid, f"match={atom(by_address)}", advice="this relies on port security", need=need)
+    if acl.action in ("drop", "reject"):
+        fix = fix.but(guess="that the ACL should also block the senders on other hosts is a guess")
     return evidence_of(
         Kind.SENDER_GROUP, sentence, Row("ACL", acl.name or f"to-lport {acl.priority}", "match", acl.uuid), fix
     )

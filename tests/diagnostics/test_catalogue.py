@@ -4,10 +4,13 @@ import json
 
 import pytest
 
+from pyovn.catalogue.acls import only_local_senders
+from pyovn.catalogue.fix import guesses_of
 from pyovn.catalogue.hosts import Host, unmapped
 from pyovn.catalogue.reports import Report, decode, encode
 from pyovn.diagnostics.doctor.node import Node
 from pyovn.diagnostics.doctor.report import examine
+from pyovn.schemas import nb
 from tests.diagnostics.doctor.test_report import LabSystem
 from tests.diagnostics.why.small_network import in_lab, type_in
 
@@ -299,3 +302,9 @@ def test_fix_for_a_segment_without_a_network_does_not_bridge_two_segments():
     assert "wire1 options:network_name=NETWORK" in fix
     assert "rack1" in fix
     assert "public" not in fix
+
+
+@pytest.mark.parametrize(("action", "is_guess"), [("allow", False), ("drop", True), ("reject", True)])
+def test_fix_that_lets_an_acl_block_more_senders_is_a_guess(action, is_guess):
+    acl = nb.ACL("acl", direction="to-lport", priority=1, match="inport == @apps && ip", action=action)
+    assert bool(guesses_of(only_local_senders(acl, "apps").remedy)) is is_guess
