@@ -233,6 +233,26 @@ def check_prose(text: str) -> Iterator[str]:
             yield f"line {number}: prose names a stage by its number"
 
 
+def is_empty_literal(node: ast.AST) -> bool:
+    return isinstance(node, ast.Tuple | ast.List) and not node.elts
+
+
+def check_conditions(tree: ast.Module) -> Iterator[str]:
+    """Find two ways of hiding an `if` statement, for which ruff has no rule."""
+    for node in ast.walk(tree):
+        if isinstance(node, ast.IfExp):
+            if isinstance(node.body, ast.IfExp) or isinstance(node.orelse, ast.IfExp):
+                yield f"line {node.lineno}: a nested conditional expression"
+        elif isinstance(node, ast.For | ast.comprehension) and isinstance(node.iter, ast.IfExp):
+            if is_empty_literal(node.iter.body) or is_empty_literal(node.iter.orelse):
+                yield f"line {node.iter.lineno}: a loop over `... if test else ()`; test before the loop"
+
+
+@pytest.mark.parametrize("line", ["a if b else c if d else e", "for a in b if c else (): pass"])
+def test_hidden_if_statement_is_detected(line: str) -> None:
+    assert list(check_conditions(ast.parse(line)))
+
+
 def check_name(path: Path) -> Iterator[str]:
     if path.stem in VAGUE_NAMES:
         yield "its name does not say what it is for"
@@ -276,6 +296,7 @@ def faults(path: Path) -> Iterator[str]:
     yield from check_parameters(tree)
     if path.is_relative_to(ROOT / "pyovn"):
         yield from (*check_imports(path, tree), *check_words(tree), *check_prose(text), *check_name(path))
+        yield from check_conditions(tree)
 
 
 def folder_of(path: Path) -> str:

@@ -218,14 +218,15 @@ def _lines(networks: Networks, rows: list[str], effects: Consequences, more: str
         )
     kinds = _by_kind(effects.reachability)
     sums = [f"{kind} for {counted(sum(line.pairs for line in lines), 'pair')}" for kind, lines in kinds.items()]
-    otherwise = (
-        "no change found"
-        if effects.verdict == UNCHANGED
-        else "some traffic goes to different VMs"
-        if effects.behind
-        else "unknown"
-    )
-    yield f"Reachability: {', '.join(sums) or otherwise}"
+    if sums:
+        summary = ", ".join(sums)
+    elif effects.verdict == UNCHANGED:
+        summary = "no change found"
+    elif effects.behind:
+        summary = "some traffic goes to different VMs"
+    else:
+        summary = "unknown"
+    yield f"Reachability: {summary}"
     yield from traffic_lines(kinds, more)
     yield from (f"  {text[0].upper()}{text[1:]}{f'; {more} follows all' if more else ''}." for text in effects.left_out)
     if effects.behind:
@@ -242,18 +243,24 @@ def _lines(networks: Networks, rows: list[str], effects: Consequences, more: str
 def _by_kind(changes: Sequence[TrafficChange]) -> dict[str, list[TrafficLine]]:
     """Group the lines of changed traffic by their label."""
     kinds: dict[str, list[TrafficLine]] = {}
-    for each in changes:
-        kind = f"{SIGNS[each.change]} {each.receiver}" if each.receiver else each.change + " (IPv6)" * each.ipv6
-        kinds.setdefault(kind, []).append(each.line)
+    for change in changes:
+        if change.receiver:
+            label = f"{SIGNS[change.change]} {change.receiver}"
+        elif change.ipv6:
+            label = f"{change.change} (IPv6)"
+        else:
+            label = change.change
+        kinds.setdefault(label, []).append(change.line)
     return kinds
 
 
 def _section(title: str, parts: list[list[str]], more: str, indent: str = "  ") -> Iterator[str]:
     yield title
     for lines in parts:
-        shown = MAX_LINES // len(parts) if more else len(lines)
-        yield from (
-            f"{indent}{line[:MAX_WIDTH]}…" if more and len(line) > MAX_WIDTH else f"{indent}{line}"
-            for line in lines[:shown]
-        )
-        yield from [f"  … and {len(lines) - shown:,} more; {more} shows them"] if len(lines) > shown else []
+        limit = MAX_LINES // len(parts) if more else len(lines)
+        for line in lines[:limit]:
+            if more and len(line) > MAX_WIDTH:
+                line = f"{line[:MAX_WIDTH]}…"
+            yield f"{indent}{line}"
+        if len(lines) > limit:
+            yield f"  … and {len(lines) - limit:,} more; {more} shows them"

@@ -165,7 +165,12 @@ def _plain_rows(rows: list[dict[str, Any]], columns: Sequence[str]) -> list[dict
             if type(value := row[column]) is list:
                 # Convert UUIDs and empty values, which are most of a reply, without a call.
                 kind, inner = value
-                row[column] = inner if kind == "uuid" else plain(value) if inner else {} if kind == "map" else inner
+                if kind == "uuid":
+                    row[column] = inner
+                elif inner:
+                    row[column] = plain(value)
+                else:
+                    row[column] = {} if kind == "map" else inner
     return rows
 
 

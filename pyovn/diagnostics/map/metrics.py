@@ -48,7 +48,8 @@ def metrics(stores: Mapping[str, Store], network: Picture) -> str:
     families = [connections({name: store.connected for name, store in stores.items()})]
     readers = {"OVN_Northbound": _northbound, "OVN_Southbound": _southbound, "Open_vSwitch": _traffic}
     for name, store in stores.items():
-        families += readers[name](store) if store.synced else []
+        if store.synced:
+            families += readers[name](store)
     families += _network(network)
     return exposition(families)
 
