@@ -54,7 +54,7 @@ class End(NamedTuple):
     """Whether the databases have no address for the endpoint, so that a free address is assumed."""
 
     def family(self, *, ipv6: bool) -> list[str]:
-        return [each for each in self.addresses if (":" in each) == ipv6]
+        return [address for address in self.addresses if (":" in address) == ipv6]
 
     def at(self, address: str) -> End:
         """The same VM with only this address."""
@@ -75,41 +75,68 @@ def find_end(network: ReadNetwork, text: str, asker: End | None = None) -> End |
     Raises `Unclear` if the result is ambiguous.
     """
     port = network.port(text)
-    address = plain_address(text.removeprefix(ADDRESS))
-    name, _, own = text.rpartition("@")
     if text == INTERNET.key:
         return INTERNET
     if port is not None:
         return _end_named(network, text, port)
-    if any(is_within(address, each) for each in NO_UNICAST):
+
+    address = plain_address(text.removeprefix(ADDRESS))
+    if any(is_within(address, prefix) for prefix in NO_UNICAST):
         raise Unclear(f"{text} is not a unicast address")
-    if name and plain_address(own):
-        end = find_end(network, name)
-        own = plain_address(own)
-        return end and (end.at(own)._replace(name=end.name) if end.port else End(own, own, None, (own,)))
-    if address and text.startswith(ADDRESS):
-        return End(address, address, None, (address,))
+    name, _, suffix = text.rpartition("@")
+    if name and (vm_address := plain_address(suffix)):
+        return _find_vm_with_address(network, name, vm_address)
     if not address:
-        found = resolve(network, text)
-        if found is None:
-            return _load_balancer_end(network, text)
-        if found.port:
-            return _end_named(network, text, found.port)
-        if not found.address:
-            return None
-        return End(found.address, found.address, None, (found.address,))
+        return _find_by_name(network, text)
+    if text.startswith(ADDRESS):
+        return _address_end(address)
+    return _find_by_address(network, text, address, asker)
+
+
+def _address_end(address: str) -> End:
+    """The endpoint for an address without a port."""
+    return End(address, address, None, (address,))
+
+
+def _find_vm_with_address(network: ReadNetwork, name: str, address: str) -> End | None:
+    """Resolve `NAME@ADDRESS`."""
+    end = find_end(network, name)
+    if end is None:
+        return None
+    if end.port is None:
+        return _address_end(address)
+    return end.at(address)._replace(name=end.name)
+
+
+def _find_by_name(network: ReadNetwork, name: str) -> End | None:
+    """Resolve a name or id other than a logical port's name."""
+    match = resolve(network, name)
+    if match is None:
+        return _load_balancer_end(network, name)
+    if match.port:
+        return _end_named(network, name, match.port)
+    if match.address:
+        return _address_end(match.address)
+    return None
+
+
+def _find_by_address(network: ReadNetwork, text: str, address: str, asker: End | None) -> End:
+    """Resolve an address to the VM that has it, if there is one. `text` is the user's spelling of the address."""
     ports = owners(network, address)
+    if not ports:
+        return _address_end(address)
+
     if len(ports) > 1 and asker and asker.port:
-        far = distances(network, asker.port.datapath)
-        nearest_links = min(far.get(each.datapath, len(far)) for each in ports)
-        ports = [each for each in ports if far.get(each.datapath, len(far)) == nearest_links]
+        distance = distances(network, asker.port.datapath)
+        unreachable = len(distance)
+        shortest = min(distance.get(port.datapath, unreachable) for port in ports)
+        ports = [port for port in ports if distance.get(port.datapath, unreachable) == shortest]
     if len(ports) > 1:
-        raise Ambiguous(
-            f"{text} is the address of {len(ports)} ports; "
-            f"name one of them: {some_of(_told_apart(network, text, ports))}"
-        )
-    end = end_of(network, ports[0]) if ports else None
-    return End(end.key if end else address, address, end.port if end else None, (address,))
+        names = _distinct_names(network, text, ports)
+        raise Ambiguous(f"{text} is the address of {len(ports)} ports; name one of them: {some_of(names)}")
+
+    end = end_of(network, ports[0])
+    return End(end.key, address, end.port, (address,))
 
 
 def _load_balancer_end(network: ReadNetwork, name: str) -> End | None:
@@ -122,8 +149,7 @@ def _load_balancer_end(network: ReadNetwork, name: str) -> End | None:
         return None
     if len(addresses) > 1:
         raise Ambiguous(f"the load balancer {name} has several addresses; name one: {some_of(sorted(addresses))}")
-    (address,) = addresses
-    return End(address, address, None, (address,))
+    return _address_end(addresses.pop())
 
 
 def _end_named(network: ReadNetwork, text: str, port: LogicalPort) -> End:
@@ -136,16 +162,18 @@ def _end_named(network: ReadNetwork, text: str, port: LogicalPort) -> End:
 def candidates(network: ReadNetwork, text: str) -> list[Candidate]:
     """The objects of the highest rank that a name or id may mean, the ports first. A list of names means none."""
     if text.startswith(("@", "switch:")):
-        found = list(own_groups(network, text))
+        matches = list(own_groups(network, text))
     elif text and "," not in text:
         searches = named_ports, own_groups, cloud_groups, cloud_routers, cloud_addresses
-        found = [each for search in searches for each in search(network, text)]
+        matches = [match for search in searches for match in search(network, text)]
     else:
         return []
-    highest = max((each.rank for each in found), default=Rank.NAME)
-    found = list({each.word: each for each in found if each.rank == highest}.values())
-    main = directory_of(network).main_ports([each.port.name for each in found if each.port])
-    return [each for each in found if not each.port or each.port.name in main]
+
+    highest = max((match.rank for match in matches), default=Rank.NAME)
+    best = {match.word: match for match in matches if match.rank == highest}
+    port_names = [match.port.name for match in best.values() if match.port]
+    main_ports = directory_of(network).main_ports(port_names)
+    return [match for match in best.values() if not match.port or match.port.name in main_ports]
 
 
 def resolve(network: ReadNetwork, text: str) -> Candidate | None:
@@ -153,16 +181,16 @@ def resolve(network: ReadNetwork, text: str) -> Candidate | None:
 
     Ids outrank the names that tenants choose. Raises `Ambiguous` for any other collision.
     """
-    found = candidates(network, text)
-    if len(found) < 2:
-        return found[0] if found else None
-    ports = _told_apart(network, text, [each.port for each in found if each.port])
-    if others := [each.word for each in found if not each.port]:
+    matches = candidates(network, text)
+    if len(matches) < 2:
+        return matches[0] if matches else None
+    ports = _distinct_names(network, text, [match.port for match in matches if match.port])
+    if others := [match.word for match in matches if not match.port]:
         raise Ambiguous(f"{text} is ambiguous; name one of these: {some_of([*ports, *others])}")
     raise Ambiguous(f"{text} fits {len(ports)} ports; name one of them: {some_of(ports)}")
 
 
-def _told_apart(network: ReadNetwork, text: str, ports: list[LogicalPort]) -> list[str]:
+def _distinct_names(network: ReadNetwork, text: str, ports: list[LogicalPort]) -> list[str]:
     """The names that `pyovn graph` shows for the ports that `text` fits.
 
     Each has the port's address, unless that is `text`.
@@ -179,13 +207,24 @@ def end_of(network: ReadNetwork, port: LogicalPort) -> End:
     """The endpoint for a port."""
     if port.kind in (*PAIRED, "chassisredirect"):
         # The name of a router port means the router itself, so use the router's addresses.
-        own = port if network.datapath(port.datapath).is_router else network.peer(port) or port
-        return End(port.name, port.name, None, ips_of(own))
-    name = called(port)
+        router_port = port
+        if not network.datapath(port.datapath).is_router:
+            router_port = network.peer(port) or port
+        return End(port.name, port.name, None, ips_of(router_port))
+
     addresses = guest_addresses(network, port) or tuple(map(str, allowed_by(port.security)))
-    row = network.southbound.one(sb.PortBinding, "logical_port", port.name) if port.kind == "virtual" else None
-    holder = network.port(row.virtual_parent or "") if row else None
-    return End(port.name, name, holder or port, addresses or (free_address(network, port),), not addresses)
+    vm_port = _virtual_parent(network, port) or port
+    if addresses:
+        return End(port.name, called(port), vm_port, addresses)
+    return End(port.name, called(port), vm_port, (free_address(network, port),), is_guessed=True)
+
+
+def _virtual_parent(network: ReadNetwork, port: LogicalPort) -> LogicalPort | None:
+    """The port of the VM that has claimed a virtual port."""
+    if port.kind != "virtual":
+        return None
+    row = network.southbound.one(sb.PortBinding, "logical_port", port.name)
+    return network.port(row.virtual_parent or "") if row else None
 
 
 def is_one_vm(network: ReadNetwork, one: End, other: End) -> bool:
@@ -202,16 +241,12 @@ def is_one_vm(network: ReadNetwork, one: End, other: End) -> bool:
 
 
 def check_sender(network: ReadNetwork, end: End) -> None:
-    """Raise `Unclear` if the endpoint is a router port, which opens no connections, or an address that a host shares
-    with a router.
-    """
-    if end.port is None and end.key != INTERNET.key and network.port(end.key):
+    """Raise `Unclear` if the endpoint is a router port, or an address that a host shares with a router."""
+    if end.port is not None or end.key == INTERNET.key:
+        return
+    if network.port(end.key):
         raise Unclear(f"{end.name} is a router port, which does not open connections; name a VM")
-    if (
-        end.port is None
-        and end.key != INTERNET.key
-        and any(is_shared_with_host(network, each) for each in end.addresses)
-    ):
+    if any(is_shared_with_host(network, address) for address in end.addresses):
         fact = (
             f"{end.name} is an address of a gateway router and its host, and the databases do not show "
             "the host's routes"
@@ -224,11 +259,9 @@ def check_compiled(network: ReadNetwork, ends: Iterable[End]) -> None:
 
     An endpoint with a port disproves that.
     """
-    if (
-        not any(end.port for end in ends)
-        and not network.switches()
-        and network.northbound.where(nb.LogicalSwitch, columns="")
-    ):
+    if any(end.port for end in ends) or network.switches():
+        return
+    if network.northbound.where(nb.LogicalSwitch, columns=""):
         raise Unclear("the southbound database has no switches; is ovn-northd running?")
 
 
@@ -278,18 +311,22 @@ def guest_addresses(network: ReadNetwork, port: LogicalPort) -> tuple[str, ...]:
 def free_address(network: ReadNetwork, port: LogicalPort) -> str:
     """An address to assume for a port that has none.
 
-    It comes from the top of the router's subnet, and differs for each port.
+    The switch's VMs without an address get the free addresses from the top of the router's subnet, in the order of
+    their tunnel keys. So the address differs for each port.
     """
     routers = [address for _, address in network.routers(port.datapath)]
     ports = network.ports(port.datapath)
-    subnet = next(iter(routers), LINK_LOCAL)
-    taken = {address.ip for each in ports for address in addresses_in(each.addresses)} | {
-        address.ip for address in routers
-    }
-    ip = subnet.ip | (subnet.mask & -subnet.mask or 1 << 32) - 1
-    for _ in range(
-        sum(each.kind in MACHINES and each.key <= port.key and not addresses_in(each.addresses) for each in ports) or 1
-    ):
+    taken = {address.ip for other in ports for address in addresses_in(other.addresses)}
+    taken.update(address.ip for address in routers)
+
+    vms_without_address = [other for other in ports if other.kind in MACHINES and not addresses_in(other.addresses)]
+    position = sum(other.key <= port.key for other in vms_without_address)
+
+    subnet = routers[0] if routers else LINK_LOCAL
+    lowest_mask_bit = subnet.mask & -subnet.mask
+    subnet_size = lowest_mask_bit or 1 << 32
+    ip = subnet.ip | (subnet_size - 1)
+    for _ in range(max(position, 1)):
         ip = next((free for free in range(ip - 1, 0, -1) if free not in taken), ip)
     return text_of(ip, ipv6=subnet.ipv6)
 
@@ -344,26 +381,32 @@ def unknown_name(network: ReadNetwork, text: str) -> Unclear:
         )
     if in_zones := sorted(row.name for row in rows if row.type in MACHINES and row.name.startswith(f"{text}.")):
         return Unclear(f"there is no port, VM or address {text}; did you mean {' or '.join(in_zones[:3])}?")
+
     if router := network.northbound.named(nb.LogicalRouter, text):
         ports = network.northbound.among(nb.LogicalRouterPort, "_uuid", router.ports)
         return Unclear(f"{text} is a router; name one of its ports: {some_of(sorted(row.name for row in ports))}")
     if directory_of(network).find(nb.LogicalRouter, text):
         return Unclear(f"{text} is a router, and has no VMs on a private network")
+
     groups = [row.name for row in network.northbound.where(nb.PortGroup, columns="name")]
-    switches = [called(each) for each in network.switches()]
+    switches = [called(switch) for switch in network.switches()]
     if text in (*groups, *switches):
         kind = "port group" if text in groups else "switch"
         return Unclear(
             f"{text} is a {kind}; name one of its VMs, or ask about all of them with `pyovn why --from` and `--to`"
         )
+
     names = {*(row.name for row in rows), *directory_of(network).suggestions(), *groups, *switches, INTERNET.key}
-    near = nearest(text, names | network.names_elsewhere(), 0.6)
-    advice = f"did you mean {' or '.join(near)}?" if near else "`pyovn graph` shows the names"
+    similar = nearest(text, names | network.names_elsewhere(), 0.6)
+    advice = f"did you mean {' or '.join(similar)}?" if similar else "`pyovn graph` shows the names"
     if any(row.type == "remote" for row in rows):
-        advice += " " if near else ". "
-        advice += (
-            "If it is in another availability zone or on another Kubernetes node, add the databases there with --nb"
-        )
-    if "@" in text or not near:
-        advice += f"{'' if advice.endswith('?') else '.'} If the port was deleted or renamed, ask on the host of its VM"
+        hint = "If it is in another availability zone or on another Kubernetes node, add the databases there with --nb"
+        advice = _add_sentence(advice, hint)
+    if "@" in text or not similar:
+        advice = _add_sentence(advice, "If the port was deleted or renamed, ask on the host of its VM")
     return Unclear(f"there is no port, VM or address {text}; {advice}")
+
+
+def _add_sentence(text: str, sentence: str) -> str:
+    separator = " " if text.endswith("?") else ". "
+    return text + separator + sentence

@@ -12,7 +12,7 @@ from pyovn.diagnostics.clouds.cloud import ids_of, port_groups
 from pyovn.diagnostics.clouds.known import describe
 from pyovn.diagnostics.endpoints.lookup import INTERNET
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path
-from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_behind
+from pyovn.diagnostics.explain.causes.permissions import AttachedAcl, acl_behind
 from pyovn.diagnostics.explain.packet_trace import Leg, TraceStep
 from pyovn.diagnostics.explain.question import Question
 from pyovn.diagnostics.network.hosts import may_run_upstream
@@ -117,7 +117,7 @@ def _may_fail_open(question: Question, step: TraceStep) -> bool:
     return False
 
 
-def _acls(question: Question, step: TraceStep) -> Iterator[HeldAcl]:
+def _acls(question: Question, step: TraceStep) -> Iterator[AttachedAcl]:
     """The ACLs of the switch, and of the port groups of both ports."""
     switches = question.northbound.where(nb.LogicalSwitch, "_uuid", step.datapath.northbound, columns="acls")
     holders = {("switch", step.datapath.name): switches[0].acls if switches else ()}
@@ -125,7 +125,7 @@ def _acls(question: Question, step: TraceStep) -> Iterator[HeldAcl]:
         for group in port_groups(question.network, question.network.port_at(step.packet[field])):
             holders["port group", group.name] = group.acls
     for (kind, name), uuids in holders.items():
-        yield from (HeldAcl(row, kind, name) for row in question.northbound.among(nb.ACL, "_uuid", uuids))
+        yield from (AttachedAcl(row, kind, name) for row in question.northbound.among(nb.ACL, "_uuid", uuids))
 
 
 def _misses(question: Question, leg: Leg, step: TraceStep) -> Iterator[NearMiss]:
@@ -186,7 +186,7 @@ def _of_other_groups(question: Question, leg: Leg, step: TraceStep) -> Iterator[
             if row.action in ALLOWING and (row.direction == "from-lport") == step.is_ingress:
                 failing = [part for part in conjuncts(row.match) if not _holds(question, leg, step, part)]
                 if len(failing) == 1 and _is_membership(failing[0], side, group.name):
-                    title = HeldAcl(row, "port group", group.name).title
+                    title = AttachedAcl(row, "port group", group.name).title
                     yield NearMiss(Miss.MEMBER, f"{title} would allow it, but {called(port)} is not in that group")
 
 

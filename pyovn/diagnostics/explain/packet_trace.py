@@ -109,90 +109,116 @@ class Leg(Value, frozen=True):
 
 
 def packet_traces(context: WalkContext, packet: Box) -> Iterator[tuple[Leg, Leg | None, Leg | None]]:
-    """For each load balancer backend or ECMP route, trace the request, its reply, and the third packet of the TCP
-    handshake if that can be treated differently from the first.
+    """Trace a connection once for each load balancer backend or ECMP route.
+
+    Each result has the request, its reply, and the third packet of the TCP handshake if that can be treated differently
+    from the first.
     """
-    sending = _best(requests(context, [packet]))
-    for last in _ends(sending):
-        there = _leg(context.network, sending, last, sending.packets)
-        if not there.arrived or last.is_echo_reply:
+    network = context.network
+    request = _best_attempt(requests(context, [packet]))
+    for final_request in _final_copies(request):
+        there = _leg(network, request, final_request, request.packets)
+        if not there.arrived or final_request.is_echo_reply:
             yield there, None, None
             continue
-        back = _best(replies(context, last))
-        for reply in _ends(back):
-            returned = _leg(context.network, back, reply, sending.packets)
-            later = acknowledgment(context, sending, reply) if returned.arrived and returned.is_understood else None
-            yield (
-                there,
-                returned,
-                _leg(context.network, later, (later.arrivals or _ends(later))[0], sending.packets) if later else None,
-            )
+
+        reply = _best_attempt(replies(context, final_request))
+        for final_reply in _final_copies(reply):
+            back = _leg(network, reply, final_reply, request.packets)
+            later = None
+            if back.arrived and back.is_understood:
+                later = _trace_acknowledgment(context, request, final_reply)
+            yield there, back, later
 
 
-def _best(sendings: Iterator[Sending]) -> Sending:
-    """Of the attempts through each router, the one in which the packet arrives, or else gets to its receiver's switch,
-    or else the first.
+def _trace_acknowledgment(context: WalkContext, request: Sending, reply: PacketSet) -> Leg | None:
+    ack = acknowledgment(context, request, reply)
+    if ack is None:
+        return None
+    copies = ack.arrivals or _final_copies(ack)
+    return _leg(context.network, ack, copies[0], request.packets)
+
+
+def _best_attempt(sendings: Iterator[Sending]) -> Sending:
+    """Choose among the attempts through each router.
+
+    Prefer one in which the packet arrives, then one in which it gets to its receiver's switch, and then the first.
     """
-    return max(sendings, key=lambda each: (bool(each.arrivals), _is_lost_near_receiver(each)))
+    return max(sendings, key=lambda sending: (bool(sending.arrivals), _is_lost_near_receiver(sending)))
 
 
 def _is_lost_near_receiver(sending: Sending) -> bool:
     if sending.walk is None or not sending.is_resolved:
         return False
-    switches = {each.port.datapath for each in sending.walk.context.receiver.members.values() if each.port}
+    switches = {member.port.datapath for member in sending.walk.context.receiver.members.values() if member.port}
     return any(last.datapath.uuid in switches for last in sending.walk.lost)
 
 
-def _ends(sending: Sending) -> list[PacketSet]:
+def _final_copies(sending: Sending) -> list[PacketSet]:
     """For each backend or route, the copy of the packet that arrived by the shortest path, or else got furthest."""
     others = [*sending.walk.lost, *sending.departures()] if sending.walk else []
-    arrivals = sorted(sending.arrivals, key=lambda each: -len(_steps(each)))
-    found = {each.choices: each for each in (*sorted(others, key=lambda each: len(_steps(each))), *arrivals)}
-    begun = {choices[:length] for choices in found for length in range(len(choices))}
-    return [found[choices] for choices in sorted(found.keys() - begun)[:MAX_CHOICES]] or [sending.packets]
+    worst_first = sorted(others, key=_path_length) + sorted(sending.arrivals, key=_path_length, reverse=True)
+    best = {copy.choices: copy for copy in worst_first}
+
+    # Leave out a copy that ended before a choice which another copy went on to make.
+    incomplete = {choices[:length] for choices in best for length in range(len(choices))}
+    complete = sorted(best.keys() - incomplete)
+    if not complete:
+        return [sending.packets]
+    return [best[choices] for choices in complete[:MAX_CHOICES]]
+
+
+def _path_length(packets: PacketSet) -> int:
+    return len(_steps(packets))
 
 
 def _steps(packets: PacketSet) -> list[tuple[Datapath, sb.LogicalFlow, list[Bits]]]:
-    found = []
+    """The packets' trail as a list, with the first table first."""
+    steps = []
     trail = packets.trail
     while trail is not None:
-        found.append(trail[1:])
-        trail = trail[0]
-    return found[::-1]
+        trail, datapath, flow, fields = trail
+        steps.append((datapath, flow, fields))
+    steps.reverse()
+    return steps
 
 
 def _leg(network: ReadNetwork, sending: Sending, last: PacketSet, request: PacketSet) -> Leg:
+    """The trace of the copy of a packet that ends as `last`. `request` is the first packet of its connection."""
     sent = sending.packets
+    walk = sending.walk
 
     def text(address: Bits) -> str:
         return text_of(number_at(address, 0), ipv6=sent.ipv6)
 
     port = network.port_at(number_at(sent.fields[INPORT], 0))
     assert port is not None
-    if sending.next_hop is None or sending.walk is None:
+    if sending.next_hop is None or walk is None:
         return Leg(port, text(sent.source), text(sent.destination))
+
     arrived = last in sending.arrivals
-    departed = (
-        network.port_at(number_at(last.fields[OUTPORT], 0)) if arrived or last in sending.walk.delivered else None
-    )
+    departed = None
+    if arrived or last in walk.delivered:
+        departed = network.port_at(number_at(last.fields[OUTPORT], 0))
+    matching_replies, _ = understood(request, last)
     return Leg(
-        port,
-        text(sent.source),
-        text(sent.destination),
-        text(sending.next_hop),
-        sending.is_resolved,
-        tables_passed(network, last),
-        departed,
-        arrived,
-        text(last.source),
-        text(last.destination),
-        bool(understood(request, last)[0]),
-        last.hops > MAX_HOPS,
-        tuple(fact for fact, _ in used_facts(sending, last)),
-        _journey(sending, last, is_request=sent is request),
-        Stray(sending.walk.context, sent, last) if departed and not arrived else None,
-        sending.walk.context,
-        last.is_echo_reply,
+        port=port,
+        source=text(sent.source),
+        destination=text(sent.destination),
+        next_hop=text(sending.next_hop),
+        resolved=sending.is_resolved,
+        tables=tables_passed(network, last),
+        departed=departed,
+        arrived=arrived,
+        seen_source=text(last.source),
+        seen_destination=text(last.destination),
+        is_understood=bool(matching_replies),
+        is_looping=last.hops > MAX_HOPS,
+        facts=tuple(fact for fact, _ in used_facts(sending, last)),
+        journey=_journey(sending, last, is_request=sent is request),
+        stray=Stray(walk.context, sent, last) if departed and not arrived else None,
+        context=walk.context,
+        is_answered_by_router=last.is_echo_reply,
     )
 
 
@@ -200,9 +226,8 @@ def _journey(sending: Sending, last: PacketSet, *, is_request: bool) -> Journey:
     """The journey of the one copy of a packet that ends as `last`."""
     steps = [Step(datapath, fields, last.boxes, flow.uuid, flow.actions) for datapath, flow, fields in _steps(last)]
     forwarded = [step for step in steps[:-1] if is_forwarding(step.actions)]
-    return Journey(
-        sending.packets, sending.next_hop, forwarded + steps[-1:], is_request, sending.walk.ties if sending.walk else []
-    )
+    ties = sending.walk.ties if sending.walk else []
+    return Journey(sending.packets, sending.next_hop, forwarded + steps[-1:], is_request, ties)
 
 
 def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] = ()) -> tuple[TraceStep, ...]:
@@ -211,18 +236,30 @@ def tables_passed(network: ReadNetwork, last: PacketSet, packet: Sequence[int] =
     If `last` is a set of spoofed packets, `packet` selects one of them, by its value in each dimension.
     """
     steps = _steps(last)
-    conditions = [["_uuid", "==", ["uuid", uuid]] for uuid in {flow.uuid for _, flow, _ in steps if flow.uuid}]
-    fetched = network.southbound.fetch(sb.LogicalFlow, conditions, ("_uuid", "external_ids", "flow_desc"))
-    notes = {row.uuid: row for rows in fetched for row in rows}
+    uuids = {flow.uuid for _, flow, _ in steps if flow.uuid}
+    conditions = [["_uuid", "==", ["uuid", uuid]] for uuid in uuids]
+    results = network.southbound.fetch(sb.LogicalFlow, conditions, ("_uuid", "external_ids", "flow_desc"))
+    rows = {row.uuid: row for result in results for row in result}
+
     tables = []
     for datapath, flow, fields in steps:
-        row = notes.get(flow.uuid) or sb.LogicalFlow()
-        seen = [number_in(value, packet) for value in fields] if packet else cast("PacketFields", fields)
+        row = rows.get(flow.uuid) or sb.LogicalFlow()
+        values = [number_in(value, packet) for value in fields] if packet else cast("PacketFields", fields)
         stage = FlowIds.stage_name(row.external_ids)
-        hint = FlowIds.stage_hint(row.external_ids)
-        if flow.match:
-            columns = flow.uuid, flow.priority, flow.match, flow.actions
-            tables.append(TraceStep(datapath, seen, *columns, stage, hint, row.flow_desc or "", flow.table_id))
-        else:
-            tables.append(TraceStep(datapath, seen, stage_name=stage))
+        if not flow.match:
+            tables.append(TraceStep(datapath, values, stage_name=stage))
+            continue
+        step = TraceStep(
+            datapath,
+            values,
+            uuid=flow.uuid,
+            priority=flow.priority,
+            match=flow.match,
+            actions=flow.actions,
+            stage_name=stage,
+            hint=FlowIds.stage_hint(row.external_ids),
+            description=row.flow_desc or "",
+            number=flow.table_id,
+        )
+        tables.append(step)
     return tuple(tables)

@@ -59,19 +59,17 @@ class PacketKind(Value, frozen=True):
 
     def box(self, *, ipv6: bool) -> Box:
         """The packet set that contains only this packet."""
-        return (
-            as_echo(ipv6=ipv6)
-            if self.number == ICMP
-            else with_ports(self.number, 1 << self.port, 1 << self.source_port)
-        )
+        if self.number == ICMP:
+            return as_echo(ipv6=ipv6)
+        return with_ports(self.number, 1 << self.port, 1 << self.source_port)
 
 
 def kind_of(box: Box) -> PacketKind:
-    """Choose one packet from a set."""
-    sources = box[SOURCE_PORT]
-    return PacketKind(
-        lowest(box[PROTOCOL]), CLIENT_PORT if sources >> CLIENT_PORT & 1 else lowest(sources), lowest(box[PORT])
-    )
+    """Choose one packet from a set, with a client's usual source port if the set has that."""
+    source_ports = box[SOURCE_PORT]
+    has_client_port = source_ports >> CLIENT_PORT & 1
+    source_port = CLIENT_PORT if has_client_port else lowest(source_ports)
+    return PacketKind(lowest(box[PROTOCOL]), source_port, lowest(box[PORT]))
 
 
 class Question(Value, frozen=True):
@@ -119,7 +117,8 @@ class Question(Value, frozen=True):
 
     @property
     def ipv6(self) -> bool:
-        return self.families[:1] == (True,)
+        """Whether the packets are IPv6. If both ends have both families, they are IPv4."""
+        return self.families == (True,)
 
     @property
     def has_internet(self) -> bool:
@@ -165,79 +164,82 @@ class Question(Value, frozen=True):
         return [leg.journey for leg in self.legs if leg.journey]
 
     def routers(self, switch: Datapath) -> list[tuple[LogicalPort, IPv4Interface | IPv6Interface]]:
-        """The addresses of routers on a switch, with the routers' ports."""
-        found = self.network.routers(switch.uuid)
-        return [(port, ip_interface(f"{own}/{own.mask.bit_count()}")) for port, own in found if own.ipv6 == self.ipv6]
+        """The router ports on a switch, each with an address in the question's family."""
+        return [
+            (port, ip_interface(f"{address}/{address.mask.bit_count()}"))
+            for port, address in self.network.routers(switch.uuid)
+            if address.ipv6 == self.ipv6
+        ]
 
     def receiver(self, leg: Leg) -> LogicalPort | None:
         """The VM port that has the packet's final destination address."""
         end = self.start if leg is self.back else self.goal
+        address = leg.seen_destination
         if end.port is not None:
-            address = leg.seen_destination
-            is_own = address in guest_addresses(self.network, end.port) or (
-                address in end.addresses and not translating(self.network, address)
-            )
-            return end.port if end.is_guessed or is_own else None
-        found = owners(self.network, leg.seen_destination) if leg.seen_destination not in ("", leg.destination) else []
-        return found[0] if len(found) == 1 else None
+            if address in guest_addresses(self.network, end.port):
+                return end.port
+            if address in end.addresses and not translating(self.network, address):
+                return end.port
+            return end.port if end.is_guessed else None
+
+        # An address without a port leads to a VM only if NAT or a load balancer has translated it.
+        if address in ("", leg.destination):
+            return None
+        ports = owners(self.network, address)
+        return ports[0] if len(ports) == 1 else None
 
     def balancer_name(self, row: nb.LoadBalancer) -> str:
         """A load balancer's name, or its UUID if the name is not unique."""
         return row.name if self.network.is_named_uniquely(nb.LoadBalancer, row.name, row.uuid) else row.uuid
 
     def record(self, datapath: Datapath) -> str:
-        """The argument by which a command refers to a switch or router: its name, or its UUID if the name is not
-        unique.
-        """
+        """A switch or router as the argument of a command: its name, or its UUID if the name is not unique."""
         table = nb.LogicalRouter if datapath.is_router else nb.LogicalSwitch
-        return (
-            datapath.name
-            if self.network.is_named_uniquely(table, datapath.name, datapath.northbound)
-            else datapath.northbound
-        )
+        if self.network.is_named_uniquely(table, datapath.name, datapath.northbound):
+            return datapath.name
+        return datapath.northbound
 
-    def of_router(self, table: TraceStep, kind: type[Rule], column: str) -> Rule | None:
-        """The northbound row, in the table `kind`, that caused the router flow of a trace step. `column` is the
-        Logical_Router column that refers to such rows.
+    def of_router(self, step: TraceStep, kind: type[Rule], column: str) -> Rule | None:
+        """The northbound row, in the table `kind`, that caused the router flow of a trace step.
 
-        Identical flows of several routers share one Logical_Flow row, so the stage hint can name another router's row.
-        This router's equal row is then returned.
+        `column` is the Logical_Router column that refers to such rows.
         """
-        row = self.northbound.hinted(kind, table.hint)
-        router = self.northbound.row(nb.LogicalRouter, table.datapath.northbound)
-        if row is None and router is not None and table.hint:
+        hinted = self.northbound.hinted(kind, step.hint)
+        router = self.northbound.row(nb.LogicalRouter, step.datapath.northbound)
+        if router is None or (hinted is None and not step.hint):
+            return hinted
+        uuids = elements(router, column)
+        if hinted is not None and hinted.uuid in uuids:
+            return hinted
+
+        rows = self.northbound.among(kind, "_uuid", uuids)
+        if hinted is None:
             # Upstream ovn-northd keeps the old stage hint when a row is recreated unchanged. Search the router's rows
             # for one that matches the flow.
-            return next(
-                (each for each in self.northbound.among(kind, "_uuid", elements(router, column)) if _fits(each, table)),
-                None,
-            )
-        if row is None or router is None or row.uuid in elements(router, column):
-            return row
-        twins = self.northbound.among(kind, "_uuid", elements(router, column))
-        return next(
-            (
-                twin
-                for twin in twins
-                if all(getattr(twin, name) == getattr(row, name) for name in NORTHBOUND[kind].split())
-            ),
-            row,
-        )
+            return next((row for row in rows if _fits(row, step)), None)
+
+        # Identical flows of several routers share one Logical_Flow row, so the stage hint can name another router's
+        # row. Prefer this router's equal row.
+        columns = NORTHBOUND[kind].split()
+        for row in rows:
+            if all(getattr(row, name) == getattr(hinted, name) for name in columns):
+                return row
+        return hinted
 
 
-def _fits(row: nb.NAT | nb.LogicalRouterPolicy | nb.LogicalRouterStaticRoute, table: TraceStep) -> bool:
+def _fits(row: nb.NAT | nb.LogicalRouterPolicy | nb.LogicalRouterStaticRoute, step: TraceStep) -> bool:
     """Whether a flow could have been generated from this route, policy or NAT rule."""
-    match = match_uses(table.match)
+    match = match_uses(step.match)
     if isinstance(row, nb.LogicalRouterPolicy):
-        return row.priority == table.priority and match.requires(row.match)
+        return row.priority == step.priority and match.requires(row.match)
     if isinstance(row, nb.NAT):
-        known = [*match.addresses, *_new_addresses(table.actions)]
+        known = [*match.addresses, *_new_addresses(step.actions)]
         return _is_among(row.external_ip, known) and _is_among(row.logical_ip, known)
     if not _is_among(row.ip_prefix, match.addresses):
         return False
     if row.nexthop == "discard":
-        return is_refusal(table.actions)
-    hops = map(action_uses(table.actions).loaded, (NEXT_HOP_IPV4, NEXT_HOP_IPV6))
+        return is_refusal(step.actions)
+    hops = map(action_uses(step.actions).loaded, (NEXT_HOP_IPV4, NEXT_HOP_IPV6))
     return _is_among(row.nexthop, [hop for hop in hops if isinstance(hop, Constant)])
 
 
@@ -246,7 +248,7 @@ def _new_addresses(actions: str) -> list[Constant]:
     uses = action_uses(actions)
     tracked = [parse_constant(nat.address.strip("[]")) for nat in uses.of(CtNat) if nat.address]
     stateless = map(uses.loaded, ("ip4.src", "ip4.dst", "ip6.src", "ip6.dst"))
-    return [*tracked, *(each for each in stateless if isinstance(each, Constant))]
+    return [*tracked, *(value for value in stateless if isinstance(value, Constant))]
 
 
 def _is_among(text: str, constants: list[Constant]) -> bool:
@@ -254,8 +256,12 @@ def _is_among(text: str, constants: list[Constant]) -> bool:
     prefix = parse_address(text)
     if prefix is None:
         return False
-    for each in constants:
-        mask = (1 << each.width) - 1 if each.mask is None else each.mask
-        if (each.value, mask, each.format is Format.IPV6) == (prefix.ip & prefix.mask, prefix.mask, prefix.ipv6):
+    for constant in constants:
+        mask = (1 << constant.width) - 1 if constant.mask is None else constant.mask
+        if (constant.value, mask, constant.format is Format.IPV6) == (
+            prefix.ip & prefix.mask,
+            prefix.mask,
+            prefix.ipv6,
+        ):
             return True
     return False

@@ -16,7 +16,7 @@ from pyovn.diagnostics.endpoints.names import addresses_of_record
 from pyovn.diagnostics.explain.answer import decide
 from pyovn.diagnostics.explain.causes.machines import is_plugged_here, port_faults
 from pyovn.diagnostics.explain.causes.owners import cloud_on_path, with_safe_fix
-from pyovn.diagnostics.explain.causes.permissions import HeldAcl, acl_above, acl_behind
+from pyovn.diagnostics.explain.causes.permissions import AttachedAcl, acl_above, acl_behind
 from pyovn.diagnostics.explain.dhcp import DHCP_REQUESTS
 from pyovn.diagnostics.explain.dns import Lookup, answer_of, checked_name, lookups
 from pyovn.diagnostics.explain.outdated import outdated
@@ -210,7 +210,7 @@ def _losses(
     )
 
 
-def _by_acl(question: Question, port: LogicalPort, acl: HeldAcl, target: PortAddress, kind: PacketKind) -> Evidence:
+def _by_acl(question: Question, port: LogicalPort, acl: AttachedAcl, target: PortAddress, kind: PacketKind) -> Evidence:
     row = acl.row
     version = 6 if target.ipv6 else 4
     decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)

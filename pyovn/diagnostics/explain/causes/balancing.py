@@ -37,10 +37,25 @@ STAGES = (Stage.LS_IN_LB, Stage.LR_IN_DNAT)
 """The stages in which load balancers choose a backend."""
 
 
-def used(question: Question, leg: Leg) -> nb.LoadBalancer | None:
+def used_balancer(question: Question, leg: Leg) -> nb.LoadBalancer | None:
     """The load balancer that chose the packet's backend, or None."""
-    hints = (table.hint for table in leg.tables if table.stage in STAGES)
-    return next((row for hint in hints if (row := question.northbound.hinted(nb.LoadBalancer, hint)) is not None), None)
+    for step in leg.tables:
+        if step.stage in STAGES:
+            row = question.northbound.hinted(nb.LoadBalancer, step.hint)
+            if row is not None:
+                return row
+    return None
+
+
+def _vips_row(question: Question, row: nb.LoadBalancer) -> Row:
+    return Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
+
+
+def _requested_vip(question: Question) -> str:
+    """The address and L4 port that the user asked about, written as a VIP."""
+    address = question.goal.addresses[0]
+    port = question.traffic.port
+    return f"[{address}]:{port}" if ":" in address else f"{address}:{port}"
 
 
 def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
@@ -48,17 +63,20 @@ def without_backend(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     row = question.northbound.hinted(nb.LoadBalancer, last.hint)
     if row is None:
         return Evidence(f"a load balancer rejects it: {last.match}")
-    vips = _vips(question, row).items()
-    vip, backends = max(vips, key=lambda each: each[0].endswith(f":{question.traffic.port}"), default=("", ""))
-    decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
-    if not backends:
-        remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, Blank("IP:PORT"), need=AddBackend())
-        is_literal = vip in row.vips and not row.vips[vip]
-        return Evidence(
-            f"{balancer_title(question, row)} has no backends for {vip}", decided, (remedy,) if is_literal else ()
-        )
-    fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
-    return unprobed(question, row, fact) or Evidence(fact, decided)
+
+    vips = _vips(question, row)
+    vip = max(vips, key=lambda vip: vip.endswith(f":{question.traffic.port}"), default="")
+    culprit = _vips_row(question, row)
+    if backends := vips.get(vip):
+        fact = f"health checks say that all backends of {balancer_title(question, row)} are offline: {backends}"
+        return unprobed(question, row, fact) or Evidence(fact, culprit)
+
+    fact = f"{balancer_title(question, row)} has no backends for {vip}"
+    is_literal = vip in row.vips and not row.vips[vip]
+    if not is_literal:
+        return Evidence(fact, culprit)
+    remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, Blank("IP:PORT"), need=AddBackend())
+    return Evidence(fact, culprit, (remedy,))
 
 
 def empty_template(question: Question, leg: Leg) -> Evidence | None:
@@ -75,54 +93,56 @@ def _lists_no_backend(step: TraceStep) -> bool:
 
 
 def undefined_template(question: Question, step: TraceStep, rows: Iterable[nb.LoadBalancer]) -> Evidence | None:
-    """The cause if one of these load balancers has a VIP for the packet's L4 port, but a template variable of the host
-    is wrong.
-    """
-    network = question.network
+    """The cause if one of these load balancers serves the packet's L4 port, but a template variable is wrong."""
     traffic = question.traffic
     chassis = question.network.chassis(step.host)
-    attached = balancers_of(network, step.datapath.uuid)
+    attached = balancers_of(question.network, step.datapath.uuid)
+    if not chassis:
+        return None
+
     for row in rows:
-        if row.uuid in attached and _protocol(row) == traffic.protocol:
-            for vip in (each for each in row.vips if each.endswith(f":{traffic.port}")):
-                used_names = template_names(f"{vip} {row.vips[vip]}")
-                if chassis and used_names and (cause := _wrong_variable(question, step, chassis.name, vip, used_names)):
-                    return replace(
-                        cause, sentence=f"{balancer_title(question, row)} has the VIP {vip}, but {cause.sentence}"
-                    )
+        if row.uuid not in attached or _protocol(row) != traffic.protocol:
+            continue
+        for vip, backends in row.vips.items():
+            if not vip.endswith(f":{traffic.port}"):
+                continue
+            names = template_names(f"{vip} {backends}")
+            if names and (cause := _wrong_variable(question, step, chassis.name, vip, names)):
+                sentence = f"{balancer_title(question, row)} has the VIP {vip}, but {cause.sentence}"
+                return replace(cause, sentence=sentence)
     return None
 
 
 def _wrong_variable(
     question: Question, step: TraceStep, chassis: str, vip: str, names: Collection[str]
 ) -> Evidence | None:
-    """The cause if a host lacks one of these variables, or if the one that stands for a VIP's address is no address of
-    its router.
-    """
+    """The cause if a host lacks one of these variables, or if the VIP's variable is no address of its router."""
     network = question.network
     address = destination_of(step)
     values = network.template_variables(step.host, step.datapath.uuid)[0]
-    own = vip.rpartition(":")[0].strip("[]").removeprefix("^")
-    decided = Row("Chassis_Template_Var", chassis, "variables")
-    value = values.get(own, address)
-    for name in sorted(set(names) - values.keys()):
-        remedy = _define(question, chassis, name, _as_asked(address) if name == own else Blank("IP"))
-        return Evidence(f"{chassis} has no template variable {name}", decided, (remedy,))
-    is_own = any(value in ips_of(port) for port in network.ports(step.datapath.uuid))
-    if step.datapath.is_router and not is_own and value != address and (":" in value) == question.ipv6:
-        return Evidence(
-            f"on {chassis}, {own} is {value}, and not {address}",
-            decided,
-            (_define(question, chassis, own, _as_asked(address)),),
-        )
+    vip_variable = vip.rpartition(":")[0].strip("[]").removeprefix("^")
+    culprit = Row("Chassis_Template_Var", chassis, "variables")
+
+    if missing := set(names) - values.keys():
+        name = min(missing)
+        new_value = _guess_from_question(address) if name == vip_variable else Blank("IP")
+        remedy = _set_variable_command(question, chassis, name, new_value)
+        return Evidence(f"{chassis} has no template variable {name}", culprit, (remedy,))
+
+    value = values.get(vip_variable, address)
+    is_port_address = any(value in ips_of(port) for port in network.ports(step.datapath.uuid))
+    is_same_family = (":" in value) == question.ipv6
+    if step.datapath.is_router and not is_port_address and value != address and is_same_family:
+        remedy = _set_variable_command(question, chassis, vip_variable, _guess_from_question(address))
+        return Evidence(f"on {chassis}, {vip_variable} is {value}, and not {address}", culprit, (remedy,))
     return None
 
 
-def _as_asked(address: str) -> Guess:
+def _guess_from_question(address: str) -> Guess:
     return Guess(address, "IP", "it is the address that was asked about")
 
 
-def _define(question: Question, chassis: str, variable: str, value: str) -> str:
+def _set_variable_command(question: Question, chassis: str, variable: str, value: str) -> str:
     """The command that gives a host a template variable."""
     setting = f"variables:{variable}=" + atom(value)
     if question.northbound.where(nb.ChassisTemplateVar, "chassis", chassis, columns=""):
@@ -132,29 +152,22 @@ def _define(question: Question, chassis: str, variable: str, value: str) -> str:
 
 def missing_backend(question: Question, leg: Leg, address: str) -> Evidence | None:
     """The cause if no port has the address of the chosen backend."""
-    row = used(question, leg)
+    row = used_balancer(question, leg)
     if row is None:
         return None
-    fitting = [
-        (vip, backends)
-        for vip, backends in vips_of(question.network, row)
-        if address in map(without_port, backends.split(","))
-    ]
-    if not fitting:
-        return None
-    vip, backends = fitting[0]
-    others = ",".join(each for each in backends.split(",") if without_port(each) != address) or Blank("IP:PORT")
-    decided = Row("Load_Balancer", question.balancer_name(row), "vips", row.uuid)
-    remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others)
-    return Evidence(
-        f"no port has the address {address}, a backend of {balancer_title(question, row)}", decided, (remedy,)
-    )
+
+    for vip, text in vips_of(question.network, row):
+        backends = text.split(",")
+        if address in map(without_port, backends):
+            others = ",".join(backend for backend in backends if without_port(backend) != address)
+            remedy = nbctl("--may-exist", "lb-add", question.balancer_name(row), vip, others or Blank("IP:PORT"))
+            fact = f"no port has the address {address}, a backend of {balancer_title(question, row)}"
+            return Evidence(fact, _vips_row(question, row), (remedy,))
+    return None
 
 
 def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
-    """The VIPs of a load balancer whose IP address is the destination that the user asked about, each with its
-    backends.
-    """
+    """A load balancer's VIPs at the address that the user asked about, each with its backends."""
     address = question.goal.addresses[0]
     return {vip: backends for vip, backends in vips_of(question.network, row) if without_port(vip) == address}
 
@@ -162,32 +175,44 @@ def _vips(question: Question, row: nb.LoadBalancer) -> dict[str, str]:
 def bypassed(question: Question, leg: Leg) -> Iterator[Evidence]:
     """Causes for a packet that was sent to a VIP but not load balanced."""
     yield from _at_reserved_address(question, leg)
-    if question.goal.port is not None or leg.is_understood or used(question, leg) is not None:
+    if not _may_have_bypassed(question, leg):
         return
-    if leg.seen_destination != leg.destination if leg.resolved else leg.next_hop != leg.destination:
-        # Do not blame the load balancer: a NAT rule has the same address, or the packet did not reach a router.
-        return
-    if not leg.departed and leg.tables and leg.tables[-1].stage in REFUSING:
-        # Do not blame the load balancer: the packet was dropped before the load balancing stage.
-        return
-    traffic = question.traffic
-    address = question.goal.addresses[0]
     rows = [row for row in question.northbound.where(nb.LoadBalancer) if _vips(question, row)]
+    if not rows:
+        return
+
     is_outside = leg.departed is not None and leg.departed.kind in PHYSICAL
-    back = routed_back(leg.stray) if rows and is_outside and leg.stray else RoutedBack([], [])
-    if fitting := [row for row in rows if _services(question, row) & {"all", str(traffic)}]:
-        cause = _unmet(question, leg, fitting[0])
-        if back.possible and {table.datapath.uuid for table in leg.tables} & set(
-            translating(question.network, address)
-        ):
-            sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
-            yield replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
-        elif not any(back) and not _is_lost_before(question, leg, cause):
-            yield cause
-    elif rows and not back.possible and not (leg.arrived and leg.departed and leg.departed.kind in MACHINES):
+    back = routed_back(leg.stray) if is_outside and leg.stray else RoutedBack([], [])
+    serving = [row for row in rows if _serves_traffic(question, row)]
+    if not serving:
         # A VM that gets the packet may serve other ports of the address, as a node of ovn-kubernetes does behind its
         # management port.
-        yield from _unserved(question, leg, rows)
+        is_at_vm = leg.arrived and leg.departed and leg.departed.kind in MACHINES
+        if not back.possible and not is_at_vm:
+            yield from _wrong_service(question, leg, rows)
+        return
+
+    cause = _why_not_applied(question, leg, serving[0])
+    visited = {step.datapath.uuid for step in leg.tables}
+    if back.possible and visited.intersection(translating(question.network, question.goal.addresses[0])):
+        sentence = f"{cause.sentence}, so it arrives only if a physical router sends it back"
+        yield replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
+    elif not any(back) and not _is_lost_before(question, leg, cause):
+        yield cause
+
+
+def _may_have_bypassed(question: Question, leg: Leg) -> bool:
+    """Whether no load balancer has handled a packet, and its trace shows no other reason for that."""
+    if question.goal.port is not None or leg.is_understood or used_balancer(question, leg) is not None:
+        return False
+    if leg.resolved and leg.seen_destination != leg.destination:
+        # A NAT rule has the same address.
+        return False
+    if not leg.resolved and leg.next_hop != leg.destination:
+        # The packet did not reach a router.
+        return False
+    is_refused = not leg.departed and leg.tables and leg.tables[-1].stage in REFUSING
+    return not is_refused
 
 
 def _is_lost_before(question: Question, leg: Leg, cause: Evidence) -> bool:
@@ -198,12 +223,12 @@ def _is_lost_before(question: Question, leg: Leg, cause: Evidence) -> bool:
     """
     network = question.network
     visited = {step.datapath.uuid for step in leg.tables}
-    routers = [each for each in translating(network, leg.destination) if network.datapath(each).is_router]
-    if not leg.resolved or leg.departed or not routers or not visited.isdisjoint(routers):
+    routers = {uuid for uuid in translating(network, leg.destination) if network.datapath(uuid).is_router}
+    if not leg.resolved or leg.departed or not routers or visited & routers:
         return False
-    return bool(cause.row and cause.row.table == "Load_Balancer") or not set(_routers_around(question)).isdisjoint(
-        routers
-    )
+    if cause.row and cause.row.table == "Load_Balancer":
+        return True
+    return not routers.isdisjoint(_routers_around(question))
 
 
 def _routers_around(question: Question) -> list[str]:
@@ -214,12 +239,7 @@ def _routers_around(question: Question) -> list[str]:
 
 
 def emptied_balancers(question: Question) -> Iterator[Evidence]:
-    """The faults of the load balancers without any VIP that are on a request's path, or on a router of its
-    destination's subnet. The backends are known if several others have the same ones for that L4 port, as the NodePorts
-    of different nodes do.
-    """
-    network = question.network
-    goal = question.goal
+    """The faults of load balancers without any VIP, on a request's path or on a router of its destination's subnet."""
     traffic = question.traffic
     if not question.is_for_bare_address or not traffic.port or question.there is None:
         return
@@ -227,78 +247,75 @@ def emptied_balancers(question: Question) -> Iterator[Evidence]:
     empty = [row for row in rows if not row.vips]
     if not empty or any(str(traffic) in _services(question, row) for row in rows):
         return
-    if not is_private(goal.addresses[0]) and not _routers_around(question):
+    routers = _routers_around(question)
+    if not is_private(question.goal.addresses[0]) and not routers:
         return
-    near = {*(step.datapath.uuid for step in question.there.tables), *_routers_around(question)}
-    address = goal.addresses[0]
-    vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
-    own = {str(each) for _, each in router_addresses(network)}
-    alike = [
-        backends
-        for row in rows
-        for key, backends in row.vips.items()
-        if key.endswith(f":{traffic.port}") and without_port(key) in own
-    ]
-    backends = (
-        Guess(alike[0], "IP:PORT", "other load balancers have these backends for that port")
-        if address in own and len(alike) > 1 and len(set(alike)) == 1
-        else Blank("IP:PORT")
-    )
+
+    datapaths = {step.datapath.uuid for step in question.there.tables}
+    datapaths.update(routers)
+    vip = Guess(_requested_vip(question), "VIP", "it is the address that was asked about")
+    backends = _likely_backends(question, rows)
     for row in empty:
-        if any(row.uuid in balancers_of(network, each) for each in near):
-            name = question.balancer_name(row)
-            decided = Row("Load_Balancer", name, "vips", row.uuid)
-            remedy = nbctl("lb-add", name, Guess(vip, "VIP", "it is the address that was asked about"), backends)
-            yield Evidence(f"{balancer_title(question, row)} has no VIP", decided, (remedy,))
+        if any(row.uuid in balancers_of(question.network, datapath) for datapath in datapaths):
+            remedy = nbctl("lb-add", question.balancer_name(row), vip, backends)
+            yield Evidence(f"{balancer_title(question, row)} has no VIP", _vips_row(question, row), (remedy,))
+
+
+def _likely_backends(question: Question, rows: list[nb.LoadBalancer]) -> Guess | Blank:
+    """The backends for a missing VIP.
+
+    They can be guessed if several VIPs at routers' own addresses have the same ones for that L4 port, as the NodePorts
+    of different nodes do.
+    """
+    router_ips = {str(address) for _, address in router_addresses(question.network)}
+    backend_lists = []
+    for row in rows:
+        for vip, backends in row.vips.items():
+            if vip.endswith(f":{question.traffic.port}") and without_port(vip) in router_ips:
+                backend_lists.append(backends)
+
+    all_agree = len(backend_lists) > 1 and len(set(backend_lists)) == 1
+    if all_agree and question.goal.addresses[0] in router_ips:
+        return Guess(backend_lists[0], "IP:PORT", "other load balancers have these backends for that port")
+    return Blank("IP:PORT")
 
 
 def _at_reserved_address(question: Question, leg: Leg) -> Iterator[Evidence]:
-    """The cause if traffic that a VIP does not serve is lost at a port without a VM, which only reserves
-    the address.
-    """
-    port = (
-        question.network.port_at(leg.tables[-1].packet[OUTPORT])
-        if leg.tables and leg.resolved and not leg.arrived
-        else None
-    )
-    if (
-        port is None
-        or port.kind not in MACHINES
-        or port.chassis
-        or leg.seen_destination not in ips_of(port)
-        or not question.on_hosts
-    ):
+    """The cause if traffic that a VIP does not serve is lost at an unbound port, which only reserves the address."""
+    if not leg.tables or not leg.resolved or leg.arrived:
         return
-    attached = question.northbound.among(
-        nb.LoadBalancer, "_uuid", sorted(balancers_of(question.network, port.datapath))
-    )
+    port = question.network.port_at(leg.tables[-1].packet[OUTPORT])
+    if port is None or port.kind not in MACHINES or port.chassis:
+        return
+    if leg.seen_destination not in ips_of(port) or not question.on_hosts:
+        return
+
+    uuids = sorted(balancers_of(question.network, port.datapath))
+    attached = question.northbound.among(nb.LoadBalancer, "_uuid", uuids)
     rows = [row for row in attached if _vips(question, row) and leg.seen_destination in map(without_port, row.vips)]
-    if rows and not any(_services(question, row) & {"all", str(question.traffic)} for row in rows):
-        yield from _unserved(question, leg, rows)
+    if rows and not any(_serves_traffic(question, row) for row in rows):
+        yield from _wrong_service(question, leg, rows)
 
 
-def _unserved(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iterator[Evidence]:
+def _wrong_service(question: Question, leg: Leg, rows: list[nb.LoadBalancer]) -> Iterator[Evidence]:
     """The cause if these load balancers have the address only for other traffic."""
     traffic = question.traffic
     address = question.goal.addresses[0]
     row = max(rows, key=lambda row: _protocol(row) == traffic.protocol)
-    name = question.balancer_name(row)
-    decided = Row("Load_Balancer", name, "vips", row.uuid)
-    if traffic.protocol == "icmp":
-        # A router answers ping at its own address, so the load balancer is not the reason.
-        if question.northbound.where(nb.NAT, "external_ip", address) or any(
-            str(own) == address for _, own in router_addresses(question.network)
-        ):
-            return
-        yield Evidence(
-            f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", decided
-        )
-    else:
-        fact = (
-            f"{balancer_title(question, row)} has {address} for {' and '.join(sorted(_services(question, row)))}, "
-            f"not for {traffic}"
-        )
-        yield Evidence(fact, decided, (_more(question, leg, row),) if traffic.port else ())
+    culprit = _vips_row(question, row)
+    if traffic.protocol != "icmp":
+        services = " and ".join(sorted(_services(question, row)))
+        fact = f"{balancer_title(question, row)} has {address} for {services}, not for {traffic}"
+        remedy = (_add_vip_command(question, leg, row),) if traffic.port else ()
+        yield Evidence(fact, culprit, remedy)
+        return
+
+    # A router answers ping at its own address, so the load balancer is not the reason.
+    if question.northbound.where(nb.NAT, "external_ip", address):
+        return
+    if any(str(own) == address for _, own in router_addresses(question.network)):
+        return
+    yield Evidence(f"{address} is an address of {balancer_title(question, row)}, which does not answer ping", culprit)
 
 
 def _protocol(row: nb.LoadBalancer) -> str:
@@ -306,54 +323,80 @@ def _protocol(row: nb.LoadBalancer) -> str:
 
 
 def _services(question: Question, row: nb.LoadBalancer) -> set[str]:
-    """The protocols and ports, such as `tcp/80`, that a load balancer serves on the destination address that the user
-    asked about.
-    """
-    return {
-        "all" if plain_address(vip) else f"{_protocol(row)}/{vip.rpartition(':')[2]}" for vip in _vips(question, row)
-    }
+    """The traffic, such as `tcp/80` or `all`, that a load balancer serves at the address that the user asked about."""
+    services = set()
+    for vip in _vips(question, row):
+        if plain_address(vip):
+            services.add("all")
+        else:
+            _, _, port = vip.rpartition(":")
+            services.add(f"{_protocol(row)}/{port}")
+    return services
 
 
-def _home(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None:
-    """The datapath to which a load balancer must be attached to handle this packet; None if that may be any of several
-    routers.
+def _serves_traffic(question: Question, row: nb.LoadBalancer) -> bool:
+    services = _services(question, row)
+    return "all" in services or str(question.traffic) in services
 
-    That is the sender's logical switch, or its router if the sender is external or if the VIP needs an ARP reply.
+
+def _attachment_point(question: Question, leg: Leg, row: nb.LoadBalancer) -> Datapath | None:
+    """The datapath to which a load balancer must be attached to handle this packet.
+
+    That is the sender's logical switch, or its router if the sender is external or if the VIP needs an ARP reply. None
+    if it may be any of several routers.
     """
     network = question.network
-    switch = question.network.datapath(leg.port.datapath)
+    switch = network.datapath(leg.port.datapath)
     address = question.goal.addresses[0]
-    addresses = map(without_port, ",".join(_vips(question, row).values()).split(","))
-    backends = [port.datapath for each in addresses if each for port in owners(network, each)]
-    sides = question.routers(switch) if leg.port.kind in PHYSICAL or not leg.resolved else []
-    routers = list(dict.fromkeys(port.datapath for port, _ in sides))
-    if backends and distances(network, switch.uuid).keys().isdisjoint(backends):
+    backend_switches = _backend_switches(question, row)
+
+    def leads_to_backends(datapath: str) -> bool:
+        return not distances(network, datapath).keys().isdisjoint(backend_switches)
+
+    def routers_beside(datapaths: set[str]) -> set[str]:
+        return {port.datapath for uuid in datapaths - {switch.uuid} for port, _ in network.routers(uuid)}
+
+    needs_router = leg.port.kind in PHYSICAL or not leg.resolved
+    router_ports = question.routers(switch) if needs_router else []
+    routers = {port.datapath for port, _ in router_ports}
+    if backend_switches and not leads_to_backends(switch.uuid):
         # Only the physical network leads from the sender to the backends, so their own router must translate the VIP.
-        routers = [
-            each for each in _routers_around(question) if not distances(network, each).keys().isdisjoint(backends)
-        ] or routers
-    if len(routers) < 2:
-        return network.datapath(routers[0]) if routers else switch
-    # Tenants can have the same private addresses, so the backends are the weakest sign.
-    users = [each for each in translating(network, address) if row.uuid in balancers_of(network, each)]
-    beside = []
-    for datapaths in (users, backends):
-        others = set(datapaths) - {switch.uuid}
-        beside.append({port.datapath for each in others for port, _ in network.routers(each)})
-    signs = set(users), {port.datapath for port, own in sides if str(own.ip) == address}, *beside
-    found = next(filter(None, (each.intersection(routers) for each in signs)), set())
-    return network.datapath(min(found)) if len(found) == 1 or found & set(users) else None
+        routers = set(filter(leads_to_backends, _routers_around(question))) or routers
+    if not routers:
+        return switch
+    if len(routers) == 1:
+        return network.datapath(routers.pop())
+
+    # The first sign that fits any router decides. Tenants can have the same private addresses, so the backends are the
+    # weakest sign.
+    with_balancer = {uuid for uuid in translating(network, address) if row.uuid in balancers_of(network, uuid)}
+    with_address = {port.datapath for port, own in router_ports if str(own.ip) == address}
+    for sign in (with_balancer, with_address, routers_beside(with_balancer), routers_beside(backend_switches)):
+        if candidates := sign & routers:
+            is_clear = len(candidates) == 1 or sign is with_balancer
+            return network.datapath(min(candidates)) if is_clear else None
+    return None
 
 
-def _attached(question: Question, home: Datapath, row: nb.LoadBalancer, fact: str) -> Evidence | None:
+def _backend_switches(question: Question, row: nb.LoadBalancer) -> set[str]:
+    """The switches on which a VM has the address of one of the VIP's backends."""
+    switches = set[str]()
+    for backends in _vips(question, row).values():
+        for backend in backends.split(","):
+            if address := without_port(backend):
+                switches.update(port.datapath for port in owners(question.network, address))
+    return switches
+
+
+def _missing_attachment(question: Question, home: Datapath, row: nb.LoadBalancer, fact: str) -> Evidence | None:
     """The cause if a load balancer is not attached to a switch or router."""
     table, command = ("Logical_Router", "lr-lb-add") if home.is_router else ("Logical_Switch", "ls-lb-add")
     if row.uuid in balancers_of(question.network, home.uuid):
         return None
-    decided = Row(table, called(home), "load_balancer", home.northbound)
+    culprit = Row(table, called(home), "load_balancer", home.northbound)
     if _is_foreign(question, home, row):
-        return Evidence(f"{fact}; it serves only networks that are not linked to this one", decided)
-    return Evidence(fact, decided, (nbctl(command, question.record(home), question.balancer_name(row)),))
+        return Evidence(f"{fact}; it serves only networks that are not linked to this one", culprit)
+    return Evidence(fact, culprit, (nbctl(command, question.record(home), question.balancer_name(row)),))
 
 
 def _is_foreign(question: Question, home: Datapath, row: nb.LoadBalancer) -> bool:
@@ -364,74 +407,70 @@ def _is_foreign(question: Question, home: Datapath, row: nb.LoadBalancer) -> boo
     network = question.network
     addresses = set(map(without_port, _vips(question, row)))
     holders = {
-        each
+        datapath
         for address in addresses
-        for each in translating(network, address)
-        if row.uuid in balancers_of(network, each)
+        for datapath in translating(network, address)
+        if row.uuid in balancers_of(network, datapath)
     }
     return bool(holders) and holders.isdisjoint(tenant_of(network, home.uuid))
 
 
-def _unmet(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:
+def _why_not_applied(question: Question, leg: Leg, row: nb.LoadBalancer) -> Evidence:
     """Explain why a load balancer with a matching VIP did not handle the packet."""
-    name = question.balancer_name(row)
-    home = _home(question, leg, row)
+    culprit = _vips_row(question, row)
+    datapath = _attachment_point(question, leg, row)
     fact = f"{leg.destination} is {balancer_title(question, row)}"
-    decided = Row("Load_Balancer", name, "vips", row.uuid)
-    if home is None:
-        return Evidence(
-            f"{fact}, which no router on the sender's switch has", decided, (nbctl("lr-lb-add", Blank("ROUTER"), name),)
-        )
-    unanswered = Evidence(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", decided)
-    if not leg.resolved and not home.is_router:
+    if datapath is None:
+        remedy = nbctl("lr-lb-add", Blank("ROUTER"), question.balancer_name(row))
+        return Evidence(f"{fact}, which no router on the sender's switch has", culprit, (remedy,))
+    unanswered = Evidence(f"{fact}, but it is in the sender's own subnet, where no router answers ARP for it", culprit)
+    if not leg.resolved and not datapath.is_router:
         return unanswered
-    cause = next(
-        (undefined_template(question, step, [row]) for step in reversed(leg.tables) if step.datapath is home), None
-    )
-    cause = cause or _attached(question, home, row, f"{fact}, which {place(home)} does not have")
-    cause = cause or by_stateless(question, home, f"{fact}, which the packet does not reach")
-    if cause is None and leg.port.kind in PHYSICAL:
-        cause = without_gateway(question, home.uuid, leg.port.datapath, f"{fact}: {called(home)} has it")
-    return cause or (
-        Evidence(f"{fact}, which {place(home)} does not apply to it", decided) if leg.resolved else unanswered
-    )
+
+    steps = [step for step in leg.tables if step.datapath is datapath]
+    if steps and (cause := undefined_template(question, steps[-1], [row])):
+        return cause
+    if cause := _missing_attachment(question, datapath, row, f"{fact}, which {place(datapath)} does not have"):
+        return cause
+    if cause := by_stateless(question, datapath, f"{fact}, which the packet does not reach"):
+        return cause
+    if leg.port.kind in PHYSICAL:
+        cause = without_gateway(question, datapath.uuid, leg.port.datapath, f"{fact}: {called(datapath)} has it")
+        if cause:
+            return cause
+
+    if not leg.resolved:
+        return unanswered
+    return Evidence(f"{fact}, which {place(datapath)} does not apply to it", culprit)
 
 
 def is_mistranslated(question: Question) -> bool:
     """Whether NAT has given the reply a source address that the request never had as its destination."""
     there = question.there
     back = question.back
-    return (
-        there is not None
-        and back is not None
-        and back.resolved
-        and back.seen_source not in map(destination_of, there.tables)
-    )
+    if there is None or back is None or not back.resolved:
+        return False
+    return back.seen_source not in map(destination_of, there.tables)
 
 
 def wrong_reply_source(question: Question, back: Leg) -> Iterator[Evidence]:
-    """Causes for a reply whose source is not the requested address, because it bypassed the load balancer
-    or NAT rule.
-    """
-    if back.is_understood or question.there is None:
+    """Causes for a reply that has bypassed the load balancer or NAT rule, and so has the wrong source address."""
+    there = question.there
+    if back.is_understood or there is None:
         return
-    row = used(question, question.there)
-    switch = question.network.datapath(question.there.port.datapath)
-    fact = (
-        f"the reply comes from {back.seen_source}, not from {question.there.destination}, to which the request was sent"
-    )
+    row = used_balancer(question, there)
+    switch = question.network.datapath(there.port.datapath)
+    fact = f"the reply comes from {back.seen_source}, not from {there.destination}, to which the request was sent"
+    if row is None or is_mistranslated(question):
+        yield by_nat(question, there, fact)
+        return
+
+    culprit = _vips_row(question, row)
+    fact = f"{fact}: it bypasses {balancer_title(question, row)}"
     cause = None
-    if row is not None and not is_mistranslated(question):
-        name = question.balancer_name(row)
-        fact = f"{fact}: it bypasses {balancer_title(question, row)}"
-        if question.there.port.kind not in PHYSICAL:
-            cause = _attached(question, switch, row, f"{fact}, which {place(switch)} does not have")
-        cause = (
-            cause
-            or by_stateless(question, switch, fact)
-            or Evidence(fact, Row("Load_Balancer", name, "vips", row.uuid))
-        )
-    yield cause or by_nat(question, question.there, fact)
+    if there.port.kind not in PHYSICAL:
+        cause = _missing_attachment(question, switch, row, f"{fact}, which {place(switch)} does not have")
+    yield cause or by_stateless(question, switch, fact) or Evidence(fact, culprit)
 
 
 def hairpin(question: Question, there: Leg) -> Evidence:
@@ -439,29 +478,29 @@ def hairpin(question: Question, there: Leg) -> Evidence:
 
     Only a load balancer on a logical switch rewrites the source of such packets.
     """
-    row = used(question, there)
     fact = f"it returns to its sender with the sender's own address {there.seen_source}"
-    return (row and _attached(question, question.network.datapath(there.port.datapath), row, fact)) or by_nat(
-        question, there, fact
-    )
+    if row := used_balancer(question, there):
+        switch = question.network.datapath(there.port.datapath)
+        if cause := _missing_attachment(question, switch, row, fact):
+            return cause
+    return by_nat(question, there, fact)
 
 
-def _more(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
+def _add_vip_command(question: Question, leg: Leg, row: nb.LoadBalancer) -> str:
     """The command that makes the load balancer serve the protocol and port that the user asked about."""
-    address = question.goal.addresses[0]
     traffic = question.traffic
-    vip = f"[{address}]:{traffic.port}" if ":" in address else f"{address}:{traffic.port}"
-    known = next(iter(_vips(question, row).values())).split(",")
-    same_port = ",".join(f"{each.rpartition(':')[0]}:{traffic.port}" for each in known if each)
+    vip = _requested_vip(question)
+    other_backends = next(iter(_vips(question, row).values()))
+    addresses = [backend.rpartition(":")[0] for backend in other_backends.split(",") if backend]
+    same_port = ",".join(f"{address}:{traffic.port}" for address in addresses)
     backends = Guess(same_port, "IP:PORT", "these are the backends of its other VIP, which may not serve that port")
-    need = Listen(row, address, traffic.protocol, traffic.port)
+    need = Listen(row, question.goal.addresses[0], traffic.protocol, traffic.port)
     if traffic.protocol == _protocol(row):
         return nbctl("lb-add", question.balancer_name(row), vip, backends, need=need)
+
+    # A load balancer has only one protocol, so add a second load balancer.
     name = f"{question.balancer_name(row)}-{traffic.protocol}"
-    home = _home(question, leg, row)
-    attach = (
-        "ls-lb-add" if home and not home.is_router else "lr-lb-add",
-        question.record(home) if home else Blank("ROUTER"),
-        name,
-    )
-    return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", *attach, need=need)
+    datapath = _attachment_point(question, leg, row)
+    attach = "ls-lb-add" if datapath and not datapath.is_router else "lr-lb-add"
+    record = question.record(datapath) if datapath else Blank("ROUTER")
+    return nbctl("lb-add", name, vip, backends, traffic.protocol, "--", attach, record, name, need=need)

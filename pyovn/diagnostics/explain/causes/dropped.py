@@ -39,21 +39,24 @@ from pyovn.schemas.sb_settings import PortOptions
 def _by_switch(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop in the L2 look-up, which happens for a disabled port."""
     row = question.northbound.hinted(nb.LogicalSwitchPort, last.hint)
-    port = question.network.port(row.name) if row else None
-    found = next(disabled(question, port, row), None) if port and row else None
-    return found or _misrouted(question, leg, last) or _unexplained(question, last)
+    cause = None
+    if row and (port := question.network.port(row.name)):
+        cause = next(disabled(question, port, row), None)
+    return cause or _misrouted(question, leg, last) or _unexplained(question, last)
 
 
 def _for_router(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a packet to the router's own address, where no service runs."""
-    port = next(
-        (port for port in question.network.ports(last.datapath.uuid) if leg.seen_destination in ips_of(port)), None
-    )
+    ports = question.network.ports(last.datapath.uuid)
+    port = next((port for port in ports if leg.seen_destination in ips_of(port)), None)
     if port is None or leg is question.back:
         return only_for_snat(question, leg, last) or _unexplained(question, last)
-    row = Row("Logical_Router_Port", PortOptions.distributed_port(port.options) or port.name, "networks")
-    cause = undefined_template(question, last, question.northbound.where(nb.LoadBalancer))
-    return cause or Evidence(f"{leg.seen_destination} is {place(last.datapath)} itself, which answers only ping", row)
+    if cause := undefined_template(question, last, question.northbound.where(nb.LoadBalancer)):
+        return cause
+
+    name = PortOptions.distributed_port(port.options) or port.name
+    fact = f"{leg.seen_destination} is {place(last.datapath)} itself, which answers only ping"
+    return Evidence(fact, Row("Logical_Router_Port", name, "networks"))
 
 
 _EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Evidence]] = {
@@ -72,52 +75,64 @@ _EXPLAIN: dict[Drop, Callable[[Question, Leg, TraceStep], Evidence]] = {
 
 def dropped(question: Question, leg: Leg) -> Evidence:
     """The cause for a packet that did not arrive, or whose next hop did not answer."""
-    last = leg.tables[-1] if leg.tables else None
     if not leg.next_hop:
         return no_router(question, leg)
     if leg.is_looping:
         return looping(question, leg)
-    if found := empty_template(question, leg) or (taken_by_probes(question, leg, last) if last else None):
-        return found
-    asking = next(
-        (table for table in leg.tables if table.stage == Stage.LR_IN_ARP_REQUEST and not table.packet[slot.ETH_DST]),
-        None,
-    )
-    if leg.resolved and asking is not None:
-        return blaming_inner_vip(question, leg, unresolved(question, leg, asking))
-    if leg.resolved and leg.departed:
-        return _blaming_translation(question, leg, strayed(question, leg, leg.departed))
-    is_refused = last is not None and not leg.departed and last.stage in REFUSING
-    if (
-        last is not None
-        and (leg.resolved or is_refused)
-        and (reason := drop_reason(last.stage, last.match, last.actions))
-    ):
-        cause = _EXPLAIN[reason](question, leg, last)
-        return _blaming_translation(question, leg, cause) if reason is Drop.ROUTE else cause
-    if last is None or not leg.resolved:
+    if cause := empty_template(question, leg):
+        return cause
+    last = leg.tables[-1] if leg.tables else None
+    if last and (cause := taken_by_probes(question, leg, last)):
+        return cause
+
+    if leg.resolved:
+        if step := _unresolved_step(leg):
+            return blaming_inner_vip(question, leg, unresolved(question, leg, step))
+        if leg.departed:
+            return _blaming_translation(question, leg, strayed(question, leg, leg.departed))
+    if last is None:
+        return unanswered(question, leg)
+
+    # If the next hop is unresolved, `last` is a table of the ARP request. Only an ACL or port security is blamed there.
+    is_refused = not leg.departed and last.stage in REFUSING
+    if leg.resolved or is_refused:
+        reason = drop_reason(last.stage, last.match, last.actions)
+        if reason:
+            cause = _EXPLAIN[reason](question, leg, last)
+            return _blaming_translation(question, leg, cause) if reason is Drop.ROUTE else cause
+    if not leg.resolved:
         return unanswered(question, leg)
     return _misrouted(question, leg, last) or _unexplained(question, last)
 
 
+def _unresolved_step(leg: Leg) -> TraceStep | None:
+    """The step at which a router lacks the MAC address of its next hop."""
+    for step in leg.tables:
+        if step.stage == Stage.LR_IN_ARP_REQUEST and not step.packet[slot.ETH_DST]:
+            return step
+    return None
+
+
 def _misrouted(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
-    """The cause that names the last route or policy, if the switch after it cannot deliver a packet to that
-    next hop.
-    """
-    routers = [step.datapath for step in leg.tables if step.datapath.is_router]
-    steps = [step for step in leg.tables if routers and step.datapath is routers[-1]]
-    chosen = chosen_hop(question, leg, steps) if last.stage == Stage.LS_IN_L2_LKUP else None
-    return chosen and replace(chosen, sentence=f"{place(last.datapath)} cannot deliver it to {chosen.sentence}")
+    """The cause that names the last route or policy, if the switch after it cannot deliver to that next hop."""
+    if last.stage != Stage.LS_IN_L2_LKUP:
+        return None
+    last_router = next((step.datapath for step in reversed(leg.tables) if step.datapath.is_router), None)
+    steps = [step for step in leg.tables if step.datapath is last_router]
+    hop = chosen_hop(question, leg, steps)
+    if hop is None:
+        return None
+    return replace(hop, sentence=f"{place(last.datapath)} cannot deliver it to {hop.sentence}")
 
 
 def _blaming_translation(question: Question, leg: Leg, cause: Evidence) -> Evidence:
     """The rule that has sent a request astray by translating it to a VIP, or to an address that is in no subnet;
     otherwise `cause`.
     """
-    found = blaming_inner_vip(question, leg, cause)
-    if found is cause and cause.is_lost and not network_of(question, leg.seen_destination):
+    vip_cause = blaming_inner_vip(question, leg, cause)
+    if vip_cause is cause and cause.is_lost and not network_of(question, leg.seen_destination):
         return nowhere_translated(question, leg) or cause
-    return found
+    return vip_cause
 
 
 def _unexplained(question: Question, last: TraceStep) -> Evidence:

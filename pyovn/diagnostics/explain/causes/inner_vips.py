@@ -9,7 +9,7 @@ from pyovn.catalogue.evidence import Evidence, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.core.value import replace
 from pyovn.diagnostics.clouds.cloud import with_port
-from pyovn.diagnostics.explain.causes.balancing import used
+from pyovn.diagnostics.explain.causes.balancing import used_balancer
 from pyovn.diagnostics.explain.causes.owners import balancer_title
 from pyovn.diagnostics.explain.packet_trace import Leg
 from pyovn.diagnostics.explain.question import Question
@@ -65,7 +65,7 @@ def _translation(question: Question, leg: Leg, vip: str, backends: str) -> Evide
     """
     traffic = question.traffic
     outer = with_port(leg.destination, traffic.port)
-    if row := used(question, leg):
+    if row := used_balancer(question, leg):
         name = question.balancer_name(row)
         listed = row.vips.get(outer, "").split(",")
         direct = ",".join(backends if each == vip else each for each in listed)

@@ -3,6 +3,7 @@
 from __future__ import annotations
 
 from collections.abc import Iterator
+from operator import attrgetter
 
 from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.core.value import Value, replace
@@ -47,7 +48,7 @@ hosts' flows.
 OPPOSITE = {"from-lport": "to-lport", "to-lport": "from-lport"}
 
 
-class HeldAcl(Value, frozen=True):
+class AttachedAcl(Value, frozen=True):
     """An ACL row, with the kind and name of the switch or port group that it is attached to."""
 
     row: nb.ACL
@@ -58,9 +59,8 @@ class HeldAcl(Value, frozen=True):
     def title(self) -> str:
         """The ACL's name in messages, such as `ACL to-lport 1000 of switch web`."""
         if rule := describe(nb.ACL, "", self.row.external_ids):
-            holder = describe_holder(
-                nb.LogicalSwitch if self.kind == "switch" else nb.PortGroup, self.holder, self.row.external_ids
-            )
+            table = nb.LogicalSwitch if self.kind == "switch" else nb.PortGroup
+            holder = describe_holder(table, self.holder, self.row.external_ids)
             return f"{rule} of {holder}" if holder else rule
         return f"ACL {self.row.direction} {self.row.priority} of {self.kind} {self.holder}"
 
@@ -70,125 +70,143 @@ class HeldAcl(Value, frozen=True):
         return text if cloud and cloud.names_rules else f"{text}: {self.row.match}"
 
 
-def acl_behind(question: Question, table: TraceStep) -> HeldAcl | None:
+def acl_behind(question: Question, step: TraceStep) -> AttachedAcl | None:
     """The ACL whose logical flow a packet has matched, or None.
 
     Identical flows of several logical switches share one Logical_Flow row, so its stage hint may name another switch's
     ACL. The ACL that is attached to this switch is preferred.
     """
     northbound = question.northbound
-    switch = table.datapath
-    if not table.hint or table.stage not in (*ACL_EVAL, Stage.LS_IN_PRE_ACL, Stage.LS_OUT_PRE_ACL):
+    switch = step.datapath
+    if not step.hint or step.stage not in (*ACL_EVAL, Stage.LS_IN_PRE_ACL, Stage.LS_OUT_PRE_ACL):
         return None
-    row = northbound.hinted(nb.ACL, table.hint)
-    direction = "from-lport" if table.is_ingress else "to-lport"
-    alike = []
-    priority = table.priority - PRIORITY_OFFSET
-    if row is not None:
-        for each in northbound.where(nb.ACL, "match", row.match):
-            if (each.priority, each.direction, each.action, each.tier) == (
-                row.priority,
-                row.direction,
-                row.action,
-                row.tier,
-            ):
-                alike.append(each)
-    elif 0 <= priority <= HIGHEST:
-        # The stage hint may be stale (see `Question.of_router`), so find the ACL by its priority and match.
-        ranked = northbound.where(nb.ACL, "priority", priority)
-        alike = [each for each in ranked if each.direction == direction and f"({each.match})" in f"({table.match})"]
-    alike = [each for each in alike if question.network.share_zone(each.uuid, switch.northbound)]
-    for acl in sorted(alike, key=lambda each: not each.uuid.startswith(table.hint)):
+
+    hinted = northbound.hinted(nb.ACL, step.hint)
+    candidates = _acls_with_flow(question, step, hinted)
+    candidates = [acl for acl in candidates if question.network.share_zone(acl.uuid, switch.northbound)]
+    candidates.sort(key=lambda acl: not acl.uuid.startswith(step.hint))
+
+    for acl in candidates:
         for group in northbound.where(nb.PortGroup, "acls", acl.uuid, columns="name"):
             if question.southbound.named(sb.PortGroup, f"{switch.key}_{group.name}"):
-                return HeldAcl(acl, "port group", group.name)
-        if any(
-            each.uuid == switch.northbound for each in northbound.where(nb.LogicalSwitch, "acls", acl.uuid, columns="")
-        ):
-            return HeldAcl(acl, "switch", switch.name)
-    return HeldAcl(row, "switch", switch.name) if row else None
+                return AttachedAcl(acl, "port group", group.name)
+        for row in northbound.where(nb.LogicalSwitch, "acls", acl.uuid, columns=""):
+            if row.uuid == switch.northbound:
+                return AttachedAcl(acl, "switch", switch.name)
+    return AttachedAcl(hinted, "switch", switch.name) if hinted else None
+
+
+def _acls_with_flow(question: Question, step: TraceStep, hinted: nb.ACL | None) -> list[nb.ACL]:
+    """The ACLs of any switch that would generate a step's flow. `hinted` is the ACL that its stage hint names."""
+    if hinted is not None:
+        key = attrgetter("priority", "direction", "action", "tier")
+        return [acl for acl in question.northbound.where(nb.ACL, "match", hinted.match) if key(acl) == key(hinted)]
+
+    # The stage hint may be stale (see `Question.of_router`), so find the ACL by its priority and match.
+    priority = step.priority - PRIORITY_OFFSET
+    if not 0 <= priority <= HIGHEST:
+        return []
+    direction = "from-lport" if step.is_ingress else "to-lport"
+    acls = question.northbound.where(nb.ACL, "priority", priority)
+    return [acl for acl in acls if acl.direction == direction and f"({acl.match})" in f"({step.match})"]
+
+
+def _switch_row(switch: Datapath, column: str) -> Row:
+    return Row("Logical_Switch", called(switch), column, switch.northbound)
 
 
 def by_acl(question: Question, leg: Leg, last: TraceStep) -> Evidence:
-    """The cause for a drop in an ACL stage."""
-    chosen = next((table for table in reversed(leg.tables) if table.stage in ACL_EVAL), last)
-    acl = acl_behind(question, chosen)
-    is_invalid = acl is None and "ct.inv" in match_uses(chosen.match).fields
-    subject = f"{acl.title} {acl.row.action}s" if acl else f"{place(last.datapath)} drops"
-    if is_invalid and (found := _tracked_at_localnet(question, leg, last)):
-        return _by_datapath(question, last, found) if leg is question.later else found
+    """The cause for a drop in an ACL stage.
+
+    One table evaluates the ACLs, and a later one, `last`, acts on the result. Conntrack is examined first, because the
+    same tables drop invalid packets, and the replies to requests that were not tracked.
+    """
+    switch = last.datapath
+    evaluation = next((step for step in reversed(leg.tables) if step.stage in ACL_EVAL), last)
+    acl = acl_behind(question, evaluation)
+    subject = f"{acl.title} {acl.row.action}s" if acl else f"{place(switch)} drops"
+    when = _when(question, leg)
+
+    is_invalid = acl is None and "ct.inv" in match_uses(evaluation.match).fields
+    if is_invalid and (cause := _tracked_at_localnet(question, leg, last)):
+        return _by_datapath(question, last, cause) if leg is question.later else cause
     if leg is question.back and leg.resolved:
         # Without an ACL, conntrack has dropped the reply. A stateless rule would let it bypass conntrack too.
         blank_rule = nb.ACL(direction="from-lport" if last.is_ingress else "to-lport")
         need = _need(question, leg, last, acl.row if acl else blank_rule)
-        if found := by_stateless(question, last.datapath, f"{subject} the reply", need):
-            return found
+        if cause := by_stateless(question, switch, f"{subject} the reply", need):
+            return cause
     if is_invalid and leg is question.later:
-        return _by_datapath(question, last, _untracked_reply(question, last.datapath, subject))
+        return _by_datapath(question, last, _untracked_reply(question, switch, subject))
     if is_invalid:
-        fact = (
-            f"{subject} the reply from {leg.seen_source} as invalid: it matches no request that conntrack has "
-            "seen at this port"
-        )
-        return Evidence(fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound))
-    broken = _unreadable(question, chosen)
+        reason = "it matches no request that conntrack has seen at this port"
+        return Evidence(f"{subject} the reply from {leg.seen_source} as invalid: {reason}", _switch_row(switch, "acls"))
+
+    broken = _unparsable_acl(question, evaluation)
     if broken and (fault := known_fault(question, broken, "match")):
-        fact = (
-            f"{subject} it{_when(question, leg)}, and the ACL {broken.priority} that may be meant to allow it "
-            "does not parse"
-        )
-        decided = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
-        return Evidence(f"{fact}: {broken.match}", decided, fault.remedy)
-    row = acl.row if acl and acl.row.action in ("drop", "reject") else None
-    if row is None and not _drops_by_default(question, last.datapath, chosen):
-        fact = (
-            f"{place(last.datapath)} drops it{_when(question, leg)} by a flow that no northbound ACL explains: "
-            f"{chosen.match}"
-        )
-        return Evidence(
-            fact, Row("Logical_Switch", called(last.datapath), "acls", last.datapath.northbound), fate=Fate.PERHAPS_LOST
-        )
-    if unseen := unseen_sender(question, chosen, row, _need(question, leg, last, row) if row else None):
-        return replace(
-            unseen,
-            sentence=f"{subject if row else 'default_acl_drop drops'} it{_when(question, leg)}: {unseen.sentence}",
-        )
-    if acl is None or row is None:
-        return _by_default(question, leg, last)
-    fact = acl.with_match(f"{subject} it{_when(question, leg)}")
-    decided = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
-    return Evidence(fact, decided, (_allow(question, leg, last, acl),))
+        fact = f"{subject} it{when}, and the ACL {broken.priority} that may be meant to allow it does not parse"
+        culprit = Row("ACL", f"{broken.direction} {broken.priority}", "match", broken.uuid)
+        return Evidence(f"{fact}: {broken.match}", culprit, fault.remedy)
+
+    if acl is None or acl.row.action not in ("drop", "reject"):
+        return _without_dropping_acl(question, leg, last, evaluation)
+
+    row = acl.row
+    if cause := unseen_sender(question, evaluation, row, _need(question, leg, last, row)):
+        return replace(cause, sentence=f"{subject} it{when}: {cause.sentence}")
+    fact = acl.with_match(f"{subject} it{when}")
+    culprit = Row("ACL", f"{acl.holder} {row.direction} {row.priority}", "match", row.uuid)
+    return Evidence(fact, culprit, (_allow_command(question, leg, last, acl),))
+
+
+def _without_dropping_acl(question: Question, leg: Leg, last: TraceStep, evaluation: TraceStep) -> Evidence:
+    """The cause for a drop in an ACL stage, if the packet has matched no `drop` or `reject` ACL."""
+    switch = last.datapath
+    when = _when(question, leg)
+    if not _drops_by_default(question, switch, evaluation):
+        fact = f"{place(switch)} drops it{when} by a flow that no northbound ACL explains: {evaluation.match}"
+        return Evidence(fact, _switch_row(switch, "acls"), fate=Fate.PERHAPS_LOST)
+    if cause := unseen_sender(question, evaluation, None, None):
+        return replace(cause, sentence=f"default_acl_drop drops it{when}: {cause.sentence}")
+    return _by_default(question, leg, last)
 
 
 def _untracked_reply(question: Question, switch: Datapath, subject: str) -> Evidence:
     """The cause if conntrack finds the sender's second packet invalid, because it has not seen the reply."""
     fact = f"{subject} it as invalid from the second packet on: the reply has bypassed conntrack"
-    steps = [step for step in question.back.tables if step.datapath is switch] if question.back else []
-    for held in filter(None, (acl_behind(question, step) for step in steps)):
-        if held.row.action == "allow-stateless":
-            decided = Row("ACL", f"{held.holder} {held.row.direction} {held.row.priority}", "action", held.row.uuid)
-            remedy = nbctl("set", "ACL", held.row.uuid, "action=allow-related")
-            return Evidence(f"{fact} through an allow-stateless ACL: {held.title}", decided, (remedy,))
-    return Evidence(
-        f"{fact}, for example through an allow-stateless ACL",
-        Row("Logical_Switch", called(switch), "acls", switch.northbound),
-    )
+    acl = _stateless_acl(question, question.back, switch)
+    if acl is None:
+        return Evidence(f"{fact}, for example through an allow-stateless ACL", _switch_row(switch, "acls"))
+    culprit = Row("ACL", f"{acl.holder} {acl.row.direction} {acl.row.priority}", "action", acl.row.uuid)
+    remedy = nbctl("set", "ACL", acl.row.uuid, "action=allow-related")
+    return Evidence(f"{fact} through an allow-stateless ACL: {acl.title}", culprit, (remedy,))
+
+
+def _stateless_acl(question: Question, leg: Leg | None, switch: Datapath) -> AttachedAcl | None:
+    """The first `allow-stateless` ACL that a packet has matched on a switch."""
+    for step in _steps_on(leg, switch):
+        acl = acl_behind(question, step)
+        if acl and acl.row.action == "allow-stateless":
+            return acl
+    return None
+
+
+def _steps_on(leg: Leg | None, switch: Datapath) -> list[TraceStep]:
+    if leg is None:
+        return []
+    return [step for step in leg.tables if step.datapath is switch]
 
 
 def _by_datapath(question: Question, last: TraceStep, cause: Evidence) -> Evidence:
     """Make the cause for an ACK that conntrack finds invalid uncertain, if the host has the userspace datapath."""
-    chassis = question.network.chassis(
-        last.host
-        if last.host != ANY_HOST
-        else host_of_mac(question.network, last.datapath.uuid, last.packet[slot.ETH_DST])
-    )
+    host = last.host
+    if host == ANY_HOST:
+        host = host_of_mac(question.network, last.datapath.uuid, last.packet[slot.ETH_DST])
+    chassis = question.network.chassis(host)
     if chassis is None or ChassisConfig.datapath_type(chassis.other_config) != "netdev":
         return cause
-    return replace(
-        cause,
-        sentence=f"{cause.sentence}; but that host uses the userspace datapath, whose conntrack may accept the packet",
-        fate=Fate.PERHAPS_LOST,
-    )
+    sentence = f"{cause.sentence}; but that host uses the userspace datapath, whose conntrack may accept the packet"
+    return replace(cause, sentence=sentence, fate=Fate.PERHAPS_LOST)
 
 
 def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evidence | None:
@@ -205,20 +223,21 @@ def _tracked_at_localnet(question: Question, leg: Leg, last: TraceStep) -> Evide
     balancers = northbound.among(nb.LoadBalancer, "_uuid", [uuid for row in rows for uuid in row.load_balancer])
     if not balancers:
         return None
+
+    packets = "the reply" if leg is question.back else "it from the second packet on"
     fact = (
-        f"{place(switch)} drops {'the reply' if leg is question.back else 'it from the second packet on'} as invalid: "
-        f"its load balancer makes {port.name} use conntrack, and one host sees only one direction of the "
-        "connection there"
+        f"{place(switch)} drops {packets} as invalid: its load balancer makes {port.name} use conntrack, "
+        "and one host sees only one direction of the connection there"
     )
-    remedy = nbctl(
-        "ls-lb-del", question.record(switch), *([question.balancer_name(balancers[0])] if len(balancers) == 1 else [])
-    )
+    culprit = _switch_row(switch, "load_balancer")
+    words = ["ls-lb-del", question.record(switch)]
+    if len(balancers) == 1:
+        words.append(question.balancer_name(balancers[0]))
+
     # Suggest no fix for traffic to a VIP of this switch, which needs the load balancer.
-    steps = (step for step in question.there.tables if step.datapath is switch) if question.there else ()
-    is_needed = any(step.stage == Stage.LS_IN_LB and step.hint for step in steps)
-    return Evidence(
-        fact, Row("Logical_Switch", called(switch), "load_balancer", switch.northbound), () if is_needed else (remedy,)
-    )
+    if any(step.stage == Stage.LS_IN_LB and step.hint for step in _steps_on(question.there, switch)):
+        return Evidence(fact, culprit)
+    return Evidence(fact, culprit, (nbctl(*words),))
 
 
 def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | None = None) -> Evidence | None:
@@ -226,14 +245,13 @@ def by_stateless(question: Question, switch: Datapath, fact: str, need: Allow | 
 
     `fact` describes the consequence.
     """
-    steps = question.there.tables if question.there else ()
-    acls = (acl_behind(question, table) for table in steps if table.datapath is switch)
-    row = next((acl.row for acl in acls if acl and acl.row.action == "allow-stateless"), None)
-    if row is None:
+    acl = _stateless_acl(question, question.there, switch)
+    if acl is None:
         return None
-    decided = Row("ACL", f"{row.direction} {row.priority}", "action", row.uuid)
+    row = acl.row
+    culprit = Row("ACL", f"{row.direction} {row.priority}", "action", row.uuid)
     remedy = nbctl("set", "ACL", row.uuid, "action=allow-related", need=need)
-    return Evidence(f"{fact}, because the request was allowed statelessly: {row.match}", decided, (remedy,))
+    return Evidence(f"{fact}, because the request was allowed statelessly: {row.match}", culprit, (remedy,))
 
 
 def _when(question: Question, leg: Leg) -> str:
@@ -242,16 +260,14 @@ def _when(question: Question, leg: Leg) -> str:
     return " on the return path" if leg is question.back else ""
 
 
-def _drops_by_default(question: Question, switch: Datapath, chosen: TraceStep) -> bool:
+def _drops_by_default(question: Question, switch: Datapath, evaluation: TraceStep) -> bool:
     """Whether `default_acl_drop` is set, and the last flow that evaluated ACLs is not that of a dropping one."""
-    if 0 <= chosen.priority - PRIORITY_OFFSET <= HIGHEST and not lets_pass(chosen.actions):
+    is_acl_flow = 0 <= evaluation.priority - PRIORITY_OFFSET <= HIGHEST
+    if is_acl_flow and not lets_pass(evaluation.actions):
         return False
-    roots = [
-        row
-        for row in question.northbound.where(nb.NBGlobal)
-        if question.network.share_zone(row.uuid, switch.northbound)
-    ]
-    return any(GlobalOptions.default_acl_drop(row.options) for row in roots)
+    rows = question.northbound.where(nb.NBGlobal)
+    in_zone = [row for row in rows if question.network.share_zone(row.uuid, switch.northbound)]
+    return any(GlobalOptions.default_acl_drop(row.options) for row in in_zone)
 
 
 def _by_default(question: Question, leg: Leg, last: TraceStep) -> Evidence:
@@ -259,76 +275,94 @@ def _by_default(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     fact = f"no ACL of {place(last.datapath)} allows it{_when(question, leg)}, and NB_Global has default_acl_drop=true"
     options = {ACLOptions.apply_after_lb: "true"} if last.stage == Stage.LS_IN_ACL_AFTER_LB_ACTION else {}
     # `acl-add` treats ACLs that differ only in this option as duplicates, so vary the priority too.
-    lowest = nb.ACL(direction="from-lport" if last.is_ingress else "to-lport", priority=len(options), options=options)
-    return Evidence(
-        fact, Row("NB_Global", ".", "options"), (_allow(question, leg, last, HeldAcl(lowest, "switch", "")),)
-    )
+    priority = 1 if options else 0
+    lowest = nb.ACL(direction="from-lport" if last.is_ingress else "to-lport", priority=priority, options=options)
+    remedy = _allow_command(question, leg, last, AttachedAcl(lowest, "switch", ""))
+    return Evidence(fact, Row("NB_Global", ".", "options"), (remedy,))
 
 
-def _unreadable(question: Question, table: TraceStep) -> nb.ACL | None:
+def _unparsable_acl(question: Question, step: TraceStep) -> nb.ACL | None:
     """An allowing ACL that would take precedence if its match could be parsed."""
-    network = question.network
-    direction, pipeline = ("from-lport", "ingress") if table.is_ingress else ("to-lport", "egress")
-    if table.stage not in ACL_EVAL:
+    if step.stage not in ACL_EVAL:
         return None
-    flows = tables_in(network).table((table.datapath.uuid, (pipeline, table.number)))
-    for flow in flows.candidates(list(table.packet), [], network.port_number.names.__getitem__):
-        if flow.priority > table.priority and is_unreadable(flow.match):
-            rows = question.northbound.where(nb.ACL, "priority", flow.priority - PRIORITY_OFFSET)
-            fitting = [
-                row for row in rows if row.direction == direction and row.match in flow.match and "allow" in row.action
-            ]
-            if fitting:
-                return fitting[0]
+    network = question.network
+    direction = "from-lport" if step.is_ingress else "to-lport"
+    pipeline = "ingress" if step.is_ingress else "egress"
+
+    flows = tables_in(network).table((step.datapath.uuid, (pipeline, step.number)))
+    for flow in flows.candidates(list(step.packet), [], network.port_number.names.__getitem__):
+        if flow.priority <= step.priority or not is_unreadable(flow.match):
+            continue
+        for row in question.northbound.where(nb.ACL, "priority", flow.priority - PRIORITY_OFFSET):
+            if row.direction == direction and row.match in flow.match and "allow" in row.action:
+                return row
     return None
 
 
-def _port_at(question: Question, leg: Leg, table: TraceStep) -> LogicalPort:
+def _port_at(question: Question, leg: Leg, step: TraceStep) -> LogicalPort:
     """The port to which the ACLs of this trace step apply: `inport` in the ingress pipeline, `outport` in the egress
     pipeline.
     """
-    return question.network.port_at(table.packet[INPORT if table.is_ingress else OUTPORT]) or leg.port
+    return question.network.port_at(step.packet[INPORT if step.is_ingress else OUTPORT]) or leg.port
 
 
-def _allow(question: Question, leg: Leg, last: TraceStep, held: HeldAcl) -> str:
+def _allow_command(question: Question, leg: Leg, last: TraceStep, acl: AttachedAcl) -> str:
     """The command that adds an ACL for just this traffic, with a higher priority than the ACL that dropped it."""
-    acl = held.row
-    # If a reply was dropped, allow the request with a stateful ACL at the same port instead. That does not work on
-    # router ports, which have no conntrack state. Nor is it safe on a logical switch without stateful ACLs, where the
-    # first stateful ACL would let replies bypass all other ACLs.
     port = _port_at(question, leg, last)
     is_reply = leg is question.back and leg.resolved
-    is_tracked = port.kind in MACHINES and any(
-        each.packet[slot.CT_STATE] for each in leg.tables if each.datapath is last.datapath
-    )
-    # But a stateless rule for the replies of the whole internet would be worse, and without a test, nothing adds a rule
-    # for the replies.
-    is_tracked |= port.kind in MACHINES and (is_on_internet(question.network, question.goal) or not question.tests_fix)
-    is_turned = is_reply and is_tracked
-    side, far = ("inport", "dst") if (acl.direction == "from-lport") != is_turned else ("outport", "src")
+    is_stateful = _prefers_stateful_acl(question, leg, last.datapath, port)
+    # If a reply was dropped, allow the request with a stateful ACL at the same port instead.
+    is_turned = is_reply and is_stateful
+    direction = OPPOSITE[acl.row.direction] if is_turned else acl.row.direction
+    port_field, far_side = ("inport", "dst") if direction == "from-lport" else ("outport", "src")
+
     packet = last.packet.copy()
     if not is_reply and packet[slot.CT_MARK] and question.network.translates_acls():
         packet[slot.TP_DST] = packet[slot.CT_TP_DST]
-    traffic = match_for(
-        question, packet, (far,) if port.kind in MACHINES else ("src", "dst"), is_reply=is_reply, is_turned=is_turned
-    )
-    match = f"{side} == {quote(port.name)} && {traffic}"
-    verdict = "allow-related" if is_tracked and traffic != "arp" else "allow"
-    words = acl_above(question, last.datapath, held, is_turned=is_turned)
-    return nbctl_rule(*words, match=match, verdict=verdict, ipv6=question.ipv6, need=_need(question, leg, last, acl))
+    sides = (far_side,) if port.kind in MACHINES else ("src", "dst")
+    traffic = match_for(question, packet, sides, is_reply=is_reply, is_turned=is_turned)
+
+    match = f"{port_field} == {quote(port.name)} && {traffic}"
+    verdict = "allow-related" if is_stateful and traffic != "arp" else "allow"
+    words = acl_above(question, last.datapath, acl, is_turned=is_turned)
+    need = _need(question, leg, last, acl.row)
+    return nbctl_rule(*words, match=match, verdict=verdict, ipv6=question.ipv6, need=need)
 
 
-def acl_above(question: Question, switch: Datapath, held: HeldAcl, *, is_turned: bool = False) -> tuple[object, ...]:
+def _prefers_stateful_acl(question: Question, leg: Leg, switch: Datapath, port: LogicalPort) -> bool:
+    """Whether a new ACL at a port should be stateful.
+
+    That does not work on router ports, which have no conntrack state. Nor is it safe on a logical switch without
+    stateful ACLs, where the first one would let replies bypass all other ACLs. But a stateless rule for the replies of
+    the whole internet would be worse, and without a test of the fix, nothing adds a rule for the replies.
+    """
+    if port.kind not in MACHINES:
+        return False
+    if is_on_internet(question.network, question.goal) or not question.tests_fix:
+        return True
+    return any(step.packet[slot.CT_STATE] for step in _steps_on(leg, switch))
+
+
+def _ip_addresses(packet: PacketFields, *, ipv6: bool) -> tuple[int, int]:
+    """A packet's source and destination."""
+    if ipv6:
+        return packet[slot.IPV6_SRC], packet[slot.IPV6_DST]
+    return packet[slot.NW_SRC], packet[slot.NW_DST]
+
+
+def acl_above(
+    question: Question, switch: Datapath, attached: AttachedAcl, *, is_turned: bool = False
+) -> tuple[object, ...]:
     """The arguments that add an ACL just above another, up to the match.
 
     With `is_turned`, it has the opposite direction.
     """
-    acl = held.row
-    holder = question.record(switch) if held.kind == "switch" else held.holder
+    acl = attached.row
+    holder = question.record(switch) if attached.kind == "switch" else attached.holder
     is_ambiguous = all(
         question.northbound.where(table, "name", holder, columns="") for table in (nb.LogicalSwitch, nb.PortGroup)
     )
-    options = [f"--type={held.kind.replace(' ', '-')}"] if is_ambiguous else []
+    options = [f"--type={attached.kind.replace(' ', '-')}"] if is_ambiguous else []
     if acl.tier:
         options.append(f"--tier={acl.tier}")
     if ACLOptions.apply_after_lb(acl.options) and not is_turned:
@@ -349,27 +383,26 @@ def _need(question: Question, leg: Leg, last: TraceStep, acl: nb.ACL) -> Allow |
         return None
     packet = last.packet
     is_reply = leg is question.back
-    source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if question.ipv6 else (slot.NW_SRC, slot.NW_DST)
-    ports = question.network.port_at(packet[INPORT]), question.network.port_at(packet[OUTPORT])
-    addresses = _in_rule(question, packet[source]), _in_rule(question, packet[destination])
-    server_port = slot.TP_SRC if is_reply else slot.TP_DST
-    number = packet[server_port] if question.traffic.port else 0
+    source, destination = _ip_addresses(packet, ipv6=question.ipv6)
+    server_port = packet[slot.TP_SRC if is_reply else slot.TP_DST]
     return Allow(
         acl,
-        *ports,
-        6 if question.ipv6 else 4,
-        *addresses,
-        question.traffic.protocol.removeprefix("ip/"),
-        number,
-        is_reply,
+        inport=question.network.port_at(packet[INPORT]),
+        outport=question.network.port_at(packet[OUTPORT]),
+        version=6 if question.ipv6 else 4,
+        source=_in_rule(question, source),
+        destination=_in_rule(question, destination),
+        protocol=question.traffic.protocol.removeprefix("ip/"),
+        number=server_port if question.traffic.port else 0,
+        is_reply=is_reply,
     )
 
 
 def make_room(table: str, row: nb.ACL | nb.LogicalRouterPolicy) -> tuple[str, ...]:
-    """The `ovn-nbctl` arguments that lower an ACL's or policy's priority by one, if it has the highest possible
-    priority; otherwise empty.
-    """
-    return ("set", table, row.uuid, f"priority={HIGHEST - 1}", "--") if row.priority == HIGHEST else ()
+    """The `ovn-nbctl` arguments that lower an ACL's or policy's priority by one, if no rule could go above it."""
+    if row.priority != HIGHEST:
+        return ()
+    return "set", table, row.uuid, f"priority={HIGHEST - 1}", "--"
 
 
 def match_for(
@@ -381,32 +414,39 @@ def match_for(
     """
     if packet[slot.ETH_TYPE] == ETH_ARP:
         return "arp"
+
     ipv6 = packet[slot.ETH_TYPE] == ETH_IPV6
-    protocol = packet[slot.NW_PROTO]
-    source, target = (slot.IPV6_SRC, slot.IPV6_DST) if ipv6 else (slot.NW_SRC, slot.NW_DST)
-    slots = {"src": target, "dst": source} if is_turned else {"src": source, "dst": target}
-    addresses = " && ".join(
-        f"ip{6 if ipv6 else 4}.{side} == {_in_rule(question, packet[slots[side]])}" for side in sides
-    )
+    version = 6 if ipv6 else 4
+    source, destination = _ip_addresses(packet, ipv6=ipv6)
+    if is_turned:
+        source, destination = destination, source
+    ips = {"src": source, "dst": destination}
+    addresses = " && ".join(f"ip{version}.{side} == {_in_rule(question, ips[side])}" for side in sides)
     if question.goal.key == INTERNET.key:
         # The user has asked for all of its servers. Only the user can choose its clients, or the senders of stateless
         # replies.
         addresses = addresses.replace(f".dst == {CIDR}", f".dst {PUBLIC[ipv6]}")
+
+    protocol = packet[slot.NW_PROTO]
+    matches_reply = is_reply and not is_turned
     if protocol in (ICMP, ICMPV6):
-        kind = f".type == {packet[slot.TP_SRC]}" if is_reply and not is_turned else ""
-        return f"{addresses} && icmp{6 if ipv6 else 4}{kind}"
+        icmp_type = f".type == {packet[slot.TP_SRC]}" if matches_reply else ""
+        return f"{addresses} && icmp{version}{icmp_type}"
     if protocol not in NAMES:
         return f"{addresses} && ip.proto == {protocol}"
-    service = packet[slot.TP_SRC if is_reply else slot.TP_DST]
-    if not is_reply or is_turned:
-        return f"{addresses} && {NAMES[protocol]}.dst == {service}"
-    # Require the ACK flag, or the server could open connections to every port of the client.
-    return f"{addresses} && {NAMES[protocol]}.src == {service}{' && tcp.flags == 0x10/0x10' if protocol == TCP else ''}"
+
+    server_port = packet[slot.TP_SRC if is_reply else slot.TP_DST]
+    if not matches_reply:
+        return f"{addresses} && {NAMES[protocol]}.dst == {server_port}"
+    match = f"{addresses} && {NAMES[protocol]}.src == {server_port}"
+    if protocol == TCP:
+        # Require the ACK flag, or the server could open connections to every port of the client.
+        match += " && tcp.flags == 0x10/0x10"
+    return match
 
 
 def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     """The cause for a drop by port security, which also drops the packets of disabled ports."""
-    sends = last.is_ingress
     port = _port_at(question, leg, last)
     row = question.northbound.named(nb.LogicalSwitchPort, port.name)
     if row is not None and row.enabled is False:
@@ -414,38 +454,44 @@ def by_port_security(question: Question, leg: Leg, last: TraceStep) -> Evidence:
     if row is not None and row.type == "router" and not port.security:
         # A port that leads to no working router is closed like a disabled one.
         peer = peer_of(question, row)
-        if cause := disabled_router(question, peer) if peer else dangling(question, row):
+        cause = disabled_router(question, peer) if peer else dangling(question, row)
+        if cause:
             return cause
+
     packet = last.packet
-    ipv6 = last.packet[slot.ETH_TYPE] == ETH_IPV6
-    mac = format_mac(packet[slot.ETH_SRC if sends else slot.ETH_DST])
-    source, destination = (slot.IPV6_SRC, slot.IPV6_DST) if ipv6 else (slot.NW_SRC, slot.NW_DST)
-    at = source if sends else destination
-    used = f"{mac} {text_of(packet[at], ipv6=ipv6)}"
-    fact = f"port_security of {port.name} does not let it {'send from' if sends else 'receive for'} {used}"
-    remedy = nbctl(
-        "lsp-set-port-security",
-        port.name,
-        *port.security,
-        used,
-        need=AllowAddress(port, text_of(packet[at], ipv6=ipv6)),
-    )
-    decided = Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else "")
-    return Evidence(f"{fact}, only {' or '.join(port.security)}", decided, (remedy,))
+    ipv6 = packet[slot.ETH_TYPE] == ETH_IPV6
+    source, destination = _ip_addresses(packet, ipv6=ipv6)
+    if last.is_ingress:
+        verb = "send from"
+        mac = packet[slot.ETH_SRC]
+        address = text_of(source, ipv6=ipv6)
+    else:
+        verb = "receive for"
+        mac = packet[slot.ETH_DST]
+        address = text_of(destination, ipv6=ipv6)
+
+    entry = f"{format_mac(mac)} {address}"
+    fact = f"port_security of {port.name} does not let it {verb} {entry}, only {' or '.join(port.security)}"
+    remedy = nbctl("lsp-set-port-security", port.name, *port.security, entry, need=AllowAddress(port, address))
+    culprit = Row("Logical_Switch_Port", port.name, "port_security", row.uuid if row else "")
+    return Evidence(fact, culprit, (remedy,))
 
 
 def arp_blocked(question: Question, leg: Leg) -> Iterator[Evidence]:
     """The cause if port security does not let a VM answer ARP for an additional address."""
     port = question.goal.port
     address = parse_address(leg.seen_destination)
-    last = leg.tables[-1] if leg.tables else None
-    if port is None or address is None or leg.seen_destination in ips_of(port) or (last and last.stage in REFUSING):
+    if port is None or address is None:
         return
-    listed = allowed_by(port.security)
-    if listed and not any(each.covers(address) for each in listed) and leg.seen_destination in question.goal.addresses:
-        fact = (
-            f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
-        )
-        entry = f"{format_mac(listed[0].mac)} {address}"
-        remedy = nbctl("lsp-set-port-security", port.name, *port.security, entry, need=AllowAddress(port, str(address)))
-        yield Evidence(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))
+    is_additional = leg.seen_destination in question.goal.addresses and leg.seen_destination not in ips_of(port)
+    is_refused = leg.tables and leg.tables[-1].stage in REFUSING
+    if not is_additional or is_refused:
+        return
+    allowed = allowed_by(port.security)
+    if not allowed or any(prefix.covers(address) for prefix in allowed):
+        return
+
+    fact = f"port_security of {port.name} does not let it answer for {address}, only for {' or '.join(port.security)}"
+    entry = f"{format_mac(allowed[0].mac)} {address}"
+    remedy = nbctl("lsp-set-port-security", port.name, *port.security, entry, need=AllowAddress(port, str(address)))
+    yield Evidence(fact, Row("Logical_Switch_Port", port.name, "port_security"), (remedy,))

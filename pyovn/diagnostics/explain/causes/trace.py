@@ -11,7 +11,7 @@ from pyovn.catalogue.evidence import Evidence, Fate, Row
 from pyovn.catalogue.fix import Blank
 from pyovn.core.listing import some_of
 from pyovn.core.value import replace
-from pyovn.diagnostics.endpoints.lookup import INTERNET
+from pyovn.diagnostics.endpoints.lookup import INTERNET, End
 from pyovn.diagnostics.endpoints.translations import is_inside_address
 from pyovn.diagnostics.explain.causes.attachments import behind_disabled_router, unannounced_router
 from pyovn.diagnostics.explain.causes.balancing import bypassed, hairpin, is_mistranslated, wrong_reply_source
@@ -49,6 +49,7 @@ def losses(question: Question) -> Iterator[Evidence]:
     yield from cut_off_router(question)
     yield from no_common_path(question)
     yield from unknown_outside(question)
+
     there = question.there
     if there is not None:
         if shared := list(answered_by_host(question, there)):
@@ -65,11 +66,14 @@ def losses(question: Question) -> Iterator[Evidence]:
             yield hairpin(question, there)
             return
         yield from _beyond_request(question, there)
-    yield from port_faults(question, there.departed if there and there.arrived else question.goal.port)
+
+    receiver = there.departed if there and there.arrived else question.goal.port
+    yield from port_faults(question, receiver)
+
     if question.back is not None:
         yield from _of_reply(question, question.back)
     if question.later is not None and not question.later.arrived:
-        yield _dropped(question, question.later)
+        yield _drop_cause(question, question.later)
 
 
 def _of_lost_request(question: Question, there: Leg) -> Iterator[Evidence]:
@@ -81,7 +85,7 @@ def _of_lost_request(question: Question, there: Leg) -> Iterator[Evidence]:
     if is_unanswered or there.resolved:
         yield from arp_blocked(question, there)
     yield from untranslated(question, there)
-    cause = _dropped(question, there)
+    cause = _drop_cause(question, there)
     yield blaming_nat(question, there, cause) if there.is_answered_by_router else cause
 
 
@@ -95,17 +99,27 @@ def _beyond_request(question: Question, there: Leg) -> Iterator[Evidence]:
 
 
 def _of_reply(question: Question, back: Leg) -> Iterator[Evidence]:
+    """The causes for a reply that is lost, or that comes from the wrong address."""
     yield from host_faults(question, back)
+
     # Check the reply's source address even if the reply was dropped at the requester's port: stateful ACLs there drop a
     # reply from another address, as the VM itself would.
-    is_home = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
+    is_at_requester = back.resolved and question.network.port_at(back.tables[-1].packet[OUTPORT]) is question.entry
+    is_refused = is_at_requester and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)
     is_translated = is_mistranslated(question)
-    is_refused = is_home and back.tables[-1].stage in (Stage.LS_OUT_ACL_EVAL, Stage.LS_OUT_ACL_ACTION)
-    sources = list(wrong_reply_source(question, back)) if back.arrived or is_translated or is_refused else []
-    drops = [] if back.arrived else [blaming_nat(question, back, _dropped(question, back))]
-    # A missing route comes first, because it may be the reason why the reply has passed a NAT rule.
-    has_no_route = is_translated and (back.tables[-1].stage == Stage.LR_IN_IP_ROUTING or _has_strayed(question, back))
-    yield from (*drops, *sources) if has_no_route else (*sources, *drops)
+    causes: list[Evidence] = []
+    if back.arrived or is_translated or is_refused:
+        causes += wrong_reply_source(question, back)
+
+    if not back.arrived:
+        drop = blaming_nat(question, back, _drop_cause(question, back))
+        if is_translated and (back.tables[-1].stage == Stage.LR_IN_IP_ROUTING or _has_strayed(question, back)):
+            # A missing route comes first, because it may be the reason why the reply has passed a NAT rule.
+            causes.insert(0, drop)
+        else:
+            causes.append(drop)
+
+    yield from causes
     yield from unannounced_router(question, back)
     yield from _outside(question, back)
 
@@ -114,9 +128,8 @@ def _has_strayed(question: Question, back: Leg) -> bool:
     """Whether a reply has left for a physical network, although its request has not passed one."""
     if back.arrived or back.departed is None or back.departed.kind not in PHYSICAL or question.there is None:
         return False
-    return not any(
-        question.network.localnet_at(step.packet[at]) for step in question.there.tables for at in (INPORT, OUTPORT)
-    )
+    request_ports = (step.packet[field] for step in question.there.tables for field in (INPORT, OUTPORT))
+    return not any(question.network.localnet_at(port) for port in request_ports)
 
 
 def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
@@ -126,51 +139,65 @@ def _outside(question: Question, leg: Leg) -> Iterator[Evidence]:
     yield from contradicted_bindings(question, leg)
 
 
-def _dropped(question: Question, leg: Leg) -> Evidence:
+def _drop_cause(question: Question, leg: Leg) -> Evidence:
     """The cause of a drop. It is not certain on a doubtful host, because that host may still have older flows."""
     cause = dropped(question, leg)
-    is_outdated = (
-        question.on_hosts
-        and bool(leg.tables)
-        and not leg.departed
-        and leg.tables[-1].host in doubtful_hosts(question.network)
-    )
-    return replace(cause, fate=Fate.PERHAPS_LOST) if is_outdated else cause
+    is_dropped_on_host = question.on_hosts and leg.tables and not leg.departed
+    if is_dropped_on_host and leg.tables[-1].host in doubtful_hosts(question.network):
+        return replace(cause, fate=Fate.PERHAPS_LOST)
+    return cause
 
 
 def no_common_path(question: Question) -> Iterator[Evidence]:
-    """The causes for which no packet can be sent at all: no physical network leads to the receiver, an endpoint has no
-    IP address, or the endpoints have no address family in common.
-    """
+    """The causes for which no packet can be sent at all."""
     start = question.start
     goal = question.goal
     if question.entry is None:
-        if goal.port:
-            yield from behind_disabled_router(question, goal.port)
-        for row in question.northbound.where(nb.LogicalSwitchPort, "type", "router"):
-            if SwitchPortOptions.network_name in row.options:
-                yield from port_faults(question, question.network.port(row.name))
-        outside = "" if start == INTERNET else f"{start.name} is not a VM of this network, and "
-        reason = (
-            ": no connected switch has a port of type localnet"
-            if goal.port or is_inside_address(question.network, goal)
-            else ""
-        )
-        for switch in physical_ports(question.network):
-            lost = [side.name for side in sides_of(question, switch) if peer_of(question, side) is None]
-            reason = (
-                f": {some_of(lost)} should lead to a router, but its router port does not exist" if lost else reason
-            )
-        yield Evidence(f"{outside}no physical network leads to {goal.name}{reason}")
-    elif not start.addresses or not goal.addresses:
-        yield Evidence(f"{(goal if start.addresses else start).name} has no IP address")
+        yield from _no_physical_network(question)
+    elif not start.addresses:
+        yield Evidence(f"{start.name} has no IP address")
+    elif not goal.addresses:
+        yield Evidence(f"{goal.name} has no IP address")
     elif not question.families:
-        kinds = ["IPv6" if ":" in end.addresses[0] else "IPv4" for end in (start, goal)]
-        fact = f"{start.name} has only an {kinds[0]} address, and {goal.name} only an {kinds[1]} one"
-        port, missing = (goal.port, kinds[0]) if goal.port else (start.port, kinds[1])
-        remedy = (
-            (nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} " + Blank(missing.upper())),)
-            if port and port.addresses
-            else ()
-        )
-        yield Evidence(fact, Row("Logical_Switch_Port", port.name, "addresses") if port else None, remedy)
+        yield _no_common_family(start, goal)
+
+
+def _no_physical_network(question: Question) -> Iterator[Evidence]:
+    """The causes if no physical network leads from a sender outside to the receiver."""
+    network = question.network
+    goal = question.goal
+    if goal.port:
+        yield from behind_disabled_router(question, goal.port)
+    for row in question.northbound.where(nb.LogicalSwitchPort, "type", "router"):
+        if SwitchPortOptions.network_name in row.options:
+            yield from port_faults(question, network.port(row.name))
+
+    reason = ""
+    if goal.port or is_inside_address(network, goal):
+        reason = ": no connected switch has a port of type localnet"
+    for switch in physical_ports(network):
+        dangling = [side.name for side in sides_of(question, switch) if peer_of(question, side) is None]
+        if dangling:
+            reason = f": {some_of(dangling)} should lead to a router, but its router port does not exist"
+
+    fact = f"no physical network leads to {goal.name}{reason}"
+    if question.start != INTERNET:
+        fact = f"{question.start.name} is not a VM of this network, and {fact}"
+    yield Evidence(fact)
+
+
+def _no_common_family(start: End, goal: End) -> Evidence:
+    """The cause if one endpoint has only IPv4, and the other only IPv6."""
+    start_family = "IPv6" if ":" in start.addresses[0] else "IPv4"
+    goal_family = "IPv6" if ":" in goal.addresses[0] else "IPv4"
+    fact = f"{start.name} has only an {start_family} address, and {goal.name} only an {goal_family} one"
+    port = goal.port or start.port
+    if port is None:
+        return Evidence(fact)
+
+    culprit = Row("Logical_Switch_Port", port.name, "addresses")
+    if not port.addresses:
+        return Evidence(fact, culprit)
+    missing_family = start_family if goal.port else goal_family
+    remedy = nbctl("lsp-set-addresses", port.name, f"{port.addresses[0]} " + Blank(missing_family.upper()))
+    return Evidence(fact, culprit, (remedy,))
